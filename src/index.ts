@@ -10,7 +10,7 @@ import { callback, refuse } from './platform/base/index.ts'
 import type { ClientOptions } from './client/index.ts'
 import { connect } from './connect.ts'
 import type { EmbeddedServer, ServerHandle, SingleServerOptions, StartOptions } from './server/embedded/index.ts'
-import { startHere, startInThread } from './server/embedded/index.ts'
+import { startInProcess, startInThread } from './server/embedded/index.ts'
 import { peerTlsOf, type ServerEvent, type ServerOptions } from './cluster/member/index.ts'
 import { checkStartOptions } from './server/embedded/index.ts'
 import { guardExitHandler, warn } from './platform/world/node/index.ts'
@@ -74,7 +74,7 @@ async function start(
   const [onRegularEvent, onFinalEvent] = [callback(warn, 'the function onEvent', onEvent), guardExitHandler(onEvent)]
   const emit = (event: ServerEvent): void =>
     event.type === 'failed' || event.type === 'removed' ? onFinalEvent(event) : onRegularEvent(event)
-  const here = (): Promise<ServerHandle> => startHere(server, emit)
+  const here = (): Promise<ServerHandle> => startInProcess(server, emit)
   const running = await (thread === false ? here() : startInThread(server, emit, thread ? undefined : here))
   const client = connect(localClientOptions(server, running.address))
   const stop = (): Promise<void> => {

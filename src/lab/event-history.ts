@@ -12,7 +12,7 @@ export function eventHistoryOf(servers: readonly SimServer[], nowMs: number): re
   const answers = servers.flatMap(
     ({ name, running, removed }): readonly [string, EventHistoryResponse | undefined][] => {
       if (removed) return []
-      const known = running?.remembered()
+      const known = running?.historyView()
       return [[name, known && { ...known, name, spaces: Object.fromEntries(known.spaces) }]]
     },
   )

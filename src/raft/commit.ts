@@ -16,7 +16,9 @@ import type { Config } from './types.ts'
 export function appendData(core: Core, data: readonly Uint8Array[]): LogIndex {
   const firstIndex = logIndex(core.log.lastIndex + 1)
   const { term } = core
-  core.log.append(data.map((part, i) => ({ index: (firstIndex + i) as LogIndex, term, type: 'normal', data: part })))
+  core.log.append(
+    data.map((payload, i) => ({ index: (firstIndex + i) as LogIndex, term, type: 'normal', data: payload })),
+  )
   return firstIndex
 }
 

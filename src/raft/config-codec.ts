@@ -60,28 +60,29 @@ export function decodeConfig(bytes: Uint8Array): Result<Config> {
 export function decodeConfigEntry(
   bytes: Uint8Array,
 ): Result<{ readonly config: Config; readonly context: Uint8Array }> {
-  const bad = (why: string): Result<never> =>
+  const malformed = (why: string): Result<never> =>
     err(failure('protocol-error', `a Raft configuration of ${bytes.length} bytes is malformed: ${why}`))
-  if (bytes.length < 6) return bad('too short')
+  if (bytes.length < 6) return malformed('too short')
   const version = bytes[0] as number
   if (version > VERSION_WITH_LEVEL) {
     return err(failure('data-newer', `a Raft configuration has format ${version}; this version knows up to 2`))
   }
-  if (version === 0) return bad('version 0')
-  if ((bytes[1] as number) > 1) return bad(`flags ${bytes[1]}`)
+  if (version === 0) return malformed('version 0')
+  if ((bytes[1] as number) > 1) return malformed(`flags ${bytes[1]}`)
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const level = version === VERSION_WITH_LEVEL ? view.getUint16(2, true) : undefined
-  if (level === 0) return bad('level 0')
+  if (level === 0) return malformed('level 0')
   let offset = level === undefined ? 2 : 4
   const lists: MemberId[][] = []
   for (let i = 0; i < 4; i++) {
     const count = bytes[offset++]
-    if (count === undefined || count > MAX_MEMBERS || offset + count * 8 > bytes.length) return bad('a list is cut off')
+    if (count === undefined || count > MAX_MEMBERS || offset + count * 8 > bytes.length)
+      return malformed('a list is cut off')
     const list: MemberId[] = []
     for (let j = 0; j < count; j++) {
       const id = view.getBigUint64(offset, true)
       const last = list.at(-1)
-      if (id === 0n || (last !== undefined && id <= last)) return bad('ids are not ascending')
+      if (id === 0n || (last !== undefined && id <= last)) return malformed('ids are not ascending')
       list.push(memberId(id))
       offset += 8
     }

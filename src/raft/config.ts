@@ -9,7 +9,7 @@ function sorted(ids: Iterable<MemberId>): MemberId[] {
 }
 
 /** The `level` field of a configuration. Omitted for feature level 0, to keep the old encoding. */
-function leveled(level: number): Pick<Config, 'level'> {
+function withLevel(level: number): Pick<Config, 'level'> {
   return level > 0 ? { level } : {}
 }
 
@@ -38,7 +38,7 @@ export function enterChange(config: Config, change: ConfigChange): Result<Config
   const learners = sorted(change.learners)
   if (voters.length === 0) return refuse('a group needs at least one voter')
   if (learners.some((id) => voters.includes(id))) return refuse('a member cannot be voter and learner at once')
-  const level = leveled(Math.max(config.level ?? 0, change.level ?? 0))
+  const level = withLevel(Math.max(config.level ?? 0, change.level ?? 0))
   const added = voters.filter((id) => !config.voters.includes(id))
   const removed = config.voters.filter((id) => !voters.includes(id))
   if (added.length + removed.length <= 1 && !removed.some((id) => learners.includes(id))) {
@@ -63,6 +63,6 @@ export function leaveJointConfig(config: Config): Config {
     learners: sorted([...config.learners, ...config.learnersNext]),
     learnersNext: [],
     autoLeave: false,
-    ...leveled(config.level ?? 0),
+    ...withLevel(config.level ?? 0),
   }
 }

@@ -40,7 +40,7 @@ export type Core = {
   role: Role
   leader: MemberId | undefined
   /** When the leader was last heard. Vote requests are ignored for an election timeout afterwards. */
-  leaderHeardMs: number
+  leaderContactMs: number
   electionDeadline: number
   readonly votes: Map<MemberId, boolean>
   /** This server is campaigning because it rejected a pre-vote from a candidate with a shorter log. */
@@ -115,7 +115,7 @@ export function createCore(options: RaftOptions, start: RaftStart, now: number):
     applied,
     role: 'follower',
     leader: undefined,
-    leaderHeardMs: Number.NEGATIVE_INFINITY,
+    leaderContactMs: Number.NEGATIVE_INFINITY,
     electionDeadline: 0,
     votes: new Map(),
     isSubstituteCandidate: false,
@@ -160,8 +160,8 @@ export function createCore(options: RaftOptions, start: RaftStart, now: number):
 }
 
 export function resetElectionDeadline(core: Core): void {
-  const drawn = core.now + core.options.electionTimeoutMs * (1 + core.options.random())
-  core.electionDeadline = Math.max(drawn, core.leaseGrantedUntil)
+  const randomTimeoutMs = core.now + core.options.electionTimeoutMs * (1 + core.options.random())
+  core.electionDeadline = Math.max(randomTimeoutMs, core.leaseGrantedUntil)
 }
 
 export function message(core: Core, to: MemberId, body: MessageBody, term: Term = core.term): RaftMessage {

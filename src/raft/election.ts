@@ -52,10 +52,12 @@ export function campaign(core: Core, kind: 'preVote' | 'vote' | 'transfer'): voi
   // A request for a real vote is sent only after the new term and the log that it describes are durable. Otherwise a
   // candidate could crash, start an election in the same term with a shorter log, and count votes that were given to
   // the longer one.
-  const out = preVote ? core.messages : core.messagesAfterPersist
+  const request = preVote ? core.messages : core.messagesAfterPersist
   for (const peer of membersOf(core.log.config)) {
     if (peer === core.id || !isVoter(core.log.config, peer)) continue
-    out.push(message(core, peer, { type: 'vote', preVote, transfer: kind === 'transfer', lastIndex, lastTerm }, inTerm))
+    request.push(
+      message(core, peer, { type: 'vote', preVote, transfer: kind === 'transfer', lastIndex, lastTerm }, inTerm),
+    )
   }
   if (preVote) countVotes(core)
 }
@@ -97,17 +99,17 @@ export function ignoresVote(core: Core, received: MessageOf<'vote'>): boolean {
   if (received.transfer) return false
   if (hasGrantedLease(core)) return true
   if (!core.options.checkQuorum) return false
-  return core.role === 'leader' || core.now - core.leaderHeardMs < core.options.electionTimeoutMs
+  return core.role === 'leader' || core.now - core.leaderContactMs < core.options.electionTimeoutMs
 }
 
 export function onVote(core: Core, received: MessageOf<'vote'>): void {
   const { log } = core
-  const free = received.preVote
+  const canVote = received.preVote
     ? received.term > core.term
     : core.vote === received.from || (core.vote === undefined && core.leader === undefined)
   const upToDate =
     received.lastTerm > log.lastTerm || (received.lastTerm === log.lastTerm && received.lastIndex >= log.lastIndex)
-  const granted = free && upToDate
+  const granted = canVote && upToDate
   if (received.preVote) {
     // A granted pre-vote names the candidate's next term and commits this server to nothing. A refusal names this
     // server's term, which must be durable.
@@ -117,10 +119,10 @@ export function onVote(core: Core, received: MessageOf<'vote'>): void {
       { type: 'voteReply', preVote: true, granted },
       granted ? received.term : core.term,
     )
-    const out = granted || core.durableTerm >= core.term ? core.messages : core.messagesAfterPersist
-    out.push(reply)
+    const request = granted || core.durableTerm >= core.term ? core.messages : core.messagesAfterPersist
+    request.push(reply)
     if (granted) yieldToBetterCandidate(core, received)
-    else if (free) campaignAsSubstitute(core)
+    else if (canVote) campaignAsSubstitute(core)
     return
   }
   if (granted) {
@@ -175,12 +177,12 @@ export function onCampaign(core: Core): void {
 export function onLeaderLost(core: Core, stepMs: number): void {
   const { leader, log } = core
   if (leader === undefined) return
-  core.leaderHeardMs = Number.NEGATIVE_INFINITY
-  const place = log.config.voters.filter((voter) => voter !== leader).indexOf(core.id)
-  if (place < 0) return
+  core.leaderContactMs = Number.NEGATIVE_INFINITY
+  const rank = log.config.voters.filter((voter) => voter !== leader).indexOf(core.id)
+  if (rank < 0) return
   // Even the first follower to campaign waits briefly, so that the others have noticed the leader's loss too.
   const fromMs = Math.max(core.now, core.leaseGrantedUntil)
-  core.electionDeadline = Math.min(core.electionDeadline, fromMs + stepMs * (place + FIRST_STEP))
+  core.electionDeadline = Math.min(core.electionDeadline, fromMs + stepMs * (rank + FIRST_STEP))
 }
 
 /**

@@ -4,11 +4,11 @@ import { commitTo } from './commit.ts'
 import type { Core, MessageOf } from './core.ts'
 import { truncateLog, capOutstanding, sendOnceDurable, sendOnceTermIsDurable } from './core.ts'
 import { isGrantDurable, grantLease } from './leader-lease.ts'
-import { hearLeader } from './roles.ts'
+import { onLeaderContact } from './roles.ts'
 import type { Entry, RaftMessage } from './types.ts'
 
 export function onAppend(core: Core, received: MessageOf<'append'>): void {
-  hearLeader(core, received.from)
+  onLeaderContact(core, received.from)
   const { log } = core
   const through = logIndex(received.prevIndex + received.entries.length)
   if (received.prevIndex < core.commit) {
@@ -30,19 +30,19 @@ export function onAppend(core: Core, received: MessageOf<'append'>): void {
  */
 function acceptEntries(core: Core, entries: readonly Entry[]): void {
   const { log } = core
-  let fresh = 0
-  while (fresh < entries.length) {
-    const entry = entries[fresh] as Entry
+  let newEntries = 0
+  while (newEntries < entries.length) {
+    const entry = entries[newEntries] as Entry
     if (log.termAt(entry.index) !== entry.term) break
-    fresh++
+    newEntries++
   }
-  const first = entries[fresh]
+  const first = entries[newEntries]
   if (first === undefined) return
   if (first.index <= log.lastIndex) {
     invariant(first.index > core.commit, 'committed-never-cut', () => `entry ${first.index}, commit ${core.commit}`)
     truncateLog(core, logIndex(first.index - 1))
   }
-  log.append(fresh === 0 ? entries : entries.slice(fresh))
+  log.append(newEntries === 0 ? entries : entries.slice(newEntries))
 }
 
 /**
@@ -65,7 +65,8 @@ function reject(core: Core, received: MessageOf<'append'>): void {
 
 /** Acknowledges entries up to `index` once they are durable. Coalesces acknowledgements within a turn. */
 function acknowledge(core: Core, to: MemberId, index: LogIndex): void {
-  const out = index <= core.log.persisted && core.durableTerm >= core.term ? core.messages : core.messagesAfterPersist
+  const outbox =
+    index <= core.log.persisted && core.durableTerm >= core.term ? core.messages : core.messagesAfterPersist
   const reply: RaftMessage = {
     type: 'appendReply',
     from: core.id,
@@ -76,24 +77,25 @@ function acknowledge(core: Core, to: MemberId, index: LogIndex): void {
     hintIndex: 0 as LogIndex,
     hintTerm: makeTerm(0),
   }
-  const last = out.at(-1)
+  const last = outbox.at(-1)
   const covered =
     last?.type === 'appendReply' && last.to === to && last.term === core.term && !last.rejected && last.index <= index
-  if (covered) out[out.length - 1] = reply
-  else out.push(reply)
+  if (covered) outbox[outbox.length - 1] = reply
+  else outbox.push(reply)
 }
 
 export function onHeartbeat(core: Core, received: MessageOf<'heartbeat'>): void {
   const { from, round, promiseMs } = received
   const isLeaseRequested = promiseMs > 0
   if (isLeaseRequested) grantLease(core, promiseMs)
-  hearLeader(core, from)
+  onLeaderContact(core, from)
   commitTo(core, received.commit)
-  const isPromised = isLeaseRequested && isGrantDurable(core)
-  sendOnceTermIsDurable(core, from, { type: 'heartbeatReply', round, isPromised })
+  const isLeaseGranted = isLeaseRequested && isGrantDurable(core)
+  sendOnceTermIsDurable(core, from, { type: 'heartbeatReply', round, isPromised: isLeaseGranted })
   // The immediate heartbeat reply shows liveness even if the disk hangs; a second one grants the lease once that is
   // durable.
-  if (isLeaseRequested && !isPromised) sendOnceDurable(core, from, { type: 'heartbeatReply', round, isPromised: true })
+  if (isLeaseRequested && !isLeaseGranted)
+    sendOnceDurable(core, from, { type: 'heartbeatReply', round, isPromised: true })
 }
 
 /**
@@ -101,13 +103,13 @@ export function onHeartbeat(core: Core, received: MessageOf<'heartbeat'>): void 
  * matching check is needed.
  */
 export function onCommit(core: Core, received: MessageOf<'commit'>): void {
-  hearLeader(core, received.from)
+  onLeaderContact(core, received.from)
   commitTo(core, received.commit)
 }
 
 /** Installs a snapshot, which the replica has already staged, if it is ahead of this server's commit index. */
 export function onSnapshot(core: Core, received: MessageOf<'snapshot'>): void {
-  hearLeader(core, received.from)
+  onLeaderContact(core, received.from)
   const { meta } = received
   const { log } = core
   if (meta.index > core.commit) {
@@ -120,9 +122,9 @@ export function onSnapshot(core: Core, received: MessageOf<'snapshot'>): void {
 }
 
 function install(core: Core, meta: MessageOf<'snapshot'>['meta']): void {
-  const kept = core.commit
-  core.log.reset(meta, kept)
-  capOutstanding(core, kept)
+  const isLogRetained = core.commit
+  core.log.reset(meta, isLogRetained)
+  capOutstanding(core, isLogRetained)
   core.commit = meta.index
   core.applied = meta.index
   core.handedLast = meta.index

@@ -14,8 +14,8 @@ import { reachedByQuorum } from './quorum.ts'
 const RENEW_FOR_TIMEOUTS = 10
 
 /** The lease duration that the next heartbeat requests, or 0 for none. */
-export function leaseToRequestMs({ now, leaseWantedUntil: promisesWantedUntil, options }: Core): number {
-  return now < promisesWantedUntil ? Math.ceil(options.electionTimeoutMs) : 0
+export function leaseToRequestMs({ now, leaseWantedUntil, options }: Core): number {
+  return now < leaseWantedUntil ? Math.ceil(options.electionTimeoutMs) : 0
 }
 
 /** Grants the leader a lease: no voting or campaigning for `durationMs`. */
@@ -24,7 +24,7 @@ export function grantLease(core: Core, durationMs: number): void {
   core.leaseGrantedUntil = Math.max(core.leaseGrantedUntil, core.now + durationMs)
 }
 
-export const hasGrantedLease = ({ now, leaseGrantedUntil: promisedUntil }: Core): boolean => now < promisedUntil
+export const hasGrantedLease = ({ now, leaseGrantedUntil: grantedUntil }: Core): boolean => now < grantedUntil
 
 /** The duration of the longest unexpired lease grant, or 0. Persisted, so that a restarted server waits it out. */
 export function activeGrantMs(core: Core): number {

@@ -70,5 +70,5 @@ test('pending reads are bounded, whether or not their round has started', () => 
   assert.equal(reads.confirm(1).length, MAX_READS / 2 + 1)
   assert.ok(reads.request(ONE, MAX_READS))
   assert.equal(reads.drain().length, MAX_READS / 2)
-  assert.equal(reads.hasAsked(), false)
+  assert.equal(reads.hasRequested(), false)
 })

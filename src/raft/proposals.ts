@@ -27,7 +27,7 @@ export function propose(core: Core, data: readonly Uint8Array[]): Result<Propose
   const refused = refusal(core)
   if (refused !== undefined) return err(refused)
   let sizeBytes = 0
-  for (const part of data) sizeBytes += part.length + ENTRY_OVERHEAD_BYTES
+  for (const payload of data) sizeBytes += payload.length + ENTRY_OVERHEAD_BYTES
   const { uncommittedBytes, options, term } = core
   if (uncommittedBytes > 0 && uncommittedBytes + sizeBytes > options.maxUncommittedBytes) {
     return err(
@@ -66,7 +66,11 @@ export function leaveJoint(core: Core): Result<Proposed> {
   )
 }
 
-function proposeConfig(core: Core, make: (config: Config) => Result<Config>, context?: Uint8Array): Result<Proposed> {
+function proposeConfig(
+  core: Core,
+  makeConfig: (config: Config) => Result<Config>,
+  context?: Uint8Array,
+): Result<Proposed> {
   const refused = refusal(core)
   if (refused !== undefined) return err(refused)
   const { log, term } = core
@@ -78,7 +82,7 @@ function proposeConfig(core: Core, make: (config: Config) => Result<Config>, con
   if (log.termAt(core.commit) !== term) {
     return err(failure('config-change-refused', 'this leader has not committed anything in its term yet'))
   }
-  const config = make(log.config)
+  const config = makeConfig(log.config)
   if (!config.ok) return config
   return ok({ firstIndex: appendConfig(core, config.value, context), term })
 }

@@ -10,9 +10,9 @@ function tallyVoters(voters: readonly MemberId[], vote: (id: MemberId) => boolea
   let yes = 0
   let no = 0
   for (const id of voters) {
-    const answer = vote(id)
-    if (answer === true) yes++
-    else if (answer === false) no++
+    const response = vote(id)
+    if (response === true) yes++
+    else if (response === false) no++
   }
   const majority = Math.floor(voters.length / 2) + 1
   if (yes >= majority) return 'won'

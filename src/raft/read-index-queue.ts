@@ -15,7 +15,7 @@ export const MAX_READS = 10_000
 export interface LeaderReads {
   /** The number of the newest heartbeat round sent. */
   readonly round: number
-  hasAsked(): boolean
+  hasRequested(): boolean
   /** The heartbeat round that confirms the oldest waiting read, or undefined if no read waits. */
   oldestRound(): number | undefined
   /** Queues a ReadIndex request. Returns false if `MAX_READS` are already waiting. */
@@ -51,7 +51,7 @@ export function createLeaderReads(keepMs: number): LeaderReads {
   let firstSent = 1
   const reads: Writable<LeaderReads> = {
     round: 0,
-    hasAsked: () => requested.length > 0,
+    hasRequested: () => requested.length > 0,
     oldestRound: () => pending[0]?.round,
     request(from, context) {
       if (requested.length + pending.length >= MAX_READS) return false
@@ -74,10 +74,10 @@ export function createLeaderReads(keepMs: number): LeaderReads {
       sent.push(requestsLease ? now : Number.NEGATIVE_INFINITY)
       return reads.round
     },
-    ack(from, answered, isPromised) {
-      if (answered > reads.round) return
-      if (answered > (acked.get(from) ?? 0)) acked.set(from, answered)
-      const sentMs = isPromised ? sent[answered - firstSent] : undefined
+    ack(from, ackedRound, isPromised) {
+      if (ackedRound > reads.round) return
+      if (ackedRound > (acked.get(from) ?? 0)) acked.set(from, ackedRound)
+      const sentMs = isPromised ? sent[ackedRound - firstSent] : undefined
       if (sentMs !== undefined && sentMs > reads.leaseGrantedAt(from)) grantedMs.set(from, sentMs)
     },
     ackedBy: (id) => acked.get(id) ?? 0,

@@ -16,7 +16,7 @@ const MAX_FORWARDED = 1024
  * The share of a heartbeat interval that a minimal quorum gets to confirm ReadIndex reads, before all followers are
  * asked.
  */
-const ASK_ALL_AFTER = 0.1
+const CONFIRM_WITH_ALL_AFTER = 0.1
 
 type Reader = { readonly from: MemberId; readonly context: number }
 
@@ -96,7 +96,7 @@ function releaseRead(core: Core, { from, context }: Reader, index: LogIndex): vo
 /** Starts the reads that were requested since the last Ready. One round of heartbeats serves them all. */
 export function startReads(core: Core): void {
   const { reads } = core
-  if (reads === undefined || !reads.hasAsked() || !hasCommittedInTerm(core)) return
+  if (reads === undefined || !reads.hasRequested() || !hasCommittedInTerm(core)) return
   reads.begin(core.commit)
   confirmWithQuorum(core)
   confirmReads(core)
@@ -111,22 +111,22 @@ function confirmWithQuorum(core: Core): void {
   const { voters, votersOutgoing } = core.log.config
   if (reads === undefined) return
   const needed = Math.floor(voters.length / 2) + (voters.includes(core.id) ? 0 : 1)
-  const heard: Progress[] = []
+  const responsive: Progress[] = []
   for (const peer of progress.values())
-    if (core.now - peer.heardMs < options.electionTimeoutMs && voters.includes(peer.id)) heard.push(peer)
-  if (votersOutgoing.length > 0 || heard.length <= needed) {
+    if (core.now - peer.heardMs < options.electionTimeoutMs && voters.includes(peer.id)) responsive.push(peer)
+  if (votersOutgoing.length > 0 || responsive.length <= needed) {
     broadcastHeartbeat(core)
     return
   }
-  heard.sort((a, b) => b.heardMs - a.heardMs)
-  sendHeartbeats(core, reads, heard.slice(0, needed))
-  const deadline = core.now + options.heartbeatIntervalMs * ASK_ALL_AFTER
+  responsive.sort((a, b) => b.heardMs - a.heardMs)
+  sendHeartbeats(core, reads, responsive.slice(0, needed))
+  const deadline = core.now + options.heartbeatIntervalMs * CONFIRM_WITH_ALL_AFTER
   if (core.readsDeadline > deadline) watchReads(core, reads.round)
 }
 
 /** Sets the deadline at which reads still waiting on `round` or earlier trigger a heartbeat to all followers. */
 function watchReads(core: Core, round: number): void {
-  core.readsDeadline = core.now + core.options.heartbeatIntervalMs * ASK_ALL_AFTER
+  core.readsDeadline = core.now + core.options.heartbeatIntervalMs * CONFIRM_WITH_ALL_AFTER
   core.readsWatched = round
 }
 

@@ -41,9 +41,9 @@ function leaveLeadership(core: Core): void {
 }
 
 /** Records contact from the current term's leader (append, heartbeat or snapshot), and resets the election timer. */
-export function hearLeader(core: Core, from: MemberId): void {
+export function onLeaderContact(core: Core, from: MemberId): void {
   invariant(core.role !== 'leader', 'one-leader-per-term', () => `term ${core.term}: ${core.id} and ${from}`)
-  core.leaderHeardMs = core.now
+  core.leaderContactMs = core.now
   if (core.role !== 'follower' || core.leader !== from) becomeFollower(core, core.term, from)
   else resetElectionDeadline(core)
 }

@@ -20,8 +20,8 @@ export interface AvailableServices {
    */
   servicesOf(
     server: Pick<Server, 'requests'>,
-    copy: AvailableReplica,
-    login: UnaryHandler | undefined,
+    replica: AvailableReplica,
+    authenticate: UnaryHandler | undefined,
   ): Pick<Services, 'unary'> & { readonly streaming: ReadonlyMap<string, StreamHandler> }
   /** Closes all streams at shutdown. */
   stop(): void
@@ -33,22 +33,22 @@ export function createAvailableServices(world: World, { tokenClock }: Pick<Serve
   const pulls = createDevicePulls(world, tokenClock)
   const wallMs = (): number => world.clock.wallMs()
   return {
-    servicesOf({ requests }, copy, login) {
+    servicesOf({ requests }, replica, authenticate) {
       const users = createValueUsers({
         users: requests.users,
-        refusalOf: copy.refusalOf,
-        isCutOff: () => requests.status().leader === undefined,
+        refusalOf: replica.refusalOf,
+        isLeaderless: () => requests.status().leader === undefined,
       })
       return {
         unary: new Map([
-          ...guardedValues(users, availableHandlers(copy, wallMs)),
-          ...offlineHandlers(copy, users, tokenClock),
-          ...(login === undefined ? [] : [[AUTHENTICATE_PATH, login] as const]),
+          ...guardedValues(users, availableHandlers(replica, wallMs)),
+          ...offlineHandlers(replica, users, tokenClock),
+          ...(authenticate === undefined ? [] : [[AUTHENTICATE_PATH, authenticate] as const]),
         ]),
         streaming: new Map([
-          [AVAILABLE_PATHS.watch, watches.handler(copy, users)],
-          [AVAILABLE_PATHS.exchange, exchanges.handler(copy, users)],
-          [DEVICE_PATHS.pull, pulls.handler(copy, users)],
+          [AVAILABLE_PATHS.watch, watches.handler(replica, users)],
+          [AVAILABLE_PATHS.exchange, exchanges.handler(replica, users)],
+          [DEVICE_PATHS.pull, pulls.handler(replica, users)],
         ]),
       }
     },

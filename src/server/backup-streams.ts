@@ -16,7 +16,7 @@ export function backupStreams(
   world: World,
   { requests, spaces }: Server,
   routes: Pick<SpaceServices, 'streaming'>,
-  others: ReadonlyMap<string, StreamHandler>,
+  handlers: ReadonlyMap<string, StreamHandler>,
 ): ReadonlyMap<string, StreamHandler> {
   const snapshot: StreamHandler = (call) => {
     const metadata = new Map([
@@ -28,7 +28,7 @@ export function backupStreams(
     return handler(overrideStream(call, metadata))
   }
   return new Map(
-    Array.from([...others, [OBJECT_BACKUP_PATHS.snapshot, snapshot] as const], ([path, handler]) => [
+    Array.from([...handlers, [OBJECT_BACKUP_PATHS.snapshot, snapshot] as const], ([path, handler]) => [
       path,
       guardedStream(path, { world, requests }, handler),
     ]),

@@ -7,7 +7,7 @@ clusterTest('a pooled connection closes when idle, but not while it is borrowed'
   const { address } = await it.leader()
   const process = simulation.process('forwarder')
   const pool = createPool(process.world, {}, new Uint8Array(32), () => false)
-  const { connection, release } = pool.lineTo(address)
+  const { connection, release } = pool.borrow(address)
   await simulation.call((done) => connection.ensureHandshake(process.world.clock.monotonicMs() + 1_000, done))
   await simulation.sleep(125_000)
   assert.equal(process.held().connections, 1)

@@ -26,27 +26,32 @@ export type BorrowedConnection = {
 }
 
 export interface Pool {
-  lineTo(address: Address): BorrowedConnection
+  borrow(address: Address): BorrowedConnection
   close(): void
 }
 
-type Counted = { readonly connection: ServerConnection; readonly hasSums: boolean; calls: number; isUsed: boolean }
+type PooledConnection = {
+  readonly connection: ServerConnection
+  readonly hasChecksums: boolean
+  calls: number
+  isUsed: boolean
+}
 
 /** Adds the members' token to every call, as a peer URL requires (`peer-port.ts`). */
 export function asMember(connection: ServerConnection, clusterKey: Uint8Array): ServerConnection {
   const token = memberToken(clusterKey)
-  const signed = (metadata: Metadata): Metadata => new Map(metadata).set(MEMBER_METADATA, token)
+  const withToken = (metadata: Metadata): Metadata => new Map(metadata).set(MEMBER_METADATA, token)
   return {
     ...connection,
-    call(asked, done) {
-      const metadata: typeof asked.metadata = (server) => {
-        const own = asked.metadata(server)
-        return own && signed(own)
+    call(request, done) {
+      const metadata: typeof request.metadata = (server) => {
+        const original = request.metadata(server)
+        return original && withToken(original)
       }
-      return connection.call({ ...asked, metadata }, done)
+      return connection.call({ ...request, metadata }, done)
     },
-    stream: (asked, opened, handlers) =>
-      connection.stream({ ...asked, metadata: signed(asked.metadata) }, opened, handlers),
+    stream: (request, opened, handlers) =>
+      connection.stream({ ...request, metadata: withToken(request.metadata) }, opened, handlers),
   }
 }
 
@@ -54,59 +59,61 @@ export function createPool(
   world: World,
   options: Pick<ServerOptions, 'tls' | 'peerTls' | 'listeners'>,
   clusterKey: Uint8Array,
-  knowsSums: () => boolean,
+  supportsChecksums: () => boolean,
 ): Pool {
   const tls = peerTlsOf(options)
-  const servers = new Map<Address, Counted[]>()
-  const summed = withChecksummedDials(world)
-  let areSumsKnown = false
+  const servers = new Map<Address, PooledConnection[]>()
+  const checksummedWorld = withChecksummedDials(world)
+  let areChecksumsSupported = false
   let isClosed = false
   /**
    * Whether new connections should use checksums. Support is cached, because the cluster feature level never decreases.
    */
-  const wantsSums = (): boolean => tls === undefined && (areSumsKnown ||= knowsSums())
+  const shouldUseChecksums = (): boolean => tls === undefined && (areChecksumsSupported ||= supportsChecksums())
 
-  let sweep: Timer | undefined
+  let idleTimer: Timer | undefined
   const closeIdle = (): void => {
-    for (const [address, known] of servers) {
-      const kept = known.filter(({ isUsed, calls }) => isUsed || calls > 0)
-      for (const one of known) {
-        if (!kept.includes(one)) one.connection.close()
-        one.isUsed = one.calls > 0
+    for (const [address, connections] of servers) {
+      const active = connections.filter(({ isUsed, calls }) => isUsed || calls > 0)
+      for (const entry of connections) {
+        if (!active.includes(entry)) entry.connection.close()
+        entry.isUsed = entry.calls > 0
       }
-      if (kept.length === 0) servers.delete(address)
-      else servers.set(address, kept)
+      if (active.length === 0) servers.delete(address)
+      else servers.set(address, active)
     }
-    sweep = servers.size === 0 ? undefined : world.clock.setTimer(IDLE_MS, closeIdle)
+    idleTimer = servers.size === 0 ? undefined : world.clock.setTimer(IDLE_MS, closeIdle)
   }
 
-  const connect = (address: Address, others: Counted[]): Counted => {
-    const hasSums = wantsSums()
-    const plain = createServerConnection(hasSums ? summed : world, address, tls, DIAL_MS)
+  const connect = (address: Address, siblings: PooledConnection[]): PooledConnection => {
+    const hasChecksums = shouldUseChecksums()
+    const plain = createServerConnection(hasChecksums ? checksummedWorld : world, address, tls, DIAL_MS)
     const connection = options.listeners?.peers === undefined ? plain : asMember(plain, clusterKey)
-    const added = { connection, hasSums, calls: 0, isUsed: true }
-    others.push(added)
+    const added = { connection, hasChecksums: hasChecksums, calls: 0, isUsed: true }
+    siblings.push(added)
     return added
   }
 
   return {
-    lineTo(address) {
-      const hasSums = wantsSums()
-      const known = (servers.get(address) ?? []).filter((one) => {
-        const isOver = one.hasSums !== hasSums && one.calls === 0
-        if (isOver) one.connection.close()
-        return !isOver
+    borrow(address) {
+      const hasChecksums = shouldUseChecksums()
+      const connections = (servers.get(address) ?? []).filter((entry) => {
+        const isOutdated = entry.hasChecksums !== hasChecksums && entry.calls === 0
+        if (isOutdated) entry.connection.close()
+        return !isOutdated
       })
-      servers.set(address, known)
-      const counted = known.find((one) => one.hasSums === hasSums && one.calls < MAX_CALLS) ?? connect(address, known)
-      counted.calls++
-      counted.isUsed = true
-      if (!isClosed) sweep ??= world.clock.setTimer(IDLE_MS, closeIdle)
-      return { connection: counted.connection, release: () => void counted.calls-- }
+      servers.set(address, connections)
+      const pooled =
+        connections.find((entry) => entry.hasChecksums === hasChecksums && entry.calls < MAX_CALLS) ??
+        connect(address, connections)
+      pooled.calls++
+      pooled.isUsed = true
+      if (!isClosed) idleTimer ??= world.clock.setTimer(IDLE_MS, closeIdle)
+      return { connection: pooled.connection, release: () => void pooled.calls-- }
     },
     close() {
       isClosed = true
-      sweep?.cancel()
+      idleTimer?.cancel()
       for (const { connection } of Array.from(servers.values()).flat()) connection.close()
     },
   }

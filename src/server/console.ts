@@ -11,9 +11,9 @@ import { memberAddresses } from './known-hosts.ts'
 /** A page's static files, by base name. */
 export type PageFiles = ReadonlyMap<string, Uint8Array>
 
-const FOLDER = '/console/'
-const TEXT = 'text/plain; charset=utf-8'
-const TYPES: Readonly<Record<string, string>> = {
+const CONSOLE_PATH = '/console/'
+const PLAIN_TEXT = 'text/plain; charset=utf-8'
+const CONTENT_TYPES: Readonly<Record<string, string>> = {
   html: 'text/html; charset=utf-8',
   js: 'text/javascript; charset=utf-8',
   css: 'text/css; charset=utf-8',
@@ -23,7 +23,7 @@ const TYPES: Readonly<Record<string, string>> = {
   woff2: 'font/woff2',
 }
 
-const OPEN_TO_ALL =
+const UNPROTECTED_CONSOLE =
   'The console is off, because this server is reachable from other machines and has no authentication. Enable it (skein user add root, then skein auth enable), require client certificates (--client-cert-auth), or start the server with --console if its network is trusted.'
 
 /**
@@ -37,7 +37,7 @@ export function consoleOf(
 ): ConsolePage {
   const isGuarded = isLoopback(options.listen) || tls?.requestClientCert === true || options.console === true
   const refusal = (): string | undefined =>
-    isGuarded || requests.users.refusal('user', { metadata: new Map() }) !== undefined ? undefined : OPEN_TO_ALL
+    isGuarded || requests.users.refusal('user', { metadata: new Map() }) !== undefined ? undefined : UNPROTECTED_CONSOLE
   const addresses = (): readonly Address[] => memberAddresses(requests)
 
   return {
@@ -47,11 +47,11 @@ export function consoleOf(
       // console.
       if (path === '/' && fields.get('accept')?.includes('text/html') !== true) return undefined
       // A relative redirect also works behind a proxy with a path prefix.
-      if (!path.startsWith(FOLDER))
-        return { status: 303, contentType: TEXT, body: EMPTY, fields: [['location', 'console/']] }
+      if (!path.startsWith(CONSOLE_PATH))
+        return { status: 303, contentType: PLAIN_TEXT, body: EMPTY, fields: [['location', 'console/']] }
       const why = refusal()
-      if (why !== undefined) return { status: 403, contentType: TEXT, body: utf8(`${why}\n`) }
-      return pageFile(files, path.slice(FOLDER.length), addresses(), tls === undefined ? 'ws' : 'wss')
+      if (why !== undefined) return { status: 403, contentType: PLAIN_TEXT, body: utf8(`${why}\n`) }
+      return pageFile(files, path.slice(CONSOLE_PATH.length), addresses(), tls === undefined ? 'ws' : 'wss')
     },
     refusal,
     addresses,
@@ -67,13 +67,13 @@ export function pageFile(
   scheme: 'ws' | 'wss',
 ): HttpResponse | undefined {
   const file = name === '' ? 'index.html' : name
-  const found = files.get(file)
-  const contentType = TYPES[file.replace(/^.*\./, '')]
-  if (found === undefined || contentType === undefined) return undefined
+  const content = files.get(file)
+  const contentType = CONTENT_TYPES[file.replace(/^.*\./, '')]
+  if (content === undefined || contentType === undefined) return undefined
   // Member addresses are user input. Allow only plain ones: `;` would inject into the CSP, and `"` into the HTML.
-  const plain = servers.filter((one) => /^(?:\[[\da-f:.]+\]|[\w.-]+):\d+$/i.test(one))
-  const body = file === 'index.html' ? embedServers(plain, found) : found
-  const fields = headersFor(plain, scheme)
+  const safeAddresses = servers.filter((address) => /^(?:\[[\da-f:.]+\]|[\w.-]+):\d+$/i.test(address))
+  const body = file === 'index.html' ? embedServers(safeAddresses, content) : content
+  const fields = headersFor(safeAddresses, scheme)
   return { status: 200, contentType, body, fields: [...fields, ['etag', etagOf(body, fields)]] }
 }
 
@@ -97,7 +97,7 @@ function headersFor(servers: readonly Address[], scheme: 'ws' | 'wss'): NonNulla
     "style-src 'self'",
     "img-src 'self'",
     "font-src 'self'",
-    `connect-src ${["'self'", ...servers.map((one) => `${scheme}://${one}`)].join(' ')}`,
+    `connect-src ${["'self'", ...servers.map((address) => `${scheme}://${address}`)].join(' ')}`,
     "frame-ancestors 'none'",
     "base-uri 'none'",
     "form-action 'none'",

@@ -25,7 +25,7 @@ import type { SpaceServices } from './space-lookup.ts'
 import { PAUSE_MS, routeStream } from './stream-route.ts'
 
 /** The calls that concern only this server or the metadata. Any other call is forwarded. */
-const ANSWERED_HERE: ReadonlySet<string> = new Set([
+const LOCAL_PATHS: ReadonlySet<string> = new Set([
   AUTHENTICATE_PATH,
   DESCRIBE_PATH,
   FINISH_UPGRADE_PATH,
@@ -51,7 +51,7 @@ const NO_HOME_SERVER = failure(
 export type DefaultRoutesContext = {
   readonly world: World
   readonly server: Pick<Server, 'spaces' | 'homeServers' | 'hasPartialView'>
-  readonly passOn: Forwarder
+  readonly forwarder: Forwarder
 }
 
 /** A shard passes calls about its users on to `default`, so the metadata may name another space. */
@@ -63,7 +63,7 @@ const metadataFor = ({ spaces }: Pick<Server, 'spaces'>, call: Pick<Call, 'metad
  * shards. If none answers, it lists what it knows.
  */
 export function routeLists(
-  { world, server, passOn }: DefaultRoutesContext,
+  { world, server, forwarder }: DefaultRoutesContext,
   handlers: ReadonlyMap<string, UnaryHandler>,
 ): ReadonlyMap<string, UnaryHandler> {
   const routed =
@@ -73,20 +73,23 @@ export function routeLists(
       const nowMs = world.clock.monotonicMs()
       const untilMs = nowMs + Math.min(LIST_TIMEOUT_MS, (call.deadlineMs - nowMs) / 2)
       const servers = server.homeServers()?.slice(0, 1) ?? []
-      const here = (): void => handler(message, call)
+      const serveLocally = (): void => handler(message, call)
       const metadata = metadataFor(server, call)
-      return passOn.unary({ path, servers, message, metadata, untilMs, call: overrideCall(call, { fail: here }) }, here)
+      return forwarder.unary(
+        { path, servers, message, metadata, untilMs, call: overrideCall(call, { fail: serveLocally }) },
+        serveLocally,
+      )
     }
   const isList = (path: string): boolean => path === SPACE_PATHS.list || path === SPACE_PATHS.parts
   return new Map(Array.from(handlers, ([path, handler]) => [path, isList(path) ? routed(path, handler) : handler]))
 }
 
 /** Wraps the services of `default` on a data server. They serve locally again if it becomes a home server. */
-export function routeDefault({ world, server, passOn }: DefaultRoutesContext, local: SpaceServices): SpaceServices {
+export function routeDefault({ world, server, forwarder }: DefaultRoutesContext, local: SpaceServices): SpaceServices {
   if (server.homeServers() === undefined) return local
-  const open = new Set<() => void>()
+  const openStreams = new Set<() => void>()
   const nowMs = (): number => world.clock.monotonicMs()
-  const untilOf = (deadlineMs: number): number => Math.min(deadlineMs, nowMs() + ROUTE_TIMEOUT_MS)
+  const routeDeadlineOf = (deadlineMs: number): number => Math.min(deadlineMs, nowMs() + ROUTE_TIMEOUT_MS)
   const metadataOf = (call: Pick<Call, 'metadata' | 'commonName'>): Metadata => metadataFor(server, call)
   const wasForwarded = ({ metadata }: Pick<Call, 'metadata'>): boolean =>
     metadata.has(FORWARDED_METADATA) && (metadata.get(SPACE_METADATA) ?? 'default') === 'default'
@@ -103,33 +106,33 @@ export function routeDefault({ world, server, passOn }: DefaultRoutesContext, lo
       if (servers === undefined) return handler(message, call)
       if (wasForwarded(call)) return call.fail(toStatus(NO_REPLICA))
       const forwarded = { path, servers, message, metadata: metadataOf(call), untilMs }
-      return passOn.unary({ ...forwarded, call: changesUsers ? afterRefresh(call) : call }, () => {
+      return forwarder.unary({ ...forwarded, call: changesUsers ? afterRefresh(call) : call }, () => {
         if (nowMs() + PAUSE_MS >= untilMs) return call.fail(toStatus(NO_HOME_SERVER))
         return void world.clock.setTimer(PAUSE_MS, () => route(message, call, untilMs))
       })
     }
-    return ANSWERED_HERE.has(path) ? handler : (message, call) => route(message, call, untilOf(call.deadlineMs))
+    return LOCAL_PATHS.has(path) ? handler : (message, call) => route(message, call, routeDeadlineOf(call.deadlineMs))
   }
 
   const streaming =
     (path: string, serve: StreamHandler): StreamHandler =>
     (call) => {
       if (server.homeServers() === undefined) return serve(call)
-      const untilMs = untilOf(call.deadlineMs)
+      const untilMs = routeDeadlineOf(call.deadlineMs)
       return routeStream({
         world,
         call,
         untilMs,
-        open,
-        look(decided) {
+        openStreams,
+        resolve(decided) {
           const servers = server.homeServers()
           if (servers === undefined) return decided({ type: 'here', serve })
           return decided(wasForwarded(call) ? { type: 'refused', why: NO_REPLICA } : { type: 'elsewhere', servers })
         },
-        rank: (servers) => passOn.rank(servers),
-        passTo: (address, opened, ends) =>
-          passOn.stream({ path, server: address, metadata: metadataOf(call), untilMs }, opened, ends),
-        nobody: () => NO_HOME_SERVER,
+        rank: (servers) => forwarder.rank(servers),
+        forwardTo: (address, opened, callbacks) =>
+          forwarder.stream({ path, server: address, metadata: metadataOf(call), untilMs }, opened, callbacks),
+        unreachableError: () => NO_HOME_SERVER,
       })
     }
 
@@ -138,7 +141,7 @@ export function routeDefault({ world, server, passOn }: DefaultRoutesContext, lo
     streaming: new Map(Array.from(local.streaming, ([path, handler]) => [path, streaming(path, handler)])),
     stop() {
       local.stop()
-      for (const end of Array.from(open)) end()
+      for (const closeStream of Array.from(openStreams)) closeStream()
     },
   }
 }

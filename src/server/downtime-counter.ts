@@ -11,21 +11,21 @@ const SETTLED_MS = 60_000
 
 export function startDowntimeCounter({
   tasks,
-  days,
-  jobs,
-  remembered,
+  dailyDowntime: days,
+  jobCounts: jobs,
+  historyView: remembered,
   hasPartialView,
-}: Pick<Server, 'tasks' | 'days' | 'jobs' | 'remembered' | 'hasPartialView'>): void {
+}: Pick<Server, 'tasks' | 'dailyDowntime' | 'jobCounts' | 'historyView' | 'hasPartialView'>): void {
   /** Cursor into the event history, up to which all outages have been counted. */
-  let mark: string | undefined
+  let countedCursor: string | undefined
   tasks.begin({
     name: 'count-outages',
     everyMs: COUNT_MS,
     step(ended) {
-      const { mark: newest, nowMs, ...known } = remembered()
-      if (newest !== mark) jobs.keepOnly(new Set(known.spaces.keys()))
-      if (newest !== mark && !hasPartialView() && days.isReady())
-        mark = count({ ...known, fromMs: 0, toMs: nowMs }, days) ? newest : undefined
+      const { mark: newestCursor, nowMs, ...view } = remembered()
+      if (newestCursor !== countedCursor) jobs.keepOnly(new Set(view.spaces.keys()))
+      if (newestCursor !== countedCursor && !hasPartialView() && days.isReady())
+        countedCursor = countOutages({ ...view, fromMs: 0, toMs: nowMs }, days) ? newestCursor : undefined
       return ended()
     },
   })
@@ -35,20 +35,20 @@ export function startDowntimeCounter({
  * Adds outages that ended at least `SETTLED_MS` ago to the daily downtime totals. Returns false if newer ones remain to
  * be counted.
  */
-function count(eventHistory: ClusterHistory, days: Server['days']): boolean {
-  const { outages, leaderships: reigns } = incidentReportOf(eventHistory)
+function countOutages(eventHistory: ClusterHistory, days: Server['dailyDowntime']): boolean {
+  const { outages, leaderships } = incidentReportOf(eventHistory)
   days.keepOnly(new Set(eventHistory.spaces.keys()))
-  const fresh = new Map(
+  const untrackedSinceMs = new Map(
     Array.from(eventHistory.spaces.keys()).flatMap((space) =>
       days.has(space) ? [] : [[space, eventHistory.toMs] as const],
     ),
   )
-  if (fresh.size > 0)
-    for (const { spaces, fromMs } of reigns)
-      for (const space of spaces) if ((fresh.get(space) ?? 0) > fromMs) fresh.set(space, fromMs)
-  for (const [space, sinceMs] of fresh) days.begin(space, sinceMs)
+  if (untrackedSinceMs.size > 0)
+    for (const { spaces, fromMs } of leaderships)
+      for (const space of spaces) if ((untrackedSinceMs.get(space) ?? 0) > fromMs) untrackedSinceMs.set(space, fromMs)
+  for (const [space, sinceMs] of untrackedSinceMs) days.begin(space, sinceMs)
   const settledMs = eventHistory.toMs - SETTLED_MS
-  const gaps = outages.flatMap((outage) => outage.gaps).toSorted((one, other) => (one.toMs ?? 0) - (other.toMs ?? 0))
+  const gaps = outages.flatMap((outage) => outage.gaps).toSorted((a, b) => (a.toMs ?? 0) - (b.toMs ?? 0))
   for (const { spaces, fromMs, toMs = Infinity } of gaps)
     if (toMs <= settledMs) for (const space of spaces) days.add(space, fromMs, toMs)
   return gaps.every(({ toMs = 0 }) => toMs <= settledMs)

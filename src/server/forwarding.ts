@@ -44,90 +44,96 @@ type ForwardedCall = { readonly path: string; readonly metadata: Metadata; reado
 export interface Forwarder extends Pick<UnresponsiveServers, 'rank'> {
   /** Forwards a unary call, trying the servers as `rank` orders them. Calls `onNoReplica` if none has a replica. */
   unary(
-    asked: ForwardedCall & { readonly call: Call; readonly message: Uint8Array; readonly servers: readonly Address[] },
+    request: ForwardedCall & {
+      readonly call: Call
+      readonly message: Uint8Array
+      readonly servers: readonly Address[]
+    },
     onNoReplica: () => void,
   ): void
   /** Opens a stream to one server. Returns a cancel function. */
   stream(
-    asked: ForwardedCall & { readonly server: Address },
+    request: ForwardedCall & { readonly server: Address },
     opened: (stream: OpenStream) => void,
-    ends: ForwardCallbacks,
+    callbacks: ForwardCallbacks,
   ): () => void
   close(): void
 }
 
 export function createForwarder(clock: Clock, pool: Pool, traffic: Pick<Traffic, 'relay' | 'send'>): Forwarder {
-  const marked = (metadata: Metadata): Metadata => new Map([...metadata, [FORWARDED_METADATA, '1']])
+  const markForwarded = (metadata: Metadata): Metadata => new Map([...metadata, [FORWARDED_METADATA, '1']])
   const unresponsive = trackUnresponsiveServers(clock, pool)
 
   const forwarder: Forwarder = {
     rank: (servers) => unresponsive.rank(servers),
-    unary({ path, servers: candidates, message, call, metadata: given, untilMs }, onNoReplica) {
+    unary({ path, servers: candidates, message, call, metadata: callerMetadata, untilMs }, onNoReplica) {
       const servers = unresponsive.rank(candidates)
       const mayRelay = path === RANGE_PATH && call.respondInSlices !== undefined
-      const metadata = marked(mayRelay ? new Map([...given, [RELAY_METADATA, '1']]) : given)
+      const metadata = markForwarded(mayRelay ? new Map([...callerMetadata, [RELAY_METADATA, '1']]) : callerMetadata)
       const effect = CALL_EFFECTS.get(path)
       const isRead = effect === 'read'
-      const isRepeatable = isRead || (effect === 'session' && call.metadata.has('skein-session'))
+      const isRetryable = isRead || (effect === 'session' && call.metadata.has('skein-session'))
       /**
        * The status to return if no server succeeds. Set once a write may have taken effect, since a later rejection
        * says nothing about that attempt.
        */
-      let open: GrpcStatus | undefined
-      const ask = (at: number): void => {
-        const server = servers[at]
+      let pendingStatus: GrpcStatus | undefined
+      const tryServer = (index: number): void => {
+        const server = servers[index]
         if (call.cancelled) return
-        if (server === undefined) return open === undefined ? onNoReplica() : call.fail(open)
+        if (server === undefined) return pendingStatus === undefined ? onNoReplica() : call.fail(pendingStatus)
         traffic.relay(message.length)
-        const { connection, release } = pool.lineTo(server)
-        connection.call({ path, metadata: () => metadata, message, deadlineMs: untilMs }, (ended) => {
+        const { connection, release } = pool.borrow(server)
+        connection.call({ path, metadata: () => metadata, message, deadlineMs: untilMs }, (result) => {
           release()
-          traffic.send(ended.message?.length ?? 0)
-          const { status, outcome } = ended
+          traffic.send(result.message?.length ?? 0)
+          const { status, outcome } = result
           unresponsive.observe(server, outcome === 'answered')
           // On a `stale` error, try the next replica, which may be fresh enough. If none is, the client gets this
           // error.
-          if (codeOf(ended) === 'stale') open ??= status
-          if (isElsewhere(ended)) return ask(at + 1)
-          if (mayRelay && codeOf(ended) === 'request-too-large') {
-            const asked = { path: RANGE_STREAM_PATH, server, metadata, untilMs }
+          if (codeOf(result) === 'stale') pendingStatus ??= status
+          if (shouldTryElsewhere(result)) return tryServer(index + 1)
+          if (mayRelay && codeOf(result) === 'request-too-large') {
+            const request = { path: RANGE_STREAM_PATH, server, metadata, untilMs }
             return relayRange({
               call,
               message,
-              open: (opened, ends) => forwarder.stream(asked, opened, ends),
+              open: (opened, callbacks) => forwarder.stream(request, opened, callbacks),
               refusal: status,
-              onElsewhere: () => ask(at + 1),
+              onElsewhere: () => tryServer(index + 1),
             })
           }
-          if (outcome === 'unknown' && !isRead) open ??= toStatus(lost(server, status))
-          if (outcome === 'unknown' && isRepeatable) return ask(at + 1)
-          return status.code === GRPC_STATUS.ok ? call.respond([ended.message ?? EMPTY]) : call.fail(open ?? status)
+          if (outcome === 'unknown' && !isRead) pendingStatus ??= toStatus(unknownOutcome(server, status))
+          if (outcome === 'unknown' && isRetryable) return tryServer(index + 1)
+          return status.code === GRPC_STATUS.ok
+            ? call.respond([result.message ?? EMPTY])
+            : call.fail(pendingStatus ?? status)
         })
       }
-      ask(0)
+      tryServer(0)
     },
-    stream({ path, server, metadata, untilMs }, opened, ends) {
-      let hasAnswered = false
-      let isOver = false
-      const { connection, release } = pool.lineTo(server)
-      const cancel = connection.stream({ path, metadata: marked(metadata), deadlineMs: untilMs }, opened, {
+    stream({ path, server, metadata, untilMs }, opened, callbacks) {
+      let hasResponded = false
+      let isClosed = false
+      const { connection, release } = pool.borrow(server)
+      const cancel = connection.stream({ path, metadata: markForwarded(metadata), deadlineMs: untilMs }, opened, {
         onMessage(message) {
-          hasAnswered = true
+          hasResponded = true
           traffic.relay(message.length)
-          ends.onMessage(message)
+          callbacks.onMessage(message)
         },
-        onWritable: ends.onWritable,
-        onEnd(ended) {
-          isOver = true
+        onWritable: callbacks.onWritable,
+        onEnd(result) {
+          isClosed = true
           release()
-          unresponsive.observe(server, ended.outcome === 'answered')
-          if (!hasAnswered && isElsewhere(ended)) return ends.onElsewhere()
-          return ends.onEnd(ended.status)
+          unresponsive.observe(server, result.outcome === 'answered')
+          if (!hasResponded && shouldTryElsewhere(result)) return callbacks.onElsewhere()
+          return callbacks.onEnd(result.status)
         },
       })
       return () => {
-        if (isOver) return
-        isOver = true
+        if (isClosed) return
+        isClosed = true
         release()
         cancel()
       }
@@ -139,12 +145,12 @@ export function createForwarder(clock: Clock, pool: Pool, traffic: Pick<Traffic,
 
 const codeOf = ({ status }: CallResult): string | undefined => status.metadata?.get('skein-code')
 
-function isElsewhere(ended: CallResult): boolean {
-  const code = codeOf(ended)
-  return ended.outcome === 'not-processed' || code === 'space-elsewhere' || code === 'stale'
+function shouldTryElsewhere(result: CallResult): boolean {
+  const code = codeOf(result)
+  return result.outcome === 'not-processed' || code === 'space-elsewhere' || code === 'stale'
 }
 
-function lost(server: Address, { message }: GrpcStatus): ReturnType<typeof failure> {
+function unknownOutcome(server: Address, { message }: GrpcStatus): ReturnType<typeof failure> {
   return failure(
     'outcome-unknown',
     `the write was forwarded to ${server}, which did not respond, so it may or may not have taken effect: ${message}`,

@@ -23,42 +23,43 @@ const JSON_TYPE = 'application/json'
 /** Creates the HTTP handler for `/history`. `tell` yields the response body in chunks. */
 export function historyService(
   world: Pick<World, 'clock' | 'endOfTurn'>,
-  tell: (asked: EventHistoryQuery) => Iterator<string, void>,
+  render: (parameters: EventHistoryQuery) => Iterator<string, void>,
 ): NonNullable<Services['inner']> {
-  return ({ method, path: target }, out) => {
-    const mark = target.indexOf('?')
-    if ((mark < 0 ? target : target.slice(0, mark)) !== EVENT_HISTORY_PATH) return undefined
-    const asked = method === 'GET' ? parseHistoryQuery(mark < 0 ? '' : target.slice(mark + 1)) : undefined
-    let isOver = false
-    let pieces: Iterator<string, void> | undefined
+  return ({ method, path: target }, response) => {
+    const queryStart = target.indexOf('?')
+    if ((queryStart < 0 ? target : target.slice(0, queryStart)) !== EVENT_HISTORY_PATH) return undefined
+    const parameters =
+      method === 'GET' ? parseHistoryQuery(queryStart < 0 ? '' : target.slice(queryStart + 1)) : undefined
+    let isFinished = false
+    let chunks: Iterator<string, void> | undefined
     const writeNextSlice = (): void => {
-      if (isOver || pieces === undefined) return
+      if (isFinished || chunks === undefined) return
       const texts: string[] = []
-      const all = pieces
+      const iterator = chunks
       const isDone = workSlice(world.clock.monotonicMs, SLICE, () => {
-        const { done, value } = all.next()
+        const { done, value } = iterator.next()
         if (done !== true) texts.push(value)
         return done === true
       })
-      const hasRoom = out.write(utf8(texts.join('')))
+      const hasRoom = response.write(utf8(texts.join('')))
       if (isDone) {
-        isOver = true
-        out.end()
+        isFinished = true
+        response.end()
       } else if (hasRoom) world.endOfTurn(writeNextSlice)
     }
     return {
       isOpenEnded: false,
       onBody() {},
       onBodyEnd() {
-        if (asked === undefined)
-          return out.reply({ ...refused(405, `only GET is served at ${EVENT_HISTORY_PATH}`), allow: 'GET' })
-        if (!asked.ok) return out.reply(refused(400, asked.error.message))
-        pieces = tell(asked.value)
-        out.begin({ status: 200, contentType: JSON_TYPE, fields: [NO_SNIFFING] })
+        if (parameters === undefined)
+          return response.reply({ ...errorReply(405, `only GET is served at ${EVENT_HISTORY_PATH}`), allow: 'GET' })
+        if (!parameters.ok) return response.reply(errorReply(400, parameters.error.message))
+        chunks = render(parameters.value)
+        response.begin({ status: 200, contentType: JSON_TYPE, fields: [NO_SNIFFING] })
         return writeNextSlice()
       },
       onWritable: writeNextSlice,
-      onCancel: () => void (isOver = true),
+      onCancel: () => void (isFinished = true),
     }
   }
 }
@@ -69,42 +70,42 @@ const STEPS: readonly number[] = HISTORY_STEPS.map(({ stepMs }) => stepMs)
 
 function parseHistoryQuery(query: string): Result<EventHistoryQuery> {
   const refuse = (why: string): Result<never> => err(failure('invalid-request', why))
-  const asked = new URLSearchParams(query)
-  const given = [...asked.keys()]
-  if (isRepeated(given) || given.some((name) => !PARAMETERS.has(name)))
+  const parameters = new URLSearchParams(query)
+  const parameterNames = [...parameters.keys()]
+  if (hasDuplicates(parameterNames) || parameterNames.some((name) => !PARAMETERS.has(name)))
     return refuse(
       `the query has an unknown or repeated parameter; each of these may be given once: ${[...PARAMETERS].join(', ')}`,
     )
-  const after = asked.get('after') ?? undefined
-  const sections = asked.get('also')?.split(',') ?? []
-  if (isRepeated(sections) || !sections.every(isSection))
+  const after = parameters.get('after') ?? undefined
+  const sections = parameters.get('also')?.split(',') ?? []
+  if (hasDuplicates(sections) || !sections.every(isSection))
     return refuse(
       `the parameter "also" has an unknown or repeated section; each of these may be in it once: ${HISTORY_SECTIONS.join(', ')}`,
     )
   const also = new Set(sections as readonly HistorySection[])
-  const step = asked.get('step')
+  const step = parameters.get('step')
   if (step === null)
-    return asked.has('from') || asked.has('figures')
+    return parameters.has('from') || parameters.has('figures')
       ? refuse('the parameters "from" and "figures" need the parameter "step"')
       : ok({ after, also })
-  const stepMs = STEPS.find((one) => String(one) === step)
+  const stepMs = STEPS.find((candidate) => String(candidate) === step)
   if (stepMs === undefined)
     return refuse(`the parameter "step" must be one of ${STEPS.join(', ')}, not ${JSON.stringify(step.slice(0, 40))}`)
-  const from = asked.get('from') ?? '0'
+  const from = parameters.get('from') ?? '0'
   if (!/^\d{1,15}$/.test(from))
     return refuse(`the parameter "from" must be a Unix time in milliseconds, not ${JSON.stringify(from.slice(0, 40))}`)
-  const names = asked.get('figures')?.split(',') ?? HISTORY_METRIC_NAMES
-  if (isRepeated(names) || !names.every(isFigure))
+  const names = parameters.get('figures')?.split(',') ?? HISTORY_METRIC_NAMES
+  if (hasDuplicates(names) || !names.every(isMetric))
     return refuse(
       `the parameter "figures" has an unknown or repeated metric; each of these may be given once: ${METRICS.join(', ')}`,
     )
   return ok({ after, also, figures: { stepMs, fromMs: Number(from), names: names as readonly HistoryMetric[] } })
 }
 
-const isRepeated = (names: readonly string[]): boolean => new Set(names).size < names.length
-const isFigure = (name: string): boolean => METRICS.includes(name)
+const hasDuplicates = (names: readonly string[]): boolean => new Set(names).size < names.length
+const isMetric = (name: string): boolean => METRICS.includes(name)
 const isSection = (name: string): boolean => (HISTORY_SECTIONS as readonly string[]).includes(name)
 
-function refused(status: number, why: string): HttpReply {
+function errorReply(status: number, why: string): HttpReply {
   return { status, contentType: JSON_TYPE, body: utf8(`${JSON.stringify({ error: why })}\n`), fields: [NO_SNIFFING] }
 }

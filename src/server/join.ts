@@ -13,7 +13,7 @@ import {
   type ServerConnection,
 } from '../client/rpc/index.ts'
 import { equalProofs, proveKey } from '../replication/transport/index.ts'
-import { rootToken, type AskToJoin, type BootstrapInfo } from '../cluster/member/index.ts'
+import { rootToken, type JoinCluster, type BootstrapInfo } from '../cluster/member/index.ts'
 import type { Member } from '../protocol/etcd/index.ts'
 import {
   MEMBER_ADD_RESPONSE,
@@ -35,14 +35,14 @@ import { GRPC_STATUS } from '../protocol/http/index.ts'
 import { addressOfUrl, type Address, type TlsOptions, type World } from '../platform/world/index.ts'
 
 /** The time limit of a call at first. It grows with each attempt, because the cluster or this machine may be overloaded. */
-const CALL_MS = 3_000
-const LONGEST_CALL_MS = 15_000
+const FIRST_CALL_TIMEOUT_MS = 3_000
+const MAX_CALL_TIMEOUT_MS = 15_000
 const DIAL_MS = 2_000
 const PAUSE_MS = 500
 /** Joining fails after this long with only `LASTING` errors. A cluster that is only busy is asked until it answers. */
 const JOIN_TIMEOUT_MS = 30_000
 /** These may need an operator: a wrong address, a limit on members, or members that do not run. */
-const LASTING: ReadonlySet<FailureCode> = new Set([
+const PERSISTENT_ERRORS: ReadonlySet<FailureCode> = new Set([
   'unreachable',
   'too-many-learners',
   'not-enough-started',
@@ -50,12 +50,16 @@ const LASTING: ReadonlySet<FailureCode> = new Set([
 ])
 
 /** Errors on which joining is retried: the cluster admits concurrently joining servers one at a time. */
-const BUSY: ReadonlySet<FailureCode> = new Set(['config-change-refused', 'not-enough-started', 'too-many-learners'])
+const RETRYABLE_ERRORS: ReadonlySet<FailureCode> = new Set([
+  'config-change-refused',
+  'not-enough-started',
+  'too-many-learners',
+])
 
 const NO_METADATA: ReadonlyMap<string, string> = new Map()
 
 /** The result of one join attempt. `again` marks a retryable failure. */
-type Answer = Result<BootstrapInfo> | { readonly again: Failure }
+type JoinOutcome = Result<BootstrapInfo> | { readonly again: Failure }
 
 /**
  * Returns the function that joins a cluster. If no endpoint accepts the server at first, `warn` is called once, so that
@@ -66,32 +70,34 @@ export function askToJoin(
   tls: TlsOptions | undefined,
   warn: (message: string) => void,
   wrap = (connection: ServerConnection, _clusterKey: Uint8Array): ServerConnection => connection,
-): AskToJoin {
+): JoinCluster {
   return ({ endpoints, address, name, clusterKey }, done) => {
-    let busyMs = world.clock.monotonicMs()
-    let callMs = CALL_MS
+    let lastBusyMs = world.clock.monotonicMs()
+    let callMs = FIRST_CALL_TIMEOUT_MS
     const memory: JoinMemory = { predecessors: undefined }
-    const ask = (at: number): void => {
-      const endpoint = endpoints[at % endpoints.length] as Address
+    const attempt = (attemptIndex: number): void => {
+      const endpoint = endpoints[attemptIndex % endpoints.length] as Address
       const connection = wrap(createServerConnection(world, endpoint, tls, DIAL_MS), clusterKey)
       const scheme = tls === undefined ? 'http' : 'https'
-      joinVia(world, connection, { endpoint, address, name, scheme, clusterKey, callMs, memory }, (answer) => {
+      joinVia(world, connection, { endpoint, address, name, scheme, clusterKey, callMs, memory }, (response) => {
         connection.close()
-        if ('ok' in answer) return done(answer)
-        const { code, message } = answer.again
-        const mayLast = LASTING.has(code)
-        if (!mayLast) busyMs = world.clock.monotonicMs()
-        if (code === 'timed-out' || code === 'outcome-unknown') callMs = Math.min(callMs + CALL_MS, LONGEST_CALL_MS)
+        if ('ok' in response) return done(response)
+        const { code, message } = response.again
+        const mayPersist = PERSISTENT_ERRORS.has(code)
+        if (!mayPersist) lastBusyMs = world.clock.monotonicMs()
+        if (code === 'timed-out' || code === 'outcome-unknown')
+          callMs = Math.min(callMs + FIRST_CALL_TIMEOUT_MS, MAX_CALL_TIMEOUT_MS)
         world.diagnostics.log('warn', 'not-joined-yet', { endpoint, message })
         // Warn that the server has not joined yet only once, after every endpoint has been tried.
-        const limit = mayLast ? ` for ${JOIN_TIMEOUT_MS / 1_000} s` : ''
-        if (at + 1 === endpoints.length) warn(`this server has not joined yet, and keeps trying${limit}: ${message}`)
-        if (world.clock.monotonicMs() - busyMs >= JOIN_TIMEOUT_MS) return done(err(answer.again))
-        world.clock.setTimer(at + 1 < endpoints.length ? 0 : PAUSE_MS, () => ask(at + 1))
+        const limit = mayPersist ? ` for ${JOIN_TIMEOUT_MS / 1_000} s` : ''
+        if (attemptIndex + 1 === endpoints.length)
+          warn(`this server has not joined yet, and keeps trying${limit}: ${message}`)
+        if (world.clock.monotonicMs() - lastBusyMs >= JOIN_TIMEOUT_MS) return done(err(response.again))
+        world.clock.setTimer(attemptIndex + 1 < endpoints.length ? 0 : PAUSE_MS, () => attempt(attemptIndex + 1))
         return undefined
       })
     }
-    ask(0)
+    attempt(0)
   }
 }
 
@@ -113,40 +119,46 @@ type JoinRequest = {
   readonly memory: JoinMemory
 }
 
-function joinVia(world: World, connection: ServerConnection, asked: JoinRequest, done: (answer: Answer) => void): void {
-  const { endpoint, address, name, scheme, clusterKey, callMs, memory } = asked
+function joinVia(
+  world: World,
+  connection: ServerConnection,
+  request: JoinRequest,
+  done: (response: JoinOutcome) => void,
+): void {
+  const { endpoint, address, name, scheme, clusterKey, callMs, memory } = request
   let server: ServerIdentity
-  let authorized: ReadonlyMap<string, string> = NO_METADATA
+  let authMetadata: ReadonlyMap<string, string> = NO_METADATA
   /** The root token by the endpoint's clock. Of that and the own one, at most one is wrong. */
-  let otherToken: string | undefined
-  const call = (path: string, message: Uint8Array, writes: boolean, answered: (bytes: Uint8Array) => void): void => {
-    const metadata = (introduced: ServerIdentity): ReadonlyMap<string, string> => {
-      server = introduced
-      return authorized
+  let fallbackToken: string | undefined
+  const call = (path: string, message: Uint8Array, isWrite: boolean, onResponse: (bytes: Uint8Array) => void): void => {
+    const metadata = (identity: ServerIdentity): ReadonlyMap<string, string> => {
+      server = identity
+      return authMetadata
     }
     const deadlineMs = world.clock.monotonicMs() + callMs
-    connection.call({ path, metadata, message, deadlineMs }, (ended: CallResult) => {
-      if (ended.status.code === GRPC_STATUS.ok && ended.outcome === 'answered') return answered(ended.message ?? EMPTY)
-      const { error, retry: again, mayHaveEffect } = classifyFailure(endpoint, ended, writes)
+    connection.call({ path, metadata, message, deadlineMs }, (result: CallResult) => {
+      if (result.status.code === GRPC_STATUS.ok && result.outcome === 'answered')
+        return onResponse(result.message ?? EMPTY)
+      const { error, retry, mayHaveEffect } = classifyFailure(endpoint, result, isWrite)
       if (error.code === 'unimplemented' && server === undefined) return done(err(notSkein(endpoint)))
-      if (error.code === 'authentication-failed' && otherToken !== undefined) {
-        authorized = new Map([['token', otherToken]])
-        otherToken = undefined
-        return call(path, message, writes, answered)
+      if (error.code === 'authentication-failed' && fallbackToken !== undefined) {
+        authMetadata = new Map([['token', fallbackToken]])
+        fallbackToken = undefined
+        return call(path, message, isWrite, onResponse)
       }
       // A cluster that is too old for a scaling policy has none.
-      if (error.code === 'unimplemented' && path === SCALING_PATHS.status) return answered(EMPTY)
+      if (error.code === 'unimplemented' && path === SCALING_PATHS.status) return onResponse(EMPTY)
       // A server of an older version does not replace a member that has never started.
       if (error.code === 'peer-url-exists') memory.predecessors?.clear()
       // Retry the join even if MemberAdd may have succeeded: the next attempt finds this server in the member list.
-      const isDone = mayHaveEffect || error.code === 'peer-url-exists'
-      done(again === 'never' && !isDone && !BUSY.has(error.code) ? err(error) : { again: error })
+      const mayHaveJoined = mayHaveEffect || error.code === 'peer-url-exists'
+      done(retry === 'never' && !mayHaveJoined && !RETRYABLE_ERRORS.has(error.code) ? err(error) : { again: error })
       return undefined
     })
   }
 
-  const begin = (cluster: bigint, own: Member, members: readonly Member[]): void => {
-    const beginning: BootstrapInfo = {
+  const complete = (cluster: bigint, own: Member, members: readonly Member[]): void => {
+    const bootstrapInfo: BootstrapInfo = {
       cluster: clusterId(cluster),
       member: memberId(own.id),
       token: undefined,
@@ -162,10 +174,10 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
           })),
         ),
     }
-    done(ok(beginning))
+    done(ok(bootstrapInfo))
   }
 
-  const add = (cluster: bigint, listed: readonly Member[]): void => {
+  const addMember = (cluster: bigint, listed: readonly Member[]): void => {
     const message = MEMBER_ADD_REQUEST.encode({
       peerUrls: [`${scheme}://${address}`],
       isLearner: false,
@@ -180,30 +192,30 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
         return done(
           err(failure('protocol-error', `cannot join: the MemberAdd response of ${endpoint} names no new member`)),
         )
-      begin(cluster, member, member.isData === true ? withAddresses(members, listed) : members)
+      complete(cluster, member, member.isData === true ? withAddresses(members, listed) : members)
       return undefined
     })
   }
 
-  const look = (cluster: bigint, bytes: Uint8Array): void => {
+  const onMemberList = (cluster: bigint, bytes: Uint8Array): void => {
     const decoded = MEMBER_LIST_RESPONSE.decode(bytes)
     if (!decoded.ok) return done(decoded)
     const { members } = decoded.value
     // A member being replaced may have the same address and look unstarted, but it is not this server.
     const isReplaced = ({ id, leaves }: Member): boolean =>
       leaves === true || members.some(({ replaces }) => replaces === id)
-    const isHere = ({ peerUrls }: Member): boolean => peerUrls.some((url) => addressOfUrl(url) === address)
-    const here = members.filter((member) => !isReplaced(member) && isHere(member))
-    const own = here.find(({ unstarted }) => unstarted === true)
-    const [started] = here
+    const hasOwnAddress = ({ peerUrls }: Member): boolean => peerUrls.some((url) => addressOfUrl(url) === address)
+    const atOwnAddress = members.filter((member) => !isReplaced(member) && hasOwnAddress(member))
+    const own = atOwnAddress.find(({ unstarted }) => unstarted === true)
+    const [started] = atOwnAddress
     memory.predecessors ??= new Set(
-      members.filter((one) => one.name === name && one.isData === true).map(({ id }) => id),
+      members.filter((member) => member.name === name && member.isData === true).map(({ id }) => id),
     )
     /** A scaling policy lets this server take the slot of a member without a vote. */
-    const takeSlot = (otherwise: () => void): void =>
-      call(SCALING_PATHS.status, EMPTY, false, (answer) => {
-        const status = SCALING_STATUS.decode(answer)
-        return status.ok && status.value.policy !== undefined ? add(cluster, members) : otherwise()
+    const takeSlot = (fallback: () => void): void =>
+      call(SCALING_PATHS.status, EMPTY, false, (response) => {
+        const status = SCALING_STATUS.decode(response)
+        return status.ok && status.value.policy !== undefined ? addMember(cluster, members) : fallback()
       })
     const refuse = (holder: Member, why: Failure): void => {
       const hasSlot = holder.name === name && (holder.isData === true || holder.isLearner)
@@ -214,21 +226,24 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
       (member) => member.name === name && member !== own && member.id !== own?.replaces && member.leaves !== true,
     )
     if (namesake !== undefined)
-      return refuse(namesake, isHere(namesake) ? lostDisk(namesake, address, endpoint) : nameTaken(namesake, endpoint))
-    if (own === undefined) add(cluster, members)
-    else if (memory.predecessors.has(own.id)) takeSlot(() => begin(cluster, own, members))
-    else begin(cluster, own, members)
+      return refuse(
+        namesake,
+        hasOwnAddress(namesake) ? lostDisk(namesake, address, endpoint) : nameTaken(namesake, endpoint),
+      )
+    if (own === undefined) addMember(cluster, members)
+    else if (memory.predecessors.has(own.id)) takeSlot(() => complete(cluster, own, members))
+    else complete(cluster, own, members)
     return undefined
   }
 
   // The endpoint's member list may be stale, so a linearizable read comes first. Otherwise a replacement server could
   // be mistaken for the lost member.
-  const anything = RANGE_REQUEST.encode({ ...RANGE_DEFAULTS, key: utf8('/'), countOnly: true })
+  const barrierRead = RANGE_REQUEST.encode({ ...RANGE_DEFAULTS, key: utf8('/'), countOnly: true })
   // A data server forwards that read, so only a linearizable list catches it up. Older versions ignore both fields.
-  const all = MEMBER_LIST_REQUEST.encode({ linearizable: true, all: true })
-  const askWho = (cluster: bigint): void =>
-    call('/etcdserverpb.KV/Range', anything, false, () =>
-      call('/etcdserverpb.Cluster/MemberList', all, false, (bytes) => look(cluster, bytes)),
+  const listRequest = MEMBER_LIST_REQUEST.encode({ linearizable: true, all: true })
+  const listMembers = (cluster: bigint): void =>
+    call('/etcdserverpb.KV/Range', barrierRead, false, () =>
+      call('/etcdserverpb.Cluster/MemberList', listRequest, false, (bytes) => onMemberList(cluster, bytes)),
     )
 
   const nonce = world.random.bytes(KEY_NONCE_BYTES)
@@ -239,9 +254,9 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
     if (!decoded.ok) return done(decoded)
     if (equalProofs(decoded.value.proof, proveKey(clusterKey, nonce, cluster))) {
       // The cluster key grants root. Send the root token only after the peer has proved that it has the key.
-      authorized = new Map([['token', rootToken(world, clusterKey)]])
-      if (wallMs > 0) otherToken = rootToken({ clock: { wallMs: () => wallMs } }, clusterKey)
-      return askWho(cluster)
+      authMetadata = new Map([['token', rootToken(world, clusterKey)]])
+      if (wallMs > 0) fallbackToken = rootToken({ clock: { wallMs: () => wallMs } }, clusterKey)
+      return listMembers(cluster)
     }
     return done(err(failure('authentication-failed', `${endpoint} has another cluster key than this server`)))
   })
@@ -252,7 +267,9 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
  * server needs them: it listens only once it has metadata, so no member can dial it.
  */
 function withAddresses(members: readonly Member[], listed: readonly Member[]): readonly Member[] {
-  return members.map((one) => (one.peerUrls.length > 0 ? one : (listed.find(({ id }) => id === one.id) ?? one)))
+  return members.map((member) =>
+    member.peerUrls.length > 0 ? member : (listed.find(({ id }) => id === member.id) ?? member),
+  )
 }
 
 function notSkein(endpoint: Address): Failure {

@@ -15,7 +15,7 @@ import type { Member } from '../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../protocol/http/index.ts'
 import { GET_KEY_REQUEST, GET_KEY_RESPONSE, GET_KEY_PATH } from '../protocol/wire/index.ts'
 
-const CALL_MS = 5_000
+const CALL_TIMEOUT_MS = 5_000
 const PAUSE_MS = 500
 const TIMEOUT_MS = 30_000
 
@@ -30,7 +30,7 @@ const HINTS = {
 } as const
 
 /** The advice for a server that its cluster has refused, by error code. */
-const HINT_OF: Readonly<Partial<Record<Failure['code'], string>>> = {
+const HINT_BY_CODE: Readonly<Partial<Record<Failure['code'], string>>> = {
   'member-not-found': HINTS.add,
   'wrong-instance': HINTS.replace,
   'certificate-refused': HINTS.certificate,
@@ -39,17 +39,17 @@ const HINT_OF: Readonly<Partial<Record<Failure['code'], string>>> = {
 
 /** Gives an error at a peer URL the advice that fits etcd's flags and tools. */
 export function withEtcdHint(error: Failure): Failure {
-  return { ...error, hint: HINT_OF[error.code] ?? error.hint }
+  return { ...error, hint: HINT_BY_CODE[error.code] ?? error.hint }
 }
 
-export function giveKey({ diagnostics }: World, { requests, clusterKey }: Server): UnaryHandler {
+export function createKeyHandler({ diagnostics }: World, { requests, clusterKey }: Server): UnaryHandler {
   return (bytes, call) => {
     const request = GET_KEY_REQUEST.decode(bytes)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { address } = request.value
     // The local member list has to do: a new cluster may have no quorum until the caller has the key.
     return requests.members(false, call.deadlineMs, (list) => {
-      const refusal = list.ok ? refusalOf(call, address, list.value.members) : list.error
+      const refusal = list.ok ? checkKeyRequest(call, address, list.value.members) : list.error
       if (refusal !== undefined) {
         diagnostics.log('warn', 'cluster-key-refused', { message: refusal.message })
         return call.fail(toStatus(refusal))
@@ -63,7 +63,7 @@ export function giveKey({ diagnostics }: World, { requests, clusterKey }: Server
 /** The longest host name, and a port. */
 const MAX_ADDRESS_LENGTH = 260
 
-function refusalOf(call: Call, address: Address, members: readonly Member[]): Failure | undefined {
+function checkKeyRequest(call: Call, address: Address, members: readonly Member[]): Failure | undefined {
   const host = address.length > MAX_ADDRESS_LENGTH ? undefined : parseAddress(address)?.host
   if (host === undefined || !/^[\w.:-]+$/.test(host))
     return failure(
@@ -72,10 +72,10 @@ function refusalOf(call: Call, address: Address, members: readonly Member[]): Fa
     )
   if (call.isFromServerAt?.(host) !== true)
     return failure('certificate-refused', `the certificate is not that of a server at ${host}`)
-  const there = members.filter(({ peerUrls }) => peerUrls.some((url) => addressOfUrl(url) === address))
-  if (there.length === 0) return failure('member-not-found', `no member has the peer address ${address}`)
+  const atAddress = members.filter(({ peerUrls }) => peerUrls.some((url) => addressOfUrl(url) === address))
+  if (atAddress.length === 0) return failure('member-not-found', `no member has the peer address ${address}`)
   // A member publishes its client URLs only after it has stored the key.
-  if (there.some(({ clientUrls }) => clientUrls.length === 0)) return undefined
+  if (atAddress.some(({ clientUrls }) => clientUrls.length === 0)) return undefined
   return failure('wrong-instance', `the member at ${address} has run before, and gets the cluster key only once`)
 }
 
@@ -88,25 +88,26 @@ export type KeyRequest = KeyHandover & {
 }
 
 /** `isRefusal` is false if the member gave no answer. */
-type Miss = { readonly error: Failure; readonly isRefusal: boolean }
+type FailedAttempt = { readonly error: Failure; readonly isRefusal: boolean }
 
 export function fetchKey(world: World, request: KeyRequest): FetchKey {
   const { otherwise, warn } = request
   return (done) => {
-    let busyMs = world.clock.monotonicMs()
+    let lastBusyMs = world.clock.monotonicMs()
     const round = (isFirst: boolean): void =>
-      askInTurn(world, request, [], done, (misses) => {
-        const refusals = misses.filter(({ isRefusal }) => isRefusal)
-        const { error } = (refusals[0] ?? misses[0]) as Miss
+      requestFromNextSource(world, request, [], done, (failures) => {
+        const refusals = failures.filter(({ isRefusal }) => isRefusal)
+        const { error } = (refusals[0] ?? failures[0]) as FailedAttempt
         // A refusal proves that the cluster has a key already.
         if (otherwise === 'generate' && refusals.length === 0) return done(ok(world.random.bytes(CLUSTER_KEY_BYTES)))
         // A lagging member may not know this one yet, so that refusal is final only if it is everyone's.
         const isFinal =
-          refusals.length === misses.length || refusals.some((one) => one.error.code !== 'member-not-found')
+          refusals.length === failures.length || refusals.some((attempt) => attempt.error.code !== 'member-not-found')
         // A member that is only busy is asked until it answers.
-        if (misses.some((one) => !one.isRefusal && one.error.code !== 'unreachable')) busyMs = world.clock.monotonicMs()
-        const isLate = otherwise !== 'wait' && world.clock.monotonicMs() - busyMs >= TIMEOUT_MS
-        if (isFinal || isLate)
+        if (failures.some((attempt) => !attempt.isRefusal && attempt.error.code !== 'unreachable'))
+          lastBusyMs = world.clock.monotonicMs()
+        const hasTimedOut = otherwise !== 'wait' && world.clock.monotonicMs() - lastBusyMs >= TIMEOUT_MS
+        if (isFinal || hasTimedOut)
           return done(err(withEtcdHint({ ...error, message: `no member gave the cluster key: ${error.message}` })))
         if (isFirst) warn(`this server waits for the cluster key from another member: ${error.message}`)
         return void world.clock.setTimer(PAUSE_MS, () => round(false))
@@ -115,28 +116,34 @@ export function fetchKey(world: World, request: KeyRequest): FetchKey {
   }
 }
 
-function askInTurn(
+function requestFromNextSource(
   world: World,
   request: KeyRequest,
-  misses: readonly Miss[],
+  failures: readonly FailedAttempt[],
   onKey: (key: Result<Uint8Array>) => void,
-  onNone: (misses: readonly Miss[]) => void,
+  onExhausted: (failures: readonly FailedAttempt[]) => void,
 ): void {
-  const source = request.sources[misses.length]
-  if (source === undefined) return onNone(misses)
-  const connection = createServerConnection(world, source, request.tls, CALL_MS)
+  const source = request.sources[failures.length]
+  if (source === undefined) return onExhausted(failures)
+  const connection = createServerConnection(world, source, request.tls, CALL_TIMEOUT_MS)
   const message = GET_KEY_REQUEST.encode({ address: request.address })
-  const deadlineMs = world.clock.monotonicMs() + CALL_MS
-  return void connection.call({ path: GET_KEY_PATH, metadata: () => new Map(), message, deadlineMs }, (ended) => {
+  const deadlineMs = world.clock.monotonicMs() + CALL_TIMEOUT_MS
+  return void connection.call({ path: GET_KEY_PATH, metadata: () => new Map(), message, deadlineMs }, (result) => {
     connection.close()
-    if (ended.status.code === GRPC_STATUS.ok && ended.outcome === 'answered')
-      return onKey(keyIn(ended.message ?? EMPTY, source))
-    const { error, retry: again } = classifyFailure(source, ended, false)
-    return askInTurn(world, request, [...misses, { error, isRefusal: again === 'never' }], onKey, onNone)
+    if (result.status.code === GRPC_STATUS.ok && result.outcome === 'answered')
+      return onKey(decodeKey(result.message ?? EMPTY, source))
+    const { error, retry } = classifyFailure(source, result, false)
+    return requestFromNextSource(
+      world,
+      request,
+      [...failures, { error, isRefusal: retry === 'never' }],
+      onKey,
+      onExhausted,
+    )
   })
 }
 
-function keyIn(response: Uint8Array, source: Address): Result<Uint8Array> {
+function decodeKey(response: Uint8Array, source: Address): Result<Uint8Array> {
   const decoded = GET_KEY_RESPONSE.decode(response)
   if (decoded.ok && decoded.value.key.length === CLUSTER_KEY_BYTES) return ok(decoded.value.key.slice())
   return err(

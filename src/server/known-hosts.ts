@@ -5,9 +5,9 @@ import { addressOfUrl, parseAddress, type Address } from '../platform/world/inde
 /** The members' client addresses. */
 export function memberAddresses(requests: Pick<Requests, 'members'>): readonly Address[] {
   const addresses: Address[] = []
-  requests.members(false, 0, (answer) => {
-    if (!answer.ok) return
-    for (const { clientUrls } of answer.value.members) addresses.push(...clientUrls.map(addressOfUrl))
+  requests.members(false, 0, (result) => {
+    if (!result.ok) return
+    for (const { clientUrls } of result.value.members) addresses.push(...clientUrls.map(addressOfUrl))
   })
   return addresses
 }
@@ -15,11 +15,11 @@ export function memberAddresses(requests: Pick<Requests, 'members'>): readonly A
 /** Returns a getter for the host names of this server and its cluster, which change with the member list. */
 export function knownHosts(options: ServerOptions, requests: Pick<Requests, 'members'>): () => readonly string[] {
   return () => {
-    const own = options.listeners?.advertisedClientUrls.map(addressOfUrl) ?? []
-    const addresses = [options.listen, advertisedBy(options) ?? '', ...own]
-    requests.members(false, 0, (answer) => {
-      if (!answer.ok) return
-      for (const { clientUrls, peerUrls } of answer.value.members)
+    const advertised = options.listeners?.advertisedClientUrls.map(addressOfUrl) ?? []
+    const addresses = [options.listen, advertisedBy(options) ?? '', ...advertised]
+    requests.members(false, 0, (result) => {
+      if (!result.ok) return
+      for (const { clientUrls, peerUrls } of result.value.members)
         addresses.push(...[...clientUrls, ...peerUrls].map(addressOfUrl))
     })
     const hosts = addresses.flatMap((address) => parseAddress(address)?.host ?? [])

@@ -21,53 +21,53 @@ const FAR_BEHIND = failure(
 
 export interface LaggingReplicaReads {
   /** The servers to which a read or watch is forwarded because the local replica lags. Empty if it is up to date. */
-  othersFor(path: string, name: string, call: Pick<Call, 'metadata'>, message?: Uint8Array): readonly Address[]
+  forwardTargets(path: string, name: string, call: Pick<Call, 'metadata'>, message?: Uint8Array): readonly Address[]
   /** Serves a watch locally, and closes it if the replica falls far behind, so that the client fails over. */
   watch(path: string, name: string, handler: StreamHandler): StreamHandler
 }
 
 export function createLaggingReplicaReads({
-  late,
+  laggingReplicas: late,
   spaces,
   memberId,
-}: Pick<Server, 'late' | 'spaces' | 'memberId'>): LaggingReplicaReads {
-  const open = new Map<object, { readonly name: string; readonly end: () => void }>()
+}: Pick<Server, 'laggingReplicas' | 'spaces' | 'memberId'>): LaggingReplicaReads {
+  const openWatches = new Map<object, { readonly name: string; readonly end: () => void }>()
   /**
    * Addresses of the space's other reachable replicas whose disk is not full, so that they do not lag for the same
    * reason.
    */
-  const ableFor = (name: string): readonly Address[] => {
-    const able = spaces
+  const healthyReplicasOf = (name: string): readonly Address[] => {
+    const healthy = spaces
       .servers()
       .filter(({ server, awayMs, isFull }) => server !== memberId && awayMs === 0 && !isFull)
       .flatMap(({ address }) => address ?? [])
-    return name === 'default' ? able : spaces.othersWith(name).filter((address) => able.includes(address))
+    return name === 'default' ? healthy : spaces.othersWith(name).filter((address) => healthy.includes(address))
   }
   late.listen((name) => {
-    if (ableFor(name).length === 0) return
-    for (const watch of Array.from(open.values())) if (watch.name === name) watch.end()
+    if (healthyReplicasOf(name).length === 0) return
+    for (const watch of Array.from(openWatches.values())) if (watch.name === name) watch.end()
   })
-  const changesNothing = (message: Uint8Array | undefined): boolean => {
+  const isReadOnly = (message: Uint8Array | undefined): boolean => {
     const request = message === undefined ? undefined : TXN_REQUEST.decode(message)
     return request?.ok === true && isReadOnlyTxn(request.value)
   }
 
   return {
-    othersFor(path, name, { metadata }, message) {
+    forwardTargets(path, name, { metadata }, message) {
       if (!late.has(name) || metadata.has(FORWARDED_METADATA)) return []
-      const isRead = READS.has(path) || WATCHES.has(path) || (path === TXN && changesNothing(message))
-      return isRead ? ableFor(name) : []
+      const isRead = READS.has(path) || WATCHES.has(path) || (path === TXN && isReadOnly(message))
+      return isRead ? healthyReplicasOf(name) : []
     },
     watch(path, name, handler) {
       if (!WATCHES.has(path)) return handler
       return (call) => {
         const key = {}
-        const over = (): boolean => open.delete(key)
-        const handlers = handler(new HookedCall(call, over))
-        open.set(key, {
+        const unregister = (): boolean => openWatches.delete(key)
+        const handlers = handler(new HookedCall(call, unregister))
+        openWatches.set(key, {
           name,
           end() {
-            if (!over()) return
+            if (!unregister()) return
             handlers.onCancel()
             call.finish(toStatus(FAR_BEHIND))
           },
@@ -77,7 +77,7 @@ export function createLaggingReplicaReads({
           onHalfClose: () => handlers.onHalfClose(),
           onWritable: () => handlers.onWritable(),
           onCancel() {
-            over()
+            unregister()
             handlers.onCancel()
           },
         }

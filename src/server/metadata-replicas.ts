@@ -28,17 +28,17 @@ export function manageMetadataReplicas(
   { clock }: Pick<World, 'clock'>,
   { spaces, tasks }: Pick<Server, 'spaces' | 'tasks'>,
   store: MetadataStore,
-  leads: () => boolean,
+  isLeader: () => boolean,
 ): MetadataReplicas {
   const step = (ended: StepDone): void => {
     const record = spaces.recordOf(OBJECT_METADATA_SPACE)
-    if (record?.wanted !== DEFAULT_REPLICAS || !leads() || wasResizedInPlace(record)) return ended()
+    if (record?.wanted !== DEFAULT_REPLICAS || !isLeader() || wasResizedInPlace(record)) return ended()
     const usable = spaces.servers().filter(({ awayMs, isDrained, isFull }) => awayMs === 0 && !isDrained && !isFull)
-    if (Math.min(usable.length, spaces.assured()) < METADATA_REPLICAS) return ended()
+    if (Math.min(usable.length, spaces.minServers()) < METADATA_REPLICAS) return ended()
     const untilMs = clock.monotonicMs() + TIMEOUT_MS
-    return store.read([range(REPLICAS_PINNED_KEY)], untilMs, (answers) => {
-      if (!answers.ok) return ended(answers)
-      if (answers.value[0]?.kvs.length === 1) return ended(ok(), UNTIL_WOKEN)
+    return store.read([range(REPLICAS_PINNED_KEY)], untilMs, (responses) => {
+      if (!responses.ok) return ended(responses)
+      if (responses.value[0]?.kvs.length === 1) return ended(ok(), UNTIL_WOKEN)
       // The catalogue record was read before `REPLICAS_PINNED_KEY`, so if the operator has resized the space since,
       // this resize fails on its stale version.
       return spaces.resizeFrom(record, METADATA_REPLICAS, untilMs, (raised) => ended(raised))
@@ -47,11 +47,11 @@ export function manageMetadataReplicas(
   const { end } = tasks.begin({ name: 'raise-metadata-replicas', everyMs: CHECK_EVERY_MS, step })
   return {
     end,
-    resize(ask, session, deadlineMs, done) {
-      const resize = (): void => spaces.resize(ask, session, deadlineMs, done)
+    resize(request, session, deadlineMs, done) {
+      const resize = (): void => spaces.resize(request, session, deadlineMs, done)
       // Only a resize to the default replication factor must be recorded as the operator's choice: any other value
       // already shows that.
-      if (ask.name !== OBJECT_METADATA_SPACE || ask.copies !== DEFAULT_REPLICAS) return resize()
+      if (request.name !== OBJECT_METADATA_SPACE || request.copies !== DEFAULT_REPLICAS) return resize()
       const untilMs = Math.min(deadlineMs, clock.monotonicMs() + TIMEOUT_MS)
       const pin = { compare: [], success: [putOp(REPLICAS_PINNED_KEY, EMPTY)], failure: [] }
       return store.commit(pin, { untilMs, frees: true }, (pinned) =>

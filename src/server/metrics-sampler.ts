@@ -14,36 +14,36 @@ const MIN_INTERVAL_MS = 500
 
 type SamplerContext = {
   readonly world: Pick<World, 'clock'>
-  readonly server: Pick<Server, 'clock' | 'tasks' | 'figures' | 'keepFigures'>
+  readonly server: Pick<Server, 'clock' | 'tasks' | 'sampleStats' | 'recordMetrics'>
   readonly ports: () => readonly Pick<Port, 'stats' | 'takeWork'>[]
   readonly vitals: () => Vitals | undefined
 }
 
 /** Starts sampling. Returns a function that takes a sample now. */
 export function startMetricsSampler({ world, server, ports, vitals }: SamplerContext): () => void {
-  const sent = createDelta()
-  const received = createDelta()
-  const told = createDelta()
-  const worked = createDelta()
-  const synced = createRecentMax()
-  const late = createRecentMax()
+  const sentDelta = createDelta()
+  const receivedDelta = createDelta()
+  const peerBytesDelta = createDelta()
+  const cpuDelta = createDelta()
+  const maxSync = createRecentMax()
+  const maxLoopDelay = createRecentMax()
   let lastMs = world.clock.monotonicMs()
 
   const sample = (): void => {
     const nowMs = world.clock.monotonicMs()
-    const forMs = nowMs - lastMs
-    if (forMs < MIN_INTERVAL_MS) return
+    const elapsedMs = nowMs - lastMs
+    if (elapsedMs < MIN_INTERVAL_MS) return
     lastMs = nowMs
     const process = vitals()
-    const own = server.figures()
-    const open = ports()
-    const stats = open.map((port) => port.stats())
-    const work = open.map((port) => port.takeWork())
-    const writes = work.map((one) => one.writes)
-    const reads = work.map((one) => one.reads)
-    const figures: Readonly<Record<ScalarMetric, number>> = {
+    const memberMetrics = server.sampleStats()
+    const openPorts = ports()
+    const stats = openPorts.map((port) => port.stats())
+    const work = openPorts.map((port) => port.takeWork())
+    const writes = work.map((item) => item.writes)
+    const reads = work.map((item) => item.reads)
+    const scalars: Readonly<Record<ScalarMetric, number>> = {
       // Cap the observed time at one sampling interval: any excess means that the process was stalled.
-      ranMs: Math.min(forMs, SAMPLE_MS),
+      ranMs: Math.min(elapsedMs, SAMPLE_MS),
       writes: sumOf(writes, ({ done }) => done),
       writeMs: sumOf(writes, ({ ms }) => ms),
       writeLongestMs: Math.max(...writes.map(({ longestMs }) => longestMs)),
@@ -54,24 +54,24 @@ export function startMetricsSampler({ world, server, ports, vitals }: SamplerCon
       slowReads: sumOf(reads, ({ slow }) => slow),
       failed: sumOf([...writes, ...reads], ({ failed }) => failed),
       clients: sumOf(stats, ({ connections }) => connections),
-      watches: own.watches,
-      inBytes: received(sumOf(stats, ({ receivedBytes }) => receivedBytes)),
-      outBytes: sent(sumOf(stats, ({ sentBytes }) => sentBytes)),
-      peerBytes: told(own.peerBytes),
-      cpuMs: process === undefined ? Number.NaN : worked(process.cpuSeconds * 1_000),
+      watches: memberMetrics.watches,
+      inBytes: receivedDelta(sumOf(stats, ({ receivedBytes }) => receivedBytes)),
+      outBytes: sentDelta(sumOf(stats, ({ sentBytes }) => sentBytes)),
+      peerBytes: peerBytesDelta(memberMetrics.peerBytes),
+      cpuMs: process === undefined ? Number.NaN : cpuDelta(process.cpuSeconds * 1_000),
       memoryBytes: process?.residentBytes ?? Number.NaN,
-      dataBytes: own.dataBytes,
+      dataBytes: memberMetrics.dataBytes,
       freeBytes: process?.diskFreeBytes ?? Number.NaN,
-      lateMs: process === undefined ? Number.NaN : late(process.loopDelaySeconds) * 1_000,
-      syncMs: synced(own.syncSeconds) * 1_000,
-      queueWaitMs: own.queueWaitMs,
-      behindMs: own.behindMs,
+      lateMs: process === undefined ? Number.NaN : maxLoopDelay(process.loopDelaySeconds) * 1_000,
+      syncMs: maxSync(memberMetrics.syncSeconds) * 1_000,
+      queueWaitMs: memberMetrics.queueWaitMs,
+      behindMs: memberMetrics.behindMs,
     }
     const buckets = [writes, reads].flatMap((calls) =>
-      Array.from({ length: LATENCY_BOUNDS_MS.length + 1 }, (_, i) => sumOf(calls, (one) => one.buckets[i] ?? 0)),
+      Array.from({ length: LATENCY_BOUNDS_MS.length + 1 }, (_, i) => sumOf(calls, (item) => item.buckets[i] ?? 0)),
     )
-    server.keepFigures(
-      HISTORY_METRIC_NAMES.map((name) => figures[name]),
+    server.recordMetrics(
+      HISTORY_METRIC_NAMES.map((name) => scalars[name]),
       buckets,
     )
   }
@@ -89,30 +89,30 @@ export function startMetricsSampler({ world, server, ports, vitals }: SamplerCon
   return sample
 }
 
-function sumOf<T>(all: readonly T[], of: (one: T) => number): number {
-  return all.reduce((sum, one) => sum + of(one), 0)
+function sumOf<T>(items: readonly T[], valueOf: (item: T) => number): number {
+  return items.reduce((sum, item) => sum + valueOf(item), 0)
 }
 
 /** Returns a function that yields a counter's increase since the last call. */
 function createDelta(): (value: number) => number {
   let last: number | undefined
   return (value) => {
-    const grown = value - (last ?? value)
+    const increase = value - (last ?? value)
     last = value
-    return Math.max(0, grown)
+    return Math.max(0, increase)
   }
 }
 
 /** Returns a function that yields a histogram's maximum since the last call, rounded up to a bucket bound. */
 function createRecentMax(): (histogram: HistogramReader) => number {
-  const seen: number[] = []
+  const previousCounts: number[] = []
   return (histogram) => {
     const { bounds } = histogram
     let longest = 0
     for (let i = 0; i <= bounds.length; i++) {
       const count = histogram.bucket(i)
-      if (count > (seen[i] ?? 0)) longest = bounds[i] ?? bounds.at(-1) ?? 0
-      seen[i] = count
+      if (count > (previousCounts[i] ?? 0)) longest = bounds[i] ?? bounds.at(-1) ?? 0
+      previousCounts[i] = count
     }
     return longest
   }

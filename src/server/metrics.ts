@@ -29,39 +29,39 @@ const CODES: readonly string[] = [
   'Unauthenticated',
 ]
 
-export function addPort(to: Metrics, stats: PortStats): void {
-  const received = 'Bytes received from gRPC clients, framing included.'
-  const sent = 'Bytes sent to gRPC clients, framing included.'
-  to.counter('etcd_network_client_grpc_received_bytes_total', received, stats.grpcReceivedBytes)
-  to.counter('etcd_network_client_grpc_sent_bytes_total', sent, stats.grpcSentBytes)
-  to.gauge('skein_port_connections', 'Open client connections.', stats.connections)
-  to.counter('skein_port_accepted_total', 'Connections accepted, including those of members.', stats.accepted)
-  to.counter('skein_port_refused_total', 'Connections rejected.', stats.refused)
-  to.gauge('skein_port_open_calls', 'gRPC calls in progress, including watches.', stats.openCalls)
-  to.gauge('skein_port_unread_bytes', 'Response bytes that clients have not read yet.', stats.unreadBytes)
+export function addPort(metrics: Metrics, stats: PortStats): void {
+  const receivedHelp = 'Bytes received from gRPC clients, framing included.'
+  const sentHelp = 'Bytes sent to gRPC clients, framing included.'
+  metrics.counter('etcd_network_client_grpc_received_bytes_total', receivedHelp, stats.grpcReceivedBytes)
+  metrics.counter('etcd_network_client_grpc_sent_bytes_total', sentHelp, stats.grpcSentBytes)
+  metrics.gauge('skein_port_connections', 'Open client connections.', stats.connections)
+  metrics.counter('skein_port_accepted_total', 'Connections accepted, including those of members.', stats.accepted)
+  metrics.counter('skein_port_refused_total', 'Connections rejected.', stats.refused)
+  metrics.gauge('skein_port_open_calls', 'gRPC calls in progress, including watches.', stats.openCalls)
+  metrics.gauge('skein_port_unread_bytes', 'Response bytes that clients have not read yet.', stats.unreadBytes)
   const { methods } = stats
   for (const method of methods)
-    to.counter('grpc_server_started_total', 'gRPC calls started.', method.started, labelsOf(method))
+    metrics.counter('grpc_server_started_total', 'gRPC calls started.', method.started, labelsOf(method))
   for (const method of methods) {
     for (const [code, name] of CODES.entries()) {
       const count = method.handled[code] ?? 0
       // Omit gRPC status codes with a count of zero: most methods never return most codes, and they would dominate the
       // output.
       if (count > 0 || code === 0)
-        to.counter('grpc_server_handled_total', 'gRPC calls completed, by status code.', count, {
+        metrics.counter('grpc_server_handled_total', 'gRPC calls completed, by status code.', count, {
           grpc_code: name,
           ...labelsOf(method),
         })
     }
   }
   for (const method of methods)
-    to.counter('grpc_server_msg_received_total', 'gRPC messages received.', method.received, labelsOf(method))
+    metrics.counter('grpc_server_msg_received_total', 'gRPC messages received.', method.received, labelsOf(method))
   for (const method of methods)
-    to.counter('grpc_server_msg_sent_total', 'gRPC messages sent.', method.sent, labelsOf(method))
+    metrics.counter('grpc_server_msg_sent_total', 'gRPC messages sent.', method.sent, labelsOf(method))
   for (const method of methods) {
     if (method.type !== 'unary' || method.started === 0) continue
     const help = 'Server-side latency of unary gRPC calls.'
-    to.histogram('grpc_server_handling_seconds', help, method.seconds, labelsOf(method))
+    metrics.histogram('grpc_server_handling_seconds', help, method.seconds, labelsOf(method))
   }
 }
 
@@ -75,45 +75,61 @@ function labelsOf({ path, type }: MethodStats): Labels {
  * range from hours to years.
  */
 /** If clients and peers have different certificates, reports the one of each kind that expires first. */
-export function addValidities(to: Metrics, all: PortStats['validities'], wallMs: number): void {
-  const kinds = [...new Set(all.map(({ of }) => of))]
+export function addValidities(metrics: Metrics, certificates: PortStats['validities'], wallMs: number): void {
+  const kinds = [...new Set(certificates.map(({ of }) => of))]
   const validities = kinds.map((kind) =>
-    all.filter(({ of }) => of === kind).reduce((first, one) => (one.untilMs < first.untilMs ? one : first)),
+    certificates
+      .filter(({ of }) => of === kind)
+      .reduce((first, validity) => (validity.untilMs < first.untilMs ? validity : first)),
   )
-  const left = 'Time until the certificate or its CA expires.'
-  for (const { of, untilMs } of validities) to.gauge('skein_tls_left_seconds', left, (untilMs - wallMs) / 1000, { of })
-  const whole = 'Total validity period of the certificate.'
+  const remainingHelp = 'Time until the certificate or its CA expires.'
+  for (const { of, untilMs } of validities)
+    metrics.gauge('skein_tls_left_seconds', remainingHelp, (untilMs - wallMs) / 1000, { of })
+  const lifetimeHelp = 'Total validity period of the certificate.'
   for (const { of, fromMs, untilMs } of validities)
-    to.gauge('skein_tls_lifetime_seconds', whole, (untilMs - fromMs) / 1000, { of })
+    metrics.gauge('skein_tls_lifetime_seconds', lifetimeHelp, (untilMs - fromMs) / 1000, { of })
 }
 
-export function addStorage(to: Metrics, files: ObjectStorageMetrics, margins: ReturnType<Spaces['margins']>): void {
-  addFiles(to, files)
-  addFileRequests(to, files.requests)
-  addMargins(to, margins, files.weakest)
+export function addStorage(
+  metrics: Metrics,
+  objects: ObjectStorageMetrics,
+  margins: ReturnType<Spaces['margins']>,
+): void {
+  addBlobs(metrics, objects)
+  addS3Requests(metrics, objects.requests)
+  addMargins(metrics, margins, objects.weakest)
 }
 
-function addFiles(to: Metrics, { stored, damage, refused, roomBytes, lastBackupMs }: ObjectStorageMetrics): void {
-  to.gauge('skein_files_parts', 'Blobs (data of large objects) placed on this server.', stored.blobs)
-  to.gauge('skein_files_bytes', 'Size of the blobs placed on this server.', stored.bytes)
-  to.gauge('skein_files_late_parts', 'Blobs placed on this server that are still missing or incomplete.', stored.late)
-  to.gauge(
+function addBlobs(metrics: Metrics, { stored, damage, refused, roomBytes, lastBackupMs }: ObjectStorageMetrics): void {
+  metrics.gauge('skein_files_parts', 'Blobs (data of large objects) placed on this server.', stored.blobs)
+  metrics.gauge('skein_files_bytes', 'Size of the blobs placed on this server.', stored.bytes)
+  metrics.gauge(
+    'skein_files_late_parts',
+    'Blobs placed on this server that are still missing or incomplete.',
+    stored.late,
+  )
+  metrics.gauge(
     'skein_files_thin_parts',
     'Under-replicated blobs: another replica is missing or unreachable.',
     stored.underReplicated,
   )
-  const unchecked = 'Placement groups not yet reconciled with their metadata since this server started.'
-  to.gauge('skein_files_unchecked_shards', unchecked, stored.uncheckedGroups)
-  to.gauge('skein_files_lost_parts', 'Blobs on this server of which no complete replica exists.', stored.lost)
+  const uncheckedHelp = 'Placement groups not yet reconciled with their metadata since this server started.'
+  metrics.gauge('skein_files_unchecked_shards', uncheckedHelp, stored.uncheckedGroups)
+  metrics.gauge('skein_files_lost_parts', 'Blobs on this server of which no complete replica exists.', stored.lost)
   if (Number.isFinite(roomBytes))
-    to.gauge('skein_files_room_bytes', 'Disk space left for blobs, excluding the reserve for the database.', roomBytes)
-  const found = 'Corrupt chunks read from this disk.'
-  to.counter('skein_files_damaged_total', found, damage.found)
-  to.counter('skein_files_mended_total', 'Corrupt chunks repaired from other replicas.', damage.repaired)
+    metrics.gauge(
+      'skein_files_room_bytes',
+      'Disk space left for blobs, excluding the reserve for the database.',
+      roomBytes,
+    )
+  const corruptHelp = 'Corrupt chunks read from this disk.'
+  metrics.counter('skein_files_damaged_total', corruptHelp, damage.found)
+  metrics.counter('skein_files_mended_total', 'Corrupt chunks repaired from other replicas.', damage.repaired)
   const help = 'Valid uploads that the server had to reject, by S3 error code.'
-  for (const [code, count] of refused) to.counter('skein_files_refused_uploads_total', help, count, { code })
-  const last = 'Unix time of the last complete backup.'
-  if (lastBackupMs !== undefined) to.gauge('skein_backup_last_success_timestamp_seconds', last, lastBackupMs / 1000)
+  for (const [code, count] of refused) metrics.counter('skein_files_refused_uploads_total', help, count, { code })
+  const backupHelp = 'Unix time of the last complete backup.'
+  if (lastBackupMs !== undefined)
+    metrics.gauge('skein_backup_last_success_timestamp_seconds', backupHelp, lastBackupMs / 1000)
 }
 
 /**
@@ -121,64 +137,71 @@ function addFiles(to: Metrics, { stored, damage, refused, roomBytes, lastBackupM
  * group.
  */
 function addMargins(
-  to: Metrics,
+  metrics: Metrics,
   spaces: ReturnType<Spaces['margins']>,
   weakest: ObjectStorageMetrics['weakest'],
 ): void {
   const help = 'How many more servers the group can lose, as this server sees it. Negative if it is unavailable.'
-  for (const { space, margin } of spaces) to.gauge('skein_failure_margin', help, margin, { space })
+  for (const { space, margin } of spaces) metrics.gauge('skein_failure_margin', help, margin, { space })
   if (weakest === undefined) return
-  to.gauge('skein_failure_margin', help, weakest.margin, {
+  metrics.gauge('skein_failure_margin', help, weakest.margin, {
     space: OBJECT_METADATA_SPACE,
     placement_group: `${weakest.number}`,
   })
 }
 
 /** Adds S3 request metrics, omitting unused operations. */
-function addFileRequests(to: Metrics, { operations, open, receivedBytes, sentBytes }: RequestMetrics): void {
-  const ended = 'Completed S3 requests. The code is an S3 error code, or OK.'
-  for (const [operation, figures] of operations)
-    for (const [code, count] of figures.ended)
-      to.counter('skein_files_requests_total', ended, count, { operation, code })
-  const time = 'Time from the end of an S3 request to the first byte of its response.'
+function addS3Requests(metrics: Metrics, { operations, open, receivedBytes, sentBytes }: RequestMetrics): void {
+  const completedHelp = 'Completed S3 requests. The code is an S3 error code, or OK.'
+  for (const [operation, counts] of operations)
+    for (const [code, count] of counts.ended)
+      metrics.counter('skein_files_requests_total', completedHelp, count, { operation, code })
+  const latencyHelp = 'Time from the end of an S3 request to the first byte of its response.'
   for (const [operation, { seconds }] of operations)
-    to.histogram('skein_files_request_seconds', time, seconds, { operation })
-  to.counter('skein_files_received_bytes_total', 'Bytes of S3 request bodies.', receivedBytes)
-  to.counter('skein_files_sent_bytes_total', 'Bytes of S3 response bodies.', sentBytes)
-  to.gauge('skein_files_open_requests', 'S3 requests in progress.', open)
+    metrics.histogram('skein_files_request_seconds', latencyHelp, seconds, { operation })
+  metrics.counter('skein_files_received_bytes_total', 'Bytes of S3 request bodies.', receivedBytes)
+  metrics.counter('skein_files_sent_bytes_total', 'Bytes of S3 response bodies.', sentBytes)
+  metrics.gauge('skein_files_open_requests', 'S3 requests in progress.', open)
 }
 
-export function addVitals(to: Metrics, vitals: Vitals): void {
-  const known = (name: string, help: string, value: number | undefined): void => {
-    if (value !== undefined) to.gauge(name, help, value)
+export function addVitals(metrics: Metrics, vitals: Vitals): void {
+  const gaugeIfKnown = (name: string, help: string, value: number | undefined): void => {
+    if (value !== undefined) metrics.gauge(name, help, value)
   }
-  to.counter('process_cpu_seconds_total', 'CPU time of all threads.', vitals.cpuSeconds)
-  to.gauge('process_start_time_seconds', 'Unix time at which the process started.', vitals.startSeconds)
-  to.gauge('process_resident_memory_bytes', 'Resident set size.', vitals.residentBytes)
-  known('process_virtual_memory_bytes', 'Virtual memory size.', vitals.virtualBytes)
-  known('process_open_fds', 'Open file descriptors.', vitals.openFiles)
-  known('process_max_fds', 'Limit on open file descriptors.', vitals.maxFiles)
-  to.gauge('nodejs_heap_size_used_bytes', 'V8 heap in use.', vitals.heapUsedBytes)
-  to.gauge('nodejs_heap_size_total_bytes', 'V8 heap reserved.', vitals.heapTotalBytes)
-  to.gauge('nodejs_external_memory_bytes', 'Off-heap memory owned by JavaScript objects.', vitals.externalBytes)
-  known('skein_disk_free_bytes', 'Free space on the file system of the data directory.', vitals.diskFreeBytes)
-  known('skein_disk_size_bytes', 'Size of the file system of the data directory.', vitals.diskSizeBytes)
-  to.histogram('skein_loop_delay_seconds', 'Event loop delay.', vitals.loopDelaySeconds)
-  to.counter('skein_loop_busy_seconds_total', 'Time during which the event loop was not idle.', vitals.loopBusySeconds)
-  to.histogram(
+  metrics.counter('process_cpu_seconds_total', 'CPU time of all threads.', vitals.cpuSeconds)
+  metrics.gauge('process_start_time_seconds', 'Unix time at which the process started.', vitals.startSeconds)
+  metrics.gauge('process_resident_memory_bytes', 'Resident set size.', vitals.residentBytes)
+  gaugeIfKnown('process_virtual_memory_bytes', 'Virtual memory size.', vitals.virtualBytes)
+  gaugeIfKnown('process_open_fds', 'Open file descriptors.', vitals.openFiles)
+  gaugeIfKnown('process_max_fds', 'Limit on open file descriptors.', vitals.maxFiles)
+  metrics.gauge('nodejs_heap_size_used_bytes', 'V8 heap in use.', vitals.heapUsedBytes)
+  metrics.gauge('nodejs_heap_size_total_bytes', 'V8 heap reserved.', vitals.heapTotalBytes)
+  metrics.gauge('nodejs_external_memory_bytes', 'Off-heap memory owned by JavaScript objects.', vitals.externalBytes)
+  gaugeIfKnown('skein_disk_free_bytes', 'Free space on the file system of the data directory.', vitals.diskFreeBytes)
+  gaugeIfKnown('skein_disk_size_bytes', 'Size of the file system of the data directory.', vitals.diskSizeBytes)
+  metrics.histogram('skein_loop_delay_seconds', 'Event loop delay.', vitals.loopDelaySeconds)
+  metrics.counter(
+    'skein_loop_busy_seconds_total',
+    'Time during which the event loop was not idle.',
+    vitals.loopBusySeconds,
+  )
+  metrics.histogram(
     'skein_turn_seconds',
     'Duration of one turn: the work between two returns to the event loop.',
     vitals.turnSeconds,
   )
-  to.counter('skein_clock_jumps_total', 'Wall clock jumps detected.', vitals.clockJumps)
+  metrics.counter('skein_clock_jumps_total', 'Wall clock jumps detected.', vitals.clockJumps)
 }
 
-export function addScaling(to: Metrics, status: ReturnType<Scaling['current']>): void {
+export function addScaling(metrics: Metrics, status: ReturnType<Scaling['current']>): void {
   const help = 'Servers that shall run: by the scaling policy, or without one as advice.'
-  if (status.ok) to.gauge('skein_servers_wanted', help, status.value.wanted)
+  if (status.ok) metrics.gauge('skein_servers_wanted', help, status.value.wanted)
 }
 
-export function addInfo(to: Metrics, { name, expectBackups }: Pick<ServerOptions, 'name' | 'expectBackups'>): void {
-  to.gauge('skein_info', 'This server’s version and name, as labels.', 1, { version: VERSION, name })
-  to.gauge('skein_backup_expected', '1 if the server has --expect-backups.', expectBackups === true ? 1 : 0)
+export function addInfo(
+  metrics: Metrics,
+  { name, expectBackups }: Pick<ServerOptions, 'name' | 'expectBackups'>,
+): void {
+  metrics.gauge('skein_info', 'This server’s version and name, as labels.', 1, { version: VERSION, name })
+  metrics.gauge('skein_backup_expected', '1 if the server has --expect-backups.', expectBackups === true ? 1 : 0)
 }

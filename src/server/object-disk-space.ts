@@ -21,18 +21,18 @@ export function measureObjectSpace(
   isUsed: () => boolean,
 ): () => number {
   let isFull = false
-  const bytes = (): number => {
+  const availableBytes = (): number => {
     const space = diskSpace?.(directory)
     if (space === undefined) return Number.POSITIVE_INFINITY
     return Math.max(0, space.freeBytes - Math.min(RESERVED_BYTES, space.sizeBytes * RESERVED_FRACTION))
   }
   const step = (ended: StepDone): void => {
-    if ((bytes() === 0) !== isFull && isUsed()) {
+    if ((availableBytes() === 0) !== isFull && isUsed()) {
       isFull = !isFull
       diagnostics.log(isFull ? 'warn' : 'info', isFull ? 'no-room-for-files' : 'room-for-files')
     }
     ended()
   }
   tasks.begin({ name: 'measure-room-for-files', everyMs: POLL_MS, step }).wake()
-  return bytes
+  return availableBytes
 }

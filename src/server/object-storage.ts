@@ -41,7 +41,7 @@ const MAX_STALENESS_MS = 300_000
  * S3 error codes whose rejected-upload counters are exported from the start with the value 0, so that monitoring sees
  * their first increment.
  */
-const REFUSALS = ['InsufficientStorage', 'ServiceUnavailable', 'SlowDown'] as const
+const REJECTION_CODES = ['InsufficientStorage', 'ServiceUnavailable', 'SlowDown'] as const
 
 /** The metrics of object storage. `refused` counts rejected uploads by S3 error code. */
 export type ObjectStorageMetrics = BlobMetrics & {
@@ -55,49 +55,49 @@ export type ObjectStorageMetrics = BlobMetrics & {
 
 export type ObjectStorage = S3Api &
   Pick<BlobStorage, 'services' | 'look' | 'close'> &
-  Pick<MetadataReplicas, 'resize'> & { readonly figures: () => ObjectStorageMetrics }
+  Pick<MetadataReplicas, 'resize'> & { readonly metrics: () => ObjectStorageMetrics }
 
-export type FilesRoutes = {
+export type ObjectRoutes = {
   /** Handlers that route a call to any space, local or remote. */
   readonly routes: Pick<SpaceServices, 'unary' | 'streaming'>
   /** Whether every server supports checksummed streams. */
-  readonly knowsSums: () => boolean
+  readonly supportsChecksums: () => boolean
 }
 
 export function startObjectStorage(
   world: World,
   options: ServerOptions,
   server: Server,
-  { routes, knowsSums }: FilesRoutes,
+  { routes, supportsChecksums }: ObjectRoutes,
 ): ObjectStorage {
   const { spaces } = server
   const { inlineBytes, scrubMs, dayMs, pageRecords, ...sizes } = options.tuning?.files ?? {}
   const calls = createInnerCalls(world, routes)
   // Use the cluster's clock, so one skewed server cannot affect upload expiry, signature checks or object dates.
-  const timed: World = { ...world, clock: server.clock }
+  const clusterClockWorld: World = { ...world, clock: server.clock }
   const token = spaces.serverToken
   const store = createStore({ world, calls, token })
   // A dedicated connection pool, so that blob transfers never delay other calls.
-  const pool = createPool(world, options, server.clusterKey, knowsSums)
+  const pool = createPool(world, options, server.clusterKey, supportsChecksums)
   const leads = (): boolean => {
-    const place = spaces.locate(OBJECT_METADATA_SPACE)
-    return place.type === 'here' && place.requests.status().role === 'leader'
+    const location = spaces.locate(OBJECT_METADATA_SPACE)
+    return location.type === 'here' && location.requests.status().role === 'leader'
   }
   const exists = (): boolean => spaces.locate(OBJECT_METADATA_SPACE).type !== 'unknown'
   const lastBackupMs = readLastBackup(world, server.tasks, store, exists)
   const roomBytes = measureObjectSpace(world, server.tasks, options.dataDirectory, exists)
   const rules = createRuleCache(dayMs)
-  const shards = createBlobStorage({
+  const blobStorage = createBlobStorage({
     world,
     tasks: server.tasks,
     store,
     calls,
     token,
     self: memberId(server.memberId),
-    lineTo: pool.lineTo,
+    borrow: pool.borrow,
     places: spaces.servers,
     expected: spaces.expected,
-    plan: spaces.planCopies,
+    plan: spaces.planReplicas,
     confirmMembers: (done) => confirmMembers(world, server, done),
     closings: server.closings,
     refresh: spaces.refresh,
@@ -109,18 +109,18 @@ export function startObjectStorage(
     ...(scrubMs !== undefined && { scrubMs }),
     pageRecords,
     roomBytes,
-    openChunks: (life) =>
-      createChunkStore(world, `${options.dataDirectory}/files/${life}`, { ...SIZES, ...sizes }, roomBytes),
+    openChunks: (generation) =>
+      createChunkStore(world, `${options.dataDirectory}/files/${generation}`, { ...SIZES, ...sizes }, roomBytes),
   })
-  server.followFiles({ ...shards, blobBytes: () => shards.metrics().stored.bytes })
-  const counting = countRequests(world)
-  const files = createS3Api({
-    ...counting,
-    world: timed,
+  server.setBlobLocations({ ...blobStorage, blobBytes: () => blobStorage.metrics().stored.bytes })
+  const counters = countRequests(world)
+  const s3 = createS3Api({
+    ...counters,
+    world: clusterClockWorld,
     clockReadings: server.tokenClock.readings,
     store,
-    blobs: shards.blobs,
-    inspect: shards.inspect,
+    blobs: blobStorage.blobs,
+    inspect: blobStorage.inspect,
     ...(inlineBytes !== undefined && { inlineBytes }),
     ...(dayMs !== undefined && { dayMs }),
     pageRecords,
@@ -128,23 +128,23 @@ export function startObjectStorage(
     ...clusterContextOf(world, options, server),
   })
   const replicas = manageMetadataReplicas(world, server, store, leads)
-  const background = [...startExpiration(files, timed, { tasks: server.tasks, store, leads }), replicas]
+  const background = [...startExpiration(s3, clusterClockWorld, { tasks: server.tasks, store, leads }), replicas]
   return {
-    ...files,
+    ...s3,
     resize: replicas.resize,
-    streaming: backupStreams(world, server, routes, files.streaming),
-    services: shards.services,
-    look: shards.look,
-    figures: () => ({
-      ...shards.metrics(),
-      refused: counting.refused,
-      requests: counting.counts.metrics(),
+    streaming: backupStreams(world, server, routes, s3.streaming),
+    services: blobStorage.services,
+    look: blobStorage.look,
+    metrics: () => ({
+      ...blobStorage.metrics(),
+      refused: counters.refused,
+      requests: counters.counts.metrics(),
       roomBytes: roomBytes(),
       lastBackupMs: lastBackupMs(),
     }),
     close() {
       for (const task of background) task.end()
-      shards.close()
+      blobStorage.close()
       pool.close()
     },
   }
@@ -156,7 +156,7 @@ function confirmMembers({ clock }: World, server: Server, done: Done<void>): voi
   else server.spaces.refresh(clock.monotonicMs() + REFRESH_AFTER_MS, done)
 }
 
-type Knowledge = 'nameCopies' | 'missingNameCopies' | 'refresh' | 'secretOf' | 'prepare' | 'users'
+type ClusterStateField = 'nameCopies' | 'missingNameCopies' | 'refresh' | 'secretOf' | 'prepare' | 'users'
 
 /** The cluster state that the S3 API needs. */
 const clusterContextOf = (
@@ -165,18 +165,24 @@ const clusterContextOf = (
   server: Server,
 ): Pick<
   S3Context,
-  Knowledge | 'needVersions' | 'needPublicAccess' | 'lacksPublicAccess' | 'checkPinsSupported' | 'hosts' | 'hasTls'
+  | ClusterStateField
+  | 'needVersions'
+  | 'needPublicAccess'
+  | 'lacksPublicAccess'
+  | 'checkPinsSupported'
+  | 'hosts'
+  | 'hasTls'
 > => ({
-  nameCopies: () => server.spaces.membersWithAll(OBJECT_METADATA_SPACE),
+  nameCopies: () => server.spaces.caughtUpMembers(OBJECT_METADATA_SPACE),
   missingNameCopies: () => server.spaces.missingReplicas(OBJECT_METADATA_SPACE),
   refresh: server.spaces.refresh,
   secretOf: (accessKey) => accessKeySecret(server.clusterKey, accessKey),
   prepare: server.spaces.createObjectMetadataSpace,
-  users: fileUsers(world, server),
+  users: createS3Users(world, server),
   needVersions: (untilMs, done) => server.need('bucketVersioning', untilMs, done),
   needPublicAccess: (untilMs, done) => server.need('publicAccess', untilMs, done),
-  lacksPublicAccess: () => server.requests.lacks('publicAccess'),
-  checkPinsSupported: () => server.requests.lacks('backupPins'),
+  lacksPublicAccess: () => server.requests.checkFeature('publicAccess'),
+  checkPinsSupported: () => server.requests.checkFeature('backupPins'),
   hosts: knownHosts(options, server.requests),
   hasTls: clientTlsOf(options) !== undefined,
 })
@@ -185,28 +191,31 @@ type ExpirationContext = Parameters<S3Api['applyRules']>[0] & { readonly store: 
 
 /** Starts the tasks that expire stale uploads and apply lifecycle rules. */
 const startExpiration = (
-  files: S3Api,
-  timed: World,
-  by: ExpirationContext,
-): readonly { readonly end: () => void }[] => [expireUploads(timed, by.tasks, by.store, by.leads), files.applyRules(by)]
+  s3: S3Api,
+  clusterClockWorld: World,
+  context: ExpirationContext,
+): readonly { readonly end: () => void }[] => [
+  expireUploads(clusterClockWorld, context.tasks, context.store, context.leads),
+  s3.applyRules(context),
+]
 
 function countRequests({
   clock,
 }: World): Pick<ObjectStorageMetrics, 'refused'> & Pick<S3Context, 'counts' | 'onRefusedUpload'> {
-  const refused = new Map<string, number>(REFUSALS.map((code) => [code, 0]))
+  const refused = new Map<string, number>(REJECTION_CODES.map((code) => [code, 0]))
   const onRefusedUpload = (code: string): void => void refused.set(code, (refused.get(code) ?? 0) + 1)
   return { refused, onRefusedUpload, counts: createRequestCounts(clock) }
 }
 
-function fileUsers(world: World, { requests, spaces }: Server): S3Users {
+function createS3Users(world: World, { requests, spaces }: Server): S3Users {
   const { clusterUsers } = requests
-  const areNeeded = (): boolean => clusterUsers.refusal('user', { metadata: new Map() }) !== undefined
+  const isAuthEnabled = (): boolean => clusterUsers.refusal('user', { metadata: new Map() }) !== undefined
   return {
     ...spaces.numberedUsers,
-    learn: userRefresher(world, spaces.refresh, areNeeded),
-    isAuthEnabled: areNeeded,
+    learn: userRefresher(world, spaces.refresh, isAuthEnabled),
+    isAuthEnabled,
     callerOf(call) {
-      if (!areNeeded()) return undefined
+      if (!isAuthEnabled()) return undefined
       const caller = clusterUsers.callerOf(call)
       const name = caller.ok ? (caller.value?.name ?? '') : ''
       return { name, isRoot: clusterUsers.refusal('root', call) === undefined }
@@ -222,30 +231,30 @@ function fileUsers(world: World, { requests, spaces }: Server): S3Users {
 function userRefresher(
   { clock }: Pick<World, 'clock'>,
   refresh: Server['spaces']['refresh'],
-  areNeeded: () => boolean,
+  isAuthEnabled: () => boolean,
 ): S3Users['learn'] {
-  let knownMs = Number.NEGATIVE_INFINITY
-  let isAsking = false
-  const ask = (untilMs: number, done: (fresh: Result<void>) => void): void => {
-    const askedMs = clock.monotonicMs()
-    refresh(untilMs, (fresh) => {
-      if (fresh.ok) knownMs = Math.max(knownMs, askedMs)
-      done(fresh)
+  let refreshedMs = Number.NEGATIVE_INFINITY
+  let isRefreshing = false
+  const refreshNow = (untilMs: number, done: (refreshed: Result<void>) => void): void => {
+    const startMs = clock.monotonicMs()
+    refresh(untilMs, (refreshed) => {
+      if (refreshed.ok) refreshedMs = Math.max(refreshedMs, startMs)
+      done(refreshed)
     })
   }
-  const learn: S3Users['learn'] = (untilMs, done) => {
-    const ageMs = clock.monotonicMs() - knownMs
-    if (ageMs > REFRESH_AFTER_MS && !isAsking) {
-      isAsking = true
-      ask(clock.monotonicMs() + REFRESH_AFTER_MS, () => (isAsking = false))
+  const ensureFresh: S3Users['learn'] = (untilMs, done) => {
+    const ageMs = clock.monotonicMs() - refreshedMs
+    if (ageMs > REFRESH_AFTER_MS && !isRefreshing) {
+      isRefreshing = true
+      refreshNow(clock.monotonicMs() + REFRESH_AFTER_MS, () => (isRefreshing = false))
     }
     // With auth disabled, an old refresh of the users is good enough, because no permissions can go stale.
-    if (ageMs < MAX_STALENESS_MS || (ageMs < Number.POSITIVE_INFINITY && !areNeeded())) return done(ok())
-    return ask(untilMs, (fresh) => {
-      const isLate = clock.monotonicMs() + PAUSE_MS >= untilMs
-      if (fresh.ok || isLate || fresh.error.code === 'stopping') done(fresh)
-      else clock.setTimer(PAUSE_MS, () => learn(untilMs, done))
+    if (ageMs < MAX_STALENESS_MS || (ageMs < Number.POSITIVE_INFINITY && !isAuthEnabled())) return done(ok())
+    return refreshNow(untilMs, (refreshed) => {
+      const hasTimedOut = clock.monotonicMs() + PAUSE_MS >= untilMs
+      if (refreshed.ok || hasTimedOut || refreshed.error.code === 'stopping') done(refreshed)
+      else clock.setTimer(PAUSE_MS, () => ensureFresh(untilMs, done))
     })
   }
-  return learn
+  return ensureFresh
 }

@@ -7,7 +7,7 @@
 import { err, failure, utf8 } from '../platform/base/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { Call, HttpResponse, Services, StreamHandler, UnaryHandler } from '../api/listener/index.ts'
-import type { AskToJoin, FetchKey, PeerListener, ServerOptions } from '../cluster/member/index.ts'
+import type { JoinCluster, FetchKey, PeerListener, ServerOptions } from '../cluster/member/index.ts'
 import { advertisedBy, peerTlsOf } from '../cluster/member/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import type { World } from '../platform/world/index.ts'
@@ -22,12 +22,12 @@ import {
 import { equalProofs, memberToken } from '../replication/transport/index.ts'
 import { asMember } from './connection-pool.ts'
 import { askToJoin } from './join.ts'
-import { fetchKey, giveKey, withEtcdHint } from './key-handover.ts'
+import { fetchKey, createKeyHandler, withEtcdHint } from './key-handover.ts'
 import { rejectStream } from './space-ports.ts'
 
 const MEMBER_ADD = '/etcdserverpb.Cluster/MemberAdd'
 const ONLY_MEMBERS = 'this is a peer URL, which serves only members: use a client URL'
-const NO_MEMBER = toStatus(failure('permission-denied', ONLY_MEMBERS))
+const NOT_A_MEMBER = toStatus(failure('permission-denied', ONLY_MEMBERS))
 const NOT_ADDED = toStatus(failure('member-not-found', 'no member has the peer address of this server'))
 const NOT_FOUND: HttpResponse = { status: 404, contentType: 'text/plain', body: utf8(`${ONLY_MEMBERS}\n`) }
 
@@ -36,28 +36,29 @@ export function peerServices(
   world: World,
   server: Server,
   { tls, keyHandover }: PeerListener,
-  all: Services,
+  services: Services,
 ): Services {
   const token = utf8(memberToken(server.clusterKey))
   const isMember = ({ metadata }: Pick<Call, 'metadata'>): boolean =>
     equalProofs(utf8(metadata.get(MEMBER_METADATA) ?? ''), token)
   const unary = new Map<string, UnaryHandler>()
-  for (const [path, handler] of all.unary) {
+  for (const [path, handler] of services.unary) {
     const isHandshake = path === DESCRIBE_PATH || path === PROVE_KEY_PATH
     unary.set(path, (message, call) => {
       // A call that names a space would be routed, and the error for an unknown one lists all spaces.
-      const isOpen = isHandshake && !call.metadata.has(SPACE_METADATA)
-      if (!isOpen && !isMember(call)) return call.fail(NO_MEMBER)
+      const needsNoToken = isHandshake && !call.metadata.has(SPACE_METADATA)
+      if (!needsNoToken && !isMember(call)) return call.fail(NOT_A_MEMBER)
       // As in etcd, the operator adds a member before it starts. It cannot add itself.
       if (path === MEMBER_ADD && !call.metadata.has(FORWARDED_METADATA)) return call.fail(NOT_ADDED)
       return handler(message, call)
     })
   }
-  if (keyHandover !== undefined && tls?.requestClientCert === true) unary.set(GET_KEY_PATH, giveKey(world, server))
+  if (keyHandover !== undefined && tls?.requestClientCert === true)
+    unary.set(GET_KEY_PATH, createKeyHandler(world, server))
   const streaming = new Map<string, StreamHandler>()
-  for (const [path, handler] of all.streaming ?? [])
-    streaming.set(path, (call) => (isMember(call) ? handler(call) : rejectStream(world, call, NO_MEMBER)))
-  return { unary, streaming, http: () => NOT_FOUND, peer: all.peer }
+  for (const [path, handler] of services.streaming ?? [])
+    streaming.set(path, (call) => (isMember(call) ? handler(call) : rejectStream(world, call, NOT_A_MEMBER)))
+  return { unary, streaming, http: () => NOT_FOUND, peer: services.peer }
 }
 
 /** What a starting server may have to ask of other members. */
@@ -65,13 +66,13 @@ export function admissionOf(
   world: World,
   options: ServerOptions,
   warn: (message: string) => void,
-): { readonly join: AskToJoin; readonly fetchKey?: FetchKey } {
+): { readonly join: JoinCluster; readonly fetchKey?: FetchKey } {
   const { peers } = options.listeners ?? {}
   if (peers === undefined) return { join: askToJoin(world, peerTlsOf(options), warn) }
   const { tls, keyHandover } = peers
-  const ask = askToJoin(world, tls, warn, asMember)
-  const join: AskToJoin = (question, done) =>
-    ask(question, (joined) => done(joined.ok ? joined : err(withEtcdHint(joined.error))))
+  const requestJoin = askToJoin(world, tls, warn, asMember)
+  const join: JoinCluster = (request, done) =>
+    requestJoin(request, (joined) => done(joined.ok ? joined : err(withEtcdHint(joined.error))))
   if (tls === undefined || keyHandover === undefined || keyHandover.sources.length === 0) return { join }
   const address = advertisedBy(options) ?? peers.listen[0]
   return { join, fetchKey: fetchKey(world, { ...keyHandover, address, tls, warn }) }

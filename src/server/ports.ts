@@ -20,9 +20,9 @@ export type PortsContext = {
   readonly page: PageFiles | undefined
 }
 
-type Plan = { readonly options: PortOptions; readonly services: Services }
+type PortPlan = { readonly options: PortOptions; readonly services: Services }
 /** Addresses with the same TLS settings, which one port serves. */
-type Group = Pick<PortOptions, 'listen' | 'tls'> & { readonly alsoListen: readonly Address[] }
+type ListenGroup = Pick<PortOptions, 'listen' | 'tls'> & { readonly alsoListen: readonly Address[] }
 
 const ONLY_METRICS: HttpResponse = {
   status: 404,
@@ -33,51 +33,51 @@ const ONLY_METRICS: HttpResponse = {
 /** Opens all ports, or none. The first is that of `options.listen`. */
 export function openPorts(context: PortsContext, done: (ports: Result<readonly [Port, ...Port[]]>) => void): void {
   const opened: Port[] = []
-  const next = ([plan, ...rest]: readonly Plan[]): void => {
+  const openNext = ([plan, ...rest]: readonly PortPlan[]): void => {
     if (plan === undefined) return done(ok(opened as [Port, ...Port[]]))
     return openPort(context.world, plan.options, plan.services, detectPeer, (port) => {
       if (!port.ok) return opened.length === 0 ? done(port) : closeAll(opened, () => done(port))
       opened.push(port.value)
-      return next(rest)
+      return openNext(rest)
     })
   }
-  next([...clientPorts(context), ...peerPorts(context), ...metricsPorts(context)])
+  openNext([...clientPorts(context), ...peerPorts(context), ...metricsPorts(context)])
 }
 
-function groupsOf(urls: readonly ListenUrl[], tls: TlsOptions | undefined): readonly Group[] {
+function groupByTls(urls: readonly ListenUrl[], tls: TlsOptions | undefined): readonly ListenGroup[] {
   return [true, false].flatMap((hasTls) => {
     const [listen, ...alsoListen] = urls.filter((url) => url.hasTls === hasTls).map(({ address }) => address)
     return listen === undefined ? [] : [{ listen, alsoListen, tls: hasTls ? tls : undefined }]
   })
 }
 
-function clientPorts({ options, server, port, services, page }: PortsContext): readonly Plan[] {
+function clientPorts({ options, server, port, services, page }: PortsContext): readonly PortPlan[] {
   const { clients = [], peers } = options.listeners ?? {}
   const urls = [{ address: options.listen, hasTls: port.tls !== undefined }, ...clients]
-  return groupsOf(urls, port.tls).map((group, at) => {
+  return groupByTls(urls, port.tls).map((group, index) => {
     // The most exposed address decides whether the console is served.
     const listen = group.alsoListen.find((address) => !isLoopback(address)) ?? group.listen
     const console = consoleOf({ ...options, listen }, group.tls, server.requests, page)
-    const peer = at === 0 && peers === undefined ? services.peer : undefined
+    const peer = index === 0 && peers === undefined ? services.peer : undefined
     // As in etcd, the host whitelist guards only requests without TLS.
-    const { hostWhitelist: _, ...unlisted } = services
+    const { hostWhitelist: _, ...withoutWhitelist } = services
     return {
       options: { ...port, ...group },
-      services: { ...(group.tls === undefined ? services : unlisted), console, peer },
+      services: { ...(group.tls === undefined ? services : withoutWhitelist), console, peer },
     }
   })
 }
 
-function peerPorts({ world, options, server, port, services }: PortsContext): readonly Plan[] {
+function peerPorts({ world, options, server, port, services }: PortsContext): readonly PortPlan[] {
   const { peers } = options.listeners ?? {}
   if (peers === undefined) return []
   const [listen, ...alsoListen] = peers.listen
   // The common name of a member's certificate is no user: forwarded calls carry their client's token.
-  const own = { ...port, listen, alsoListen, tls: peers.tls, ignoresCommonNames: true }
-  return [{ options: own, services: peerServices(world, server, peers, services) }]
+  const peerOptions = { ...port, listen, alsoListen, tls: peers.tls, ignoresCommonNames: true }
+  return [{ options: peerOptions, services: peerServices(world, server, peers, services) }]
 }
 
-function metricsPorts({ options, port, services: { http, isProbe, hosts } }: PortsContext): readonly Plan[] {
+function metricsPorts({ options, port, services: { http, isProbe, hosts } }: PortsContext): readonly PortPlan[] {
   const isServed = (path: string): boolean => path === '/metrics' || (path !== '/version' && isProbe?.(path) === true)
   const services: Services = {
     unary: new Map(),
@@ -86,7 +86,7 @@ function metricsPorts({ options, port, services: { http, isProbe, hosts } }: Por
     ...(hosts && { hosts }),
     peer: undefined,
   }
-  return groupsOf(options.listeners?.metrics ?? [], port.tls).map((group) => ({
+  return groupByTls(options.listeners?.metrics ?? [], port.tls).map((group) => ({
     options: { ...port, ...group },
     services,
   }))

@@ -14,7 +14,7 @@ export type RangeRelay = {
   /** The encoded RangeRequest. */
   readonly message: Uint8Array
   /** Opens a RangeStream to the replica. Returns a cancel function. */
-  readonly open: (opened: (stream: OpenStream) => void, ends: ForwardCallbacks) => () => void
+  readonly open: (opened: (stream: OpenStream) => void, callbacks: ForwardCallbacks) => () => void
   /** The replica's response to the Range. It stands if the replica is too old to have RangeStream. */
   readonly refusal: GrpcStatus
   /** Called if nothing was sent to the client, and another replica may be tried. */
@@ -42,8 +42,8 @@ export function relayRange({ call, message, open, refusal, onElsewhere }: RangeR
     onElsewhere,
     onEnd(status) {
       if (response !== undefined) return status.code === GRPC_STATUS.ok ? response.end() : call.fail(status)
-      const isOlder = status.code === GRPC_STATUS.unimplemented || status.code === GRPC_STATUS.ok
-      return call.fail(isOlder ? refusal : status)
+      const lacksRangeStream = status.code === GRPC_STATUS.unimplemented || status.code === GRPC_STATUS.ok
+      return call.fail(lacksRangeStream ? refusal : status)
     },
   })
 }

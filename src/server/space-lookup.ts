@@ -14,10 +14,10 @@ export type SpaceServices = Pick<Services, 'unary'> & {
 type CallServices = Pick<SpaceServices, 'unary' | 'streaming'>
 
 export type LookupContext = {
-  readonly server: Pick<Server, 'spaces' | 'onCopyEnd' | 'late' | 'memberId'>
+  readonly server: Pick<Server, 'spaces' | 'onReplicaClosed' | 'laggingReplicas' | 'memberId'>
   /** Creates the services of a local replica. */
-  readonly servicesOf: (requests: Requests, part: ShardAuth | undefined) => SpaceServices
-  readonly availableServicesOf: (copy: AvailableReplica) => CallServices
+  readonly servicesOf: (requests: Requests, shardAuth: ShardAuth | undefined) => SpaceServices
+  readonly availableServicesOf: (replica: AvailableReplica) => CallServices
 }
 
 export type SpaceRoute =
@@ -27,7 +27,7 @@ export type SpaceRoute =
 
 export interface SpaceLookup {
   /** Resolves the route for a call. An unknown name first refreshes the catalogue: the space may be new. */
-  look(call: Pick<Call, 'metadata'>, name: string, untilMs: number, found: (route: SpaceRoute) => void): void
+  resolve(call: Pick<Call, 'metadata'>, name: string, untilMs: number, found: (route: SpaceRoute) => void): void
   stop(): void
 }
 
@@ -35,7 +35,7 @@ export function createSpaceLookup({ server, servicesOf, availableServicesOf }: L
   const { spaces } = server
   const local = new Map<Requests, SpaceServices>()
   const available = new WeakMap<AvailableReplica, CallServices>()
-  server.onCopyEnd((requests) => {
+  server.onReplicaClosed((requests) => {
     local.get(requests)?.stop()
     local.delete(requests)
   })
@@ -46,22 +46,22 @@ export function createSpaceLookup({ server, servicesOf, availableServicesOf }: L
    */
   const find = (
     name: string,
-    wasPassedOn: boolean,
+    wasForwarded: boolean,
     catalogue: 'confirmed' | 'unconfirmed' | undefined,
   ): SpaceRoute | undefined => {
-    const place = spaces.locate(name, catalogue === 'unconfirmed' ? true : undefined)
-    if (place.type === 'here') {
-      const services = local.get(place.requests) ?? servicesOf(place.requests, place.part)
-      local.set(place.requests, services)
+    const location = spaces.locate(name, catalogue === 'unconfirmed' ? true : undefined)
+    if (location.type === 'here') {
+      const services = local.get(location.requests) ?? servicesOf(location.requests, location.part)
+      local.set(location.requests, services)
       return { type: 'here', services }
     }
-    if (place.type === 'available') {
-      const services = available.get(place.copy) ?? availableServicesOf(place.copy)
-      available.set(place.copy, services)
+    if (location.type === 'available') {
+      const services = available.get(location.copy) ?? availableServicesOf(location.copy)
+      available.set(location.copy, services)
       return { type: 'here', services }
     }
-    if (place.type === 'wide') return { type: 'refused', why: shardedSpaceError(name) }
-    if (wasPassedOn)
+    if (location.type === 'wide') return { type: 'refused', why: shardedSpaceError(name) }
+    if (wasForwarded)
       return {
         type: 'refused',
         why: failure(
@@ -69,23 +69,23 @@ export function createSpaceLookup({ server, servicesOf, availableServicesOf }: L
           `the call was forwarded to a server that serves no replica of the space ${name}`,
         ),
       }
-    if (place.type === 'elsewhere') return place
-    return catalogue === 'confirmed' ? { type: 'refused', why: unknownSpace(name, place.names) } : undefined
+    if (location.type === 'elsewhere') return location
+    return catalogue === 'confirmed' ? { type: 'refused', why: unknownSpace(name, location.names) } : undefined
   }
 
   return {
-    look(call, name, untilMs, found) {
+    resolve(call, name, untilMs, found) {
       // Hide the object metadata space from clients, or they could read and change all objects without an access key.
       if (name === OBJECT_METADATA_SPACE && !spaces.isServer(call.metadata.get('token')))
         return found({ type: 'refused', why: unknownSpace(name, ['default']) })
-      const wasPassedOn = call.metadata.has(FORWARDED_METADATA)
-      const known = find(name, wasPassedOn, undefined)
-      if (known !== undefined) return found(known)
-      return spaces.refresh(untilMs, (fresh) => {
-        const why = fresh.ok
+      const wasForwarded = call.metadata.has(FORWARDED_METADATA)
+      const cached = find(name, wasForwarded, undefined)
+      if (cached !== undefined) return found(cached)
+      return spaces.refresh(untilMs, (refreshed) => {
+        const why = refreshed.ok
           ? failure('internal', `cannot locate the space ${name}, although the catalogue is up to date`)
-          : fresh.error
-        found(find(name, wasPassedOn, fresh.ok ? 'confirmed' : 'unconfirmed') ?? { type: 'refused', why })
+          : refreshed.error
+        found(find(name, wasForwarded, refreshed.ok ? 'confirmed' : 'unconfirmed') ?? { type: 'refused', why })
       })
     },
     stop() {

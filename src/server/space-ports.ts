@@ -36,7 +36,7 @@ export type SpacePorts = {
   readonly stop: () => void
 }
 
-const WAIT_MS = 100
+const RETRY_MS = 100
 
 /**
  * Opens the ports in order, and closes them all if one fails.
@@ -63,8 +63,8 @@ export function openSpacePorts(context: SpacePortsContext, done: (result: Result
       })),
     )
   const openLater = (name: string, address: Address): void => {
-    timer = world.clock.setTimer(WAIT_MS, () =>
-      openOne(context, name, address, (result) => {
+    timer = world.clock.setTimer(RETRY_MS, () =>
+      openSpacePort(context, name, address, (result) => {
         if (!result.ok) return isStopped ? undefined : openLater(name, address)
         if (isStopped) return result.value.close(() => undefined)
         add(name, result.value)
@@ -82,7 +82,7 @@ export function openSpacePorts(context: SpacePortsContext, done: (result: Result
       return done(ok({ ports, stop }))
     }
     const [name, address] = first
-    return openOne(context, name, address, (result) => {
+    return openSpacePort(context, name, address, (result) => {
       if (result.ok) add(name, result.value)
       else if (name === 'default' && isTakenByEtcd(context, result.error)) {
         world.diagnostics.log('info', 'waits-for-address', { space: name, address })
@@ -100,7 +100,7 @@ export function openSpacePorts(context: SpacePortsContext, done: (result: Result
 const isTakenByEtcd = ({ server }: SpacePortsContext, { code }: Failure): boolean =>
   code === 'address-in-use' && server.requests.refusalOfClients() !== undefined
 
-function openOne(
+function openSpacePort(
   context: SpacePortsContext,
   name: string,
   listen: Address,
@@ -125,8 +125,8 @@ export function drainAll(ports: readonly Port[], graceMs: number, done: () => vo
 }
 
 function afterAll(steps: readonly ((done: () => void) => void)[], done: () => void): void {
-  const ended = whenAll(steps.length, () => done())
-  for (const step of steps) step(ended)
+  const onStepDone = whenAll(steps.length, () => done())
+  for (const step of steps) step(onStepDone)
 }
 
 /** The services of a single-space port. */
@@ -135,10 +135,12 @@ function servicesOf(context: SpacePortsContext, name: string): Pick<Services, 'u
   const scheme = port.tls === undefined ? 'http' : 'https'
   /** Adds this port's space to the metadata. Returns undefined if the call names another space. */
   const metadataOf = ({ metadata }: { readonly metadata: Metadata }): Metadata | undefined => {
-    const asked = metadata.get(SPACE_METADATA)
-    return asked === undefined || asked === name ? new Map([...metadata, [SPACE_METADATA, name]]) : undefined
+    const requestedSpace = metadata.get(SPACE_METADATA)
+    return requestedSpace === undefined || requestedSpace === name
+      ? new Map([...metadata, [SPACE_METADATA, name]])
+      : undefined
   }
-  const other = toStatus(
+  const wrongSpace = toStatus(
     failure(
       'invalid-request',
       `this port serves the space ${name} alone: send calls for other spaces to the server's main port`,
@@ -148,14 +150,16 @@ function servicesOf(context: SpacePortsContext, name: string): Pick<Services, 'u
     (handler: UnaryHandler): UnaryHandler =>
     (message, call) => {
       const metadata = metadataOf(call)
-      if (metadata === undefined) return call.fail(other)
+      if (metadata === undefined) return call.fail(wrongSpace)
       return handler(message, overrideCall(call, { metadata }))
     }
   const streaming =
     (handler: StreamHandler): StreamHandler =>
     (call) => {
       const metadata = metadataOf(call)
-      return metadata === undefined ? rejectStream(context.world, call, other) : handler(overrideStream(call, metadata))
+      return metadata === undefined
+        ? rejectStream(context.world, call, wrongSpace)
+        : handler(overrideStream(call, metadata))
     }
   const memberList =
     (handler: UnaryHandler): UnaryHandler =>

@@ -23,46 +23,47 @@ export type RoutingContext = LookupContext & {
   readonly world: World
   /** The gRPC services of the space `default`, which also serve cluster-wide calls. */
   readonly home: SpaceServices
-  readonly passOn: Forwarder
+  readonly forwarder: Forwarder
 }
 
 export function routeSpaces(context: RoutingContext): SpaceServices {
-  const { world, server, home, passOn } = context
+  const { world, server, home, forwarder } = context
   const { spaces } = server
   const lookup = createSpaceLookup(context)
-  const lateReads = createLaggingReplicaReads(server)
+  const laggingReads = createLaggingReplicaReads(server)
   /** Functions that close each stream that is forwarded or still being routed, for use at shutdown. */
-  const open = new Set<() => void>()
+  const openStreams = new Set<() => void>()
 
-  const untilOf = (deadlineMs: number): number => Math.min(deadlineMs, world.clock.monotonicMs() + ROUTE_TIMEOUT_MS)
+  const routeDeadlineOf = (deadlineMs: number): number =>
+    Math.min(deadlineMs, world.clock.monotonicMs() + ROUTE_TIMEOUT_MS)
 
-  const vouched = (call: Pick<Call, 'metadata' | 'commonName'>, name: string): Metadata =>
+  const metadataFor = (call: Pick<Call, 'metadata' | 'commonName'>, name: string): Metadata =>
     vouchedMetadata(spaces, call, name)
 
   /** Wraps a local call so that it is forwarded to the other replicas if the local one cannot serve it. */
-  const orElsewhere = (path: string, name: string, message: Uint8Array, call: Call, untilMs: number): Call =>
+  const withForwardFallback = (path: string, name: string, message: Uint8Array, call: Call, untilMs: number): Call =>
     overrideCall(call, {
       fail(status) {
         if (status.metadata?.get('skein-code') !== FORWARD_ON_ERROR.get(path)) return call.fail(status)
-        const metadata = vouched(call, name)
+        const metadata = metadataFor(call, name)
         const servers = spaces.othersWith(name)
-        return passOn.unary({ path, servers, message, call, metadata, untilMs }, () => call.fail(status))
+        return forwarder.unary({ path, servers, message, call, metadata, untilMs }, () => call.fail(status))
       },
     })
 
   const unary = (path: string, handler: UnaryHandler): UnaryHandler => {
     const route = (name: string, message: Uint8Array, call: Call, untilMs: number): void => {
       if (call.cancelled) return
-      lookup.look(call, name, untilMs, (found) => {
-        if (found.type === 'refused') return call.fail(toStatus(found.why))
-        if (found.type === 'here') {
-          const here = found.services.unary.get(path)
-          if (here === undefined) return call.fail(toStatus(otherKind(name, path)))
-          const isPassable = FORWARD_ON_ERROR.has(path) && !call.metadata.has(FORWARDED_METADATA)
-          return here(message, isPassable ? orElsewhere(path, name, message, call, untilMs) : call)
+      lookup.resolve(call, name, untilMs, (target) => {
+        if (target.type === 'refused') return call.fail(toStatus(target.why))
+        if (target.type === 'here') {
+          const localHandler = target.services.unary.get(path)
+          if (localHandler === undefined) return call.fail(toStatus(wrongSpaceKind(name, path)))
+          const mayForward = FORWARD_ON_ERROR.has(path) && !call.metadata.has(FORWARDED_METADATA)
+          return localHandler(message, mayForward ? withForwardFallback(path, name, message, call, untilMs) : call)
         }
-        const metadata = vouched(call, name)
-        return passOn.unary({ path, servers: found.servers, message, call, metadata, untilMs }, () => {
+        const metadata = metadataFor(call, name)
+        return forwarder.unary({ path, servers: target.servers, message, call, metadata, untilMs }, () => {
           if (world.clock.monotonicMs() + PAUSE_MS >= untilMs) return call.fail(toStatus(noReplicaReachable(name)))
           return void world.clock.setTimer(PAUSE_MS, () => route(name, message, call, untilMs))
         })
@@ -71,11 +72,11 @@ export function routeSpaces(context: RoutingContext): SpaceServices {
     return (message, call) => {
       const name = call.metadata.get(SPACE_METADATA) ?? 'default'
       const serve = (): void =>
-        name === 'default' ? handler(message, call) : route(name, message, call, untilOf(call.deadlineMs))
-      const servers = lateReads.othersFor(path, name, call, message)
+        name === 'default' ? handler(message, call) : route(name, message, call, routeDeadlineOf(call.deadlineMs))
+      const servers = laggingReads.forwardTargets(path, name, call, message)
       if (servers.length === 0) return serve()
-      const untilMs = untilOf(call.deadlineMs)
-      return passOn.unary({ path, servers, message, call, metadata: vouched(call, name), untilMs }, serve)
+      const untilMs = routeDeadlineOf(call.deadlineMs)
+      return forwarder.unary({ path, servers, message, call, metadata: metadataFor(call, name), untilMs }, serve)
     }
   }
 
@@ -83,55 +84,55 @@ export function routeSpaces(context: RoutingContext): SpaceServices {
     (path: string, handler: StreamHandler): StreamHandler =>
     (call) => {
       const name = call.metadata.get(SPACE_METADATA) ?? 'default'
-      let others = lateReads.othersFor(path, name, call)
-      const serveHome = lateReads.watch(path, name, handler)
-      if (name === 'default' && others.length === 0) return serveHome(call)
-      const untilMs = untilOf(call.deadlineMs)
+      let forwardTargets = laggingReads.forwardTargets(path, name, call)
+      const serveHome = laggingReads.watch(path, name, handler)
+      if (name === 'default' && forwardTargets.length === 0) return serveHome(call)
+      const untilMs = routeDeadlineOf(call.deadlineMs)
       return routeStream({
         world,
         call,
         untilMs,
-        open,
-        look(decided) {
-          if (others.length > 0) {
-            const servers = others
-            others = []
+        openStreams,
+        resolve(decided) {
+          if (forwardTargets.length > 0) {
+            const servers = forwardTargets
+            forwardTargets = []
             return decided({ type: 'elsewhere', servers })
           }
           if (name === 'default') return decided({ type: 'here', serve: serveHome })
-          return lookup.look(call, name, untilMs, (found) => {
-            if (found.type !== 'here') return decided(found)
-            const serve = found.services.streaming.get(path)
-            if (serve === undefined) return decided({ type: 'refused', why: otherKind(name, path) })
-            return decided({ type: 'here', serve: lateReads.watch(path, name, serve) })
+          return lookup.resolve(call, name, untilMs, (target) => {
+            if (target.type !== 'here') return decided(target)
+            const serve = target.services.streaming.get(path)
+            if (serve === undefined) return decided({ type: 'refused', why: wrongSpaceKind(name, path) })
+            return decided({ type: 'here', serve: laggingReads.watch(path, name, serve) })
           })
         },
-        rank: (servers) => passOn.rank(servers),
-        passTo: (address, opened, ends) =>
-          passOn.stream({ path, server: address, metadata: vouched(call, name), untilMs }, opened, ends),
-        nobody: () => noReplicaReachable(name),
+        rank: (servers) => forwarder.rank(servers),
+        forwardTo: (address, opened, callbacks) =>
+          forwarder.stream({ path, server: address, metadata: metadataFor(call, name), untilMs }, opened, callbacks),
+        unreachableError: () => noReplicaReachable(name),
       })
     }
 
-  const refusesWatch: StreamHandler = (call) => {
-    world.endOfTurn(() => call.finish(toStatus(otherKind('default', AVAILABLE_PATHS.watch))))
+  const rejectAvailableStream: StreamHandler = (call) => {
+    world.endOfTurn(() => call.finish(toStatus(wrongSpaceKind('default', AVAILABLE_PATHS.watch))))
     return { onMessage() {}, onHalfClose() {}, onWritable() {}, onCancel() {} }
   }
 
   return {
     unary: new Map(
-      Array.from([...home.unary, ...onlyAvailable], ([path, handler]) => [path, unary(path, handler)] as const),
+      Array.from([...home.unary, ...availableOnlyHandlers], ([path, handler]) => [path, unary(path, handler)] as const),
     ),
     streaming: new Map(
       Array.from(
-        [...home.streaming, ...AVAILABLE_STREAMS.map((path) => [path, refusesWatch] as const)],
+        [...home.streaming, ...AVAILABLE_STREAMS.map((path) => [path, rejectAvailableStream] as const)],
         ([path, handler]) => [path, streaming(path, handler)],
       ),
     ),
     stop() {
       home.stop()
       lookup.stop()
-      for (const end of Array.from(open)) end()
+      for (const closeStream of Array.from(openStreams)) closeStream()
     },
   }
 }
@@ -143,22 +144,22 @@ const FORWARD_ON_ERROR: ReadonlyMap<string, string> = new Map([
   [DEVICE_PATHS.push, 'space-elsewhere'],
 ])
 
-const FOR_AVAILABLE: readonly string[] = [...Object.values(AVAILABLE_PATHS), ...Object.values(DEVICE_PATHS)]
+const AVAILABLE_ONLY_PATHS: readonly string[] = [...Object.values(AVAILABLE_PATHS), ...Object.values(DEVICE_PATHS)]
 const AVAILABLE_STREAMS: readonly string[] = [AVAILABLE_PATHS.watch, AVAILABLE_PATHS.exchange, DEVICE_PATHS.pull]
 
 /** `default` is a strong space, so it rejects the RPCs of available spaces. */
-const onlyAvailable: ReadonlyMap<string, UnaryHandler> = new Map(
-  FOR_AVAILABLE.filter((path) => !AVAILABLE_STREAMS.includes(path)).map((path) => [
+const availableOnlyHandlers: ReadonlyMap<string, UnaryHandler> = new Map(
+  AVAILABLE_ONLY_PATHS.filter((path) => !AVAILABLE_STREAMS.includes(path)).map((path) => [
     path,
-    (_message, call) => call.fail(toStatus(otherKind('default', path))),
+    (_message, call) => call.fail(toStatus(wrongSpaceKind('default', path))),
   ]),
 )
 
-function otherKind(name: string, path: string): Failure {
-  const wide = shardedSpaceNameOf(name)
-  if (wide !== undefined)
-    return failure('space-kind', `the space ${wide} is sharded, and has keys, transactions and watches only`)
-  if (FOR_AVAILABLE.includes(path))
+function wrongSpaceKind(name: string, path: string): Failure {
+  const shardedSpace = shardedSpaceNameOf(name)
+  if (shardedSpace !== undefined)
+    return failure('space-kind', `the space ${shardedSpace} is sharded, and has keys, transactions and watches only`)
+  if (AVAILABLE_ONLY_PATHS.includes(path))
     return failure('space-kind', `the space ${name} is strong, and this call needs an available one`)
   return failure('space-kind', `the space ${name} is available, and this call needs a strong one`)
 }

@@ -47,24 +47,24 @@ export function startServer(
   done: (result: Result<RunningServer>) => void,
   page?: PageFiles,
 ): void {
-  let live: RunningServer | undefined
-  let removed: (() => void) | undefined
-  const hear = (event: ServerEvent): void => {
+  let runningServer: RunningServer | undefined
+  let reportRemoval: (() => void) | undefined
+  const handleEvent = (event: ServerEvent): void => {
     if (event.type !== 'removed') return onEvent(event)
-    removed = () => onEvent(event)
-    live?.stop(removed)
+    reportRemoval = () => onEvent(event)
+    runningServer?.stop(reportRemoval)
   }
   const started: typeof done = (result) => {
-    if (result.ok) live = result.value
+    if (result.ok) runningServer = result.value
     done(result)
-    if (removed !== undefined) live?.stop(removed)
+    if (reportRemoval !== undefined) runningServer?.stop(reportRemoval)
   }
   const admission = admissionOf(world, options, (message) => onEvent({ type: 'warning', message }))
   const opened = (opened: Result<Server>): void => {
     if (!opened.ok) return started(opened)
     const server = opened.value
     let ownPorts: readonly Port[] = []
-    let lookNow = (): void => undefined
+    let sampleMetrics = (): void => undefined
     const vitals = (): Vitals | undefined => world.vitals?.(options.dataDirectory)
     // Call `vitals` once now, because its first call starts sampling the process metrics.
     vitals()
@@ -75,29 +75,32 @@ export function startServer(
       version: VERSION,
       backups,
       ...progress,
-      metrics: () => metricsOf(world, options, server, { ports: ownPorts, files, vitals: vitals() }),
+      metrics: () => metricsOf(world, options, server, { ports: ownPorts, objectStorage, vitals: vitals() }),
     })
     const http = withHttpRules(local, options, server.requests)
     const available = createAvailableServices(world, server)
     // Whether connections between servers may use checksums. They stay off until the cluster feature level allows them;
     // read-only calls never raise it.
-    const knowsSums = (): boolean => server.requests.status().level >= LEVELS.checksums
-    const pool = createPool(world, options, server.clusterKey, knowsSums)
-    const passOn = createForwarder(world.clock, pool, server.relayed)
-    const home = routeDefault({ world, server, passOn }, local)
+    const supportsChecksums = (): boolean => server.requests.status().level >= LEVELS.checksums
+    const pool = createPool(world, options, server.clusterKey, supportsChecksums)
+    const forwarder = createForwarder(world.clock, pool, server.relayed)
+    const home = routeDefault({ world, server, forwarder }, local)
     const services = routeSpaces({
       world,
       server,
       home,
-      passOn,
-      servicesOf(requests: Requests, part: ShardAuth | undefined) {
+      forwarder,
+      servicesOf(requests: Requests, shardAuth: ShardAuth | undefined) {
         const services = etcdServices(world, requests, { version: VERSION, backups, ...progress })
-        if (part === undefined) return services
-        return { ...servicesOfShard(services, home.unary, server, part), stop: services.stop }
+        if (shardAuth === undefined) return services
+        return { ...servicesOfShard(services, home.unary, server, shardAuth), stop: services.stop }
       },
-      availableServicesOf: (copy) => available.servicesOf(server, copy, home.unary.get(AUTHENTICATE_PATH)),
+      availableServicesOf: (replica) => available.servicesOf(server, replica, home.unary.get(AUTHENTICATE_PATH)),
     })
-    const files: MetricSources['files'] = startObjectStorage(world, options, server, { routes: services, knowsSums })
+    const objectStorage: MetricSources['objectStorage'] = startObjectStorage(world, options, server, {
+      routes: services,
+      supportsChecksums,
+    })
     const portOptions = {
       tls: clientTlsOf(options),
       ignoresCommonNames: options.access?.ignoresCommonNames === true,
@@ -107,7 +110,7 @@ export function startServer(
       recogniseTimeoutMs: LIMITS.recogniseTimeoutMs,
     }
     const refuse = (error: Failure): void => server.close(() => started(err(error)))
-    const listening = ([main, ...more]: readonly [Port, ...Port[]]): void =>
+    const listening = ([main, ...extraPorts]: readonly [Port, ...Port[]]): void =>
       openSpacePorts(
         {
           world,
@@ -118,61 +121,64 @@ export function startServer(
           listen: options.listenSpaces ?? {},
           advertise: advertisedBy(options) ?? main.address,
         },
-        (others) => {
-          if (!others.ok) return closeAll([main, ...more], () => refuse(others.error))
-          ownPorts = [main, ...more]
-          const ports = (): readonly Port[] => [...ownPorts, ...others.value.ports()]
-          lookNow = startMetricsSampler({ world, server, ports, vitals })
+        (spacePorts) => {
+          if (!spacePorts.ok) return closeAll([main, ...extraPorts], () => refuse(spacePorts.error))
+          ownPorts = [main, ...extraPorts]
+          const ports = (): readonly Port[] => [...ownPorts, ...spacePorts.value.ports()]
+          sampleMetrics = startMetricsSampler({ world, server, ports, vitals })
           world.diagnostics.log('info', 'serving', { name: options.name, address: main.address, version: VERSION })
           startDowntimeCounter(server)
           server.eventHistory.record({ type: 'started' })
           const stop = (): void => {
-            others.value.stop()
+            spacePorts.value.stop()
             services.stop()
             available.stop()
           }
           const close = (): void => {
-            lookNow()
-            passOn.close()
-            files.close()
+            sampleMetrics()
+            forwarder.close()
+            objectStorage.close()
           }
-          const ends = { stop, close }
-          files.look()
-          return started(ok(running(world, server, ends, main.address, ports)))
+          const shutdown = { stop, close }
+          objectStorage.look()
+          return started(ok(createRunningServer(world, server, shutdown, main.address, ports)))
         },
       )
-    const all: Services = {
+    const allServices: Services = {
       ...http,
       http: (method, path, query) =>
         method === 'GET' && path === SCALE_PATH ? scalePage(server.scaling) : http.http(method, path, query),
       isOwnPath: (path) => http.isProbe?.(path) === true || ['/metrics', SCALE_PATH, EVENT_HISTORY_PATH].includes(path),
-      objects: files.objects,
-      inner: historyService(world, (asked) => {
-        lookNow()
-        return server.history(asked)
+      objects: objectStorage.objects,
+      inner: historyService(world, (query) => {
+        sampleMetrics()
+        return server.history(query)
       }),
       unary: new Map([
         ...services.unary,
-        ...files.services.unary,
+        ...objectStorage.services.unary,
         ...guardedSpaces(server.requests, [
-          ...routeLists({ world, server, passOn }, spaceHandlers({ ...server.spaces, resize: files.resize })),
+          ...routeLists(
+            { world, server, forwarder },
+            spaceHandlers({ ...server.spaces, resize: objectStorage.resize }),
+          ),
           ...scalingHandlers(server.scaling),
-          ...files.unary,
+          ...objectStorage.unary,
         ]),
       ]),
-      streaming: new Map([...services.streaming, ...files.services.streaming, ...files.streaming]),
+      streaming: new Map([...services.streaming, ...objectStorage.services.streaming, ...objectStorage.streaming]),
       peer: (connection, firstBytes) => server.acceptPeer(connection, firstBytes),
     }
-    openPorts({ world, options, server, port: portOptions, services: all, page }, (ports) =>
+    openPorts({ world, options, server, port: portOptions, services: allServices, page }, (ports) =>
       ports.ok ? listening(ports.value) : refuse(ports.error),
     )
   }
-  openServer(world, options, hear, opened, admission)
+  openServer(world, options, handleEvent, opened, admission)
 }
 
 type MetricSources = {
   readonly ports: readonly Port[]
-  readonly files: ReturnType<typeof startObjectStorage>
+  readonly objectStorage: ReturnType<typeof startObjectStorage>
   readonly vitals: Vitals | undefined
 }
 
@@ -191,7 +197,7 @@ function metricsOf(world: World, options: ServerOptions, server: Server, sources
   if (stats[0] !== undefined) addPort(metrics, stats[0])
   const validities = stats.flatMap((port) => port.validities)
   addValidities(metrics, validities, wallMs)
-  addStorage(metrics, sources.files.figures(), server.spaces.margins())
+  addStorage(metrics, sources.objectStorage.metrics(), server.spaces.margins())
   addScaling(metrics, server.scaling.current())
   if (sources.vitals !== undefined) addVitals(metrics, sources.vitals)
   return [...server.requests.metrics(), ...server.spaces.metrics(), ...server.loadMetrics(), ...metrics.list]
@@ -213,7 +219,7 @@ function withHttpRules<Home extends Pick<Services, 'gateway'>>(
   }
 }
 
-const isCutOff = ({ requests }: Server): boolean => requests.status().leader === undefined
+const isLeaderless = ({ requests }: Server): boolean => requests.status().leader === undefined
 
 /** Builds a shard's gRPC services. Like an available space, a shard uses the users of the space `default`. */
 function servicesOfShard(
@@ -224,42 +230,42 @@ function servicesOfShard(
 ): ReturnType<typeof shardServices> {
   const { users } = server.requests
   return shardServices(services, {
-    users: createValueUsers({ users, refusalOf, isCutOff: () => isCutOff(server) }),
-    refusalOfRoot: (by) => users.refusal('root', by),
+    users: createValueUsers({ users, refusalOf, isLeaderless: () => isLeaderless(server) }),
+    refusalOfRoot: (caller) => users.refusal('root', caller),
     home,
     refresh: (deadlineMs, done) => server.spaces.refresh(deadlineMs, () => done()),
   })
 }
 
-type ServicesEnd = {
+type ServicesShutdown = {
   /** Closes all gRPC streams of clients. */
   readonly stop: () => void
   /** Closes the connections used to forward calls. */
   readonly close: () => void
 }
 
-function running(
+function createRunningServer(
   world: World,
   server: Server,
-  services: ServicesEnd,
+  services: ServicesShutdown,
   address: Address,
   ports: () => readonly Port[],
 ): RunningServer {
-  let stopping: (() => void)[] | undefined
-  let stopped = false
+  let stopCallbacks: (() => void)[] | undefined
+  let isStopped = false
   return {
     memberId: server.memberId,
     address,
     status: () => server.status(),
     need: server.need,
-    remembered: server.remembered,
+    historyView: server.historyView,
     stop(done) {
-      if (stopped) return world.endOfTurn(done)
-      if (stopping !== undefined) {
-        stopping.push(done)
+      if (isStopped) return world.endOfTurn(done)
+      if (stopCallbacks !== undefined) {
+        stopCallbacks.push(done)
         return
       }
-      stopping = [done]
+      stopCallbacks = [done]
       world.diagnostics.log('info', 'stopping')
       server.eventHistory.record({ type: 'stopping' })
       server.handOver(() => {
@@ -269,9 +275,9 @@ function running(
             services.close()
             server.close(() =>
               closeAll(ports(), () => {
-                stopped = true
+                isStopped = true
                 world.diagnostics.log('info', 'stopped')
-                for (const tell of stopping ?? []) tell()
+                for (const callback of stopCallbacks ?? []) callback()
               }),
             )
           }),

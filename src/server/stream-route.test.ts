@@ -5,7 +5,7 @@ import { failure } from '../platform/base/index.ts'
 import type { OpenStream } from '../client/rpc/index.ts'
 import { createSimulation, type Simulation } from '../lab/index.ts'
 import type { StreamCall, StreamHandlers } from '../api/listener/index.ts'
-import { routeStream, type ForwardCallbacks, type StreamPlace } from './stream-route.ts'
+import { routeStream, type ForwardCallbacks, type StreamTarget } from './stream-route.ts'
 
 type Passed = { readonly ends: ForwardCallbacks; readonly sent: Uint8Array[] }
 
@@ -17,7 +17,7 @@ type Started = {
 }
 
 /** Starts a stream that is routed to `places` in turn. `hasRoom` tells whether the upstream is writable. */
-function start(places: StreamPlace[], hasRoom: () => boolean): Started {
+function start(places: StreamTarget[], hasRoom: () => boolean): Started {
   const simulation = createSimulation({ seed: 1 })
   const passed: Passed[] = []
   const state = { isPaused: false, passed, simulation }
@@ -37,10 +37,10 @@ function start(places: StreamPlace[], hasRoom: () => boolean): Started {
     world,
     call,
     untilMs: 1_000,
-    open: new Set(),
-    look: (decided) => decided(places.shift() ?? { type: 'refused', why: failure('internal', 'no place is left') }),
+    openStreams: new Set(),
+    resolve: (decided) => decided(places.shift() ?? { type: 'refused', why: failure('internal', 'no place is left') }),
     rank: (servers) => servers,
-    passTo(_server, opened, ends) {
+    forwardTo(_server, opened, ends) {
       const sent: Uint8Array[] = []
       passed.push({ ends, sent })
       const send = (message: Uint8Array): boolean => sent.push(message) > 0 && hasRoom()
@@ -48,12 +48,12 @@ function start(places: StreamPlace[], hasRoom: () => boolean): Started {
       opened(stream)
       return () => {}
     },
-    nobody: () => failure('no-leader', 'nobody'),
+    unreachableError: () => failure('no-leader', 'nobody'),
   })
   return Object.assign(state, { handlers })
 }
 
-const ELSEWHERE: StreamPlace = { type: 'elsewhere', servers: ['S2:2379'] }
+const ELSEWHERE: StreamTarget = { type: 'elsewhere', servers: ['S2:2379'] }
 
 test('the client is paused while the upstream is full or has not responded', () => {
   let hasRoom = true

@@ -25,7 +25,7 @@ export type ForwardCallbacks = {
   readonly onEnd: (status: GrpcStatus) => void
 }
 
-export type StreamPlace =
+export type StreamTarget =
   | { readonly type: 'here'; readonly serve: StreamHandler }
   | { readonly type: 'elsewhere'; readonly servers: readonly Address[] }
   | { readonly type: 'refused'; readonly why: Failure }
@@ -36,97 +36,107 @@ export type StreamRoute = {
   /** Deadline for finding a server with a replica of the stream's space. */
   readonly untilMs: number
   /** Functions that close each stream that is forwarded or still being routed, for use at shutdown. */
-  readonly open: Set<() => void>
-  readonly look: (decided: (place: StreamPlace) => void) => void
+  readonly openStreams: Set<() => void>
+  readonly resolve: (decided: (target: StreamTarget) => void) => void
   /** Orders the servers to try. */
   readonly rank: (servers: readonly Address[]) => readonly Address[]
   /** Forwards the stream to another server. Returns a cancel function. */
-  readonly passTo: (server: Address, opened: (stream: OpenStream) => void, ends: ForwardCallbacks) => () => void
+  readonly forwardTo: (server: Address, opened: (stream: OpenStream) => void, callbacks: ForwardCallbacks) => () => void
   /** The error for the client if no server accepts the stream. */
-  readonly nobody: () => Failure
+  readonly unreachableError: () => Failure
 }
 
-export function routeStream({ world, call, untilMs, open, look, rank, passTo, nobody }: StreamRoute): StreamHandlers {
+export function routeStream({
+  world,
+  call,
+  untilMs,
+  openStreams,
+  resolve,
+  rank,
+  forwardTo,
+  unreachableError,
+}: StreamRoute): StreamHandlers {
   /** The client's messages so far, replayed to each candidate server until one responds. */
-  let early: Uint8Array[] | undefined = []
-  let earlyBytes = 0
+  let buffered: Uint8Array[] | undefined = []
+  let bufferedBytes = 0
   let isHalfClosed = false
-  let isOver = false
+  let isClosed = false
   /** True while the server to which the stream is forwarded applies backpressure. */
-  let isFull = false
+  let isRemoteFull = false
   /** True while reading from the client is paused. */
   let isPaused = false
-  let here: StreamHandlers | undefined
+  let localHandlers: StreamHandlers | undefined
   let remote: OpenStream | undefined
   let cancel: (() => void) | undefined
 
   const close = (): void => {
-    isOver = true
+    isClosed = true
     cancel?.()
-    open.delete(stop)
+    openStreams.delete(stop)
   }
   const finish = (why: Failure): void => {
     close()
     call.finish(toStatus(why))
   }
   const stop = (): void => finish(failure('stopping', 'this server is shutting down'))
-  open.add(stop)
+  openStreams.add(stop)
 
-  const holdBack = (): void => {
-    const hasEnough = early !== undefined && (early.length >= MAX_BUFFERED || earlyBytes >= MAX_BUFFERED_BYTES)
-    const mustWait = isFull || hasEnough
+  const updateBackpressure = (): void => {
+    const isBufferFull =
+      buffered !== undefined && (buffered.length >= MAX_BUFFERED || bufferedBytes >= MAX_BUFFERED_BYTES)
+    const mustWait = isRemoteFull || isBufferFull
     if (mustWait === isPaused) return
     isPaused = mustWait
     if (mustWait) call.pause()
     else call.resume()
   }
-  const answered = (): void => {
-    early = undefined
-    holdBack()
+  const stopBuffering = (): void => {
+    buffered = undefined
+    updateBackpressure()
   }
   const send = (stream: OpenStream, message: Uint8Array): void => {
-    if (!stream.send(message)) isFull = true
+    if (!stream.send(message)) isRemoteFull = true
   }
 
-  const begin = (): void => {
-    if (isOver) return
-    look((place) => {
-      if (isOver) return
-      if (place.type === 'refused') return finish(place.why)
-      if (place.type === 'elsewhere') return ask(rank(place.servers), 0)
-      open.delete(stop)
-      here = place.serve(call)
-      const said = early ?? []
-      answered()
-      for (const message of said) here?.onMessage(message)
-      if (isHalfClosed) here?.onHalfClose()
+  const route = (): void => {
+    if (isClosed) return
+    resolve((target) => {
+      if (isClosed) return
+      if (target.type === 'refused') return finish(target.why)
+      if (target.type === 'elsewhere') return tryServer(rank(target.servers), 0)
+      openStreams.delete(stop)
+      localHandlers = target.serve(call)
+      const replayed = buffered ?? []
+      stopBuffering()
+      for (const message of replayed) localHandlers?.onMessage(message)
+      if (isHalfClosed) localHandlers?.onHalfClose()
     })
   }
-  const ask = (servers: readonly Address[], at: number): void => {
-    const address = servers[at]
-    if (isOver) return
+  const tryServer = (servers: readonly Address[], index: number): void => {
+    const address = servers[index]
+    if (isClosed) return
     remote = undefined
-    isFull = false
+    isRemoteFull = false
     if (address === undefined) {
-      if (world.clock.monotonicMs() + PAUSE_MS >= untilMs) return finish(nobody())
-      return void world.clock.setTimer(PAUSE_MS, begin)
+      if (world.clock.monotonicMs() + PAUSE_MS >= untilMs) return finish(unreachableError())
+      return void world.clock.setTimer(PAUSE_MS, route)
     }
     const opened = (stream: OpenStream): void => {
       remote = stream
-      for (const message of early ?? []) send(stream, message)
+      for (const message of buffered ?? []) send(stream, message)
       if (isHalfClosed) stream.halfClose()
-      holdBack()
+      updateBackpressure()
     }
-    cancel = passTo(address, opened, {
+    cancel = forwardTo(address, opened, {
       onMessage(message) {
-        if (early !== undefined) answered()
+        if (buffered !== undefined) stopBuffering()
         if (!call.send(message)) remote?.pause()
       },
       onWritable() {
-        isFull = false
-        holdBack()
+        isRemoteFull = false
+        updateBackpressure()
       },
-      onElsewhere: () => ask(servers, at + 1),
+      onElsewhere: () => tryServer(servers, index + 1),
       onEnd(status) {
         cancel = undefined
         close()
@@ -135,30 +145,30 @@ export function routeStream({ world, call, untilMs, open, look, rank, passTo, no
     })
   }
   // Start routing at the end of the turn: a gRPC stream must not be finished before its handler returns.
-  world.endOfTurn(begin)
+  world.endOfTurn(route)
 
   return {
     onMessage(message) {
-      if (here !== undefined) {
-        here.onMessage(message)
+      if (localHandlers !== undefined) {
+        localHandlers.onMessage(message)
         return
       }
       if (remote !== undefined) send(remote, message)
-      early?.push(message)
-      earlyBytes += message.length
-      holdBack()
+      buffered?.push(message)
+      bufferedBytes += message.length
+      updateBackpressure()
     },
     onHalfClose() {
       isHalfClosed = true
-      if (here !== undefined) here.onHalfClose()
+      if (localHandlers !== undefined) localHandlers.onHalfClose()
       else remote?.halfClose()
     },
     onWritable() {
-      if (here !== undefined) here.onWritable()
+      if (localHandlers !== undefined) localHandlers.onWritable()
       else remote?.resume()
     },
     onCancel() {
-      if (here !== undefined) here.onCancel()
+      if (localHandlers !== undefined) localHandlers.onCancel()
       else close()
     },
   }

@@ -11,21 +11,21 @@ const FORGET_MS = 60_000
 
 export interface UnresponsiveServers {
   /** Records whether a server answered a call. */
-  observe(server: Address, hasAnswered: boolean): void
+  observe(server: Address, hasResponded: boolean): void
   /** Moves ejected servers to the end, as a last resort, and probes them. The others keep their order. */
   rank(servers: readonly Address[]): readonly Address[]
 }
 
 type Ejection = { wantedMs: number; probedMs: number }
 
-export function trackUnresponsiveServers(clock: Clock, pool: Pick<Pool, 'lineTo'>): UnresponsiveServers {
+export function trackUnresponsiveServers(clock: Clock, pool: Pick<Pool, 'borrow'>): UnresponsiveServers {
   const ejected = new Map<Address, Ejection>()
 
   const probe = (server: Address, ejection: Ejection, nowMs: number): void => {
     ejection.wantedMs = nowMs
     if (nowMs - ejection.probedMs < PROBE_MS) return
     ejection.probedMs = nowMs
-    const { connection, release } = pool.lineTo(server)
+    const { connection, release } = pool.borrow(server)
     connection.resetHandshake()
     connection.ensureHandshake(nowMs + PROBE_MS, (identity) => {
       release()
@@ -34,15 +34,18 @@ export function trackUnresponsiveServers(clock: Clock, pool: Pick<Pool, 'lineTo'
   }
 
   return {
-    observe(server, hasAnswered) {
-      if (hasAnswered) ejected.delete(server)
+    observe(server, hasResponded) {
+      if (hasResponded) ejected.delete(server)
       else if (!ejected.has(server))
         ejected.set(server, { wantedMs: clock.monotonicMs(), probedMs: Number.NEGATIVE_INFINITY })
     },
     rank(servers) {
       if (ejected.size === 0) return servers
       const nowMs = clock.monotonicMs()
-      const ranked = [...servers.filter((one) => !ejected.has(one)), ...servers.filter((one) => ejected.has(one))]
+      const ranked = [
+        ...servers.filter((address) => !ejected.has(address)),
+        ...servers.filter((address) => ejected.has(address)),
+      ]
       for (const [server, ejection] of ejected) {
         if (servers.includes(server)) probe(server, ejection, nowMs)
         else if (nowMs - ejection.wantedMs > FORGET_MS) ejected.delete(server)

@@ -47,7 +47,7 @@ export function authHandlers(requests: Requests): ReadonlyMap<string, UnaryHandl
     (bytes, call) => {
       const request = NAMES_REQUEST.decode(bytes)
       if (!request.ok) return rejectCall(call, request.error)
-      return users.look(call, call.deadlineMs, (result) => {
+      return users.readAuth(call, call.deadlineMs, (result) => {
         const body = result.ok ? find(result.value, request.value) : result
         respondWith(requests, call, body.ok ? ok({ body: body.value, revision: requests.status().revision }) : body)
       })

@@ -126,7 +126,7 @@ export function guardedSpaces(
   const guard =
     (path: string, handler: UnaryHandler): UnaryHandler =>
     (message, call) =>
-      clusterUsers.look(call, call.deadlineMs, (refreshed) => {
+      clusterUsers.readAuth(call, call.deadlineMs, (refreshed) => {
         const refusal = refreshed.ok
           ? clusterUsers.refusal(SELF_SERVICE_PATHS.has(path) ? 'user' : 'root', call)
           : refreshed.error

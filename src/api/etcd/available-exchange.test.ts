@@ -26,7 +26,7 @@ test('a client that does not read gets no further answers, and its requests keep
         close: () => undefined,
       }),
   }
-  const users: Partial<ValueUsers> = { allowed: () => ok(undefined), refusalLater: () => undefined }
+  const users: Partial<ValueUsers> = { allowed: () => ok(undefined), recheck: () => undefined }
   const exchanges = createAvailableExchanges({ endOfTurn: (act) => act() })
   const handlers = exchanges.handler(replica as AvailableReplica, users as ValueUsers)(call as StreamCall)
 

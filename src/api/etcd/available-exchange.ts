@@ -43,7 +43,7 @@ export function createAvailableExchanges(world: Pick<World, 'endOfTurn'>): Avail
     const refusal = (): Failure | undefined => {
       if (!caller.ok) return caller.error
       if (!replica.isServing()) return failure('stopping', 'this replica is being moved')
-      return users.refusalLater('root', caller.value)
+      return users.recheck('root', caller.value)
     }
     const send = (message: CrdtMessage): void => {
       for (const frame of toExchangeFrames(encodeCrdtMessage(message))) if (!call.send(frame)) isFull = true

@@ -24,7 +24,7 @@ export interface AvailableWatches {
   /**
    * Creates the Watch handler for a replica. Read permission can be revoked, so it is rechecked before each response.
    */
-  handler(replica: AvailableReplica, users: Pick<ValueUsers, 'reading'>): StreamHandler
+  handler(replica: AvailableReplica, users: Pick<ValueUsers, 'authorizeStream'>): StreamHandler
   /** Closes all watches at shutdown. */
   stop(): void
 }
@@ -48,14 +48,14 @@ export function createAvailableWatches(): AvailableWatches {
       }
       open.add(end)
       // Resolve the auth token now: it may expire before the client sends its watch request.
-      users.reading(call)
+      users.authorizeStream(call)
       return {
         onMessage(message) {
           if (hasRequest || isClosed) return
           hasRequest = true
           const spec = specOf(message)
           if (!spec.ok) return end(spec.error)
-          const reading = users.reading(call)
+          const reading = users.authorizeStream(call)
           if (!reading.ok) return end(reading.error)
           const refusalNow = reading.value
           const sendUpdate = (update: WatchUpdate): boolean => {
@@ -67,7 +67,7 @@ export function createAvailableWatches(): AvailableWatches {
           // Wait for the client's own earlier writes, or the watch would report them as new when they replicate here.
           replica.waitFor(spec.value.own, call.deadlineMs, () => {
             if (isClosed) return
-            const opened = replica.watch(spec.value, { tell: sendUpdate, end })
+            const opened = replica.watch(spec.value, { deliver: sendUpdate, end })
             if (!opened.ok) return end(opened.error)
             watching = opened.value
           })

@@ -67,11 +67,11 @@ export function availableHandlers(replica: AvailableReplica, wallMs: () => numbe
     return afterOwnWrites(replica, own, call, (missing) => {
       const response = (): void => find(replica, valueName.value, request.value, call, missing)
       if (!bounded) return response()
-      return replica.fresh(staleMs, (fresh) => (fresh.ok ? response() : rejectCall(call, fresh.error)))
+      return replica.awaitFreshness(staleMs, (fresh) => (fresh.ok ? response() : rejectCall(call, fresh.error)))
     })
   }
   const lag: UnaryHandler = (_bytes, call) =>
-    replica.distance((replicas) => call.respond([AVAILABLE_LAG.encode({ copies: replicas })]))
+    replica.measureLag((replicas) => call.respond([AVAILABLE_LAG.encode({ copies: replicas })]))
   const describe: UnaryHandler = (_bytes, call) => {
     const { clusterId, memberId } = replica
     // An available space has no Raft log, so the `appliedIndex` from which client sessions start is reported as 0.

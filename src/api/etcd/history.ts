@@ -18,7 +18,7 @@ export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
     if (!now.ok) return rejectCall(call, now.error)
     return requests.read(
       {
-        by: call,
+        caller: call,
         request: { ...request.value, ...now.value },
         serializable: false,
         deadlineMs: call.deadlineMs,

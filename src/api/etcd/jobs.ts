@@ -9,7 +9,7 @@ import type { WaitingService } from './blocking-call.ts'
 export function jobStreams(requests: Requests, waiting: WaitingService): ReadonlyMap<string, StreamHandler> {
   const awaitJob = waiting.handler(AWAIT_JOB_REQUEST.decode, ({ request: { queue, spare }, call, respond, fail }) => {
     const keys = { key: concatBytes([queue, utf8('/')]), rangeEnd: concatBytes([queue, utf8('0')]) }
-    const refusal = requests.lacks('commands') ?? requests.users.refusalOfRead(call, keys)
+    const refusal = requests.checkFeature('commands') ?? requests.users.refusalOfRead(call, keys)
     if (refusal !== undefined) {
       fail(toStatus(refusal))
       return () => undefined

@@ -76,7 +76,7 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   ): void => {
     const session = sessionOf(call)
     if (!session.ok) return rejectCall(call, session.error)
-    requests.write({ kind, by: call, bytes, session: session.value, costBytes, deadlineMs: call.deadlineMs }, done)
+    requests.write({ kind, caller: call, bytes, session: session.value, costBytes, deadlineMs: call.deadlineMs }, done)
   }
 
   /** As in etcd, a physical compaction responds only after this server has removed the old versions. */
@@ -99,12 +99,12 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   const writeDoControlled = writing('doControlled', costOfTxn)
   const doAll: Use<TxnRequest> = (request, bytes, call) => {
     const older = usesBatches(request) ? 'batches' : 'commands'
-    const unsupported = requests.lacks(usesFlowControl(request) ? 'flowControl' : older)
+    const unsupported = requests.checkFeature(usesFlowControl(request) ? 'flowControl' : older)
     if (unsupported !== undefined) rejectCall(call, unsupported)
-    else if (requests.lacks('batches') !== undefined) writeDo(request, bytes, call)
+    else if (requests.checkFeature('batches') !== undefined) writeDo(request, bytes, call)
     else if (isReadOnlyTxn(request))
       requests.read(readOf(call, request, false), (result) => respondWith(requests, call, result))
-    else if (requests.lacks('flowControl') !== undefined) writeDoBatched(request, bytes, call)
+    else if (requests.checkFeature('flowControl') !== undefined) writeDoBatched(request, bytes, call)
     else writeDoControlled(request, bytes, call)
   }
 

@@ -65,7 +65,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
       )
     // Store the lease holder's name only if all members support it: an older one would ignore it at apply time and
     // diverge.
-    const named = requests.lacks('revisionTimes') === undefined ? { name } : {}
+    const named = requests.checkFeature('revisionTimes') === undefined ? { name } : {}
     const least = BigInt(requests.minLeaseTtl)
     const ttl = request.ttl < least ? least : request.ttl
     // The quota check may start a compaction, which would remove the very revision that a pin is for.
@@ -75,7 +75,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
       requests.write(
         {
           kind: 'leaseGrant',
-          by: call,
+          caller: call,
           bytes: LEASE_GRANT_REQUEST.encode({ id, ttl, ...named }),
           costBytes,
           session: session.value,
@@ -100,7 +100,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
     requests.write(
       {
         kind: 'leaseRevoke',
-        by: call,
+        caller: call,
         bytes,
         session: session.value,
         deadlineMs: call.deadlineMs,
@@ -151,11 +151,11 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
 }
 
 function queryOf(call: Call): {
-  readonly by: Call
+  readonly caller: Call
   readonly deadlineMs: number
   readonly cancelled: () => boolean
 } {
-  return { by: call, deadlineMs: call.deadlineMs, cancelled: () => call.cancelled }
+  return { caller: call, deadlineMs: call.deadlineMs, cancelled: () => call.cancelled }
 }
 
 export interface KeepAliveService {
@@ -220,7 +220,7 @@ export function createKeepAliveService(world: World, requests: Requests): KeepAl
       open++
       pace()
       const query = {
-        by: call,
+        caller: call,
         id,
         deadlineMs: call.deadlineMs,
         cancelled: () => isClosed,

@@ -103,7 +103,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     if (problem !== undefined) return rejectCall(call, failure('invalid-request', problem))
     const session = sessionOf(call)
     if (!session.ok) return rejectCall(call, session.error)
-    const write = { kind: 'alarm', by: call, bytes, session: session.value } as const
+    const write = { kind: 'alarm', caller: call, bytes, session: session.value } as const
     requests.write({ ...write, deadlineMs: call.deadlineMs }, (result) => respondWith(requests, call, result))
   }
 
@@ -113,7 +113,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     const revision = request.value.revision
     // Use etcd's hash algorithm only if all members support it: older servers have only Skein's, and HashKV results
     // must be comparable.
-    const kind = requests.lacks('snapshots') === undefined ? 'etcd' : 'own'
+    const kind = requests.checkFeature('snapshots') === undefined ? 'etcd' : 'own'
     requests.hashKeys(kind, Math.max(0, revision), (result) => {
       if (!result.ok) return rejectCall(call, result.error)
       const { hash, compactedRevision } = result.value

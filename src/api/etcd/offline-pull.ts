@@ -58,7 +58,7 @@ export function createDevicePulls({ clock }: Pick<World, 'clock'>, tokenClock: T
           )
           return call.send(DEVICE_PULL_RESPONSE.encode(response))
         }
-        const opened = replica.watch(spec.value, { tell: (updates) => send(buildResponse(updates)), end })
+        const opened = replica.watch(spec.value, { deliver: (updates) => send(buildResponse(updates)), end })
         if (!opened.ok) return end(opened.error)
         watching = opened.value
         return undefined

@@ -35,7 +35,7 @@ const MAX_PERSON_BYTES = 256
 const MAX_TTL_SECONDS = 366 * 86_400
 const DIGEST_BYTES = 16
 
-export type DeviceUsers = Pick<ValueUsers, 'allowed' | 'refusalLater'>
+export type DeviceUsers = Pick<ValueUsers, 'allowed' | 'recheck'>
 
 export function offlineHandlers(
   replica: AvailableReplica,
@@ -76,7 +76,7 @@ export function offlineHandlers(
 /** Verifies the call's offline-client token. Errors: authentication-failed, permission-denied. */
 export function verifyOfflineToken(
   replica: Pick<AvailableReplica, 'clusterId' | 'deviceTokens'>,
-  users: Pick<DeviceUsers, 'refusalLater'>,
+  users: Pick<DeviceUsers, 'recheck'>,
   metadata: Metadata,
   clock: TokenClock,
 ): Result<DeviceToken> {
@@ -89,7 +89,7 @@ export function verifyOfflineToken(
 
 export function refusalOfToken(
   replica: Pick<AvailableReplica, 'clusterId'>,
-  users: Pick<DeviceUsers, 'refusalLater'>,
+  users: Pick<DeviceUsers, 'recheck'>,
   { life, issuedMs, endsMs, user, passwordRevision, write }: DeviceToken,
   clock: TokenClock,
 ): Failure | undefined {
@@ -97,7 +97,7 @@ export function refusalOfToken(
   if (hasExpired({ issuedMs, expiresMs: endsMs }, clock.readings()))
     return failure('authentication-failed', 'the token has expired')
   const caller = user === '' ? undefined : { name: user, passwordRevision, revision: passwordRevision }
-  return users.refusalLater('read', caller) ?? (write.length > 0 ? users.refusalLater('write', caller) : undefined)
+  return users.recheck('read', caller) ?? (write.length > 0 ? users.recheck('write', caller) : undefined)
 }
 
 /** Keeps one person's queued offline writes from being pushed under the token of the device's next user. */
@@ -150,7 +150,7 @@ function applyBatch(
   const isHere = server === replica.memberId
   // While the server that first received this batch still has a replica, only that server can know whether the batch
   // was accepted.
-  if (!isHere && server !== 0n && replica.isAt(memberId(server)))
+  if (!isHere && server !== 0n && replica.hasReplicaOn(memberId(server)))
     return rejectCall(call, failure('space-elsewhere', 'another server was asked to take this batch'))
   const operations = writes.map((write) => allowed(replica, token, write, nowMs))
   const digest = sha256(concatBytes(writes.map((write) => DEVICE_WRITE.encode(write)))).subarray(0, DIGEST_BYTES)

@@ -22,7 +22,7 @@ export function readOf(
   sink?: RangeSink,
 ): Read {
   return {
-    by: call,
+    caller: call,
     request,
     serializable,
     trustsClocks: call.metadata.has(TRUST_CLOCKS_METADATA),

@@ -139,7 +139,7 @@ function guardedReadStream(access: ShardAccess, handler: StreamHandler): StreamH
   const { users } = access
   return (call) => {
     // Resolve the auth token now: it may expire before the client sends its watch request.
-    users.reading(call)
+    users.authorizeStream(call)
     let refusalNow: (() => Failure | undefined) | undefined
     let isClosed = false
     let isHalfClosed = false
@@ -176,7 +176,7 @@ function guardedReadStream(access: ShardAccess, handler: StreamHandler): StreamH
       resume: () => call.resume(),
     })
     const recheck = (): Failure | undefined => {
-      const reading = users.reading(call)
+      const reading = users.authorizeStream(call)
       if (!reading.ok) return reading.error
       refusalNow = reading.value
       return undefined

@@ -77,10 +77,10 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
   const follow: UnaryHandler = (bytes, call) => {
     const entry = decodeFollowEntry(bytes)
     if (!entry.ok) return rejectCall(call, entry.error)
-    const unsupported = requests.lacks('follow')
+    const unsupported = requests.checkFeature('follow')
     if (unsupported !== undefined) return rejectCall(call, unsupported)
     const { deadlineMs } = call
-    return requests.write({ kind: 'follow', by: call, bytes, session: undefined, deadlineMs }, (result) => {
+    return requests.write({ kind: 'follow', caller: call, bytes, session: undefined, deadlineMs }, (result) => {
       if (result.ok) call.respond([result.value.body])
       else rejectCall(call, result.error)
     })
@@ -90,14 +90,17 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
     if (!entry.ok) return rejectCall(call, entry.error)
     const { type } = entry.value
     if (type === 'reserve') return rejectCall(call, failure('invalid-request', 'only a new space can be reserved'))
-    const unsupported = requests.lacks('restores')
+    const unsupported = requests.checkFeature('restores')
     if (unsupported !== undefined) return rejectCall(call, unsupported)
     const { deadlineMs } = call
     const costBytes = type === 'records' ? bytes.length : 0
-    return requests.write({ kind: 'restore', by: call, bytes, session: undefined, costBytes, deadlineMs }, (result) => {
-      if (result.ok) call.respond([result.value.body])
-      else rejectCall(call, result.error)
-    })
+    return requests.write(
+      { kind: 'restore', caller: call, bytes, session: undefined, costBytes, deadlineMs },
+      (result) => {
+        if (result.ok) call.respond([result.value.body])
+        else rejectCall(call, result.error)
+      },
+    )
   }
   return new Map([
     [RESTORE_PATH, restore],

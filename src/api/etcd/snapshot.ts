@@ -111,7 +111,7 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
         if (isStopped) return abort()
         if (all.size >= MAX_BACKUPS) return refuse(TOO_MANY)
         const format = formatFor(call.metadata)
-        const unsupported = format === 'skein' ? undefined : requests.lacks('snapshots')
+        const unsupported = format === 'skein' ? undefined : requests.checkFeature('snapshots')
         if (unsupported !== undefined && call.metadata.has(FORMAT_METADATA)) return refuse(unsupported)
         hasRequest = true
         open.add(abort)

@@ -127,7 +127,7 @@ export function spaceHandlers(spaces: Spaces): ReadonlyMap<string, UnaryHandler>
     [
       SPACE_PATHS.createWide,
       withRequest(CREATE_SHARDED_REQUEST.decode, (ask, session, call) =>
-        spaces.createWide(ask, session, call.deadlineMs, respondSpaces(call)),
+        spaces.createSharded(ask, session, call.deadlineMs, respondSpaces(call)),
       ),
     ],
     [

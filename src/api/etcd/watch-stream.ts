@@ -103,7 +103,7 @@ export function openWatches(
         forget(open, watchId)
         sendControl(open, revisionOf(open), { watchId, canceled: true, cancelReason })
       },
-      onRights: (refusal) => cancelForbidden(open, refusal),
+      onPermissions: (refusal) => cancelForbidden(open, refusal),
     }),
     stopListening: wantsLeader(call)
       ? requests.onLeaderless(() => closeWatches(open, failure('no-leader', 'this server has lost its leader')))

@@ -1,7 +1,12 @@
 /** Runs the server of `skein server` until a signal or its supervisor stops it. */
 import { SkeinError, type Failure } from '../../platform/base/index.ts'
 import { startServer } from '../../server/index.ts'
-import { afterLostDisk, type RunningServer, type ServerEvent, type ServerOptions } from '../../cluster/member/index.ts'
+import {
+  explainLostDisk,
+  type RunningServer,
+  type ServerEvent,
+  type ServerOptions,
+} from '../../cluster/member/index.ts'
 import type { Diagnostics } from '../../platform/world/index.ts'
 import { openNodeWorld, readPageFiles } from '../../platform/world/node/index.ts'
 import { shortReason } from '../../ops/doctor/index.ts'
@@ -92,6 +97,6 @@ function eventMessage(event: ServerEvent, options: ServerOptions, supervised: bo
   // confuse.
   if (event.type === 'warning') return supervised ? undefined : event.message
   if (event.type !== 'peer-refused') return undefined
-  const lostDiskAdvice = afterLostDisk(event.reason, options.name, options.advertise ?? options.listen)
-  return lostDiskAdvice === undefined ? event.reason.message : `${lostDiskAdvice.message}\n  ${lostDiskAdvice.hint}`
+  const lost = explainLostDisk(event.reason, options.name, options.advertise ?? options.listen)
+  return lost === undefined ? event.reason.message : `${lost.message}\n  ${lost.hint}`
 }

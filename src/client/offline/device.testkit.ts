@@ -109,7 +109,7 @@ export function remoteOf(machines: Machines, network: Network): Remote & { cut()
           withExisting: seen.length === 0,
         },
         {
-          tell({ cells, vector, isReset }) {
+          deliver({ cells, vector, isReset }) {
             if (!isOpen) return false
             heard({
               life: LIFE,

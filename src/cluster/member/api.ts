@@ -52,11 +52,11 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const keys = createKeyRequests(world, requestTimeoutMs, replica, users, traffic)
   const leases = createLeaseRequests(world, requestTimeoutMs, replica, users)
   const jobs = createJobWaiters(world, replica)
-  const stored = storedOf(member, copy)
-  const own = (): StoredBytes | undefined => (home.spaces().length === 0 ? undefined : stored)
-  const upkeep = startAutoCompaction(member, copy, own)
-  const quota = openQuota(member, copy, { stored, own }, upkeep.history)
-  const forecastHost = forecastHostOf(member, copy, own, upkeep.history)
+  const stored = trackStoredBytes(member, copy)
+  const ownSize = (): StoredBytes | undefined => (home.spaces().length === 0 ? undefined : stored)
+  const autoCompaction = startAutoCompaction(member, copy, ownSize)
+  const quota = openQuota(member, copy, { stored, own: ownSize }, autoCompaction.history)
+  const forecastHost = createForecastHost(member, copy, ownSize, autoCompaction.history)
   const checkSession = createSessionCheck(() => storage.engine.appliedIndex(replica.group), replica, clusterId)
   const status = (): ServerStatus => statusOf(member, copy)
   const requests: Requests = {
@@ -73,10 +73,10 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
           refusal === undefined || isMisplacedWrite(replica, write) ? keys.write(write, done) : done(err(refusal))
         return quota.admit(write.costBytes ?? 0, admitted, {
           grows: () => makesLarger(replica.store, write),
-          frees: freesOf(write.by.metadata.get(FREES_METADATA)),
+          frees: freesOf(write.caller.metadata.get(FREES_METADATA)),
         })
       }),
-    forecastQuota: (question, done) => forecastQuota(world, forecastHost, question, done),
+    forecastQuota: (query, done) => forecastQuota(world, forecastHost, query, done),
     read: (read, done) => keys.read(read, done),
     users,
     clusterUsers: replica === home ? users : openUsers(member, home, identity.current.cluster),
@@ -104,10 +104,10 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   }
   return {
     requests,
-    onLeader: () => readiness.look(),
+    onLeader: () => readiness.recheck(),
     close() {
       member.traffic.groups.delete(replica.group)
-      upkeep.stop()
+      autoCompaction.stop()
       quota.close()
       stored.close()
       keys.close()
@@ -128,8 +128,8 @@ export function createApi(member: MemberState, home: Replica, sizeBytes: ServedS
       space: HOME_SPACE,
       replica: home,
       leaderless,
-      serverOf: (copy) => copy,
-      copyAt: (server) => server,
+      serverOf: (replica) => replica,
+      replicaAt: (server) => server,
       sizeBytes,
       isJoining: () => (directory.own === undefined ? identity.current.joined : directory.own.role === 'joining'),
     },
@@ -140,20 +140,20 @@ export function createApi(member: MemberState, home: Replica, sizeBytes: ServedS
 export function openUsers(member: MemberState, replica: UsersContext['replica'], generation: ClusterId): Users {
   const { world, options, settings, passwords, levels, jwt, identity, clocks } = member
   const clock = { ...clocks.agreed.clock, readings: clocks.readings }
-  const own = createTokens(clock, options.clusterKey, generation, options.authTokenTtlMs ?? TOKEN_TTL_MS)
+  const ownSize = createTokens(clock, options.clusterKey, generation, options.authTokenTtlMs ?? TOKEN_TTL_MS)
   const space = generation === identity.current.cluster ? undefined : generation
   return createUsers({
     replica,
     passwords,
     levels,
-    tokens: jwt === undefined ? own : createJwtTokens(clock, jwt, space, own),
+    tokens: jwt === undefined ? ownSize : createJwtTokens(clock, jwt, space, ownSize),
     limit: (deadlineMs) => Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs),
   })
 }
 
 function statusOf({ settings, self, levels }: MemberState, { replica, serverOf }: ServedSpace): ServerStatus {
-  const now = replica.status()
-  const { leader, role, config, term, lastIndex, durableIndex, commitIndex, appliedIndex, revision } = now
+  const replicaStatus = replica.status()
+  const { leader, role, config, term, lastIndex, durableIndex, commitIndex, appliedIndex, revision } = replicaStatus
   return {
     name: settings.name,
     memberId: self,
@@ -179,10 +179,10 @@ const uncountedBytesOf = ({ engine }: MemberState['settings']): number => (engin
 const usedBytesOf = ({ settings, storage }: Pick<MemberState, 'settings' | 'storage'>): number =>
   Math.max(0, storage.sizes().inUseBytes - uncountedBytesOf(settings))
 
-function forecastHostOf(
+function createForecastHost(
   member: MemberState,
   { space, replica }: ServedSpace,
-  own: () => StoredBytes | undefined,
+  ownSize: () => StoredBytes | undefined,
   compactor: QuotaCompactor | undefined,
 ): QuotaForecastHost {
   return {
@@ -190,46 +190,46 @@ function forecastHostOf(
     engine: member.storage.engine,
     limitBytes: quotaOf(member.options.quotaBytes),
     usedBytes: () => usedBytesOf(member),
-    isShared: () => own() !== undefined,
+    isShared: () => ownSize() !== undefined,
     compactableTo: (pinnedRevision) => (compactor === undefined ? replica.store.compactedRevision : pinnedRevision),
   }
 }
 
 /** Tracks the space's stored bytes, excluding keys that a shard has split off but not yet deleted. */
-function storedOf({ world, storage }: MemberState, { space, replica }: ServedSpace): StoredBytes {
+function trackStoredBytes({ world, storage }: MemberState, { space, replica }: ServedSpace): StoredBytes {
   return createStoredBytes(world, storage.engine, {
     space,
-    left() {
+    excluded() {
       const { end } = replica.bounds ?? {}
       return end === undefined || end.length === 0 ? undefined : versionsFrom(space, end)
     },
-    era() {
+    removalEpoch() {
       const { store, bounds, splits } = replica
       // While compaction is removing old versions, earlier size measurements are invalid. A shard split pauses that
       // removal.
-      const isRemoving = store.hasOldVersions() && !holdsOldVersions(splits)
-      return `${store.oldVersionsRemovedTo()} ${isRemoving ? world.clock.monotonicMs() : ''} ${latin1(bounds?.end ?? EMPTY)}`
+      const isRemovingVersions = store.hasOldVersions() && !holdsOldVersions(splits)
+      return `${store.oldVersionsRemovedTo()} ${isRemovingVersions ? world.clock.monotonicMs() : ''} ${latin1(bounds?.end ?? EMPTY)}`
     },
   })
 }
 
 function openQuota(
   { world, options, settings, storage, self }: MemberState,
-  { name, replica, hasFullFolder }: Pick<ServedSpace, 'name' | 'replica' | 'hasFullFolder'>,
-  { stored, own }: { readonly stored: StoredBytes; readonly own: () => StoredBytes | undefined },
-  kept: QuotaCompactor | undefined,
+  { name, replica, hasFullPartitionKey }: Pick<ServedSpace, 'name' | 'replica' | 'hasFullPartitionKey'>,
+  { stored, own: ownSize }: { readonly stored: StoredBytes; readonly own: () => StoredBytes | undefined },
+  compactor: QuotaCompactor | undefined,
 ): Quota {
   const sizeBytes = (): number => Math.max(0, storage.engine.sizeBytes() - uncountedBytesOf(settings))
-  const history = kept && {
+  const history = compactor && {
     clock: world.clock,
-    ...kept,
+    ...compactor,
     // A replaced value counts twice until the next checkpoint. Under a pin, that is the only room that can be made.
     makeRoom: (isFull?: boolean) =>
-      kept.makeRoom(isFull) ||
+      compactor.makeRoom(isFull) ||
       (oldestPin(replica.store) !== undefined && storage.engine.stats().overlayBytes > MIN_FLUSHED_BYTES),
     flush: (done: () => void) => storage.engine.checkpoint(() => done()),
   }
-  if (hasFullFolder !== undefined)
+  if (hasFullPartitionKey !== undefined)
     return createShardQuota(options.quotaBytes, {
       sizeBytes,
       own: stored,
@@ -238,16 +238,16 @@ function openQuota(
         ...history,
         makeRoom: (isFull) => !holdsOldVersions(replica.splits) && history.makeRoom(isFull),
       },
-      refusal: (sizes) => (hasFullFolder() ? partitionKeyFull(name, sizes) : shardFull(name, sizes)),
+      refusal: (sizes) => (hasFullPartitionKey() ? partitionKeyFull(name, sizes) : shardFull(name, sizes)),
     })
   const quota = createQuota(options.quotaBytes, {
     self,
-    keepsRest: name === OBJECT_METADATA_SPACE,
+    reservesForDeletes: name === OBJECT_METADATA_SPACE,
     sizeBytes,
     usedBytes: () => usedBytesOf({ settings, storage }),
     fileBytes: () => storage.engine.stats().diskBytes,
     history,
-    own,
+    own: ownSize,
     pin: () => (options.autoCompaction && keepsAll(options.autoCompaction) ? undefined : oldestPin(replica.store)),
     alarms: () => replica.alarms(),
     raise(bytes, done) {
@@ -280,7 +280,7 @@ const MAX_OBJECT_METADATA_REVISIONS = 50_000
 function startAutoCompaction(
   { world, options, settings, storage, levels }: MemberState,
   { name, replica, sizeBytes }: ServedSpace,
-  own: () => StoredBytes | undefined,
+  ownSize: () => StoredBytes | undefined,
 ): { readonly history: QuotaCompactor | undefined; readonly stop: () => void } {
   const host: CompactorHost = {
     leads: () => replica.status().role === 'leader',
@@ -308,7 +308,7 @@ function startAutoCompaction(
     limitBytes: quotaOf(options.quotaBytes),
     store: () => replica.store,
     // With several spaces, each space's leader measures its size and broadcasts it.
-    usedBytes: () => (own() === undefined ? storage.sizes().inUseBytes : (sizeBytes() ?? 0)),
+    usedBytes: () => (ownSize() === undefined ? storage.sizes().inUseBytes : (sizeBytes() ?? 0)),
     whenRemoved: (revision, callback) => replica.whenOldVersionsRemoved(revision, callback),
   })
   return { history, stop: history.close }

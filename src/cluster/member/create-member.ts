@@ -26,7 +26,7 @@ import { createMetricsHistory } from './history/metrics-history.ts'
 import { createJobCounts } from './history/job-counts.ts'
 import { createEventHistory } from './history/event-history.ts'
 import { publishAttributes, type MemberAttributes } from './members/publish-addresses.ts'
-import { createStopper } from './groups/graceful-shutdown.ts'
+import { createGracefulShutdown } from './groups/graceful-shutdown.ts'
 import { createTransport } from './groups/transport.ts'
 import type { ServerOptions } from './types.ts'
 import { createEtcdGuard } from './storage/etcd-guard.ts'
@@ -35,39 +35,48 @@ import { createEtcdGuard } from './storage/etcd-guard.ts'
  * Constructs a member's components in dependency order. Their callbacks may use the variable `member`, as they run only
  * in later turns.
  */
-export function createMember(context: MemberContext, first: Identity): MemberState {
+export function createMember(context: MemberContext, initialIdentity: Identity): MemberState {
   const { world, options, settings, storage } = context
-  const { member: self, cluster } = first
+  const { member: self, cluster } = initialIdentity
   const { requestTimeoutMs, electionTimeoutMs } = settings
-  const identity = createIdentityStore(world, options.dataDirectory, first)
+  const identity = createIdentityStore(world, options.dataDirectory, initialIdentity)
   const { links, accept } = (options.createLinks ?? createLinks)(
     world,
     {
       cluster,
       self,
-      instance: first.instance,
+      instance: initialIdentity.instance,
       clusterKey: options.clusterKey,
       tls: settings.peerTls,
       ...LIMITS.links,
-      ...protocols(first.level),
+      ...protocols(initialIdentity.level),
     },
     linksHandlers(() => member),
   )
-  const directory = createDirectory({ world, self, links, identity: () => identity.current, ...dialling(context) })
+  const directory = createDirectory({ world, self, links, identity: () => identity.current, ...dialOptions(context) })
   const transport = createTransport(world, links, () => directory.peers)
   const home = (): Metadata | undefined => metadataOf(member)
   const nowMs = (): number => world.clock.monotonicMs()
-  const founded = isFounder({ options, identity })
-  const levels = createLevels({ self, isFounder: founded, links, identity, home, directory, requestTimeoutMs, nowMs })
+  const isBootstrapping = isFounder({ options, identity })
+  const levels = createLevels({
+    self,
+    isFounder: isBootstrapping,
+    links,
+    identity,
+    home,
+    directory,
+    requestTimeoutMs,
+    nowMs,
+  })
   const tasks = createTasks(world)
   const clocks = createMemberClocks({ world, tasks, self, home, directory, levels, transport })
-  const remembered = openHistory(context, first, { tasks, transport, clocks, directory })
+  const histories = openHistory(context, initialIdentity, { tasks, transport, clocks, directory })
   const groups = createGroups(world, storage, transport, levels.ofGroup, {
     tasks,
-    clocks: () => clocks.look(),
+    clocks: () => clocks.votersClocks(),
     distanceTo: (server) => distanceTo(context, identity.current.level, server),
-    ...allowedBy(levels),
-    ...historyCallbacks(remembered),
+    ...leaderFeatures(levels),
+    ...historyCallbacks(histories),
   })
   const member: MemberState = {
     ...context,
@@ -83,7 +92,7 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
     levelAnnouncements: createLevelAnnouncements({ links, identity, levels, tasks }),
     clocks,
     tasks,
-    ...remembered,
+    ...histories,
     groups,
     metadata: home,
     homeReplica: () => (member.dataServer === undefined ? groups.get(HOME_GROUP) : member.dataServer.home),
@@ -92,27 +101,36 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
     publishing: publishAttributes({
       world,
       tasks,
-      card: memberAttributesOf(context, first),
+      attributes: memberAttributesOf(context, initialIdentity),
       own: () => directory.own,
       home,
       requestTimeoutMs,
-      onAddressKnown: () => identity.change({ hasMoved: false }, () => undefined),
+      onAddressPublished: () => identity.change({ hasMoved: false }, () => undefined),
     }),
-    stopper: createStopper(world, transport, () => groups.all(), electionTimeoutMs, directory.perMember),
+    gracefulShutdown: createGracefulShutdown(
+      world,
+      transport,
+      () => groups.all(),
+      electionTimeoutMs,
+      directory.perMember,
+    ),
     leaderless: createLeaderless(world, electionTimeoutMs),
     ...initialState(context, directory),
   }
-  if (first.isData === true) member.dataServer = createDataServer(member)
+  if (initialIdentity.isData === true) member.dataServer = createDataServer(member)
   return member
 }
 
-type InitialState = Pick<MemberState, 'refusals' | 'refused' | 'away' | 'isLeaving' | 'isClosed' | 'guardAgainstEtcd'>
+type InitialState = Pick<
+  MemberState,
+  'rejectedHandshakes' | 'rejectedPeers' | 'disconnectedPeers' | 'isLeaving' | 'isClosed' | 'guardAgainstEtcd'
+>
 
 const initialState = ({ world, options }: MemberContext, { perMember }: MemberState['directory']): InitialState => ({
   guardAgainstEtcd: options.listeners && createEtcdGuard(world, options.dataDirectory),
-  refusals: 0,
-  refused: perMember(new Map()),
-  away: perMember(new Set()),
+  rejectedHandshakes: 0,
+  rejectedPeers: perMember(new Map()),
+  disconnectedPeers: perMember(new Set()),
   isLeaving: false,
   isClosed: false,
 })
@@ -127,12 +145,12 @@ const metadataOf = ({ dataServer, groups, isClosed }: MemberState): Metadata | u
 function distanceTo(context: MemberContext, level: number, server: MemberId): number | undefined {
   // Servers below this feature level would fail over more slowly from a leader that replicates lazily.
   if (level < LEVELS.leaderLeases) return undefined
-  const here = context.settings.site
-  const there = context.listener().siteOf(server)
-  if (there === undefined) return undefined
-  if (there.zone !== here.zone) return 2
+  const ownSite = context.settings.site
+  const peerSite = context.listener().siteOf(server)
+  if (peerSite === undefined) return undefined
+  if (peerSite.zone !== ownSite.zone) return 2
   // Servers without a machine label count as separate machines.
-  return there.machine !== '' && there.machine === here.machine ? 0 : 1
+  return peerSite.machine !== '' && peerSite.machine === ownSite.machine ? 0 : 1
 }
 
 function contactOf({ world, options, settings }: MemberContext): MemberState['contact'] {
@@ -142,24 +160,24 @@ function contactOf({ world, options, settings }: MemberContext): MemberState['co
 }
 
 /** The configured options for dialling peers. */
-const dialling = ({ options, settings }: MemberContext) => ({
+const dialOptions = ({ options, settings }: MemberContext) => ({
   scheme: schemeOf(settings.peerTls),
   hasPeerPort: options.listeners?.peers !== undefined,
   overrides: options.dialOverrides ?? {},
-  given: options.cluster ?? [],
+  configuredMembers: options.cluster ?? [],
   fullMeshServers: options.tuning?.fullMeshServers,
 })
 
 /** Leader features that need a minimum cluster feature level: timestamps of changes, and leader leases. */
-const allowedBy = (levels: MemberState['levels']) => ({
-  mayNoteTime: () => levels.current >= LEVELS.revisionTimes,
-  mayAskPromises: () => levels.current >= LEVELS.leaderLeases,
+const leaderFeatures = (levels: MemberState['levels']) => ({
+  mayLogTime: () => levels.current >= LEVELS.revisionTimes,
+  mayRequestLeases: () => levels.current >= LEVELS.leaderLeases,
 })
 
 /** Callbacks by which the groups that this server leads feed its event and job history. */
-const historyCallbacks = ({ eventHistory, jobs }: Pick<MemberState, 'eventHistory' | 'jobs'>) => ({
+const historyCallbacks = ({ eventHistory, jobCounts: jobs }: Pick<MemberState, 'eventHistory' | 'jobCounts'>) => ({
   onWrites: eventHistory.recordSpaceEvent,
-  onJobEnds: jobs.ended,
+  onJobOutcomes: jobs.add,
 })
 
 /** Opens the event and metrics history, and the exchange of events with peers. */
@@ -167,7 +185,7 @@ function openHistory(
   { world, options, settings }: MemberContext,
   { member, incarnation }: Identity,
   { tasks, transport, clocks, directory }: Pick<MemberState, 'tasks' | 'transport' | 'clocks' | 'directory'>,
-): Pick<MemberState, 'eventHistory' | 'eventExchange' | 'figures' | 'days' | 'jobs'> {
+): Pick<MemberState, 'eventHistory' | 'eventExchange' | 'metricsHistory' | 'dailyDowntime' | 'jobCounts'> {
   const eventExchange = createEventExchange({
     self: member,
     tasks,
@@ -181,16 +199,22 @@ function openHistory(
     name: settings.name,
     run: `${member.toString(16)}.${incarnation}`,
     agreedMs: clocks.agreedMs,
-    onRecorded: eventExchange.tell,
+    onRecorded: eventExchange.push,
   })
-  const kept = {
+  const fileContext = {
     world,
     directory: options.dataDirectory,
     owner: member.toString(16),
     wallMs: clocks.agreed.clock.wallMs,
   }
-  const figures = createMetricsHistory({ ...kept, run: Number(incarnation) })
-  return { eventHistory, eventExchange, figures, days: createDailyDowntime(kept), jobs: createJobCounts(kept) }
+  const metricsHistory = createMetricsHistory({ ...fileContext, run: Number(incarnation) })
+  return {
+    eventHistory,
+    eventExchange,
+    metricsHistory,
+    dailyDowntime: createDailyDowntime(fileContext),
+    jobCounts: createJobCounts(fileContext),
+  }
 }
 
 /** The URL scheme that this server advertises. */
@@ -232,7 +256,10 @@ export function closeMember(member: MemberState): void {
  * Flushes and closes the files of the event, metrics, downtime and job histories, and a data server's metadata. Call it after the last event is
  * recorded.
  */
-export function closeFiles({ eventHistory, figures, days, jobs, dataServer }: MemberState, done: () => void): void {
-  const last = (): void => (dataServer === undefined ? done() : dataServer.close(done))
-  eventHistory.close(() => figures.close(() => days.close(() => jobs.close(last))))
+export function closeFiles(
+  { eventHistory, metricsHistory, dailyDowntime: days, jobCounts: jobs, dataServer }: MemberState,
+  done: () => void,
+): void {
+  const closeDataServer = (): void => (dataServer === undefined ? done() : dataServer.close(done))
+  eventHistory.close(() => metricsHistory.close(() => days.close(() => jobs.close(closeDataServer))))
 }

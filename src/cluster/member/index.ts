@@ -19,12 +19,12 @@ export { hasExpired } from './users/token-time.ts'
 export { rootToken, rootTokenCheck, issueToken } from './users/tokens.ts'
 // Re-exported: permission checks and their errors are defined in `replication/replica`.
 export { authorizeRoot, unknownRole, unknownUser } from '../../replication/replica/index.ts'
-export type { MemberChangeRequest, RangeSink, Read, Requests, Watching, WriteKind } from './requests.ts'
+export type { MemberChangeRequest, RangeSink, Read, Requests, WatchCallbacks, WriteKind } from './requests.ts'
 export type { Answer, Backup } from '../../replication/replica/index.ts'
 export type { BackupSummary } from './storage/restore.ts'
 export type { AutoCompaction } from './storage/compactor.ts'
 export { checkServerRestore, isBackupOfDefault, readBackup, restoreServer } from './storage/restore.ts'
-export { type AskToJoin, type OpenedMember, openMember } from './open-member.ts'
+export { type JoinCluster, type OpenedMember, openMember } from './open-member.ts'
 export {
   clusterIdOf,
   generationIdOf,
@@ -33,7 +33,7 @@ export {
   type BootstrapInfo,
   type Identity,
 } from './members/identity.ts'
-export { afterLostDisk, type Directory } from './members/directory.ts'
+export { explainLostDisk, type Directory } from './members/directory.ts'
 export type { AccessRules, JwtOptions, RunningServer, ServerEvent, ServerOptions, ServerStatus } from './types.ts'
 export type { KeyHandover, Listeners, ListenUrl, PeerListener, Tuning } from './types.ts'
 export { CLUSTER_KEY_BYTES, type FetchKey } from './storage/cluster-key.ts'
@@ -62,7 +62,7 @@ export { type ReplicaAddresses, createReplicaAddresses } from './groups/replica-
 export { type Leaderless, createLeaderless } from './groups/leaderless.ts'
 export type { ServedSpace } from './served-space.ts'
 export { createSessionCheck } from './requests/session-check.ts'
-export { drawIdentity } from './members/cluster-identity.ts'
+export { startIdentityGeneration } from './members/cluster-identity.ts'
 export { isNewCluster } from './members/initial-feature-level.ts'
 export { Traffic, type TrafficCounts } from './requests/traffic.ts'
 export { hasPartialView, isConnected } from './member.ts'

@@ -17,11 +17,11 @@ export interface MemberListener {
   onMembers(): void
   onSpaces(): void
   /** Whether a server stores blobs according to its last report. True if it has not reported yet. */
-  hasFiles(server: MemberId): boolean
+  hasBlobs(server: MemberId): boolean
   /** The size of the blobs on this server. */
   readonly blobBytes: () => number
   /** Whether a server may still store blobs. True until a fresh check shows that it has none. */
-  readonly mayHaveFiles: NonNullable<ReplicaEnvironment['mayHaveFiles']>
+  readonly mayHaveBlobs: NonNullable<ReplicaEnvironment['mayHaveBlobs']>
   /** A server's zone and machine, if it has reported them. */
   siteOf(server: MemberId): ServerSite | undefined
   /** With sparse links, whether reports or marks show that a member runs, although this server has no link to it. */

@@ -22,7 +22,7 @@ import type { MetricsHistory } from './history/metrics-history.ts'
 import type { JobCounts } from './history/job-counts.ts'
 import type { EventHistory } from './history/event-history.ts'
 import type { EventExchange } from './history/event-exchange.ts'
-import type { Stopper } from './groups/graceful-shutdown.ts'
+import type { GracefulShutdown } from './groups/graceful-shutdown.ts'
 import type { Storage } from './storage/storage.ts'
 import type { ServerTransport } from './groups/transport.ts'
 import type { ServerTraffic } from './requests/traffic.ts'
@@ -60,11 +60,11 @@ export type MemberState = MemberContext & {
   readonly traffic: ServerTraffic
   readonly eventHistory: EventHistory
   readonly eventExchange: EventExchange
-  readonly figures: MetricsHistory
+  readonly metricsHistory: MetricsHistory
   /** Daily write downtime per space. */
-  readonly days: DailyDowntime
+  readonly dailyDowntime: DailyDowntime
   /** Hourly job counts of the queues in spaces that this server has led. */
-  readonly jobs: JobCounts
+  readonly jobCounts: JobCounts
   readonly groups: Groups
   /** The cluster's metadata. Undefined until it is recovered, and once the member has closed. */
   readonly metadata: () => Metadata | undefined
@@ -76,16 +76,16 @@ export type MemberState = MemberContext & {
   readonly feedSource: FeedSource
   /** The task that publishes this server's name and addresses to the membership. */
   readonly publishing: Task
-  readonly stopper: Stopper
+  readonly gracefulShutdown: GracefulShutdown
   readonly leaderless: Leaderless
   /** Number of peer handshakes that this server or the peer rejected. */
-  refusals: number
+  rejectedHandshakes: number
   /** Peers that are disconnected after a rejected handshake, with the reason. */
-  readonly refused: Map<MemberId, Failure>
+  readonly rejectedPeers: Map<MemberId, Failure>
   /** Call with each applied feature level. Undefined unless the server runs as `skein etcd`. */
   readonly guardAgainstEtcd: ((level: number) => void) | undefined
   /** Peers whose disconnect is the last event about them. */
-  readonly away: Set<MemberId>
+  readonly disconnectedPeers: Set<MemberId>
   /** Set once this server is removed from the cluster and must stop. */
   isLeaving: boolean
   /** Set once the data directory must no longer be written. */

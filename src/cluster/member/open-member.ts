@@ -7,7 +7,7 @@ import type { Address, World } from '../../platform/world/index.ts'
 import { raiseInitialLevel } from './members/initial-feature-level.ts'
 import { openIdentity, type BootstrapInfo, type Identity } from './members/identity.ts'
 import { openJwtSigner, type JwtSigner } from './users/jwt.ts'
-import { leave } from './members/removal.ts'
+import { stopPermanently } from './members/removal.ts'
 import { openHostedReplicas, type HostedReplicas } from './storage/hosted-replicas.ts'
 import type { MemberListener } from './member-listener.ts'
 import type { MemberState } from './member.ts'
@@ -24,8 +24,8 @@ import { forgetFormerPeers } from './members/known-peers.ts'
 import { checkStoredState } from './storage/startup-check.ts'
 
 /** Asks a running cluster to add this server, and calls back with its bootstrap information. */
-export type AskToJoin = (
-  question: {
+export type JoinCluster = (
+  request: {
     readonly endpoints: readonly Address[]
     readonly address: Address
     readonly name: string
@@ -34,20 +34,20 @@ export type AskToJoin = (
   done: (result: Result<BootstrapInfo>) => void,
 ) => void
 
-const CANNOT_JOIN: AskToJoin = (_question, done) =>
+const CANNOT_JOIN: JoinCluster = (_request, done) =>
   done(err(failure('unimplemented', 'cannot join a cluster: this server was opened without a join function')))
 
-export type Opening<Listener extends MemberListener> = {
+export type OpenOptions<Listener extends MemberListener> = {
   readonly world: World
   readonly options: ServerOptions
   readonly onEvent: (event: ServerEvent) => void
-  readonly join?: AskToJoin
+  readonly join?: JoinCluster
   readonly fetchKey?: FetchKey | undefined
   /** Creates the receiver of the member's events. It may use the member from the next turn on. */
   readonly listen: (member: MemberState) => Listener
 }
 
-type OpenRequest = Pick<Opening<MemberListener>, 'world' | 'options' | 'onEvent' | 'fetchKey'>
+type OpenRequest = Pick<OpenOptions<MemberListener>, 'world' | 'options' | 'onEvent' | 'fetchKey'>
 
 /** A running member with its metadata recovered. */
 export type OpenedMember<Listener extends MemberListener> = {
@@ -55,50 +55,56 @@ export type OpenedMember<Listener extends MemberListener> = {
   readonly home: Metadata
   readonly listener: Listener
   /** The persisted list of the space replicas that this server hosts. */
-  readonly held: HostedReplicas
+  readonly hostedReplicas: HostedReplicas
   /** Makes everything durable, and unlocks the data directory. */
   readonly close: (done: () => void) => void
 }
 
 /** Opens a member. Errors: those of `resolveOptions`, the disk, `join`, and WAL and engine recovery. */
 export function openMember<Listener extends MemberListener>(
-  asked: Opening<Listener>,
+  request: OpenOptions<Listener>,
   done: (result: Result<OpenedMember<Listener>>) => void,
 ): void {
-  const { world, options } = asked
-  const settled = resolveOptions(options)
-  if (!settled.ok) return done(settled)
+  const { world, options } = request
+  const resolved = resolveOptions(options)
+  if (!resolved.ok) return done(resolved)
   const jwt = options.jwt === undefined ? ok(undefined) : openJwtSigner(world, options.jwt)
   if (!jwt.ok) return done(jwt)
-  lockDirectory(asked, (taken) => {
-    if (!taken.ok) return done(taken)
-    const release = taken.value
+  lockDirectory(request, (lock) => {
+    if (!lock.ok) return done(lock)
+    const release = lock.value
     const refuse = (result: Result<never>): void => {
       release()
       done(result)
     }
-    loadClusterKey(asked, settled.value, (key) => {
+    loadClusterKey(request, resolved.value, (key) => {
       if (!key.ok) return refuse(key)
       const { key: clusterKey, isNew } = key.value
-      const opening: Settled<Listener> = {
-        ...asked,
+      const resolvedOptions: ResolvedOpenOptions<Listener> = {
+        ...request,
         options: { ...options, clusterKey },
         isKeyNew: isNew,
-        settings: settled.value,
+        settings: resolved.value,
         jwt: jwt.value,
       }
-      beginIdentity(opening, (identity) => {
+      loadIdentity(resolvedOptions, (identity) => {
         if (!identity.ok) return refuse(identity)
-        openStorage(world, options, opening.settings.engine, (storage) => {
+        openStorage(world, options, resolvedOptions.settings.engine, (storage) => {
           if (!storage.ok) return refuse(storage)
-          openHostedReplicas(world, options.dataDirectory, (held) => {
-            if (!held.ok) return storage.value.abandon(() => refuse(held))
-            const damage = checkStoredState(options.dataDirectory, identity.value, storage.value, held.value)
+          openHostedReplicas(world, options.dataDirectory, (hostedReplicas) => {
+            if (!hostedReplicas.ok) return storage.value.abandon(() => refuse(hostedReplicas))
+            const damage = checkStoredState(options.dataDirectory, identity.value, storage.value, hostedReplicas.value)
             if (damage !== undefined) return storage.value.abandon(() => refuse(err(damage)))
-            begin(opening, storage.value, identity.value, (begun) => {
-              if (!begun.ok) return storage.value.abandon(() => refuse(begun))
-              const { member } = begun.value
-              return done(ok({ ...begun.value, held: held.value, close: closing(member, held.value, release) }))
+            begin(resolvedOptions, storage.value, identity.value, (result) => {
+              if (!result.ok) return storage.value.abandon(() => refuse(result))
+              const { member } = result.value
+              return done(
+                ok({
+                  ...result.value,
+                  hostedReplicas: hostedReplicas.value,
+                  close: createClose(member, hostedReplicas.value, release),
+                }),
+              )
             })
           })
         })
@@ -107,7 +113,7 @@ export function openMember<Listener extends MemberListener>(
   })
 }
 
-type Settled<Listener extends MemberListener = MemberListener> = Opening<Listener> & {
+type ResolvedOpenOptions<Listener extends MemberListener = MemberListener> = OpenOptions<Listener> & {
   readonly options: MemberOptions
   /** True if the cluster key was generated or fetched at this start and is not on disk yet. */
   readonly isKeyNew: boolean
@@ -115,13 +121,17 @@ type Settled<Listener extends MemberListener = MemberListener> = Opening<Listene
   readonly jwt: JwtSigner | undefined
 }
 
-function closing(member: MemberState, held: HostedReplicas, release: () => void): (done: () => void) => void {
+function createClose(
+  member: MemberState,
+  hostedReplicas: HostedReplicas,
+  release: () => void,
+): (done: () => void) => void {
   return (done) => {
     closeMember(member)
     member.storage.close(() =>
       // Unlock the data directory only after the last write.
       member.identity.whenIdle(() =>
-        held.whenIdle(() =>
+        hostedReplicas.whenIdle(() =>
           closeFiles(member, () => {
             release()
             done()
@@ -134,8 +144,8 @@ function closing(member: MemberState, held: HostedReplicas, release: () => void)
 
 /** Creates and locks the data directory: two servers sharing one would lose acknowledged writes. */
 function lockDirectory({ world, options, onEvent }: OpenRequest, done: (result: Result<() => void>) => void): void {
-  world.disk.makeDirectory(options.dataDirectory, (made) => {
-    if (!made.ok) return done(made)
+  world.disk.makeDirectory(options.dataDirectory, (created) => {
+    if (!created.ok) return done(created)
     world.disk.lock(options.dataDirectory, (locked) => {
       if (!locked.ok) return done(locked)
       const { weakness } = locked.value
@@ -151,11 +161,11 @@ function lockDirectory({ world, options, onEvent }: OpenRequest, done: (result: 
 /** Loads the cluster key and reports any warning about it. */
 function loadClusterKey(
   { world, options, onEvent, fetchKey }: OpenRequest,
-  { beginning }: Settings,
+  { bootstrapInfo: beginning }: Settings,
   done: (result: Result<ClusterKey>) => void,
 ): void {
-  const wanted = { given: options.clusterKey, fetchKey, isAlone: beginning?.members.length === 1 }
-  findClusterKey(world, options.dataDirectory, wanted, (found) => {
+  const sources = { configured: options.clusterKey, fetchKey, isAlone: beginning?.members.length === 1 }
+  findClusterKey(world, options.dataDirectory, sources, (found) => {
     const warning = found.ok ? found.value.warning : undefined
     if (warning !== undefined) {
       world.diagnostics.log('warn', 'other-cluster-key-kept', { message: warning })
@@ -165,11 +175,11 @@ function loadClusterKey(
   })
 }
 
-function beginIdentity(
-  { world, options, settings, join = CANNOT_JOIN }: Settled,
+function loadIdentity(
+  { world, options, settings, join = CANNOT_JOIN }: ResolvedOpenOptions,
   done: (result: Result<Identity>) => void,
 ): void {
-  const { name, address, beginning } = settings
+  const { name, address, bootstrapInfo: beginning } = settings
   const begin = (begun: (result: Result<BootstrapInfo>) => void): void => {
     if (beginning !== undefined) begun(ok(beginning))
     else join({ endpoints: settings.join, address, name, clusterKey: options.clusterKey }, begun)
@@ -178,25 +188,25 @@ function beginIdentity(
   openIdentity(world, options.dataDirectory, { name, address, token }, begin, done)
 }
 
-type BegunMember<Listener extends MemberListener> = Pick<OpenedMember<Listener>, 'member' | 'home' | 'listener'>
+type StartedMember<Listener extends MemberListener> = Pick<OpenedMember<Listener>, 'member' | 'home' | 'listener'>
 
 function begin<Listener extends MemberListener>(
-  opening: Settled<Listener>,
+  resolvedOptions: ResolvedOpenOptions<Listener>,
   storage: Storage,
   identity: Identity,
-  done: (result: Result<BegunMember<Listener>>) => void,
+  done: (result: Result<StartedMember<Listener>>) => void,
 ): void {
-  const { world, options, settings, onEvent, jwt, listen } = opening
+  const { world, options, settings, onEvent, jwt, listen } = resolvedOptions
   const passwords = createPasswords(world, options.bcryptCost ?? BCRYPT_COST.usual)
   const context = { world, options, settings, storage, onEvent, passwords, jwt, listener: () => listener }
   const member = createMember(context, identity)
   const listener = listen(member)
-  const giveUp = (result: Result<never>): void => {
+  const abort = (result: Result<never>): void => {
     closeMember(member)
     closeFiles(member, () => done(result))
   }
   const serve = (opened: Result<Metadata>): void => {
-    if (!opened.ok) return giveUp(opened)
+    if (!opened.ok) return abort(opened)
     const home = opened.value
     onFirstMembership(member, home)
     // A single-member cluster elects its leader before it serves.
@@ -205,10 +215,10 @@ function begin<Listener extends MemberListener>(
   }
   const { dataServer } = member
   if (dataServer !== undefined)
-    return keepNewKey(opening, true, (kept) => (kept.ok ? dataServer.open(serve) : giveUp(kept)))
+    return saveNewKey(resolvedOptions, true, (saved) => (saved.ok ? dataServer.open(serve) : abort(saved)))
   return openHomeReplica(
     member,
-    { prepare: (home, kept) => keepNewKey(opening, home.status().membership.members.length > 1, kept) },
+    { prepare: (home, saved) => saveNewKey(resolvedOptions, home.status().membership.members.length > 1, saved) },
     serve,
   )
 }
@@ -216,8 +226,8 @@ function begin<Listener extends MemberListener>(
 /**
  * Persists a new cluster key. Fails if it was generated although there are other members, which would all reject it.
  */
-function keepNewKey(
-  { world, options, isKeyNew, fetchKey }: Settled,
+function saveNewKey(
+  { world, options, isKeyNew, fetchKey }: ResolvedOpenOptions,
   hasPeers: boolean,
   done: (result: Result<void>) => void,
 ): void {
@@ -237,6 +247,6 @@ function onFirstMembership(member: MemberState, home: Metadata): void {
     member.world.diagnostics.log('warn', 'cluster-list-differs', { message: difference })
     member.onEvent({ type: 'warning', message: difference })
   }
-  if (membership.removed.has(member.self)) leave(member, 'removed')
+  if (membership.removed.has(member.self)) stopPermanently(member, 'removed')
   member.publishing.wake()
 }

@@ -13,7 +13,7 @@ export type Settings = {
   /** The address that this server advertises to peers and clients. */
   readonly address: Address
   /** Bootstrap information from the `cluster` option, if given. */
-  readonly beginning: BootstrapInfo | undefined
+  readonly bootstrapInfo: BootstrapInfo | undefined
   /** Endpoints of the cluster to join. Empty if this server bootstraps one. */
   readonly join: readonly Address[]
   readonly peerTls: TlsOptions | undefined
@@ -37,13 +37,14 @@ const SPARE_COPY_DELAY_MS = { usual: 5, most: 100 } as const
 
 /** Validates options and applies defaults. Errors: invalid-request (names the option), insecure-address. */
 export function resolveOptions(options: ServerOptions): Result<Settings> {
-  const wrong = problem(options) ?? loginProblem(options) ?? checkVoters(options.voterCount ?? DEFAULT_VOTERS)
-  if (wrong !== undefined) return err(wrong)
+  const invalid =
+    checkOptions(options) ?? checkAuthOptions(options) ?? checkVoters(options.voterCount ?? DEFAULT_VOTERS)
+  if (invalid !== undefined) return err(invalid)
   const electionTimeoutMs = options.electionTimeoutMs ?? 1000
   return ok({
     name: options.name,
     address: advertisedBy(options) ?? options.listen,
-    beginning: bootstrapInfoOf(options),
+    bootstrapInfo: bootstrapInfoOf(options),
     join: options.join ?? [],
     peerTls: peerTlsOf(options),
     engine: options.engine ?? 'lmdb',
@@ -108,16 +109,16 @@ function replicationProblem(options: ServerOptions): string | undefined {
     return `the option spareCopyDelayMs must be a number from 0 to ${SPARE_COPY_DELAY_MS.most}, not ${JSON.stringify(delayMs)}`
   if (replaceAfterMs !== undefined && !(replaceAfterMs >= 1))
     return `the time after which a server is replaced (replaceAfterMs) must be at least 1 ms, not ${replaceAfterMs}`
-  const wrong = [zone, machine].find((name) => !isFailureDomainName(name))
-  if (wrong === undefined) return undefined
-  return `the name of a zone or machine may have only letters, digits, ".", "-" and "_", not ${JSON.stringify(wrong)}`
+  const invalid = [zone, machine].find((name) => !isFailureDomainName(name))
+  if (invalid === undefined) return undefined
+  return `the name of a zone or machine may have only letters, digits, ".", "-" and "_", not ${JSON.stringify(invalid)}`
 }
 
 function hostsProblem({ httpHosts = [] }: ServerOptions): string | undefined {
   if (!Array.isArray(httpHosts)) return 'the option httpHosts must be a list of names'
-  const wrong = httpHosts.find((host) => !isHostName(host))
-  if (wrong === undefined) return undefined
-  return `an allowed HTTP host (httpHosts) must be a name without scheme and port, such as skein.example.com, not ${JSON.stringify(wrong)}`
+  const invalid = httpHosts.find((host) => !isHostName(host))
+  if (invalid === undefined) return undefined
+  return `an allowed HTTP host (httpHosts) must be a name without scheme and port, such as skein.example.com, not ${JSON.stringify(invalid)}`
 }
 
 export function checkVoters(voters: number): Failure | undefined {
@@ -128,7 +129,7 @@ export function checkVoters(voters: number): Failure | undefined {
   )
 }
 
-function loginProblem({ bcryptCost = BCRYPT_COST.usual, authTokenTtlMs = 1 }: ServerOptions): Failure | undefined {
+function checkAuthOptions({ bcryptCost = BCRYPT_COST.usual, authTokenTtlMs = 1 }: ServerOptions): Failure | undefined {
   const { least, most } = BCRYPT_COST
   if (!(Number.isInteger(bcryptCost) && bcryptCost >= least && bcryptCost <= most))
     return failure(
@@ -139,73 +140,80 @@ function loginProblem({ bcryptCost = BCRYPT_COST.usual, authTokenTtlMs = 1 }: Se
   return failure('invalid-request', `an auth token must last for more than 0 ms, not ${authTokenTtlMs}`)
 }
 
-function problem(options: ServerOptions): Failure | undefined {
-  const bad = (message: string): Failure => failure('invalid-request', message)
+function checkOptions(options: ServerOptions): Failure | undefined {
+  const invalidOption = (message: string): Failure => failure('invalid-request', message)
   // Check option types at run time, because plain JavaScript callers may pass anything.
   if (typeof options.name !== 'string' || options.name === '')
-    return bad('the option name must be a non-empty string: the name of this server in `cluster`')
+    return invalidOption('the option name must be a non-empty string: the name of this server in `cluster`')
   if (typeof options.dataDirectory !== 'string' || options.dataDirectory === '')
-    return bad('the option dataDirectory must be the path of a directory')
-  if (typeof options.listen !== 'string') return bad('the option listen must be HOST:PORT')
+    return invalidOption('the option dataDirectory must be the path of a directory')
+  if (typeof options.listen !== 'string') return invalidOption('the option listen must be HOST:PORT')
   if (options.cluster === undefined && options.join === undefined)
-    return bad(
+    return invalidOption(
       'one of the options cluster and join must be given: cluster bootstraps a new cluster, and join lists servers of a running one',
     )
   if (options.cluster !== undefined && !Array.isArray(options.cluster))
-    return bad('the option cluster must be a list of { name, address }')
+    return invalidOption('the option cluster must be a list of { name, address }')
   if (options.join !== undefined && (!Array.isArray(options.join) || options.join.length === 0))
-    return bad('the option join must be a list of HOST:PORT')
+    return invalidOption('the option join must be a list of HOST:PORT')
   if (options.clusterKey !== undefined && asBytes(options.clusterKey) === undefined)
-    return bad(`the option clusterKey must be a Uint8Array of ${CLUSTER_KEY_BYTES} bytes`)
-  const list = options.cluster ?? []
-  const names = list.map((member) => member.name)
+    return invalidOption(`the option clusterKey must be a Uint8Array of ${CLUSTER_KEY_BYTES} bytes`)
+  const founders = options.cluster ?? []
+  const names = founders.map((member) => member.name)
   if (options.cluster !== undefined && !names.includes(options.name)) {
-    return bad(
+    return invalidOption(
       `the cluster list names ${names.join(', ') || 'no server'}, but not this server, ${JSON.stringify(options.name)}`,
     )
   }
-  if (new Set(names).size !== names.length) return bad(`the cluster list names a server twice: ${names.join(', ')}`)
-  const addresses = list.map(({ address }) => address)
+  if (new Set(names).size !== names.length)
+    return invalidOption(`the cluster list names a server twice: ${names.join(', ')}`)
+  const addresses = founders.map(({ address }) => address)
   if (new Set(addresses).size !== addresses.length)
-    return bad(`the cluster list has an address twice: ${addresses.join(', ')}`)
-  const others = [...(options.advertise === undefined ? [] : [options.advertise]), ...(options.join ?? [])]
+    return invalidOption(`the cluster list has an address twice: ${addresses.join(', ')}`)
+  const peerAddresses = [...(options.advertise === undefined ? [] : [options.advertise]), ...(options.join ?? [])]
   const spacePorts = Object.entries(options.listenSpaces ?? {})
-  const unnamed = spacePorts.find(([name]) => !isSpaceName(name))
-  if (unnamed !== undefined) return bad(`listenSpaces: ${JSON.stringify(unnamed[0])} is no name of a space`)
+  const invalidSpacePort = spacePorts.find(([name]) => !isSpaceName(name))
+  if (invalidSpacePort !== undefined)
+    return invalidOption(`listenSpaces: ${JSON.stringify(invalidSpacePort[0])} is no name of a space`)
   if (spacePorts.length > MAX_SPACE_PORTS)
-    return bad(`listenSpaces: at most ${MAX_SPACE_PORTS} spaces may have a port, not ${spacePorts.length}`)
-  const listens = [options.listen, ...spacePorts.map(([, address]) => address)]
-  for (const address of [...listens, ...others, ...list.map((member) => member.address)]) {
-    const wrong = addressProblem(address)
-    if (wrong !== undefined) return bad(wrong)
+    return invalidOption(`listenSpaces: at most ${MAX_SPACE_PORTS} spaces may have a port, not ${spacePorts.length}`)
+  const listenAddresses = [options.listen, ...spacePorts.map(([, address]) => address)]
+  for (const address of [...listenAddresses, ...peerAddresses, ...founders.map((member) => member.address)]) {
+    const invalid = addressProblem(address)
+    if (invalid !== undefined) return invalidOption(invalid)
   }
   if (options.clusterKey !== undefined && options.clusterKey.length !== CLUSTER_KEY_BYTES) {
-    return bad(`the cluster key must have ${CLUSTER_KEY_BYTES} bytes, this one has ${options.clusterKey.length}`)
+    return invalidOption(
+      `the cluster key must have ${CLUSTER_KEY_BYTES} bytes, this one has ${options.clusterKey.length}`,
+    )
   }
-  const election = options.electionTimeoutMs ?? 1000
-  if (!(election >= MIN_ELECTION_TIMEOUT_MS))
-    return bad(`the election timeout must be at least ${MIN_ELECTION_TIMEOUT_MS} ms, not ${election}`)
-  const heartbeat = options.heartbeatIntervalMs ?? Math.min(100, election / 5)
-  if (!(heartbeat > 0 && heartbeat <= election / 5)) {
-    return bad(
-      `the heartbeat interval must be above 0 and at most a fifth of the election timeout (${election / 5} ms), not ${heartbeat}`,
+  const electionTimeoutMs = options.electionTimeoutMs ?? 1000
+  if (!(electionTimeoutMs >= MIN_ELECTION_TIMEOUT_MS))
+    return invalidOption(
+      `the election timeout must be at least ${MIN_ELECTION_TIMEOUT_MS} ms, not ${electionTimeoutMs}`,
+    )
+  const heartbeatIntervalMs = options.heartbeatIntervalMs ?? Math.min(100, electionTimeoutMs / 5)
+  if (!(heartbeatIntervalMs > 0 && heartbeatIntervalMs <= electionTimeoutMs / 5)) {
+    return invalidOption(
+      `the heartbeat interval must be above 0 and at most a fifth of the election timeout (${electionTimeoutMs / 5} ms), not ${heartbeatIntervalMs}`,
     )
   }
   if (options.corruptCheckMs !== undefined && !(options.corruptCheckMs >= 1))
-    return bad(
+    return invalidOption(
       `the interval of the corruption check (corruptCheckMs) must be at least 1 ms, not ${options.corruptCheckMs}`,
     )
-  const misnamed = replicationProblem(options) ?? hostsProblem(options)
-  if (misnamed !== undefined) return bad(misnamed)
+  const placementProblem = replicationProblem(options) ?? hostsProblem(options)
+  if (placementProblem !== undefined) return invalidOption(placementProblem)
   const compaction = options.autoCompaction
   if (compaction !== undefined) {
-    const keep = compaction.mode === 'periodic' ? compaction.retentionMs : compaction.revisions
-    if (!(keep >= 0)) return bad(`the retention of automatic compaction must be 0 or more, not ${keep}`)
+    const retention = compaction.mode === 'periodic' ? compaction.retentionMs : compaction.revisions
+    if (!(retention >= 0))
+      return invalidOption(`the retention of automatic compaction must be 0 or more, not ${retention}`)
   }
   const allowed = [options.tls, options.peerTls].flatMap((tls) => [tls?.allowedCommonNames, tls?.allowedHostNames])
-  if (allowed.some((list) => list !== undefined) && options.tls?.requestClientCert !== true)
-    return bad('allowed names of certificates need the option tls with requestClientCert: true')
-  const exposed = listens.find((address) => !isLoopback(address))
+  if (allowed.some((founders) => founders !== undefined) && options.tls?.requestClientCert !== true)
+    return invalidOption('allowed names of certificates need the option tls with requestClientCert: true')
+  const exposed = listenAddresses.find((address) => !isLoopback(address))
   if (options.insecure !== true && options.tls === undefined && exposed !== undefined) {
     return failure(
       'insecure-address',

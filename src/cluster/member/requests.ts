@@ -21,7 +21,7 @@ import type { LeaseRequests } from './requests/lease-requests.ts'
 import type { ReadyCondition } from './members/readiness.ts'
 import type { ServerStatus } from './types.ts'
 import type { Credentials, Users } from './users/users.ts'
-import type { QuotaForecast, QuotaQuestion } from './storage/quota-forecast.ts'
+import type { QuotaForecast, QuotaQuery } from './storage/quota-forecast.ts'
 
 export type WriteKind =
   | 'put'
@@ -40,7 +40,7 @@ export type WriteKind =
 export type Write = {
   readonly kind: WriteKind
   /** The caller, for authorization. */
-  readonly by: Credentials
+  readonly caller: Credentials
   /** The client's validated message, stored unchanged in the Raft log. */
   readonly bytes: Uint8Array
   readonly session: ClientSession | undefined
@@ -52,7 +52,7 @@ export type Write = {
 
 export type Read = {
   /** The caller, who needs read permission for the whole range. */
-  readonly by: Credentials
+  readonly caller: Credentials
   readonly request: ReadRequest
   /** Reads local state without consulting the leader, like etcd's `serializable`. */
   readonly serializable: boolean
@@ -79,9 +79,9 @@ export interface RangeSink {
 }
 
 /** The callbacks of a watch stream. */
-export type Watching = WatchSink & {
+export type WatchCallbacks = WatchSink & {
   /** Called when users or roles change. `refusal` returns an error for a key range that may no longer be watched. */
-  onRights(refusal: (keys: Pick<RangeRequest, 'key' | 'rangeEnd'>) => Failure | undefined): void
+  onPermissions(refusal: (keys: Pick<RangeRequest, 'key' | 'rangeEnd'>) => Failure | undefined): void
   /** Cancels a watch whose keys moved to another shard. `reason` is sent to the client. */
   onMoved?(watchId: number, reason: string): void
 }
@@ -119,13 +119,13 @@ export interface Requests {
   /** Authentication and authorization for cluster-wide operations, which use the users of the space `default`. */
   readonly clusterUsers: Users
   /** Opens a watch stream. The caller must close it. */
-  watch(by: Credentials, sink: Watching): WatchStream
+  watch(by: Credentials, sink: WatchCallbacks): WatchStream
   /** Read-only lease requests. The result is undefined if the lease does not exist. */
   readonly leases: Pick<LeaseRequests, 'keepAlive' | 'timeToLive' | 'list'>
   /** The minimum lease TTL in seconds. Shorter requests are raised to it. */
   readonly minLeaseTtl: number
   /** Calls `lost` whenever the leader has been unknown long enough that clients should fail over. */
-  onLeaderless(lost: () => void): () => void
+  onLeaderless(onLost: () => void): () => void
   /** Lists the members. With `linearizable`, a leader confirms first that the list is the newest. */
   members(
     linearizable: boolean,
@@ -137,7 +137,7 @@ export interface Requests {
    * `member-not-found`) and of any write.
    */
   changeMembers(
-    ask: MemberChangeRequest,
+    request: MemberChangeRequest,
     session: ClientSession | undefined,
     deadlineMs: number,
     done: (result: Result<Answer>) => void,
@@ -162,7 +162,7 @@ export interface Requests {
    * leader is reachable. etcd's format omits data that etcd cannot hold. Errors: too-many-requests. No callback if the
    * server stops first.
    */
-  backup(format: BackupFormat, answer: (result: Result<Backup>) => void): void
+  backup(format: BackupFormat, done: (result: Result<Backup>) => void): void
   /**
    * Hashes the local keys at a revision (0: latest), with Skein's or etcd's algorithm. Errors: compacted,
    * future-revision, too-many-requests.
@@ -185,7 +185,7 @@ export interface Requests {
   /** Transfers leadership, and completes once the target leads. As in etcd, only the leader accepts this. */
   moveLeader(to: MemberId, deadlineMs: number, done: (result: Result<void>) => void): void
   /** The reason the server is not ready, or undefined. `part` restricts the check to one condition. */
-  problem(part?: ReadyCondition): string | undefined
+  problem(condition?: ReadyCondition): string | undefined
   /**
    * The highest feature level that every member supports. A member that has not reported one counts as being at the
    * cluster's current level.
@@ -194,14 +194,14 @@ export interface Requests {
   /** Calls `wake` once when the queue may have a job. Returns a cancel function. */
   awaitJob(queue: Uint8Array, wake: () => void, spare?: number): () => void
   /** Returns an error if the named feature needs a higher cluster feature level. Never raises the level. */
-  lacks(name: GatedFeature): Failure | undefined
+  checkFeature(name: GatedFeature): Failure | undefined
   /**
    * The cluster's current time for the timestamps of key changes, or an error if the cluster feature level is too low
    * for them. `undatedMs` bounds the time of those that have none yet, in the state that is applied when it is called.
    */
   timeOfChanges(): Result<{ readonly nowMs: number; readonly undatedMs: () => number }>
   /** Predicts the space's size after writes that are made while its history is pinned. */
-  forecastQuota(question: QuotaQuestion, done: (forecast: QuotaForecast) => void): void
+  forecastQuota(query: QuotaQuery, done: (forecast: QuotaForecast) => void): void
   /**
    * Raises the cluster to this version's feature level, which excludes older servers. Errors: `unimplemented`, naming
    * the servers to upgrade, and those of any write.

@@ -11,13 +11,13 @@ export type ServedSpace = {
   readonly replica: Replica
   readonly leaderless: Leaderless
   /** Maps a replica id to its server. In the home group the two ids are equal. */
-  readonly serverOf: (copy: MemberId) => MemberId | undefined
+  readonly serverOf: (replica: MemberId) => MemberId | undefined
   /** Maps a server to its replica's id. */
-  readonly copyAt: (server: MemberId) => MemberId | undefined
+  readonly replicaAt: (server: MemberId) => MemberId | undefined
   /** The space's size as reported by its leader, or undefined until measured. */
   readonly sizeBytes: () => number | undefined
   /** Shards only: whether one partition key holds nearly all data, so that no split can help. */
-  readonly hasFullFolder?: () => boolean
+  readonly hasFullPartitionKey?: () => boolean
   /** Whether this replica is a learner awaiting promotion. */
   readonly isJoining: () => boolean
 }

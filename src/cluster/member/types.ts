@@ -281,7 +281,7 @@ export interface RunningServer {
   /** Raises the cluster feature level if a feature needs it. The server's own features call this themselves. */
   readonly need: Levels['need']
   /** This server's view of the cluster's event history. */
-  readonly remembered: () => HistoryView
+  readonly historyView: () => HistoryView
   /** Stops gracefully: transfers leadership, completes or rejects pending requests, and flushes to disk. */
   stop(done: () => void): void
 }

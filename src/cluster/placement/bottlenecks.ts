@@ -10,22 +10,26 @@ export const isSpreadable = ({ load, fixedLoad, isMachineFull }: ServerLoad): bo
 
 export function bottlenecksOf({ servers, groups }: ClusterLoad): readonly ScalingNote[] {
   // An idle server also waits if other programs take its core.
-  const stuck = servers.filter((one) => one.load > OVERLOADED && one.waitMs > WAITING_MS && !isSpreadable(one))
+  const stuck = servers.filter((load) => load.load > OVERLOADED && load.waitMs > WAITING_MS && !isSpreadable(load))
   const ids = new Set(stuck.map(({ server }) => server))
   const notes: ScalingNote[] = groups
     .flatMap(({ name, server, limit }) =>
       limit !== undefined && ids.has(server) ? [{ kind: limit.type, text: `${name}: ${describe(limit)}` }] : [],
     )
     .slice(0, MAX_GROUPS)
-  const count = (kind: string, is: (server: ServerLoad) => boolean, why: string): void => {
-    const { length } = stuck.filter(is)
+  const addNote = (kind: string, matches: (server: ServerLoad) => boolean, why: string): void => {
+    const { length } = stuck.filter(matches)
     if (length > 0) notes.push({ kind, text: `${length} of them: ${why}` })
   }
-  count('machine', (one) => one.isMachineFull && one.busyShare > 0.5, 'their machines have no free core')
-  count('forwarding', (one) => one.relayLoad > one.load / 4, 'they forward calls, so give the clients more endpoints')
-  count(
+  addNote('machine', (load) => load.isMachineFull && load.busyShare > 0.5, 'their machines have no free core')
+  addNote(
+    'forwarding',
+    (load) => load.relayLoad > load.load / 4,
+    'they forward calls, so give the clients more endpoints',
+  )
+  addNote(
     'other',
-    (one) => one.otherLoad > one.load / 4 && !one.isMachineFull,
+    (load) => load.otherLoad > load.load / 4 && !load.isMachineFull,
     'objects, watches or an embedding program keep them busy',
   )
   return notes

@@ -9,7 +9,7 @@ export type DiskUse = { readonly usedBytes: number; readonly roomBytes: number }
 /** Mean shares of the disks above which the cluster grows, and up to which it may shrink. */
 export const DISK = { grow: 0.7, shrink: 0.6 } as const
 /** An idle cluster does not shrink if that would fill any one disk beyond this share. */
-const FULLEST = 0.9
+const MAX_DISK_SHARE = 0.9
 
 /** The sum over all servers of the share of its room that each uses. */
 export const sharesOf = (disks: readonly DiskUse[]): number =>
@@ -25,12 +25,12 @@ export function serversForDisks(disks: readonly DiskUse[], threshold: keyof type
   let movedBytes = disks.reduce((sum, { usedBytes }) => sum + usedBytes, 0)
   let [shares, sharesPerByte, leastHeadroomBytes] = [0, 0, Infinity]
   let tooFew = 0
-  for (const [at, { usedBytes, roomBytes }] of disks.slice(0, -1).entries()) {
-    const staying = at + 1
+  for (const [index, { usedBytes, roomBytes }] of disks.slice(0, -1).entries()) {
+    const staying = index + 1
     movedBytes -= usedBytes
     shares += usedBytes / roomBytes
     sharesPerByte += 1 / roomBytes
-    const headroomBytes = FULLEST * roomBytes - usedBytes
+    const headroomBytes = MAX_DISK_SHARE * roomBytes - usedBytes
     if (threshold === 'shrink' && headroomBytes > 0) leastHeadroomBytes = Math.min(leastHeadroomBytes, headroomBytes)
     const eachBytes = movedBytes / staying
     const isTooFull = shares + eachBytes * sharesPerByte > DISK[threshold] * staying

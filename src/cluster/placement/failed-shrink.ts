@@ -31,16 +31,16 @@ const RETRY_BELOW = 0.8
 /** Slower machines explain no greater rise of the load than this. Beyond it a peak has happened to come. */
 const MAX_SLOWDOWN = 4
 
-export function observeShrink(before: ShrinkMemory, seen: ShrinkObservation): ShrinkMemory {
-  const attempt = attemptAt(before.attempt, seen)
-  const cause = attempt && shortageIn(attempt, seen)
+export function observeShrink(before: ShrinkMemory, observation: ShrinkObservation): ShrinkMemory {
+  const attempt = attemptAt(before.attempt, observation)
+  const cause = attempt && shortageIn(attempt, observation)
   if (attempt !== undefined && cause !== undefined) return { failed: { ...attempt, cause } }
   const { failed } = before
-  return { attempt, failed: failed && hasFallen(failed, seen) ? undefined : failed }
+  return { attempt, failed: failed && hasFallen(failed, observation) ? undefined : failed }
 }
 
-function attemptAt(before: ShrinkMemory['attempt'], seen: ShrinkObservation): ShrinkMemory['attempt'] {
-  const { nowMs, present, draining, busy, disks, probationMs } = seen
+function attemptAt(before: ShrinkMemory['attempt'], observation: ShrinkObservation): ShrinkMemory['attempt'] {
+  const { nowMs, present, draining, busy, disks, probationMs } = observation
   const current = before !== undefined && nowMs <= before.untilMs ? before : undefined
   if (draining === 0) return current
   const servers = present - draining

@@ -26,10 +26,10 @@ export type HomeGroupStep =
 
 /** The voter that is spared best: one that is away, or else one that shares its failure domains. Never the leader. */
 export function spareVoter(voters: readonly PlacementServer[], leader: MemberId): MemberId | undefined {
-  const overlapOf = (one: PlacementServer): number =>
+  const overlapOf = (voter: PlacementServer): number =>
     failureDomainOverlap(
-      one,
-      voters.filter((other) => other !== one),
+      voter,
+      voters.filter((other) => other !== voter),
     )
   return voters
     .filter(({ server }) => server !== leader)
@@ -55,7 +55,7 @@ export function planHomeGroup(context: HomeGroupContext): HomeGroupStep | undefi
   if (!to.isStandby) return { type: 'enlist', id: to.server }
   if (from?.server === context.leader) {
     const { slotOf = () => 0 } = context
-    const [lowest] = voters.filter((one) => one !== from).sort((a, b) => slotOf(a.server) - slotOf(b.server))
+    const [lowest] = voters.filter((voter) => voter !== from).sort((a, b) => slotOf(a.server) - slotOf(b.server))
     return lowest && { type: 'transfer', id: lowest.server }
   }
   return { type: 'seat', id: to.server, replaces: from?.server, voters: wantedVoters }

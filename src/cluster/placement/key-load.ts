@@ -20,10 +20,10 @@ export type KeySamples = {
 
 /** Undefined if there are too few samples to tell. */
 export function keyLoadOf(samples: KeySamples): KeyLoad | undefined {
-  const keys = mix(samples)
+  const keys = interleave(samples)
   if (keys.length < MIN_SAMPLED_KEYS) return undefined
-  const at = chooseLoadSplitPoint(keys)
-  if (at !== undefined && at.length <= MAX_SPLIT_KEY_BYTES) return { type: 'divisible', key: at }
+  const splitKey = chooseLoadSplitPoint(keys)
+  if (splitKey !== undefined && splitKey.length <= MAX_SPLIT_KEY_BYTES) return { type: 'divisible', key: splitKey }
   // A key with more than half of the samples is their median.
   const median = keys.toSorted(compareBytes)[Math.floor(keys.length / 2)] ?? EMPTY
   const share = keys.filter((key) => equalBytes(key, median)).length / keys.length
@@ -32,7 +32,7 @@ export function keyLoadOf(samples: KeySamples): KeyLoad | undefined {
 }
 
 /** Interleaves the partition keys of both samples in proportion to their load, oldest first. */
-function mix({ reads, writes, readShare, bounds }: KeySamples): readonly Uint8Array[] {
+function interleave({ reads, writes, readShare, bounds }: KeySamples): readonly Uint8Array[] {
   const kinds = [
     { sampled: reads, share: readShare },
     { sampled: writes, share: 1 - readShare },

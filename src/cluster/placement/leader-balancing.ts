@@ -28,21 +28,24 @@ export function planLeaderTransfer(
   servers: readonly MemberId[],
   spaces: readonly LedSpace[],
 ): LeaderTransfer | undefined {
-  const led = new Map(servers.map((server): [MemberId, LedSpace[]] => [server, []]))
-  for (const space of spaces) led.get(space.leader)?.push(space)
-  return planZoneTransfer(led, spaces) ?? planBalance(led)
+  const ledSpaces = new Map(servers.map((server): [MemberId, LedSpace[]] => [server, []]))
+  for (const space of spaces) ledSpaces.get(space.leader)?.push(space)
+  return planZoneTransfer(ledSpaces, spaces) ?? planBalance(ledSpaces)
 }
 
 /** The spaces that each reachable server leads. */
 type SpacesByLeader = ReadonlyMap<MemberId, readonly LedSpace[]>
 
 /** Moves one space's leadership to its preferred zone, to the server there that leads the fewest spaces. */
-function planZoneTransfer(led: SpacesByLeader, spaces: readonly LedSpace[]): LeaderTransfer | undefined {
+function planZoneTransfer(ledSpaces: SpacesByLeader, spaces: readonly LedSpace[]): LeaderTransfer | undefined {
   for (const { space, leader, others, inLeaderZone } of spaces) {
-    if (inLeaderZone === undefined || inLeaderZone.includes(leader) || !led.has(leader)) continue
+    if (inLeaderZone === undefined || inLeaderZone.includes(leader) || !ledSpaces.has(leader)) continue
     let best: MemberId | undefined
     for (const to of others)
-      if (inLeaderZone.includes(to) && countOf(led, to) < (best === undefined ? UNREACHABLE : countOf(led, best)))
+      if (
+        inLeaderZone.includes(to) &&
+        countOf(ledSpaces, to) < (best === undefined ? UNREACHABLE : countOf(ledSpaces, best))
+      )
         best = to
     if (best !== undefined) return { space, from: leader, to: best, why: 'zone' }
   }
@@ -53,25 +56,27 @@ function planZoneTransfer(led: SpacesByLeader, spaces: readonly LedSpace[]): Lea
  * Plans a leader transfer if a server leads at least two more spaces than one that could take over. If the two share no
  * space, leadership moves through intermediate servers along the shortest path.
  */
-function planBalance(led: SpacesByLeader): LeaderTransfer | undefined {
-  const fullestFirst = [...led.keys()].sort((a, b) => countOf(led, b) - countOf(led, a) || (a < b ? -1 : 1))
-  const fewest = Math.min(...fullestFirst.map((server) => countOf(led, server)))
+function planBalance(ledSpaces: SpacesByLeader): LeaderTransfer | undefined {
+  const fullestFirst = [...ledSpaces.keys()].sort(
+    (a, b) => countOf(ledSpaces, b) - countOf(ledSpaces, a) || (a < b ? -1 : 1),
+  )
+  const fewest = Math.min(...fullestFirst.map((server) => countOf(ledSpaces, server)))
   // A server that offered no transfer to a fuller one offers none later, so each is searched once.
   const searched = new Set<MemberId>()
   for (const fullest of fullestFirst) {
-    const most = countOf(led, fullest) - 2
-    if (most < fewest) break
+    const maxTargetCount = countOf(ledSpaces, fullest) - 2
+    if (maxTargetCount < fewest) break
     const reached = new Set([fullest])
     // Breadth-first search: a Set iterates in insertion order, even while it grows.
     for (const from of reached) {
       if (searched.has(from)) continue
       searched.add(from)
       let best: LeaderTransfer | undefined
-      for (const space of led.get(from) ?? []) {
+      for (const space of ledSpaces.get(from) ?? []) {
         for (const to of candidatesOf(space)) {
-          if (countOf(led, to) < countOf(led, best?.to ?? from) && countOf(led, to) <= most)
+          if (countOf(ledSpaces, to) < countOf(ledSpaces, best?.to ?? from) && countOf(ledSpaces, to) <= maxTargetCount)
             best = { space: space.space, from, to, why: 'balance' }
-          if (led.has(to)) reached.add(to)
+          if (ledSpaces.has(to)) reached.add(to)
         }
       }
       if (best !== undefined) return best
@@ -82,7 +87,7 @@ function planBalance(led: SpacesByLeader): LeaderTransfer | undefined {
 
 /** Candidates for a leader transfer. A leader in its preferred zone may only move within that zone. */
 const candidatesOf = ({ leader, others, inLeaderZone }: LedSpace): readonly MemberId[] =>
-  inLeaderZone?.includes(leader) === true ? others.filter((one) => inLeaderZone.includes(one)) : others
+  inLeaderZone?.includes(leader) === true ? others.filter((server) => inLeaderZone.includes(server)) : others
 
 const UNREACHABLE = Number.POSITIVE_INFINITY
-const countOf = (led: SpacesByLeader, server: MemberId): number => led.get(server)?.length ?? UNREACHABLE
+const countOf = (ledSpaces: SpacesByLeader, server: MemberId): number => ledSpaces.get(server)?.length ?? UNREACHABLE

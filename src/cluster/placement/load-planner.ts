@@ -38,7 +38,7 @@ const MAX_STEPS_PER_SERVER = 2
 /** With fewer reports, the mean load says too little. */
 const MIN_REPORTED_FRACTION = 0.9
 /** Balancing by count fills a server only up to this load, well below `OVERLOADED`, so the two never undo each other. */
-const CALM = 0.4
+const CALM_LOAD = 0.4
 /** A group whose replicas are all lighter may be balanced by count to any server. */
 const IDLE_WEIGHT = 0.002
 
@@ -63,7 +63,7 @@ export interface LoadPlanner {
   /** Notes which steps have ended and which servers are overloaded. Call it every few seconds. */
   observe(input: LoadInput): void
   /** Returns up to `most` steps, and books them. */
-  plan(input: LoadInput & Pick<StepContext, 'takeRoom'>, most: number): readonly LoadStep[]
+  plan(input: LoadInput & Pick<StepContext, 'takeRoom'>, limit: number): readonly LoadStep[]
   gate(input: LoadInput): CountGate
   /** When the last step by load ended. The present while one is under way, or the planner cannot act yet. */
   lastStepMs(nowMs: number): number
@@ -72,7 +72,7 @@ export interface LoadPlanner {
 type Booking = {
   readonly step: LoadStep
   readonly isByLoad: boolean
-  readonly beganMs: number
+  readonly startMs: number
   endedMs: number | undefined
 }
 
@@ -111,13 +111,13 @@ export function createLoadPlanner(startMs: number, timeFactor: number = 1): Load
   }
   return {
     observe(input) {
-      followBookings(state, input)
+      updateBookings(state, input)
       findOverloaded(state, input)
     },
-    plan: (input, most) => plan(state, input, most),
+    plan: (input, limit) => plan(state, input, limit),
     gate: (input) => createGate(state, input),
     lastStepMs(nowMs) {
-      const isActing = allBookings(state).some((one) => one.isByLoad && one.endedMs === undefined)
+      const isActing = allBookings(state).some((booking) => booking.isByLoad && booking.endedMs === undefined)
       return isActing || !state.hasReports || nowMs < readyMs ? nowMs : state.lastStepMs
     },
   }
@@ -127,9 +127,9 @@ const allBookings = ({ bookings }: PlannerState): readonly Booking[] => Array.fr
 const bookingsOf = ({ bookings }: PlannerState, group: GroupId): readonly Booking[] => bookings.get(group) ?? []
 
 function book(state: PlannerState, step: LoadStep, nowMs: number, isByLoad: boolean): void {
-  const booking = { step, isByLoad, beganMs: nowMs, endedMs: undefined }
+  const booking = { step, isByLoad, startMs: nowMs, endedMs: undefined }
   state.bookings.set(step.space.number, [...bookingsOf(state, step.space.number), booking])
-  shift(state, step, 1)
+  addBookedWeight(state, step, 1)
   if (!isByLoad || step.type === 'split') return
   const { from, to, space } = step
   const untilMs = nowMs + COOLDOWN_MS * state.timeFactor
@@ -138,18 +138,18 @@ function book(state: PlannerState, step: LoadStep, nowMs: number, isByLoad: bool
 
 function cooldownIn({ recent }: PlannerState, { reportOf }: LoadInput): StepContext['isCoolingDown'] {
   return ({ number }, from, to) => {
-    const waits = (reportOf(from)?.waitMs ?? 0) > WAITING_MS
-    return recent.get(number)?.some((step) => step.from === to || (step.to === from && !waits)) === true
+    const hasWaitingRequests = (reportOf(from)?.waitMs ?? 0) > WAITING_MS
+    return recent.get(number)?.some((step) => step.from === to || (step.to === from && !hasWaitingRequests)) === true
   }
 }
 
-function shift({ booked }: PlannerState, step: LoadStep, sign: 1 | -1): void {
+function addBookedWeight({ booked }: PlannerState, step: LoadStep, sign: 1 | -1): void {
   if (step.type === 'split') return
   booked.set(step.from, (booked.get(step.from) ?? 0) - sign * step.weight)
   booked.set(step.to, (booked.get(step.to) ?? 0) + sign * step.weight)
 }
 
-function followBookings(state: PlannerState, input: LoadInput): void {
+function updateBookings(state: PlannerState, input: LoadInput): void {
   const { nowMs } = input
   for (const booking of allBookings(state)) {
     if (booking.endedMs === undefined && !isUnderWay(booking, input)) {
@@ -158,21 +158,21 @@ function followBookings(state: PlannerState, input: LoadInput): void {
     }
     if (nowMs - (booking.endedMs ?? nowMs) < BOOKED_MS * state.timeFactor) continue
     const { number } = booking.step.space
-    const others = bookingsOf(state, number).filter((one) => one !== booking)
+    const others = bookingsOf(state, number).filter((other) => other !== booking)
     if (others.length === 0) state.bookings.delete(number)
     else state.bookings.set(number, others)
-    shift(state, booking.step, -1)
+    addBookedWeight(state, booking.step, -1)
   }
   if (state.bookings.size === 0) state.booked.clear()
   for (const [number, steps] of state.recent) {
-    const left = steps.filter(({ untilMs }) => nowMs < untilMs)
-    if (left.length === 0) state.recent.delete(number)
-    else state.recent.set(number, left)
+    const unexpired = steps.filter(({ untilMs }) => nowMs < untilMs)
+    if (unexpired.length === 0) state.recent.delete(number)
+    else state.recent.set(number, unexpired)
   }
 }
 
 /** Read from the catalogue, so a step whose entry was lost simply ends. */
-function isUnderWay({ step, beganMs }: Booking, { spaces, leaderOf, nowMs }: LoadInput): boolean {
+function isUnderWay({ step, startMs: beganMs }: Booking, { spaces, leaderOf, nowMs }: LoadInput): boolean {
   const space = spaceNumbered(spaces, step.space.number)
   if (space === undefined) return false
   if (isChanging(spaces, space)) return true
@@ -186,10 +186,10 @@ const isChanging = (spaces: readonly SpaceRecord[], { number, copies }: SpaceRec
 const loadOn = ({ booked }: PlannerState, server: MemberId, { load }: LoadReport): number =>
   load + (booked.get(server) ?? 0)
 
-type Reported = { readonly site: PlacementServer; readonly report: LoadReport }
+type ReportingServer = { readonly site: PlacementServer; readonly report: LoadReport }
 
 /** A server without a report is left out: it may be the busiest of all. */
-function reportedIn({ sites, reportOf }: LoadInput): readonly Reported[] {
+function reportedIn({ sites, reportOf }: LoadInput): readonly ReportingServer[] {
   return sites.flatMap((site) => {
     const report = site.awayMs === 0 && !site.isDrained ? reportOf(site.server) : undefined
     return report === undefined ? [] : [{ site, report }]
@@ -197,7 +197,7 @@ function reportedIn({ sites, reportOf }: LoadInput): readonly Reported[] {
 }
 
 /** Among servers that all wait, steps would only add work and delay growth. */
-const mayTakeLoad = ({ site, report }: Reported): boolean =>
+const mayTakeLoad = ({ site, report }: ReportingServer): boolean =>
   !site.isFull && site.isIsolated !== true && !report.isMachineFull && report.waitMs <= WAITING_MS
 
 function findOverloaded(state: PlannerState, input: LoadInput): void {
@@ -219,7 +219,7 @@ function findOverloaded(state: PlannerState, input: LoadInput): void {
   }
 }
 
-function plan(state: PlannerState, input: Parameters<LoadPlanner['plan']>[0], most: number): readonly LoadStep[] {
+function plan(state: PlannerState, input: Parameters<LoadPlanner['plan']>[0], limit: number): readonly LoadStep[] {
   const { nowMs, spaces, sites, reportOf } = input
   if (!state.hasReports || nowMs < state.readyMs || state.overloadedSinceMs.size === 0) return []
   const loadOf = (server: MemberId): number => {
@@ -244,7 +244,7 @@ function plan(state: PlannerState, input: Parameters<LoadPlanner['plan']>[0], mo
     (space.kind === 'available' || input.leaderOf(space) !== undefined)
   const context = { ...input, loadOn: loadOf, isSettled, isCoolingDown: cooldownIn(state, input) }
   for (const { site, report } of sources) {
-    if (steps.length === most) break
+    if (steps.length === limit) break
     const maySplit =
       splittingShards(spaces).size / 2 + splits < MAX_CONCURRENT_SPLITS && mayAddShard(spaces, sites, splits)
     const step = chooseLoadStep({ ...context, targets, maySplit }, site, report)
@@ -285,7 +285,7 @@ function isDue(state: PlannerState, server: MemberId, nowMs: number): boolean {
 }
 
 function createGate(state: PlannerState, input: LoadInput): CountGate {
-  const isCalm = reportedIn(input).every(({ report }) => report.load < CALM || report.isMachineFull)
+  const isCalm = reportedIn(input).every(({ report }) => report.load < CALM_LOAD || report.isMachineFull)
   return {
     allows: (move) => allows(state, input, move, isCalm),
     book(move) {
@@ -330,7 +330,7 @@ function allows(state: PlannerState, input: LoadInput, move: CountMove, isCalm: 
   if (heaviest < IDLE_WEIGHT) return true
   // Any move of a busy group shifts its reads among all its replicas, which steps by load would then chase.
   if (heaviest > MIN_WEIGHT && !isCalm) return false
-  return loadOn(state, move.to, target) + TARGET_FACTOR * weight < CALM
+  return loadOn(state, move.to, target) + TARGET_FACTOR * weight < CALM_LOAD
 }
 
 /** Adapts a gate to `PlacementContext.admitsBalance`. */

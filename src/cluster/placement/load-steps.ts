@@ -50,15 +50,15 @@ const weightsIn = memoize(({ replicas }: LoadReport) => new Map(replicas.map(({ 
 export const weightIn = (report: LoadReport, space: GroupId): number => weightsIn(report).get(space) ?? 0
 
 /** Each step lowers the higher of two loads, so under a steady load the steps come to an end. */
-const helps = (source: number, target: number, weight: number): boolean =>
+const isImprovement = (source: number, target: number, weight: number): boolean =>
   weight > MIN_WEIGHT && target + TARGET_FACTOR * weight < source - MARGIN
 
 export function chooseLoadStep(context: StepContext, from: PlacementServer, report: LoadReport): LoadStep | undefined {
   const candidates = report.replicas
     .flatMap(({ space: number, weight }): readonly Candidate[] => {
       const space = weight > MIN_WEIGHT ? spaceNumbered(context.spaces, number) : undefined
-      const isHere = space?.copies.some(({ server }) => server === from.server) === true
-      return isHere && context.isSettled(space) ? [{ space, weight }] : []
+      const hasReplicaThere = space?.copies.some(({ server }) => server === from.server) === true
+      return hasReplicaThere && context.isSettled(space) ? [{ space, weight }] : []
     })
     .sort((a, b) => b.weight - a.weight)
   for (const choose of [chooseLeader, chooseReplica])
@@ -79,7 +79,7 @@ function chooseLeader(context: StepContext, from: PlacementServer, { space, weig
     if (context.isCoolingDown(space, from.server, to.server)) continue
     // The follower already does its part of the work.
     const moved = weight - weightIn(report, space.number)
-    if (helps(loadOn(from.server), loadOn(to.server), moved))
+    if (isImprovement(loadOn(from.server), loadOn(to.server), moved))
       return { type: 'leader', space, from: from.server, to: to.server, weight: moved }
   }
   return undefined
@@ -94,9 +94,9 @@ function chooseReplica(
   const holders = sitesOf(context.sites, space.copies)
   const overlap = failureDomainOverlap(from, holders, from)
   const mayLeaveZone =
-    context.leaderOf(space) !== from.server && holders.some((one) => one !== from && one.zone === space.leadZone)
+    context.leaderOf(space) !== from.server && holders.some((other) => other !== from && other.zone === space.leadZone)
   for (const to of context.targets) {
-    if (!helps(loadOn(from.server), loadOn(to.server), weight)) break
+    if (!isImprovement(loadOn(from.server), loadOn(to.server), weight)) break
     if (holders.includes(to) || failureDomainOverlap(to, holders, from) > overlap) continue
     if (leavesLeaderZone(space, from, to) && !mayLeaveZone) continue
     if (context.isCoolingDown(space, from.server, to.server)) continue
@@ -116,10 +116,10 @@ function chooseSplit(
   candidates: readonly Candidate[],
 ): LoadStep | undefined {
   if (!maySplit || report.waitMs <= WAITING_MS || coolest === undefined) return undefined
-  if (!helps(loadOn(from), loadOn(coolest.server), SPLIT_WEIGHT / 2)) return undefined
+  if (!isImprovement(loadOn(from), loadOn(coolest.server), SPLIT_WEIGHT / 2)) return undefined
   for (const { space, weight } of candidates) {
     if (weight <= SPLIT_WEIGHT) break
-    const keys = report.replicas.find((one) => one.space === space.number)?.keys
+    const keys = report.replicas.find((other) => other.space === space.number)?.keys
     if (keys?.type === 'divisible') return { type: 'split', space, from, weight, at: keys.key }
   }
   return undefined
@@ -128,10 +128,10 @@ function chooseSplit(
 /** Returns a `takeRoom` for one round of planning. */
 export function createMoveRoom(context: MoveLimitsContext & { readonly capacity: Capacity }): StepContext['takeRoom'] {
   // Both read every space, and most rounds move nothing.
-  let counted: { readonly limits: ReturnType<typeof createMoveLimits>; readonly loads: Loads } | undefined
+  let state: { readonly limits: ReturnType<typeof createMoveLimits>; readonly loads: Loads } | undefined
   return (space, to) => {
-    counted ??= { limits: createMoveLimits(context), loads: createLoads(context.spaces, context.capacity) }
-    const { limits, loads } = counted
+    state ??= { limits: createMoveLimits(context), loads: createLoads(context.spaces, context.capacity) }
+    const { limits, loads } = state
     if (!limits.canSend(space) || !limits.canReceive(to) || !loads.fits(to, space.number, HEADROOM_FACTOR)) return false
     // The replica's id does not matter for counting.
     const copies = addJoining(space.copies, to, 'load', () => to)

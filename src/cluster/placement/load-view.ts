@@ -20,7 +20,7 @@ export function clusterLoadOf({ sites, spaces, reportOf }: LoadInput, lastStepMs
       unreported.push(server)
       continue
     }
-    const { replicas, ...figures } = report
+    const { replicas, ...stats } = report
     let fixedLoad = report.relayLoad + report.otherLoad
     for (const replica of replicas) {
       const { space, weight } = replica
@@ -31,7 +31,7 @@ export function clusterLoadOf({ sites, spaces, reportOf }: LoadInput, lastStepMs
       if (weight > (groups.get(space)?.weight ?? MIN_WEIGHT))
         groups.set(space, { space, name: record?.name ?? 'default', server, weight, limit })
     }
-    servers.push({ ...figures, server, fixedLoad })
+    servers.push({ ...stats, server, fixedLoad })
   }
   return { servers, unreported, groups: [...groups.values()].sort((a, b) => b.weight - a.weight), lastStepMs }
 }

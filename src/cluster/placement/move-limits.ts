@@ -39,7 +39,8 @@ export function createMoveLimits({ spaces, ageMs, leaderOf }: MoveLimitsContext)
     sending.set(from, (sending.get(from) ?? 0) + 1)
     receiving.set(to, (receiving.get(to) ?? 0) + 1)
   }
-  for (const space of spaces) for (const copy of space.copies) if (isOnItsWay(copy, ageMs)) count(space, copy.server)
+  for (const space of spaces)
+    for (const replica of space.copies) if (isOnItsWay(replica, ageMs)) count(space, replica.server)
   return {
     canSend: (space) => (sending.get(senderOf(space)) ?? 0) < MOVES_PER_SERVER,
     canReceive: (server) => (receiving.get(server) ?? 0) < MOVES_PER_SERVER,

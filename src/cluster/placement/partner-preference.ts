@@ -17,7 +17,7 @@ export type PartnerCost = (candidate: MemberId, replicas: number) => number
 /** `listsOn` gives the replica lists that include a server. */
 export function partnerCost(others: Servers, listsOn: (server: MemberId) => readonly Servers[]): PartnerCost {
   const saturated = others
-    .map(({ server }) => new Set(listsOn(server).flatMap((list) => list.map((one) => one.server))))
+    .map(({ server }) => new Set(listsOn(server).flatMap((list) => list.map((replica) => replica.server))))
     // Each set includes the server itself.
     .filter(({ size }) => size > MAX_PARTNERS)
   return (candidate, replicas) => {

@@ -24,12 +24,12 @@ export type PlacementContext = {
   /** Replicas on a server that is unreachable for longer are re-created on other servers. */
   readonly replaceAfterMs: number
   /** How long a replica has been in its space's replica list, as far as this server knows. */
-  readonly ageMs: (copy: MemberId) => number
+  readonly ageMs: (replica: MemberId) => number
   /** Whether the space has a leader. Only then can its replicas move. */
   readonly isLed: (space: SpaceRecord) => boolean
   readonly drawId: () => MemberId
   /** Maximum concurrent replica moves. Default: `MAX_MOVES`. */
-  readonly mostMoves?: number
+  readonly maxMoves?: number
   /**
    * In a cluster with data servers: limits moves for each server instead, and enables the brake. A turn makes a limited
    * number of searches, and begins at the fraction `startAt` of the spaces, so that hopeless ones cannot use them all.
@@ -90,12 +90,12 @@ type Gate = Pick<MoveLimits, 'canReceive' | 'book'> & {
   searched(mustWait?: boolean): void
 }
 
-function globalGate({ ageMs, mostMoves = MAX_MOVES }: PlacementContext, spaces: readonly SpaceRecord[]): Gate {
-  const isMoving = (copies: ReplicaList): boolean => copies.some((copy) => isOnItsWay(copy, ageMs))
+function globalGate({ ageMs, maxMoves = MAX_MOVES }: PlacementContext, spaces: readonly SpaceRecord[]): Gate {
+  const isMoving = (copies: ReplicaList): boolean => copies.some((replica) => isOnItsWay(replica, ageMs))
   let moves = spaces.filter(({ copies }) => isMoving(copies)).length
   return {
-    canStart: (_space, reason) => moves < mostMoves + (isRepair(reason) ? Math.ceil(mostMoves * REPAIR_RESERVE) : 0),
-    canRebalance: () => moves < mostMoves,
+    canStart: (_space, reason) => moves < maxMoves + (isRepair(reason) ? Math.ceil(maxMoves * REPAIR_RESERVE) : 0),
+    canRebalance: () => moves < maxMoves,
     canReceive: () => true,
     searched: () => undefined,
     book: (space, copies) => void (isMoving(copies) && !isMoving(space.copies) && moves++),
@@ -105,18 +105,18 @@ function globalGate({ ageMs, mostMoves = MAX_MOVES }: PlacementContext, spaces: 
 /** Repairs come first: while one waits for a server, no rebalancing starts that could take its place. */
 function perServerGate(limits: MoveLimits, sites: readonly PlacementServer[]): Gate {
   let searches = 0
-  let isHeld = isBraking(sites)
+  let isRebalancingPaused = isBraking(sites)
   return {
     canStart(space, reason) {
       const canSend = limits.canSend(space)
-      isHeld ||= !canSend && isRepair(reason)
+      isRebalancingPaused ||= !canSend && isRepair(reason)
       return canSend && searches < MAX_SEARCHES
     },
-    canRebalance: () => !isHeld && searches < MAX_SEARCHES,
+    canRebalance: () => !isRebalancingPaused && searches < MAX_SEARCHES,
     canReceive: limits.canReceive,
     searched(mustWait = false) {
       searches++
-      isHeld ||= mustWait
+      isRebalancingPaused ||= mustWait
     },
     book: (space, copies) => limits.book(space, copies),
   }
@@ -128,7 +128,7 @@ export const planMove = (context: PlacementContext): Plan | undefined => planMov
 /**
  * Returns up to `most` changes of replica lists that can run concurrently, most urgent first, at most one per space.
  */
-export function planMoves(context: PlacementContext, most: number): readonly Plan[] {
+export function planMoves(context: PlacementContext, limit: number): readonly Plan[] {
   const { perServer } = context
   const splitting = splittingShards(context.spaces)
   const all = splitting.size === 0 ? context.spaces : context.spaces.filter(({ number }) => !splitting.has(number))
@@ -146,21 +146,22 @@ export function planMoves(context: PlacementContext, most: number): readonly Pla
     gate.book(space, copies)
     loads.replace(space.number, space.copies, copies)
   }
-  const settled: Settled[] = []
+  const settled: SettledSpace[] = []
   for (const space of spaces) {
-    if (plans.size === most) break
+    if (plans.size === limit) break
     if (!context.isLed(space)) continue
     const holders = sitesOf(context.sites, space.copies)
     const isSettled = space.copies.every(({ state }) => state === 'stays')
-    const isWhole = holders.length === space.wanted && holders.length === space.copies.length && holders.every(isUsable)
-    const copies = isSettled && isWhole ? undefined : planRepair(space, context, loads, gate)
+    const isFullyReplicated =
+      holders.length === space.wanted && holders.length === space.copies.length && holders.every(isUsable)
+    const copies = isSettled && isFullyReplicated ? undefined : planRepair(space, context, loads, gate)
     if (copies !== undefined) add({ space, copies })
     else if (isSettled) settled.push({ space, holders })
   }
   const spreading = spreadMoves(context, settled, loads, gate)
   const unplannedOn: SpacesOn = (site) =>
     (spacesBySite(settled).get(site) ?? []).filter(({ space }) => !plans.has(space) && gate.canStart(space, 'balance'))
-  while (plans.size < most && gate.canRebalance()) {
+  while (plans.size < limit && gate.canRebalance()) {
     const next =
       spreading.next().value ??
       planFullDiskMove(context, unplannedOn, loads, gate) ??
@@ -181,8 +182,8 @@ export function planRequestedMove(
   to: MemberId,
   drawId: () => MemberId,
 ): ReplicaList | undefined {
-  const old = copies.find((copy) => copy.server === from && copy.state !== 'leaving')
-  if (old === undefined || copies.some((copy) => copy.server === to) || copies.length >= MAX_LISTED_REPLICAS)
+  const old = copies.find((replica) => replica.server === from && replica.state !== 'leaving')
+  if (old === undefined || copies.some((replica) => replica.server === to) || copies.length >= MAX_LISTED_REPLICAS)
     return undefined
   return moveReplica(copies, old, to, 'asked', drawId)
 }
@@ -194,27 +195,27 @@ function planRepair(space: SpaceRecord, context: PlacementContext, loads: Loads,
   const { canReceive } = gate
   const staying = copies.filter(({ state }) => state !== 'leaving')
   const canStartMove = (reason: ReplicaReason): boolean => gate.canStart(space, reason)
-  const better = (reason: ReplicaReason, without?: SpaceReplica): MemberId | undefined => {
+  const findTarget = (reason: ReplicaReason, without?: SpaceReplica): MemberId | undefined => {
     if (!canStartMove(reason) || copies.length >= MAX_LISTED_REPLICAS) return undefined
-    const others = staying.filter((copy) => copy !== without)
+    const others = staying.filter((replica) => replica !== without)
     const to = chooseServerFor(space, others, { sites, mayReturn, canReceive }, loads)
     gate.searched(to !== undefined && !canReceive(to) && isRepair(reason))
     return to
   }
-  for (const copy of staying) {
-    const reason = evictionReason(copy, context)
+  for (const replica of staying) {
+    const reason = evictionReason(replica, context)
     if (reason === undefined) continue
-    const to = better(reason, copy)
-    if (to !== undefined) return canReceive(to) ? moveReplica(copies, copy, to, reason, drawId) : undefined
+    const to = findTarget(reason, replica)
+    if (to !== undefined) return canReceive(to) ? moveReplica(copies, replica, to, reason, drawId) : undefined
     // An unreachable server may return, so its replica waits for a replacement. A drained replica leaves even without
     // one, and the space stays under-replicated until a server is available.
-    const mustGo = reason === 'drained' || isBlockingDrain(copy, space, context)
-    if (!mustGo || outlastsShrink(copy, sites) || !canStartMove(reason)) continue
-    const fewest = minRemainingReplicas(copy, reason, space, context)
-    if (staying.length > fewest && !isServerExpected(space, context, loads)) return markLeaving(copies, copy, reason)
+    const mustLeave = reason === 'drained' || isBlockingDrain(replica, space, context)
+    if (!mustLeave || outlastsShrink(replica, sites) || !canStartMove(reason)) continue
+    const fewest = minRemainingReplicas(replica, reason, space, context)
+    if (staying.length > fewest && !isServerExpected(space, context, loads)) return markLeaving(copies, replica, reason)
   }
   if (staying.length < wanted) {
-    const to = better('number')
+    const to = findTarget('number')
     if (to !== undefined) return canReceive(to) ? addJoining(copies, to, 'number', drawId) : undefined
     const unpaired = staying.some(({ state }) => state === 'joining') ? undefined : copies.find(waitsForSuccessor)
     // The only server that could take a new replica still has a leaving one, so let that leave without waiting for its
@@ -223,12 +224,12 @@ function planRepair(space: SpaceRecord, context: PlacementContext, loads: Loads,
       return markLeaving(copies, unpaired, 'number')
   }
   if (staying.length > wanted) {
-    const isSilent = ({ server }: SpaceReplica): boolean => (siteOf(sites, server)?.awayMs ?? 0) > 0
-    const rank = (copy: SpaceReplica): number =>
-      (evictionReason(copy, context) === undefined ? 0 : 4e6) +
-      (isSilent(copy) ? 2e6 : 0) +
-      (copy.state === 'joining' ? 1e6 : 0) +
-      loads.of(copy.server)
+    const isUnreachable = ({ server }: SpaceReplica): boolean => (siteOf(sites, server)?.awayMs ?? 0) > 0
+    const rank = (replica: SpaceReplica): number =>
+      (evictionReason(replica, context) === undefined ? 0 : 4e6) +
+      (isUnreachable(replica) ? 2e6 : 0) +
+      (replica.state === 'joining' ? 1e6 : 0) +
+      loads.of(replica.server)
     const [surplus] = [...staying].sort((a, b) => rank(b) - rank(a))
     if (surplus !== undefined) return markLeaving(copies, surplus, 'number')
   }
@@ -268,17 +269,17 @@ function isServerExpected(
  * cannot lose the data. For a space, one other replica suffices.
  */
 function minRemainingReplicas(
-  copy: SpaceReplica,
+  replica: SpaceReplica,
   reason: ReplicaReason,
   { copies }: SpaceRecord,
-  { sites, capacity: room }: PlacementContext,
+  { sites, capacity }: PlacementContext,
 ): number {
-  const sources = copy.state === 'joining' ? copies.filter(({ state }) => state === 'leaving') : [copy]
+  const sources = replica.state === 'joining' ? copies.filter(({ state }) => state === 'leaving') : [replica]
   if (!sources.some(({ server }) => siteOf(sites, server)?.awayMs === 0)) return 1
   if (reason !== 'drained') return MIN_SAFE_REPLICAS
   // Count unreachable servers too: they may be healthy and only partitioned from this one.
   const eligible = sites.filter(({ isDrained }) => !isDrained).length
-  return room === undefined ? 1 : Math.min(MIN_SAFE_REPLICAS, eligible)
+  return capacity === undefined ? 1 : Math.min(MIN_SAFE_REPLICAS, eligible)
 }
 
 /**
@@ -291,7 +292,8 @@ function isBlockingDrain(
   { sites }: PlacementContext,
 ): boolean {
   const isAwaited = copies.some(
-    (copy) => copy.state === 'leaving' && copy.reason === 'drained' && siteOf(sites, copy.server)?.isSurplus !== true,
+    (replica) =>
+      replica.state === 'leaving' && replica.reason === 'drained' && siteOf(sites, replica.server)?.isSurplus !== true,
   )
   const site = siteOf(sites, server)
   return state === 'joining' && isAwaited && (site?.isFull === true || (site?.awayMs ?? 0) >= RESTART_MS)
@@ -309,25 +311,25 @@ function evictionReason(
 }
 
 /** A space with a leader and no move in progress, and the servers of its replicas. */
-type Settled = { readonly space: SpaceRecord; readonly holders: readonly PlacementServer[] }
+type SettledSpace = { readonly space: SpaceRecord; readonly holders: readonly PlacementServer[] }
 /** The settled spaces with a replica on the server, for which no move is planned yet. */
-type SpacesOn = (site: PlacementServer) => readonly Settled[]
+type SpacesOn = (site: PlacementServer) => readonly SettledSpace[]
 
-const spacesBySite = memoize((settled: readonly Settled[]) => {
-  const found = new Map<PlacementServer, Settled[]>()
-  for (const one of settled)
-    for (const site of one.holders) {
-      const known = found.get(site)
-      if (known === undefined) found.set(site, [one])
-      else known.push(one)
+const spacesBySite = memoize((settled: readonly SettledSpace[]) => {
+  const bySite = new Map<PlacementServer, SettledSpace[]>()
+  for (const entry of settled)
+    for (const site of entry.holders) {
+      const list = bySite.get(site)
+      if (list === undefined) bySite.set(site, [entry])
+      else list.push(entry)
     }
-  return found
+  return bySite
 })
 
 /** Moves replicas out of a zone or machine that they share with others of their space, if a better server exists. */
 function* spreadMoves(
   { sites, drawId }: PlacementContext,
-  settled: readonly Settled[],
+  settled: readonly SettledSpace[],
   loads: Loads,
   gate: Gate,
 ): Generator<Plan, undefined> {
@@ -337,13 +339,13 @@ function* spreadMoves(
     for (const site of holders) {
       const overlap = failureDomainOverlap(site, holders, site)
       if (overlap === 0) continue
-      const others = holders.filter((one) => one !== site)
+      const others = holders.filter((entry) => entry !== site)
       if (overlap <= leastOverlap(sites, others) || !gate.canStart(space, 'apart')) continue
       const old = replicaOn(space, site.server)
-      const staying = space.copies.filter((copy) => copy !== old)
-      const better = chooseServerFor(space, staying, { sites, canReceive: gate.canReceive }, loads)
+      const staying = space.copies.filter((replica) => replica !== old)
+      const findTarget = chooseServerFor(space, staying, { sites, canReceive: gate.canReceive }, loads)
       gate.searched()
-      const next = better === undefined || !gate.canReceive(better) ? undefined : siteOf(sites, better)
+      const next = findTarget === undefined || !gate.canReceive(findTarget) ? undefined : siteOf(sites, findTarget)
       if (next === undefined || failureDomainOverlap(next, others) >= overlap) continue
       // Do not move the replica to a server that has not reported its zone yet: it would wrongly look like a separate
       // failure domain.
@@ -355,21 +357,21 @@ function* spreadMoves(
 }
 
 const replicaOn = ({ copies }: SpaceRecord, server: MemberId): SpaceReplica =>
-  copies.find((copy) => copy.server === server) as SpaceReplica
+  copies.find((replica) => replica.server === server) as SpaceReplica
 
 /** Moves one replica off a full disk, if another server is known to have capacity. */
 function planFullDiskMove(
-  { sites, capacity: room, drawId }: PlacementContext,
+  { sites, capacity, drawId }: PlacementContext,
   spacesOn: SpacesOn,
   loads: Loads,
   { canReceive }: Gate,
 ): Plan | undefined {
-  if (room === undefined) return undefined
+  if (capacity === undefined) return undefined
   for (const full of sites) {
     if (!full.isFull || full.isDrained || full.awayMs > 0 || loads.leaving(full.server) >= MAX_FULL_DISK_MOVES) continue
     for (const { space } of spacesOn(full)) {
       const old = replicaOn(space, full.server)
-      const staying = space.copies.filter((copy) => copy !== old)
+      const staying = space.copies.filter((replica) => replica !== old)
       const next = chooseServerFor(space, staying, { sites, canReceive }, loads)
       if (next === undefined || !canReceive(next) || !loads.fits(next, space.number, HEADROOM_FACTOR)) continue
       return { space, copies: moveReplica(space.copies, old, next, 'full', drawId) }
@@ -387,8 +389,8 @@ function planBalance(context: PlacementContext, spacesOn: SpacesOn, loads: Loads
   const targets = byLoad.filter(({ site }) => !site.isFull && site.isIsolated !== true && gate.canReceive(site.server))
   for (const full of byLoad.toReversed()) {
     // With zones of unequal size, most pairs of servers fail for the target's zone alone, so check each zone once.
-    const byZone = new Map<string, readonly Settled[]>()
-    let own: readonly Settled[] | undefined
+    const byZone = new Map<string, readonly SettledSpace[]>()
+    let own: readonly SettledSpace[] | undefined
     for (const { site: empty, load } of targets) {
       if (full.load < IMBALANCE * (load + 1)) break
       own ??= spacesOn(full.site)
@@ -406,16 +408,16 @@ function planBalance(context: PlacementContext, spacesOn: SpacesOn, loads: Loads
   return undefined
 }
 
-const isMoreCrowded = (to: PlacementServer, from: PlacementServer, holders: Settled['holders']): boolean =>
+const isMoreCrowded = (to: PlacementServer, from: PlacementServer, holders: SettledSpace['holders']): boolean =>
   failureDomainOverlap(to, holders, from) > failureDomainOverlap(from, holders, from)
 
 /** The spaces whose replica on `from` may be rebalanced to some server in the zone. */
 function movableToZone(
   { ageMs }: PlacementContext,
-  spaces: readonly Settled[],
+  spaces: readonly SettledSpace[],
   from: PlacementServer,
   zone: string,
-): readonly Settled[] {
+): readonly SettledSpace[] {
   const target = { ...from, zone, machine: '' }
   return spaces.filter(({ space, holders }) => {
     if (isMoreCrowded(target, from, holders)) return false

@@ -24,12 +24,12 @@ export function addJoining(
 }
 
 /** Marks a replica as caught up. */
-export function markCaughtUp<Copy extends SpaceReplica>(copies: readonly Copy[], one: Copy): readonly Copy[] {
-  return copies.map((copy) => (copy === one ? { ...copy, state: 'stays' } : copy))
+export function markCaughtUp<Copy extends SpaceReplica>(copies: readonly Copy[], target: Copy): readonly Copy[] {
+  return copies.map((replica) => (replica === target ? { ...replica, state: 'stays' } : replica))
 }
 
-export function markLeaving(copies: ReplicaList, one: SpaceReplica, reason: ReplicaReason): ReplicaList {
-  return copies.map((copy) => (copy === one ? { ...copy, state: 'leaving', reason } : copy))
+export function markLeaving(copies: ReplicaList, target: SpaceReplica, reason: ReplicaReason): ReplicaList {
+  return copies.map((replica) => (replica === target ? { ...replica, state: 'leaving', reason } : replica))
 }
 
 /** Marks replica `from` as leaving and adds a joining one on server `to`. */

@@ -24,7 +24,12 @@ export type Loads = {
   readonly replace: (space: GroupId, before: readonly SpaceReplica[], after: readonly SpaceReplica[]) => void
 }
 
-type Count = { staying: number; leaving: number; comingBytes: number; readonly lists: (readonly SpaceReplica[])[] }
+type ServerCounts = {
+  staying: number
+  leaving: number
+  incomingBytes: number
+  readonly lists: (readonly SpaceReplica[])[]
+}
 
 const UNLIMITED: Capacity = { of: () => Number.POSITIVE_INFINITY, sizeOf: () => 0 }
 
@@ -32,15 +37,15 @@ export function createLoads(
   spaces: readonly Pick<SpaceRecord, 'number' | 'copies'>[],
   { of: freeBytesOf, sizeOf }: Capacity = UNLIMITED,
 ): Loads {
-  const counts = new Map<MemberId, Count>()
-  const count = (space: GroupId, copies: readonly SpaceReplica[], by: number): void => {
+  const counts = new Map<MemberId, ServerCounts>()
+  const count = (space: GroupId, copies: readonly SpaceReplica[], delta: number): void => {
     for (const { state, server } of copies) {
       let load = counts.get(server)
-      if (load === undefined) counts.set(server, (load = { staying: 0, leaving: 0, comingBytes: 0, lists: [] }))
-      if (by > 0) load.lists.push(copies)
-      if (state === 'leaving') load.leaving += by
-      else load.staying += by
-      if (state === 'joining') load.comingBytes += by * sizeOf(space)
+      if (load === undefined) counts.set(server, (load = { staying: 0, leaving: 0, incomingBytes: 0, lists: [] }))
+      if (delta > 0) load.lists.push(copies)
+      if (state === 'leaving') load.leaving += delta
+      else load.staying += delta
+      if (state === 'joining') load.incomingBytes += delta * sizeOf(space)
     }
   }
   for (const { number, copies } of spaces) count(number, copies, 1)
@@ -49,7 +54,7 @@ export function createLoads(
     listsOn: (server) => counts.get(server)?.lists ?? [],
     leaving: (server) => counts.get(server)?.leaving ?? 0,
     fits: (server, space, times = 1) =>
-      freeBytesOf(server) - (counts.get(server)?.comingBytes ?? 0) >= times * sizeOf(space),
+      freeBytesOf(server) - (counts.get(server)?.incomingBytes ?? 0) >= times * sizeOf(space),
     mayFit: (server, space) => freeBytesOf(server) >= sizeOf(space),
     replace(space, before, after) {
       count(space, before, -1)

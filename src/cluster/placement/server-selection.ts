@@ -39,8 +39,8 @@ const PENALTY_WEIGHT = MACHINE_WEIGHT ** 2
 /** Draws a random non-zero 64-bit replica id, so that ids are effectively unique. */
 export function randomReplicaId({ random }: Pick<World, 'random'>): MemberId {
   const bytes = random.bytes(8)
-  const drawn = new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0)
-  return memberId(drawn === 0n ? 1n : drawn)
+  const id = new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0)
+  return memberId(id === 0n ? 1n : id)
 }
 
 /**
@@ -65,11 +65,11 @@ export function createPlacer(
       .map((site) => [site.server, { site, replicas: 0, firsts: 0, lists: [] as Servers[] }]),
   )
   for (const { copies } of spaces)
-    for (const copy of copies) {
-      const count = counts.get(copy.server)
+    for (const replica of copies) {
+      const count = counts.get(replica.server)
       count?.lists.push(copies)
-      if (count !== undefined && copy.state !== 'leaving') count.replicas++
-      if (count !== undefined && copy === copies[0]) count.firsts++
+      if (count !== undefined && replica.state !== 'leaving') count.replicas++
+      if (count !== undefined && replica === copies[0]) count.firsts++
     }
   const candidates = [...counts.values()].sort((a, b) => compareIds(a.site.server, b.site.server))
   return (wanted) => {
@@ -79,12 +79,13 @@ export function createPlacer(
       const workOf = partnerCost(others, (server) => counts.get(server)?.lists ?? [])
       let best: (typeof candidates)[number] | undefined
       let [bestCost, bestWork] = [Infinity, Infinity]
-      for (const one of candidates) {
-        const cost = penalty(one.site) * PENALTY_WEIGHT + failureDomainOverlap(one.site, others)
-        if (cost > bestCost || (cost === bestCost && one.replicas >= bestWork) || chosen.includes(one)) continue
-        const work = workOf(one.site.server, one.replicas)
+      for (const candidate of candidates) {
+        const cost = penalty(candidate.site) * PENALTY_WEIGHT + failureDomainOverlap(candidate.site, others)
+        if (cost > bestCost || (cost === bestCost && candidate.replicas >= bestWork) || chosen.includes(candidate))
+          continue
+        const work = workOf(candidate.site.server, candidate.replicas)
         if (cost === bestCost && work >= bestWork) continue
-        best = one
+        best = candidate
         bestCost = cost
         bestWork = work
       }
@@ -95,9 +96,9 @@ export function createPlacer(
       (a, b) => penalty(a.site) - penalty(b.site) || a.firsts - b.firsts || compareIds(a.site.server, b.site.server),
     )
     const list = chosen.map(({ site }) => site)
-    for (const one of chosen) {
-      one.replicas++
-      one.lists.push(list)
+    for (const candidate of chosen) {
+      candidate.replicas++
+      candidate.lists.push(list)
     }
     if (chosen[0] !== undefined) chosen[0].firsts++
     return chosen.map(({ site }) => site.server)
@@ -148,7 +149,7 @@ const penalty = ({ awayMs, isFull, isIsolated }: PlacementServer): number =>
 
 /** Whether the server can take a replica of the space: it never holds two, even during a move. */
 export const canHostReplica = (server: MemberId, copies: ReplicaList, mayReturn: boolean = false): boolean =>
-  copies.every((copy) => copy.server !== server || (mayReturn && copy.state === 'leaving'))
+  copies.every((replica) => replica.server !== server || (mayReturn && replica.state === 'leaving'))
 
 /**
  * Returns the best server for another replica. A server that can take back its leaving replica already has the data and
@@ -164,18 +165,18 @@ export function chooseServerFor(
   const others = sitesOf(sites, staying)
   const workOf = partnerCost(others, loads.listsOn)
   const hasData = (server: MemberId): boolean =>
-    copies.some((copy) => copy.server === server && copy.state === 'leaving' && copy.reason !== 'full')
+    copies.some((replica) => replica.server === server && replica.state === 'leaving' && replica.reason !== 'full')
   let best: MemberId | undefined
   let [bestCost, bestWork] = [Infinity, Infinity]
   for (const site of openSites(sites)) {
     const { server } = site
     const overlap = 2 * failureDomainOverlap(site, others)
     if (overlap > bestCost || !canHostReplica(server, copies, mayReturn)) continue
-    const isBack = mayReturn && hasData(server)
+    const isReturning = mayReturn && hasData(server)
     const cost = canReceive?.(server) === false ? overlap + 1 : overlap
-    const work = isBack ? 0 : workOf(server, loads.of(server))
+    const work = isReturning ? 0 : workOf(server, loads.of(server))
     const isBetter = best === undefined || (cost - bestCost || work - bestWork || compareIds(server, best)) < 0
-    if (!isBetter || !(isBack || loads.fits(server, number))) continue
+    if (!isBetter || !(isReturning || loads.fits(server, number))) continue
     best = server
     bestCost = cost
     bestWork = work

@@ -43,7 +43,7 @@ export function planSlots(context: SlotContext): SlotPlan {
   const markedSlots = servers.filter(({ server }) => marked.has(server)).map(({ slot }) => slot)
   // A shrink continues under a new leader, which has not yet seen the load stay low, and stops if the load is back.
   const goal = clamp(marked.size === 0 ? next : Math.max(least, Math.min(...markedSlots) - 1))
-  const { size, obstacle } = reachable(context, goal, marked)
+  const { size, obstacle } = smallestReachableSize(context, goal, marked)
   const surplus = servers.filter(({ slot }) => slot > size)
   const highest = Math.max(size, ...surplus.map(({ slot }) => slot))
   const draining = surplus.map(({ server }) => server)
@@ -54,15 +54,18 @@ export function planSlots(context: SlotContext): SlotPlan {
   const inHighest = surplus.filter(({ slot }) => slot === highest)
   const last = inHighest.find(({ leaves }) => leaves === true) ?? inHighest[0]
   if (last?.isEmpty === true) return { step: { type: 'remove', id: last.server }, obstacle }
-  return { obstacle: (last && awaitedFor(last, context.spaces)) ?? obstacle }
+  return { obstacle: (last && obstacleWhileAway(last, context.spaces)) ?? obstacle }
 }
 
 /** Why a member cannot leave while it is away, if only its return or an operator can change that. */
-function awaitedFor({ server, name, awayMs }: SlotServer, spaces: readonly SpaceRecord[]): ScalingNote | undefined {
+function obstacleWhileAway(
+  { server, name, awayMs }: SlotServer,
+  spaces: readonly SpaceRecord[],
+): ScalingNote | undefined {
   if (awayMs === 0) return undefined
   const id = server.toString(16)
-  const held = spaces.filter(({ copies }) => copies.some((copy) => copy.server === server))
-  const available = held.find(({ kind }) => kind === 'available')
+  const hosted = spaces.filter(({ copies }) => copies.some((replica) => replica.server === server))
+  const available = hosted.find(({ kind }) => kind === 'available')
   if (available !== undefined) {
     const remedy = `if its disk is gone: skein member remove ${id} --disk-lost`
     return {
@@ -71,45 +74,51 @@ function awaitedFor({ server, name, awayMs }: SlotServer, spaces: readonly Space
     }
   }
   const isVoter = ({ state }: SpaceRecord['copies'][number]): boolean => state !== 'joining'
-  const small = held.find(
+  const withoutQuorum = hosted.find(
     ({ copies }) =>
-      copies.filter(isVoter).length <= 2 && copies.some((copy) => copy.server === server && isVoter(copy)),
+      copies.filter(isVoter).length <= 2 && copies.some((replica) => replica.server === server && isVoter(replica)),
   )
-  return small && { kind: 'blocked', text: `${name} (${id}) is away, and ${small.name} has no quorum without it` }
+  return (
+    withoutQuorum && {
+      kind: 'blocked',
+      text: `${name} (${id}) is away, and ${withoutQuorum.name} has no quorum without it`,
+    }
+  )
 }
 
 /** The smallest size down to `goal` at which every replica finds a successor. A drained one would leave without. */
-function reachable(
+function smallestReachableSize(
   { slots, servers, spaces, forDisks }: SlotContext,
   goal: number,
   marked: ReadonlySet<MemberId>,
 ): { readonly size: number; readonly obstacle?: ScalingNote } {
-  const byId = new Map(servers.map((one) => [one.server, one]))
+  const byId = new Map(servers.map((member) => [member.server, member]))
   const isOpen = ({ server, awayMs, isFull, isDrained }: SlotServer): boolean =>
     awayMs === 0 && !isFull && (!isDrained || marked.has(server))
   const open = servers.filter(isOpen).sort((a, b) => a.slot - b.slot)
   let size = Math.min(goal, slots.servers)
   let obstacle: ScalingNote | undefined
-  const keep = (slot: number, kind: string, text: string): void => {
+  const keepSlot = (slot: number, kind: string, text: string): void => {
     if (slot <= size) return
     size = slot
     obstacle = { kind, text }
   }
-  for (const one of servers) {
-    const { server, slot, name, isVoter, isDrained, leaves } = one
-    if (isVoter) keep(slot, 'voter', `${name} stays while it votes`)
+  for (const member of servers) {
+    const { server, slot, name, isVoter, isDrained, leaves } = member
+    if (isVoter) keepSlot(slot, 'voter', `${name} stays while it votes`)
     else if (leaves === true && !marked.has(server)) {
       const { kind = 'drained', text = `${name} stays until the member that it replaces has left` } = {
-        ...awaitedFor(one, spaces),
+        ...obstacleWhileAway(member, spaces),
       }
-      keep(slot, kind, text)
-    } else if (isDrained && !marked.has(server)) keep(slot, 'drained', `${name} stays, because an operator drains it`)
+      keepSlot(slot, kind, text)
+    } else if (isDrained && !marked.has(server))
+      keepSlot(slot, 'drained', `${name} stays, because an operator drains it`)
   }
-  keep(Math.min(forDisks, slots.servers), DISKS_TOO_SMALL.kind, DISKS_TOO_SMALL.text)
+  keepSlot(Math.min(forDisks, slots.servers), DISKS_TOO_SMALL.kind, DISKS_TOO_SMALL.text)
   for (const { name, wanted, copies } of spaces) {
     const highest = Math.max(0, ...copies.map(({ server }) => byId.get(server)?.slot ?? 0))
-    const enough = open[wanted - 1]?.slot ?? Infinity
-    keep(Math.min(highest, enough), 'replication', `${name} needs ${wanted} servers for its replicas`)
+    const lowestSufficientSlot = open[wanted - 1]?.slot ?? Infinity
+    keepSlot(Math.min(highest, lowestSufficientSlot), 'replication', `${name} needs ${wanted} servers for its replicas`)
   }
   return { size, ...(obstacle && { obstacle }) }
 }

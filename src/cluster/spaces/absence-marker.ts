@@ -16,7 +16,7 @@ export function markAbsences({ member, home, served, reports }: SpacesContext): 
   const { world, settings, directory, tasks, eventHistory } = member
   const { electionTimeoutMs } = settings
   const nowMs = (): number => world.clock.monotonicMs()
-  const unfed = createPeerDowntime(
+  const downtime = createPeerDowntime(
     nowMs,
     (id) => reports.reachOf(id) === 'home',
     electionTimeoutMs,
@@ -28,13 +28,13 @@ export function markAbsences({ member, home, served, reports }: SpacesContext): 
     if (!directory.isSparse() || directory.roleOf(server) === undefined) return undefined
     const reach = reports.reachOf(server)
     if (reach === 'home') return served.isFull(server) ? 'full' : undefined
-    if (unfed.awayMs(server) < GRACE_TIMEOUTS * electionTimeoutMs) return home.marks().get(server)
+    if (downtime.awayMs(server) < GRACE_TIMEOUTS * electionTimeoutMs) return home.marks().get(server)
     return reach === 'partners' ? 'isolated' : 'away'
   }
   const record = ({ server, mark }: MarkChange, before: ServerMark | undefined): void => {
     if (directory.roleOf(server) !== 'data' || (mark === 'away') === (before === 'away')) return
     const name = directory.nameOf(server)
-    const sinceMs = nowMs() - unfed.awayMs(server)
+    const sinceMs = nowMs() - downtime.awayMs(server)
     eventHistory.record(mark === 'away' ? { type: 'away', server: name, sinceMs } : { type: 'back', server: name })
   }
 
@@ -44,7 +44,7 @@ export function markAbsences({ member, home, served, reports }: SpacesContext): 
     if (member.homeReplica() === undefined) return ended(ok(), UNTIL_WOKEN)
     const { role, membership } = home.status()
     const ids = membership.members.map(({ id }) => id)
-    unfed.look(ids)
+    downtime.poll(ids)
     if (role !== 'leader' || nowMs() - writtenMs < electionTimeoutMs) return ended()
     const marks = Array.from(new Set([...ids, ...before.keys()]), (server) => ({
       server,

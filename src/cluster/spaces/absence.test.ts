@@ -37,7 +37,7 @@ async function withOrders(it: ClusterTest) {
   }
 }
 
-const silentAt = ({ running }: SimServer): readonly string[] => running?.remembered().silent ?? assert.fail('it runs')
+const silentAt = ({ running }: SimServer): readonly string[] => running?.historyView().silent ?? assert.fail('it runs')
 
 clusterTest('every server learns that a data server is away, and the leader repairs it', THREE_AND_FIVE, async (it) => {
   const { homes, holders, others, holdersOf } = await withOrders(it)
@@ -52,7 +52,7 @@ clusterTest('every server learns that a data server is away, and the leader repa
   assert.deepEqual(silentAt(others[0]), [])
   const leader = it.cluster.leader()?.name
   for (const home of homes) {
-    const { events = [] } = { ...home.running?.remembered() }
+    const { events = [] } = { ...home.running?.historyView() }
     const about = events.filter((event) => 'server' in event && event.server === lost.name)
     assert.deepEqual(
       about.map(({ type, by }) => [type, by]),
@@ -63,7 +63,7 @@ clusterTest('every server learns that a data server is away, and the leader repa
     )
     assert.equal(events.filter(({ type, by }) => type === 'started' && by === lost.name).length, 2)
   }
-  assert.deepEqual(new Set(lost.running?.remembered().events.map(({ by }) => by)), new Set([lost.name]))
+  assert.deepEqual(new Set(lost.running?.historyView().events.map(({ by }) => by)), new Set([lost.name]))
 })
 
 clusterTest(
@@ -112,7 +112,7 @@ clusterTest('a data server with one home server knows the median clock of the vo
   const { homes, others } = await withOrders(it)
   for (const { process } of homes) process.clock.jumpWall(60_000)
   await it.simulation.sleep(25_000)
-  const [home, data] = [homes[0], others[0]].map((server) => server?.running?.remembered().nowMs ?? Number.NaN)
+  const [home, data] = [homes[0], others[0]].map((server) => server?.running?.historyView().nowMs ?? Number.NaN)
   assert.ok(Math.abs((home ?? 0) - (data ?? 0)) < 1_000, `${home} and ${data}`)
 })
 

@@ -8,7 +8,7 @@ type Holders = {
   /** The leader first. */
   readonly servers: readonly MemberId[]
   readonly leader: MemberId | undefined
-  readonly figures: SpaceStats | undefined
+  readonly stats: SpaceStats | undefined
 }
 
 export interface Announcements {
@@ -28,13 +28,13 @@ export function createAnnouncements(self: MemberId): Announcements {
 
   const update = (name: string, server: MemberId, replica: ServedReplica | undefined): void => {
     const before = byName.get(name)
-    const all = (before?.all ?? []).filter((one) => one.server !== server)
+    const announced = (before?.all ?? []).filter((entry) => entry.server !== server)
     // A server keeps its place, or calls would be forwarded to changing replicas.
-    const at = server === self ? 0 : (before?.all.findIndex((one) => one.server === server) ?? -1)
-    if (replica !== undefined) all.splice(at < 0 ? all.length : at, 0, { server, replica })
-    const holders = all.length === 0 ? undefined : merge(all)
+    const index = server === self ? 0 : (before?.all.findIndex((entry) => entry.server === server) ?? -1)
+    if (replica !== undefined) announced.splice(index < 0 ? announced.length : index, 0, { server, replica })
+    const holders = announced.length === 0 ? undefined : merge(announced)
     if (holders === undefined) byName.delete(name)
-    else byName.set(name, { all, holders })
+    else byName.set(name, { all: announced, holders })
     if (holders?.leader !== before?.holders.leader || holders?.space !== before?.holders.space) leaderChanges++
   }
 
@@ -52,18 +52,20 @@ export function createAnnouncements(self: MemberId): Announcements {
   }
 }
 
-function merge(all: readonly Announced[]): Holders {
-  const { space } = all.reduce((one, other) => (other.replica.space > one.replica.space ? other : one)).replica
-  const newest = all.filter(({ replica }) => replica.space === space)
+function merge(announced: readonly Announced[]): Holders {
+  const { space } = announced.reduce((entry, other) =>
+    other.replica.space > entry.replica.space ? other : entry,
+  ).replica
+  const newest = announced.filter(({ replica }) => replica.space === space)
   // Trust the leader announced with the highest Raft term, because a partitioned server still reports an old leader.
-  let led: ServedReplica | undefined
+  let latestLed: ServedReplica | undefined
   for (const { replica } of newest)
-    if (replica.leader !== undefined && (led === undefined || replica.term > led.term)) led = replica
-  const leader = led?.leader
+    if (replica.leader !== undefined && (latestLed === undefined || replica.term > latestLed.term)) latestLed = replica
+  const leader = latestLed?.leader
   const inOrder = [
     ...newest.filter(({ server }) => server === leader),
     ...newest.filter(({ server }) => server !== leader),
   ]
-  const figures = inOrder.find(({ replica }) => replica.figures !== undefined)?.replica.figures
-  return { space, servers: inOrder.map(({ server }) => server), leader, figures }
+  const stats = inOrder.find(({ replica }) => replica.figures !== undefined)?.replica.figures
+  return { space, servers: inOrder.map(({ server }) => server), leader, stats }
 }

@@ -11,16 +11,16 @@ export type ValueAccess = 'read' | 'write' | 'any' | 'root'
 
 export interface ValueUsers {
   /** Returns an error if the caller lacks the given permission on this available space. */
-  refusal(access: ValueAccess, by: Credentials): Failure | undefined
+  refusal(access: ValueAccess, credentials: Credentials): Failure | undefined
   /**
    * Authorizes a long-lived read such as a watch, and returns a function that rechecks permission. The recheck ignores
    * token expiry, but not a password change.
    */
-  reading(by: Credentials): Result<() => Failure | undefined>
+  authorizeStream(credentials: Credentials): Result<() => Failure | undefined>
   /** Returns the authenticated user if it has the given permission, or undefined if auth is disabled. */
-  allowed(access: ValueAccess, by: Credentials): Result<Caller | undefined>
+  allowed(access: ValueAccess, credentials: Credentials): Result<Caller | undefined>
   /** Rechecks the access of a caller that was authorized earlier. */
-  refusalLater(access: ValueAccess, caller: Caller | undefined): Failure | undefined
+  recheck(access: ValueAccess, caller: Caller | undefined): Failure | undefined
 }
 
 export type RefusalOfValues = (caller: CommandUser | undefined, access: ValueAccess) => Failure | undefined
@@ -31,13 +31,13 @@ export type ValueUsersContext = {
   /** Checks a user's permission on this space. */
   readonly refusalOf: RefusalOfValues
   /** Whether this server is partitioned, so that its users and permissions may be stale. */
-  readonly isCutOff: () => boolean
+  readonly isLeaderless: () => boolean
 }
 
-export function createValueUsers({ users, refusalOf, isCutOff }: ValueUsersContext): ValueUsers {
+export function createValueUsers({ users, refusalOf, isLeaderless }: ValueUsersContext): ValueUsers {
   /** During a partition, turns a denial into a retryable `no-leader`: another server may have newer permissions. */
   const retryableIfPartitioned = (refusal: Failure | undefined): Failure | undefined =>
-    refusal === undefined || !isCutOff()
+    refusal === undefined || !isLeaderless()
       ? refusal
       : failure('no-leader', `this server knows no leader; as far as it knows, ${refusal.message}`)
   const check = (caller: Result<Caller | undefined>, access: ValueAccess): Failure | undefined => {
@@ -45,23 +45,23 @@ export function createValueUsers({ users, refusalOf, isCutOff }: ValueUsersConte
     const refusal = refusalOf(caller.value, access)
     return caller.value === undefined ? refusal : retryableIfPartitioned(refusal)
   }
-  const refusalLater: ValueUsers['refusalLater'] = (access, caller) =>
+  const recheck: ValueUsers['recheck'] = (access, caller) =>
     users.refusalOfLogin(caller) ??
     refusalOf(caller && { name: caller.name, revision: Number.POSITIVE_INFINITY }, access)
   return {
-    refusal: (access, by) => check(users.callerOf(by), access),
-    allowed(access, by) {
-      const caller = users.callerOf(by)
+    refusal: (access, credentials) => check(users.callerOf(credentials), access),
+    allowed(access, credentials) {
+      const caller = users.callerOf(credentials)
       const refused = check(caller, access)
       return refused === undefined ? caller : err(refused)
     },
-    refusalLater,
-    reading(by) {
-      const caller = users.callerOf(by)
+    recheck,
+    authorizeStream(credentials) {
+      const caller = users.callerOf(credentials)
       const refused = check(caller, 'read')
       if (refused !== undefined) return err(refused)
       const { value } = caller.ok ? caller : { value: undefined }
-      return ok(() => refusalLater('read', value))
+      return ok(() => recheck('read', value))
     },
   }
 }

@@ -19,7 +19,7 @@ test('a leaving replica is removed only once the remaining ones have all its dat
   const next = (...holders: readonly MemberId[]): readonly SpaceReplica[] | undefined =>
     nextReplicas({ copies }, ONE, {
       hasAllOf: () => true,
-      canGo: (servers) => holders.some((holder) => servers.includes(holder)),
+      canBeDeleted: (servers) => holders.some((holder) => servers.includes(holder)),
     })
   assert.equal(next(), undefined)
   assert.equal(next(THREE), undefined)
@@ -28,7 +28,7 @@ test('a leaving replica is removed only once the remaining ones have all its dat
 
 test('the only replica of an empty space stays until its successor has joined', () => {
   const copies = [copy(ONE, 'leaving'), copy(TWO, 'joining')]
-  assert.equal(nextReplicas({ copies }, ONE, { hasAllOf: () => true, canGo: () => true }), undefined)
+  assert.equal(nextReplicas({ copies }, ONE, { hasAllOf: () => true, canBeDeleted: () => true }), undefined)
 })
 
 test('an unlisted replica is kept, and prompts its peers, until they have all its data', () => {
@@ -39,8 +39,8 @@ test('an unlisted replica is kept, and prompts its peers, until they have all it
       { copies },
       {
         hasAllOf: () => true,
-        canGo: (servers) => holders.some((holder) => servers.includes(holder)),
-        askAgain: () => void asked++,
+        canBeDeleted: (servers) => holders.some((holder) => servers.includes(holder)),
+        requestFromAll: () => void asked++,
       },
     )
   assert.deepEqual([isDone(), isDone(THREE), asked], [false, false, 2])

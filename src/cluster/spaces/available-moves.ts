@@ -20,15 +20,18 @@ import type { SpacesContext } from './context.ts'
 export function nextReplicas(
   { copies }: Pick<SpaceRecord, 'copies'>,
   self: MemberId,
-  here: Omit<ReplicationState, 'askAgain'> | undefined,
+  localState: Omit<ReplicationState, 'requestFromAll'> | undefined,
 ): readonly SpaceReplica[] | undefined {
   const own = copies.findLast(({ server }) => server === self)
-  const others = copies.filter((copy) => copy !== own)
-  if (own?.state === 'joining' && others.some(({ server, state }) => state !== 'joining' && here?.hasAllOf(server)))
+  const others = copies.filter((replica) => replica !== own)
+  if (
+    own?.state === 'joining' &&
+    others.some(({ server, state }) => state !== 'joining' && localState?.hasAllOf(server))
+  )
     return markCaughtUp(copies, own)
   // An empty replica has nothing to hand over, but the joining ones complete only by catching up with it.
   if (others.every(({ state }) => state === 'joining')) return undefined
-  if (own?.state === 'leaving' && here?.canGo(staying(others))) return others
+  if (own?.state === 'leaving' && localState?.canBeDeleted(staying(others))) return others
   return undefined
 }
 
@@ -39,10 +42,10 @@ const staying = (copies: readonly SpaceReplica[]): readonly MemberId[] =>
  * Whether the replicas in the catalogue have all data of a local replica that it no longer lists. If not, triggers
  * anti-entropy.
  */
-export function isHandedOver({ copies }: Pick<SpaceRecord, 'copies'>, here: ReplicationState): boolean {
-  if (here.canGo(staying(copies))) return true
+export function isHandedOver({ copies }: Pick<SpaceRecord, 'copies'>, localState: ReplicationState): boolean {
+  if (localState.canBeDeleted(staying(copies))) return true
   // Restart anti-entropy: the peers may have forgotten this replica when the catalogue dropped it.
-  here.askAgain()
+  localState.requestFromAll()
   return false
 }
 
@@ -65,7 +68,7 @@ export function moveAvailableReplicas({ member, home, available }: SpacesContext
     if (moving.length === 0) return ended(ok(), UNTIL_WOKEN)
     for (const space of moving) {
       const next =
-        nextReplicas(space, self, available.comparedWithOthers(space.number)) ??
+        nextReplicas(space, self, available.replicationStateOf(space.number)) ??
         (home.status().role === 'leader' ? withoutLost(space, isGone) : undefined)
       if (next !== undefined) return propose(space, next, ended)
     }

@@ -23,44 +23,44 @@ export type Reader = {
 /** A replica's scheduled reads. `done` is not called for a cancelled call. Errors: too-many-requests, stopping. */
 export type ValueReads = {
   readonly [kind in 'read' | 'list']: (
-    ask: Parameters<CrdtReplica[kind]>[0],
+    request: Parameters<CrdtReplica[kind]>[0],
     reader: Reader,
     done: Parameters<CrdtReplica[kind]>[1],
   ) => void
 }
 
 type ValueRead = {
-  readonly copy: ReadableCopy
+  readonly replica: ReadableReplica
   readonly reader: Reader
   readonly isPage: boolean
   /** Runs the read, then calls `ended`: synchronously, unless the replica is receiving a full state transfer. */
-  readonly run: (ended: () => void) => void
+  readonly run: (onDone: () => void) => void
 }
 
-type ReadableCopy = Pick<CrdtReplica, 'read' | 'list'>
+type ReadableReplica = Pick<CrdtReplica, 'read' | 'list'>
 
 /** Creates one scheduler for all replicas, and returns a factory for each replica's reads. */
-export function createValueReads(world: Pick<World, 'clock' | 'endOfTurn'>): (copy: ReadableCopy) => ValueReads {
+export function createValueReads(world: Pick<World, 'clock' | 'endOfTurn'>): (replica: ReadableReplica) => ValueReads {
   const pages: ValueRead[] = []
   const values: ValueRead[] = []
   /** Per replica with a read in flight, the reads queued behind it. */
-  const held = new Map<ReadableCopy, ValueRead[]>()
+  const queuedByReplica = new Map<ReadableReplica, ValueRead[]>()
   /** For each client, its reads of set pages that are queued behind the one in progress. */
-  const later = new Map<object, ValueRead[]>()
+  const queuedPages = new Map<object, ValueRead[]>()
   /** Number of pending reads, including those blocked on a client or replica. */
-  let waiting = 0
-  let isDue = false
+  let pendingCount = 0
+  let isScheduled = false
 
-  const enter = (job: ValueRead): void => {
+  const enqueue = (job: ValueRead): void => {
     const jobs = job.isPage ? pages : values
     jobs.push(job)
-    if (isDue) return
-    isDue = true
+    if (isScheduled) return
+    isScheduled = true
     world.endOfTurn(turn)
   }
 
   const turn = (): void => {
-    isDue = false
+    isScheduled = false
     let [page, value] = [0, 0]
     const take = (): ValueRead | undefined => {
       const isPage = page < pages.length && (page === 0 || value === values.length)
@@ -73,42 +73,42 @@ export function createValueReads(world: Pick<World, 'clock' | 'endOfTurn'>): (co
     })
     pages.splice(0, page)
     values.splice(0, value)
-    if (isDone || isDue) return
-    isDue = true
+    if (isDone || isScheduled) return
+    isScheduled = true
     world.endOfTurn(turn)
   }
 
   const start = (job: ValueRead): void => {
-    const { copy, reader } = job
+    const { replica, reader } = job
     if (reader.cancelled) return end(job)
-    const others = held.get(copy)
+    const others = queuedByReplica.get(replica)
     if (others !== undefined) return void others.push(job)
-    if (!reader.hasRoom(() => enter(job))) return
-    held.set(copy, [])
+    if (!reader.hasRoom(() => enqueue(job))) return
+    queuedByReplica.set(replica, [])
     job.run(() => {
-      const jobs = held.get(copy) ?? []
-      held.delete(copy)
-      for (const one of jobs) enter(one)
+      const jobs = queuedByReplica.get(replica) ?? []
+      queuedByReplica.delete(replica)
+      for (const queued of jobs) enqueue(queued)
       end(job)
     })
   }
 
   const end = ({ isPage, reader: { client } }: ValueRead): void => {
-    waiting--
+    pendingCount--
     if (!isPage) return
-    const next = later.get(client)?.shift()
-    if (next === undefined) later.delete(client)
-    else enter(next)
+    const next = queuedPages.get(client)?.shift()
+    if (next === undefined) queuedPages.delete(client)
+    else enqueue(next)
   }
 
-  return (copy) => {
+  return (replica) => {
     const add = <T>(
       isPage: boolean,
       reader: Reader,
       read: (done: (result: Result<T>) => void) => void,
       done: (result: Result<T>) => void,
     ): void => {
-      if (waiting >= MAX_READS)
+      if (pendingCount >= MAX_READS)
         return done(
           err(
             failure(
@@ -117,21 +117,21 @@ export function createValueReads(world: Pick<World, 'clock' | 'endOfTurn'>): (co
             ),
           ),
         )
-      waiting++
-      const run = (ended: () => void): void =>
+      pendingCount++
+      const run = (onDone: () => void): void =>
         read((result) => {
           done(result)
-          ended()
+          onDone()
         })
-      const job: ValueRead = { copy, reader, isPage, run }
-      const others = isPage ? later.get(reader.client) : undefined
+      const job: ValueRead = { replica, reader, isPage, run }
+      const others = isPage ? queuedPages.get(reader.client) : undefined
       if (others !== undefined) return void others.push(job)
-      if (isPage) later.set(reader.client, [])
-      return enter(job)
+      if (isPage) queuedPages.set(reader.client, [])
+      return enqueue(job)
     }
     return {
-      read: (cell, reader, done) => add(false, reader, (tell) => copy.read(cell, tell), done),
-      list: (ask, reader, done) => add(true, reader, (tell) => copy.list(ask, tell), done),
+      read: (entryKey, reader, done) => add(false, reader, (callback) => replica.read(entryKey, callback), done),
+      list: (request, reader, done) => add(true, reader, (callback) => replica.list(request, callback), done),
     }
   }
 }

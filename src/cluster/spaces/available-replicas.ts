@@ -34,7 +34,7 @@ export type AvailableReplica = Pick<CrdtReplica, 'write' | 'watch' | 'confirm' |
      * Bounded staleness: calls back once this replica has every write that the others had `ms` ago. Errors: stale,
      * naming the unreachable servers.
      */
-    readonly fresh: (ms: number, done: (result: Result<void>) => void) => void
+    readonly awaitFreshness: (ms: number, done: (result: Result<void>) => void) => void
     /** Returns the error `quota-exceeded` if a write of `addedBytes` would exceed the space's quota. */
     readonly refusalOfSize: (addedBytes: number) => Failure | undefined
     readonly deviceTokens: DeviceTokens
@@ -46,13 +46,13 @@ export type AvailableReplica = Pick<CrdtReplica, 'write' | 'watch' | 'confirm' |
      * Whether the catalogue lists a replica on `server`. If not, that server's writes have been replicated, unless its
      * disk was lost.
      */
-    readonly isAt: (server: MemberId) => boolean
+    readonly hasReplicaOn: (server: MemberId) => boolean
     /** Measures the replication lag of each replica of the space, the local one first. */
-    readonly distance: (done: (copies: readonly ReplicaLagView[]) => void) => void
+    readonly measureLag: (done: (copies: readonly ReplicaLagView[]) => void) => void
   }
 
 /** The replication state that replica moves depend on. */
-export type ReplicationState = Pick<CrdtReplica, 'hasAllOf' | 'canGo' | 'askAgain'>
+export type ReplicationState = Pick<CrdtReplica, 'hasAllOf' | 'canBeDeleted' | 'requestFromAll'>
 
 export interface AvailableReplicas {
   /**
@@ -71,14 +71,14 @@ export interface AvailableReplicas {
    * The number of writes (from all servers) that the local replica has applied, and its growth in bytes. Undefined if
    * there is no local replica.
    */
-  figuresOf(space: GroupId): { readonly writes: number; readonly grownBytes: number } | undefined
+  countersOf(space: GroupId): { readonly writes: number; readonly grownBytes: number } | undefined
   /** Each replica's lag as known locally, the local one first. Empty without a local replica. */
-  distances(space: GroupId): readonly ReplicaLagView[]
+  replicaLags(space: GroupId): readonly ReplicaLagView[]
   /** The local replica's replication state, if it exists. */
-  comparedWithOthers(space: GroupId): ReplicationState | undefined
+  replicationStateOf(space: GroupId): ReplicationState | undefined
   close(space: GroupId): void
   /** Refreshes the replicas' peer lists. Call it after each catalogue change. */
-  look(): void
+  updatePeers(): void
   onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'causal' }>): void
   onUp(peer: MemberId): void
   onDown(peer: MemberId): void
@@ -101,8 +101,8 @@ export type AvailableReplicasContext = Pick<MemberContext, 'world' | 'options' |
   readonly sizeOf: (space: GroupId) => number | undefined
 }
 
-type Open = {
-  readonly copy: CrdtReplica
+type OpenReplica = {
+  readonly crdt: CrdtReplica
   readonly api: AvailableReplica
   readonly stopListening: () => void
   isServing: boolean
@@ -117,9 +117,9 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
   const quotaBytes = quotaOf(options.quotaBytes)
   const readsOf = createValueReads(world)
   const deviceTokens = createDeviceTokens(options.clusterKey)
-  const copies = new Map<GroupId, Open>()
+  const copies = new Map<GroupId, OpenReplica>()
   /** New replicas that have not started yet: empty, with no known peers. */
-  const beginning = new Set<GroupId>()
+  const unstarted = new Set<GroupId>()
   let isClosed = false
 
   /**
@@ -138,10 +138,10 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
     copies.delete(space)
     if (open !== undefined) context.traffic.groups.delete(space)
     open?.stopListening()
-    open?.copy.close()
+    open?.crdt.close()
   }
 
-  const distanceOf = ({ server = self, lacks, behindMs, awayMs }: ReplicaLag): ReplicaLagView => ({
+  const lagViewOf = ({ server = self, lacks, behindMs, awayMs }: ReplicaLag): ReplicaLagView => ({
     memberId: server,
     name: nameOf(server),
     lacks: lacks ?? 0,
@@ -153,8 +153,8 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
   const replicas: AvailableReplicas = {
     open({ number, name }, done, beforeStart) {
       const { sendBulk } = transport.of(number)
-      if (beforeStart !== undefined) beginning.add(number)
-      const copyOptions = {
+      if (beforeStart !== undefined) unstarted.add(number)
+      const crdtOptions = {
         group: number,
         interval: restoredInterval(spaceId(number)),
         keepEntries: options.tuning?.keepEntries ?? LIMITS.replica.keepEntries,
@@ -170,9 +170,9 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
         send: (to: MemberId, message: Extract<PeerFrame, { type: 'causal' }>['message']) =>
           sendBulk(to, { type: 'causal', group: number, message }),
       }
-      openCrdtReplica(copyOptions, environment, (copy) => {
-        beginning.delete(number)
-        if (isClosed) return copy.close()
+      openCrdtReplica(crdtOptions, environment, (crdt) => {
+        unstarted.delete(number)
+        if (isClosed) return crdt.close()
         const traffic = new Traffic(world.cpu)
         context.traffic.groups.set(number, traffic)
         const api: AvailableReplica = {
@@ -182,27 +182,29 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
           refusalOf(caller, access) {
             const metadata = home()
             if (metadata === undefined) return failure('stopping', 'this server is shutting down')
-            return authorizeValues(metadata.auth, caller, { name, permissions: metadata.rightsIn(number) }, access)
+            return authorizeValues(metadata.auth, caller, { name, permissions: metadata.permissionsIn(number) }, access)
           },
-          write: copy.write,
-          ...counted(readsOf(copy), traffic),
-          watch: copy.watch,
-          confirm: copy.confirm,
-          waitFor: copy.waitFor,
-          fresh: (ms, done) =>
-            copy.within(ms, (late) => done(late.length === 0 ? ok() : err(stale(ms, late.map(nameOf))))),
+          write: crdt.write,
+          ...withTrafficCounting(readsOf(crdt), traffic),
+          watch: crdt.watch,
+          confirm: crdt.confirm,
+          waitFor: crdt.waitFor,
+          awaitFreshness: (ms, done) =>
+            crdt.within(ms, (laggingPeers) =>
+              done(laggingPeers.length === 0 ? ok() : err(staleFailure(ms, laggingPeers.map(nameOf)))),
+            ),
           // Until the space's size has been scanned, check the quota against its growth since opening, which is exact
           // for a new replica.
-          refusalOfSize: (added) => overQuota(sizeOf(number) ?? Math.max(0, copy.grownBytes), added, quotaBytes),
-          devices: copy.devices,
+          refusalOfSize: (added) => overQuota(sizeOf(number) ?? Math.max(0, crdt.grownBytes), added, quotaBytes),
+          devices: crdt.devices,
           deviceTokens,
-          attach: copy.attach,
+          attach: crdt.attach,
           isServing: () => replicas.get(number) === api,
-          siteMarkers: (done) => readSiteMarkers(copy, done),
-          isAt: (server) => listed(number).some((one) => one.server === server),
-          distance: (done) => copy.measure((copies) => done(copies.map(distanceOf))),
+          siteMarkers: (done) => readSiteMarkers(crdt, done),
+          hasReplicaOn: (server) => listed(number).some((replica) => replica.server === server),
+          measureLag: (done) => crdt.measure((copies) => done(copies.map(lagViewOf))),
         }
-        copies.set(number, { copy, api, stopListening: storage.listen(copy), isServing: false, isStuck: false })
+        copies.set(number, { crdt, api, stopListening: storage.listen(crdt), isServing: false, isStuck: false })
         return done()
       })
     },
@@ -218,24 +220,24 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
       const stays = listed(space).findLast(({ server }) => server === self)?.state === 'stays'
       return open?.isServing === true && stays ? open.api : undefined
     },
-    figuresOf(space) {
-      const copy = copies.get(space)?.copy
-      if (copy === undefined) return undefined
+    countersOf(space) {
+      const crdt = copies.get(space)?.crdt
+      if (crdt === undefined) return undefined
       let writes = 0
-      for (const count of copy.vector.values()) writes += count
-      return { writes, grownBytes: copy.grownBytes }
+      for (const count of crdt.vector.values()) writes += count
+      return { writes, grownBytes: crdt.grownBytes }
     },
-    distances: (space) => copies.get(space)?.copy.distances().map(distanceOf) ?? [],
-    comparedWithOthers: (space) => copies.get(space)?.copy ?? (beginning.has(space) ? EMPTY_REPLICA : undefined),
+    replicaLags: (space) => copies.get(space)?.crdt.lastKnownLags().map(lagViewOf) ?? [],
+    replicationStateOf: (space) => copies.get(space)?.crdt ?? (unstarted.has(space) ? EMPTY_REPLICA : undefined),
     close,
-    look() {
-      for (const { copy } of copies.values()) copy.updatePeers()
+    updatePeers() {
+      for (const { crdt } of copies.values()) crdt.updatePeers()
     },
     onFrame(from, { group, message }) {
-      copies.get(group)?.copy.onMessage(from, message)
+      copies.get(group)?.crdt.onMessage(from, message)
       // Report an empty version vector for a replica that has not started: peers' bounded-staleness reads wait for it,
       // and a full disk may delay the start.
-      if (beginning.has(group) && message.type === 'what')
+      if (unstarted.has(group) && message.type === 'what')
         transport.of(group).sendBulk(from, {
           type: 'causal',
           group,
@@ -243,19 +245,19 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
         })
     },
     onUp(peer) {
-      for (const { copy } of copies.values()) copy.onUp(peer)
+      for (const { crdt } of copies.values()) crdt.onUp(peer)
     },
     onDown(peer) {
-      for (const { copy } of copies.values()) copy.onDown(peer)
+      for (const { crdt } of copies.values()) crdt.onDown(peer)
     },
     onDrain(peer) {
-      for (const { copy } of copies.values()) copy.onDrain(peer)
+      for (const { crdt } of copies.values()) crdt.onDrain(peer)
     },
     handOver(done) {
       let open = copies.size
       if (open === 0) return done()
-      for (const { copy } of copies.values())
-        copy.confirm(Number.POSITIVE_INFINITY, () => {
+      for (const { crdt } of copies.values())
+        crdt.confirm(Number.POSITIVE_INFINITY, () => {
           open--
           if (open === 0) done()
         })
@@ -268,27 +270,27 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
   return replicas
 }
 
-function readSiteMarkers(copy: CrdtReplica, done: (markers: Result<readonly Dot[]>) => void): void {
-  copy.read(SITE_MARKER_KEY, (held) => done(held.ok ? ok(held.value.map(({ dot }) => dot)) : held))
+function readSiteMarkers(crdt: CrdtReplica, done: (markers: Result<readonly Dot[]>) => void): void {
+  crdt.read(SITE_MARKER_KEY, (values) => done(values.ok ? ok(values.value.map(({ dot }) => dot)) : values))
 }
 
-const counted = ({ read, list }: ValueReads, traffic: Traffic): ValueReads => ({
-  read(ask, reader, done) {
+const withTrafficCounting = ({ read, list }: ValueReads, traffic: Traffic): ValueReads => ({
+  read(request, reader, done) {
     traffic.read()
-    read(ask, reader, done)
+    read(request, reader, done)
   },
-  list(ask, reader, done) {
+  list(request, reader, done) {
     traffic.read()
-    list(ask, reader, done)
+    list(request, reader, done)
   },
 })
 
-const EMPTY_REPLICA: ReplicationState = { hasAllOf: () => false, canGo: () => true, askAgain() {} }
+const EMPTY_REPLICA: ReplicationState = { hasAllOf: () => false, canBeDeleted: () => true, requestFromAll() {} }
 
 function recordStall(
   eventHistory: AvailableReplicasContext['eventHistory'],
   space: GroupId,
-  open: Open | undefined,
+  open: OpenReplica | undefined,
   sinceMs: number | undefined,
 ): void {
   if (open === undefined) return
@@ -303,7 +305,7 @@ function overQuota(sizeBytes: number, addedBytes: number, quotaBytes: number): F
   return failure('quota-exceeded', `${text}, and the quota of a space is ${quotaBytes}`)
 }
 
-function stale(ms: number, servers: readonly string[]): Failure {
+function staleFailure(ms: number, servers: readonly string[]): Failure {
   const text = `this replica may lack what ${servers.join(' and ')} had ${ms} ms ago, and could not confirm that it has caught up`
   return failure('stale', text, { servers: servers.join(',') })
 }

@@ -26,7 +26,7 @@ export function createDamagedReplicas({ member, home, served }: SpacesContext): 
   const step = (ended: StepDone): void => {
     for (const [number, id] of damaged) {
       const space = spaceNumbered(home.spaces(), number)
-      const own = space?.copies.find((copy) => copy.id === id && copy.state !== 'leaving')
+      const own = space?.copies.find((replica) => replica.id === id && replica.state !== 'leaving')
       // Without a leader nothing can be rebuilt, and the operator may still bring the files back.
       if (space === undefined || own === undefined || served.leaderOf(space) === undefined) continue
       const { version, wanted } = space

@@ -10,15 +10,15 @@ import type { SpacesContext } from './context.ts'
 export type SpaceMargin = { readonly space: string; readonly margin: number }
 
 export function spaceMargins({ member, home, served }: SpacesContext): readonly SpaceMargin[] {
-  const of = (space: string, needs: 'quorum' | 'one', servers: readonly MemberId[]): SpaceMargin => {
+  const marginOf = (space: string, needs: 'quorum' | 'one', servers: readonly MemberId[]): SpaceMargin => {
     const usable = servers.filter((server) => isConnected(member, server) && !served.isFull(server))
     return { space, margin: failureMargin(needs, servers.length, usable.length) }
   }
   return [
-    of('default', 'quorum', home.status().config.voters),
+    marginOf('default', 'quorum', home.status().config.voters),
     ...home.spaces().map(({ name, kind, copies }) => {
       const servers = copies.flatMap(({ server, state }) => (state === 'joining' ? [] : [server]))
-      return of(name, kind === 'available' ? 'one' : 'quorum', servers)
+      return marginOf(name, kind === 'available' ? 'one' : 'quorum', servers)
     }),
   ]
 }

@@ -28,7 +28,7 @@ export function spaceGroupOptions(
     self: copy,
     incarnation: identity.current.incarnation,
     bootstrap: founders.includes(copy) ? founders.map((id) => ({ id, name: id.toString(16) })) : undefined,
-    rootPasswordHash: home.rootOf(number),
+    rootPasswordHash: home.rootPasswordHashOf(number),
   })
   const electionTimeoutMs = settings.electionTimeoutMs * TIMEOUT_FACTOR
   const heartbeatIntervalMs = electionTimeoutMs / HEARTBEATS

@@ -43,7 +43,7 @@ export function healHomeGroup(
     // Only an operator's word lowers the number of voters, never a server's option.
     const hasTooMany = config.voters.length > (membership.wantedVoters ?? Number.POSITIVE_INFINITY)
     const kinds = new Map(members.flatMap(({ id, kind, instance }) => (kind && instance ? [[id, kind]] : [])))
-    downtime.look([...config.voters, ...config.learners])
+    downtime.poll([...config.voters, ...config.learners])
     if (kinds.size === 0 && !hasTooMany) return ended(ok(), UNTIL_WOKEN)
     if (role !== 'leader') return ended()
     // A data server that only its partners reach could not catch up.
@@ -62,7 +62,9 @@ export function healHomeGroup(
         ? ({ type: 'unseat', id: spare } as const)
         : planHomeGroup({
             voters,
-            voting: members.filter((one) => one.role === 'voter' || (one.joining && one.replaces === undefined)).length,
+            voting: members.filter(
+              (member) => member.role === 'voter' || (member.joining && member.replaces === undefined),
+            ).length,
             candidates: sites
               .filter(({ server }) => kinds.has(server))
               .map((site) => Object.assign({ isStandby: kinds.get(site.server) === 'standby' }, site)),

@@ -15,7 +15,7 @@ export interface LaggingReplicas {
   /** Whether the local replica of the space is far behind. */
   has(name: string): boolean
   /** Subscribes to the names of spaces whose local replica falls far behind. */
-  listen(told: (name: string) => void): void
+  listen(listener: (name: string) => void): void
   close(): void
 }
 
@@ -23,13 +23,13 @@ export function createLaggingReplicas({ member, home, available }: SpacesContext
   const { world, storage, groups, self, tasks } = member
   /** When each replica started lagging. */
   const sinceMs = new Map<GroupId, number>()
-  const late = new Set<string>()
+  const lagging = new Set<string>()
   const listeners: ((name: string) => void)[] = []
 
-  const lackedForMs = (group: GroupId, nowMs: number): number => {
+  const lagMsOf = (group: GroupId, nowMs: number): number => {
     const replica = groups.get(group)
     if (replica === undefined)
-      return available.distances(group).find(({ memberId }) => memberId === self)?.behindMs ?? 0
+      return available.replicaLags(group).find(({ memberId }) => memberId === self)?.behindMs ?? 0
     // A follower lags while entries from the leader are not yet durable.
     const { lastIndex, durableIndex, role } = replica.status()
     if (role === 'leader' || lastIndex <= durableIndex) sinceMs.delete(group)
@@ -37,26 +37,26 @@ export function createLaggingReplicas({ member, home, available }: SpacesContext
     return nowMs - (sinceMs.get(group) ?? nowMs)
   }
 
-  const look = (ended: StepDone): void => {
+  const findLagging = (ended: StepDone): void => {
     if (!storage.isFull()) {
       sinceMs.clear()
-      late.clear()
+      lagging.clear()
       return ended(ok(), UNTIL_WOKEN)
     }
     const nowMs = world.clock.monotonicMs()
     for (const { name, number } of [{ name: 'default', number: HOME_GROUP }, ...home.spaces()]) {
-      const isLate = lackedForMs(number, nowMs) >= FAR_BEHIND_MS
-      if (isLate === late.has(name)) continue
-      if (!isLate) late.delete(name)
+      const isLagging = lagMsOf(number, nowMs) >= FAR_BEHIND_MS
+      if (isLagging === lagging.has(name)) continue
+      if (!isLagging) lagging.delete(name)
       else {
-        late.add(name)
+        lagging.add(name)
         world.diagnostics.log('warn', 'copy-far-behind', { space: name })
-        for (const told of listeners) told(name)
+        for (const listener of listeners) listener(name)
       }
     }
     return ended()
   }
-  const { wake } = tasks.begin({ name: 'find-late-copies', everyMs: POLL_MS, step: look })
+  const { wake } = tasks.begin({ name: 'find-late-copies', everyMs: POLL_MS, step: findLagging })
   const stopListening = storage.listen({
     onLogFull: wake,
     onEnginePressure() {},
@@ -64,8 +64,8 @@ export function createLaggingReplicas({ member, home, available }: SpacesContext
   })
 
   return {
-    has: (name) => late.has(name),
-    listen: (told) => void listeners.push(told),
+    has: (name) => lagging.has(name),
+    listen: (listener) => void listeners.push(listener),
     close: stopListening,
   }
 }

@@ -28,29 +28,29 @@ const FIRST_PAUSE_TIMEOUTS = 4
 type Transfer = { readonly space: GroupId; readonly to: MemberId; readonly atMs: number; readonly pauseMs: number }
 
 /** Starts the periodic leader rebalancing task. */
-export function rebalanceLeaders(context: SpacesContext, gateNow: () => CountGate | undefined): void {
+export function rebalanceLeaders(context: SpacesContext, currentGate: () => CountGate | undefined): void {
   const { member, home, served } = context
   const { world, self, settings, directory, groups, levels, tasks } = member
   const { electionTimeoutMs, heartbeatIntervalMs } = settings
   const upSinceMs = new Map<MemberId, number>()
   const longestPauseMs = electionTimeoutMs * PAUSE_TIMEOUTS
   /** Recent transfers, oldest first. They outlast the longest cooldown, so that the backoff does not start again. */
-  const handedOver: Transfer[] = []
+  const recentTransfers: Transfer[] = []
   /** The inputs of the last plan, if it gave this server nothing to do. Planning reads every space. */
-  let idleWith: readonly unknown[] = []
+  let lastIdleInputs: readonly unknown[] = []
 
   const dueTransfers = createDueTransfers(context, electionTimeoutMs * STEADY_TIMEOUTS)
-  const choose = createLeaderChoice(context, gateNow)
+  const choose = createLeaderChoice(context, currentGate)
   const lastTransfer = (space: GroupId, server: MemberId): Transfer | undefined =>
-    handedOver.findLast((one) => one.space === space && one.to === server)
-  const lasts = ({ atMs, pauseMs }: Transfer): boolean => world.clock.monotonicMs() - atMs < pauseMs
+    recentTransfers.findLast((transfer) => transfer.space === space && transfer.to === server)
+  const isInCooldown = ({ atMs, pauseMs }: Transfer): boolean => world.clock.monotonicMs() - atMs < pauseMs
   const isCoolingDown = (space: GroupId, server: MemberId): boolean => {
     const last = lastTransfer(space, server)
-    return last !== undefined && lasts(last)
+    return last !== undefined && isInCooldown(last)
   }
 
   /** Returns the servers that have been reachable for a while. */
-  const steady = (nowMs: number): readonly MemberId[] => {
+  const steadyServers = (nowMs: number): readonly MemberId[] => {
     const known = hasPartialView(member) ? directory.peers : directory.known
     const up = new Set([self, ...known.filter((id) => isConnected(member, id))])
     for (const id of upSinceMs.keys()) if (!up.has(id)) upSinceMs.delete(id)
@@ -84,7 +84,7 @@ export function rebalanceLeaders(context: SpacesContext, gateNow: () => CountGat
     const nowMs = world.clock.monotonicMs()
     const backoffMs = Math.max(electionTimeoutMs * FIRST_PAUSE_TIMEOUTS, 2 * (lastTransfer(space, to)?.pauseMs ?? 0))
     const pauseMs = why === 'preferred' ? Math.min(backoffMs, longestPauseMs) : longestPauseMs
-    handedOver.push({ space, to, atMs: nowMs, pauseMs })
+    recentTransfers.push({ space, to, atMs: nowMs, pauseMs })
     return replica.transferLeadership(copy.id, nowMs + electionTimeoutMs, (result) => {
       const names = { space: record.name, from: directory.nameOf(self), to: directory.nameOf(to) }
       world.diagnostics.log('info', 'leader-moves', { ...names, why, success: result.ok })
@@ -95,17 +95,19 @@ export function rebalanceLeaders(context: SpacesContext, gateNow: () => CountGat
 
   const step = (ended: StepDone): void => {
     const nowMs = world.clock.monotonicMs()
-    while (handedOver[0] !== undefined && nowMs - handedOver[0].atMs >= 2 * longestPauseMs) handedOver.shift()
-    const servers = steady(nowMs)
+    while (recentTransfers[0] !== undefined && nowMs - recentTransfers[0].atMs >= 2 * longestPauseMs)
+      recentTransfers.shift()
+    const servers = steadyServers(nowMs)
     if (levels.current >= LEVELS.loads) {
       const due = dueTransfers(servers).find(({ space, to }) => !isCoolingDown(space, to))
       if (due !== undefined) return handOver(due, ended)
       return home.status().role === 'leader' ? choose(servers, ended) : ended()
     }
-    const inputs = [home.spaces(), served.version(), handedOver.filter(lasts).length, ...servers]
-    if (inputs.length === idleWith.length && inputs.every((one, at) => one === idleWith[at])) return ended()
+    const inputs = [home.spaces(), served.version(), recentTransfers.filter(isInCooldown).length, ...servers]
+    if (inputs.length === lastIdleInputs.length && inputs.every((input, index) => input === lastIdleInputs[index]))
+      return ended()
     const next = planLeaderTransfer(servers, ledSpaces())
-    idleWith = next?.from === self ? [] : inputs
+    lastIdleInputs = next?.from === self ? [] : inputs
     return next?.from === self ? handOver(next, ended) : ended()
   }
   tasks.begin({ name: 'spread-leaders', everyMs: electionTimeoutMs, step })

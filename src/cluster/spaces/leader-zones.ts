@@ -11,7 +11,7 @@ export interface SpaceZones {
    * there), unimplemented, and those of any write.
    */
   lead(
-    ask: LeadSpaceRequest,
+    request: LeadSpaceRequest,
     session: ClientSession | undefined,
     deadlineMs: number,
     done: (result: Result<SpaceView>) => void,
@@ -29,39 +29,45 @@ export type SpaceZonesContext = {
 
 export function createSpaceZones({ home, served, levels, limit, change }: SpaceZonesContext): SpaceZones {
   const find = ({ name, zone }: LeadSpaceRequest): Result<SpaceRecord> => {
-    const space = home.spaces().find((one) => one.name === name)
+    const space = home.spaces().find((space) => space.name === name)
     if (space === undefined)
-      return err(name === 'default' ? ofDefault() : (shardRequiredError(name, home.spaces()) ?? unknown(name)))
+      return err(
+        name === 'default' ? defaultSpaceFailure() : (shardRequiredError(name, home.spaces()) ?? unknownSpace(name)),
+      )
     if (space.kind === 'available')
       return err(failure('space-kind', `the space ${name} is available, and has no leader`))
     const servers = space.copies.flatMap(({ server, state }) => (state === 'leaving' ? [] : server))
     const zones = servers.map((server) => served.siteOf(server).zone)
     // Accept a zone with no known replica if one of the replicas' servers has not announced its zone yet.
     if (zone === '' || zones.includes(zone) || !servers.every(served.hasSite)) return ok(space)
-    const known = [...new Set(zones)].filter((one) => one !== '')
-    const where = known.length === 0 ? 'their servers were started without --zone' : `they are in ${known.join(', ')}`
-    const way = 'move a replica there with skein space move'
+    const knownZones = [...new Set(zones)].filter((candidate) => candidate !== '')
+    const zonesText =
+      knownZones.length === 0 ? 'their servers were started without --zone' : `they are in ${knownZones.join(', ')}`
+    const advice = 'move a replica there with skein space move'
     return err(
-      failure('invalid-request', `no replica of ${name} is in the zone ${JSON.stringify(zone)}: ${where}; ${way}`),
+      failure(
+        'invalid-request',
+        `no replica of ${name} is in the zone ${JSON.stringify(zone)}: ${zonesText}; ${advice}`,
+      ),
     )
   }
 
   return {
-    lead: (ask, session, deadlineMs, done) =>
-      home.linearizable(limit(deadlineMs), (fresh) => {
-        const space = fresh.ok ? find(ask) : fresh
+    lead: (request, session, deadlineMs, done) =>
+      home.linearizable(limit(deadlineMs), (barrier) => {
+        const space = barrier.ok ? find(request) : barrier
         if (!space.ok) return done(space)
         const { number } = space.value
         return levels.need('zones', deadlineMs, (allowed) =>
-          allowed.ok ? change({ type: 'lead', number, zone: ask.zone }, session, deadlineMs, done) : done(allowed),
+          allowed.ok ? change({ type: 'lead', number, zone: request.zone }, session, deadlineMs, done) : done(allowed),
         )
       }),
   }
 }
 
-const unknown = (name: string): Failure => failure('space-unknown', `there is no space ${JSON.stringify(name)}`)
+const unknownSpace = (name: string): Failure => failure('space-unknown', `there is no space ${JSON.stringify(name)}`)
 
-function ofDefault(): Failure {
-  const way = "etcd's MoveLeader moves it once: etcdctl move-leader MEMBER-ID"
-  return failure('invalid-request', `the leader of the space default cannot be kept in a zone; ${way}`)
+function defaultSpaceFailure(): Failure {
+  const advice = "etcd's MoveLeader moves it once: etcdctl move-leader MEMBER-ID"
+  return failure('invalid-request', `the leader of the space default cannot be kept in a zone; ${advice}`)
 }

@@ -12,42 +12,42 @@ import { OBJECT_METADATA_SPACE, type SpaceReplicaView, type SpaceView } from '..
  * Converts the space list for old clients. Sharded spaces come last, so that an old backup command saves all others
  * before it fails.
  */
-export function legacyViews(all: readonly SpaceView[], drained: ReadonlySet<MemberId>): readonly SpaceView[] {
-  const wide = new Set(all.flatMap(({ partOf }) => (partOf === '' ? [] : [partOf])))
+export function legacyViews(views: readonly SpaceView[], drained: ReadonlySet<MemberId>): readonly SpaceView[] {
+  const shardedNames = new Set(views.flatMap(({ partOf }) => (partOf === '' ? [] : [partOf])))
   // The object metadata space is hidden, unless a drain has to wait for it.
-  const isSeen = ({ name, copies }: SpaceView): boolean =>
-    name !== OBJECT_METADATA_SPACE || copies.some((copy) => drained.has(memberId(copy.memberId)))
-  const others = all.filter((space) => space.partOf === '' && isSeen(space))
+  const isVisible = ({ name, copies }: SpaceView): boolean =>
+    name !== OBJECT_METADATA_SPACE || copies.some((replica) => drained.has(memberId(replica.memberId)))
+  const others = views.filter((space) => space.partOf === '' && isVisible(space))
   return [
     ...others,
-    ...Array.from(wide, (name) =>
-      asOne(
+    ...Array.from(shardedNames, (name) =>
+      mergeShardViews(
         name,
-        all.filter(({ partOf }) => partOf === name),
+        views.filter(({ partOf }) => partOf === name),
       ),
     ),
   ]
 }
 
-function asOne(name: string, parts: readonly SpaceView[]): SpaceView {
+function mergeShardViews(name: string, shards: readonly SpaceView[]): SpaceView {
   const copies = new Map<bigint, SpaceReplicaView>()
-  for (const copy of parts.flatMap((part) => part.copies)) {
-    const known = copies.get(copy.memberId)
+  for (const replica of shards.flatMap((shard) => shard.copies)) {
+    const previous = copies.get(replica.memberId)
     // If any shard's replica on a server is moving, report that state for the server.
-    if (known === undefined || known.state === '') copies.set(copy.memberId, copy)
+    if (previous === undefined || previous.state === '') copies.set(replica.memberId, replica)
   }
-  const lacking = Math.max(...parts.map((part) => part.wanted - part.copies.length), 0)
-  const sizes = parts.map(({ sizeBytes }) => sizeBytes)
-  const writes = parts.map(({ writesAndOne }) => writesAndOne)
+  const missingReplicas = Math.max(...shards.map((shard) => shard.wanted - shard.copies.length), 0)
+  const sizes = shards.map(({ sizeBytes }) => sizeBytes)
+  const writes = shards.map(({ writesAndOne }) => writesAndOne)
   return {
-    ...(parts[0] as SpaceView),
+    ...(shards[0] as SpaceView),
     name,
-    wanted: copies.size + lacking,
+    wanted: copies.size + missingReplicas,
     copies: Array.from(copies.values()),
     leader: 0n,
     isAvailable: true,
     sizeBytes: sizes.includes(0) ? 0 : sum(sizes),
-    writesAndOne: writes.includes(0) ? 0 : sum(writes) - parts.length + 1,
+    writesAndOne: writes.includes(0) ? 0 : sum(writes) - shards.length + 1,
     partOf: '',
     partStart: EMPTY,
     partEnd: EMPTY,

@@ -41,7 +41,7 @@ export interface LocalReplicas {
   /**
    * Wakes each local replica's tasks for Raft reconfiguration and shard splits. Call it after each catalogue change.
    */
-  look(): void
+  wakeTasks(): void
   /** Stops serving the space's local replica. */
   end(space: GroupId): void
   close(): void
@@ -49,18 +49,18 @@ export interface LocalReplicas {
 
 export type LocalReplicasContext = {
   readonly context: SpacesContext
-  readonly held: HostedReplicas
-  readonly figures: Pick<SpaceStatsTracker, 'of'>
+  readonly hostedReplicas: HostedReplicas
+  readonly statsTracker: Pick<SpaceStatsTracker, 'of'>
   /** Called when a replica stops serving, so that its streams can be closed. */
   readonly onEnd: (requests: Requests) => void
 }
 
 /** A serving local replica. It receives client calls only while it is a Raft voter. */
-type Local = {
+type LocalReplica = {
   readonly api: SpaceApi & Pick<ServedSpace, 'isJoining'>
-  readonly regrouping: Task
+  readonly reconfigureTask: Task
   /** The task that carries out this shard's splits. Undefined if the space is not sharded. */
-  readonly giving: Task | undefined
+  readonly splitTask: Task | undefined
   isVoter: boolean
 }
 
@@ -72,10 +72,15 @@ type KnownGroup = { readonly leaderless: Leaderless; readonly addresses: Replica
 
 const NONE: ReadonlySet<MemberId> = new Set()
 
-export function createLocalReplicas({ context, held, figures: kept, onEnd }: LocalReplicasContext): LocalReplicas {
+export function createLocalReplicas({
+  context,
+  hostedReplicas,
+  statsTracker,
+  onEnd,
+}: LocalReplicasContext): LocalReplicas {
   const { member, home, available, served } = context
   const { world, groups, settings, identity } = member
-  const locals = new Map<GroupId, Local>()
+  const locals = new Map<GroupId, LocalReplica>()
   const knownGroups = new Map<GroupId, KnownGroup>()
   const knownGroup = (group: GroupId): KnownGroup => {
     const known = knownGroups.get(group) ?? {
@@ -91,7 +96,7 @@ export function createLocalReplicas({ context, held, figures: kept, onEnd }: Loc
     return known
   }
 
-  const followVote = (space: GroupId): void => {
+  const updateVoterStatus = (space: GroupId): void => {
     const local = locals.get(space)
     if (local === undefined || local.isVoter === !local.api.isJoining()) return
     local.isVoter = !local.isVoter
@@ -100,12 +105,13 @@ export function createLocalReplicas({ context, held, figures: kept, onEnd }: Loc
   }
 
   const servedOf = ({ number, name }: SpaceRecord): ServedReplica | undefined => {
-    const figures = kept.of(number)
-    if (available.get(number) !== undefined) return { space: number, name, term: term(0), leader: undefined, figures }
+    const stats = statsTracker.of(number)
+    if (available.get(number) !== undefined)
+      return { space: number, name, term: term(0), leader: undefined, figures: stats }
     const local = locals.get(number)
     if (local?.isVoter !== true) return undefined
     const status = local.api.requests.status()
-    return { space: number, name, term: term(status.term), leader: status.leader, figures }
+    return { space: number, name, term: term(status.term), leader: status.leader, figures: stats }
   }
 
   const end = (space: GroupId): void => {
@@ -114,8 +120,8 @@ export function createLocalReplicas({ context, held, figures: kept, onEnd }: Loc
     knownGroups.get(space)?.leaderless.close()
     knownGroups.delete(space)
     if (local === undefined) return
-    local.regrouping.end()
-    local.giving?.end()
+    local.reconfigureTask.end()
+    local.splitTask?.end()
     local.api.close()
     served.changed()
     onEnd(local.api.requests)
@@ -128,7 +134,7 @@ export function createLocalReplicas({ context, held, figures: kept, onEnd }: Loc
       return local?.isVoter === true ? local.api.requests : undefined
     },
     served: () =>
-      held.list.flatMap(({ space }) => {
+      hostedReplicas.list.flatMap(({ space }) => {
         const record = spaceNumbered(home.spaces(), space)
         return (record && servedOf(record)) ?? []
       }),
@@ -138,17 +144,17 @@ export function createLocalReplicas({ context, held, figures: kept, onEnd }: Loc
         addresses,
         observer: member.options.witnessOf?.(number, member.self),
         onMembers() {
-          followVote(number)
-          locals.get(number)?.regrouping.wake()
+          updateVoterStatus(number)
+          locals.get(number)?.reconfigureTask.wake()
         },
         onChange({ role, leader, term: newTerm }) {
           leaderless.changed(leader, newTerm)
           locals.get(number)?.api.onLeader()
           served.changed()
-          locals.get(number)?.regrouping.wake()
-          locals.get(number)?.giving?.wake()
+          locals.get(number)?.reconfigureTask.wake()
+          locals.get(number)?.splitTask?.wake()
           // Wake the parent shard's split task, which may be waiting for this child shard to elect a leader.
-          if (part?.cutFrom !== undefined) locals.get(part.cutFrom.parent)?.giving?.wake()
+          if (part?.cutFrom !== undefined) locals.get(part.cutFrom.parent)?.splitTask?.wake()
           const server = leader === undefined ? undefined : addresses.serverOf(leader)
           const known = server === undefined ? undefined : member.directory.nameOf(server)
           recordOlderLeader(member, number, server, newTerm)
@@ -162,32 +168,32 @@ export function createLocalReplicas({ context, held, figures: kept, onEnd }: Loc
       const { leaderless, addresses } = knownGroup(number)
       const clusterId: ClusterId = generationIdOf(identity.current.cluster, number, home.clusterIdentity())
       const isJoining = (): boolean => !replica.status().config.voters.includes(copy)
-      const sizeBytes = (): number | undefined => served.figuresOf({ number, name })?.sizeBytes
-      const hasFullFolder = (): boolean => served.hasFullFolder(number)
-      const ofPart = space.part === undefined ? {} : { hasFullFolder }
-      const local = { name, clusterId, space: spaceId(number), replica, leaderless, sizeBytes, ...ofPart }
-      const made = createSpaceApi(
+      const sizeBytes = (): number | undefined => served.statsOf({ number, name })?.sizeBytes
+      const hasFullPartitionKey = (): boolean => served.hasFullPartitionKey(number)
+      const shardFields = space.part === undefined ? {} : { hasFullPartitionKey: hasFullPartitionKey }
+      const local = { name, clusterId, space: spaceId(number), replica, leaderless, sizeBytes, ...shardFields }
+      const spaceApi = createSpaceApi(
         member,
-        { ...local, serverOf: addresses.serverOf, copyAt: addresses.copyAt, isJoining },
+        { ...local, serverOf: addresses.serverOf, replicaAt: addresses.replicaAt, isJoining },
         home,
       )
-      const early = space.part === undefined ? undefined : createEarlyRequests(world, replica)
+      const earlyRequests = space.part === undefined ? undefined : createEarlyRequests(world, replica)
       const requests =
-        early === undefined
-          ? made.requests
-          : requestsOfShard(made.requests, {
+        earlyRequests === undefined
+          ? spaceApi.requests
+          : requestsOfShard(spaceApi.requests, {
               replica,
               movedTo: (handoff) => movedTo(context, spaceNameOf(space), handoff),
-              early,
+              early: earlyRequests,
             })
       const close = (): void => {
         // Release the requests waiting for this shard to open before closing the API that handles them.
-        early?.close()
-        made.close()
+        earlyRequests?.close()
+        spaceApi.close()
       }
-      const api = { ...made, requests, isJoining, close }
-      const giving = space.part === undefined ? undefined : startSplitTask(context, name, replica)
-      const regrouping = reconfigure({
+      const api = { ...spaceApi, requests, isJoining, close }
+      const splitTask = space.part === undefined ? undefined : startSplitTask(context, name, replica)
+      const reconfigureTask = reconfigure({
         world,
         tasks: member.tasks,
         self: copy,
@@ -197,17 +203,17 @@ export function createLocalReplicas({ context, held, figures: kept, onEnd }: Loc
         nameOf: member.directory.nameOf,
         space: () => spaceNumbered(home.spaces(), number),
       })
-      locals.set(number, { api, regrouping, giving, isVoter: false })
-      followVote(number)
+      locals.set(number, { api, reconfigureTask, splitTask, isVoter: false })
+      updateVoterStatus(number)
       if (founders[0] === copy && replica.status().term <= 1)
         campaignEarly(member, replica, () => groups.get(number) === replica)
       // Wake the parent shard's split task, which may be waiting for the child shard's replica on this server.
-      if (space.part?.cutFrom !== undefined) locals.get(space.part.cutFrom.parent)?.giving?.wake()
+      if (space.part?.cutFrom !== undefined) locals.get(space.part.cutFrom.parent)?.splitTask?.wake()
     },
-    look() {
-      for (const { regrouping, giving } of locals.values()) {
-        regrouping.wake()
-        giving?.wake()
+    wakeTasks() {
+      for (const { reconfigureTask, splitTask } of locals.values()) {
+        reconfigureTask.wake()
+        splitTask?.wake()
       }
     },
     end,
@@ -225,9 +231,9 @@ function startSplitTask(context: SpacesContext, name: string, replica: Replica):
     tasks: member.tasks,
     home,
     replica,
-    copyOf: member.groups.get,
-    keptMs: member.options.tuning?.givenKeptMs,
-    onCut: (child) => recordSplit(context, name, child),
+    replicaOf: member.groups.get,
+    retainMs: member.options.tuning?.givenKeptMs,
+    onSplitDone: (child) => recordSplit(context, name, child),
     electionTimeoutMs: member.settings.electionTimeoutMs,
   })
 }

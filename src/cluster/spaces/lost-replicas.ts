@@ -16,14 +16,18 @@ const RETRY_MS = 50
  */
 export function withoutLost(
   { copies }: Pick<SpaceRecord, 'copies'>,
-  isLost: (copy: SpaceReplica) => boolean,
+  isLost: (replica: SpaceReplica) => boolean,
 ): readonly SpaceReplica[] | undefined {
   const lost = copies.filter(isLost)
   if (lost.length === 0 || lost.length === copies.length) return undefined
   if (lost.some(({ state }) => state !== 'leaving'))
-    return copies.map((copy) => (lost.includes(copy) ? { ...copy, state: 'leaving', reason: 'drained' } : copy))
-  const left = copies.filter((copy) => !lost.includes(copy))
-  return left.every(({ state }) => state === 'joining') ? left.map((copy) => ({ ...copy, state: 'stays' })) : left
+    return copies.map((replica) =>
+      lost.includes(replica) ? { ...replica, state: 'leaving', reason: 'drained' } : replica,
+    )
+  const remaining = copies.filter((replica) => !lost.includes(replica))
+  return remaining.every(({ state }) => state === 'joining')
+    ? remaining.map((replica) => ({ ...replica, state: 'stays' }))
+    : remaining
 }
 
 /** Removes a server's replicas of available spaces from the catalogue, except a space's last one. */
@@ -34,10 +38,11 @@ export function removeLostReplicas(
   done: (result: Result<void>) => void,
 ): void {
   const step = (): void =>
-    home.linearizable(deadlineMs, (fresh) => {
-      if (!fresh.ok) return done(fresh)
+    home.linearizable(deadlineMs, (barrier) => {
+      if (!barrier.ok) return done(barrier)
       for (const space of home.spaces()) {
-        const copies = space.kind === 'available' ? withoutLost(space, (copy) => copy.server === server) : undefined
+        const copies =
+          space.kind === 'available' ? withoutLost(space, (replica) => replica.server === server) : undefined
         if (copies === undefined) continue
         const { number, version, wanted } = space
         const bytes = encodeSpaceChange({ type: 'place', number, version, wanted, copies })

@@ -15,12 +15,12 @@ import type { SpacesContext } from './context.ts'
 export type ListenerComponents = Pick<MemberListener, 'onLeader' | 'onMembers' | 'onSpaces'> & {
   /** The link to a home server has closed. */
   readonly onHomeLost: () => void
-  readonly figures: Pick<SpaceStatsTracker, 'of' | 'sizeOf'>
+  readonly statsTracker: Pick<SpaceStatsTracker, 'of' | 'sizeOf'>
   /** The serving local replicas. */
   readonly served: () => readonly ServedReplica[]
 }
 
-export type BlobLocations = Pick<MemberListener, 'hasFiles' | 'mayHaveFiles' | 'blobBytes'> & {
+export type BlobLocations = Pick<MemberListener, 'hasBlobs' | 'mayHaveBlobs' | 'blobBytes'> & {
   /** Called when a member may have been closed to new replicas. */
   readonly onClosing: () => void
 }
@@ -28,18 +28,18 @@ export type BlobLocations = Pick<MemberListener, 'hasFiles' | 'mayHaveFiles' | '
 export type SpaceListener = MemberListener &
   Pick<SpacesContext, 'served' | 'available'> & {
     readonly reports: ReportCollector
-    begin(parts: ListenerComponents): void
+    begin(components: ListenerComponents): void
     /** Registers the functions that tell which servers store blobs. */
-    followFiles(files: BlobLocations): void
+    setBlobLocations(blobLocations: BlobLocations): void
   }
 
 export function createSpaceListener(member: MemberState): SpaceListener {
   const { world, self, settings, storage, identity, directory, transport } = member
-  let parts: ListenerComponents | undefined
+  let components: ListenerComponents | undefined
   let isDiskFull = false
-  let files: BlobLocations = {
-    hasFiles: () => false,
-    mayHaveFiles: () => false,
+  let blobLocations: BlobLocations = {
+    hasBlobs: () => false,
+    mayHaveBlobs: () => false,
     blobBytes: () => 0,
     onClosing: () => undefined,
   }
@@ -48,10 +48,10 @@ export function createSpaceListener(member: MemberState): SpaceListener {
     world,
     self,
     own: {
-      copies: () => parts?.served() ?? [],
+      copies: () => components?.served() ?? [],
       site: settings.site,
       isFull: () => isDiskFull,
-      figures: () => parts?.figures.of(HOME_GROUP),
+      figures: () => components?.statsTracker.of(HOME_GROUP),
     },
     isMarkedFull: (server) =>
       hasPartialView(member) && directory.isOptional(server) ? markOf(server) === 'full' : undefined,
@@ -69,7 +69,7 @@ export function createSpaceListener(member: MemberState): SpaceListener {
     ...member,
     cluster: identity.current.cluster,
     home: member.metadata,
-    sizeOf: (space) => parts?.figures.sizeOf(space),
+    sizeOf: (space) => components?.statsTracker.sizeOf(space),
   })
   const stopListening = storage.listen({
     onLogFull(isFull) {
@@ -88,8 +88,8 @@ export function createSpaceListener(member: MemberState): SpaceListener {
       if (!hasPartialView(member)) return role === 'data' && reports.reachOf(server) !== 'none'
       return role !== undefined && directory.isOptional(server) && markOf(server) !== 'away'
     },
-    begin: (begun) => void (parts = begun),
-    followFiles: (asked) => void (files = asked),
+    begin: (begun) => void (components = begun),
+    setBlobLocations: (locations) => void (blobLocations = locations),
     onFrame(from, frame) {
       if (frame.type === 'causal') available.onFrame(from, frame)
       else reports.onFrame(from, frame)
@@ -102,25 +102,25 @@ export function createSpaceListener(member: MemberState): SpaceListener {
     onDown(peer, lane) {
       if (lane === 'bulk') return available.onDown(peer)
       reports.onDown(peer)
-      return hasPartialView(member) && directory.roleOf(peer) !== 'data' ? parts?.onHomeLost() : undefined
+      return hasPartialView(member) && directory.roleOf(peer) !== 'data' ? components?.onHomeLost() : undefined
     },
     onDrain: (peer) => available.onDrain(peer),
-    onLeader: () => parts?.onLeader(),
+    onLeader: () => components?.onLeader(),
     onMembers() {
       // Announce the local replicas again: the cluster feature level may now allow an announcement that was suppressed
       // before.
       served.changed()
       reports.onMembers()
-      parts?.onMembers()
-      files.onClosing()
+      components?.onMembers()
+      blobLocations.onClosing()
     },
     onSpaces() {
-      parts?.onSpaces()
-      files.onClosing()
+      components?.onSpaces()
+      blobLocations.onClosing()
     },
-    hasFiles: (server) => files.hasFiles(server),
-    blobBytes: () => files.blobBytes(),
-    mayHaveFiles: (server) => files.mayHaveFiles(server),
+    hasBlobs: (server) => blobLocations.hasBlobs(server),
+    blobBytes: () => blobLocations.blobBytes(),
+    mayHaveBlobs: (server) => blobLocations.mayHaveBlobs(server),
     siteOf: (server) => (served.hasSite(server) ? served.siteOf(server) : undefined),
     close() {
       stopListening()

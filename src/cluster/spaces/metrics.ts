@@ -15,11 +15,11 @@ export function spaceMetrics(spaces: readonly MeasuredSpace[]): readonly Metric[
     isRestoring: replica.refusalOfClients()?.code === 'restoring',
   }))
   type Measured = (typeof measured)[number]
-  const gauge = (name: string, help: string, of: (space: Measured) => number): void => {
-    for (const space of measured) metrics.gauge(name, help, of(space), space.labels)
+  const gauge = (name: string, help: string, valueOf: (space: Measured) => number): void => {
+    for (const space of measured) metrics.gauge(name, help, valueOf(space), space.labels)
   }
-  const counter = (name: string, help: string, of: (space: Measured) => number): void => {
-    for (const space of measured) metrics.counter(name, help, of(space), space.labels)
+  const counter = (name: string, help: string, valueOf: (space: Measured) => number): void => {
+    for (const space of measured) metrics.counter(name, help, valueOf(space), space.labels)
   }
   gauge('skein_space_has_leader', 'Whether this replica of the space knows a leader.', ({ status }) =>
     status.leader === undefined ? 0 : 1,
@@ -50,7 +50,7 @@ export function spaceMetrics(spaces: readonly MeasuredSpace[]): readonly Metric[
 
 /** Only a space's leader reports queue metrics, to avoid duplicates. */
 function addQueues(metrics: Metrics, labels: { readonly space: string }, { queues }: ReplicaStats): void {
-  const { nowMs, figures } = queues()
+  const { nowMs, metrics: figures } = queues()
   const secondsSince = (ms: number): number => Math.max(0, nowMs - ms) / 1_000
   for (const { name, waitsSinceMs = nowMs } of figures) {
     const help = 'How long the next job has been ready, or 0. Only the leader reports it.'
@@ -82,10 +82,10 @@ export function availableMetrics(spaces: readonly MeasuredReplica[]): readonly M
     })
   const help = 'Replication lag of a replica of an available space, as far as this server knows.'
   for (const { name, distances } of spaces)
-    for (const { name: copy, behindMs, awayMs, unknown } of distances) {
+    for (const { name: replica, behindMs, awayMs, unknown } of distances) {
       // A replica that has never reported its progress counts as lagging for as long as it has been unreachable.
-      const lacksMs = unknown ? awayMs : behindMs
-      metrics.gauge('skein_space_behind_seconds', help, lacksMs / 1_000, { space: name, copy })
+      const lagMs = unknown ? awayMs : behindMs
+      metrics.gauge('skein_space_behind_seconds', help, lagMs / 1_000, { space: name, copy: replica })
     }
   return metrics.list
 }
@@ -98,10 +98,10 @@ export function blockedMetrics({
   stranded,
 }: Readonly<Record<'damaged' | 'stranded', Named>>): readonly Metric[] {
   const metrics = new Metrics()
-  const lost = 'Set while this server cannot open its replica of the space, because part of its files is lost.'
-  for (const { name } of damaged) metrics.gauge('skein_space_replica_damaged', lost, 1, { space: name })
-  const last = 'Set while this server is drained, and no other server may take the last replica of the space.'
-  for (const { name } of stranded) metrics.gauge('skein_space_replica_stranded', last, 1, { space: name })
+  const damagedHelp = 'Set while this server cannot open its replica of the space, because part of its files is lost.'
+  for (const { name } of damaged) metrics.gauge('skein_space_replica_damaged', damagedHelp, 1, { space: name })
+  const strandedHelp = 'Set while this server is drained, and no other server may take the last replica of the space.'
+  for (const { name } of stranded) metrics.gauge('skein_space_replica_stranded', strandedHelp, 1, { space: name })
   return metrics.list
 }
 

@@ -19,16 +19,16 @@ export interface DeviceTokens {
 export function createDeviceTokens(clusterKey: Uint8Array): DeviceTokens {
   return {
     sign(token) {
-      const said = SIGNED_DEVICE_TOKEN.encode(token)
-      return toBase64(concatBytes([signOfflineToken(clusterKey, said), said]))
+      const claims = SIGNED_DEVICE_TOKEN.encode(token)
+      return toBase64(concatBytes([signOfflineToken(clusterKey, claims), claims]))
     },
     open(token) {
       const bytes = fromBase64(token)
       if (bytes === undefined || bytes.length <= SIGNATURE_BYTES) return undefined
-      const said = bytes.subarray(SIGNATURE_BYTES)
-      if (!equalProofs(bytes.subarray(0, SIGNATURE_BYTES), signOfflineToken(clusterKey, said))) return undefined
-      const opened = SIGNED_DEVICE_TOKEN.decode(said)
-      return opened.ok ? opened.value : undefined
+      const claims = bytes.subarray(SIGNATURE_BYTES)
+      if (!equalProofs(bytes.subarray(0, SIGNATURE_BYTES), signOfflineToken(clusterKey, claims))) return undefined
+      const decoded = SIGNED_DEVICE_TOKEN.decode(claims)
+      return decoded.ok ? decoded.value : undefined
     },
   }
 }

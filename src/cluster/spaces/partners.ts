@@ -13,19 +13,19 @@ import type { Reporter } from './reporter.ts'
 /** Starts the task. Wake it after each change of the members or the catalogue, and when a home server's link closes. */
 export function followPartners(
   context: SpacesContext,
-  held: Pick<HostedReplicas, 'list'>,
-  reporter: Pick<Reporter, 'look'>,
+  hostedReplicas: Pick<HostedReplicas, 'list'>,
+  reporter: Pick<Reporter, 'reportIfLinksChanged'>,
 ): Task {
   const { member, home } = context
   const { self, directory, tasks, settings } = member
   const feeders = createFeederChoice(context)
   const partners = (): readonly MemberId[] => {
     // A replica that the catalogue no longer lists may still have writes to hand over.
-    const stored = held.list.flatMap(({ space }) => spaceNumbered(home.spaces(), space) ?? [])
+    const stored = hostedReplicas.list.flatMap(({ space }) => spaceNumbered(home.spaces(), space) ?? [])
     const shared = [...spacesOn(home.spaces(), self), ...stored]
     return shared.flatMap(({ copies }) => copies.map(({ server }) => server))
   }
-  const unfed = (): readonly MemberId[] =>
+  const unfedServers = (): readonly MemberId[] =>
     home.status().role === 'leader'
       ? Array.from(home.marks()).flatMap(([id, mark]) => (mark === 'full' ? [] : [id]))
       : []
@@ -34,8 +34,8 @@ export function followPartners(
     everyMs: settings.electionTimeoutMs,
     step(ended) {
       if (!directory.hasDataServers()) return ended(ok(), UNTIL_WOKEN)
-      directory.setNeeded([...partners(), ...(directory.roleOf(self) === 'data' ? feeders() : unfed())])
-      reporter.look()
+      directory.setNeeded([...partners(), ...(directory.roleOf(self) === 'data' ? feeders() : unfedServers())])
+      reporter.reportIfLinksChanged()
       return ended()
     },
   })
@@ -47,19 +47,19 @@ export function followPartners(
  */
 function createFeederChoice({ member, served }: SpacesContext): () => readonly MemberId[] {
   const { world, self, directory, links, settings } = member
-  let last: MemberId | undefined
+  let lastSource: MemberId | undefined
   let fedMs = world.clock.monotonicMs()
   const rank = (id: MemberId): number =>
     (directory.roleOf(id) === 'voter' ? 0 : 2) + (served.siteOf(id).zone === settings.site.zone ? 0 : 1)
   return () => {
     const source = member.dataServer?.source()
     const nowMs = world.clock.monotonicMs()
-    if (source !== undefined) [last, fedMs] = [source, nowMs]
-    const isLinked = last !== undefined && links.isUp(last, 'control')
-    const more = Math.floor((nowMs - fedMs) / settings.electionTimeoutMs) + (isLinked ? 0 : 1)
+    if (source !== undefined) [lastSource, fedMs] = [source, nowMs]
+    const isLinked = lastSource !== undefined && links.isUp(lastSource, 'control')
+    const extraCount = Math.floor((nowMs - fedMs) / settings.electionTimeoutMs) + (isLinked ? 0 : 1)
     // Mixing in this server's id spreads the data servers over the home servers.
-    const others = more === 0 ? [] : directory.homeServers().filter((id) => id !== last)
+    const others = extraCount === 0 ? [] : directory.homeServers().filter((id) => id !== lastSource)
     others.sort((a, b) => rank(a) - rank(b) || ((a ^ self) < (b ^ self) ? -1 : 1))
-    return [...(last === undefined ? [] : [last]), ...others.slice(0, more)]
+    return [...(lastSource === undefined ? [] : [lastSource]), ...others.slice(0, extraCount)]
   }
 }

@@ -16,7 +16,7 @@ function watching() {
   )
   const lookAfter = (ms: number) => {
     state.nowMs += ms
-    absences.look([OTHER])
+    absences.poll([OTHER])
     return absences.awayMs(OTHER)
   }
   return { state, absences, lookAfter }

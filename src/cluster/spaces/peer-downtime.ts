@@ -10,7 +10,7 @@ const PAUSE_INTERVALS = 4
 
 export interface PeerDowntime {
   /** Polls the reachability of these servers. */
-  look(servers: readonly MemberId[]): void
+  poll(servers: readonly MemberId[]): void
   /** How long the server has been unreachable, in ms: 0 if it is reachable, otherwise at least 1. */
   awayMs(server: MemberId): number
   /** Whether this server was ever polled. */
@@ -26,21 +26,21 @@ export function createPeerDowntime(
 ): PeerDowntime {
   /** Each server's downtime at the last poll, or undefined if it was reachable. */
   const absentMs = perMember(new Map<MemberId, number | undefined>())
-  let lookedMs = nowMs()
+  let polledMs = nowMs()
 
-  const sinceLookMs = (): number => {
-    const sinceMs = nowMs() - lookedMs
+  const sincePollMs = (): number => {
+    const sinceMs = nowMs() - polledMs
     return sinceMs > PAUSE_INTERVALS * everyMs ? 0 : sinceMs
   }
   const measure = (server: MemberId): number | undefined => {
     if (isUp(server)) return undefined
     const beforeMs = absentMs.get(server)
-    return beforeMs === undefined ? 0 : beforeMs + sinceLookMs()
+    return beforeMs === undefined ? 0 : beforeMs + sincePollMs()
   }
   return {
-    look(servers) {
+    poll(servers) {
       for (const server of new Set([...absentMs.keys(), ...servers])) absentMs.set(server, measure(server))
-      lookedMs = nowMs()
+      polledMs = nowMs()
     },
     awayMs(server) {
       const measuredMs = measure(server)

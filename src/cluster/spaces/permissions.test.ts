@@ -22,7 +22,7 @@ function open(fails: { reading?: boolean; level?: boolean; changing?: boolean } 
   const { allow, users } = createSpacePermissions({
     home: {
       spaces: () => SPACES,
-      rightsIn: (number: number) => permissions.get(number) ?? new Map(),
+      permissionsIn: (number: number) => permissions.get(number) ?? new Map(),
       linearizable(_deadlineMs: number, done: (fresh: Result<void>) => void) {
         asked.push('newest')
         done(fails.reading === true ? err(NO_LEADER) : ok())

@@ -12,7 +12,7 @@ export interface SpacePermissionCalls {
    * space-unknown, space-kind, invalid-request, unimplemented, and those of any write.
    */
   allow(
-    ask: AllowRequest,
+    request: AllowRequest,
     session: ClientSession | undefined,
     deadlineMs: number,
     done: Done<readonly SpaceUserView[]>,
@@ -21,11 +21,11 @@ export interface SpacePermissionCalls {
    * Lists the non-root users with permissions on the space, from local state if `serializable`. Errors: space-unknown,
    * space-kind, and those of any read.
    */
-  users(ask: SpaceUsersRequest, deadlineMs: number, done: Done<readonly SpaceUserView[]>): void
+  users(request: SpaceUsersRequest, deadlineMs: number, done: Done<readonly SpaceUserView[]>): void
 }
 
 export type SpacePermissionsContext = {
-  readonly home: Pick<Metadata, 'spaces' | 'rightsIn' | 'linearizable'>
+  readonly home: Pick<Metadata, 'spaces' | 'permissionsIn' | 'linearizable'>
   readonly levels: Pick<Levels, 'need'>
   /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
@@ -34,31 +34,31 @@ export type SpacePermissionsContext = {
 
 export function createSpacePermissions({ home, levels, limit, change }: SpacePermissionsContext): SpacePermissionCalls {
   const find = (name: string): Result<GroupId> => {
-    const space = home.spaces().find((one) => spaceNameOf(one) === name)
+    const space = home.spaces().find((space) => spaceNameOf(space) === name)
     if (space?.kind === 'available' || space?.part !== undefined) return ok(space.part?.first ?? space.number)
     if (space === undefined && name !== 'default')
       return err(failure('space-unknown', `there is no space ${JSON.stringify(name)}`))
     return err(failure('space-kind', `the space ${name} is strong, and has users and roles of its own`))
   }
   const usersOf = (space: GroupId): readonly SpaceUserView[] =>
-    Array.from(home.rightsIn(space), ([name, right]) => ({ name, right: permissionToNumber(right) })).sort((a, b) =>
-      a.name < b.name ? -1 : 1,
+    Array.from(home.permissionsIn(space), ([name, right]) => ({ name, right: permissionToNumber(right) })).sort(
+      (a, b) => (a.name < b.name ? -1 : 1),
     )
 
   return {
-    allow({ name, user, right: asked }, session, deadlineMs, done) {
-      const right = permissionFromNumber(asked)
+    allow({ name, user, right: permissionNumber }, session, deadlineMs, done) {
+      const right = permissionFromNumber(permissionNumber)
       if (right === 'unknown')
         return done(
           err(
             failure(
               'invalid-request',
-              `cannot change the permission of ${JSON.stringify(user)}: ${asked} is not the number of a permission`,
+              `cannot change the permission of ${JSON.stringify(user)}: ${permissionNumber} is not the number of a permission`,
             ),
           ),
         )
-      return home.linearizable(limit(deadlineMs), (fresh) => {
-        const space = fresh.ok ? find(name) : fresh
+      return home.linearizable(limit(deadlineMs), (barrier) => {
+        const space = barrier.ok ? find(name) : barrier
         if (!space.ok) return done(space)
         const { value: number } = space
         return levels.need('spacePermissions', deadlineMs, (allowed) => {
@@ -70,12 +70,12 @@ export function createSpacePermissions({ home, levels, limit, change }: SpacePer
       })
     },
     users({ name, serializable }, deadlineMs, done) {
-      const tell = (): void => {
+      const respond = (): void => {
         const space = find(name)
         done(space.ok ? ok(usersOf(space.value)) : space)
       }
-      if (serializable) return tell()
-      return home.linearizable(limit(deadlineMs), (fresh) => (fresh.ok ? tell() : done(fresh)))
+      if (serializable) return respond()
+      return home.linearizable(limit(deadlineMs), (barrier) => (barrier.ok ? respond() : done(barrier)))
     },
   }
 }

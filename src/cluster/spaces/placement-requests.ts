@@ -11,7 +11,7 @@ import { randomReplicaId, planRequestedMove, type PlacementServer } from '../pla
 export interface SpaceMoves {
   /** Sets the replication factor; replicas follow asynchronously. Errors: space-unknown, invalid-request. */
   resize(
-    ask: { readonly name: string; readonly copies: number },
+    request: { readonly name: string; readonly copies: number },
     session: ClientSession | undefined,
     deadlineMs: number,
     done: Done<SpaceView>,
@@ -23,7 +23,7 @@ export interface SpaceMoves {
   resizeFrom(record: SpaceRecord, wanted: number, deadlineMs: number, done: Done<SpaceView>): void
   /** Starts moving a replica. Errors: space-unknown, invalid-request, member-not-found, config-change-refused. */
   move(
-    ask: { readonly name: string; readonly from: bigint; readonly to: bigint },
+    request: { readonly name: string; readonly from: bigint; readonly to: bigint },
     session: ClientSession | undefined,
     deadlineMs: number,
     done: Done<SpaceView>,
@@ -34,7 +34,7 @@ export interface SpaceMoves {
    * reachable server.
    */
   drain(
-    ask: { readonly member: bigint; readonly undo: boolean; readonly diskLost: boolean },
+    request: { readonly member: bigint; readonly undo: boolean; readonly diskLost: boolean },
     session: ClientSession | undefined,
     deadlineMs: number,
     done: Done<readonly SpaceView[]>,
@@ -43,7 +43,7 @@ export interface SpaceMoves {
 
 /** Commits a catalogue change and returns the updated space. */
 export type ChangeCatalogue = (
-  asked: SpaceChange,
+  spaceChange: SpaceChange,
   session: ClientSession | undefined,
   deadlineMs: number,
   done: Done<SpaceView>,
@@ -51,7 +51,7 @@ export type ChangeCatalogue = (
 
 /** Retries a placement if a chosen server has concurrently left the cluster. */
 export function retryPlacement<T>(attempt: (done: Done<T>) => void, done: Done<T>): void {
-  attempt((made) => (!made.ok && made.error.code === 'member-not-found' ? attempt(done) : done(made)))
+  attempt((result) => (!result.ok && result.error.code === 'member-not-found' ? attempt(done) : done(result)))
 }
 
 export type SpaceMovesContext = {
@@ -68,7 +68,7 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
     Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
 
   /** Plans and commits a space's new replicas from a linearizable read of the catalogue. */
-  const replace = (
+  const changeReplicas = (
     name: string,
     session: ClientSession | undefined,
     deadlineMs: number,
@@ -78,10 +78,11 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
     levels.need('spaces', deadlineMs, (allowed) => {
       if (!allowed.ok) return done(allowed)
       const attempt = (callback: typeof done): void =>
-        home.linearizable(limit(deadlineMs), (fresh) => {
-          if (!fresh.ok) return callback(fresh)
-          const space = home.spaces().find((one) => one.name === name)
-          if (space === undefined) return callback(err(shardRequiredError(name, home.spaces()) ?? unplaced(name)))
+        home.linearizable(limit(deadlineMs), (barrier) => {
+          if (!barrier.ok) return callback(barrier)
+          const space = home.spaces().find((space) => space.name === name)
+          if (space === undefined)
+            return callback(err(shardRequiredError(name, home.spaces()) ?? unplaceableSpace(name)))
           const planned = plan(space)
           if (!planned.ok) return callback(planned)
           const { wanted, copies } = planned.value
@@ -91,14 +92,14 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
       return retryPlacement(attempt, done)
     })
 
-  const planMove = ({ wanted, copies, name }: SpaceRecord, from: MemberId, to: MemberId): Result<AskedPlan> => {
+  const planMove = ({ wanted, copies, name }: SpaceRecord, from: MemberId, to: MemberId): Result<RequestedPlan> => {
     const [old, next] = [from, to].map((id) => directory.nameOf(id))
     const site = sites().find(({ server }) => server === to)
     if (site === undefined) return err(failure('member-not-found', `${next} is not a member that can host replicas`))
     if (site.isDrained) return err(failure('invalid-request', `${next} is drained: skein drain ${next} --undo`))
     if (site.awayMs > 0)
       return err(failure('invalid-request', `${next} cannot be reached, so no replica can move there`))
-    const isDone = (copy: SpaceReplica): boolean => copy.server === to && copy.state !== 'leaving'
+    const isDone = (replica: SpaceReplica): boolean => replica.server === to && replica.state !== 'leaving'
     if (copies.some(isDone) && copies.every(({ server, state }) => server !== from || state === 'leaving'))
       return ok({ wanted, copies })
     const planned = planRequestedMove(copies, from, to, () => randomReplicaId(world))
@@ -111,15 +112,15 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
     resize({ name, copies: wanted }, session, deadlineMs, done) {
       const refusal = validateReplicationFactor(wanted)
       if (refusal !== undefined) return done(refusal)
-      return replace(name, session, deadlineMs, done, ({ copies }) => ok({ wanted, copies }))
+      return changeReplicas(name, session, deadlineMs, done, ({ copies }) => ok({ wanted, copies }))
     },
     resizeFrom: ({ number, version, copies }, wanted, deadlineMs, done) =>
       change({ type: 'place', number, version, wanted, copies }, undefined, deadlineMs, done),
     move: ({ name, from, to }, session, deadlineMs, done) =>
-      replace(name, session, deadlineMs, done, (space) => planMove(space, memberId(from), memberId(to))),
+      changeReplicas(name, session, deadlineMs, done, (space) => planMove(space, memberId(from), memberId(to))),
     drain({ member: id, undo, diskLost }, session, deadlineMs, done) {
       if (id === 0n) return list(deadlineMs, done)
-      const isMember = home.status().membership.members.some((one) => one.id === id)
+      const isMember = home.status().membership.members.some((member) => member.id === id)
       if (!isMember) return done(err(failure('member-not-found', `there is no member ${id.toString(16)}`)))
       if (diskLost && (undo || isConnected(member, memberId(id)))) {
         const why = undo
@@ -131,8 +132,8 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
       if (diskLost && home.status().membership.level === 0) return list(deadlineMs, done)
       const drained = (): void => {
         if (!diskLost) return list(deadlineMs, done)
-        return removeLostReplicas({ home, clock: world.clock }, memberId(id), limit(deadlineMs), (forgotten) =>
-          forgotten.ok ? list(deadlineMs, done) : done(forgotten),
+        return removeLostReplicas({ home, clock: world.clock }, memberId(id), limit(deadlineMs), (removed) =>
+          removed.ok ? list(deadlineMs, done) : done(removed),
         )
       }
       return levels.need('spaces', deadlineMs, (allowed) => {
@@ -146,16 +147,16 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
   }
 }
 
-type AskedPlan = Pick<SpaceRecord, 'wanted' | 'copies'>
+type RequestedPlan = Pick<SpaceRecord, 'wanted' | 'copies'>
 
 /** The error for naming a sharded space where a shard is required. Undefined if `name` is not a sharded space. */
 export function shardRequiredError(name: string, spaces: readonly SpaceRecord[]): Failure | undefined {
-  const part = spaces.find((one) => one.part !== undefined && spaceNameOf(one) === name)
-  if (part === undefined) return undefined
-  return failure('space-kind', `the space ${name} is sharded: name one of its shards, such as ${part.name}`)
+  const shard = spaces.find((space) => space.part !== undefined && spaceNameOf(space) === name)
+  if (shard === undefined) return undefined
+  return failure('space-kind', `the space ${name} is sharded: name one of its shards, such as ${shard.name}`)
 }
 
-function unplaced(name: string): ReturnType<typeof failure> {
+function unplaceableSpace(name: string): ReturnType<typeof failure> {
   if (name === 'default')
     return failure(
       'invalid-request',

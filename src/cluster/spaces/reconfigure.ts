@@ -29,39 +29,40 @@ export type Step =
 export function nextStep(
   { copies, wanted }: SpaceRecord,
   { members, removed }: Membership,
-  refused?: MemberId,
+  lastRejected?: MemberId,
 ): Step | undefined {
   const roles = new Map(members.map(({ id, role }) => [id, role]))
-  const known = copies
+  const updated = copies
     .filter(({ id, state }) => state !== 'leaving' || !removed.has(id))
-    .map((copy): SpaceReplica => {
-      if (copy.state === 'joining' && roles.get(copy.id) === 'voter') return inState(copy, 'stays')
-      return removed.has(copy.id) ? inState(copy, 'leaving') : copy
+    .map((replica): SpaceReplica => {
+      if (replica.state === 'joining' && roles.get(replica.id) === 'voter') return inState(replica, 'stays')
+      return removed.has(replica.id) ? inState(replica, 'leaving') : replica
     })
-  if (known.length !== copies.length || known.some((copy) => !copies.includes(copy)))
-    return { type: 'place', copies: known }
+  if (updated.length !== copies.length || updated.some((replica) => !copies.includes(replica)))
+    return { type: 'place', copies: updated }
 
   const leaving = copies.filter(({ state }) => state === 'leaving')
   const isReplaced = (id: MemberId): boolean => members.some(({ replaces }) => replaces === id)
   // A non-voter can be removed at any time. A voter stays until its replacement has caught up.
-  const idle = leaving.find(({ id }) => roles.get(id) !== 'voter' && roles.get(id) !== 'leaving')
-  if (idle !== undefined) return { type: 'change', change: { type: 'remove', id: idle.id } }
+  const nonVoter = leaving.find(({ id }) => roles.get(id) !== 'voter' && roles.get(id) !== 'leaving')
+  if (nonVoter !== undefined) return { type: 'change', change: { type: 'remove', id: nonVoter.id } }
   const unreplaced = leaving.filter(({ id }) => !isReplaced(id))
-  const voting = unreplaced[unreplaced.findIndex(({ id }) => id === refused) + 1] ?? unreplaced[0]
+  const leavingVoter = unreplaced[unreplaced.findIndex(({ id }) => id === lastRejected) + 1] ?? unreplaced[0]
   const joining = copies.filter(({ state }) => state === 'joining')
   const next = joining.find(({ id }) => !roles.has(id))
   if (next !== undefined) {
-    const replaces = voting?.id
+    const replaces = leavingVoter?.id
     return { type: 'change', change: { type: 'add', id: next.id, peerUrls: [], isLearner: false, replaces } }
   }
-  if (voting === undefined || joining.length > 0) return undefined
+  if (leavingVoter === undefined || joining.length > 0) return undefined
   // If a leaving voter's replacement was lost, keep the voter until the catalogue names another: the quorum may depend
   // on it.
-  const isSpare = copies.length - leaving.length >= wanted || voting.reason === 'drained' || voting.reason === 'number'
-  return isSpare ? { type: 'change', change: { type: 'remove', id: voting.id } } : undefined
+  const isSpare =
+    copies.length - leaving.length >= wanted || leavingVoter.reason === 'drained' || leavingVoter.reason === 'number'
+  return isSpare ? { type: 'change', change: { type: 'remove', id: leavingVoter.id } } : undefined
 }
 
-const inState = (copy: SpaceReplica, state: SpaceReplica['state']): SpaceReplica => ({ ...copy, state })
+const inState = (replica: SpaceReplica, state: SpaceReplica['state']): SpaceReplica => ({ ...replica, state })
 
 export type ReconfigureContext = {
   readonly world: World
@@ -91,12 +92,12 @@ export function reconfigure({
   space,
 }: ReconfigureContext): Task {
   let hasTriedHandOver = false
-  let refused: MemberId | undefined
+  let lastRejected: MemberId | undefined
 
-  const carryOut = (ended: StepDone): void => {
+  const runStep = (ended: StepDone): void => {
     const { role, membership } = replica.status()
     const record = role === 'leader' ? space() : undefined
-    const step = record === undefined ? undefined : nextStep(record, membership, refused)
+    const step = record === undefined ? undefined : nextStep(record, membership, lastRejected)
     if (record === undefined || step === undefined) return ended(ok(), UNTIL_WOKEN)
     const successor = hasTriedHandOver ? undefined : successorOf(record)
     if (successor !== undefined) {
@@ -107,7 +108,7 @@ export function reconfigure({
     const common = { session: undefined, deadlineMs }
     if (step.type === 'change') {
       replica.propose({ kind: 'member', bytes: encodeMemberChange(step.change), ...common }, (result) => {
-        refused = result.ok || step.change.type === 'add' ? undefined : step.change.id
+        lastRejected = result.ok || step.change.type === 'add' ? undefined : step.change.id
         if (result.ok) logMove(record, step.change)
         ended(result, 0)
       })
@@ -121,12 +122,13 @@ export function reconfigure({
 
   const logMove = ({ name, copies }: SpaceRecord, change: ReplicaChange): void => {
     const [from, to] = change.type === 'add' ? [change.replaces, change.id] : [change.id, undefined]
-    const copyOf = (id: MemberId | undefined): SpaceReplica | undefined => copies.find((copy) => copy.id === id)
+    const replicaOf = (id: MemberId | undefined): SpaceReplica | undefined =>
+      copies.find((replica) => replica.id === id)
     const serverOf = (id: MemberId | undefined): string | undefined => {
-      const copy = copyOf(id)
-      return copy === undefined ? undefined : nameOf(copy.server)
+      const replica = replicaOf(id)
+      return replica === undefined ? undefined : nameOf(replica.server)
     }
-    const why = copyOf(to ?? from)?.reason
+    const why = replicaOf(to ?? from)?.reason
     world.diagnostics.log('info', 'copy-moves', { space: name, from: serverOf(from), to: serverOf(to), why })
   }
 
@@ -140,6 +142,6 @@ export function reconfigure({
     name: 'regroup-copies',
     everyMs: UNTIL_WOKEN,
     backoff: { firstMs: electionTimeoutMs / 2, longestMs: electionTimeoutMs },
-    step: carryOut,
+    step: runStep,
   })
 }

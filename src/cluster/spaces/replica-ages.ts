@@ -4,28 +4,28 @@ import type { SpaceRecord } from '../../protocol/wire/index.ts'
 
 export interface ReplicaAges {
   /** Notes the catalogue's replicas. Only changed records are examined. */
-  look(spaces: readonly SpaceRecord[]): void
+  update(spaces: readonly SpaceRecord[]): void
   readonly ageMs: (replica: MemberId) => number
 }
 
 export function createReplicaAges(nowMs: () => number): ReplicaAges {
   const listedMs = new Map<MemberId, number>()
   const records = new Map<GroupId, SpaceRecord>()
-  let seen: readonly SpaceRecord[] = []
+  let lastSpaces: readonly SpaceRecord[] = []
 
   const replace = (number: GroupId, record: SpaceRecord | undefined): void => {
     const copies = record?.copies ?? []
     for (const { id } of records.get(number)?.copies ?? [])
-      if (!copies.some((one) => one.id === id)) listedMs.delete(id)
+      if (!copies.some((replica) => replica.id === id)) listedMs.delete(id)
     for (const { id } of copies) if (!listedMs.has(id)) listedMs.set(id, nowMs())
     if (record === undefined) records.delete(number)
     else records.set(number, record)
   }
 
   return {
-    look(spaces) {
-      if (spaces === seen) return
-      seen = spaces
+    update(spaces) {
+      if (spaces === lastSpaces) return
+      lastSpaces = spaces
       for (const space of spaces) if (records.get(space.number) !== space) replace(space.number, space)
       if (records.size === spaces.length) return
       const listed = new Set(spaces.map(({ number }) => number))

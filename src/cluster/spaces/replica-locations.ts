@@ -21,7 +21,7 @@ import type { PerMember } from '../member/index.ts'
 /**
  * Batching window for announcing this server's replicas to peers, so that mass elections do not send a frame per space.
  */
-const GATHER_MS = 10
+const BATCH_MS = 10
 
 export interface ReplicaLocations {
   /** Schedules announcing this server's replicas to its peers. Call it whenever they change. */
@@ -29,10 +29,10 @@ export interface ReplicaLocations {
   /** Announces this server's per-space ports. */
   announcePorts(ports: SpacesFrame['ports']): void
   /** Announces the shards led here that cannot split, because one partition key holds nearly all their data. */
-  setFullFolders(parts: SpacesFrame['fullFolders']): void
+  setUnsplittableShards(shards: SpacesFrame['fullFolders']): void
   /** Whether the shard's leader has announced that one partition key fills it. */
-  hasFullFolder(part: GroupId): boolean
-  heard(from: MemberId, news: Announcement): void
+  hasFullPartitionKey(shard: GroupId): boolean
+  onAnnouncement(from: MemberId, announcement: Announcement): void
   /** Drops a server's replicas. Its zone and ports are retained. */
   forget(server: MemberId): void
   onUp(peer: MemberId): void
@@ -41,9 +41,9 @@ export interface ReplicaLocations {
   /** The server that leads this generation of the space. */
   leaderOf(space: Pick<SpaceRecord, 'number' | 'name'>): MemberId | undefined
   /** Size and write rate of this generation of the space, if measured. */
-  figuresOf(space: Pick<SpaceRecord, 'number' | 'name'>): SpaceStats | undefined
+  statsOf(space: Pick<SpaceRecord, 'number' | 'name'>): SpaceStats | undefined
   /** Size and write rate of the space `default`, as announced by the given member. */
-  homeFiguresOf(member: MemberId): SpaceStats | undefined
+  homeStatsOf(member: MemberId): SpaceStats | undefined
   /** The names of all spaces that some server serves. */
   readonly names: readonly string[]
   /** A member's port for the space. Retained while the member is unreachable. */
@@ -59,7 +59,7 @@ export interface ReplicaLocations {
   close(): void
 }
 
-const NOWHERE: ServerSite = { zone: '', machine: '' }
+const UNKNOWN_SITE: ServerSite = { zone: '', machine: '' }
 
 export type SpacesFrame = Extract<PeerFrame, { type: 'spaces' }>
 
@@ -84,7 +84,7 @@ export type ReplicaLocationsContext = {
   readonly isAllowed: () => boolean
   readonly perMember: PerMember
   readonly peers: () => readonly MemberId[]
-  readonly send: (to: MemberId, frame: SpacesFrame) => 'sent' | 'full' | 'down'
+  readonly send: (recipients: MemberId, frame: SpacesFrame) => 'sent' | 'full' | 'down'
 }
 
 export function createReplicaLocations({
@@ -102,18 +102,18 @@ export function createReplicaLocations({
   const ports = perMember(new Map<MemberId, readonly SpacePort[]>())
   const sites = perMember(new Map<MemberId, ServerSite>())
   const full = perMember(new Set<MemberId>())
-  const homeFigures = perMember(new Map<MemberId, SpaceStats | undefined>())
+  const homeStats = perMember(new Map<MemberId, SpaceStats | undefined>())
   let ownPorts: SpacesFrame['ports'] = []
-  const fullFolders = new Map<MemberId, readonly GroupId[]>()
+  const unsplittableShards = new Map<MemberId, readonly GroupId[]>()
   let timer: Timer | undefined
   let isClosed = false
   let isOwnStale = true
   let siteChanges = 0
   /** The last frame, encoded, and the peers that have it. */
-  let last: Uint8Array = EMPTY
+  let lastFrame: Uint8Array = EMPTY
   const informed = perMember(new Set<MemberId>())
 
-  const announce = (to: readonly MemberId[]): void => {
+  const announce = (recipients: readonly MemberId[]): void => {
     if (isClosed || !isAllowed()) return
     const frame: SpacesFrame = {
       type: 'spaces',
@@ -122,30 +122,30 @@ export function createReplicaLocations({
       site: own.site,
       isFull: own.isFull(),
       figures: own.figures(),
-      fullFolders: fullFolders.get(self) ?? [],
+      fullFolders: unsplittableShards.get(self) ?? [],
     }
     const encoded = concatBytes(encodePeerFrame(frame))
-    if (!equalBytes(encoded, last)) informed.clear()
-    last = encoded
-    let isLost = false
-    for (const peer of to) {
+    if (!equalBytes(encoded, lastFrame)) informed.clear()
+    lastFrame = encoded
+    let wasDropped = false
+    for (const peer of recipients) {
       const outcome = informed.has(peer) ? 'sent' : send(peer, frame)
       if (outcome === 'sent') informed.add(peer)
-      isLost ||= outcome === 'full'
+      wasDropped ||= outcome === 'full'
     }
     // A peer's full send queue dropped the announcement, so schedule another.
-    if (isLost) changed()
+    if (wasDropped) changed()
   }
   const changed = (): void => {
     isOwnStale = true
     if (isClosed) return
-    timer ??= world.clock.setTimer(GATHER_MS, () => {
+    timer ??= world.clock.setTimer(BATCH_MS, () => {
       timer = undefined
       announce(peers())
     })
   }
 
-  const all = (): Announcements => {
+  const currentAnnouncements = (): Announcements => {
     if (isOwnStale) announced.set(self, own.copies())
     isOwnStale = false
     return announced
@@ -157,20 +157,20 @@ export function createReplicaLocations({
       ownPorts = listening
       changed()
     },
-    setFullFolders(parts) {
-      fullFolders.set(self, parts)
+    setUnsplittableShards(shards) {
+      unsplittableShards.set(self, shards)
       changed()
     },
-    hasFullFolder: (part) => Array.from(fullFolders.values()).some((parts) => parts.includes(part)),
-    heard(from, news) {
-      if (news.fullFolders.length === 0) fullFolders.delete(from)
-      else fullFolders.set(from, news.fullFolders)
-      announced.set(from, news.copies)
-      ports.set(from, news.ports)
-      if (sites.get(from)?.zone !== news.site.zone) siteChanges++
-      sites.set(from, news.site)
-      homeFigures.set(from, news.figures)
-      if (news.isFull) full.add(from)
+    hasFullPartitionKey: (shard) => Array.from(unsplittableShards.values()).some((shards) => shards.includes(shard)),
+    onAnnouncement(from, announcement) {
+      if (announcement.fullFolders.length === 0) unsplittableShards.delete(from)
+      else unsplittableShards.set(from, announcement.fullFolders)
+      announced.set(from, announcement.copies)
+      ports.set(from, announcement.ports)
+      if (sites.get(from)?.zone !== announcement.site.zone) siteChanges++
+      sites.set(from, announcement.site)
+      homeStats.set(from, announcement.figures)
+      if (announcement.isFull) full.add(from)
       else full.delete(from)
     },
     onUp(peer) {
@@ -179,27 +179,27 @@ export function createReplicaLocations({
     },
     forget(peer) {
       announced.set(peer, [])
-      fullFolders.delete(peer)
+      unsplittableShards.delete(peer)
     },
-    holdersOf: (name) => all().of(name)?.servers ?? [],
+    holdersOf: (name) => currentAnnouncements().of(name)?.servers ?? [],
     leaderOf({ number, name }) {
-      const holders = all().of(name)
+      const holders = currentAnnouncements().of(name)
       return holders?.space === number ? holders.leader : undefined
     },
-    figuresOf({ number, name }) {
-      const holders = all().of(name)
-      return holders?.space === number ? holders.figures : undefined
+    statsOf({ number, name }) {
+      const holders = currentAnnouncements().of(name)
+      return holders?.space === number ? holders.stats : undefined
     },
-    homeFiguresOf: (member) => (member === self ? own.figures() : homeFigures.get(member)),
+    homeStatsOf: (member) => (member === self ? own.figures() : homeStats.get(member)),
     get names() {
-      return all().names()
+      return currentAnnouncements().names()
     },
     portOf: (member, name) =>
       (member === self ? ownPorts : ports.get(member))?.find((port) => port.name === name)?.address,
-    siteOf: (member) => (member === self ? own.site : (recordedSite?.(member) ?? sites.get(member))) ?? NOWHERE,
+    siteOf: (member) => (member === self ? own.site : (recordedSite?.(member) ?? sites.get(member))) ?? UNKNOWN_SITE,
     hasSite: (member) => member === self || sites.has(member) || recordedSite?.(member) !== undefined,
     isFull: (member) => (member === self ? own.isFull() : (isMarkedFull?.(member) ?? full.has(member))),
-    version: () => all().leaderChanges() + siteChanges,
+    version: () => currentAnnouncements().leaderChanges() + siteChanges,
     close() {
       isClosed = true
       timer?.cancel()

@@ -43,7 +43,7 @@ const holdersIn = memoize(
   (spaces: readonly SpaceRecord[]) => new Set(spaces.flatMap(({ copies }) => copies.map(({ server }) => server))),
 )
 
-const placing = ({ space: { number, version, wanted }, copies }: Plan): SpaceChange => ({
+const placementChange = ({ space: { number, version, wanted }, copies }: Plan): SpaceChange => ({
   type: 'place',
   number,
   version,
@@ -53,13 +53,13 @@ const placing = ({ space: { number, version, wanted }, copies }: Plan): SpaceCha
 
 export function createReplicaRebalancer(
   { member, home, served, reports }: SpacesContext,
-  gateNow: () => CountGate | undefined,
+  currentGate: () => CountGate | undefined,
 ): ReplicaRebalancer {
   const { world, settings, directory, tasks } = member
   const { electionTimeoutMs, replaceAfterMs } = settings
   const nowMs = (): number => world.clock.monotonicMs()
   const isUp = (id: MemberId): boolean => isConnected(member, id)
-  const absences = createPeerDowntime(nowMs, isUp, electionTimeoutMs, directory.perMember)
+  const downtime = createPeerDowntime(nowMs, isUp, electionTimeoutMs, directory.perMember)
   const ages = createReplicaAges(nowMs)
 
   const isIsolated = (id: MemberId): boolean =>
@@ -76,16 +76,19 @@ export function createReplicaRebalancer(
     // Place no replicas on members that have never started, and may never. Joining members are skipped too: they have
     // no catalogue yet.
     const hasStarted = ({ id, instance }: MemberView): boolean =>
-      isUp(id) || instance !== undefined || absences.knows(id) || holders().has(id)
+      isUp(id) || instance !== undefined || downtime.knows(id) || holders().has(id)
     // Whether a joining member replaces the only voter. That voter stays until its replicas have moved, so the
     // replacement must be able to take them.
     const isSuccessor = ({ role, replaces }: MemberView): boolean =>
       role === 'joining' && replaces !== undefined && voters.every(({ id }) => id === replaces)
     return members
-      .filter((one) => ((one.role !== 'joining' && one.role !== 'leaving') || isSuccessor(one)) && hasStarted(one))
+      .filter(
+        (member) =>
+          ((member.role !== 'joining' && member.role !== 'leaving') || isSuccessor(member)) && hasStarted(member),
+      )
       .map(({ id, leaves }) => ({
         server: id,
-        awayMs: absences.awayMs(id),
+        awayMs: downtime.awayMs(id),
         isDrained: drained.has(id) || replaced.has(id) || leaves,
         isSurplus: surplus.has(id) && !leaves,
         isFull: served.isFull(id),
@@ -109,7 +112,7 @@ export function createReplicaRebalancer(
     },
     sizeOf(number) {
       const space = spaceNumbered(home.spaces(), number)
-      return (space && served.figuresOf(space)?.sizeBytes) ?? 0
+      return (space && served.statsOf(space)?.sizeBytes) ?? 0
     },
   }
 
@@ -117,16 +120,16 @@ export function createReplicaRebalancer(
     if (home.spaces().length === 0) return ended(ok(), UNTIL_WOKEN)
     // A data server times absences because it may lead the object metadata space. Any other server seems to run.
     if (hasPartialView(member)) {
-      absences.look([...home.marks().keys(), ...directory.peers])
+      downtime.poll([...home.marks().keys(), ...directory.peers])
       return ended()
     }
-    const now = sites()
-    absences.look(now.map(({ server }) => server))
-    ages.look(home.spaces())
+    const servers = sites()
+    downtime.poll(servers.map(({ server }) => server))
+    ages.update(home.spaces())
     if (home.status().role !== 'leader') return ended()
-    const gate = gateNow()
+    const gate = currentGate()
     const context: PlacementContext = {
-      sites: now,
+      sites: servers,
       spaces: home.spaces(),
       replaceAfterMs,
       ageMs: ages.ageMs,
@@ -136,14 +139,16 @@ export function createReplicaRebalancer(
       ...(directory.hasDataServers() && {
         perServer: { leaderOf: served.leaderOf, startAt: world.random.fraction() },
         // The servers that are left may not have room for all replicas.
-        ...(isBraking(now) && { capacity }),
+        ...(isBraking(servers) && { capacity }),
       }),
     }
     const plans = planMoves(context, MAX_CONCURRENT_MOVES)
-    if (plans.length > 0) return write(plans.map(placing), ended)
+    if (plans.length > 0) return write(plans.map(placementChange), ended)
     const members = new Set(home.status().membership.members.map(({ id }) => id))
-    const gone = Array.from(home.drained()).find((id) => !members.has(id))
-    return gone === undefined ? ended() : write([{ type: 'drain', server: gone, isDrained: false }], ended)
+    const removedServer = Array.from(home.drained()).find((id) => !members.has(id))
+    return removedServer === undefined
+      ? ended()
+      : write([{ type: 'drain', server: removedServer, isDrained: false }], ended)
   }
 
   const write = (changes: readonly SpaceChange[], ended: StepDone): void => {

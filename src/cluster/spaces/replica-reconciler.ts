@@ -24,7 +24,7 @@ const RETRY_MS = 500
 
 export interface ReplicaReconciler {
   /** Creates and deletes local replicas to match the catalogue. Call it at startup and after each catalogue change. */
-  look(): void
+  reconcile(): void
   /** The API of the local replica, if it is serving. */
   get(space: GroupId): Requests | undefined
   /** The serving local replicas, as announced to peers. */
@@ -44,19 +44,19 @@ type ReconcilerState = LocalReplicasContext & {
   retry: Timer | undefined
 }
 
-export function createReplicaReconciler(given: LocalReplicasContext): ReplicaReconciler {
-  const locals = createLocalReplicas(given)
+export function createReplicaReconciler(dependencies: LocalReplicasContext): ReplicaReconciler {
+  const locals = createLocalReplicas(dependencies)
   const reconciler: ReconcilerState = {
-    ...given,
+    ...dependencies,
     locals,
     busy: new Set(),
-    damaged: createDamagedReplicas(given.context),
+    damaged: createDamagedReplicas(dependencies.context),
     isConfirming: false,
     isClosed: false,
     retry: undefined,
   }
   return {
-    look: () => reconcile(reconciler),
+    reconcile: () => reconcile(reconciler),
     get: locals.get,
     served: locals.served,
     isDamaged: (space) => reconciler.damaged.has(space),
@@ -69,11 +69,11 @@ export function createReplicaReconciler(given: LocalReplicasContext): ReplicaRec
 }
 
 /** The replicas that the catalogue assigns to this server. */
-function wantedHere({ home, member }: SpacesContext): ReadonlyMap<GroupId, AssignedReplica> {
+function assignedReplicas({ home, member }: SpacesContext): ReadonlyMap<GroupId, AssignedReplica> {
   const wanted = new Map<GroupId, AssignedReplica>()
   for (const space of spacesOn(home.spaces(), member.self)) {
-    const copy = space.copies.findLast(({ server }) => server === member.self)?.id
-    if (copy !== undefined) wanted.set(space.number, { space, copy })
+    const replica = space.copies.findLast(({ server }) => server === member.self)?.id
+    if (replica !== undefined) wanted.set(space.number, { space, copy: replica })
   }
   return wanted
 }
@@ -85,23 +85,23 @@ function isFree({ busy, locals, context }: ReconcilerState, space: GroupId): boo
 
 /** Whether this server has no replica of the space, open or on disk. */
 function isNew(reconciler: ReconcilerState, space: GroupId): boolean {
-  return isFree(reconciler, space) && !reconciler.held.list.some((one) => one.space === space)
+  return isFree(reconciler, space) && !reconciler.hostedReplicas.list.some((replica) => replica.space === space)
 }
 
 function reconcile(reconciler: ReconcilerState): void {
   if (reconciler.isClosed) return
-  const { context, held, busy, locals } = reconciler
-  const wanted = wantedHere(context)
+  const { context, hostedReplicas, busy, locals } = reconciler
+  const wanted = assignedReplicas(context)
   let isDifferent = false
-  for (const { space, copy, isLeaving } of held.list) {
-    const now = wanted.get(space)
-    if (isLeaving || now?.copy !== copy) isDifferent ||= !busy.has(space)
-    else if (isFree(reconciler, space) && !reconciler.damaged.has(space)) reopen(reconciler, now)
+  for (const { space, copy, isLeaving } of hostedReplicas.list) {
+    const assignment = wanted.get(space)
+    if (isLeaving || assignment?.copy !== copy) isDifferent ||= !busy.has(space)
+    else if (isFree(reconciler, space) && !reconciler.damaged.has(space)) reopen(reconciler, assignment)
   }
   for (const space of wanted.keys()) isDifferent ||= isNew(reconciler, space)
-  if (isDifferent) confirm(reconciler)
-  locals.look()
-  context.available.look()
+  if (isDifferent) confirmCatalogue(reconciler)
+  locals.wakeTasks()
+  context.available.updatePeers()
 }
 
 function reconcileLater(reconciler: ReconcilerState): void {
@@ -111,7 +111,7 @@ function reconcileLater(reconciler: ReconcilerState): void {
   })
 }
 
-function confirm(reconciler: ReconcilerState): void {
+function confirmCatalogue(reconciler: ReconcilerState): void {
   if (reconciler.isConfirming) return
   const { home, member } = reconciler.context
   reconciler.isConfirming = true
@@ -125,30 +125,30 @@ function confirm(reconciler: ReconcilerState): void {
 
 /** Creates and deletes replicas. Must run in the turn of the linearizable read, before the catalogue can change. */
 function applyCatalogue(reconciler: ReconcilerState): void {
-  const { context, held, busy } = reconciler
-  const wanted = wantedHere(context)
-  for (const one of held.list) {
-    const now = wanted.get(one.space)
-    if (busy.has(one.space) || (!one.isLeaving && now?.copy === one.copy)) continue
-    const space = one.isLeaving ? undefined : spaceNumbered(context.home.spaces(), one.space)
-    if (space?.kind !== 'available') deleteReplica(reconciler, one)
-    else if (now === undefined) handOver(reconciler, one, space)
-    else adopt(reconciler, now)
+  const { context, hostedReplicas, busy } = reconciler
+  const wanted = assignedReplicas(context)
+  for (const replica of hostedReplicas.list) {
+    const assignment = wanted.get(replica.space)
+    if (busy.has(replica.space) || (!replica.isLeaving && assignment?.copy === replica.copy)) continue
+    const space = replica.isLeaving ? undefined : spaceNumbered(context.home.spaces(), replica.space)
+    if (space?.kind !== 'available') deleteReplica(reconciler, replica)
+    else if (assignment === undefined) handOver(reconciler, replica, space)
+    else adopt(reconciler, assignment)
   }
-  for (const one of wanted.values()) if (isNew(reconciler, one.space.number)) begin(reconciler, one)
+  for (const replica of wanted.values()) if (isNew(reconciler, replica.space.number)) startReplica(reconciler, replica)
 }
 
 /** Reopens a replica that this server created before its last restart. */
-function reopen(reconciler: ReconcilerState, one: AssignedReplica): void {
+function reopen(reconciler: ReconcilerState, replica: AssignedReplica): void {
   const { member } = reconciler.context
-  const { number, kind } = one.space
+  const { number, kind } = replica.space
   noteHosting(member)
   // Created again under its id, a Raft replica could vote against what it has acknowledged. An available space's
   // replica has no vote, and catches up by anti-entropy.
   if (kind !== 'available' && !member.groups.has(number))
-    return reconciler.damaged.add(one, 'the log holds nothing of it')
+    return reconciler.damaged.add(replica, 'the log holds nothing of it')
   reconciler.busy.add(number)
-  return open(reconciler, one)
+  return open(reconciler, replica)
 }
 
 /** Lets a later start notice a lost list of hosted replicas. Call it only once that list is durable. */
@@ -157,29 +157,31 @@ function noteHosting({ identity }: SpacesContext['member']): void {
 }
 
 /** Deletes a local replica of an available space that the catalogue no longer lists, once its writes are replicated. */
-function handOver(reconciler: ReconcilerState, one: HostedReplica, space: SpaceRecord): void {
+function handOver(reconciler: ReconcilerState, replica: HostedReplica, space: SpaceRecord): void {
   const { available } = reconciler.context
-  const copy = available.comparedWithOthers(one.space)
-  if (copy !== undefined) return isHandedOver(space, copy) ? deleteReplica(reconciler, one) : reconcileLater(reconciler)
-  reconciler.busy.add(one.space)
-  return available.open(space, () => done(reconciler, one.space))
+  const copy = available.replicationStateOf(replica.space)
+  if (copy !== undefined)
+    return isHandedOver(space, copy) ? deleteReplica(reconciler, replica) : reconcileLater(reconciler)
+  reconciler.busy.add(replica.space)
+  return available.open(space, () => done(reconciler, replica.space))
 }
 
 /** Adopts the local data of an available space under a new replica id. */
-function adopt(reconciler: ReconcilerState, one: AssignedReplica): void {
+function adopt(reconciler: ReconcilerState, replica: AssignedReplica): void {
   const { available } = reconciler.context
-  const { number } = one.space
+  const { number } = replica.space
   reconciler.busy.add(number)
-  const keep = (): void => persistReplica(reconciler, one, () => serveAvailable(reconciler, one))
-  if (available.isOpen(number)) keep()
-  else available.open(one.space, keep)
+  const persist = (): void => persistReplica(reconciler, replica, () => serveAvailable(reconciler, replica))
+  if (available.isOpen(number)) persist()
+  else available.open(replica.space, persist)
 }
 
-function begin(reconciler: ReconcilerState, one: AssignedReplica): void {
+function startReplica(reconciler: ReconcilerState, replica: AssignedReplica): void {
   const { groups } = reconciler.context.member
-  const { number } = one.space
+  const { number } = replica.space
   reconciler.busy.add(number)
-  const start = (): void => open(reconciler, one, (begin) => persistReplica(reconciler, one, begin))
+  const start = (): void =>
+    open(reconciler, replica, (startReplica) => persistReplica(reconciler, replica, startReplica))
   // Before creating the replica, erase any leftovers of a creation or deletion that a crash interrupted.
   if (groups.has(number)) groups.erase(number, spaceId(number), start)
   else start()
@@ -190,55 +192,55 @@ function begin(reconciler: ReconcilerState, one: AssignedReplica): void {
  * votes, acknowledged writes or data that peers have deleted. Retries on a full disk, as the group is already in the
  * WAL and cannot be created twice.
  */
-function persistReplica(reconciler: ReconcilerState, one: AssignedReplica, then: () => void): void {
+function persistReplica(reconciler: ReconcilerState, replica: AssignedReplica, then: () => void): void {
   const { groups, world } = reconciler.context.member
-  reconciler.held.put({ space: one.space.number, copy: one.copy, isLeaving: false }, (saved) => {
-    if (reconciler.isClosed) return groups.close(one.space.number)
+  reconciler.hostedReplicas.put({ space: replica.space.number, copy: replica.copy, isLeaving: false }, (saved) => {
+    if (reconciler.isClosed) return groups.close(replica.space.number)
     if (saved.ok) noteHosting(reconciler.context.member)
     if (saved.ok) return then()
     world.clock.setTimer(RETRY_MS, () => {
-      if (!reconciler.isClosed) persistReplica(reconciler, one, then)
+      if (!reconciler.isClosed) persistReplica(reconciler, replica, then)
     })
   })
 }
 
 /** Opens a local replica. A new one takes no part in replication until its `beforeStart` hook calls `start`. */
-function open(reconciler: ReconcilerState, one: AssignedReplica, beforeStart?: (start: () => void) => void): void {
+function open(reconciler: ReconcilerState, replica: AssignedReplica, beforeStart?: (start: () => void) => void): void {
   if (reconciler.isClosed) return
   const { member, home, available } = reconciler.context
-  const { number, name, kind } = one.space
-  if (kind === 'available') return available.open(one.space, () => serveAvailable(reconciler, one), beforeStart)
-  const environment = Object.assign(reconciler.locals.environmentOf(one.space), beforeStart && { beforeStart })
-  member.groups.open(spaceGroupOptions(member, home, one), environment, (result: Result<Replica>) => {
+  const { number, name, kind } = replica.space
+  if (kind === 'available') return available.open(replica.space, () => serveAvailable(reconciler, replica), beforeStart)
+  const environment = Object.assign(reconciler.locals.environmentOf(replica.space), beforeStart && { beforeStart })
+  member.groups.open(spaceGroupOptions(member, home, replica), environment, (result: Result<Replica>) => {
     if (reconciler.isClosed) return member.groups.close(number)
-    if (result.ok) return serve(reconciler, one, () => reconciler.locals.serve(one, result.value))
+    if (result.ok) return serve(reconciler, replica, () => reconciler.locals.serve(replica, result.value))
     const { code, message } = result.error
     member.world.diagnostics.log('error', 'copy-not-opened', { space: name, code, message })
     const isDamaged = code === 'log-damaged' || code === 'engine-damaged'
-    if (isDamaged && beforeStart === undefined) reconciler.damaged.add(one, message)
-    return giveUp(reconciler, number)
+    if (isDamaged && beforeStart === undefined) reconciler.damaged.add(replica, message)
+    return retryLater(reconciler, number)
   })
 }
 
-function serveAvailable(reconciler: ReconcilerState, one: AssignedReplica): void {
+function serveAvailable(reconciler: ReconcilerState, replica: AssignedReplica): void {
   const { available, served } = reconciler.context
-  serve(reconciler, one, () => {
-    available.serve(one.space.number)
+  serve(reconciler, replica, () => {
+    available.serve(replica.space.number)
     served.changed()
   })
 }
 
-function serve(reconciler: ReconcilerState, { space, copy }: AssignedReplica, begin: () => void): void {
+function serve(reconciler: ReconcilerState, { space, copy }: AssignedReplica, startReplica: () => void): void {
   reconciler.busy.delete(space.number)
-  begin()
+  startReplica()
   reconciler.context.member.world.diagnostics.log('info', 'copy-serves', { space: space.name, copy })
   reconcile(reconciler)
 }
 
-function deleteReplica(reconciler: ReconcilerState, one: HostedReplica): void {
-  const { context, held, busy, locals } = reconciler
+function deleteReplica(reconciler: ReconcilerState, replica: HostedReplica): void {
+  const { context, hostedReplicas, busy, locals } = reconciler
   const { groups, world, eventHistory } = context.member
-  const { space } = one
+  const { space } = replica
   busy.add(space)
   reconciler.damaged.delete(space)
   if (context.available.isOpen(space)) {
@@ -248,14 +250,14 @@ function deleteReplica(reconciler: ReconcilerState, one: HostedReplica): void {
   }
   locals.end(space)
   groups.close(space)
-  world.diagnostics.log('info', 'copy-leaves', { space, copy: one.copy })
-  held.put({ ...one, isLeaving: true }, (saved) => {
-    if (!saved.ok || reconciler.isClosed) return giveUp(reconciler, space)
-    return groups.erase(space, spaceId(space), () => held.remove(space, () => done(reconciler, space)))
+  world.diagnostics.log('info', 'copy-leaves', { space, copy: replica.copy })
+  hostedReplicas.put({ ...replica, isLeaving: true }, (saved) => {
+    if (!saved.ok || reconciler.isClosed) return retryLater(reconciler, space)
+    return groups.erase(space, spaceId(space), () => hostedReplicas.remove(space, () => done(reconciler, space)))
   })
 }
 
-function giveUp(reconciler: ReconcilerState, space: GroupId): void {
+function retryLater(reconciler: ReconcilerState, space: GroupId): void {
   reconciler.busy.delete(space)
   if (!reconciler.isClosed) reconcileLater(reconciler)
 }

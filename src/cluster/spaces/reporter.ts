@@ -7,7 +7,7 @@ import { REPORT_EVERY_MS, type ReportCollector } from './reports.ts'
 
 export interface Reporter {
   /** Reports early if the links have changed, since the leader takes them as evidence that a server runs. */
-  look(): void
+  reportIfLinksChanged(): void
 }
 
 export function startReporter(
@@ -17,7 +17,7 @@ export function startReporter(
   measureLoad: () => LoadReport,
 ): Reporter {
   const { world, self, options, directory, links, levels, transport, tasks } = member
-  let last: Report | undefined
+  let lastReport: Report | undefined
   /** The links at the last report. */
   let reportedLinks = ''
 
@@ -30,7 +30,7 @@ export function startReporter(
     }
     for (const to of directory.homeServers()) transport.send(to, { type: 'report', report })
     if (directory.roleOf(self) !== 'data') collector.onFrame(self, { type: 'report', report })
-    last = measured
+    lastReport = measured
     reportedLinks = up.join()
   }
   const measured = (load: LoadReport): Report => {
@@ -46,9 +46,7 @@ export function startReporter(
     })
     const { term, leader } = home.status()
     const own =
-      member.homeReplica() === undefined
-        ? []
-        : [{ space: HOME_GROUP, term, leader, figures: served.homeFiguresOf(self) }]
+      member.homeReplica() === undefined ? [] : [{ space: HOME_GROUP, term, leader, figures: served.homeStatsOf(self) }]
     const usedBytes = member.storage.sizes().inUseBytes + member.listener().blobBytes()
     return { load, freeBytes, totalBytes, usedBytes, reached: [], replicas: [...own, ...replicas()].map(reportOf) }
   }
@@ -63,7 +61,9 @@ export function startReporter(
     },
   })
   return {
-    look: () =>
-      last !== undefined && hasPartialView(member) && linked().join() !== reportedLinks ? send(last) : undefined,
+    reportIfLinksChanged: () =>
+      lastReport !== undefined && hasPartialView(member) && linked().join() !== reportedLinks
+        ? send(lastReport)
+        : undefined,
   }
 }

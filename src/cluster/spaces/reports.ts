@@ -13,7 +13,7 @@ export const REPORT_EVERY_MS = 5_000
 /** A report counts for this long. */
 const FRESH_MS = 3 * REPORT_EVERY_MS
 /** Batching windows of the relay, in election timeouts: for links and announcements, which route calls, and for reports. */
-const NEWS_TIMEOUTS = 1 / 4
+const ANNOUNCEMENT_TIMEOUTS = 1 / 4
 const REPORT_TIMEOUTS = 1
 
 /** `atMs` is the time of arrival, on the monotonic clock. */
@@ -35,58 +35,62 @@ export interface ReportCollector extends Reports {
 }
 
 /** What one link to a server has delivered. */
-type Heard = { announcement: Announcement | undefined; report: ReceivedReport | undefined }
+type LinkData = { announcement: Announcement | undefined; report: ReceivedReport | undefined }
 
 export function createReports(
   member: MemberState,
-  served: Pick<ReplicaLocations, 'heard' | 'forget'>,
+  served: Pick<ReplicaLocations, 'onAnnouncement' | 'forget'>,
 ): ReportCollector {
   const { world, self, directory, links } = member
-  const direct = new Map<MemberId, Heard>()
+  const direct = new Map<MemberId, LinkData>()
   /** By the home server that has the link. */
-  const relayed = new Map<MemberId, Map<MemberId, Heard>>()
+  const relayed = new Map<MemberId, Map<MemberId, LinkData>>()
   const reports = directory.perMember(new Map<MemberId, ReceivedReport>())
   /** The servers that the reports name as reached. Computed on demand. */
   let reached: ReadonlySet<MemberId> | undefined
   let wasSparse = false
   const relay = createRelay(member, direct)
 
-  const heardOf = (server: MemberId): Heard | undefined => {
-    let heard = direct.get(server)
-    for (const all of relayed.values()) heard ??= all.get(server)
-    return heard
+  const linkDataOf = (server: MemberId): LinkData | undefined => {
+    let data = direct.get(server)
+    for (const byServer of relayed.values()) data ??= byServer.get(server)
+    return data
   }
-  const note = (all: Map<MemberId, Heard>, server: MemberId, news: Partial<Omit<RelayedReport, 'server'>>): void => {
-    const heard = all.get(server) ?? { announcement: undefined, report: undefined }
-    all.set(server, heard)
-    if (news.report !== undefined) {
-      heard.report = { ...news.report, atMs: world.clock.monotonicMs() }
-      reports.set(server, heard.report)
+  const record = (
+    byServer: Map<MemberId, LinkData>,
+    server: MemberId,
+    update: Partial<Omit<RelayedReport, 'server'>>,
+  ): void => {
+    const data = byServer.get(server) ?? { announcement: undefined, report: undefined }
+    byServer.set(server, data)
+    if (update.report !== undefined) {
+      data.report = { ...update.report, atMs: world.clock.monotonicMs() }
+      reports.set(server, data.report)
       reached = undefined
     }
-    if (news.announcement === undefined) return
-    heard.announcement = news.announcement
+    if (update.announcement === undefined) return
+    data.announcement = update.announcement
     // A relayed announcement may be older than one that came directly.
-    if (all === direct || !direct.has(server)) served.heard(server, news.announcement)
+    if (byServer === direct || !direct.has(server)) served.onAnnouncement(server, update.announcement)
   }
-  const lose = (all: Map<MemberId, Heard>, server: MemberId): void => {
-    all.delete(server)
-    const other = heardOf(server)
-    if (other?.announcement !== undefined) return served.heard(server, other.announcement)
+  const dropLink = (byServer: Map<MemberId, LinkData>, server: MemberId): void => {
+    byServer.delete(server)
+    const other = linkDataOf(server)
+    if (other?.announcement !== undefined) return served.onAnnouncement(server, other.announcement)
     if (reports.delete(server)) reached = undefined
     return served.forget(server)
   }
-  const onRelayed = (from: MemberId, isSnapshot: boolean, news: readonly RelayedReport[]): void => {
-    const all = relayed.get(from) ?? new Map<MemberId, Heard>()
-    relayed.set(from, all)
-    const gone = new Set(isSnapshot ? all.keys() : [])
-    for (const one of news) {
-      if (one.server === self) continue
-      if (one.isLinked) gone.delete(one.server)
-      else gone.add(one.server)
-      if (one.isLinked) note(all, one.server, one)
+  const onRelayed = (from: MemberId, isSnapshot: boolean, update: readonly RelayedReport[]): void => {
+    const byServer = relayed.get(from) ?? new Map<MemberId, LinkData>()
+    relayed.set(from, byServer)
+    const gone = new Set(isSnapshot ? byServer.keys() : [])
+    for (const entry of update) {
+      if (entry.server === self) continue
+      if (entry.isLinked) gone.delete(entry.server)
+      else gone.add(entry.server)
+      if (entry.isLinked) record(byServer, entry.server, entry)
     }
-    for (const server of gone) lose(all, server)
+    for (const server of gone) dropLink(byServer, server)
   }
   const dropRelayed = (home: MemberId): void => {
     onRelayed(home, true, [])
@@ -100,25 +104,25 @@ export function createReports(
       return report !== undefined && isFresh(report) ? report : undefined
     },
     reachOf(server) {
-      if (server === self || links.isUp(server, 'control') || heardOf(server) !== undefined) return 'home'
+      if (server === self || links.isUp(server, 'control') || linkDataOf(server) !== undefined) return 'home'
       reached ??= new Set(Array.from(reports.values()).flatMap((report) => report.reached))
       return reached.has(server) ? 'partners' : 'none'
     },
     onFrame(from, frame) {
       if (frame.type === 'reports') return onRelayed(from, frame.isSnapshot, frame.reports)
-      note(direct, from, frame.type === 'spaces' ? { announcement: frame } : frame)
+      record(direct, from, frame.type === 'spaces' ? { announcement: frame } : frame)
       return relay.changed(from, frame.type === 'spaces')
     },
-    onUp: (peer) => (directory.roleOf(peer) === 'data' ? undefined : relay.look()),
+    onUp: (peer) => (directory.roleOf(peer) === 'data' ? undefined : relay.flushSnapshots()),
     onDown(peer) {
       dropRelayed(peer)
-      lose(direct, peer)
+      dropLink(direct, peer)
       relay.lost(peer)
     },
     onMembers() {
       if (wasSparse && !directory.isSparse()) for (const home of Array.from(relayed.keys())) dropRelayed(home)
       wasSparse = directory.isSparse()
-      relay.look()
+      relay.flushSnapshots()
     },
     close: relay.close,
   }
@@ -127,10 +131,10 @@ export function createReports(
 /** Sends what this home server hears from data servers to the other home servers. */
 function createRelay(
   { world, self, settings, directory, transport }: MemberState,
-  direct: ReadonlyMap<MemberId, Heard>,
+  direct: ReadonlyMap<MemberId, LinkData>,
 ) {
   /** The home servers that have every earlier frame. Any other needs a snapshot. */
-  const current = new Set<MemberId>()
+  const upToDate = new Set<MemberId>()
   /** For each server with news, whether its announcement is among them. */
   const changed = new Map<MemberId, boolean>()
   let due: { readonly atMs: number; readonly cancel: () => void } | undefined
@@ -138,23 +142,23 @@ function createRelay(
 
   const isRelaying = (): boolean => !isClosed && directory.isSparse() && directory.roleOf(self) !== 'data'
   const isRelayed = (server: MemberId): boolean => server !== self && !directory.homeServers().includes(server)
-  const newsOf = (server: MemberId, isWhole: boolean): RelayedReport => {
-    const heard = direct.get(server)
-    const announcement = isWhole ? heard?.announcement : undefined
-    return { server, isLinked: heard !== undefined, announcement, report: heard?.report }
+  const relayedReportOf = (server: MemberId, withAnnouncement: boolean): RelayedReport => {
+    const data = direct.get(server)
+    const announcement = withAnnouncement ? data?.announcement : undefined
+    return { server, isLinked: data !== undefined, announcement, report: data?.report }
   }
   const flush = (): void => {
     due = undefined
-    const delta = Array.from(changed, ([server, isWhole]) => newsOf(server, isWhole))
+    const delta = Array.from(changed, ([server, withAnnouncement]) => relayedReportOf(server, withAnnouncement))
     changed.clear()
     for (const to of directory.homeServers()) {
-      const isSnapshot = !current.has(to)
+      const isSnapshot = !upToDate.has(to)
       if (!isSnapshot && delta.length === 0) continue
       const fed = isSnapshot ? Array.from(direct.keys()).filter(isRelayed) : []
-      const reports = isSnapshot ? fed.map((server) => newsOf(server, true)) : delta
+      const reports = isSnapshot ? fed.map((server) => relayedReportOf(server, true)) : delta
       const outcome = transport.send(to, { type: 'reports', isSnapshot, reports })
-      if (outcome === 'sent') current.add(to)
-      else current.delete(to)
+      if (outcome === 'sent') upToDate.add(to)
+      else upToDate.delete(to)
       if (outcome === 'full') flushWithin(REPORT_TIMEOUTS)
     }
   }
@@ -166,26 +170,26 @@ function createRelay(
     const timer = world.clock.setTimer(delayMs, flush)
     due = { atMs, cancel: () => timer.cancel() }
   }
-  const note = (server: MemberId, isWhole: boolean): void => {
+  const record = (server: MemberId, withAnnouncement: boolean): void => {
     if (!isRelaying() || !isRelayed(server)) return
-    changed.set(server, isWhole || changed.get(server) === true)
-    flushWithin(isWhole ? NEWS_TIMEOUTS : REPORT_TIMEOUTS)
+    changed.set(server, withAnnouncement || changed.get(server) === true)
+    flushWithin(withAnnouncement ? ANNOUNCEMENT_TIMEOUTS : REPORT_TIMEOUTS)
   }
-  let homes = ''
+  let lastHomeServers = ''
 
   return {
-    changed: note,
+    changed: record,
     lost(peer: MemberId): void {
-      current.delete(peer)
-      note(peer, true)
+      upToDate.delete(peer)
+      record(peer, true)
     },
     /** Sends the snapshots that are due. */
-    look(): void {
-      const now = isRelaying() ? directory.homeServers().join() : ''
+    flushSnapshots(): void {
+      const homeServers = isRelaying() ? directory.homeServers().join() : ''
       // A snapshot drops a server that has become a home server, and is tracked by its own links from now on.
-      if (now !== homes) current.clear()
-      homes = now
-      if (isRelaying()) flushWithin(NEWS_TIMEOUTS)
+      if (homeServers !== lastHomeServers) upToDate.clear()
+      lastHomeServers = homeServers
+      if (isRelaying()) flushWithin(ANNOUNCEMENT_TIMEOUTS)
     },
     close(): void {
       isClosed = true

@@ -27,16 +27,16 @@ export function createScaling(member: MemberState, home: Metadata): Scaling {
     Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
   const checkSession = createSessionCheck(() => home.status().appliedIndex, home, identity.current.cluster)
   const current = (): Result<ScalingStatus> =>
-    levels.current < LEVELS.scaling ? err(levels.lacking('scaling')) : ok(statusOf(home))
+    levels.current < LEVELS.scaling ? err(levels.missingFeatureError('scaling')) : ok(statusOf(home))
   const status: Scaling['status'] = (deadlineMs, done) =>
-    home.linearizable(limit(deadlineMs), (fresh) => done(fresh.ok ? current() : fresh))
+    home.linearizable(limit(deadlineMs), (barrier) => done(barrier.ok ? current() : barrier))
   return {
     current,
     status,
-    setPolicy(asked, session, deadlineMs, done) {
-      const refusal = asked && checkPolicy(asked)
+    setPolicy(requested, session, deadlineMs, done) {
+      const refusal = requested && checkPolicy(requested)
       if (refusal !== undefined) return done(err(refusal))
-      const policy = asked && { ...asked, shrinkAfterMs: asked.shrinkAfterMs || DEFAULT_SHRINK_AFTER_MS }
+      const policy = requested && { ...requested, shrinkAfterMs: requested.shrinkAfterMs || DEFAULT_SHRINK_AFTER_MS }
       const bytes = encodeSpaceChange({ type: 'setPolicy', policy })
       const propose = (): void =>
         home.propose({ kind: 'space', bytes, session, deadlineMs: limit(deadlineMs) }, (result) =>
@@ -85,6 +85,8 @@ function statusOf(home: Metadata): ScalingStatus {
 
 /** The slots that wait for a server. A member that has never started, or is leaving, does not fill one. */
 export function emptySlotsOf(slots: Slots, members: readonly MemberView[]): readonly string[] {
-  const taken = new Set(members.filter((one) => !one.leaves && !isUnstarted(one)).map(({ name }) => name))
-  return Array.from({ length: slots.servers }, (_, at) => slotName(slots, at + 1)).filter((name) => !taken.has(name))
+  const taken = new Set(members.filter((member) => !member.leaves && !isUnstarted(member)).map(({ name }) => name))
+  return Array.from({ length: slots.servers }, (_, index) => slotName(slots, index + 1)).filter(
+    (name) => !taken.has(name),
+  )
 }

@@ -26,33 +26,34 @@ export function createServerStats({
   available,
 }: Pick<SpacesContext, 'member' | 'home' | 'available'>): () => ServerStats {
   const { groups, links, storage } = member
-  let known: Round = { watches: 0, queueWaitMs: 0, behindMs: 0 }
-  let round: Round = { ...known }
-  let left: GroupId[] = []
+  let lastRound: Round = { watches: 0, queueWaitMs: 0, behindMs: 0 }
+  let round: Round = { ...lastRound }
+  let unvisited: GroupId[] = []
 
-  const look = (group: GroupId): void => {
-    for (const { behindMs } of available.distances(group)) round.behindMs = Math.max(round.behindMs, behindMs)
+  const visit = (group: GroupId): void => {
+    for (const { behindMs } of available.replicaLags(group)) round.behindMs = Math.max(round.behindMs, behindMs)
     const replica = groups.get(group)
     if (replica === undefined) return
     const { watches, queues } = replica.stats()
     round.watches += watches.watchers
     // Only a space's leader reports job queue wait times, so that each queue is counted once.
     if (replica.status().role !== 'leader') return
-    const { nowMs, figures } = queues()
+    const { nowMs, metrics: figures } = queues()
     for (const { waitsSinceMs = nowMs } of figures)
       round.queueWaitMs = Math.max(round.queueWaitMs, nowMs - waitsSinceMs)
   }
 
   return () => {
-    if (left.length === 0) left = [HOME_GROUP, ...spacesOn(home.spaces(), member.self).map(({ number }) => number)]
-    for (const group of left.splice(0, MAX_REPLICAS_PER_CALL)) look(group)
-    if (left.length === 0) {
-      known = round
+    if (unvisited.length === 0)
+      unvisited = [HOME_GROUP, ...spacesOn(home.spaces(), member.self).map(({ number }) => number)]
+    for (const group of unvisited.splice(0, MAX_REPLICAS_PER_CALL)) visit(group)
+    if (unvisited.length === 0) {
+      lastRound = round
       round = { watches: 0, queueWaitMs: 0, behindMs: 0 }
     }
     const { inUseBytes, overlayBytes } = storage.engine.stats()
     return {
-      ...known,
+      ...lastRound,
       peerBytes: links.stats().reduce((sum, { sentBytes }) => sum + sentBytes, 0),
       dataBytes: inUseBytes + overlayBytes,
       syncSeconds: storage.log.stats().syncSeconds,

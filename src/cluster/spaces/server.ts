@@ -7,11 +7,11 @@ import {
   createClosings,
   createDefaultApi,
   hasPartialView,
-  drawIdentity,
+  startIdentityGeneration,
   historyOf,
   openMember,
   historyViewOf,
-  type AskToJoin,
+  type JoinCluster,
   type Closings,
   type FetchKey,
   type DailyDowntime,
@@ -62,30 +62,30 @@ export interface Server {
   readonly relayed: Traffic
   loadMetrics(): readonly Metric[]
   /** The local replicas that lag far behind. */
-  readonly late: LaggingReplicas
+  readonly laggingReplicas: LaggingReplicas
   /** A clock with the cluster's median wall time. */
   readonly clock: World['clock']
   readonly tokenClock: TokenClock
   readonly tasks: Tasks
   readonly eventHistory: Pick<EventHistory, 'record'>
   /** Yields the JSON of an `EventHistoryResponse` in chunks. */
-  history(asked: EventHistoryQuery): Iterator<string, void>
+  history(query: EventHistoryQuery): Iterator<string, void>
   /** Samples the aggregate metrics of the local replicas. */
-  readonly figures: () => ServerStats
+  readonly sampleStats: () => ServerStats
   /** Adds a sample to the metrics history, in `HISTORY_METRICS` and `LATENCY_BUCKETS` order. */
-  readonly keepFigures: (values: readonly number[], buckets: readonly number[]) => void
+  readonly recordMetrics: (values: readonly number[], buckets: readonly number[]) => void
   /** This server's view of the cluster's event history. */
-  readonly remembered: () => HistoryView
+  readonly historyView: () => HistoryView
   /** True on a data server of a large cluster, which knows only its own events, and its partners' leaders and sizes. */
   readonly hasPartialView: () => boolean
-  readonly days: DailyDowntime
-  readonly jobs: Pick<JobCounts, 'keepOnly'>
+  readonly dailyDowntime: DailyDowntime
+  readonly jobCounts: Pick<JobCounts, 'keepOnly'>
   /** Calls `ended` with the API of each local replica that stops serving, so that its streams can be closed. */
-  onCopyEnd(ended: (requests: Requests) => void): void
+  onReplicaClosed(callback: (requests: Requests) => void): void
   /**
    * Registers the functions that tell which servers store blobs. A member is not removed until its blobs have moved.
    */
-  followFiles(files: BlobLocations): void
+  setBlobLocations(files: BlobLocations): void
   readonly closings: Closings
   acceptPeer(connection: Connection, firstBytes: Uint8Array): ConnectionHandlers
   status(): ServerStatus
@@ -107,47 +107,52 @@ export function openServer(
   options: ServerOptions,
   onEvent: (event: ServerEvent) => void,
   done: (result: Result<Server>) => void,
-  remote: { readonly join?: AskToJoin; readonly fetchKey?: FetchKey | undefined } = {},
+  remote: { readonly join?: JoinCluster; readonly fetchKey?: FetchKey | undefined } = {},
 ): void {
   openMember({ world, options, onEvent, ...remote, listen: createSpaceListener }, (opened) =>
     done(opened.ok ? ok(serverOf(opened.value)) : opened),
   )
 }
 
-function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<SpaceListener>): Server {
-  const { served, available, reports } = keeper
+function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMember<SpaceListener>): Server {
+  const { served, available, reports } = listener
   const context = { member, home, served, available, reports }
-  let onCopyEnd: (requests: Requests) => void = () => undefined
-  const api = createDefaultApi(member, home, () => served.homeFiguresOf(home.status().leader ?? member.self)?.sizeBytes)
-  const figures = createSpaceStatsTracker(context)
-  const copies = createReplicaReconciler({ context, held, figures, onEnd: (requests) => onCopyEnd(requests) })
+  let onReplicaClosed: (requests: Requests) => void = () => undefined
+  const api = createDefaultApi(member, home, () => served.homeStatsOf(home.status().leader ?? member.self)?.sizeBytes)
+  const statsTracker = createSpaceStatsTracker(context)
+  const reconciler = createReplicaReconciler({
+    context,
+    hostedReplicas,
+    statsTracker,
+    onEnd: (requests) => onReplicaClosed(requests),
+  })
   const rebalancer = createReplicaRebalancer(context, () => balancer.gate())
   const availableMoves = moveAvailableReplicas(context)
-  const spaces = createSpaces(context, copies, rebalancer, api.requests.users)
+  const spaces = createSpaces(context, reconciler, rebalancer, api.requests.users)
   const meter = createLoadMeter(context)
   const balancer: LoadBalancer = startLoadBalancer(context, rebalancer, spaces)
   rebalanceLeaders(context, balancer.gate)
   const healing = healHomeGroup(context, rebalancer)
   startAutoSplit(context, spaces)
-  const late = createLaggingReplicas(context)
-  const reporter = startReporter(context, copies.served, reports, meter.measure)
-  const partners = followPartners(context, held, reporter)
+  const laggingReplicas = createLaggingReplicas(context)
+  const reporter = startReporter(context, reconciler.served, reports, meter.measure)
+  const partners = followPartners(context, hostedReplicas, reporter)
   const marking = markAbsences(context)
-  const identifying = drawIdentity(member, home)
+  const identifying = startIdentityGeneration(member, home)
   const onMembers = (): void => {
     for (const task of [healing, partners, marking, identifying]) task.wake()
   }
   startSizer(context, { sites: rebalancer.sites, load: () => balancer.view() })
   const onSpaces = (): void => {
     partners.wake()
-    copies.look()
+    reconciler.reconcile()
     rebalancer.wake()
     availableMoves.wake()
     served.changed()
   }
-  keeper.begin({
-    served: copies.served,
-    figures,
+  listener.begin({
+    served: reconciler.served,
+    statsTracker,
     onSpaces,
     onLeader() {
       api.onLeader()
@@ -169,28 +174,28 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
     scaling: createScaling(member, home),
     relayed: member.traffic.relayed,
     loadMetrics: () => [...meter.metrics(), ...balancer.metrics()],
-    late,
+    laggingReplicas,
     clock: member.clocks.agreed.clock,
     tokenClock: member.clocks,
     tasks: member.tasks,
     eventHistory: member.eventHistory,
-    history: (asked) => historyOf(member, asked, (events) => shardHistoryOf(context, events)),
-    figures: createServerStats(context),
-    keepFigures: member.figures.add,
-    remembered: () => historyViewOf(member),
+    history: (query) => historyOf(member, query, (events) => shardHistoryOf(context, events)),
+    sampleStats: createServerStats(context),
+    recordMetrics: member.metricsHistory.add,
+    historyView: () => historyViewOf(member),
     hasPartialView: () => hasPartialView(member),
-    days: member.days,
-    jobs: member.jobs,
-    onCopyEnd: (ended) => void (onCopyEnd = ended),
-    followFiles: keeper.followFiles,
+    dailyDowntime: member.dailyDowntime,
+    jobCounts: member.jobCounts,
+    onReplicaClosed: (callback) => void (onReplicaClosed = callback),
+    setBlobLocations: listener.setBlobLocations,
     closings: createClosings(member, home),
     acceptPeer: member.acceptPeer,
     status: () => api.requests.status(),
     need: member.levels.need,
-    handOver: (then) => member.stopper.handOver(then),
+    handOver: (then) => member.gracefulShutdown.handOver(then),
     handOverWrites: (then) => available.handOver(then),
     close(then) {
-      for (const part of [member.tasks, api, figures, late, copies]) part.close()
+      for (const component of [member.tasks, api, statsTracker, laggingReplicas, reconciler]) component.close()
       close(then)
     },
   }

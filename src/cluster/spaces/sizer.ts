@@ -27,7 +27,7 @@ const SETTLING_MS = 60_000
 const EMPTY_SLOT_MS = 300_000
 
 type Sources = { readonly sites: ReplicaRebalancer['sites']; readonly load: () => ClusterLoad | undefined }
-type State = {
+type SizerState = {
   memory: SizingMemory
   advisedMs: number
   emptySinceMs?: number | undefined
@@ -44,20 +44,21 @@ export function startSizer(context: SpacesContext, sources: Sources): void {
   const nowMs = (): number => world.clock.monotonicMs()
   const hasStarted = (id: MemberId): boolean => directory.viewOf(id)?.instance !== undefined
   const unstarted = createPeerDowntime(nowMs, hasStarted, EVERY_MS, directory.perMember)
-  let led: { readonly term: number; readonly state: State } | undefined
+  let current: { readonly term: number; readonly state: SizerState } | undefined
 
   const step = (ended: StepDone): void => {
     const { role, term } = home.status()
     if (role !== 'leader' || levels.current < LEVELS.scaling) return ended()
-    if (led?.term !== term) led = { term, state: { memory: {}, advisedMs: nowMs(), awaitedMs: nowMs(), unstarted } }
-    const { state } = led
+    if (current?.term !== term)
+      current = { term, state: { memory: {}, advisedMs: nowMs(), awaitedMs: nowMs(), unstarted } }
+    const { state } = current
     const { version, slots, advice: published } = home.scaling()
     const { advice, next } = decide(context, sources, state)
     const propose = (kind: 'space' | 'member', bytes: Uint8Array): void => {
       const deadlineMs = nowMs() + 2 * settings.electionTimeoutMs
       home.propose({ kind, bytes, session: undefined, deadlineMs }, (result: Result<unknown>) => ended(result, 0))
     }
-    const change = (asked: SpaceChange): void => propose('space', encodeSpaceChange(asked))
+    const change = (spaceChange: SpaceChange): void => propose('space', encodeSpaceChange(spaceChange))
     // A new leader keeps its predecessor's advice until it has observed the load itself.
     if (isDue(advice, published, nowMs() - state.advisedMs, next?.type === 'resize')) {
       state.advisedMs = nowMs()
@@ -86,7 +87,7 @@ function isDue(advice: ScalingAdvice, published: ScalingAdvice, ageMs: number, i
 function decide(
   context: SpacesContext,
   sources: Sources,
-  state: State,
+  state: SizerState,
 ): { readonly advice: ScalingAdvice; readonly next: SlotPlan['step'] } {
   const { home, member } = context
   const nowMs = member.world.clock.monotonicMs()
@@ -97,8 +98,8 @@ function decide(
   state.emptySinceMs = empty.length > 0 ? (state.emptySinceMs ?? nowMs) : undefined
   const census = takeCensus(context, state, sites)
   // Other slots make up for those of lost members, so growth does not wait for these.
-  const givenUp = new Set(census.lost.map((id) => member.directory.nameOf(id)))
-  if (empty.some((name) => !givenUp.has(name))) state.awaitedMs = nowMs
+  const lostNames = new Set(census.lost.map((id) => member.directory.nameOf(id)))
+  if (empty.some((name) => !lostNames.has(name))) state.awaitedMs = nowMs
   const size = slots?.servers ?? members.filter(({ leaves }) => !leaves).length
   const sizing = sizeOf(context, state, { size, census, load })
   state.memory = sizing.memory
@@ -123,15 +124,19 @@ function diskOf(reports: SpacesContext['reports'], server: MemberId): DiskUse {
   return { usedBytes, roomBytes: totalBytes === 0 ? Infinity : Math.max(1, usedBytes + freeBytes) }
 }
 
-function takeCensus({ home, member, reports }: SpacesContext, state: State, sites: readonly PlacementServer[]): Census {
+function takeCensus(
+  { home, member, reports }: SpacesContext,
+  state: SizerState,
+  sites: readonly PlacementServer[],
+): Census {
   const { settings, directory } = member
   const { slots } = home.scaling()
   const staying = home.status().membership.members.filter(({ leaves }) => !leaves)
   const isStaying = new Set(staying.map(({ id }) => id))
   const isPlaced = new Set(sites.map(({ server }) => server))
   // One without a name is an operator's replacement, and has no slot.
-  const unstarted = staying.filter((one) => isUnstarted(one) && one.name !== '' && !isPlaced.has(one.id))
-  state.unstarted.look(unstarted.map(({ id }) => id))
+  const unstarted = staying.filter((member) => isUnstarted(member) && member.name !== '' && !isPlaced.has(member.id))
+  state.unstarted.poll(unstarted.map(({ id }) => id))
   const known = sites.filter(({ server }) => isStaying.has(server))
   const lost = [
     ...known.filter(({ awayMs }) => awayMs > settings.replaceAfterMs).map(({ server }) => server),
@@ -151,7 +156,7 @@ function takeCensus({ home, member, reports }: SpacesContext, state: State, site
 
 function sizeOf(
   { home, member, reports }: SpacesContext,
-  state: State,
+  state: SizerState,
   { size, census, load }: { size: number; census: Census; load: ClusterLoad | undefined },
 ): Sizing {
   const { world, options, levels } = member
@@ -169,7 +174,7 @@ function sizeOf(
     size,
     // Under a policy, `planSlots` names the space that stands in the way.
     min: Math.max(config.voters.length, slots?.min ?? Math.min(size - lost, replicationFactor)),
-    loads: loads.map((one) => ({ busyShare: one.busyShare, waitMs: one.waitMs, isSpreadable: isSpreadable(one) })),
+    loads: loads.map((load) => ({ busyShare: load.busyShare, waitMs: load.waitMs, isSpreadable: isSpreadable(load) })),
     unreported: present.length - loads.length,
     lost,
     replicas: spaces.reduce((sum, { wanted }) => sum + Math.min(wanted, size), 0),

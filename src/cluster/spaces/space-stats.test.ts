@@ -37,7 +37,7 @@ test('keys received in a shard split do not count as client writes', () => {
       storage: { engine: { scan: () => empty } },
     },
     home: { spaces: () => SPACES },
-    available: { figuresOf: () => undefined },
+    available: { countersOf: () => undefined },
     served: { changed: () => undefined },
   } as unknown as SpacesContext)
   simulation.run({ untilMs: 12_000 })
@@ -65,7 +65,7 @@ test('the write rate can be encoded after a peer has raised the version vector b
       storage: { engine: { scan: () => ({ next: () => false, close: () => undefined }) } },
     },
     home: { spaces: () => SPACES },
-    available: { figuresOf: () => ({ writes, grownBytes: 0 }) },
+    available: { countersOf: () => ({ writes, grownBytes: 0 }) },
     served: { changed: () => undefined },
   } as unknown as SpacesContext)
   simulation.run({ untilMs: 12_000 })

@@ -42,13 +42,13 @@ type Reading = {
    * A value that changes whenever an unknown amount of data is removed from the space, so that its size is scanned
    * again.
    */
-  readonly era: number
+  readonly removalEpoch: number
 }
 
 type Measurement = {
   readonly samples: { readonly atMs: number; readonly writes: number }[]
-  counted: (Reading & { readonly sizeBytes: number; readonly againMs: number }) | undefined
-  figures: SpaceStats | undefined
+  lastScan: (Reading & { readonly sizeBytes: number; readonly rescanAtMs: number }) | undefined
+  stats: SpaceStats | undefined
 }
 
 export interface SpaceStatsTracker {
@@ -65,11 +65,12 @@ export interface SpaceStatsTracker {
 export function createSpaceStatsTracker({ member, home, available, served }: SpacesContext): SpaceStatsTracker {
   const { world, groups, storage, tasks } = member
   const measured = new Map<GroupId, Measurement>()
-  let stopCounting: (() => void) | undefined
+  let cancelScan: (() => void) | undefined
 
   const read = (space: GroupId): Reading | undefined => {
-    const copy = available.figuresOf(space)
-    if (copy !== undefined) return { writes: copy.writes, addedBytes: copy.grownBytes, era: copy.writes }
+    const counters = available.countersOf(space)
+    if (counters !== undefined)
+      return { writes: counters.writes, addedBytes: counters.grownBytes, removalEpoch: counters.writes }
     const replica = groups.get(space)
     // Only the leader measures a strong space. Skip a child shard that is still receiving its keys: those revisions are
     // not client writes.
@@ -77,48 +78,53 @@ export function createSpaceStatsTracker({ member, home, available, served }: Spa
     const { revision, addedBytes, handover } = replica.store
     // Split-off keys are deleted after the compacted versions, so their deletion must trigger a size scan of its own.
     const isRemoving = handover.hasDiscarded() ? 1 / 2 : 0
-    return { writes: revision, addedBytes, era: replica.store.oldVersionsRemovedTo() + isRemoving }
+    return { writes: revision, addedBytes, removalEpoch: replica.store.oldVersionsRemovedTo() + isRemoving }
   }
 
   /** Adds a sample and recomputes size and write rate. Returns whether the change is worth broadcasting. */
-  const measure = (one: Measurement, { writes, addedBytes }: Reading, nowMs: number): boolean => {
-    const { samples, counted, figures: before } = one
+  const measure = (measurement: Measurement, { writes, addedBytes }: Reading, nowMs: number): boolean => {
+    const { samples, lastScan, stats: before } = measurement
     // Discard old samples if the write count dropped: a new replica has replaced the old one.
     if (writes < (samples.at(-1)?.writes ?? 0)) samples.length = 0
     samples.push({ atMs: nowMs, writes })
     while (samples.length > 2 && nowMs - (samples[1]?.atMs ?? nowMs) >= WINDOW_MS) samples.shift()
     const [first = { atMs: nowMs, writes }] = samples
-    const forMs = nowMs - first.atMs
-    if (counted === undefined) return false
-    const sizeBytes = sizeNow(counted, addedBytes)
-    const rate = forMs === 0 ? 0 : Math.round(((writes - first.writes) * 60_000) / forMs)
+    const elapsedMs = nowMs - first.atMs
+    if (lastScan === undefined) return false
+    const sizeBytes = sizeNow(lastScan, addedBytes)
+    const rate = elapsedMs === 0 ? 0 : Math.round(((writes - first.writes) * 60_000) / elapsedMs)
     const writesPerMinute = Math.min(rate, MAX_WRITES_PER_MINUTE)
     const isNotable =
-      before === undefined || differ(before.sizeBytes, sizeBytes) || differ(before.writesPerMinute, writesPerMinute)
-    if (isNotable) one.figures = { sizeBytes, writesPerMinute }
+      before === undefined ||
+      differsNotably(before.sizeBytes, sizeBytes) ||
+      differsNotably(before.writesPerMinute, writesPerMinute)
+    if (isNotable) measurement.stats = { sizeBytes, writesPerMinute }
     return isNotable
   }
 
   /** Scans the size of the next space that is due for it. */
-  const countNext = (ended: StepDone): void => {
+  const scanNext = (ended: StepDone): void => {
     const nowMs = world.clock.monotonicMs()
-    for (const [space, one] of measured) {
+    for (const [space, measurement] of measured) {
       const reading = read(space)
-      const { counted } = one
-      if (reading === undefined || (counted !== undefined && (counted.era === reading.era || nowMs < counted.againMs)))
+      const { lastScan } = measurement
+      if (
+        reading === undefined ||
+        (lastScan !== undefined && (lastScan.removalEpoch === reading.removalEpoch || nowMs < lastScan.rescanAtMs))
+      )
         continue
-      stopCounting = countStored(world, storage.engine, spaceId(space), (sizeBytes) => {
-        stopCounting = undefined
+      cancelScan = countStored(world, storage.engine, spaceId(space), (sizeBytes) => {
+        cancelScan = undefined
         const endMs = world.clock.monotonicMs()
         // Writes made during the size scan are only partly counted. The next scan corrects that.
         const { addedBytes } = read(space) ?? reading
-        one.counted = {
+        measurement.lastScan = {
           ...reading,
           addedBytes,
           sizeBytes,
-          againMs: endMs + Math.max(POLL_MS, (endMs - nowMs) * RESCAN_PAUSE_FACTOR),
+          rescanAtMs: endMs + Math.max(POLL_MS, (endMs - nowMs) * RESCAN_PAUSE_FACTOR),
         }
-        if (measure(one, { ...reading, addedBytes }, endMs)) served.changed()
+        if (measure(measurement, { ...reading, addedBytes }, endMs)) served.changed()
         ended(ok(), 0)
       })
       return
@@ -126,7 +132,7 @@ export function createSpaceStatsTracker({ member, home, available, served }: Spa
     ended()
   }
 
-  const look = (ended: StepDone): void => {
+  const sampleAll = (ended: StepDone): void => {
     // If `default` is the only space, the database size is reported for it and nothing needs measuring.
     if (home.spaces().length === 0) return ended()
     const nowMs = world.clock.monotonicMs()
@@ -139,30 +145,30 @@ export function createSpaceStatsTracker({ member, home, available, served }: Spa
         measured.delete(space)
         continue
       }
-      const one = measured.get(space) ?? { samples: [], counted: undefined, figures: undefined }
-      measured.set(space, one)
-      isNotable = measure(one, reading, nowMs) || isNotable
+      const measurement = measured.get(space) ?? { samples: [], lastScan: undefined, stats: undefined }
+      measured.set(space, measurement)
+      isNotable = measure(measurement, reading, nowMs) || isNotable
     }
     if (isNotable) served.changed()
     return ended()
   }
-  tasks.begin({ name: 'measure-spaces', everyMs: POLL_MS, step: look })
-  tasks.begin({ name: 'count-spaces', everyMs: POLL_MS, step: countNext })
+  tasks.begin({ name: 'measure-spaces', everyMs: POLL_MS, step: sampleAll })
+  tasks.begin({ name: 'count-spaces', everyMs: POLL_MS, step: scanNext })
 
   return {
-    of: (space) => measured.get(space)?.figures,
+    of: (space) => measured.get(space)?.stats,
     sizeOf(space) {
-      const counted = measured.get(space)?.counted
-      const reading = counted && read(space)
-      return counted && reading && sizeNow(counted, reading.addedBytes)
+      const lastScan = measured.get(space)?.lastScan
+      const reading = lastScan && read(space)
+      return lastScan && reading && sizeNow(lastScan, reading.addedBytes)
     },
-    close: () => stopCounting?.(),
+    close: () => cancelScan?.(),
   }
 }
 
 /** A space's last scanned size plus bytes written since. May overestimate if data was removed. */
-const sizeNow = (counted: { readonly sizeBytes: number; readonly addedBytes: number }, addedBytes: number): number =>
-  Math.max(0, counted.sizeBytes + addedBytes - counted.addedBytes)
+const sizeNow = (lastScan: { readonly sizeBytes: number; readonly addedBytes: number }, addedBytes: number): number =>
+  Math.max(0, lastScan.sizeBytes + addedBytes - lastScan.addedBytes)
 
-const differ = (before: number, now: number): boolean =>
+const differsNotably = (before: number, now: number): boolean =>
   Math.abs(now - before) > MIN_CHANGE_FRACTION * before || (now === 0) !== (before === 0)

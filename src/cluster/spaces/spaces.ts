@@ -75,7 +75,7 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
    * Locates a space, preferring the local replica. While the home group has no leader, peers' announcements also count
    * for spaces missing from the local catalogue.
    */
-  locate(name: string, isHomeSilent?: boolean): Location
+  locate(name: string, isHomeLeaderless?: boolean): Location
   /** The other servers with a serving replica. */
   othersWith(name: string): readonly Address[]
   /** The space's record in this server's catalogue, which may be stale. */
@@ -85,13 +85,13 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
   /** The members that the catalogue lists as replicas of the space. */
   membersWith(name: string): readonly MemberId[]
   /** The members with a caught-up replica of the space. */
-  membersWithAll(name: string): readonly MemberId[]
+  caughtUpMembers(name: string): readonly MemberId[]
   /** How many caught-up replicas the space is short of its achievable replication factor. */
   missingReplicas(name: string): number
   /** The number of members that will host replicas and blobs, including unstarted ones. */
   expected(): number
   /** The fewest servers that the scaling policy may leave. A default replication factor above it would prevent that. */
-  assured(): number
+  minServers(): number
   /** Announces this server's per-space ports to its peers. */
   announcePorts(ports: readonly SpacePort[]): void
   /** Returns the address of a member's port for the space, if the member has announced one. */
@@ -106,7 +106,7 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
   refresh(deadlineMs: number, done: Done<void>): void
   /** Creates a space. Errors: space-exists, too-many-spaces, invalid-request, unimplemented, and those of any write. */
   create(
-    ask: {
+    request: {
       readonly name: string
       readonly copies: number
       readonly kind?: SpaceRecord['kind']
@@ -131,12 +131,16 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
    * Plans replica moves for blob placement groups, by the same rules as for spaces. `ageMs` gives a replica's age,
    * `room` the servers' capacity. Placement groups have no Raft log, so a returning server may reclaim its replicas.
    */
-  planCopies(spaces: readonly SpaceRecord[], ageMs: (copy: MemberId) => number, room?: Capacity): readonly Plan[]
+  planReplicas(
+    spaces: readonly SpaceRecord[],
+    ageMs: (replica: MemberId) => number,
+    capacity?: Capacity,
+  ): readonly Plan[]
   readonly numberedUsers: NumberedUsers
   /** Deletes a space. Errors: space-unknown, invalid-request, and those of any write. */
   delete(name: string, session: ClientSession | undefined, deadlineMs: number, done: Done<SpaceView>): void
   /** Lists the spaces, `default` first, without the object metadata space. */
-  list(ask: ListSpacesRequest, by: Credentials, deadlineMs: number, done: Done<readonly SpaceView[]>): void
+  list(request: ListSpacesRequest, credentials: Credentials, deadlineMs: number, done: Done<readonly SpaceView[]>): void
   /** The drained servers, from the local catalogue. */
   drained(): readonly DrainedView[]
 }
@@ -164,12 +168,12 @@ const authGenerationOf = (cluster: ClusterId, space: SpaceRecord | undefined, ho
     ? cluster
     : generationIdOf(cluster, space.number, home.clusterIdentity())
 
-const assuredBy = (home: SpacesContext['home']): number => home.scaling().slots?.min ?? Infinity
+const minServersOf = (home: SpacesContext['home']): number => home.scaling().slots?.min ?? Infinity
 
-const lackingIn = (space: SpaceRecord | undefined, expected: number): number =>
-  Math.max(0, Math.min(space?.wanted ?? 0, expected) - wholeIn(space).length)
+const missingReplicasOf = (space: SpaceRecord | undefined, expected: number): number =>
+  Math.max(0, Math.min(space?.wanted ?? 0, expected) - caughtUpServersOf(space).length)
 
-const wholeIn = (space: SpaceRecord | undefined): readonly MemberId[] =>
+const caughtUpServersOf = (space: SpaceRecord | undefined): readonly MemberId[] =>
   (space?.copies ?? []).filter(({ state }) => state !== 'joining').map(serverOf)
 
 /**
@@ -186,8 +190,8 @@ function needLevelFor(
   if (!isReserved) return levels.need(kind ?? 'spaces', deadlineMs, done)
   if (isNewCluster(member)) return levels.need('restores', deadlineMs, done)
   const untilMs = Math.min(deadlineMs, member.world.clock.monotonicMs() + member.settings.requestTimeoutMs)
-  return home.linearizable(untilMs, (fresh) =>
-    done(!fresh.ok || levels.current >= LEVELS.restores ? fresh : err(levels.lacking('restores'))),
+  return home.linearizable(untilMs, (barrier) =>
+    done(!barrier.ok || levels.current >= LEVELS.restores ? barrier : err(levels.missingFeatureError('restores'))),
   )
 }
 
@@ -203,8 +207,8 @@ export function createSpaces(
     Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
   const checkSession = createSessionCheck(() => home.status().appliedIndex, home, identity.current.cluster)
 
-  const change: ChangeCatalogue = (asked, session, deadlineMs, done) => {
-    const bytes = encodeSpaceChange(asked)
+  const change: ChangeCatalogue = (request, session, deadlineMs, done) => {
+    const bytes = encodeSpaceChange(request)
     const propose = (): void =>
       home.propose({ kind: 'space', bytes, session, deadlineMs: limit(deadlineMs) }, (result) => {
         if (!result.ok) return done(result)
@@ -221,57 +225,58 @@ export function createSpaces(
     deadlineMs: number,
     done: Done<SpaceView>,
   ): void => {
-    const attempt = (told: typeof done): void =>
-      home.linearizable(limit(deadlineMs), (fresh) => {
-        if (!fresh.ok) return told(fresh)
+    const attempt = (callback: typeof done): void =>
+      home.linearizable(limit(deadlineMs), (barrier) => {
+        if (!barrier.ok) return callback(barrier)
         const servers = placeNew(wanted, rebalancer.sites(), home.spaces())
         const copies = servers.map((server) => initialReplica(randomReplicaId(world), server))
-        if (copies.length === 0) return told(err(failure('config-change-refused', NO_SERVER)))
-        if (isReserved === true) return change({ type: 'reserve', name, wanted, copies }, session, deadlineMs, told)
-        return change({ type: 'create', name, ...(kind && { kind }), wanted, copies }, session, deadlineMs, told)
+        if (copies.length === 0) return callback(err(failure('config-change-refused', NO_SERVER)))
+        if (isReserved === true) return change({ type: 'reserve', name, wanted, copies }, session, deadlineMs, callback)
+        return change({ type: 'create', name, ...(kind && { kind }), wanted, copies }, session, deadlineMs, callback)
       })
     retryPlacement(attempt, done)
   }
 
   const spaceOf = (name: string): SpaceRecord | undefined => spaceNamed(home.spaces(), name)
   const readers = createShardMapAccess(home, users)
-  const list: Spaces['list'] = ({ serializable, parts }, by, deadlineMs, done) => {
+  const list: Spaces['list'] = ({ serializable, parts }, credentials, deadlineMs, done) => {
     const listed = (): Result<readonly SpaceView[]> => {
       const all = allSpaces(context)
       if (!parts) return ok(legacyViews(all, home.drained()))
-      const seen = all.filter(({ name }) => name !== OBJECT_METADATA_SPACE)
-      return ok(readers.withoutSecrets(seen, by))
+      const visible = all.filter(({ name }) => name !== OBJECT_METADATA_SPACE)
+      return ok(readers.withoutSecrets(visible, credentials))
     }
     if (serializable) return done(listed())
     return home.linearizable(limit(deadlineMs), (confirmed) => done(confirmed.ok ? listed() : confirmed))
   }
 
   return {
-    locate: (name, isHomeSilent = home.status().leader === undefined) => locate(context, copies, name, isHomeSilent),
+    locate: (name, isHomeLeaderless = home.status().leader === undefined) =>
+      locate(context, copies, name, isHomeLeaderless),
     othersWith: (name) =>
       served.holdersOf(name).flatMap((server) => (server === self ? [] : (directory.addressOf(server) ?? []))),
     recordOf: spaceOf,
     margins: () => spaceMargins(context),
     membersWith: (name) => (spaceOf(name)?.copies ?? []).map(serverOf),
-    membersWithAll: (name) => wholeIn(spaceOf(name)),
-    missingReplicas: (name) => lackingIn(spaceOf(name), rebalancer.expected()),
+    caughtUpMembers: (name) => caughtUpServersOf(spaceOf(name)),
+    missingReplicas: (name) => missingReplicasOf(spaceOf(name), rebalancer.expected()),
     expected: rebalancer.expected,
-    assured: () => assuredBy(home),
+    minServers: () => minServersOf(home),
     announcePorts: served.announcePorts,
     metrics: () => localMetrics(context, copies),
     vouchFor(user, name) {
       const space = spaceOf(name)
       if (space === undefined && name !== 'default') return undefined
-      const life = authGenerationOf(identity.current.cluster, space, home)
-      return issueToken(clocks.agreed, options.clusterKey, life, { name: user, passwordRevision: undefined })
+      const generation = authGenerationOf(identity.current.cluster, space, home)
+      return issueToken(clocks.agreed, options.clusterKey, generation, { name: user, passwordRevision: undefined })
     },
     portOf: (id, name) => served.portOf(memberId(id), name),
     refresh: (deadlineMs, done) => home.linearizable(limit(deadlineMs), done),
-    create(asked, session, deadlineMs, done) {
-      const refusal = refuseCreate(asked.name, asked.copies)
+    create(request, session, deadlineMs, done) {
+      const refusal = checkNewSpace(request.name, request.copies)
       if (refusal !== undefined) return done(refusal)
-      return needLevelFor(context, asked, deadlineMs, (allowed) =>
-        allowed.ok ? create(asked, session, deadlineMs, done) : done(allowed),
+      return needLevelFor(context, request, deadlineMs, (allowed) =>
+        allowed.ok ? create(request, session, deadlineMs, done) : done(allowed),
       )
     },
     createObjectMetadataSpace(deadlineMs, done) {
@@ -279,14 +284,16 @@ export function createSpaces(
       return member.levels.need('objects', deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
         const replicas =
-          Math.min(rebalancer.expected(), assuredBy(home)) >= METADATA_REPLICAS ? METADATA_REPLICAS : DEFAULT_REPLICAS
-        return create({ name: OBJECT_METADATA_SPACE, copies: replicas }, undefined, deadlineMs, (made) =>
+          Math.min(rebalancer.expected(), minServersOf(home)) >= METADATA_REPLICAS
+            ? METADATA_REPLICAS
+            : DEFAULT_REPLICAS
+        return create({ name: OBJECT_METADATA_SPACE, copies: replicas }, undefined, deadlineMs, (created) =>
           // Treat `space-exists` as success: another server may have created the object metadata space concurrently.
-          done(made.ok || made.error.code === 'space-exists' ? ok() : made),
+          done(created.ok || created.error.code === 'space-exists' ? ok() : created),
         )
       })
     },
-    planCopies: planningCopies(member, rebalancer),
+    planReplicas: createReplicaPlanner(member, rebalancer),
     servers: () => rebalancer.sites().map((site) => Object.assign({ address: directory.addressOf(site.server) }, site)),
     ...createServerTokens(member),
     delete(name, session, deadlineMs, done) {
@@ -295,12 +302,12 @@ export function createSpaces(
       if (!isSpaceName(name)) return done(err(unknownSpace(name, ['default', ...home.spaces().map(spaceNameOf)])))
       const remove = (): void => {
         // Propose the deletion even if the space is gone: this may be a retry, which the client's session deduplicates.
-        const number = home.spaces().find((one) => spaceNameOf(one) === name)?.number ?? groupId(0)
+        const number = home.spaces().find((space) => spaceNameOf(space) === name)?.number ?? groupId(0)
         change({ type: 'delete', name, number }, session, deadlineMs, done)
       }
       return member.levels.need('spaces', deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
-        return home.linearizable(limit(deadlineMs), (fresh) => (fresh.ok ? remove() : done(fresh)))
+        return home.linearizable(limit(deadlineMs), (barrier) => (barrier.ok ? remove() : done(barrier)))
       })
     },
     list,
@@ -308,7 +315,7 @@ export function createSpaces(
     numberedUsers: createNumberedUsers({ home, levels: member.levels, limit }),
     ...createSpacePermissions({ home, levels: member.levels, limit, change }),
     ...createSpaceZones({ home, served, levels: member.levels, limit, change }),
-    ...createShardSplits({ home, levels: member.levels, limit, change, drawCopyId: () => randomReplicaId(world) }),
+    ...createShardSplits({ home, levels: member.levels, limit, change, newReplicaId: () => randomReplicaId(world) }),
     ...createShardedSpaces({
       home,
       served,
@@ -318,9 +325,9 @@ export function createSpaces(
       limit,
       change,
       sites: rebalancer.sites,
-      drawCopyId: () => randomReplicaId(world),
+      newReplicaId: () => randomReplicaId(world),
       viewOf: (space) => viewOf(context, space),
-      refuseNew: refuseCreate,
+      checkNewSpace,
     }),
     ...createSpaceMoves({
       member,
@@ -338,21 +345,21 @@ function locate(
   { member, home, served, available }: SpacesContext,
   copies: Pick<ReplicaReconciler, 'get' | 'isDamaged'>,
   name: string,
-  isHomeSilent: boolean,
+  isHomeLeaderless: boolean,
 ): Location {
   const spaces = home.spaces()
   const space = spaceNamed(spaces, name)
   const requests = space === undefined ? undefined : copies.get(space.number)
   if (requests !== undefined) {
-    const part = shardAuthOf(home, space)
-    return { type: 'here', requests, ...(part && { part }) }
+    const shardAuth = shardAuthOf(home, space)
+    return { type: 'here', requests, ...(shardAuth && { part: shardAuth }) }
   }
   if (space === undefined && shardsOfSpace(spaces, name).length > 0) return { type: 'wide' }
-  const copy = space === undefined ? undefined : available.get(space.number)
-  if (copy !== undefined) return { type: 'available', copy }
+  const replica = space === undefined ? undefined : available.get(space.number)
+  if (replica !== undefined) return { type: 'available', copy: replica }
   const serving = served.holdersOf(name)
-  if (space === undefined && (!isHomeSilent || serving.length === 0)) {
-    const names = ['default', ...spaces.map(spaceNameOf), ...(isHomeSilent ? served.names : [])]
+  if (space === undefined && (!isHomeLeaderless || serving.length === 0)) {
+    const names = ['default', ...spaces.map(spaceNameOf), ...(isHomeLeaderless ? served.names : [])]
     return { type: 'unknown', names: Array.from(new Set(names)) }
   }
   const listed = space?.copies.map(({ server }) => server) ?? []
@@ -366,14 +373,14 @@ function locate(
 }
 
 export function unknownSpace(name: string, names: readonly string[]): ReturnType<typeof failure> {
-  const known = Array.from(new Set(names.map((one) => shardedSpaceNameOf(one) ?? one)))
-    .filter((one) => isSpaceName(one))
-    .map((one) => JSON.stringify(one))
+  const known = Array.from(new Set(names.map((candidate) => shardedSpaceNameOf(candidate) ?? candidate)))
+    .filter((candidate) => isSpaceName(candidate))
+    .map((candidate) => JSON.stringify(candidate))
     .join(', ')
   return failure('space-unknown', `there is no space ${JSON.stringify(name)}; this cluster has ${known}`)
 }
 
-function refuseCreate(name: string, copies: number): Result<never> | undefined {
+function checkNewSpace(name: string, copies: number): Result<never> | undefined {
   if (!isSpaceName(name)) {
     const rule = 'names have lower-case letters and digits, also "-" between them, and at most 63 characters'
     return err(failure('invalid-request', `${JSON.stringify(name)} is no name of a space: ${rule}`))
@@ -381,19 +388,21 @@ function refuseCreate(name: string, copies: number): Result<never> | undefined {
   return validateReplicationFactor(copies)
 }
 
-const planningCopies =
-  ({ world, settings }: SpacesContext['member'], { sites }: Pick<ReplicaRebalancer, 'sites'>): Spaces['planCopies'] =>
-  (spaces, ageMs, room) =>
+const createReplicaPlanner =
+  ({ world, settings }: SpacesContext['member'], { sites }: Pick<ReplicaRebalancer, 'sites'>): Spaces['planReplicas'] =>
+  (spaces, ageMs, capacity) =>
     planMoves(
       {
-        sites: sites().map((site) => Object.assign(site, { isFull: site.isFull || (room?.of(site.server) ?? 1) <= 0 })),
-        ...(room && { capacity: room }),
+        sites: sites().map((site) =>
+          Object.assign(site, { isFull: site.isFull || (capacity?.of(site.server) ?? 1) <= 0 }),
+        ),
+        ...(capacity && { capacity }),
         spaces,
         replaceAfterMs: settings.replaceAfterMs,
         ageMs,
         isLed: () => true,
         drawId: () => randomReplicaId(world),
-        mostMoves: MAX_MOVES,
+        maxMoves: MAX_MOVES,
         mayReturn: true,
       },
       spaces.length,
@@ -405,18 +414,23 @@ function localMetrics(
 ): readonly Metric[] {
   const { self } = member
   const local = spacesOn(home.spaces(), self)
-  const here = [{ name: 'default', number: HOME_GROUP }, ...local].flatMap(({ name, number }) => {
+  const strong = [{ name: 'default', number: HOME_GROUP }, ...local].flatMap(({ name, number }) => {
     const isServed = number === HOME_GROUP || copies.get(number) !== undefined
     const replica = isServed ? member.groups.get(number) : undefined
     return replica === undefined ? [] : [{ name, replica }]
   })
-  const figures = local.flatMap(({ name, number }) => {
-    const writes = available.figuresOf(number)?.writes
-    return writes === undefined ? [] : [{ name, writes, distances: available.distances(number) }]
+  const availableSpaces = local.flatMap(({ name, number }) => {
+    const writes = available.countersOf(number)?.writes
+    return writes === undefined ? [] : [{ name, writes, distances: available.replicaLags(number) }]
   })
   const damaged = local.filter(({ number }) => copies.isDamaged(number))
   const blocked = blockedMetrics({ damaged, stranded: strandedOn(home, self) })
   const objects = local.find(({ name }) => name === OBJECT_METADATA_SPACE)
-  const objectBytes = (objects && served.figuresOf(objects)?.sizeBytes) ?? 0
-  return [...spaceMetrics(here), ...availableMetrics(figures), ...blocked, ...objectMetadataMetrics(objectBytes)]
+  const objectBytes = (objects && served.statsOf(objects)?.sizeBytes) ?? 0
+  return [
+    ...spaceMetrics(strong),
+    ...availableMetrics(availableSpaces),
+    ...blocked,
+    ...objectMetadataMetrics(objectBytes),
+  ]
 }

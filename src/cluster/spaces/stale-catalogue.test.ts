@@ -114,19 +114,19 @@ test('an unlisted replica’s server is learned from its first message', () => {
     peers: () => [other, third],
   })
   assert.equal(addresses.serverOf(comes), undefined)
-  assert.deepEqual(addresses.others(), [other, third])
+  assert.deepEqual(addresses.candidateServers(), [other, third])
   assert.equal(addresses.accepts(other, comes), true)
-  assert.deepEqual([addresses.serverOf(comes), addresses.copyAt(other)], [other, comes])
+  assert.deepEqual([addresses.serverOf(comes), addresses.replicaAt(other)], [other, comes])
   assert.equal(addresses.accepts(third, there), false, 'the catalogue says that it is on another server')
   assert.equal(addresses.accepts(third, gone), false)
   // A message from the listed replica shows that the unlisted one was its predecessor.
   assert.equal(addresses.accepts(other, there), true)
-  assert.equal(addresses.copyAt(other), there)
+  assert.equal(addresses.replicaAt(other), there)
 
   assert.equal(addresses.accepts(third, comes), true)
   spaces = [placed(2, comes)]
-  assert.deepEqual([addresses.serverOf(comes), addresses.copyAt(third)], [other, undefined])
+  assert.deepEqual([addresses.serverOf(comes), addresses.replicaAt(third)], [other, undefined])
   spaces = []
   assert.equal(addresses.accepts(other, comes), false)
-  assert.deepEqual([addresses.serverOf(comes), addresses.others()], [undefined, []])
+  assert.deepEqual([addresses.serverOf(comes), addresses.candidateServers()], [undefined, []])
 })

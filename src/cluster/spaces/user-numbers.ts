@@ -39,19 +39,19 @@ export function createNumberedUsers({ home, levels, limit }: NumberedUsersContex
       return authorizeRoot(home.auth, user) === undefined ? 'root' : 'user'
     },
     number(user, deadlineMs, done) {
-      const tell = (): void => {
+      const respond = (): void => {
         const number = home.userNumbers.of(user)
         if (number !== undefined) done(ok(number))
         else done(err(failure('invalid-request', `there is no user ${JSON.stringify(user)}`)))
       }
-      home.linearizable(limit(deadlineMs), (fresh) => {
-        if (!fresh.ok) return done(fresh)
-        if (home.userNumbers.of(user) !== undefined || home.auth.user(user) === undefined) return tell()
+      home.linearizable(limit(deadlineMs), (barrier) => {
+        if (!barrier.ok) return done(barrier)
+        if (home.userNumbers.of(user) !== undefined || home.auth.user(user) === undefined) return respond()
         return levels.need('grants', deadlineMs, (allowed) => {
           if (!allowed.ok) return done(allowed)
           const bytes = encodeSpaceChange({ type: 'numberUser', user })
           const request = { kind: 'space', bytes, session: undefined, deadlineMs: limit(deadlineMs) } as const
-          return home.propose(request, (made) => (made.ok ? tell() : done(made)))
+          return home.propose(request, (numbered) => (numbered.ok ? respond() : done(numbered)))
         })
       })
     },

@@ -31,10 +31,10 @@ export function viewOf(context: SpacesContext, space: SpaceRecord): SpaceView {
     leader: served.leaderOf({ number, name }) ?? 0n,
     isAvailable: kind === 'available',
     dataServers: [],
-    ...figuresIn(served.figuresOf({ number, name })),
+    ...viewStatsOf(served.statsOf({ number, name })),
     leadZone,
     partOf: part === undefined ? '' : (shardedSpaceNameOf(name) ?? ''),
-    ...keysIn(context, part),
+    ...shardBoundsOf(context, part),
     cutFrom: parentShardOf(context, part),
     cutWhy: splitReasonOf(context, space),
     copies: [
@@ -42,28 +42,28 @@ export function viewOf(context: SpacesContext, space: SpaceRecord): SpaceView {
         state === 'stays' ? replicaViewOn(context, server) : replicaViewOn(context, server, state, reason),
       ),
       ...(name === OBJECT_METADATA_SPACE
-        ? serversWithFilesAlone(context, space).map((server) => replicaViewOn(context, server))
+        ? serversWithOnlyBlobs(context, space).map((server) => replicaViewOn(context, server))
         : []),
     ],
   }
 }
 
-function keysIn({ home }: SpacesContext, part: SpaceRecord['part']): Pick<SpaceView, 'partStart' | 'partEnd'> {
-  if (part === undefined) return { partStart: EMPTY, partEnd: EMPTY }
-  const { start, end } = keysOfShard(home.spaces(), part)
+function shardBoundsOf({ home }: SpacesContext, shard: SpaceRecord['part']): Pick<SpaceView, 'partStart' | 'partEnd'> {
+  if (shard === undefined) return { partStart: EMPTY, partEnd: EMPTY }
+  const { start, end } = keysOfShard(home.spaces(), shard)
   return { partStart: start, partEnd: end }
 }
 
 /** The parent shard's name during a split, otherwise ''. */
-function parentShardOf({ home }: SpacesContext, part: SpaceRecord['part']): string {
-  if (part?.cutFrom === undefined || part.cutFrom.isOpen) return ''
-  const { parent } = part.cutFrom
+function parentShardOf({ home }: SpacesContext, shard: SpaceRecord['part']): string {
+  if (shard?.cutFrom === undefined || shard.cutFrom.isOpen) return ''
+  const { parent } = shard.cutFrom
   return spaceNumbered(home.spaces(), parent)?.name ?? ''
 }
 
 /** The reason for a shard's ongoing split, or why a large shard cannot split. */
 function splitReasonOf({ served }: SpacesContext, { number, part, copies: [first] }: SpaceRecord): SpaceView['cutWhy'] {
-  if (part !== undefined && served.hasFullFolder(number)) return 'folder-full'
+  if (part !== undefined && served.hasFullPartitionKey(number)) return 'folder-full'
   if (part?.cutFrom === undefined || part.cutFrom.isOpen) return ''
   return first !== undefined && AUTO_SPLIT_REASONS.has(first.reason) ? first.reason : 'asked'
 }
@@ -77,7 +77,7 @@ export function movedTo(context: SpacesContext, space: string, handoff: Handoff)
   const record = spaceNumbered(home.spaces(), child)
   if (record !== undefined) return { part: viewOf(context, record), revision }
   const name = shardNameOf(space, child)
-  const part: SpaceView = {
+  const shard: SpaceView = {
     ...defaultSpace(context),
     name,
     partOf: space,
@@ -87,15 +87,15 @@ export function movedTo(context: SpacesContext, space: string, handoff: Handoff)
     partEnd: end,
     copies: served.holdersOf(name).map((server) => replicaViewOn(context, server)),
   }
-  return { part, revision }
+  return { part: shard, revision }
 }
 
 /** Servers that store blobs but have no replica of the object metadata space. */
-function serversWithFilesAlone({ member }: SpacesContext, { copies }: SpaceRecord): readonly MemberId[] {
+function serversWithOnlyBlobs({ member }: SpacesContext, { copies }: SpaceRecord): readonly MemberId[] {
   return member.directory
     .list()
     .map(({ id }) => memberId(id))
-    .filter((id) => copies.every(({ server }) => server !== id) && member.listener().hasFiles(id))
+    .filter((id) => copies.every(({ server }) => server !== id) && member.listener().hasBlobs(id))
 }
 
 function defaultSpace(context: SpacesContext): SpaceView {
@@ -114,7 +114,7 @@ function defaultSpace(context: SpacesContext): SpaceView {
     partEnd: EMPTY,
     cutFrom: '',
     cutWhy: '',
-    ...homeFigures(context),
+    ...homeStats(context),
     copies: members.map(({ id }) => replicaViewOn(context, memberId(id))),
   }
 }
@@ -131,18 +131,18 @@ function replicaViewOn({ member, served }: SpacesContext, server: MemberId, stat
   }
 }
 
-type ViewFigures = Pick<SpaceView, 'sizeBytes' | 'writesAndOne'>
+type ViewStats = Pick<SpaceView, 'sizeBytes' | 'writesAndOne'>
 
-function homeFigures({ home, served, member }: SpacesContext): ViewFigures {
+function homeStats({ home, served, member }: SpacesContext): ViewStats {
   const { leader } = home.status()
-  if (home.spaces().length > 0) return figuresIn(leader && served.homeFiguresOf(leader))
+  if (home.spaces().length > 0) return viewStatsOf(leader && served.homeStatsOf(leader))
   // If `default` is the only space, its size is not measured separately: report the database size.
   return { sizeBytes: member.storage.engine.sizeBytes(), writesAndOne: 0 }
 }
 
-function figuresIn(figures: SpaceStats | undefined): ViewFigures {
+function viewStatsOf(stats: SpaceStats | undefined): ViewStats {
   return {
-    sizeBytes: figures?.sizeBytes ?? 0,
-    writesAndOne: figures === undefined ? 0 : figures.writesPerMinute + 1,
+    sizeBytes: stats?.sizeBytes ?? 0,
+    writesAndOne: stats === undefined ? 0 : stats.writesPerMinute + 1,
   }
 }

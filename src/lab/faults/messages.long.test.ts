@@ -35,12 +35,12 @@ function heardOf100(effect: MessageEffect): { readonly heard: readonly number[];
       {
         onFrame: (_from, _lane, bytes) => onFrame(bytes),
         onInstance: (_peer, _instance, done) => done(true),
-        onStranger: () => false,
+        onUnknownPeer: () => false,
         onUp() {},
         onDown() {},
         onDrain() {},
         onRemoved() {},
-        onChanged() {},
+        onInstanceChanged() {},
         onRefused() {},
       },
     )

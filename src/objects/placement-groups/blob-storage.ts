@@ -32,7 +32,7 @@ const METADATA_UNAVAILABLE = err(failure('no-leader', 'object metadata (.files) 
 const TIMEOUT_MS = 10_000
 
 export type BlobStorageContext = MetadataSpaceContext &
-  Pick<PeersContext, 'lineTo'> &
+  Pick<PeersContext, 'borrow'> &
   Pick<GroupScanContext, 'pageRecords'> &
   Pick<FenceContext, 'closings' | 'refresh'> &
   Pick<RebalancerContext, 'leads' | 'plan' | 'confirmMembers'> & {
@@ -60,9 +60,9 @@ export type BlobStorage = {
   readonly inspect: InspectBlobs
   readonly metrics: () => BlobMetrics
   /** Whether the cached placement map puts any blob replica on the given server. */
-  readonly hasFiles: (server: MemberId) => boolean
+  readonly hasBlobs: (server: MemberId) => boolean
   /** Whether the given server may hold blob replicas. True until a fresh read of the placement map finds none. */
-  readonly mayHaveFiles: (server: MemberId) => boolean
+  readonly mayHaveBlobs: (server: MemberId) => boolean
   readonly onClosing: () => void
   /** Starts reconciling the local disk with the blob records now, if the object metadata space exists. */
   readonly look: () => void
@@ -173,8 +173,8 @@ export function createBlobStorage(options: BlobStorageContext): BlobStorage {
     services: chunkServices({ ...context, open, localStats, onDamage, onMissing }),
     inspect: createInspection({ ...survey, world, metadata, expected: context.expected }),
     metrics: () => collectMetrics(map, reconciler, context),
-    hasFiles: map.isOn,
-    mayHaveFiles: map.mayBeOn,
+    hasBlobs: map.isOn,
+    mayHaveBlobs: map.mayBeOn,
     onClosing: emptiedTask.wake,
     look: opening.wake,
     close() {

@@ -15,7 +15,7 @@ test('a read during shutdown fails without crashing the server', () => {
   const peers = createPeers({
     world,
     token: () => '',
-    lineTo: () => ({ connection, release: () => void released++ }),
+    borrow: () => ({ connection, release: () => void released++ }),
   })
   const codes: (string | undefined)[] = []
   const reading = peers.read('S2:2379', { group: 1, id: '0'.repeat(32) }, 0, 10)
@@ -41,8 +41,8 @@ test('a peer’s write result is handled once, and releases its connection once'
         return () => undefined
       },
     }
-    const lineTo = () => ({ connection, release: () => void heard.push('released') })
-    const peers = createPeers({ world, token: () => '', lineTo } as unknown as Parameters<typeof createPeers>[0])
+    const borrow = () => ({ connection, release: () => void heard.push('released') })
+    const peers = createPeers({ world, token: () => '', borrow } as unknown as Parameters<typeof createPeers>[0])
     const events = { onRoom() {}, onFailure: () => void heard.push('failed') }
     const writer = peers.write('S2:2379', { group: 1, id: '0'.repeat(32) }, events)
     writer.write(Uint8Array.of(1, 2, 3))

@@ -30,14 +30,14 @@ export type PeersContext = {
   readonly world: World
   readonly token: () => string
   /** Borrows a connection to a peer for one RPC. `release` must be called when the RPC ends. */
-  readonly lineTo: (server: Address) => { readonly connection: ServerConnection; readonly release: () => void }
+  readonly borrow: (server: Address) => { readonly connection: ServerConnection; readonly release: () => void }
 }
 
-export function createPeers({ world, token, lineTo }: PeersContext): Peers {
+export function createPeers({ world, token, borrow }: PeersContext): Peers {
   const metadata = (): ReadonlyMap<string, string> => new Map([['token', token()]])
   return {
     write(server, blob, { onRoom, onFailure }) {
-      const { connection, release } = lineTo(server)
+      const { connection, release } = borrow(server)
       let stream: OpenStream | undefined
       /** Blob data buffered until the gRPC stream to the peer opens. */
       let buffered: Uint8Array[] = []
@@ -114,7 +114,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
       return {
         next(done) {
           if (at >= to) return world.endOfTurn(() => done(ok(EMPTY)))
-          const { connection, release } = lineTo(server)
+          const { connection, release } = borrow(server)
           /** Marks the read RPC as finished and releases its connection. Returns false if it had already finished. */
           const isFirst = (): boolean => {
             if (settle !== abandonIfFirst) return false
@@ -151,7 +151,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
 
     tallies(server, untilMs, done) {
       const requestRange = (isFirst: boolean): void => {
-        const { connection, release } = lineTo(server)
+        const { connection, release } = borrow(server)
         const request = { path: BLOB_PATHS.tallies, metadata, message: EMPTY, deadlineMs: untilMs }
         connection.call(request, ({ message, outcome }) => {
           release()

@@ -39,7 +39,7 @@ const planFor = (sites: readonly PlacementServer[], groups: readonly PlacementGr
     copies,
     founders: [],
   }))
-  const rules = { ageMs: () => 0, replaceAfterMs: 60_000, isLed: () => true, mostMoves: 64, mayReturn: true }
+  const rules = { ageMs: () => 0, replaceAfterMs: 60_000, isLed: () => true, maxMoves: 64, mayReturn: true }
   return planMoves({ sites, spaces, drawId, ...rules }, groups.length)
 }
 const whole = (...servers: readonly MemberId[]): PlacementGroupRecord => ({

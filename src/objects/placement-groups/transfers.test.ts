@@ -100,8 +100,8 @@ function begin(read: (from: number) => Result<Uint8Array> = () => assert.fail(),
       return () => open.calls--
     },
   }
-  const lineTo = () => (open.lines++, { connection, release: () => void open.lines-- })
-  const peers = createPeers({ world, token: () => 'secret', lineTo } as unknown as PeersContext)
+  const borrow = () => (open.lines++, { connection, release: () => void open.lines-- })
+  const peers = createPeers({ world, token: () => 'secret', borrow } as unknown as PeersContext)
   const heard: string[] = []
   const events: BlobEvents = { onRoom: () => heard.push('room'), onFailure: ({ code }) => heard.push(code) }
   return { around, disk, open, peers, heard, events }

@@ -57,7 +57,7 @@ export async function openAgent(context: AgentContext): Promise<Agent> {
   const writer = createCarrierWriter(context, outbox)
   const loops = createLoops(world)
 
-  const receive = async ({ report, payload }: Bundle): Promise<void> => {
+  const onBundle = async ({ report, payload }: Bundle): Promise<void> => {
     if (payload !== undefined) {
       await inbox.add(payload)
       writer.acknowledge()
@@ -67,10 +67,10 @@ export async function openAgent(context: AgentContext): Promise<Agent> {
   }
   const received = async (): Promise<Pick<BundleReport, 'have' | 'held'>> => ({
     have: await vectorToReport(context, replica, outbox),
-    held: inbox.held(),
+    held: inbox.waitingRanges(),
   })
   const steps: readonly (() => Promise<void>)[] = [
-    () => reader.read(receive),
+    () => reader.read(onBundle),
     () => inbox.importReady(isPeerDrained),
     () => boundSpool(context, outbox),
     () => outbox.catchUp(),
@@ -78,26 +78,26 @@ export async function openAgent(context: AgentContext): Promise<Agent> {
     () => writer.write(received),
   ]
   const visit: Agent['visit'] = async () => {
-    const thrown: unknown[] = []
+    const stepErrors: unknown[] = []
     isPeerDrained = false
     for (const step of steps)
-      if (!loops.isClosed()) await step().catch((error: unknown) => thrown.push(expected(error)))
-    if (loops.isClosed()) return thrown
-    const messages = Array.from(new Set(thrown.map(messageOf)))
+      if (!loops.isClosed()) await step().catch((error: unknown) => stepErrors.push(rethrowIfBug(error)))
+    if (loops.isClosed()) return stepErrors
+    const messages = Array.from(new Set(stepErrors.map(messageOf)))
     for (const line of messages) if (!errors.includes(line)) log(line)
     errors = messages
-    return thrown
+    return stepErrors
   }
 
   return {
     visit,
     async run(afterVisit) {
       // The next visit reports why following the log fails.
-      const follow = loops.every(tuningOf(context).pollMs, () => outbox.catchUp().catch(expected))
+      const follow = loops.every(tuningOf(context).pollMs, () => outbox.catchUp().catch(rethrowIfBug))
       let fatal: unknown
       const visits = loops.every(everyMs, async () => {
         fatal = (await visit()).find((error) => context.isFatal?.(error) === true)
-        await afterVisit().catch(expected)
+        await afterVisit().catch(rethrowIfBug)
         if (fatal !== undefined) loops.close()
       })
       await Promise.all([follow, visits])
@@ -132,7 +132,7 @@ export async function openAgent(context: AgentContext): Promise<Agent> {
 }
 
 /** Returns an error of the cluster, the carrier or the file system, and rethrows a bug. */
-function expected(error: unknown): unknown {
+function rethrowIfBug(error: unknown): unknown {
   if (error instanceof SkeinError || (error instanceof Error && 'syscall' in error)) return error
   throw error
 }
@@ -150,7 +150,7 @@ async function vectorToReport(
     return awaitVector(context, stream, ledger.reported, tuningOf(context).timeoutMs)
   })
   ledger.reported = await read.catch((error: unknown) => {
-    expected(error)
+    rethrowIfBug(error)
     return ledger.reported
   })
   return ledger.reported

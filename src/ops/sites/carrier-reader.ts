@@ -14,7 +14,7 @@ export type Refusal = { readonly name: string; readonly why: string }
 
 export interface CarrierReader {
   /** Passes each new bundle to `take`, which must store it durably. The latest comes first, for its report. */
-  read(consume: (bundle: Bundle) => Promise<void>): Promise<void>
+  read(onBundle: (bundle: Bundle) => Promise<void>): Promise<void>
   /** The refused files that are still at the carrier. */
   refused(): readonly Refusal[]
 }
@@ -26,7 +26,7 @@ const isBundle = ({ name }: Stored): boolean => name.endsWith(SUFFIX) && !name.i
 
 export function createCarrierReader(
   context: AgentContext,
-  onRefused: (name: string, reason: string) => void,
+  onRefused: (name: string, why: string) => void,
 ): CarrierReader {
   const { world, carrier, incoming, isQueue } = context
   const visited = new Map<string, Visited>()
@@ -36,30 +36,29 @@ export function createCarrierReader(
     return previous.why !== undefined && world.clock.monotonicMs() - previous.atMs >= REREAD_MS
   }
   return {
-    async read(consume) {
+    async read(onBundle) {
       const files = (await carrier.list(`${incoming}/`)).filter(isBundle)
       const names = new Set(files.map(({ name }) => name))
       for (const name of visited.keys()) if (!names.has(name)) visited.delete(name)
-      const newFiles = files.filter(isNew).sort((a, b) => (a.name < b.name ? -1 : 1))
-      for (const file of [...newFiles.splice(-1), ...newFiles]) {
+      const unread = files.filter(isNew).sort((a, b) => (a.name < b.name ? -1 : 1))
+      for (const file of [...unread.splice(-1), ...unread]) {
         const { name, sizeBytes } = file
         const bundle = await fetchBundle(context, file)
         if (bundle === undefined) continue
-        const reason = bundle.ok ? undefined : bundle.error.message
-        if (bundle.ok) await consume(bundle.value)
-        else if (reason !== visited.get(name)?.why) onRefused(name, bundle.error.message)
+        const why = bundle.ok ? undefined : bundle.error.message
+        if (bundle.ok) await onBundle(bundle.value)
+        else if (why !== visited.get(name)?.why) onRefused(name, bundle.error.message)
         if (bundle.ok && isQueue) await carrier.delete(name)
-        else visited.set(name, { sizeBytes, atMs: world.clock.monotonicMs(), why: reason })
+        else visited.set(name, { sizeBytes, atMs: world.clock.monotonicMs(), why })
       }
     },
-    refused: () =>
-      Array.from(visited).flatMap(([name, { why: reason }]) => (reason === undefined ? [] : { name, why: reason })),
+    refused: () => Array.from(visited).flatMap(([name, { why }]) => (why === undefined ? [] : { name, why })),
   }
 }
 
-const refusal = (reason: string): Result<never> => err(failure('invalid-request', reason))
+const refusal = (why: string): Result<never> => err(failure('invalid-request', why))
 /** Errors that concern one file, and must not keep the agent from the others. */
-const FILE_ERROR_CODES: ReadonlySet<string> = new Set(['backup-damaged', 'permission-denied', 'request-too-large'])
+const SINGLE_FILE_ERRORS: ReadonlySet<string> = new Set(['backup-damaged', 'permission-denied', 'request-too-large'])
 
 /** Undefined if the file has vanished since it was listed. */
 async function fetchBundle(
@@ -73,7 +72,7 @@ async function fetchBundle(
   try {
     file = await carrier.get(name)
   } catch (error) {
-    if (error instanceof SkeinError && FILE_ERROR_CODES.has(error.code)) return refusal(error.message)
+    if (error instanceof SkeinError && SINGLE_FILE_ERRORS.has(error.code)) return refusal(error.message)
     throw error
   }
   if (file === undefined) return undefined
@@ -83,8 +82,8 @@ async function fetchBundle(
   const { report, payload } = bundle.value
   if (!covers(report.have, vectorOf(marker))) return refusal('its sender lacks the marker of this link')
   if ([...report.have.values()].some((number) => number >= 2 ** 48)) return refusal('a sequence number is too large')
-  const reason = payload && whyInconsistent(payload)
-  return reason === undefined ? ok(bundle.value) : refusal(reason)
+  const why = payload && whyInconsistent(payload)
+  return why === undefined ? ok(bundle.value) : refusal(why)
 }
 
 const areEqual = (a: VersionVector, b: VersionVector): boolean => covers(a, b) && covers(b, a)

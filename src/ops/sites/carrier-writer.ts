@@ -61,13 +61,13 @@ export function createCarrierWriter(context: AgentContext, outbox: Outbox): Carr
   }
 
   /** Deletes this agent's files that are acknowledged or superseded. */
-  const deleteObsolete = async (ownFiles: readonly string[], { isRivals }: WriterIdentity): Promise<void> => {
+  const deleteObsolete = async (ownFiles: readonly string[], { isFromRival }: WriterIdentity): Promise<void> => {
     const current = new Set([heartbeatFile, ...outbox.bundles().map(fileOf)])
     const others = ownFiles.filter((name) => !current.has(name))
     for (const name of others) {
-      if (!isRivals(name)) await carrier.delete(pathOf(name))
+      if (!isFromRival(name)) await carrier.delete(pathOf(name))
     }
-    if (others.some(isRivals))
+    if (others.some(isFromRival))
       refuse(
         'contended',
         `another agent writes to ${outgoing} under the same site name (--as), and its files are left alone`,

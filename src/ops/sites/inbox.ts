@@ -17,7 +17,7 @@ export interface Inbox {
    */
   importReady(isDrained: boolean): Promise<void>
   /** The waiting bundles, which the other site need not resend. */
-  held(): readonly HeldRange[]
+  waitingRanges(): readonly HeldRange[]
   size(): number
 }
 
@@ -44,11 +44,11 @@ export async function openInbox(
     for (const piece of pieces) yield await messageOf(piece)
   }
   /** The bundles being imported, which are to blame if the replica rejects the import. */
-  let current: readonly Header[] = []
+  let inProgress: readonly Header[] = []
   const importing = async (headers: readonly Header[], imported: Promise<VersionVector>): Promise<VersionVector> => {
-    current = headers
+    inProgress = headers
     const vector = await imported
-    current = []
+    inProgress = []
     await drop(headers)
     return vector
   }
@@ -76,19 +76,19 @@ export async function openInbox(
     },
     async importReady(isDrained) {
       while (waiting.size > 0) {
-        current = []
+        inProgress = []
         try {
           await replica.use(importAll)
           return isDrained ? await drop(inOrder()) : undefined
         } catch (error) {
-          const [first] = current
+          const [first] = inProgress
           if (first === undefined || !(error instanceof SkeinError) || error.code !== 'invalid-request') throw error
           onRefused(`bundle ${nameOf(first.id)}`, `the replica rejects it: ${error.message}`)
-          await drop(current)
+          await drop(inProgress)
         }
       }
     },
-    held() {
+    waitingRanges() {
       const ranges: HeldRange[] = []
       const latest = new Map<bigint, { incarnation: bigint; number: number; last: number }>()
       for (const { id } of inOrder()) {

@@ -47,9 +47,10 @@ export function streamOn(exchange: Exchange, timeoutMs: number): ReplicaStream {
     importDelta: request,
     async importSnapshot(messages) {
       let sent = 0
-      let taken = 0
+      let acknowledged = 0
       for await (const message of messages) {
-        while (sent - taken >= EXCHANGE_WINDOW) ({ taken } = await expect(['more'], MERGE_TIMEOUTS * timeoutMs))
+        while (sent - acknowledged >= EXCHANGE_WINDOW)
+          ({ taken: acknowledged } = await expect(['more'], MERGE_TIMEOUTS * timeoutMs))
         exchange.send(message)
         sent++
       }
@@ -67,10 +68,10 @@ export async function awaitVector(
   context: Pick<AgentContext, 'world' | 'tuning'>,
   stream: ReplicaStream,
   wanted: VersionVector,
-  forMs: number,
+  timeoutMs: number,
 ): Promise<VersionVector> {
   const { clock } = context.world
-  const untilMs = clock.monotonicMs() + forMs
+  const untilMs = clock.monotonicMs() + timeoutMs
   for (;;) {
     const vector = await stream.vector()
     if (covers(vector, wanted) || clock.monotonicMs() >= untilMs) return vector

@@ -15,11 +15,11 @@ export type WriterIdentity = {
   /** The highest tick that was used before this process started. */
   readonly startTick: number
   /** Whether a file with an authentic name is another agent's. */
-  readonly isRivals: (name: string) => boolean
+  readonly isFromRival: (name: string) => boolean
 }
 
 /** `inheritedTick` is the highest tick that was used before the directory got its id. */
-type Stored = { readonly directoryId: number; readonly inheritedTick: number }
+type StoredIdentity = { readonly directoryId: number; readonly inheritedTick: number }
 
 const FILE = 'writer'
 const directoryOf = (incarnation: bigint): number => Number(incarnation >> 32n)
@@ -30,23 +30,23 @@ export async function openWriterIdentity(
   ledgerTick: number,
   names: readonly string[],
 ): Promise<WriterIdentity> {
-  const drawn = drawId(context.world)
+  const randomId = drawId(context.world)
   const startTick = names.reduce((highest, name) => Math.max(highest, tickOf(name)), ledgerTick)
   const saved = await readChecked(context, FILE)
-  const stored: Stored =
+  const stored: StoredIdentity =
     saved === undefined
-      ? { directoryId: directoryOf(drawn), inheritedTick: startTick }
-      : (JSON.parse(text(saved)) as Stored)
+      ? { directoryId: directoryOf(randomId), inheritedTick: startTick }
+      : (JSON.parse(text(saved)) as StoredIdentity)
   if (saved === undefined) {
     if (startTick > ledgerTick)
       context.log('replacing the files that another --dir wrote under this site name: its agent must not run any more')
     await writeChecked(context, FILE, utf8(JSON.stringify(stored)))
   }
-  const incarnation = (BigInt(stored.directoryId) << 32n) | BigInt.asUintN(32, drawn)
+  const incarnation = (BigInt(stored.directoryId) << 32n) | BigInt.asUintN(32, randomId)
   return {
     incarnation,
     startTick,
-    isRivals(name) {
+    isFromRival(name) {
       const writer = incarnationOf(name)
       if (directoryOf(writer) !== stored.directoryId) return tickOf(name) > stored.inheritedTick
       // A copy of this directory has its id, and shows only by writing while this agent runs.

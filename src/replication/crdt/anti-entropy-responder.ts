@@ -27,13 +27,13 @@ const RETRY_MS = 1_000
 
 export interface SyncResponder {
   /** Handles a sync request: responds as soon as there are changes that the peer's version vector lacks. */
-  onAsk(from: MemberId, vector: VersionVector): void
+  onSyncRequest(from: MemberId, vector: VersionVector): void
   /** Advances the version vector of a peer's pending sync request. */
-  onNews(from: MemberId, vector: VersionVector): void
+  onPeerVector(from: MemberId, vector: VersionVector): void
   /** Replicates new changes: local writes at once, other replicas' after the relay delay. */
-  stored(hasOwn: boolean): void
+  onStored(hasOwn: boolean): void
   /** Relays the changes gained in a full-state merge to other peers, after `RELAY_AFTER_FULL_SYNC_MS`. */
-  adopted(): void
+  onFullSyncMerged(): void
   onDown(peer: MemberId): void
   onDrain(peer: MemberId): void
   /** Drops a deleted replica, so that it no longer holds back log compaction. */
@@ -42,7 +42,7 @@ export interface SyncResponder {
 
 export function createSyncResponder(
   state: CrdtState,
-  comparisons: FullSyncSender,
+  fullSyncSender: FullSyncSender,
   roundTrips: RoundTrips,
 ): SyncResponder {
   const { options, environment } = state
@@ -59,54 +59,54 @@ export function createSyncResponder(
     const reached = state.vector
     scheduleOnce(state, 'relay', delayMs, () => {
       relayable = reached
-      answerAll()
+      respondToAll()
       if (!covers(relayable, state.vector)) relay()
     })
   }
 
-  const answerAll = (): void => {
-    for (const peer of Array.from(waiting.keys())) answer(peer)
+  const respondToAll = (): void => {
+    for (const peer of Array.from(waiting.keys())) respond(peer)
   }
 
-  const answer = (peer: MemberId): void => {
-    const theirs = waiting.get(peer)
-    if (theirs === undefined || reading.has(peer)) return
-    const lacksOwn = (state.vector.get(state.run) ?? 0) > (theirs.get(state.run) ?? 0)
-    if (!lacksOwn && covers(theirs, relayable)) return
-    const isCompacted = !covers(theirs, state.floor.vector)
+  const respond = (peer: MemberId): void => {
+    const peerVector = waiting.get(peer)
+    if (peerVector === undefined || reading.has(peer)) return
+    const lacksOwn = (state.vector.get(state.run) ?? 0) > (peerVector.get(state.run) ?? 0)
+    if (!lacksOwn && covers(peerVector, relayable)) return
+    const isCompacted = !covers(peerVector, state.floor.vector)
     // A replica sends its own new writes directly. Send the full state only if the peer still lacks them after the
     // relay delay.
-    if (isCompacted && covers(theirs, relayable)) return
+    if (isCompacted && covers(peerVector, relayable)) return
     if (isCompacted) return startFullSync(peer)
-    const start = state.marks.findLast(({ vector }) => covers(theirs, vector)) ?? state.floor
+    const start = state.marks.findLast(({ vector }) => covers(peerVector, vector)) ?? state.floor
     reading.add(peer)
-    return readFrom(peer, logIndex(start.index + 1), theirs)
+    return readFrom(peer, logIndex(start.index + 1), peerVector)
   }
 
   const startFullSync = (peer: MemberId): void => {
-    if (comparisons.start(peer)) waiting.delete(peer)
-    else scheduleOnce(state, 'answer again', RETRY_MS, answerAll)
+    if (fullSyncSender.start(peer)) waiting.delete(peer)
+    else scheduleOnce(state, 'answer again', RETRY_MS, respondToAll)
   }
 
   /** `asked` is the version vector for which the start in the log was chosen. */
-  const readFrom = (peer: MemberId, from: LogIndex, asked: VersionVector): void => {
+  const readFrom = (peer: MemberId, from: LogIndex, requestedVector: VersionVector): void => {
     const last = engine.appliedIndex(options.group)
     if (from > last) return void reading.delete(peer)
     return log.read(options.group, from, last, RESPONSE_BYTES, (entries) => {
-      const theirs = waiting.get(peer)
-      if (state.isClosed || theirs === undefined) return void reading.delete(peer)
+      const peerVector = waiting.get(peer)
+      if (state.isClosed || peerVector === undefined) return void reading.delete(peer)
       if (!entries.ok) {
         reading.delete(peer)
         return startFullSync(peer)
       }
       // During the read, the peer may have asked for less, or a full-state merge may have added changes that are not in
       // the log. These entries could then arrive before the changes that they follow.
-      if (!covers(theirs, asked) || !covers(theirs, state.floor.vector)) {
+      if (!covers(peerVector, requestedVector) || !covers(peerVector, state.floor.vector)) {
         reading.delete(peer)
-        return answer(peer)
+        return respond(peer)
       }
-      const changes = entries.value.flatMap(changesOf).filter(({ dot }) => !includes(theirs, dot))
-      if (changes.length === 0) return readFrom(peer, logIndex(from + entries.value.length), asked)
+      const changes = entries.value.flatMap(changesOf).filter(({ dot }) => !includes(peerVector, dot))
+      if (changes.length === 0) return readFrom(peer, logIndex(from + entries.value.length), requestedVector)
       reading.delete(peer)
       // If the send buffer is full, the peer's sync request stays pending and is answered on drain.
       if (send(peer, { type: 'changes', changes }) !== 'full') waiting.delete(peer)
@@ -115,37 +115,37 @@ export function createSyncResponder(
   }
 
   return {
-    onAsk(from, vector) {
+    onSyncRequest(from, vector) {
       waiting.set(from, vector)
-      const wasSending = comparisons.end(from)
+      const wasSending = fullSyncSender.end(from)
       // The sync request may have been sent before the cancelled full-state transfer arrived, so restart that transfer.
       if (wasSending && !covers(vector, relayable)) startFullSync(from)
-      else answer(from)
+      else respond(from)
     },
-    onNews(from, vector) {
+    onPeerVector(from, vector) {
       if (waiting.has(from)) waiting.set(from, vector)
     },
-    stored(hasOwn) {
-      if (hasOwn) answerAll()
+    onStored(hasOwn) {
+      if (hasOwn) respondToAll()
       relay()
     },
-    adopted() {
+    onFullSyncMerged() {
       state.timers.get('relay')?.cancel()
       state.timers.delete('relay')
       relay(Math.max(RELAY_AFTER_FULL_SYNC_MS, 6 * roundTrips.longestMs))
     },
     onDown(peer) {
       waiting.delete(peer)
-      comparisons.onDown(peer)
+      fullSyncSender.onDown(peer)
       // The disconnected peer's last writes may not have reached every replica, and its clients are failing over: relay
       // them now.
       relayable = state.vector
-      answerAll()
+      respondToAll()
     },
-    onDrain: answer,
+    onDrain: respond,
     forget(peer) {
       waiting.delete(peer)
-      comparisons.end(peer)
+      fullSyncSender.end(peer)
     },
   }
 }

@@ -84,7 +84,7 @@ test('remote changes are relayed after a delay, including later arrivals, and ne
 test('a replica asks the sender again once the deltas are durable, and updates other peers soon after', () => {
   const { say, run, got, copy, machine } = scriptedReplica(2, 1_000)
   say(1, changes(1, 2))
-  copy.askAgain()
+  copy.requestFromAll()
   assert.deepEqual([got(1, 'ask').length, got(2, 'ask').length], [0, 1])
   run(2)
   assert.deepEqual([got(1, 'ask'), got(2, 'ask')], [[{ type: 'ask', vector: upTo(2) }], []])
@@ -127,7 +127,7 @@ test('the version vector of a peer counts only while it is connected and listed'
   for (const act of forget) {
     const scene = scriptedReplica(2, 1_000)
     const { say, run, copy, idOf } = scene
-    const known = (): readonly boolean[] => [copy.hasAllOf(idOf(1)), copy.canGo([idOf(1), idOf(2)])]
+    const known = (): readonly boolean[] => [copy.hasAllOf(idOf(1)), copy.canBeDeleted([idOf(1), idOf(2)])]
     say(1, changes(1))
     assert.equal(copy.hasAllOf(idOf(1)), false)
     run(2)
@@ -144,7 +144,7 @@ test('a replica can be deleted once the remaining ones together have its writes'
   say(2, { type: 'changes', changes: [changeOf(1, 'other', 8n)] })
   run(2)
   assert.deepEqual(
-    [[1], [2], [1, 2]].map((places) => copy.canGo(places.map(idOf))),
+    [[1], [2], [1, 2]].map((places) => copy.canBeDeleted(places.map(idOf))),
     [false, false, true],
   )
 })

@@ -28,8 +28,8 @@ export interface AntiEntropy {
   /** Reconciles with the peer list: sends sync requests to new peers and drops removed ones. */
   updatePeers(): void
   /** Sends new sync requests after a full-state merge: at once on success, otherwise after a delay. */
-  onFullSyncEnd(isAdopted: boolean): void
-  onAsk(from: MemberId, vector: VersionVector): void
+  onFullSyncEnd(isMerged: boolean): void
+  onSyncRequest(from: MemberId, vector: VersionVector): void
   /** Records that the peer acknowledged our full-state transfer, so it will send a new sync request itself. */
   onMore(from: MemberId): void
   onChanges(from: MemberId, changes: readonly Change[]): void
@@ -40,7 +40,7 @@ export interface AntiEntropy {
   /**
    * Sends a sync request to every peer, including those that contacted this replica but are not in the catalogue yet.
    */
-  askAll(): void
+  requestFromAll(): void
   hasAllOf(peer: MemberId): boolean
   /** Whether the given peers together have every write that is durable on this replica. */
   isHeldBy(peers: readonly MemberId[]): boolean
@@ -49,135 +49,138 @@ export interface AntiEntropy {
 export type AntiEntropyContext = {
   readonly state: CrdtState
   readonly writes: Pick<Writes, 'add'>
-  readonly answers: SyncResponder
-  readonly comparisons: Pick<FullSyncSender, 'isUnheard'>
+  readonly responder: SyncResponder
+  readonly fullSyncSender: Pick<FullSyncSender, 'predatesTransfer'>
   readonly roundTrips: RoundTrips
   /** Whether a full-state transfer from this peer is being merged. */
-  readonly isAdopting: (from: MemberId) => boolean
+  readonly isMerging: (from: MemberId) => boolean
 }
 
 export function createAntiEntropy(context: AntiEntropyContext): AntiEntropy {
-  const { state, writes, answers, comparisons, roundTrips, isAdopting } = context
+  const { state, writes, responder, fullSyncSender, roundTrips, isMerging } = context
   const { world, peers, send } = state.environment
   /** Last reported version vector of each connected peer. */
-  const known = new Map<MemberId, VersionVector>()
-  const asked = new Set<MemberId>()
+  const peerVectors = new Map<MemberId, VersionVector>()
+  const requested = new Set<MemberId>()
   /** Peers whose sync request is deferred because they sent it before our full-state transfer reached them. */
   const deferred = new Set<MemberId>()
   /** Peers whose deltas are being written to the local log. */
-  const taking = new Set<MemberId>()
-  const gone = new Set<MemberId>()
+  const storing = new Set<MemberId>()
+  const removedPeers = new Set<MemberId>()
 
-  const ask = (peer: MemberId): void => {
+  const requestFrom = (peer: MemberId): void => {
     // A new sync request would restart the peer's response, so a long full-state transfer would never complete.
-    if (taking.has(peer) || isAdopting(peer)) return
+    if (storing.has(peer) || isMerging(peer)) return
     const outcome = send(peer, { type: 'ask', vector: state.vector })
     if (outcome === 'sent') {
-      asked.add(peer)
+      requested.add(peer)
       roundTrips.measure(peer)
     }
-    if (outcome === 'full') scheduleOnce(state, 'ask again', RETRY_MS, askAll)
+    if (outcome === 'full') scheduleOnce(state, 'ask again', RETRY_MS, requestFromAll)
   }
-  const askAll = (): void => {
+  const requestFromAll = (): void => {
     // A peer that sent a sync request may not be in the local catalogue yet.
-    for (const peer of new Set([...peers(), ...known.keys()])) ask(peer)
+    for (const peer of new Set([...peers(), ...peerVectors.keys()])) requestFrom(peer)
   }
   /** Drops replicas that were deleted before catching up, so that they do not hold back log compaction. */
-  const forgetGone = (): void => {
-    const now = new Set(peers())
-    for (const peer of gone) if (!now.has(peer)) answers.forget(peer)
-    gone.clear()
+  const forgetRemovedPeers = (): void => {
+    const currentPeers = new Set(peers())
+    for (const peer of removedPeers) if (!currentPeers.has(peer)) responder.forget(peer)
+    removedPeers.clear()
   }
   /** Retries the deferred sync requests of peers that still have not acknowledged our full-state transfer. */
   const retryDeferred = (): void => {
-    for (const peer of Array.from(deferred)) exchange.onAsk(peer, known.get(peer) ?? EMPTY_VECTOR)
+    for (const peer of Array.from(deferred)) antiEntropy.onSyncRequest(peer, peerVectors.get(peer) ?? EMPTY_VECTOR)
   }
 
-  const exchange: AntiEntropy = {
+  const antiEntropy: AntiEntropy = {
     updatePeers() {
-      const now = new Set(peers())
-      for (const peer of asked) {
-        if (now.has(peer)) continue
-        asked.delete(peer)
-        known.delete(peer)
-        gone.add(peer)
+      const currentPeers = new Set(peers())
+      for (const peer of requested) {
+        if (currentPeers.has(peer)) continue
+        requested.delete(peer)
+        peerVectors.delete(peer)
+        removedPeers.add(peer)
       }
-      if (gone.size > 0) scheduleOnce(state, 'forget', FORGET_MS, forgetGone)
-      for (const peer of now) {
-        if (asked.has(peer)) continue
+      if (removedPeers.size > 0) scheduleOnce(state, 'forget', FORGET_MS, forgetRemovedPeers)
+      for (const peer of currentPeers) {
+        if (requested.has(peer)) continue
         // The recorded version vector may belong to an earlier replica on the same server.
-        known.delete(peer)
-        ask(peer)
+        peerVectors.delete(peer)
+        requestFrom(peer)
       }
     },
-    onFullSyncEnd(isAdopted) {
-      if (!isAdopted) return scheduleOnce(state, 'ask again', RETRY_MS, askAll)
-      askAll()
-      return answers.adopted()
+    onFullSyncEnd(isMerged) {
+      if (!isMerged) return scheduleOnce(state, 'ask again', RETRY_MS, requestFromAll)
+      requestFromAll()
+      return responder.onFullSyncMerged()
     },
-    onAsk(from, vector) {
-      const before = known.get(from)
-      known.set(from, vector)
+    onSyncRequest(from, vector) {
+      const before = peerVectors.get(from)
+      peerVectors.set(from, vector)
       // A first or regressed version vector means that the peer is a fresh replica, unaware of earlier sync messages.
       const isNew = before === undefined || !covers(vector, before)
-      if (!isNew && comparisons.isUnheard(from, vector)) {
+      if (!isNew && fullSyncSender.predatesTransfer(from, vector)) {
         deferred.add(from)
         return scheduleOnce(state, 'look again', RETRY_MS, retryDeferred)
       }
       deferred.delete(from)
-      if (isNew) ask(from)
-      answers.onAsk(from, vector)
+      if (isNew) requestFrom(from)
+      responder.onSyncRequest(from, vector)
     },
     onMore: (from) => void deferred.delete(from),
     onChanges(from, changes) {
-      const theirs = union(known.get(from) ?? EMPTY_VECTOR, newestOf(changes))
-      known.set(from, theirs)
-      answers.onNews(from, theirs)
-      taking.add(from)
+      const peerVector = union(peerVectors.get(from) ?? EMPTY_VECTOR, newestOf(changes))
+      peerVectors.set(from, peerVector)
+      responder.onPeerVector(from, peerVector)
+      storing.add(from)
       let hasGap = false
       const sizeBytes = sizeOfChanges(changes)
       const make = (draft: Draft): readonly Change[] => {
-        const taken: Change[] = []
+        const accepted: Change[] = []
         for (const change of changes) {
           const outcome = draft.take(change)
           hasGap = outcome === 'gap'
           if (hasGap) break
-          if (outcome === 'new') taken.push(change)
+          if (outcome === 'new') accepted.push(change)
         }
-        return taken
+        return accepted
       }
       writes.add({
         sizeBytes,
         make,
         done({ ok }) {
-          taking.delete(from)
+          storing.delete(from)
           if (state.isClosed) return
           if (hasGap) world.diagnostics.log('error', 'copy-not-understood', { from, message: 'changes are missing' })
-          if (!ok || hasGap) return scheduleOnce(state, 'ask again', RETRY_MS, askAll)
-          ask(from)
-          return scheduleOnce(state, 'refresh', REFRESH_MS, askAll)
+          if (!ok || hasGap) return scheduleOnce(state, 'ask again', RETRY_MS, requestFromAll)
+          requestFrom(from)
+          return scheduleOnce(state, 'refresh', REFRESH_MS, requestFromAll)
         },
       })
     },
-    onUp: (peer) => (peers().includes(peer) ? ask(peer) : undefined),
+    onUp: (peer) => (peers().includes(peer) ? requestFrom(peer) : undefined),
     onDown(peer) {
-      known.delete(peer)
-      asked.delete(peer)
+      peerVectors.delete(peer)
+      requested.delete(peer)
       deferred.delete(peer)
-      answers.onDown(peer)
+      responder.onDown(peer)
     },
-    askAll,
+    requestFromAll,
     hasAllOf(peer) {
-      const theirs = known.get(peer)
-      return theirs !== undefined && covers(state.vector, theirs)
+      const peerVector = peerVectors.get(peer)
+      return peerVector !== undefined && covers(state.vector, peerVector)
     },
-    isKnownToAll: (vector) => peers().every((peer) => covers(known.get(peer) ?? EMPTY_VECTOR, vector)),
-    isHeldBy(some) {
-      const theirs = some.reduce((all, peer) => union(all, known.get(peer) ?? EMPTY_VECTOR), EMPTY_VECTOR)
-      return covers(theirs, state.vector)
+    isKnownToAll: (vector) => peers().every((peer) => covers(peerVectors.get(peer) ?? EMPTY_VECTOR, vector)),
+    isHeldBy(holders) {
+      const peerVector = holders.reduce(
+        (merged, peer) => union(merged, peerVectors.get(peer) ?? EMPTY_VECTOR),
+        EMPTY_VECTOR,
+      )
+      return covers(peerVector, state.vector)
     },
   }
-  return exchange
+  return antiEntropy
 }
 
 /** Returns the highest sequence number per actor. The sender of a change also has that actor's earlier writes. */

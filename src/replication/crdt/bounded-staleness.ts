@@ -19,7 +19,7 @@ export interface Freshness {
    * Calls back once this replica has every write that its peers had `ms` ago. Otherwise calls back with the peers that
    * prevent this, immediately if one is disconnected.
    */
-  within(ms: number, done: (late: readonly MemberId[]) => void): void
+  within(ms: number, done: (laggingPeers: readonly MemberId[]) => void): void
   /** Asks all connected peers for their version vectors, and calls back once caught up with them or after a second. */
   survey(done: () => void): void
   /**
@@ -28,117 +28,119 @@ export interface Freshness {
   lastMs(peer: MemberId): number | undefined
   onHave(from: MemberId, number: number, vector: VersionVector): void
   /** Rechecks the reads that wait for their staleness bound. Call after storing changes. */
-  stored(): void
+  onStored(): void
   onDown(peer: MemberId): void
   onDrain(): void
   close(): void
 }
 
-type Peer = {
+type PeerFreshness = {
   lastMs: number | undefined
   /** The unanswered request for this peer's version vector. */
-  asked: { readonly number: number; readonly atMs: number } | undefined
+  probe: { readonly number: number; readonly atMs: number } | undefined
   /** A version vector that the peer reported and this replica does not cover yet. */
-  owed: { readonly vector: VersionVector; readonly atMs: number } | undefined
+  uncovered: { readonly vector: VersionVector; readonly atMs: number } | undefined
 }
 
 /**
  * A read waiting for its staleness bound. `isPatient`: keep waiting for connected peers even if another is
  * disconnected.
  */
-type Waiting = {
-  readonly isPatient: boolean
+type WaitingRead = {
+  readonly waitsForConnected: boolean
   readonly sinceMs: number
-  readonly done: (late: readonly MemberId[]) => void
+  readonly done: (laggingPeers: readonly MemberId[]) => void
   readonly timer: Timer
 }
 
 export function createFreshness(state: CrdtState): Freshness {
   const { world, peers, send } = state.environment
-  const known = new Map<MemberId, Peer>()
-  const waiting = new Set<Waiting>()
-  let numbers = 0
+  const peerStates = new Map<MemberId, PeerFreshness>()
+  const waiting = new Set<WaitingRead>()
+  let lastProbeNumber = 0
 
-  const peerOf = (id: MemberId): Peer => {
-    if (!known.has(id)) deleteWhere(known, (other) => !peers().includes(other))
-    const peer = known.get(id) ?? { lastMs: undefined, asked: undefined, owed: undefined }
-    known.set(id, peer)
+  const peerOf = (id: MemberId): PeerFreshness => {
+    if (!peerStates.has(id)) deleteWhere(peerStates, (other) => !peers().includes(other))
+    const peer = peerStates.get(id) ?? { lastMs: undefined, probe: undefined, uncovered: undefined }
+    peerStates.set(id, peer)
     return peer
   }
-  const lateSince = (sinceMs: number): readonly MemberId[] =>
-    peers().filter((id) => (known.get(id)?.lastMs ?? Number.NEGATIVE_INFINITY) < sinceMs)
+  const laggingSince = (sinceMs: number): readonly MemberId[] =>
+    peers().filter((id) => (peerStates.get(id)?.lastMs ?? Number.NEGATIVE_INFINITY) < sinceMs)
 
   /** Asks a peer for its version vector; false if it is disconnected. With a full send buffer, retries on drain. */
-  const ask = (id: MemberId): boolean => {
+  const sendProbe = (id: MemberId): boolean => {
     const peer = peerOf(id)
     const atMs = world.clock.monotonicMs()
     // A peer drops its reply if its send buffer is full, so the version vector probe is repeated after a timeout.
-    const isAsked = peer.asked !== undefined && atMs < peer.asked.atMs + PROBE_TIMEOUT_MS
-    if (isAsked || peer.owed !== undefined) return true
-    const number = ++numbers
+    const isProbing = peer.probe !== undefined && atMs < peer.probe.atMs + PROBE_TIMEOUT_MS
+    if (isProbing || peer.uncovered !== undefined) return true
+    const number = ++lastProbeNumber
     const outcome = send(id, { type: 'what', number })
-    if (outcome === 'sent') peer.asked = { number, atMs }
+    if (outcome === 'sent') peer.probe = { number, atMs }
     return outcome !== 'down'
   }
 
-  const settle = (one: Waiting, late: readonly MemberId[]): void => {
-    if (!waiting.delete(one)) return
-    one.timer.cancel()
-    one.done(late)
+  const settle = (read: WaitingRead, laggingPeers: readonly MemberId[]): void => {
+    if (!waiting.delete(read)) return
+    read.timer.cancel()
+    read.done(laggingPeers)
   }
-  const look = (one: Waiting): void => {
-    const late = lateSince(one.sinceMs)
-    const silent = late.filter((id) => !ask(id))
-    const isOver = one.isPatient ? silent.length === late.length : late.length === 0 || silent.length > 0
-    if (isOver) settle(one, silent)
+  const checkRead = (read: WaitingRead): void => {
+    const laggingPeers = laggingSince(read.sinceMs)
+    const disconnected = laggingPeers.filter((id) => !sendProbe(id))
+    const isDecided = read.waitsForConnected
+      ? disconnected.length === laggingPeers.length
+      : laggingPeers.length === 0 || disconnected.length > 0
+    if (isDecided) settle(read, disconnected)
   }
-  const lookAll = (): void => {
-    for (const one of Array.from(waiting)) look(one)
+  const checkAllReads = (): void => {
+    for (const read of Array.from(waiting)) checkRead(read)
   }
 
-  const wait = (ms: number, isPatient: boolean, done: Waiting['done']): void => {
+  const wait = (ms: number, waitsForConnected: boolean, done: WaitingRead['done']): void => {
     const sinceMs = world.clock.monotonicMs() - ms
-    if (lateSince(sinceMs).length === 0) return done([])
-    const timer = world.clock.setTimer(PROBE_TIMEOUT_MS, () => settle(one, lateSince(sinceMs)))
-    const one: Waiting = { isPatient, sinceMs, done, timer }
-    waiting.add(one)
-    return look(one)
+    if (laggingSince(sinceMs).length === 0) return done([])
+    const timer = world.clock.setTimer(PROBE_TIMEOUT_MS, () => settle(read, laggingSince(sinceMs)))
+    const read: WaitingRead = { waitsForConnected, sinceMs, done, timer }
+    waiting.add(read)
+    return checkRead(read)
   }
 
-  const check = (peer: Peer): boolean => {
-    const { owed } = peer
-    if (owed === undefined || !covers(state.vector, owed.vector)) return false
-    peer.owed = undefined
-    peer.lastMs = owed.atMs
+  const advanceIfCovered = (peer: PeerFreshness): boolean => {
+    const { uncovered } = peer
+    if (uncovered === undefined || !covers(state.vector, uncovered.vector)) return false
+    peer.uncovered = undefined
+    peer.lastMs = uncovered.atMs
     return true
   }
 
   return {
     within: (ms, done) => wait(ms, false, done),
     survey: (done) => wait(0, true, () => done()),
-    lastMs: (peer) => known.get(peer)?.lastMs,
+    lastMs: (peer) => peerStates.get(peer)?.lastMs,
     onHave(from, number, vector) {
       const peer = peerOf(from)
-      if (peer.asked?.number !== number) return
-      peer.owed = { vector, atMs: peer.asked.atMs }
-      peer.asked = undefined
-      if (check(peer)) lookAll()
+      if (peer.probe?.number !== number) return
+      peer.uncovered = { vector, atMs: peer.probe.atMs }
+      peer.probe = undefined
+      if (advanceIfCovered(peer)) checkAllReads()
     },
-    stored() {
-      let isNews = false
-      for (const peer of known.values()) isNews = check(peer) || isNews
-      if (isNews) lookAll()
+    onStored() {
+      let hasAdvanced = false
+      for (const peer of peerStates.values()) hasAdvanced = advanceIfCovered(peer) || hasAdvanced
+      if (hasAdvanced) checkAllReads()
     },
     onDown(id) {
-      const peer = known.get(id)
+      const peer = peerStates.get(id)
       if (peer === undefined) return
-      peer.asked = undefined
-      peer.owed = undefined
-      lookAll()
+      peer.probe = undefined
+      peer.uncovered = undefined
+      checkAllReads()
     },
-    onDrain: lookAll,
+    onDrain: checkAllReads,
     close() {
-      for (const one of Array.from(waiting)) settle(one, peers())
+      for (const read of Array.from(waiting)) settle(read, peers())
     },
   }
 }

@@ -19,7 +19,7 @@ function callAll(copy: CrdtReplica, expect: (what: string) => () => void, isClos
   copy.confirm(3, expect('confirm'))
   const tell = (): boolean => !isClosed() || assert.fail('a closed copy tells a watcher')
   for (const after of [undefined, new Map(), new Map([[UNKNOWN.run, UNKNOWN.number]])])
-    copy.watch({ prefixes: [EMPTY], after, withExisting: true }, { tell, end: expect('watch') })
+    copy.watch({ prefixes: [EMPTY], after, withExisting: true }, { deliver: tell, end: expect('watch') })
 }
 
 /** Closes a replica after `turns` steps of an anti-entropy run. Returns whether the sync had completed. */
@@ -76,7 +76,7 @@ test('a closed replica rejects every call immediately', () => {
   const codes: unknown[] = []
   copy.read(register('a'), (read) => codes.push(read.ok || read.error.code))
   copy.write([putOf('a')], (written) => codes.push(written.ok || written.error.code))
-  const watch = copy.watch({ prefixes: [], after: undefined, withExisting: false }, { tell: () => true, end() {} })
+  const watch = copy.watch({ prefixes: [], after: undefined, withExisting: false }, { deliver: () => true, end() {} })
   copy.waitFor([UNKNOWN], Number.POSITIVE_INFINITY, (lacking) => codes.push(lacking))
   assert.deepEqual([watch.ok || watch.error.code, ...codes], ['stopping', 'stopping', 'stopping', [UNKNOWN]])
 })

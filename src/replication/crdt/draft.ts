@@ -33,7 +33,7 @@ export interface Draft {
   readonly vector: VersionVector
   readonly cells: ReadonlyMap<string, DraftEntry>
   /** A CRDT entry's values, including uncommitted changes. */
-  heldIn(cell: Uint8Array): readonly DottedValue[]
+  valuesOf(cell: Uint8Array): readonly DottedValue[]
   /**
    * Applies a local operation and returns its change, or undefined for a no-op. `nowMs` is on the replica's TTL clock.
    */
@@ -49,8 +49,8 @@ export interface Draft {
 
 export function createDraft(stored: (cell: Uint8Array) => readonly DottedValue[], before: VersionVector): Draft {
   const vector = new Map(before)
-  const cells = new Map<string, DraftEntry>()
-  const heldIn = (cell: Uint8Array): readonly DottedValue[] => cells.get(latin1(cell))?.held ?? stored(cell)
+  const entries = new Map<string, DraftEntry>()
+  const valuesOf = (cell: Uint8Array): readonly DottedValue[] => entries.get(latin1(cell))?.held ?? stored(cell)
 
   const take = (change: Change): 'new' | 'known' | 'gap' => {
     const { run, number } = change.dot
@@ -61,32 +61,32 @@ export function createDraft(stored: (cell: Uint8Array) => readonly DottedValue[]
     if (!dependenciesOf(change).every((dot) => includes(vector, dot))) return 'gap'
     vector.set(run, number)
     const name = latin1(change.cell)
-    const known = cells.get(name)
-    const before = known?.before ?? stored(change.cell)
-    cells.set(name, { key: change.cell, before, held: applyChange(known?.held ?? before, change) })
+    const entry = entries.get(name)
+    const before = entry?.before ?? stored(change.cell)
+    entries.set(name, { key: change.cell, before, held: applyChange(entry?.held ?? before, change) })
     return 'new'
   }
 
   return {
     vector,
-    cells,
-    heldIn,
+    cells: entries,
+    valuesOf,
     write(run, operation, nowMs) {
-      const held = heldIn(operation.cell).filter(concerns(operation))
+      const values = valuesOf(operation.cell).filter(affectedBy(operation))
       const isRemoval = operation.type === 'remove' || operation.type === 'end'
-      const isLost = operation.type === 'add' && operation.seen !== undefined && operation.seen.length > 0
-      if ((isRemoval || isLost) && held.length === 0) return undefined
+      const targetsObserved = operation.type === 'add' && operation.seen !== undefined && operation.seen.length > 0
+      if ((isRemoval || targetsObserved) && values.length === 0) return undefined
       const dot = { run, number: (vector.get(run) ?? 0) + 1 }
-      const change = { dot, cell: operation.cell, ...effectOf(operation, dot, held, nowMs) }
+      const change = { dot, cell: operation.cell, ...effectOf(operation, dot, values, nowMs) }
       take(change)
       return change
     },
     refusal(run, operations, nowMs) {
       if (!operations.some(({ type }) => type === 'add')) return undefined
-      const trial = createDraft(heldIn, vector)
+      const trial = createDraft(valuesOf, vector)
       for (const operation of operations) {
-        const held = trial.cells.get(latin1(operation.cell))?.held ?? heldIn(operation.cell)
-        const why = operation.type === 'add' ? checkCounterOverflow(held, run, operation.amount) : undefined
+        const values = trial.cells.get(latin1(operation.cell))?.held ?? valuesOf(operation.cell)
+        const why = operation.type === 'add' ? checkCounterOverflow(values, run, operation.amount) : undefined
         if (why !== undefined) return why
         // Apply an operation to the trial overlay only if later operations of the request could depend on it.
         if (operations.length > 1) trial.write(run, operation, nowMs)
@@ -110,12 +110,12 @@ export function isCausallyReady(before: VersionVector, changes: readonly Change[
 }
 
 /** Returns a predicate for the values that the operation overwrites, removes or increments. */
-function concerns(operation: Operation): (held: DottedValue) => boolean {
+function affectedBy(operation: Operation): (values: DottedValue) => boolean {
   const { type, seen } = operation
   if (type === 'end') return ({ dot }) => isSameDot(dot, operation.dot)
   // An increment with an empty causal context applies to whichever counter exists.
   if (seen === undefined || (type === 'add' && seen.length === 0)) return () => true
-  return ({ dot }) => seen.some((one) => isSameDot(one, dot))
+  return ({ dot }) => seen.some((value) => isSameDot(value, dot))
 }
 
 /** A change's causal dependencies: the dots it overwrites, or the counter generation it increments. */
@@ -126,10 +126,10 @@ function dependenciesOf({ dot, replaces, effect }: Change): readonly Dot[] {
 function effectOf(
   operation: Operation,
   dot: Dot,
-  held: readonly DottedValue[],
+  values: readonly DottedValue[],
   nowMs: number,
 ): Pick<Change, 'replaces' | 'effect'> {
-  const replaces = held.map((one) => one.dot)
+  const replaces = values.map((value) => value.dot)
   switch (operation.type) {
     case 'put': {
       const { timeMs, bytes, ttlMs } = operation
@@ -137,7 +137,7 @@ function effectOf(
       return { replaces, effect: ttlMs === undefined ? effect : { ...effect, endsMs: Math.ceil(nowMs + ttlMs) } }
     }
     case 'add':
-      return { replaces: [], effect: incrementOf(operation, dot, held, nowMs) }
+      return { replaces: [], effect: incrementOf(operation, dot, values, nowMs) }
     case 'end':
     case 'remove':
       return { replaces, effect: { type: 'remove' } }
@@ -156,18 +156,20 @@ const TTL_SLACK_FRACTION = 1 / 8
 function incrementOf(
   { amount, ttlMs }: Extract<Operation, { type: 'add' }>,
   dot: Dot,
-  held: readonly DottedValue[],
+  values: readonly DottedValue[],
   nowMs: number,
 ): Change['effect'] {
   if (ttlMs === undefined) {
-    const [life = dot] = held.flatMap((one) => (one.endsMs === undefined ? [one.dot] : [])).sort(compareDots)
-    return { type: 'add', life, amount }
+    const [generation = dot] = values
+      .flatMap((value) => (value.endsMs === undefined ? [value.dot] : []))
+      .sort(compareDots)
+    return { type: 'add', life: generation, amount }
   }
   const latestMs = Math.ceil(nowMs + ttlMs * (1 + TTL_SLACK_FRACTION))
-  const life = held.find(
+  const generation = values.find(
     ({ dot: { run }, endsMs = 0 }) => run === dot.run && endsMs >= nowMs + ttlMs && endsMs <= latestMs,
   )
-  return life === undefined
+  return generation === undefined
     ? { type: 'add', life: dot, amount, endsMs: latestMs }
-    : { type: 'add', life: life.dot, amount }
+    : { type: 'add', life: generation.dot, amount }
 }

@@ -12,7 +12,7 @@ import { concatBytes, EMPTY } from '../../platform/base/index.ts'
 export const TYPES = { register: 1, counter: 2, set: 3 } as const
 export type CrdtType = keyof typeof TYPES
 /** Key type of offline clients' records. No CRDT type uses it, so watches and backups skip them. 5 is the site marker. */
-export const DEVICE = 4
+export const OFFLINE_CLIENT_TYPE = 4
 
 /** Identifies a register, counter or set. `map` names the enclosing map, and is empty at the top level. */
 export type ValueName = { readonly type: CrdtType; readonly name: Uint8Array; readonly map: Uint8Array }
@@ -24,7 +24,7 @@ const CRDT_TYPES = Object.keys(TYPES) as readonly CrdtType[]
 const MAP = 8
 const TERMINATOR = new Uint8Array([0, 1])
 /** Successor of `TERMINATOR`: the exclusive end of the range of keys with a given name. */
-const AFTER = new Uint8Array([0, 2])
+const AFTER_TERMINATOR = new Uint8Array([0, 2])
 
 export function encodeEntryKey({ type, name, map }: ValueName, element?: Uint8Array): Uint8Array {
   const parts = [new Uint8Array([TYPES[type]]), escaped(name), TERMINATOR]
@@ -34,12 +34,12 @@ export function encodeEntryKey({ type, name, map }: ValueName, element?: Uint8Ar
 
 /** Key range of a set's elements, starting after `after` if given. */
 export function setElementRange(
-  place: ValueName,
+  valueName: ValueName,
   after?: Uint8Array,
 ): { readonly start: Uint8Array; readonly end: Uint8Array } {
-  const prefix = encodeEntryKey(place)
+  const prefix = encodeEntryKey(valueName)
   const start = after === undefined ? prefix : concatBytes([prefix, after, new Uint8Array(1)])
-  return { start, end: concatBytes([prefix.subarray(0, -TERMINATOR.length), AFTER]) }
+  return { start, end: concatBytes([prefix.subarray(0, -TERMINATOR.length), AFTER_TERMINATOR]) }
 }
 
 /**
@@ -59,19 +59,19 @@ export function prefixesOf({ name, map, prefix }: EntrySelector): readonly Uint8
 /** Inverse of `encodeEntryKey`; undefined for an invalid key. `element` is empty except for sets. */
 export function decodeEntryKey(key: Uint8Array): (ValueName & { readonly element: Uint8Array }) | undefined {
   const map = key[0] === MAP ? readName(key, 1) : { name: EMPTY, end: 0 }
-  const type = CRDT_TYPES.find((one) => TYPES[one] === key[map?.end ?? 0])
-  const own = map === undefined ? undefined : readName(key, map.end + 1)
-  if (map === undefined || own === undefined || type === undefined) return undefined
-  return { type, name: own.name, map: map.name, element: key.subarray(own.end) }
+  const type = CRDT_TYPES.find((candidate) => TYPES[candidate] === key[map?.end ?? 0])
+  const parsedName = map === undefined ? undefined : readName(key, map.end + 1)
+  if (map === undefined || parsedName === undefined || type === undefined) return undefined
+  return { type, name: parsedName.name, map: map.name, element: key.subarray(parsedName.end) }
 }
 
 /** Unescapes the name at offset `from` of a CRDT entry's key. `end` is the offset after its terminator. */
 function readName(key: Uint8Array, from: number): { readonly name: Uint8Array; readonly end: number } | undefined {
   const bytes: number[] = []
-  for (let at = from; at + 1 < key.length; at++) {
-    const byte = key[at] as number
+  for (let offset = from; offset + 1 < key.length; offset++) {
+    const byte = key[offset] as number
     if (byte !== 0) bytes.push(byte)
-    else if (key[++at] === 1) return { name: Uint8Array.from(bytes), end: at + 1 }
+    else if (key[++offset] === 1) return { name: Uint8Array.from(bytes), end: offset + 1 }
     else bytes.push(0)
   }
   return undefined

@@ -16,9 +16,9 @@ const ZERO: Uint8Array = new Uint8Array(1)
 
 export interface Expiry {
   /** Reschedules the expiry timer. Call after storing each log entry. */
-  stored(draft: Pick<Draft, 'cells'>): void
+  onStored(draft: Pick<Draft, 'cells'>): void
   /** Rebuilds the expiry index. Call after a full-state merge. */
-  replaced(): void
+  onStateReplaced(): void
   close(): void
 }
 
@@ -28,10 +28,10 @@ export function createExpiry(state: CrdtState, writes: Pick<Writes, 'add'>, isRe
   let timer: Timer | undefined
   let isBusy = false
 
-  const again = (inMs: number, act: () => void): void => {
+  const schedule = (inMs: number, action: () => void): void => {
     timer?.cancel()
     timer = world.clock.setTimer(inMs, () => {
-      if (!state.isClosed && !isReplacing()) act()
+      if (!state.isClosed && !isReplacing()) action()
     })
   }
   const scheduleNext = (): void => {
@@ -40,11 +40,11 @@ export function createExpiry(state: CrdtState, writes: Pick<Writes, 'add'>, isRe
     if (first === undefined) timer?.cancel()
     // Round the delay up: a timer may fire a fraction of a millisecond early, and the value would never be seen as
     // expired.
-    else again(Math.min(PERSIST_CLOCK_MS, Math.max(0, Math.ceil(first.endsMs - state.nowMs()))), end)
+    else schedule(Math.min(PERSIST_CLOCK_MS, Math.max(0, Math.ceil(first.endsMs - state.nowMs()))), expireDue)
   }
 
-  const end = (): void => {
-    if (engine.underPressure) return again(RETRY_MS, end)
+  const expireDue = (): void => {
+    if (engine.underPressure) return schedule(RETRY_MS, expireDue)
     engine.applyBatch(options.group, engine.appliedIndex(options.group), (writer) =>
       writeTime(state, writer, isExpiryIndexComplete(state)),
     )
@@ -58,7 +58,7 @@ export function createExpiry(state: CrdtState, writes: Pick<Writes, 'add'>, isRe
       done({ ok }) {
         isBusy = false
         if (ok) scheduleNext()
-        else if (!state.isClosed) again(RETRY_MS, end)
+        else if (!state.isClosed) schedule(RETRY_MS, expireDue)
       },
     })
   }
@@ -67,12 +67,12 @@ export function createExpiry(state: CrdtState, writes: Pick<Writes, 'add'>, isRe
   const rebuildIndex = (from: Uint8Array): void => {
     if (state.isClosed || isReplacing()) return
     isBusy = true
-    if (engine.underPressure) return again(RETRY_MS, () => rebuildIndex(from))
+    if (engine.underPressure) return schedule(RETRY_MS, () => rebuildIndex(from))
     const cursor = engine.scan(recordKey(options, 'cell', from), entryRange(options).end)
     let last = from
-    let isOver = false
+    let isDone = false
     engine.applyBatch(options.group, engine.appliedIndex(options.group), (writer) => {
-      isOver = workSlice(
+      isDone = workSlice(
         () => world.clock.monotonicMs(),
         SLICE,
         () => {
@@ -82,25 +82,25 @@ export function createExpiry(state: CrdtState, writes: Pick<Writes, 'add'>, isRe
           return false
         },
       )
-      if (isOver) writeTime(state, writer, true)
+      if (isDone) writeTime(state, writer, true)
     })
     cursor.close()
-    if (!isOver) return world.endOfTurn(() => rebuildIndex(concatBytes([last, ZERO])))
+    if (!isDone) return world.endOfTurn(() => rebuildIndex(concatBytes([last, ZERO])))
     isBusy = false
     return scheduleNext()
   }
 
-  const begin = (): void => {
+  const start = (): void => {
     isBusy = false
     if (isExpiryIndexComplete(state)) scheduleNext()
     else rebuildIndex(EMPTY)
   }
-  begin()
+  start()
   return {
-    stored({ cells }) {
+    onStored({ cells }) {
       for (const { held } of cells.values()) if (held.some(hasTtl)) return scheduleNext()
     },
-    replaced: begin,
+    onStateReplaced: start,
     close: () => timer?.cancel(),
   }
 }

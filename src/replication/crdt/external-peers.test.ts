@@ -71,7 +71,7 @@ test('a replica has at most 32 external peers, which count as no replica', () =>
   let copies = 0
   replica.copy.confirm(2, (count) => (copies = count))
   replica.run(2_000)
-  assert.deepEqual([copies, replica.copy.distances().length], [1, 2])
+  assert.deepEqual([copies, replica.copy.lastKnownLags().length], [1, 2])
 })
 
 test('a stalled snapshot releases the log and the engine', () => {

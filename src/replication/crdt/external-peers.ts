@@ -35,7 +35,7 @@ export interface ExternalPeers {
   attach(sink: ExternalSink): Result<ExternalPeer>
   /** Delivers a message of the anti-entropy responder, or of either side of a full-state transfer. */
   send(to: MemberId, message: CrdtMessage): 'sent' | 'down'
-  onFullSyncEnd(isAdopted: boolean): void
+  onFullSyncEnd(isMerged: boolean): void
   /** Whether a peer is catching up from a full state. It needs the log since then, or it would start over. */
   readonly needsLog: boolean
   close(): void
@@ -44,7 +44,7 @@ export interface ExternalPeers {
 export type ExternalPeersContext = {
   readonly state: CrdtState
   readonly writes: Pick<Writes, 'add'>
-  readonly answers: Pick<SyncResponder, 'onAsk' | 'forget'>
+  readonly responder: Pick<SyncResponder, 'onSyncRequest' | 'forget'>
   readonly sender: Pick<FullSyncSender, 'onMore' | 'onDown'>
   readonly receiver: Pick<FullSyncReceiver, 'onCells' | 'onDown' | 'isFrom' | 'whenWhole'>
   /** The sequence number of this replica's last own write. */
@@ -54,7 +54,7 @@ export type ExternalPeersContext = {
 /** A full state that a peer is importing. `last` is its latest message, without the entries. */
 type Import = { last: CellsMessage; lastKey: Uint8Array | undefined; taken: number }
 
-type Attached = {
+type AttachedPeer = {
   readonly id: MemberId
   readonly sink: ExternalSink
   /** Unanswered `changes` and `what` messages. */
@@ -66,21 +66,21 @@ type Attached = {
 }
 
 type Link = ExternalPeersContext & {
-  readonly peer: Attached
+  readonly peer: AttachedPeer
   readonly reply: (message: CrdtMessage) => void
   readonly end: (why: Failure) => void
 }
 
 export function createExternalPeers(context: ExternalPeersContext): ExternalPeers {
-  const { state, answers, sender, receiver } = context
+  const { state, responder, sender, receiver } = context
   const links = new Map<MemberId, Link>()
   let lastId = 0n
 
-  const detach = ({ id, exportTimer, importTimer }: Attached): boolean => {
+  const detach = ({ id, exportTimer, importTimer }: AttachedPeer): boolean => {
     if (!links.delete(id)) return false
     exportTimer?.cancel()
     importTimer?.cancel()
-    answers.forget(id)
+    responder.forget(id)
     sender.onDown(id)
     receiver.onDown(id)
     return true
@@ -94,7 +94,7 @@ export function createExternalPeers(context: ExternalPeersContext): ExternalPeer
           failure('too-many-requests', `this replica has ${MAX_PEERS} exchange streams already, which is the limit`),
         )
       const id = --lastId as MemberId
-      const peer: Attached = {
+      const peer: AttachedPeer = {
         id,
         sink,
         pending: 0,
@@ -125,12 +125,12 @@ export function createExternalPeers(context: ExternalPeersContext): ExternalPeer
       link.reply(message)
       return 'sent'
     },
-    onFullSyncEnd(isAdopted) {
+    onFullSyncEnd(isMerged) {
       // The replica merges one full state at a time, so at most one peer is importing.
       const link = Array.from(links.values()).find(({ peer }) => peer.importing !== undefined)
       if (link === undefined) return
       link.peer.importing = undefined
-      if (isAdopted) link.reply({ type: 'have', number: 0, vector: state.vector })
+      if (isMerged) link.reply({ type: 'have', number: 0, vector: state.vector })
       else link.end(failure('too-many-requests', 'this replica could not merge the snapshot now'))
     },
     get needsLog() {
@@ -157,7 +157,7 @@ function onMessage(link: Link, received: CrdtMessage): void {
     return end(invalid(TOO_MANY_IN_FLIGHT))
   switch (message.type) {
     case 'ask':
-      return link.answers.onAsk(peer.id, message.vector)
+      return link.responder.onSyncRequest(peer.id, message.vector)
     case 'more':
       return link.sender.onMore(peer.id, message.stream, message.taken)
     case 'what':
@@ -169,7 +169,7 @@ function onMessage(link: Link, received: CrdtMessage): void {
     case 'changes':
       return importChanges(link, message.changes)
     case 'cells':
-      return importCells(link, message)
+      return importEntries(link, message)
     case 'have':
       return end(invalid('the peer sent a version vector that the replica did not request'))
     default:
@@ -177,8 +177,8 @@ function onMessage(link: Link, received: CrdtMessage): void {
   }
 }
 
-function hasTooManyActors(own: VersionVector, theirs: VersionVector): boolean {
-  return own.size + theirs.size > MAX_ACTORS && union(own, theirs).size > Math.max(own.size, MAX_ACTORS)
+function hasTooManyActors(own: VersionVector, peerVector: VersionVector): boolean {
+  return own.size + peerVector.size > MAX_ACTORS && union(own, peerVector).size > Math.max(own.size, MAX_ACTORS)
 }
 
 function importChanges({ state, writes, peer, reply, end }: Link, changes: readonly Change[]): void {
@@ -198,7 +198,7 @@ function importChanges({ state, writes, peer, reply, end }: Link, changes: reado
   })
 }
 
-function importCells(link: Link, message: CellsMessage): void {
+function importEntries(link: Link, message: CellsMessage): void {
   const { state, peer, receiver, end } = link
   const why = whyOutOfOrder(peer.importing, message)
   if (why !== undefined) return end(invalid(why))

@@ -8,7 +8,7 @@ import type { CrdtMessage, CrdtEntry, DottedValue, VersionVector } from '../../p
 import { encodeDottedValues, encodeVector } from '../../protocol/wire/index.ts'
 import { hasTtl } from './ttl.ts'
 import { joinValues } from './crdt-values.ts'
-import type { CrdtState, Mark } from './state.ts'
+import type { CrdtState, LogPosition } from './state.ts'
 import { entryRange, entryPrefixBytes, encodeFloor, decodeValues, readVector, recordKey } from './state.ts'
 import { union } from './version-vector.ts'
 
@@ -23,20 +23,20 @@ export type Merge = {
   readonly index: LogIndex
   readonly cursor: EngineCursor
   /** The next local CRDT entry to merge; undefined after the last. */
-  ownCell: CrdtEntry | undefined
-  readonly theirs: VersionVector
+  ownEntry: CrdtEntry | undefined
+  readonly peerVector: VersionVector
   readonly vector: VersionVector
   /** Engine restore that stages the merged CRDT entries until they replace the live ones. */
   readonly restore: EngineRestore
   readonly inbox: CellsMessage[]
   /** Number of CRDT entries already merged from the first message in `inbox`. */
-  done: number
+  mergedEntries: number
   /** Number of the peer's full-state messages that have been merged completely. */
   taken: number
   isRunning: boolean
   lastKey: Uint8Array | undefined
   /** Whether any merged value has a TTL. */
-  hasEnds: boolean
+  hasTtls: boolean
 }
 
 /** Starts merging a peer's full state. Returns undefined if the engine cannot open a snapshot or a restore. */
@@ -63,20 +63,20 @@ export function beginMerge(
     ownVector,
     index: own.appliedIndex(options.group),
     cursor: own.reader.scan(start, end),
-    ownCell: undefined,
-    theirs,
+    ownEntry: undefined,
+    peerVector: theirs,
     vector: union(ownVector, theirs),
     restore,
     inbox: [],
-    done: 0,
+    mergedEntries: 0,
     taken: 0,
     isRunning: false,
     lastKey: undefined,
-    hasEnds: false,
+    hasTtls: false,
   }
   restore.add(recordKey(options, 'vector'), encodeVector(merge.vector))
   restore.add(recordKey(options, 'floor'), encodeFloor(floorWith(state, theirs)))
-  step(state, merge)
+  advanceOwn(state, merge)
   return merge
 }
 
@@ -89,13 +89,13 @@ export function endMerge({ cursor, own }: Merge): void {
  * The point from which the log is complete after a full-state merge. Merged changes are not in the log, so only peers
  * that already cover `theirs` can catch up from it.
  */
-export function floorWith({ floor }: CrdtState, theirs: VersionVector): Mark {
+export function floorWith({ floor }: CrdtState, theirs: VersionVector): LogPosition {
   return { index: floor.index, vector: union(floor.vector, theirs) }
 }
 
-function step({ options }: CrdtState, merge: Merge): void {
+function advanceOwn({ options }: CrdtState, merge: Merge): void {
   const { cursor } = merge
-  merge.ownCell = cursor.next()
+  merge.ownEntry = cursor.next()
     ? { key: cursor.key.slice(entryPrefixBytes(options)), held: decodeValues(cursor.value) }
     : undefined
 }
@@ -105,40 +105,40 @@ function step({ options }: CrdtState, merge: Merge): void {
  * drain), `whole` (done) or `disorder` (the peer's keys are out of order).
  */
 export function mergeOne(state: CrdtState, merge: Merge): 'on' | 'empty' | 'full' | 'whole' | 'disorder' {
-  const { inbox, ownCell } = merge
+  const { inbox, ownEntry } = merge
   const [message] = inbox
   if (message === undefined) return 'empty'
-  const theirs = message.cells[merge.done]
+  const theirs = message.cells[merge.mergedEntries]
   if (theirs === undefined && !message.isLast) {
     inbox.shift()
-    merge.done = 0
+    merge.mergedEntries = 0
     state.environment.send(merge.from, { type: 'more', stream: merge.stream, taken: ++merge.taken })
     return 'on'
   }
-  const order = theirs === undefined ? -1 : ownCell === undefined ? 1 : compareBytes(ownCell.key, theirs.key)
-  const key = order <= 0 ? ownCell?.key : theirs?.key
+  const order = theirs === undefined ? -1 : ownEntry === undefined ? 1 : compareBytes(ownEntry.key, theirs.key)
+  const key = order <= 0 ? ownEntry?.key : theirs?.key
   if (key === undefined) {
     inbox.shift()
     return 'whole'
   }
-  const held = joinValues(
-    { held: order <= 0 ? (ownCell?.held ?? []) : [], vector: merge.ownVector },
+  const values = joinValues(
+    { held: order <= 0 ? (ownEntry?.held ?? []) : [], vector: merge.ownVector },
     { held: order >= 0 ? (theirs?.held ?? []) : [], vector: message.vector },
   )
-  if (order <= 0) step(state, merge)
-  if (order >= 0) merge.done++
-  return add(state, merge, key, held)
+  if (order <= 0) advanceOwn(state, merge)
+  if (order >= 0) merge.mergedEntries++
+  return add(state, merge, key, values)
 }
 
 function add(
   { options }: CrdtState,
   merge: Merge,
   key: Uint8Array,
-  held: readonly DottedValue[],
+  values: readonly DottedValue[],
 ): 'on' | 'full' | 'disorder' {
   if (merge.lastKey !== undefined && compareBytes(merge.lastKey, key) >= 0) return 'disorder'
   merge.lastKey = key
-  merge.hasEnds ||= held.some(hasTtl)
-  const hasRoom = held.length === 0 || merge.restore.add(recordKey(options, 'cell', key), encodeDottedValues(held))
+  merge.hasTtls ||= values.some(hasTtl)
+  const hasRoom = values.length === 0 || merge.restore.add(recordKey(options, 'cell', key), encodeDottedValues(values))
   return hasRoom ? 'on' : 'full'
 }

@@ -47,7 +47,7 @@ test('a full-state transfer is installed atomically, and each message is acknowl
     got(1, 'more').map(({ taken }) => taken),
     [0, 1, 2],
   )
-  scene.copy.askAgain()
+  scene.copy.requestFromAll()
   assert.deepEqual([present(scene), got(1, 'ask').length, got(2, 'ask').length], ['', 0, 1])
   say(1, cells(2, ['c'], true))
   run(10)

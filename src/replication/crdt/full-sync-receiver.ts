@@ -37,7 +37,7 @@ export type FullSyncReceiverContext = {
   readonly state: CrdtState
   readonly writes: Pick<Writes, 'pause' | 'resume'>
   /** Called when a full-state merge completes or fails. */
-  readonly onEnd: (isAdopted: boolean) => void
+  readonly onEnd: (isMerged: boolean) => void
 }
 
 export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceiverContext): FullSyncReceiver {
@@ -49,10 +49,10 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
   let idleTimer: Timer | undefined
   let idleTimeoutMs = IDLE_TIMEOUT_MS
 
-  const readAll = (): void => {
-    const now = reads
+  const runWaitingReads = (): void => {
+    const waitingReads = reads
     reads = []
-    for (const read of now) read()
+    for (const read of waitingReads) read()
   }
 
   const release = (merge: Merge): void => {
@@ -95,12 +95,12 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
       return outcome !== 'on'
     }
     workSlice(() => world.clock.monotonicMs(), SLICE, mergeNext)
-    const again = (): void => {
+    const resume = (): void => {
       merge.isRunning = false
       continueMerge(merge)
     }
-    if (outcome === 'full') return merge.restore.onDrain(again)
-    if (outcome === 'on') return world.endOfTurn(again)
+    if (outcome === 'full') return merge.restore.onDrain(resume)
+    if (outcome === 'on') return world.endOfTurn(resume)
     merge.isRunning = false
     if (outcome === 'whole') return replace(merge)
     if (outcome === 'empty') return undefined
@@ -109,8 +109,8 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
   }
 
   const replace = (merge: Merge): void => {
-    const { index, theirs, vector, restore } = merge
-    if (merge.hasEnds) restore.add(recordKey(options, 'time'), encodeTime(state.nowMs(), false))
+    const { index, peerVector: theirs, vector, restore } = merge
+    if (merge.hasTtls) restore.add(recordKey(options, 'time'), encodeTime(state.nowMs(), false))
     isReplacing = true
     writes.pause(() => {
       if (state.isClosed) {
@@ -130,7 +130,7 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
         }
         replay(state, () => {
           isReplacing = false
-          readAll()
+          runWaitingReads()
           writes.resume()
           world.diagnostics.log('info', 'copy-compared', { group: options.group, ok })
           onEnd(ok)
@@ -155,7 +155,7 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
       if (!isNext || message.sequence !== merge.taken + merge.inbox.length) return
       // Each message's values are validated against its own version vector, but stored under that of the transfer's
       // first message.
-      if (!covers(merge.theirs, message.vector)) {
+      if (!covers(merge.peerVector, message.vector)) {
         world.diagnostics.log('error', 'copy-not-understood', { from, message: 'the version vector has changed' })
         return giveUp()
       }
@@ -178,7 +178,7 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
     close() {
       idleTimer?.cancel()
       abort()
-      readAll()
+      runWaitingReads()
     },
   }
 }

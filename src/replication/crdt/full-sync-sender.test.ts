@@ -27,7 +27,7 @@ test('messages are bounded in size, with at most four unacknowledged', () => {
   say(1, { type: 'more', stream: stream + 1, taken: 2 })
   say(1, { type: 'more', stream, taken: 5 })
   assert.deepEqual(sequences(scene), [])
-  assert.equal(copy.canGo([]), false)
+  assert.equal(copy.canBeDeleted([]), false)
   for (const [taken, total] of [
     [1, 5],
     [0, 5],
@@ -63,11 +63,11 @@ test('a message blocked by backpressure is sent later, exactly once', () => {
 test('a replica cannot be deleted during a transfer, even if a peer has all its writes', () => {
   const { say, copy, idOf, machines, machine } = filled(2, 10)
   say(2, { type: 'ask', vector: copy.vector })
-  assert.deepEqual([copy.canGo([idOf(2)]), copy.canGo([idOf(1)])], [true, false])
+  assert.deepEqual([copy.canBeDeleted([idOf(2)]), copy.canBeDeleted([idOf(1)])], [true, false])
   say(1, NOTHING)
-  assert.equal(copy.canGo([idOf(2)]), false)
+  assert.equal(copy.canBeDeleted([idOf(2)]), false)
   machines.cut(0, 1)
-  assert.deepEqual([copy.canGo([idOf(2)]), machine.strain.open.size], [true, 0])
+  assert.deepEqual([copy.canBeDeleted([idOf(2)]), machine.strain.open.size], [true, 0])
 })
 
 test('two transfers run concurrently, and a third starts when one completes', () => {

@@ -46,7 +46,7 @@ export interface FullSyncSender {
    * Whether the peer sent this sync request before our full-state transfer reached it. It asks again after merging, so
    * a second transfer would be redundant.
    */
-  isUnheard(peer: MemberId, vector: VersionVector): boolean
+  predatesTransfer(peer: MemberId, vector: VersionVector): boolean
   onDown(peer: MemberId): void
   /** The log must retain all entries after this index: peers that received the full state need them next. */
   readonly neededFrom: number
@@ -66,7 +66,7 @@ export function createFullSyncSender(
     MemberId,
     { readonly number: number; readonly vector: VersionVector; readonly untilMs: number }
   >()
-  let numbers = 0
+  let lastStreamNumber = 0
 
   const end = (peer: MemberId): boolean => {
     const stream = streams.get(peer)
@@ -78,7 +78,7 @@ export function createFullSyncSender(
 
   const pump = (stream: Stream): void => {
     while (streams.get(stream.peer) === stream && stream.sequence - stream.taken < WINDOW) {
-      const message = stream.unsent ?? next(stream)
+      const message = stream.unsent ?? nextMessage(stream)
       stream.unsent = message
       const outcome = send(stream.peer, message)
       if (outcome === 'full') return
@@ -88,18 +88,18 @@ export function createFullSyncSender(
     }
   }
 
-  const next = ({ number, cursor, vector, sequence }: Stream): Extract<CrdtMessage, { type: 'cells' }> => {
-    const cells: CrdtEntry[] = []
+  const nextMessage = ({ number, cursor, vector, sequence }: Stream): Extract<CrdtMessage, { type: 'cells' }> => {
+    const entries: CrdtEntry[] = []
     let sizeBytes = 0
     let isLast = false
     while (sizeBytes < MESSAGE_BYTES && !isLast) {
       isLast = !cursor.next()
       if (isLast) break
       const { key, value } = cursor
-      cells.push({ key: key.subarray(entryPrefixBytes(options)), held: decodeValues(value) })
+      entries.push({ key: key.subarray(entryPrefixBytes(options)), held: decodeValues(value) })
       sizeBytes += key.length + value.length
     }
-    return { type: 'cells', stream: number, sequence, vector, cells, isLast }
+    return { type: 'cells', stream: number, sequence, vector, cells: entries, isLast }
   }
 
   return {
@@ -110,7 +110,7 @@ export function createFullSyncSender(
       const snapshot = opened.value
       const { start, end: last } = entryRange(options)
       const stream: Stream = {
-        number: ++numbers,
+        number: ++lastStreamNumber,
         peer,
         snapshot,
         cursor: snapshot.reader.scan(start, last),
@@ -140,12 +140,12 @@ export function createFullSyncSender(
       sentIndexes.delete(peer)
       return end(peer)
     },
-    isUnheard(peer, vector) {
-      const answer = unacknowledged.get(peer)
-      if (answer === undefined) return false
-      const isOver = covers(vector, answer.vector) || world.clock.monotonicMs() >= answer.untilMs
-      if (isOver) unacknowledged.delete(peer)
-      return !isOver
+    predatesTransfer(peer, vector) {
+      const transfer = unacknowledged.get(peer)
+      if (transfer === undefined) return false
+      const isSettled = covers(vector, transfer.vector) || world.clock.monotonicMs() >= transfer.untilMs
+      if (isSettled) unacknowledged.delete(peer)
+      return !isSettled
     },
     onDown(peer) {
       unacknowledged.delete(peer)

@@ -26,7 +26,7 @@ test('a new replica switches to another source if the first dies', () => {
       machines.run(30_000)
       const [first, other] = [machines.all[0], machines.all[3 - dead]] as [Machine, Machine]
       assert.equal(writesOf(first), 20, `${dead} dies after ${afterMs} ms`)
-      assert.equal(other.copy?.canGo([first.id]), true)
+      assert.equal(other.copy?.canBeDeleted([first.id]), true)
     }
 })
 

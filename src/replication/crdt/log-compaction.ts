@@ -22,12 +22,12 @@ export function compactLog(
   const { log, engine } = environment
   const { group } = options
   const limit = Math.min(engine.durableIndex(group), neededFrom)
-  const able = marks.filter((mark) => floor.index < mark.index && mark.index <= limit)
-  const place = retentionPoint(state, able) ?? recoveredLogPoint(state, able, isKnownToAll)
+  const candidates = marks.filter((mark) => floor.index < mark.index && mark.index <= limit)
+  const place = retentionPoint(state, candidates) ?? recoveredLogPoint(state, candidates, isKnownToAll)
   if (place === undefined) return
   const { index, vector, writtenBytes } = place
   state.floor = { index, vector }
-  state.cutBytes = writtenBytes
+  state.compactedBytes = writtenBytes
   state.marks = marks.filter((mark) => mark.index > index)
   // If a crash loses the stored compaction point, the log counts as incomplete and peers fall back to a full-state
   // transfer.
@@ -39,10 +39,10 @@ export function compactLog(
 
 /** Returns the latest log position outside the retention limits, if compacting up to it frees enough. */
 function retentionPoint(
-  { options: { keepEntries }, lastIndex, floor, writtenBytes, cutBytes }: CrdtState,
-  able: readonly LogMark[],
+  { options: { keepEntries }, lastIndex, floor, writtenBytes, compactedBytes: cutBytes }: CrdtState,
+  candidates: readonly LogMark[],
 ): LogMark | undefined {
-  const place = able.findLast(
+  const place = candidates.findLast(
     (mark) => mark.index <= lastIndex - keepEntries || writtenBytes - mark.writtenBytes > MAX_KEPT_BYTES,
   )
   if (place === undefined) return undefined
@@ -60,6 +60,6 @@ function recoveredLogPoint(
   isKnownToAll: (vector: VersionVector) => boolean,
 ): LogMark | undefined {
   if (first === undefined) return undefined
-  const isOfEarlierRuns = first.writtenBytes === 0 && isKnownToAll(first.vector)
-  return isOfEarlierRuns || lastIndex - floor.index > 2 * keepEntries ? first : undefined
+  const isFromEarlierIncarnation = first.writtenBytes === 0 && isKnownToAll(first.vector)
+  return isFromEarlierIncarnation || lastIndex - floor.index > 2 * keepEntries ? first : undefined
 }

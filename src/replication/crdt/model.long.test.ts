@@ -210,7 +210,7 @@ test('a write that is not yet durable counts as missing on the peer', () => {
   const machines = createMachines(2, 0, drawsOf(1), () => undefined)
   machines.run(1_000)
   const [{ copy }, other] = machines.all as readonly [Machine, Machine]
-  const isHeld = (): boolean | undefined => copy?.canGo([other.id])
+  const isHeld = (): boolean | undefined => copy?.canBeDeleted([other.id])
   assert.equal(isHeld(), true)
   const durable: boolean[] = []
   copy?.write([operationOf(CELLS[0] as Uint8Array, false, 1)], ({ ok }) => void durable.push(ok))

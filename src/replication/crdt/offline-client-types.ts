@@ -62,5 +62,5 @@ export interface OfflineClients {
    * Applies an offline client's write batch once. Failures: `stale` if needed peers are unreachable, and those of
    * `Writes.add`.
    */
-  push(batch: OfflineBatch, deadlineMs: number, done: (answer: Result<OfflineBatchResult>) => void): void
+  push(batch: OfflineBatch, deadlineMs: number, done: (response: Result<OfflineBatchResult>) => void): void
 }

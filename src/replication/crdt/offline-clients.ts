@@ -16,7 +16,7 @@ import type { ReadYourWrites } from './read-your-writes.ts'
 import type { WriteAcks } from './write-acks.ts'
 import type { OfflineBatchResult, OfflineBatch, OfflineClients } from './offline-client-types.ts'
 import type { Draft, Operation } from './draft.ts'
-import { DEVICE } from './entry-keys.ts'
+import { OFFLINE_CLIENT_TYPE } from './entry-keys.ts'
 import type { Freshness } from './bounded-staleness.ts'
 import type { CrdtState } from './state.ts'
 import { includes } from './version-vector.ts'
@@ -48,44 +48,48 @@ export function createOfflineClients(
    */
   const fenced = new Map<string, number>()
 
-  const fence = (device: string, attempt: number): void => {
+  const fence = (clientId: string, attempt: number): void => {
     if (fenced.size >= MAX_FENCED_CLIENTS) {
       fenced.clear()
       door = newIncarnationToken()
     }
-    fenced.set(device, Math.max(attempt, fenced.get(device) ?? 0))
+    fenced.set(clientId, Math.max(attempt, fenced.get(clientId) ?? 0))
   }
-  const mayTake = (batch: OfflineBatch): boolean =>
+  const isUnfenced = (batch: OfflineBatch): boolean =>
     batch.door === door && batch.attempt > (fenced.get(latin1(batch.device)) ?? 0)
 
   /**
    * Applies an offline client's write batch unless it is a duplicate, out of order or fenced, and reports the outcome.
    */
-  const decide = (batch: OfflineBatch, isWhole: boolean, done: (answer: Result<OfflineBatchResult>) => void): void => {
-    let answer: OfflineBatchResult = { type: 'copied' }
+  const applyOnce = (
+    batch: OfflineBatch,
+    isWhole: boolean,
+    done: (response: Result<OfflineBatchResult>) => void,
+  ): void => {
+    let response: OfflineBatchResult = { type: 'copied' }
     let record: Dot | undefined
     writes.add({
       sizeBytes: batch.operations.reduce((sum, { operation }) => sum + sizeOf(operation), batch.device.length + 256),
       make(draft) {
-        const known = recordIn(draft, batch.device)
-        answer = answerFrom(known, batch)
-        record = known?.dot
-        if (answer.type !== 'behind') return []
-        const isNext = !isStatusQuery(batch) && batch.number === (known?.number ?? 0) + 1
-        const lacking = batch.operations.flatMap(({ seen }) => seen.filter((dot) => !includes(draft.vector, dot)))
-        if (!isNext || lacking.length > 0 || !mayTake(batch)) {
+        const lastBatch = recordIn(draft, batch.device)
+        response = classifyBatch(lastBatch, batch)
+        record = lastBatch?.dot
+        if (response.type !== 'behind') return []
+        const isNext = !isStatusQuery(batch) && batch.number === (lastBatch?.number ?? 0) + 1
+        const missing = batch.operations.flatMap(({ seen }) => seen.filter((dot) => !includes(draft.vector, dot)))
+        if (!isNext || missing.length > 0 || !isUnfenced(batch)) {
           fence(latin1(batch.device), batch.attempt)
-          answer = { ...answer, isWhole, lacking }
+          response = { ...response, isWhole, lacking: missing }
           return []
         }
-        const taken = applyBatch(state, draft, batch)
-        answer = { type: 'taken', results: named(taken.record), isAlone: true }
-        record = taken.changes.at(-1)?.dot
-        return taken.changes
+        const applied = applyBatch(state, draft, batch)
+        response = { type: 'taken', results: resultsOf(applied.record), isAlone: true }
+        record = applied.changes.at(-1)?.dot
+        return applied.changes
       },
       done(result) {
         if (!result.ok) return done(result)
-        return answer.type === 'taken' ? confirm(answer, record, done) : done(ok(answer))
+        return response.type === 'taken' ? confirm(response, record, done) : done(ok(response))
       },
     })
   }
@@ -94,48 +98,55 @@ export function createOfflineClients(
    * record has all its batches.
    */
   const confirm = (
-    answer: Extract<OfflineBatchResult, { readonly type: 'taken' }>,
+    response: Extract<OfflineBatchResult, { readonly type: 'taken' }>,
     record: Dot | undefined,
-    done: (answer: Result<OfflineBatchResult>) => void,
+    done: (response: Result<OfflineBatchResult>) => void,
   ): void =>
-    confirmations.wait(2, (copies) => done(ok({ ...answer, isAlone: copies < 2 && peers().length > 0 })), record)
+    confirmations.wait(2, (copies) => done(ok({ ...response, isAlone: copies < 2 && peers().length > 0 })), record)
 
   return {
     get door() {
       return door
     },
     push(batch, deadlineMs, done) {
-      const seen = batch.operations.flatMap((one) => one.seen)
-      const look = (): void =>
-        freshness.within(0, (late) => (late.length === 0 ? decide(batch, true, done) : done(err(uncertain(late)))))
+      const seen = batch.operations.flatMap((operation) => operation.seen)
+      const catchUpAndApply = (): void =>
+        freshness.within(0, (laggingPeers) =>
+          laggingPeers.length === 0 ? applyOnce(batch, true, done) : done(err(uncertainOutcome(laggingPeers))),
+        )
       // This replica, or a deleted one, may have applied the client's write batch and lost it with its disk.
-      if (batch.door !== door) return look()
+      if (batch.door !== door) return catchUpAndApply()
       return arrivals.wait(seen, deadlineMs, () =>
-        decide(batch, false, (answer) => {
-          if (!answer.ok || answer.value.type !== 'behind') return done(answer)
+        applyOnce(batch, false, (response) => {
+          if (!response.ok || response.value.type !== 'behind') return done(response)
           // A peer may have applied the write batch: catch up first, so that the client learns whether it can safely
           // start over.
-          return freshness.within(0, (late) => (late.length === 0 ? decide(batch, true, done) : done(answer)))
+          return freshness.within(0, (laggingPeers) =>
+            laggingPeers.length === 0 ? applyOnce(batch, true, done) : done(response),
+          )
         }),
       )
     },
   }
 }
 
-function uncertain(late: readonly MemberId[]): Failure {
-  return failure('stale', `${late.length} other replicas are unreachable, and one of them may have taken these writes`)
+function uncertainOutcome(laggingPeers: readonly MemberId[]): Failure {
+  return failure(
+    'stale',
+    `${laggingPeers.length} other replicas are unreachable, and one of them may have taken these writes`,
+  )
 }
 
 const sizeOf = (operation: Operation): number =>
   128 + operation.cell.length + (operation.type === 'put' ? operation.bytes.length : 0)
 
-export function clientRecordKey(device: Uint8Array): Uint8Array {
-  return concatBytes([new Uint8Array([DEVICE]), device])
+export function clientRecordKey(clientId: Uint8Array): Uint8Array {
+  return concatBytes([new Uint8Array([OFFLINE_CLIENT_TYPE]), clientId])
 }
 
-function recordIn(draft: Draft, device: Uint8Array): (DeviceRecord & { readonly dot: Dot }) | undefined {
+function recordIn(draft: Draft, clientId: Uint8Array): (DeviceRecord & { readonly dot: Dot }) | undefined {
   const [last] = draft
-    .heldIn(clientRecordKey(device))
+    .valuesOf(clientRecordKey(clientId))
     .map(({ dot, bytes }) => ({ dot, record: DEVICE_RECORD.decode(bytes) }))
     .flatMap(({ dot, record }) => (record.ok ? [{ ...record.value, dot }] : []))
     .sort((a, b) => b.number - a.number)
@@ -149,17 +160,17 @@ function recordIn(draft: Draft, device: Uint8Array): (DeviceRecord & { readonly 
 const isStatusQuery = ({ operations }: OfflineBatch): boolean => operations.length === 0
 
 /** Classifies a batch as applied, not applied or a duplicate client id, from the client's stored record. */
-function answerFrom(known: DeviceRecord | undefined, batch: OfflineBatch): OfflineBatchResult {
+function classifyBatch(lastBatch: DeviceRecord | undefined, batch: OfflineBatch): OfflineBatchResult {
   const { person, number, digest } = batch
-  if (known === undefined) return { type: 'behind', known: 0, isWhole: false, lacking: [] }
-  if (known.person !== person || known.number > number) return { type: 'copied' }
-  if (known.number < number) return { type: 'behind', known: known.number, isWhole: false, lacking: [] }
-  return isStatusQuery(batch) || latin1(known.digest) === latin1(digest)
-    ? { type: 'taken', results: named(known), isAlone: true }
+  if (lastBatch === undefined) return { type: 'behind', known: 0, isWhole: false, lacking: [] }
+  if (lastBatch.person !== person || lastBatch.number > number) return { type: 'copied' }
+  if (lastBatch.number < number) return { type: 'behind', known: lastBatch.number, isWhole: false, lacking: [] }
+  return isStatusQuery(batch) || latin1(lastBatch.digest) === latin1(digest)
+    ? { type: 'taken', results: resultsOf(lastBatch), isAlone: true }
     : { type: 'copied' }
 }
 
-function named({ run, results }: DeviceRecord): readonly { readonly name?: Dot; readonly refusal?: string }[] {
+function resultsOf({ run, results }: DeviceRecord): readonly { readonly name?: Dot; readonly refusal?: string }[] {
   return results.map(({ number, refusal }) => ({
     ...(number > 0 && { name: { run, number } }),
     ...(refusal !== '' && { refusal }),
@@ -177,18 +188,22 @@ function applyBatch(
   const changes: Change[] = []
   const results: DeviceResult[] = []
   for (const { operation, seen, own, refusal: refusedBefore } of operations) {
-    const ownSeen = own.flatMap((place) => {
-      const before = results[place]?.number ?? 0
+    const ownSeen = own.flatMap((index) => {
+      const before = results[index]?.number ?? 0
       return before > 0 ? [{ run, number: before }] : []
     })
-    const asked = { ...operation, seen: [...seen, ...ownSeen] }
-    const refusal = refusedBefore ?? draft.refusal(run, [asked], nowMs)?.message
-    const change = refusal === undefined ? draft.write(run, asked, nowMs) : undefined
+    const withContext = { ...operation, seen: [...seen, ...ownSeen] }
+    const refusal = refusedBefore ?? draft.refusal(run, [withContext], nowMs)?.message
+    const change = refusal === undefined ? draft.write(run, withContext, nowMs) : undefined
     if (change !== undefined) changes.push(change)
     results.push({ number: change?.dot.number ?? 0, refusal: refusal ?? '' })
   }
   const record = { person, number, digest, run, results }
   const bytes = DEVICE_RECORD.encode(record)
-  const note = draft.write(run, { type: 'put', cell: clientRecordKey(device), timeMs: 0, bytes, ttlMs: YEAR_MS }, nowMs)
-  return { changes: note === undefined ? changes : [...changes, note], record }
+  const recordChange = draft.write(
+    run,
+    { type: 'put', cell: clientRecordKey(device), timeMs: 0, bytes, ttlMs: YEAR_MS },
+    nowMs,
+  )
+  return { changes: recordChange === undefined ? changes : [...changes, recordChange], record }
 }

@@ -17,9 +17,9 @@ const MAX_WAITING = 4_096
 
 export interface ReadYourWrites {
   /** Calls back once this replica has `writes`, or on timeout with the dots still missing. */
-  wait(writes: readonly Dot[], deadlineMs: number, done: (lacking: readonly Dot[]) => void): void
+  wait(writes: readonly Dot[], deadlineMs: number, done: (missing: readonly Dot[]) => void): void
   /** Resumes the calls whose client's earlier writes have now been replicated here. Call after storing changes. */
-  stored(): void
+  onStored(): void
   close(): void
 }
 
@@ -27,42 +27,42 @@ type ArrivalWait = {
   /** Dot of the first awaited write that this replica lacks. The others are checked only once it has arrived. */
   next: Dot
   readonly writes: readonly Dot[]
-  readonly done: (lacking: readonly Dot[]) => void
+  readonly done: (missing: readonly Dot[]) => void
   readonly timer: Timer
 }
 
 export function createReadYourWrites(state: CrdtState): ReadYourWrites {
   const { clock } = state.environment.world
   const waiting = new Set<ArrivalWait>()
-  const lackingOf = (writes: readonly Dot[]): readonly Dot[] => writes.filter((dot) => !includes(state.vector, dot))
+  const missingOf = (writes: readonly Dot[]): readonly Dot[] => writes.filter((dot) => !includes(state.vector, dot))
 
-  const settle = (one: ArrivalWait): void => {
-    if (!waiting.delete(one)) return
-    one.timer.cancel()
-    one.done(lackingOf(one.writes))
+  const settle = (waiter: ArrivalWait): void => {
+    if (!waiting.delete(waiter)) return
+    waiter.timer.cancel()
+    waiter.done(missingOf(waiter.writes))
   }
 
   return {
     wait(writes, deadlineMs, done) {
-      const lacking = lackingOf(writes)
-      const [next] = lacking
+      const missing = missingOf(writes)
+      const [next] = missing
       const waitMs = Math.min(MAX_WAIT_MS, (deadlineMs - clock.monotonicMs()) / 2)
-      if (next === undefined || waitMs <= 0 || state.isClosed || waiting.size >= MAX_WAITING) return done(lacking)
-      const timer = clock.setTimer(waitMs, () => settle(one))
-      const one: ArrivalWait = { next, writes: lacking, done, timer }
-      waiting.add(one)
+      if (next === undefined || waitMs <= 0 || state.isClosed || waiting.size >= MAX_WAITING) return done(missing)
+      const timer = clock.setTimer(waitMs, () => settle(waiter))
+      const waiter: ArrivalWait = { next, writes: missing, done, timer }
+      waiting.add(waiter)
       return undefined
     },
-    stored() {
-      for (const one of Array.from(waiting)) {
-        if (!includes(state.vector, one.next)) continue
-        const [next] = lackingOf(one.writes)
-        if (next === undefined) settle(one)
-        else one.next = next
+    onStored() {
+      for (const waiter of Array.from(waiting)) {
+        if (!includes(state.vector, waiter.next)) continue
+        const [next] = missingOf(waiter.writes)
+        if (next === undefined) settle(waiter)
+        else waiter.next = next
       }
     },
     close() {
-      for (const one of Array.from(waiting)) settle(one)
+      for (const waiter of Array.from(waiting)) settle(waiter)
     },
   }
 }

@@ -4,7 +4,7 @@ import type { LogEntry } from '../../storage/wal/index.ts'
 import { decodeChanges } from '../../protocol/wire/index.ts'
 import { createDraft } from './draft.ts'
 import { toRemainingTtls, readTime } from './ttl.ts'
-import { readEntry, readFloor, readVector, type CrdtState, type Mark } from './state.ts'
+import { readEntry, readFloor, readVector, type CrdtState, type LogPosition } from './state.ts'
 import { store, TERM } from './writes.ts'
 import type { CrdtEnvironment, CrdtReplicaOptions } from './types.ts'
 
@@ -25,8 +25,8 @@ export function recoverReplica(
   const offsetMs = readTime(engine, options) - world.clock.monotonicMs()
   const nowMs = (): number => world.clock.monotonicMs() + offsetMs
   const send: CrdtEnvironment['send'] = (to, message) => environment.send(to, toRemainingTtls(message, nowMs()))
-  const follows = recovered !== undefined && recovered.base.index <= applied && applied <= recovered.lastIndex
-  const begin = (floor: Mark, lastIndex: LogIndex): void => {
+  const isLogContiguous = recovered !== undefined && recovered.base.index <= applied && applied <= recovered.lastIndex
+  const begin = (floor: LogPosition, lastIndex: LogIndex): void => {
     const state: CrdtState = {
       options,
       environment: { ...environment, send },
@@ -37,7 +37,7 @@ export function recoverReplica(
       floor,
       marks: [],
       writtenBytes: 0,
-      cutBytes: 0,
+      compactedBytes: 0,
       timers: new Map(),
       isClosed: false,
     }
@@ -46,7 +46,7 @@ export function recoverReplica(
       state.marks.push({ index: applied, vector, writtenBytes: 0, atMs: world.clock.monotonicMs() })
     replay(state, () => done(state))
   }
-  if (follows) return begin(readFloor(engine, options), recovered.lastIndex)
+  if (isLogContiguous) return begin(readFloor(engine, options), recovered.lastIndex)
   if (recovered !== undefined || applied > 0)
     world.diagnostics.log('warn', 'copy-behind', { group, applied, logEnds: recovered?.lastIndex })
   // The log does not continue from the engine's state, so reset it to the applied index.
@@ -68,7 +68,7 @@ export function replay(state: CrdtState, done: () => void): void {
     for (const { index, data } of entries.value) {
       const changes = decodeChanges(data)
       invariant(changes.ok, 'changes-decode', () => (changes.ok ? '' : changes.error.message))
-      const draft = createDraft((cell) => readEntry(environment.engine, options, cell), state.vector)
+      const draft = createDraft((entryKey) => readEntry(environment.engine, options, entryKey), state.vector)
       for (const change of changes.value) invariant(draft.take(change) !== 'gap', 'log-without-gaps')
       store(state, draft, index, data.length)
     }

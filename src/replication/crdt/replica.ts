@@ -54,43 +54,43 @@ function assembleReplica(state: CrdtState, routeTo: (external: ExternalPeers) =>
 
   const fullSyncSender = createFullSyncSender(options, environment)
   const roundTrips = createRoundTrips(environment)
-  const answers = createSyncResponder(state, fullSyncSender, roundTrips)
+  const responder = createSyncResponder(state, fullSyncSender, roundTrips)
   const writes = createWrites(state, ({ draft, index, hasOwn }) => {
     grownBytes += growthOf(draft)
     ownWrites = draft.vector.get(state.run) ?? 0
-    answers.stored(hasOwn)
-    watches.stored(draft, index)
-    expiry.stored(draft)
-    freshness.stored()
-    arrivals.stored()
+    responder.onStored(hasOwn)
+    watches.onStored(draft, index)
+    expiry.onStored(draft)
+    freshness.onStored()
+    readYourWrites.onStored()
   })
-  const exchange = createAntiEntropy({
+  const antiEntropy = createAntiEntropy({
     state,
     writes,
-    answers,
-    comparisons: fullSyncSender,
+    responder,
+    fullSyncSender,
     roundTrips,
-    isAdopting: (from) => fullSyncReceiver.isFrom(from),
+    isMerging: (from) => fullSyncReceiver.isFrom(from),
   })
   const fullSyncReceiver = createFullSyncReceiver({
     state,
     writes,
-    onEnd(isAdopted) {
-      exchange.onFullSyncEnd(isAdopted)
-      watches.replaced(isAdopted)
-      expiry.replaced()
-      freshness.stored()
-      arrivals.stored()
-      external.onFullSyncEnd(isAdopted)
+    onEnd(isMerged) {
+      antiEntropy.onFullSyncEnd(isMerged)
+      watches.onStateReplaced(isMerged)
+      expiry.onStateReplaced()
+      freshness.onStored()
+      readYourWrites.onStored()
+      external.onFullSyncEnd(isMerged)
     },
   })
   const freshness = createFreshness(state)
-  const arrivals = createReadYourWrites(state)
-  const confirmations = createWriteAcks(state)
+  const readYourWrites = createReadYourWrites(state)
+  const writeAcks = createWriteAcks(state)
   const expiry = createExpiry(state, writes, () => fullSyncReceiver.isReplacing)
   const lag = createLagTracker(state, freshness)
   const watches = createWatches(state, () => fullSyncReceiver.isReplacing)
-  const settled = readsWhenWhole(state, fullSyncReceiver)
+  const readWhenReady = readsWhenWhole(state, fullSyncReceiver)
   /** Queues a write. The replica cannot be deleted until the write is durable. */
   const add = (write: LocalWrite): void => {
     unwritten++
@@ -100,8 +100,12 @@ function assembleReplica(state: CrdtState, routeTo: (external: ExternalPeers) =>
     }
     writes.add({ ...write, done })
   }
-  const devices = createOfflineClients(state, { add }, { freshness, arrivals, confirmations })
-  const transfers = { answers, sender: fullSyncSender, receiver: fullSyncReceiver }
+  const devices = createOfflineClients(
+    state,
+    { add },
+    { freshness, arrivals: readYourWrites, confirmations: writeAcks },
+  )
+  const transfers = { responder, sender: fullSyncSender, receiver: fullSyncReceiver }
   const external = createExternalPeers({ state, writes: { add }, ...transfers, ownWrites: () => ownWrites })
   routeTo(external)
 
@@ -114,22 +118,22 @@ function assembleReplica(state: CrdtState, routeTo: (external: ExternalPeers) =>
     },
     write: (operations, done) => add(writeOf(state, operations, done)),
     devices,
-    read: (cell, done) => settled(() => readEntry(engine, options, cell), done),
-    list: (ask, done) => settled(() => list(state, ask), done),
+    read: (entryKey, done) => readWhenReady(() => readEntry(engine, options, entryKey), done),
+    list: (request, done) => readWhenReady(() => list(state, request), done),
     watch: (spec, sink) =>
       state.isClosed ? err(failure('stopping', 'this replica is closing')) : watches.open(spec, sink),
     attach: external.attach,
-    waitFor: arrivals.wait,
+    waitFor: readYourWrites.wait,
     within: freshness.within,
-    confirm: confirmations.wait,
+    confirm: writeAcks.wait,
     measure: lag.measure,
-    distances: lag.known,
-    updatePeers: exchange.updatePeers,
-    hasAllOf: exchange.hasAllOf,
+    lastKnownLags: lag.lastKnown,
+    updatePeers: antiEntropy.updatePeers,
+    hasAllOf: antiEntropy.hasAllOf,
     // Keep the replica until local writes are durable and outgoing full-state transfers complete, or a peer would wait
     // forever.
-    canGo: (staying) => unwritten === 0 && !fullSyncSender.isBusy && exchange.isHeldBy(staying),
-    askAgain: exchange.askAll,
+    canBeDeleted: (staying) => unwritten === 0 && !fullSyncSender.isBusy && antiEntropy.isHeldBy(staying),
+    requestFromAll: antiEntropy.requestFromAll,
     onMessage(from, received) {
       if (state.isClosed) return undefined
       const why = whyInvalid(received, { run: state.run, number: ownWrites })
@@ -137,40 +141,40 @@ function assembleReplica(state: CrdtState, routeTo: (external: ExternalPeers) =>
       const message = toLocalExpiryTimes(received, state.nowMs())
       switch (message.type) {
         case 'ask':
-          lag.heard(from, message.vector)
-          confirmations.heard(from, message.vector)
-          return exchange.onAsk(from, message.vector)
+          lag.onPeerVector(from, message.vector)
+          writeAcks.onPeerVector(from, message.vector)
+          return antiEntropy.onSyncRequest(from, message.vector)
         case 'changes':
-          lag.sent(from, message.changes)
-          return exchange.onChanges(from, message.changes)
+          lag.onChanges(from, message.changes)
+          return antiEntropy.onChanges(from, message.changes)
         case 'cells':
           return fullSyncReceiver.onCells(from, message)
         case 'what':
           return void environment.send(from, { type: 'have', number: message.number, vector: state.vector })
         case 'have':
-          lag.heard(from, message.vector)
-          confirmations.heard(from, message.vector)
+          lag.onPeerVector(from, message.vector)
+          writeAcks.onPeerVector(from, message.vector)
           if (roundTrips.onHave(from, message.number)) return undefined
           return freshness.onHave(from, message.number, message.vector)
         case 'more':
-          exchange.onMore(from)
+          antiEntropy.onMore(from)
           return fullSyncSender.onMore(from, message.stream, message.taken)
         default:
           return message satisfies never
       }
     },
-    onUp: exchange.onUp,
+    onUp: antiEntropy.onUp,
     onDown(peer) {
       roundTrips.onDown(peer)
-      exchange.onDown(peer)
+      antiEntropy.onDown(peer)
       fullSyncReceiver.onDown(peer)
       freshness.onDown(peer)
       lag.onDown(peer)
-      confirmations.onDown(peer)
+      writeAcks.onDown(peer)
     },
     onDrain(peer) {
       fullSyncSender.onDrain(peer)
-      answers.onDrain(peer)
+      responder.onDrain(peer)
       freshness.onDrain()
     },
     onLogFull: writes.onLogFull,
@@ -178,7 +182,7 @@ function assembleReplica(state: CrdtState, routeTo: (external: ExternalPeers) =>
     onEngineDurable() {
       if (fullSyncReceiver.isReplacing || state.isClosed) return
       if (external.needsLog) return
-      compactLog(state, Math.min(fullSyncReceiver.neededFrom, fullSyncSender.neededFrom), exchange.isKnownToAll)
+      compactLog(state, Math.min(fullSyncReceiver.neededFrom, fullSyncSender.neededFrom), antiEntropy.isKnownToAll)
     },
     close() {
       state.isClosed = true
@@ -189,12 +193,12 @@ function assembleReplica(state: CrdtState, routeTo: (external: ExternalPeers) =>
       writes.close()
       watches.close()
       freshness.close()
-      arrivals.close()
-      confirmations.close()
+      readYourWrites.close()
+      writeAcks.close()
       expiry.close()
     },
   }
-  exchange.updatePeers()
+  antiEntropy.updatePeers()
   return replica
 }
 
@@ -210,21 +214,21 @@ function writeOf(
   operations: readonly Operation[],
   done: (result: Result<Dot | undefined>) => void,
 ): LocalWrite {
-  let name: Dot | undefined
+  let lastDot: Dot | undefined
   let refusal: Failure | undefined
   return {
-    sizeBytes: operations.reduce((sum, one) => sum + 64 + one.cell.length + bytesOf(one), 0),
+    sizeBytes: operations.reduce((sum, operation) => sum + 64 + operation.cell.length + bytesOf(operation), 0),
     make(draft) {
       const nowMs = state.nowMs()
       refusal = draft.refusal(state.run, operations, nowMs)
       if (refusal !== undefined) return []
       const changes = operations.flatMap((operation) => draft.write(state.run, operation, nowMs) ?? [])
-      name = changes.at(-1)?.dot
+      lastDot = changes.at(-1)?.dot
       return changes
     },
     done(result) {
       if (!result.ok) done(result)
-      else done(refusal === undefined ? ok(name) : err(refusal))
+      else done(refusal === undefined ? ok(lastDot) : err(refusal))
     },
   }
 }

@@ -21,7 +21,7 @@ function scene(): {
     machines,
     write: (place) =>
       machines.all[place]?.copy?.write([{ type: 'add', cell: CELL, amount: 1n }], ({ ok }) => assert.ok(ok)),
-    behindOf: (place) => machines.all[place]?.copy?.distances().map(({ behindMs }) => Math.round(behindMs)) ?? [],
+    behindOf: (place) => machines.all[place]?.copy?.lastKnownLags().map(({ behindMs }) => Math.round(behindMs)) ?? [],
   }
 }
 
@@ -81,9 +81,9 @@ test('a replica reports missing changes, lag and downtime for each replica', () 
   }
   machines.cut(0, 2)
   run(3_000)
-  assert.deepEqual(briefly(copy.distances()), ['40 43 0', '2 44 0', '42 44 3'])
+  assert.deepEqual(briefly(copy.lastKnownLags()), ['40 43 0', '2 44 0', '42 44 3'])
   assert.deepEqual(
-    copy.distances().map(({ server }) => server),
+    copy.lastKnownLags().map(({ server }) => server),
     [undefined, idOf(1), idOf(2)],
   )
   const take = (from: number, length: number): void => {
@@ -91,15 +91,15 @@ test('a replica reports missing changes, lag and downtime for each replica', () 
     run(1_000)
   }
   take(1, 39)
-  assert.equal(briefly(copy.distances())[0], '1 5 0')
+  assert.equal(briefly(copy.lastKnownLags())[0], '1 5 0')
   take(40, 2)
-  assert.deepEqual(briefly(copy.distances()), ['0 0 0', '2 46 0', '43 46 5'])
+  assert.deepEqual(briefly(copy.lastKnownLags()), ['0 0 0', '2 46 0', '43 46 5'])
   say(1, { type: 'have', number: 99, vector: upTo(50) })
   run(1_000)
-  assert.equal(briefly(copy.distances())[0], '9 1 0')
+  assert.equal(briefly(copy.lastKnownLags())[0], '9 1 0')
   // A deleted replica's writes no longer count as missing.
   machine.unlisted = idOf(1)
-  assert.deepEqual(briefly(copy.distances()), ['0 0 0', '43 47 6'])
+  assert.deepEqual(briefly(copy.lastKnownLags()), ['0 0 0', '43 47 6'])
 })
 
 test('a peer not heard from since startup counts as down since then', () => {
@@ -108,7 +108,7 @@ test('a peer not heard from since startup counts as down since then', () => {
   machines.restart(0)
   run(2_000)
   machines.cut(0, 1)
-  assert.deepEqual(briefly(machine.copy?.distances() ?? []), ['0 0 0', ' 0 2'])
+  assert.deepEqual(briefly(machine.copy?.lastKnownLags() ?? []), ['0 0 0', ' 0 2'])
 })
 
 test('measuring lag polls connected peers and waits at most a second', () => {

@@ -20,26 +20,26 @@ export interface RoundTrips {
 }
 
 export function createRoundTrips({ world, send }: Pick<CrdtEnvironment, 'world' | 'send'>): RoundTrips {
-  const askedMs = new Map<MemberId, number>()
-  const tookMs = new Map<MemberId, number>()
+  const probedMs = new Map<MemberId, number>()
+  const roundTripMs = new Map<MemberId, number>()
   const nowMs = (): number => world.clock.monotonicMs()
   return {
     measure(peer) {
-      const last = askedMs.get(peer)
-      if (last !== undefined && (!tookMs.has(peer) || nowMs() - last < PROBE_INTERVAL_MS)) return
-      if (send(peer, { type: 'what', number: RTT_PROBE_NUMBER }) === 'sent') askedMs.set(peer, nowMs())
+      const last = probedMs.get(peer)
+      if (last !== undefined && (!roundTripMs.has(peer) || nowMs() - last < PROBE_INTERVAL_MS)) return
+      if (send(peer, { type: 'what', number: RTT_PROBE_NUMBER }) === 'sent') probedMs.set(peer, nowMs())
     },
     onHave(peer, number) {
-      const sinceMs = askedMs.get(peer)
-      if (number === RTT_PROBE_NUMBER && sinceMs !== undefined) tookMs.set(peer, nowMs() - sinceMs)
+      const sinceMs = probedMs.get(peer)
+      if (number === RTT_PROBE_NUMBER && sinceMs !== undefined) roundTripMs.set(peer, nowMs() - sinceMs)
       return number === RTT_PROBE_NUMBER
     },
     onDown(peer) {
-      askedMs.delete(peer)
-      tookMs.delete(peer)
+      probedMs.delete(peer)
+      roundTripMs.delete(peer)
     },
     get longestMs() {
-      return Math.max(0, ...tookMs.values())
+      return Math.max(0, ...roundTripMs.values())
     },
   }
 }

@@ -14,8 +14,8 @@ export function growthOf({ cells }: Pick<Draft, 'cells'>): number {
 }
 
 /** Estimated stored size of a CRDT entry. An empty entry is not stored. */
-function bytesOf(key: Uint8Array, held: readonly DottedValue[]): number {
-  let sizeBytes = held.length === 0 ? 0 : key.length
-  for (const { bytes, shares } of held) sizeBytes += VALUE_BYTES + bytes.length + SHARE_BYTES * shares.length
+function bytesOf(key: Uint8Array, values: readonly DottedValue[]): number {
+  let sizeBytes = values.length === 0 ? 0 : key.length
+  for (const { bytes, shares } of values) sizeBytes += VALUE_BYTES + bytes.length + SHARE_BYTES * shares.length
   return sizeBytes
 }

@@ -13,12 +13,12 @@ import type { CrdtEnvironment, CrdtReplicaOptions } from './types.ts'
 const KIND = { vector: 0x20, floor: 0x21, cell: 0x22, time: 0x23, end: 0x24 } as const
 
 /** A log index and the replica's version vector after applying it. */
-export type Mark = { readonly index: LogIndex; readonly vector: VersionVector }
+export type LogPosition = { readonly index: LogIndex; readonly vector: VersionVector }
 /**
  * A log position with its version vector, when this process applied it (`atMs`), and the log bytes it had written by
  * then.
  */
-export type LogMark = Mark & { readonly writtenBytes: number; readonly atMs: number }
+export type LogMark = LogPosition & { readonly writtenBytes: number; readonly atMs: number }
 
 export type CrdtState = {
   readonly options: CrdtReplicaOptions
@@ -31,12 +31,12 @@ export type CrdtState = {
   /** Index of the last log entry submitted for writing. */
   lastIndex: LogIndex
   /** The point from which the log is complete: it has every later change, and may lack earlier ones. */
-  floor: Mark
+  floor: LogPosition
   /** Log indexes after `floor` with their version vectors, oldest first. */
   marks: LogMark[]
   writtenBytes: number
   /** Log bytes that this process had written at the last compaction point; 0 if that point predates the restart. */
-  cutBytes: number
+  compactedBytes: number
   readonly timers: Map<TimerName, Timer>
   isClosed: boolean
 }
@@ -71,15 +71,19 @@ export function entryPrefixBytes({ interval }: CrdtReplicaOptions): number {
   return interval.start.length + 1
 }
 
-export function readEntry(engine: EngineReader, options: CrdtReplicaOptions, cell: Uint8Array): readonly DottedValue[] {
-  const bytes = engine.get(recordKey(options, 'cell', cell))
+export function readEntry(
+  engine: EngineReader,
+  options: CrdtReplicaOptions,
+  entryKey: Uint8Array,
+): readonly DottedValue[] {
+  const bytes = engine.get(recordKey(options, 'cell', entryKey))
   return bytes === undefined ? [] : decodeValues(bytes)
 }
 
 export function decodeValues(bytes: Uint8Array): readonly DottedValue[] {
-  const held = decodeDottedValues(bytes)
-  invariant(held.ok, 'cell-record', () => (held.ok ? '' : held.error.message))
-  return held.value
+  const values = decodeDottedValues(bytes)
+  invariant(values.ok, 'cell-record', () => (values.ok ? '' : values.error.message))
+  return values.value
 }
 
 /** Reads a CRDT replica's version vector from the engine. */
@@ -95,13 +99,13 @@ function vectorOf(bytes: Uint8Array): VersionVector {
 }
 
 /** Reads the index and version vector up to which the log was compacted; index 0 if it never was. */
-export function readFloor(engine: EngineReader, options: CrdtReplicaOptions): Mark {
+export function readFloor(engine: EngineReader, options: CrdtReplicaOptions): LogPosition {
   const bytes = engine.get(recordKey(options, 'floor'))
   if (bytes === undefined) return { index: logIndex(0), vector: new Map() }
   return { index: logIndex(readU53(bytes, 0)), vector: vectorOf(bytes.subarray(8)) }
 }
 
-export function encodeFloor({ index, vector }: Mark): Uint8Array {
+export function encodeFloor({ index, vector }: LogPosition): Uint8Array {
   const head = new Uint8Array(8)
   writeU53(head, 0, index)
   return concatBytes([head, encodeVector(vector)])

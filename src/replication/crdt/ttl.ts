@@ -19,30 +19,30 @@ const GRACE_MS = 1_000
 /** Converts the local expiry times in an outgoing message to remaining TTLs. */
 export function toRemainingTtls(message: CrdtMessage, nowMs: number): CrdtMessage {
   // Each hop adds GRACE_MS, which must not make the next replica reject a TTL that this one has accepted.
-  return moved(message, (endsMs) => Math.min(MAX_NUMBER, Math.max(1, Math.ceil(endsMs - nowMs))))
+  return mapExpiryTimes(message, (endsMs) => Math.min(MAX_NUMBER, Math.max(1, Math.ceil(endsMs - nowMs))))
 }
 
 export function toLocalExpiryTimes(message: CrdtMessage, nowMs: number): CrdtMessage {
-  return moved(message, (leftMs) => Math.ceil(nowMs + leftMs + GRACE_MS))
+  return mapExpiryTimes(message, (remainingMs) => Math.ceil(nowMs + remainingMs + GRACE_MS))
 }
 
-type Move = (endsMs: number) => number
+type TimeMapping = (endsMs: number) => number
 
-function moved(message: CrdtMessage, move: Move): CrdtMessage {
+function mapExpiryTimes(message: CrdtMessage, mapTime: TimeMapping): CrdtMessage {
   if (message.type === 'changes' && message.changes.some(({ effect }) => 'endsMs' in effect))
-    return { ...message, changes: message.changes.map((change) => movedChange(change, move)) }
+    return { ...message, changes: message.changes.map((change) => mapChangeExpiry(change, mapTime)) }
   if (message.type !== 'cells' || !message.cells.some(({ held }) => held.some(hasTtl))) return message
   const cells = message.cells.map(({ key, held }) => ({
     key,
-    held: held.map((one) => (one.endsMs === undefined ? one : { ...one, endsMs: move(one.endsMs) })),
+    held: held.map((value) => (value.endsMs === undefined ? value : { ...value, endsMs: mapTime(value.endsMs) })),
   }))
   return { ...message, cells }
 }
 
-function movedChange(change: Change, move: Move): Change {
+function mapChangeExpiry(change: Change, mapTime: TimeMapping): Change {
   const { effect } = change
   if (effect.type === 'remove' || effect.endsMs === undefined) return change
-  return { ...change, effect: { ...effect, endsMs: move(effect.endsMs) } }
+  return { ...change, effect: { ...effect, endsMs: mapTime(effect.endsMs) } }
 }
 
 export const hasTtl = ({ endsMs }: DottedValue): boolean => endsMs !== undefined
@@ -67,8 +67,8 @@ export function updateExpiryIndex(
   { key: cell, before, held }: DraftEntry,
 ): boolean {
   if (!before.some(hasTtl) && !held.some(hasTtl)) return false
-  const without = (some: readonly DottedValue[], others: readonly DottedValue[]): readonly DottedValue[] =>
-    some.filter(({ dot }) => !others.some((other) => isSameDot(dot, other.dot)))
+  const without = (values: readonly DottedValue[], others: readonly DottedValue[]): readonly DottedValue[] =>
+    values.filter(({ dot }) => !others.some((other) => isSameDot(dot, other.dot)))
   for (const { endsMs, dot } of without(before, held))
     if (endsMs !== undefined) writer.remove(expiryKey(state, endsMs, dot))
   for (const { endsMs, dot } of without(held, before))
@@ -87,15 +87,15 @@ export type Expiration = {
 export function nextExpirations(state: CrdtState, limit: number): readonly Expiration[] {
   const { options, environment } = state
   const cursor = environment.engine.scan(recordKey(options, 'end'), options.interval.end)
-  const ends: Expiration[] = []
-  while (ends.length < limit && cursor.next()) {
+  const expirations: Expiration[] = []
+  while (expirations.length < limit && cursor.next()) {
     const key = cursor.key.slice()
     const view = new DataView(key.buffer, key.length - 24)
     const dot = { run: view.getBigUint64(8), number: Number(view.getBigUint64(16)) }
-    ends.push({ endsMs: Number(view.getBigUint64(0)), dot, cell: cursor.value.slice(), key })
+    expirations.push({ endsMs: Number(view.getBigUint64(0)), dot, cell: cursor.value.slice(), key })
   }
   cursor.close()
-  return ends
+  return expirations
 }
 
 /** Persists the replica's TTL clock. `isExpiryIndexComplete` marks the expiry index as complete. */

@@ -68,11 +68,11 @@ export interface CrdtReplica {
   /** Applies write batches from offline clients. */
   readonly devices: OfflineClients
   /** Calls back once this replica has `writes`, or with the missing dots after 500 ms or as `deadlineMs` nears. */
-  waitFor(writes: readonly Dot[], deadlineMs: number, done: (lacking: readonly Dot[]) => void): void
+  waitFor(writes: readonly Dot[], deadlineMs: number, done: (missing: readonly Dot[]) => void): void
   /** Reads a CRDT entry's values, synchronously unless a merged state is being installed. Failure: stopping. */
-  read(cell: Uint8Array, done: (result: Result<readonly DottedValue[]>) => void): void
+  read(entryKey: Uint8Array, done: (result: Result<readonly DottedValue[]>) => void): void
   /** Lists the keys of CRDT entries in a range, in order, up to `maxBytes`. Strips `prefixBytes` from each key. */
-  list(ask: ListRequest, done: (result: Result<ListResult>) => void): void
+  list(request: ListRequest, done: (result: Result<ListResult>) => void): void
   /** Opens a watch from now, or resumes one from a version vector. Failures: too-many-requests, stopping. */
   watch(spec: WatchSpec, sink: WatchSink): Result<Watching>
   /** Adds a client as a peer: see `external-peers.ts`. Failures: too-many-requests, stopping. */
@@ -81,7 +81,7 @@ export interface CrdtReplica {
    * Bounded staleness: calls back once this replica has every write that its peers had `ms` ago, or with the peers for
    * which that cannot be confirmed.
    */
-  within(ms: number, done: (late: readonly MemberId[]) => void): void
+  within(ms: number, done: (laggingPeers: readonly MemberId[]) => void): void
   /**
    * Waits until `copies` replicas, this one included, have all local writes so far, all connected peers have them, or a
    * second has passed. Calls back with the number of replicas that have them.
@@ -90,7 +90,7 @@ export interface CrdtReplica {
   /** Polls peers and calls back within a second with each replica's lag, this one first. */
   measure(done: (copies: readonly ReplicaLag[]) => void): void
   /** Returns the last known lag of each replica, without polling peers. */
-  distances(): readonly ReplicaLag[]
+  lastKnownLags(): readonly ReplicaLag[]
   /** Reconciles anti-entropy with the current set of peers. Call whenever that set changes. */
   updatePeers(): void
   /** Whether this replica covers the peer's last reported version vector. */
@@ -98,9 +98,9 @@ export interface CrdtReplica {
   /**
    * Whether this replica can be deleted: the `staying` peers must have reported that together they have all its writes.
    */
-  canGo(staying: readonly MemberId[]): boolean
+  canBeDeleted(staying: readonly MemberId[]): boolean
   /** Sends every peer a new anti-entropy request. A peer that has forgotten this replica responds with its own. */
-  askAgain(): void
+  requestFromAll(): void
   onMessage(from: MemberId, message: CrdtMessage): void
   onUp(peer: MemberId): void
   onDown(peer: MemberId): void

@@ -51,7 +51,7 @@ test('a message with a number out of range changes nothing', () => {
       replica.say(1, message)
       replica.run(100)
       assert.deepEqual(replica.machine.complaints, REJECTED, what)
-      assert.deepEqual([replica.copy.vector.size, replica.copy.distances()[0]?.lacks], [0, 0], what)
+      assert.deepEqual([replica.copy.vector.size, replica.copy.lastKnownLags()[0]?.lacks], [0, 0], what)
       assertWorks(replica)
     }
   }
@@ -106,5 +106,5 @@ test('the lag behind many actors with the largest sequence number can be encoded
   const replica = scriptedReplica(1, 100)
   const vector = new Map(Array.from({ length: 100 }, (_, actor) => [BigInt(actor), MAX_NUMBER]))
   replica.say(1, { type: 'ask', vector })
-  assert.equal(replica.copy.distances()[0]?.lacks, HUGE)
+  assert.equal(replica.copy.lastKnownLags()[0]?.lacks, HUGE)
 })

@@ -5,7 +5,7 @@
 import { equalBytes } from '../../platform/base/index.ts'
 import type { CrdtMessage, CrdtEntry, Change, Dot, VersionVector } from '../../protocol/wire/index.ts'
 import { SITE_MARKER_KEY } from '../../protocol/wire/index.ts'
-import { decodeEntryKey, DEVICE, MAX_ENTRY_KEY_BYTES } from './entry-keys.ts'
+import { decodeEntryKey, OFFLINE_CLIENT_TYPE, MAX_ENTRY_KEY_BYTES } from './entry-keys.ts'
 import { includes } from './version-vector.ts'
 
 /** The largest sequence number, timestamp or TTL. It leaves room to add to them below 2^53, the limit of the encoding. */
@@ -32,7 +32,7 @@ export function whyInvalid(message: CrdtMessage, lastOwn: Dot): string | undefin
       // `MAX_NUMBER`.
       if (includes(vector, { run: lastOwn.run, number: lastOwn.number + 1 }))
         return 'the version vector has writes that this replica never made'
-      return whyInvalidVector(vector) ?? firstReason(cells, (cell) => whyInvalidCell(cell, vector))
+      return whyInvalidVector(vector) ?? firstReason(cells, (cell) => whyInvalidEntry(cell, vector))
     }
     // The numbers in probes and flow-control acks need no validation: they are only compared or echoed.
     case 'what':
@@ -59,7 +59,8 @@ function whyTooLarge({ bytes: { length } }: { readonly bytes: Uint8Array }): str
 }
 
 function whyUnknownKey(key: Uint8Array): string | undefined {
-  const isKnown = key[0] === DEVICE || equalBytes(key, SITE_MARKER_KEY) || decodeEntryKey(key) !== undefined
+  const isKnown =
+    key[0] === OFFLINE_CLIENT_TYPE || equalBytes(key, SITE_MARKER_KEY) || decodeEntryKey(key) !== undefined
   return isKnown ? undefined : 'an entry has an unknown type'
 }
 
@@ -82,7 +83,7 @@ function whyInvalidChange({ dot, cell, effect }: Change): string | undefined {
   return effect.type === 'remove' ? undefined : whyInvalidTimes(effect)
 }
 
-function whyInvalidCell({ key, held }: CrdtEntry, vector: VersionVector): string | undefined {
+function whyInvalidEntry({ key, held }: CrdtEntry, vector: VersionVector): string | undefined {
   if (key.length > MAX_ENTRY_KEY_BYTES) return KEY_TOO_LONG
   return firstReason(held, (value) => {
     // The version vector must cover each value's dot, or overwriting that value would leave a causal gap in this

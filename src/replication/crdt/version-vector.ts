@@ -12,16 +12,16 @@ export function covers(vector: VersionVector, other: VersionVector): boolean {
 }
 
 export function union(a: VersionVector, b: VersionVector): VersionVector {
-  const both = new Map(a)
-  for (const [run, number] of b) both.set(run, Math.max(number, both.get(run) ?? 0))
-  return both
+  const merged = new Map(a)
+  for (const [run, number] of b) merged.set(run, Math.max(number, merged.get(run) ?? 0))
+  return merged
 }
 
 /** Counts the writes in `vector` that `other` lacks, capped at the largest encodable number. */
 export function countMissing(other: VersionVector, vector: VersionVector): number {
-  let lacking = 0
-  for (const [run, number] of vector) lacking += Math.max(0, number - (other.get(run) ?? 0))
-  return Math.min(lacking, Number.MAX_SAFE_INTEGER)
+  let missing = 0
+  for (const [run, number] of vector) missing += Math.max(0, number - (other.get(run) ?? 0))
+  return Math.min(missing, Number.MAX_SAFE_INTEGER)
 }
 
 export function compareDots(a: Dot, b: Dot): number {

@@ -3,7 +3,7 @@ import { concatBytes, latin1, logIndex, startsWith } from '../../platform/base/i
 import type { CrdtEntry } from '../../protocol/wire/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import { changesOf } from './anti-entropy-responder.ts'
-import { entryRange, entryPrefixBytes, readEntry, recordKey, type CrdtState, type Mark } from './state.ts'
+import { entryRange, entryPrefixBytes, readEntry, recordKey, type CrdtState, type LogPosition } from './state.ts'
 import { includes } from './version-vector.ts'
 import type { WatchSink, WatchSpec } from './watch-types.ts'
 
@@ -20,9 +20,9 @@ export type Watcher = {
   /** Position of a full scan in progress: the index of the watched prefix, and the next key. */
   scan: { readonly prefix: number; readonly from: Uint8Array } | undefined
   /** Log position after which a lagging watcher is catching up. It gets no live updates until it has. */
-  gap: Mark | undefined
+  gap: LogPosition | undefined
   /** The notification still to be sent to the watcher: a reset, or progress (the version vector). */
-  owes: 'reset' | 'vector' | undefined
+  pendingNotice: 'reset' | 'vector' | undefined
   /** True while this replica lacks writes that the watcher saw on another one. `timer` bounds the wait. */
   isWaiting: boolean
   timer: Timer | undefined
@@ -37,30 +37,30 @@ export function isIdle({ dirty, scan, gap, isWaiting, isReading, isBlocked }: Wa
 }
 
 export interface WatchCatchUp {
-  tell(watcher: Watcher, cells: readonly CrdtEntry[]): void
+  deliver(watcher: Watcher, entries: readonly CrdtEntry[]): void
   /** Marks these CRDT entries dirty, to be sent when the watcher can accept them. */
-  note(watcher: Watcher, cells: readonly CrdtEntry[]): void
+  markDirty(watcher: Watcher, entries: readonly CrdtEntry[]): void
   /** Resets the watcher and resends all existing CRDT entries under its prefixes. */
   restart(watcher: Watcher): void
   wake(watcher: Watcher): void
   /** Resumes the catch-up of lagging watchers, which pauses while the result of a full-state merge is installed. */
-  goOn(): void
+  resume(): void
 }
 
-type StepsContext = {
+type CatchUpContext = {
   readonly state: CrdtState
   readonly isReplacing: () => boolean
   /** Returns the index and version vector of the last log entry dispatched to watchers. */
-  readonly now: () => Mark
+  readonly position: () => LogPosition
 }
 
-export function createWatchCatchUp({ state, isReplacing, now }: StepsContext): WatchCatchUp {
+export function createWatchCatchUp({ state, isReplacing, position }: CatchUpContext): WatchCatchUp {
   const { options, environment } = state
   const { world, log, engine } = environment
   const ready = new Set<Watcher>()
   let isScheduled = false
 
-  const goOn = (): void => {
+  const resume = (): void => {
     if (isScheduled || ready.size === 0) return
     isScheduled = true
     world.endOfTurn(() => {
@@ -68,36 +68,36 @@ export function createWatchCatchUp({ state, isReplacing, now }: StepsContext): W
       if (state.isClosed || isReplacing()) return
       const [next] = ready
       if (next !== undefined) step(next)
-      goOn()
+      resume()
     })
   }
   const wake = (watcher: Watcher): void => {
     ready.add(watcher)
-    goOn()
+    resume()
   }
 
   const step = (watcher: Watcher): void => {
-    const { dirty, scan, gap, owes, isWaiting, isReading, isBlocked, isClosed } = watcher
+    const { dirty, scan, gap, pendingNotice: owes, isWaiting, isReading, isBlocked, isClosed } = watcher
     // Round-robin: the watcher moves to the back of the queue.
     ready.delete(watcher)
     if (isWaiting || isReading || isBlocked || isClosed) return
     if (owes === 'reset') send(watcher, [], true)
-    else if (dirty.size > 0) tell(watcher, takeDirty(dirty))
-    else if (scan !== undefined) scanSome(watcher, scan)
-    else if (gap !== undefined) readSome(watcher, gap)
-    else if (owes === 'vector') tell(watcher, [])
+    else if (dirty.size > 0) deliver(watcher, takeDirty(dirty))
+    else if (scan !== undefined) continueScan(watcher, scan)
+    else if (gap !== undefined) continueLogRead(watcher, gap)
+    else if (owes === 'vector') deliver(watcher, [])
     else return
     ready.add(watcher)
   }
 
-  const tell = (watcher: Watcher, cells: readonly CrdtEntry[]): void => send(watcher, cells, false)
+  const deliver = (watcher: Watcher, entries: readonly CrdtEntry[]): void => send(watcher, entries, false)
 
-  const send = (watcher: Watcher, cells: readonly CrdtEntry[], isReset: boolean): void => {
-    const isWhole = !isReset && watcher.dirty.size === 0 && watcher.scan === undefined && watcher.gap === undefined
-    watcher.owes = isWhole ? undefined : 'vector'
-    const hasRoom = watcher.sink.tell({
-      cells,
-      vector: isWhole ? now().vector : undefined,
+  const send = (watcher: Watcher, entries: readonly CrdtEntry[], isReset: boolean): void => {
+    const isCaughtUp = !isReset && watcher.dirty.size === 0 && watcher.scan === undefined && watcher.gap === undefined
+    watcher.pendingNotice = isCaughtUp ? undefined : 'vector'
+    const hasRoom = watcher.sink.deliver({
+      cells: entries,
+      vector: isCaughtUp ? position().vector : undefined,
       isReset,
       nowMs: state.nowMs(),
     })
@@ -105,39 +105,39 @@ export function createWatchCatchUp({ state, isReplacing, now }: StepsContext): W
   }
 
   const takeDirty = (dirty: Watcher['dirty']): readonly CrdtEntry[] => {
-    const cells: CrdtEntry[] = []
+    const entries: CrdtEntry[] = []
     let sizeBytes = 0
     for (const [name, key] of dirty) {
       if (sizeBytes >= STEP_BYTES) break
       dirty.delete(name)
-      const held = readEntry(engine, options, key)
-      cells.push({ key, held })
-      sizeBytes += held.reduce((sum, { bytes }) => sum + 64 + bytes.length, key.length)
+      const values = readEntry(engine, options, key)
+      entries.push({ key, held: values })
+      sizeBytes += values.reduce((sum, { bytes }) => sum + 64 + bytes.length, key.length)
     }
-    return cells
+    return entries
   }
 
-  const note = ({ dirty }: Watcher, cells: readonly Pick<CrdtEntry, 'key'>[]): void => {
+  const markDirty = ({ dirty }: Watcher, entries: readonly Pick<CrdtEntry, 'key'>[]): void => {
     // Copy the CRDT entry's key: it may be a view that would keep a whole network frame in memory.
-    for (const { key } of cells) dirty.set(latin1(key), key.slice())
+    for (const { key } of entries) dirty.set(latin1(key), key.slice())
   }
 
   /** Continues a watcher's scan of all existing CRDT entries, queueing the next ones for delivery. */
-  const scanSome = (watcher: Watcher, { prefix, from }: NonNullable<Watcher['scan']>): void => {
+  const continueScan = (watcher: Watcher, { prefix, from }: NonNullable<Watcher['scan']>): void => {
     const { prefixes } = watcher.spec
-    const wanted = prefixes[prefix]
-    if (wanted === undefined) return void (watcher.scan = undefined)
-    const start = recordKey(options, 'cell', from.length === 0 ? wanted : from)
+    const watchedPrefix = prefixes[prefix]
+    if (watchedPrefix === undefined) return void (watcher.scan = undefined)
+    const start = recordKey(options, 'cell', from.length === 0 ? watchedPrefix : from)
     const cursor = engine.scan(start, entryRange(options).end, { keysOnly: true })
-    const cells: { readonly key: Uint8Array }[] = []
-    while (cells.length < STEP_ENTRIES && cursor.next()) {
+    const entries: { readonly key: Uint8Array }[] = []
+    while (entries.length < STEP_ENTRIES && cursor.next()) {
       const key = cursor.key.slice(entryPrefixBytes(options))
-      if (!startsWith(key, wanted)) break
-      cells.push({ key })
+      if (!startsWith(key, watchedPrefix)) break
+      entries.push({ key })
     }
     cursor.close()
-    note(watcher, cells)
-    const last = cells.length < STEP_ENTRIES ? undefined : cells.at(-1)
+    markDirty(watcher, entries)
+    const last = entries.length < STEP_ENTRIES ? undefined : entries.at(-1)
     watcher.scan =
       last === undefined
         ? { prefix: prefix + 1, from: new Uint8Array(0) }
@@ -145,8 +145,8 @@ export function createWatchCatchUp({ state, isReplacing, now }: StepsContext): W
   }
 
   /** Reads the next batch of the log for a lagging watcher. At the end of the log it switches to live updates. */
-  const readSome = (watcher: Watcher, { index: after, vector }: Mark): void => {
-    const { index: last } = now()
+  const continueLogRead = (watcher: Watcher, { index: after, vector }: LogPosition): void => {
+    const { index: last } = position()
     watcher.gap = undefined
     if (after >= last) return
     watcher.isReading = true
@@ -158,7 +158,7 @@ export function createWatchCatchUp({ state, isReplacing, now }: StepsContext): W
       const changes = entries.value
         .flatMap(changesOf)
         .filter(({ dot, cell }) => !includes(vector, dot) && prefixes.some((prefix) => startsWith(cell, prefix)))
-      note(
+      markDirty(
         watcher,
         changes.map(({ cell }) => ({ key: cell })),
       )
@@ -172,9 +172,9 @@ export function createWatchCatchUp({ state, isReplacing, now }: StepsContext): W
     watcher.dirty.clear()
     watcher.gap = undefined
     watcher.scan = { prefix: 0, from: new Uint8Array(0) }
-    watcher.owes = 'reset'
+    watcher.pendingNotice = 'reset'
     wake(watcher)
   }
 
-  return { tell, note, restart, wake, goOn }
+  return { deliver, markDirty, restart, wake, resume }
 }

@@ -19,7 +19,7 @@ function watch({ copy }: ScriptedReplica, beginnings: readonly string[], spec: P
   const prefixes = beginnings.map((one) => register(one).subarray(0, -2))
   const news: WatchUpdate[] = []
   const tell = (one: WatchUpdate): boolean => news.push(one) > 0 && own.hasRoom
-  const opened = copy.watch({ prefixes, after: undefined, withExisting: false, ...spec }, { tell, end() {} })
+  const opened = copy.watch({ prefixes, after: undefined, withExisting: false, ...spec }, { deliver: tell, end() {} })
   assert.ok(opened.ok && news.length === 0)
   const told = (): readonly string[] =>
     news
@@ -199,7 +199,7 @@ test('a replica accepts 10,000 watchers and notifies at most 1,000 per turn', ()
   const open = (): unknown => {
     const opened = scene.copy.watch(
       { prefixes: [], after: undefined, withExisting: false },
-      { tell: () => true, end() {} },
+      { deliver: () => true, end() {} },
     )
     return opened.ok || opened.error.code
   }

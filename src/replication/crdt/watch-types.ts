@@ -26,7 +26,7 @@ export type WatchUpdate = {
 
 export interface WatchSink {
   /** Delivers watch events. Returns false for backpressure: no more are sent until `Watching.resume`. */
-  tell(news: WatchUpdate): boolean
+  deliver(update: WatchUpdate): boolean
   /** Closes the watch because the replica is closing. */
   end(why: Failure): void
 }

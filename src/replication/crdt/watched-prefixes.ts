@@ -6,7 +6,7 @@ export interface WatchedPrefixes<Watcher> {
   add(watcher: Watcher, prefixes: readonly Uint8Array[]): void
   remove(watcher: Watcher, prefixes: readonly Uint8Array[]): void
   /** Groups the CRDT entries by the watchers they match. `cells` is indexed by the latin1 form of the keys. */
-  match(cells: ReadonlyMap<string, CrdtEntry>): ReadonlyMap<Watcher, readonly CrdtEntry[]>
+  match(entries: ReadonlyMap<string, CrdtEntry>): ReadonlyMap<Watcher, readonly CrdtEntry[]>
 }
 
 export function createWatchedPrefixes<Watcher>(): WatchedPrefixes<Watcher> {
@@ -16,36 +16,36 @@ export function createWatchedPrefixes<Watcher>(): WatchedPrefixes<Watcher> {
 
   return {
     add(watcher, prefixes) {
-      for (const prefix of prefixes.map((one) => latin1(one))) {
-        const known = watchers.get(prefix)
-        if (known === undefined) {
+      for (const prefix of prefixes.map((bytes) => latin1(bytes))) {
+        const existing = watchers.get(prefix)
+        if (existing === undefined) {
           watchers.set(prefix, new Set([watcher]))
           lengths.set(prefix.length, (lengths.get(prefix.length) ?? 0) + 1)
-        } else known.add(watcher)
+        } else existing.add(watcher)
       }
     },
     remove(watcher, prefixes) {
-      for (const prefix of prefixes.map((one) => latin1(one))) {
-        const known = watchers.get(prefix)
-        known?.delete(watcher)
-        if (known?.size !== 0) continue
+      for (const prefix of prefixes.map((bytes) => latin1(bytes))) {
+        const existing = watchers.get(prefix)
+        existing?.delete(watcher)
+        if (existing?.size !== 0) continue
         watchers.delete(prefix)
-        const left = (lengths.get(prefix.length) ?? 0) - 1
-        if (left === 0) lengths.delete(prefix.length)
-        else lengths.set(prefix.length, left)
+        const remaining = (lengths.get(prefix.length) ?? 0) - 1
+        if (remaining === 0) lengths.delete(prefix.length)
+        else lengths.set(prefix.length, remaining)
       }
     },
-    match(cells) {
-      const found = new Map<Watcher, CrdtEntry[]>()
-      if (watchers.size === 0) return found
-      for (const [key, cell] of cells)
+    match(entries) {
+      const matches = new Map<Watcher, CrdtEntry[]>()
+      if (watchers.size === 0) return matches
+      for (const [key, entry] of entries)
         for (const length of lengths.keys())
           for (const watcher of (key.length < length ? undefined : watchers.get(key.slice(0, length))) ?? []) {
-            const own = found.get(watcher)
-            if (own === undefined) found.set(watcher, [cell])
-            else own.push(cell)
+            const matched = matches.get(watcher)
+            if (matched === undefined) matches.set(watcher, [entry])
+            else matched.push(entry)
           }
-      return found
+      return matches
     },
   }
 }

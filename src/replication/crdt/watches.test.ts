@@ -119,7 +119,7 @@ function createMirror(machineOf: () => Machine): {
       if (next === undefined) return
       const opened = next.watch(
         { prefixes: [PREFIX], after: vector, withExisting: vector === undefined },
-        { tell: (news) => take(next, news), end: () => undefined },
+        { deliver: (news) => take(next, news), end: () => undefined },
       )
       assert.ok(opened.ok)
       watching = opened.value

@@ -10,7 +10,7 @@
 import { err, failure, ok, type LogIndex, type Result } from '../../platform/base/index.ts'
 import type { CrdtEntry, VersionVector } from '../../protocol/wire/index.ts'
 import type { Draft } from './draft.ts'
-import type { CrdtState, Mark } from './state.ts'
+import type { CrdtState, LogPosition } from './state.ts'
 import { covers } from './version-vector.ts'
 import { createWatchedPrefixes } from './watched-prefixes.ts'
 import { createWatchCatchUp, isIdle, type Watcher } from './watch-catch-up.ts'
@@ -29,12 +29,12 @@ export interface Watches {
   /** Opens a watch. Failure: too-many-requests. */
   open(spec: WatchSpec, sink: WatchSink): Result<Watching>
   /** Notifies watchers of a stored log entry. */
-  stored(draft: Pick<Draft, 'cells' | 'vector'>, index: LogIndex): void
+  onStored(draft: Pick<Draft, 'cells' | 'vector'>, index: LogIndex): void
   /**
    * Resumes watches after a full-state merge. `isOther`: the merge replaced the replica's state, so all watches are
    * reset.
    */
-  replaced(isOther: boolean): void
+  onStateReplaced(wasReplaced: boolean): void
   close(): void
 }
 
@@ -45,26 +45,26 @@ export interface Watches {
 export function createWatches(state: CrdtState, isReplacing: () => boolean): Watches {
   const { options, environment } = state
   const { world, engine } = environment
-  const all = new Set<Watcher>()
+  const watchers = new Set<Watcher>()
   const waiting = new Set<Watcher>()
   const prefixes = createWatchedPrefixes<Watcher>()
   const progressEvery = Math.max(1, Math.floor(options.keepEntries * PROGRESS_FRACTION))
   /** The last log entry dispatched to watchers. */
-  let now: Mark = { index: engine.appliedIndex(options.group), vector: state.vector }
-  const steps = createWatchCatchUp({ state, isReplacing, now: () => now })
+  let position: LogPosition = { index: engine.appliedIndex(options.group), vector: state.vector }
+  const catchUp = createWatchCatchUp({ state, isReplacing, position: () => position })
 
   const resumeFrom = (watcher: Watcher, after: VersionVector): void => {
-    if (!covers(now.vector, after)) {
+    if (!covers(position.vector, after)) {
       watcher.isWaiting = true
       waiting.add(watcher)
       watcher.timer ??= world.clock.setTimer(RESUME_TIMEOUT_MS, () => restart(watcher))
       return
     }
     stopWaiting(watcher)
-    if (!covers(after, state.floor.vector)) return steps.restart(watcher)
+    if (!covers(after, state.floor.vector)) return catchUp.restart(watcher)
     const start = state.marks.findLast(({ vector }) => covers(after, vector)) ?? state.floor
     watcher.gap = { index: start.index, vector: after }
-    return steps.wake(watcher)
+    return catchUp.wake(watcher)
   }
   const stopWaiting = (watcher: Watcher): void => {
     waiting.delete(watcher)
@@ -73,23 +73,23 @@ export function createWatches(state: CrdtState, isReplacing: () => boolean): Wat
   }
   const restart = (watcher: Watcher): void => {
     stopWaiting(watcher)
-    if (!state.isClosed) steps.restart(watcher)
+    if (!state.isClosed) catchUp.restart(watcher)
   }
 
   /** Sends or buffers changes for a watcher. Returns false if it must catch up from the log instead. */
-  const notify = (watcher: Watcher, cells: readonly CrdtEntry[], isCrowded: boolean): boolean => {
+  const notify = (watcher: Watcher, entries: readonly CrdtEntry[], isOverLimit: boolean): boolean => {
     if (watcher.isWaiting || watcher.gap !== undefined) return true
     if (isIdle(watcher)) {
-      if (!isCrowded) steps.tell(watcher, cells)
-      return !isCrowded
+      if (!isOverLimit) catchUp.deliver(watcher, entries)
+      return !isOverLimit
     }
-    steps.note(watcher, cells)
+    catchUp.markDirty(watcher, entries)
     return watcher.dirty.size <= MAX_DIRTY
   }
 
   return {
     open(spec, sink) {
-      if (all.size >= MAX_WATCHERS)
+      if (watchers.size >= MAX_WATCHERS)
         return err(failure('too-many-requests', `this replica has ${MAX_WATCHERS} watches, and takes no more`))
       const watcher: Watcher = {
         spec,
@@ -102,53 +102,53 @@ export function createWatches(state: CrdtState, isReplacing: () => boolean): Wat
         isReading: false,
         isBlocked: false,
         isClosed: false,
-        owes: 'vector',
+        pendingNotice: 'vector',
       }
-      all.add(watcher)
+      watchers.add(watcher)
       prefixes.add(watcher, spec.prefixes)
       if (spec.after !== undefined) resumeFrom(watcher, spec.after)
-      else if (spec.withExisting) steps.restart(watcher)
-      else steps.wake(watcher)
+      else if (spec.withExisting) catchUp.restart(watcher)
+      else catchUp.wake(watcher)
       return ok({
         resume() {
           watcher.isBlocked = false
-          steps.wake(watcher)
+          catchUp.wake(watcher)
         },
         close() {
           watcher.isClosed = true
           stopWaiting(watcher)
-          if (all.delete(watcher)) prefixes.remove(watcher, spec.prefixes)
+          if (watchers.delete(watcher)) prefixes.remove(watcher, spec.prefixes)
         },
       })
     },
-    stored(draft, index) {
-      const before = now
-      now = { index, vector: draft.vector }
-      if (all.size === 0) return
+    onStored(draft, index) {
+      const before = position
+      position = { index, vector: draft.vector }
+      if (watchers.size === 0) return
       for (const watcher of waiting) if (watcher.spec.after !== undefined) resumeFrom(watcher, watcher.spec.after)
       const changed = prefixes.match(draft.cells)
       let notified = 0
-      for (const [watcher, cells] of changed) {
-        if (notify(watcher, cells, ++notified > MAX_NOTIFIED_PER_ENTRY)) continue
+      for (const [watcher, entries] of changed) {
+        if (notify(watcher, entries, ++notified > MAX_NOTIFIED_PER_ENTRY)) continue
         watcher.gap = before
-        steps.wake(watcher)
+        catchUp.wake(watcher)
       }
       if (index % progressEvery !== 0) return
-      for (const watcher of all) if (isIdle(watcher) && !changed.has(watcher)) steps.tell(watcher, [])
+      for (const watcher of watchers) if (isIdle(watcher) && !changed.has(watcher)) catchUp.deliver(watcher, [])
     },
-    replaced(isOther) {
-      if (isOther) now = { index: engine.appliedIndex(options.group), vector: state.vector }
-      for (const watcher of all) if (isOther) restart(watcher)
-      steps.goOn()
+    onStateReplaced(wasReplaced) {
+      if (wasReplaced) position = { index: engine.appliedIndex(options.group), vector: state.vector }
+      for (const watcher of watchers) if (wasReplaced) restart(watcher)
+      catchUp.resume()
     },
     close() {
       const why = failure('stopping', 'this replica is closing')
-      for (const watcher of all) {
+      for (const watcher of watchers) {
         watcher.timer?.cancel()
         watcher.isClosed = true
         watcher.sink.end(why)
       }
-      all.clear()
+      watchers.clear()
     },
   }
 }

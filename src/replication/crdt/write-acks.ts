@@ -11,9 +11,9 @@ export interface WriteAcks {
    * Waits until `copies` replicas, this one included, have `write` (default: all local writes so far), all connected
    * peers have it, or a second has passed. Calls back with the number of replicas that have it.
    */
-  wait(copies: number, done: (copies: number) => void, write?: Dot): void
+  wait(replicas: number, done: (replicas: number) => void, write?: Dot): void
   /** Records the version vector that a peer has made durable. */
-  heard(from: MemberId, vector: VersionVector): void
+  onPeerVector(from: MemberId, vector: VersionVector): void
   onDown(peer: MemberId): void
   close(): void
 }
@@ -22,7 +22,7 @@ type AckWait = {
   /** Dot of the last write that peers must acknowledge. */
   readonly write: Dot
   readonly copies: number
-  readonly done: (copies: number) => void
+  readonly done: (replicas: number) => void
   readonly timer: Timer
 }
 
@@ -33,33 +33,33 @@ export function createWriteAcks(state: CrdtState): WriteAcks {
   const connected = new Map<MemberId, VersionVector>()
   const waiting = new Set<AckWait>()
 
-  const settle = (one: AckWait, copies: number): void => {
-    if (!waiting.delete(one)) return
-    one.timer.cancel()
-    one.done(copies)
+  const settle = (waiter: AckWait, replicas: number): void => {
+    if (!waiting.delete(waiter)) return
+    waiter.timer.cancel()
+    waiter.done(replicas)
   }
   const has = (peer: MemberId, { run, number }: Dot): boolean => {
     const vector = connected.get(peer)
     return vector !== undefined && (vector.get(run) ?? 0) >= number
   }
   const countOf = ({ write }: Pick<AckWait, 'write'>): number => 1 + peers().filter((peer) => has(peer, write)).length
-  const check = (one: AckWait): void => {
-    const count = countOf(one)
-    const isLast = count > peers().filter((peer) => connected.has(peer)).length
-    if (count >= one.copies || isLast) settle(one, count)
+  const check = (waiter: AckWait): void => {
+    const count = countOf(waiter)
+    const hasAllConnected = count > peers().filter((peer) => connected.has(peer)).length
+    if (count >= waiter.copies || hasAllConnected) settle(waiter, count)
   }
   const checkAll = (): void => {
-    for (const one of Array.from(waiting)) check(one)
+    for (const waiter of Array.from(waiting)) check(waiter)
   }
 
   return {
-    wait(copies, done, write = { run, number: state.vector.get(run) ?? 0 }) {
-      const timer = world.clock.setTimer(ACK_TIMEOUT_MS, () => settle(one, countOf(one)))
-      const one: AckWait = { write, copies, done, timer }
-      waiting.add(one)
-      check(one)
+    wait(replicas, done, write = { run, number: state.vector.get(run) ?? 0 }) {
+      const timer = world.clock.setTimer(ACK_TIMEOUT_MS, () => settle(waiter, countOf(waiter)))
+      const waiter: AckWait = { write, copies: replicas, done, timer }
+      waiting.add(waiter)
+      check(waiter)
     },
-    heard(from, vector) {
+    onPeerVector(from, vector) {
       connected.set(from, vector)
       if (waiting.size > 0) checkAll()
     },
@@ -68,7 +68,7 @@ export function createWriteAcks(state: CrdtState): WriteAcks {
       checkAll()
     },
     close() {
-      for (const one of Array.from(waiting)) settle(one, countOf(one))
+      for (const waiter of Array.from(waiting)) settle(waiter, countOf(waiter))
     },
   }
 }

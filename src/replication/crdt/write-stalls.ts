@@ -6,9 +6,9 @@ const STALL_MS = 1_000
 
 export interface Stalls {
   /** Records that a write is waiting for the disk, or would be rejected because it is full. */
-  waits(): void
+  onWaiting(): void
   /** Records that writes are making progress again, which ends a write stall. */
-  moved(): void
+  onProgress(): void
   close(): void
 }
 
@@ -19,22 +19,22 @@ export function createStalls(clock: Clock, report: (sinceMs: number | undefined)
   let timer: Timer | undefined
 
   // One shared timer detects stalls, because a timer per write would slow writes down.
-  const look = (): void => {
+  const check = (): void => {
     timer = undefined
     if (sinceMs === undefined || isReported) return
-    const restMs = sinceMs + STALL_MS - clock.monotonicMs()
-    isReported = restMs <= 0
+    const remainingMs = sinceMs + STALL_MS - clock.monotonicMs()
+    isReported = remainingMs <= 0
     if (isReported) report(sinceMs)
-    else timer = clock.setTimer(restMs, look)
+    else timer = clock.setTimer(remainingMs, check)
   }
 
   return {
-    waits() {
+    onWaiting() {
       if (sinceMs !== undefined) return
       sinceMs = clock.monotonicMs()
-      timer ??= clock.setTimer(STALL_MS, look)
+      timer ??= clock.setTimer(STALL_MS, check)
     },
-    moved() {
+    onProgress() {
       sinceMs = undefined
       if (isReported) report(undefined)
       isReported = false

@@ -116,7 +116,7 @@ test('an operation with a causal context affects only the values it observed', (
   const after = (...operations: readonly Operation[]): readonly DottedValue[] => {
     const draft = createDraft(() => [], new Map())
     for (const operation of operations) draft.write(1n, operation, 0)
-    return draft.heldIn(cell)
+    return draft.valuesOf(cell)
   }
   const beside = { ...put, seen: [] }
   const left = (last: Operation): string => String(after(beside, beside, last).map(({ dot }) => dot.number))

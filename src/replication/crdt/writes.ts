@@ -33,9 +33,9 @@ export interface Writes {
   /**
    * Queues a write. Failures: too-many-requests, disk-full, stopping; outcome-unknown if the replica closes mid-write.
    */
-  add(job: LocalWrite): void
+  add(localWrite: LocalWrite): void
   /** Stops starting writes, and calls back once none is in flight or the replica has closed. */
-  pause(idle: () => void): void
+  pause(onIdle: () => void): void
   resume(): void
   onLogFull(isFull: boolean): void
   onEnginePressure(isUnderPressure: boolean): void
@@ -50,7 +50,7 @@ export type Stored = {
 }
 
 /** Calls `stored` after each log entry is durable and applied. */
-export function createWrites(state: CrdtState, stored: (entry: Stored) => void): Writes {
+export function createWrites(state: CrdtState, onStored: (entry: Stored) => void): Writes {
   const { options, environment } = state
   const { world, log, engine } = environment
   let waiting: LocalWrite[] = []
@@ -64,7 +64,7 @@ export function createWrites(state: CrdtState, stored: (entry: Stored) => void):
   const stalls = createStalls(world.clock, (sinceMs) => environment.onStall?.(sinceMs))
 
   const schedule = (): void => {
-    if (waiting.length > 0) stalls.waits()
+    if (waiting.length > 0) stalls.onWaiting()
     if (isScheduled) return
     isScheduled = true
     world.endOfTurn(() => {
@@ -73,21 +73,21 @@ export function createWrites(state: CrdtState, stored: (entry: Stored) => void):
     })
   }
 
-  const take = (): readonly LocalWrite[] => {
+  const takeBatch = (): readonly LocalWrite[] => {
     let sizeBytes = 0
     let count = 0
     while (count < waiting.length && sizeBytes < ENTRY_BYTES) sizeBytes += waiting[count++]?.sizeBytes ?? 0
     waitingBytes -= sizeBytes
-    const jobs = waiting.slice(0, count)
+    const batch = waiting.slice(0, count)
     waiting = waiting.slice(count)
-    return jobs
+    return batch
   }
 
   const write = (): void => {
     if (isBusy || isPaused || state.isClosed || engine.underPressure || waiting.length === 0) return
-    writing = take()
+    writing = takeBatch()
     const draft = createDraft((cell) => readEntry(engine, options, cell), state.vector)
-    const changes = writing.flatMap((job) => job.make(draft))
+    const changes = writing.flatMap((localWrite) => localWrite.make(draft))
     if (changes.length === 0) return finish()
     isBusy = true
     const index = logIndex(state.lastIndex + 1)
@@ -99,23 +99,23 @@ export function createWrites(state: CrdtState, stored: (entry: Stored) => void):
       if (state.isClosed) return
       store(state, draft, index, data.length)
       finish()
-      stored({ draft, index, hasOwn: changes.some(({ dot }) => dot.run === state.run) })
+      onStored({ draft, index, hasOwn: changes.some(({ dot }) => dot.run === state.run) })
     })
   }
 
   const finish = (): void => {
-    const jobs = writing
+    const batch = writing
     writing = []
-    if (!isLogFull) stalls.moved()
-    for (const { done } of jobs) done(ok())
+    if (!isLogFull) stalls.onProgress()
+    for (const { done } of batch) done(ok())
     if (waiting.length > 0) schedule()
     if (!isBusy) notifyIdle()
   }
 
   const notifyIdle = (): void => {
-    const idle = whenIdle
+    const onIdle = whenIdle
     whenIdle = undefined
-    idle?.()
+    onIdle?.()
   }
 
   const refusal = (sizeBytes: number): Result<never> | undefined => {
@@ -131,17 +131,17 @@ export function createWrites(state: CrdtState, stored: (entry: Stored) => void):
   }
 
   return {
-    add(job) {
-      const refused = refusal(job.sizeBytes)
-      if (refused !== undefined) return job.done(refused)
-      waiting.push(job)
-      waitingBytes += job.sizeBytes
+    add(localWrite) {
+      const refused = refusal(localWrite.sizeBytes)
+      if (refused !== undefined) return localWrite.done(refused)
+      waiting.push(localWrite)
+      waitingBytes += localWrite.sizeBytes
       return schedule()
     },
-    pause(idle) {
+    pause(onIdle) {
       isPaused = true
-      if (isBusy) whenIdle = idle
-      else idle()
+      if (isBusy) whenIdle = onIdle
+      else onIdle()
     },
     resume() {
       isPaused = false
@@ -149,16 +149,16 @@ export function createWrites(state: CrdtState, stored: (entry: Stored) => void):
     },
     onLogFull(isFull) {
       isLogFull = isFull
-      if (isFull) stalls.waits()
-      else if (!isBusy && waiting.length === 0) stalls.moved()
+      if (isFull) stalls.onWaiting()
+      else if (!isBusy && waiting.length === 0) stalls.onProgress()
     },
     onEnginePressure: (isUnderPressure) => (isUnderPressure ? undefined : schedule()),
     close() {
-      const [begun, unsent] = [writing, waiting]
+      const [inFlight, unsent] = [writing, waiting]
       writing = []
       waiting = []
       stalls.close()
-      for (const { done } of begun)
+      for (const { done } of inFlight)
         done(
           err(
             failure(
@@ -180,22 +180,22 @@ export function createWrites(state: CrdtState, stored: (entry: Stored) => void):
 export function store(state: CrdtState, draft: Draft, index: LogIndex, sizeBytes: number): void {
   const { options, environment } = state
   environment.engine.applyBatch(options.group, index, (writer) => {
-    let hasEnds = false
+    let hasTtls = false
     for (const cell of draft.cells.values()) {
       putEntry(writer, recordKey(options, 'cell', cell.key), cell.held)
-      hasEnds = updateExpiryIndex(state, writer, cell) || hasEnds
+      hasTtls = updateExpiryIndex(state, writer, cell) || hasTtls
     }
-    if (hasEnds) writeTime(state, writer, isExpiryIndexComplete(state))
+    if (hasTtls) writeTime(state, writer, isExpiryIndexComplete(state))
     writer.put(recordKey(options, 'vector'), encodeVector(draft.vector))
   })
   state.vector = draft.vector
   state.writtenBytes += sizeBytes
   const { marks, vector, writtenBytes } = state
   marks.push({ index, vector, writtenBytes, atMs: environment.world.clock.monotonicMs() })
-  if (marks.length > MAX_MARKS) state.marks = marks.filter((_, place) => place % 2 === 1)
+  if (marks.length > MAX_MARKS) state.marks = marks.filter((_, position) => position % 2 === 1)
 }
 
-function putEntry(writer: EngineWriter, key: Uint8Array, held: readonly DottedValue[]): void {
-  if (held.length === 0) writer.remove(key)
-  else writer.put(key, encodeDottedValues(held))
+function putEntry(writer: EngineWriter, key: Uint8Array, values: readonly DottedValue[]): void {
+  if (values.length === 0) writer.remove(key)
+  else writer.put(key, encodeDottedValues(values))
 }

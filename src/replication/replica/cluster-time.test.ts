@@ -15,7 +15,7 @@ test('there is no time before a majority of the clocks are known, and clocks tha
   assert.equal(medianOf({ voters: 3, known: [NOW] }, 0), undefined)
   assert.equal(medianOf({ voters: 3, known: [NOW, 0] }, 0), undefined)
   assert.equal(medianOf({ voters: 2, known: [NOW] }, 0), undefined)
-  assert.equal(createClusterTime(0, 0).take(5, { voters: 3, known: [0, 5, 7] }), 0)
+  assert.equal(createClusterTime(0, 0).stamp(5, { voters: 3, known: [0, 5, 7] }), 0)
 })
 
 test('of two clocks the one nearer to the last time counts', () => {
@@ -32,12 +32,12 @@ test('of two clocks the one nearer to the last time counts', () => {
 test('time advances without clocks, and at half speed after a leader that ran ahead', () => {
   const clocksAt = (ms: number) => ({ voters: 1, known: [NOW + ms] })
   const time = createClusterTime(NOW, 1_000)
-  assert.equal(time.take(1_500, { voters: 3, known: [] }), NOW + 500)
+  assert.equal(time.stamp(1_500, { voters: 3, known: [] }), NOW + 500)
   time.applied(NOW + 2_000, 1_500)
   // The clocks say 500 at this moment.
-  assert.equal(time.take(2_500, clocksAt(1_500)), NOW + 2_500)
+  assert.equal(time.stamp(2_500, clocksAt(1_500)), NOW + 2_500)
   // Rapid commands must not lose fractions of a millisecond.
-  for (let atMs = 2_501; atMs <= 3_500; atMs++) time.take(atMs, clocksAt(atMs - 1_000))
-  assert.equal(time.take(3_500, clocksAt(2_500)), NOW + 3_000)
-  assert.equal(time.take(5_000, clocksAt(4_000)), NOW + 4_000)
+  for (let atMs = 2_501; atMs <= 3_500; atMs++) time.stamp(atMs, clocksAt(atMs - 1_000))
+  assert.equal(time.stamp(3_500, clocksAt(2_500)), NOW + 3_000)
+  assert.equal(time.stamp(5_000, clocksAt(4_000)), NOW + 4_000)
 })

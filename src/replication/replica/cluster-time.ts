@@ -40,7 +40,7 @@ export interface ClusterTime {
   /** Returns the present time of the cluster, or 0 if it has none yet. `nowMs` is this server's monotonic clock. */
   now(nowMs: number, clocks: Clocks): number
   /** Returns the timestamp for a command appended now. Later commands never get a lower one. */
-  take(nowMs: number, clocks: Clocks): number
+  stamp(nowMs: number, clocks: Clocks): number
   /** Records the timestamp of an applied command, below which cluster time never falls. */
   applied(timeMs: number, nowMs: number): void
 }
@@ -50,18 +50,18 @@ export function createClusterTime(appliedMs: number, startMs: number): ClusterTi
   /** The highest cluster time applied or stamped on a command, and the monotonic clock at that moment. */
   let last = { timeMs: appliedMs, atMs: startMs }
 
-  const exactly = (nowMs: number, clocks: Clocks): number => {
-    const passedMs = nowMs - last.atMs
-    const clockMs = medianOf(clocks, last.timeMs + passedMs)
-    if (clockMs !== undefined) return Math.max(clockMs, last.timeMs + passedMs * SLEW_RATE)
-    return last.timeMs === 0 ? 0 : last.timeMs + passedMs
+  const exactTimeMs = (nowMs: number, clocks: Clocks): number => {
+    const elapsedMs = nowMs - last.atMs
+    const clockMs = medianOf(clocks, last.timeMs + elapsedMs)
+    if (clockMs !== undefined) return Math.max(clockMs, last.timeMs + elapsedMs * SLEW_RATE)
+    return last.timeMs === 0 ? 0 : last.timeMs + elapsedMs
   }
 
   return {
-    now: (nowMs, clocks) => Math.floor(exactly(nowMs, clocks)),
-    take(nowMs, clocks) {
+    now: (nowMs, clocks) => Math.floor(exactTimeMs(nowMs, clocks)),
+    stamp(nowMs, clocks) {
       // Keep fractions of a millisecond, or rounding would stop cluster time under a rapid stream of commands.
-      last = { timeMs: exactly(nowMs, clocks), atMs: nowMs }
+      last = { timeMs: exactTimeMs(nowMs, clocks), atMs: nowMs }
       return Math.floor(last.timeMs)
     },
     applied(timeMs, nowMs) {

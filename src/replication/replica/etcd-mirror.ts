@@ -22,7 +22,7 @@ export function loadFollow(engine: EngineReader, space: SpaceId): FollowRecord |
   return record.value
 }
 
-const FIRST: FollowRecord = {
+const INITIAL_RECORD: FollowRecord = {
   phase: 'following',
   etcd: 0n,
   turn: 0n,
@@ -34,7 +34,7 @@ const FIRST: FollowRecord = {
 
 /** The initial mirroring record of a cluster restored from a snapshot of the etcd that it will follow. */
 export function firstFollow(space: SpaceId): { readonly key: Uint8Array; readonly value: Uint8Array } {
-  return { key: recordKey(space, 'follow', EMPTY), value: encodeFollowRecord(FIRST) }
+  return { key: recordKey(space, 'follow', EMPTY), value: encodeFollowRecord(INITIAL_RECORD) }
 }
 
 /** Whether the cluster is still before cutover from etcd: clients are rejected and leases do not expire. */
@@ -75,18 +75,18 @@ const ALLOWED_FROM: Readonly<Record<FollowPhase, readonly FollowPhase[]>> = {
   cancelled: ['following', 'equal', 'cancelled'],
 }
 
-type Following = { readonly store: MvccStore; follow: FollowRecord | undefined }
+type MirrorState = { readonly store: MvccStore; follow: FollowRecord | undefined }
 
 /** Applies an etcd mirroring command. Returns undefined if the time slice ran out before it completed. */
 export function applyFollow(
-  state: Following,
+  state: MirrorState,
   space: SpaceId,
   { request: entry, timeMs }: Extract<Operation, { type: 'follow' }>,
   slice: Slice,
 ): Result<Answer> | undefined {
   const { store, follow } = state
   if (follow === undefined) return err(notAMirror())
-  const remember = (next: FollowRecord): void => {
+  const save = (next: FollowRecord): void => {
     state.follow = next
     slice.writer.put(recordKey(space, 'follow', EMPTY), encodeFollowRecord(next))
   }
@@ -105,7 +105,7 @@ export function applyFollow(
       slice,
     )
     if (applied?.ok !== true) return applied
-    if (entry.type === 'news') remember({ ...follow, seen: Math.max(follow.seen, entry.seen), heardMs: timeMs })
+    if (entry.type === 'news') save({ ...follow, seen: Math.max(follow.seen, entry.seen), heardMs: timeMs })
   }
   // `turn` is a phase change's idempotency token: an equal one marks a retry that is already applied.
   if (entry.type === 'phase' && entry.turn !== follow.turn) {
@@ -114,35 +114,32 @@ export function applyFollow(
     const { phase, etcd, turn, alarm } = entry
     const isNew = phase !== follow.phase || etcd !== follow.etcd
     const sinceMs = isNew ? timeMs : follow.sinceMs
-    remember({ phase, etcd, turn, alarm, sinceMs, heardMs: timeMs, seen: follow.seen })
+    save({ phase, etcd, turn, alarm, sinceMs, heardMs: timeMs, seen: follow.seen })
   }
-  return answerOf(state, timeMs, entry.type === 'look')
+  return responseOf(state, timeMs, entry.type === 'look')
 }
 
-function checkPhaseChange(follow: FollowRecord, revision: number, wanted: FollowStep): Failure | undefined {
+function checkPhaseChange(follow: FollowRecord, revision: number, step: FollowStep): Failure | undefined {
   const { phase, etcd, turn } = follow
-  if (!ALLOWED_FROM[wanted.phase].includes(phase))
+  if (!ALLOWED_FROM[step.phase].includes(phase))
     return failure(
       'invalid-request',
-      `the migration is in the phase "${phase}" already, and cannot change to "${wanted.phase}"`,
+      `the migration is in the phase "${phase}" already, and cannot change to "${step.phase}"`,
     )
-  if (turn !== wanted.after)
+  if (turn !== step.after)
     return failure('invalid-request', `another client has changed the phase of the migration to "${phase}" meanwhile`)
-  if (etcd !== 0n && etcd !== wanted.etcd)
-    return failure(
-      'wrong-cluster',
-      `the cluster follows the etcd ${etcd.toString(16)}, not ${wanted.etcd.toString(16)}`,
-    )
-  if (wanted.revision !== revision && (wanted.phase === 'equal' || wanted.phase === 'open'))
-    return failure('invalid-request', `the cluster is at revision ${revision} by now, not at ${wanted.revision}`)
+  if (etcd !== 0n && etcd !== step.etcd)
+    return failure('wrong-cluster', `the cluster follows the etcd ${etcd.toString(16)}, not ${step.etcd.toString(16)}`)
+  if (step.revision !== revision && (step.phase === 'equal' || step.phase === 'open'))
+    return failure('invalid-request', `the cluster is at revision ${revision} by now, not at ${step.revision}`)
   return undefined
 }
 
-function answerOf({ store, follow }: Following, nowMs: number, withLeases: boolean): Result<Answer> {
+function responseOf({ store, follow }: MirrorState, nowMs: number, withLeases: boolean): Result<Answer> {
   const leases: FollowedLease[] = []
   if (withLeases) store.leases.visit(undefined, Number.POSITIVE_INFINITY, ({ id, ttl }) => leases.push({ id, ttl }))
   const { revision, compactedRevision } = store
-  const record: FollowRecord = follow ?? { ...FIRST, phase: 'open' }
+  const record: FollowRecord = follow ?? { ...INITIAL_RECORD, phase: 'open' }
   return ok({ body: encodeFollowState({ ...record, revision, compactedRevision, nowMs, leases }), revision })
 }
 

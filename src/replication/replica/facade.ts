@@ -24,9 +24,9 @@ export function replicaInterface(replica: ReplicaState): Replica {
     get splits() {
       return applier.splits
     },
-    onSplits(changed) {
-      replica.splitListeners.add(changed)
-      return () => void replica.splitListeners.delete(changed)
+    onSplits(listener) {
+      replica.splitListeners.add(listener)
+      return () => void replica.splitListeners.delete(listener)
     },
     alarms: () => applier.alarms.list(),
     refusalOfClients: () => checkClientsAllowed(applier.follow) ?? restoreRefusal(applier.restoreRecord),
@@ -37,18 +37,18 @@ export function replicaInterface(replica: ReplicaState): Replica {
     marks: () => applier.catalogue.marks,
     scaling: () => applier.catalogue.scaling.current,
     clusterIdentity: () => applier.catalogue.identity,
-    rootOf: (space) => applier.catalogue.rootOf(space),
+    rootPasswordHashOf: (space) => applier.catalogue.rootPasswordHashOf(space),
     isReserved: (space) => applier.catalogue.isReserved(space),
-    rightsIn: (space) => applier.catalogue.rightsIn(space),
+    permissionsIn: (space) => applier.catalogue.permissionsIn(space),
     get userNumbers() {
       return applier.catalogue.userNumbers
     },
     get auth() {
       return applier.auth
     },
-    onAuth(changed) {
-      replica.authListeners.add(changed)
-      return () => void replica.authListeners.delete(changed)
+    onAuth(listener) {
+      replica.authListeners.add(listener)
+      return () => void replica.authListeners.delete(listener)
     },
     onJobs(listener) {
       replica.jobListeners.add(listener)
@@ -62,10 +62,10 @@ export function replicaInterface(replica: ReplicaState): Replica {
     whenOldVersionsRemoved: (revision, callback) => applier.oldVersions.whenRemoved(revision, callback),
     propose: (request, done) => propose(replica, request, done),
     linearizable: (deadlineMs, done, trustsClocks) => confirmRead(replica, deadlineMs, done, trustsClocks),
-    askLease(ask, deadlineMs, done) {
+    queryLease(request, deadlineMs, done) {
       const rejection = checkReadable(replica)
       if (rejection !== undefined) return done(err(rejection))
-      leases.ask(ask, deadlineMs, done)
+      leases.request(request, deadlineMs, done)
       return replica.schedule()
     },
     hashKeys: (kind, revision, done) => replica.consistency.hashKeys(kind, revision, done),
@@ -82,8 +82,8 @@ export function replicaInterface(replica: ReplicaState): Replica {
     onPeerDown: (peer, lane) => onPeerDown(replica, peer, lane),
     onEngineDurable() {
       if (replica.isClosed) return
-      const now = replica.raft.status()
-      const base = applier.compactionBase(now.firstIndex, neededByFollowers(replica, now))
+      const raftStatus = replica.raft.status()
+      const base = applier.compactionBase(raftStatus.firstIndex, neededByFollowers(replica, raftStatus))
       if (base === undefined) return
       const durableIndex = environment.engine.durableIndex(options.group)
       invariant(base.index <= durableIndex, 'compacts-only-checkpointed', () => `${base.index} of ${durableIndex}`)
@@ -124,7 +124,7 @@ function statusOf({ raft, applier, role, leader, term, proposals, reads, leases 
     membership: applier.members.membership,
     pendingProposals: proposals.size(),
     pendingReads: reads.size(),
-    pendingLeaseAsks: leases.needLeader(),
+    pendingLeaseRequests: leases.needLeader(),
   }
 }
 
@@ -145,7 +145,7 @@ function statsOf(replica: ReplicaState): ReplicaStats {
       const { engine } = environment
       return {
         nowMs,
-        figures: readQueueMetrics(engine, options.space, applier.store, nowMs),
+        metrics: readQueueMetrics(engine, options.space, applier.store, nowMs),
         workersOf: (queue) => countWorkers(engine, options.space, applier.store, queue),
       }
     },
@@ -162,7 +162,7 @@ function close(replica: ReplicaState): void {
   replica.timer?.handle.cancel()
   replica.delayedAppendTimer?.handle.cancel()
   // Report the end of write availability: if a write was already stalled, the outage began before this shutdown.
-  replica.writability.ended(replica.world.clock.monotonicMs())
+  replica.writability.onLeadershipEnd(replica.world.clock.monotonicMs())
   replica.commitNotices.close()
   replica.applier.close()
   closeSender(replica.snapshotSender)

@@ -9,7 +9,7 @@ import { kindOfRecord, recordEnd, recordKey, type RecordKind } from './metadata-
 import type { MetadataUpdate } from './types.ts'
 
 /** Writes that the journal remembers at least. A data server that has missed more gets a snapshot. */
-const KEPT_WRITES = 10_000
+const RETAINED_WRITES = 10_000
 
 /** The record types of each part of the metadata, in key order. */
 export const PARTS: Readonly<Record<'members' | 'progress' | 'catalogue' | 'auth', readonly RecordKind[]>> = {
@@ -50,11 +50,11 @@ export interface MetadataJournal {
 export function createMetadataJournal(engine: EngineReader, space: SpaceId, firstIndex: number): MetadataJournal {
   /** Oldest first. */
   const written: { readonly key: Uint8Array; readonly index: number }[] = []
-  let noted: Uint8Array[] = []
+  let pendingKeys: Uint8Array[] = []
   /** All keys written after this index are in `written`. */
   let floor = firstIndex
   const note = (key: Uint8Array): void => {
-    if (KINDS.has(kindOfRecord(key))) noted.push(key)
+    if (KINDS.has(kindOfRecord(key))) pendingKeys.push(key)
   }
   return {
     observe: (writer) => ({
@@ -70,19 +70,19 @@ export function createMetadataJournal(engine: EngineReader, space: SpaceId, firs
       note: (key, value) => writer.note(key, value),
     }),
     commit(index) {
-      if (noted.length === 0) return false
+      if (pendingKeys.length === 0) return false
       invariant(index >= (written.at(-1)?.index ?? floor), 'journal-in-order', () => `index ${index}`)
-      for (const key of noted) written.push({ key, index })
-      noted = []
-      if (written.length > 2 * KEPT_WRITES)
-        floor = written.splice(0, written.length - KEPT_WRITES).at(-1)?.index ?? floor
+      for (const key of pendingKeys) written.push({ key, index })
+      pendingKeys = []
+      if (written.length > 2 * RETAINED_WRITES)
+        floor = written.splice(0, written.length - RETAINED_WRITES).at(-1)?.index ?? floor
       return true
     },
-    isDirty: () => noted.length > 0,
+    isDirty: () => pendingKeys.length > 0,
     since(since, index) {
-      if (labChecksEnabled()) invariant(noted.length === 0, 'metadata-at-an-index', `index ${index}`)
+      if (labChecksEnabled()) invariant(pendingKeys.length === 0, 'metadata-at-an-index', `index ${index}`)
       if (since < floor) return { index, isSnapshot: true, records: metadataIn(engine, space) }
-      const first = written.findLastIndex((one) => one.index <= since) + 1
+      const first = written.findLastIndex((write) => write.index <= since) + 1
       const keys = new Map(written.slice(first).map(({ key }) => [latin1(key), key]))
       return {
         index,

@@ -60,9 +60,9 @@ const KIND = {
 export type RecordKind = keyof typeof KIND
 
 /** Returns the engine key of a metadata record. With an empty `rest` it is the first key of that record type. */
-export function recordKey(space: SpaceId, kind: RecordKind, rest: Uint8Array): Uint8Array {
-  const key = startOf(space, kind, rest.length)
-  key.set(rest, key.length - rest.length)
+export function recordKey(space: SpaceId, kind: RecordKind, suffix: Uint8Array): Uint8Array {
+  const key = startOf(space, kind, suffix.length)
+  key.set(suffix, key.length - suffix.length)
   return key
 }
 
@@ -73,9 +73,9 @@ export function numberKey(space: SpaceId, kind: RecordKind, number: number): Uin
   return key
 }
 
-function startOf(space: SpaceId, kind: RecordKind, moreBytes: number): Uint8Array {
+function startOf(space: SpaceId, kind: RecordKind, suffixBytes: number): Uint8Array {
   const prefix = replicaPrefix(space)
-  const key = new Uint8Array(prefix.length + 1 + moreBytes)
+  const key = new Uint8Array(prefix.length + 1 + suffixBytes)
   key.set(prefix)
   key[prefix.length] = KIND[kind]
   return key
@@ -93,8 +93,8 @@ const KINDS: ReadonlyMap<number | undefined, RecordKind> = new Map(
 
 /** Returns a metadata record's type from its engine key, or undefined for any other key. */
 export function kindOfRecord(key: Uint8Array): RecordKind | undefined {
-  const at = ANY_SPACE.length
-  return key[at - 1] === ANY_SPACE[at - 1] ? KINDS.get(key[at]) : undefined
+  const kindOffset = ANY_SPACE.length
+  return key[kindOffset - 1] === ANY_SPACE[kindOffset - 1] ? KINDS.get(key[kindOffset]) : undefined
 }
 
 /** The part of a metadata record's key after its type byte. */

@@ -45,26 +45,27 @@ export function createMetadataDecoder(
   let parts: CatalogueParts | undefined
   return (reader, changed) => {
     const kinds = new Set(changed.map(kindOfRecord))
-    const kept = (some: readonly RecordKind[]): MetadataView | undefined =>
-      some.some((kind) => kinds.has(kind)) ? undefined : view
-    const keysOf = (...some: RecordKind[]) => changed.filter((key) => some.includes(kindOfRecord(key) as RecordKind))
-    if (kept(PARTS.members) === undefined) {
+    const unchangedView = (wanted: readonly RecordKind[]): MetadataView | undefined =>
+      wanted.some((kind) => kinds.has(kind)) ? undefined : view
+    const keysOf = (...wanted: RecordKind[]) =>
+      changed.filter((key) => wanted.includes(kindOfRecord(key) as RecordKind))
+    if (unchangedView(PARTS.members) === undefined) {
       const position = readPosition(reader, space)
       invariant(position !== undefined, 'metadata-has-position')
       const ids = keysOf('member', 'memberRemoved').map((key) => memberId(idIn(key)))
       members.reload(reader, kinds.has('position') ? position.config : members.config, ids)
     }
     const nextCatalogue = (): Catalogue => {
-      if (parts === undefined || kept(USER_KINDS) === undefined) parts = loadCatalogueParts(reader, space)
+      if (parts === undefined || unchangedView(USER_KINDS) === undefined) parts = loadCatalogueParts(reader, space)
       else parts = { ...parts, spaces: updateSpaces(parts.spaces, reader, keysOf('space')) }
       return openCatalogue(reader, space, parts)
     }
     return (view = {
       config: members.config,
       membership: members.membership,
-      catalogue: kept(PARTS.catalogue)?.catalogue ?? nextCatalogue(),
-      auth: kept(PARTS.auth)?.auth ?? openAuth(reader, space),
-      progress: kept(PARTS.progress)?.progress ?? progressIn(reader, space),
+      catalogue: unchangedView(PARTS.catalogue)?.catalogue ?? nextCatalogue(),
+      auth: unchangedView(PARTS.auth)?.auth ?? openAuth(reader, space),
+      progress: unchangedView(PARTS.progress)?.progress ?? progressIn(reader, space),
     })
   }
 }

@@ -40,9 +40,9 @@ export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame)
       return onSnapshotAck(replica.snapshotSender, from, frame)
     case 'leaseAsks':
       onClientsWait(replica, from)
-      return replica.leases.onAsks(from, frame)
+      return replica.leases.onRequests(from, frame)
     case 'leaseAnswers':
-      replica.leases.onAnswers(frame)
+      replica.leases.onReplies(frame)
       return replica.schedule()
     case 'hashRequest':
     case 'hashReply':
@@ -102,14 +102,17 @@ function isReachable({ world, options }: ReplicaState, { recentActive, heardMs }
 /** The best target for a leader transfer: the reachable voter with the longest log, except those in `excluded`. */
 export function successor(replica: ReplicaState, excluded: ReadonlySet<MemberId>): MemberId | undefined {
   const { progress, config } = replica.raft.status()
-  const able = progress.filter(
+  const candidates = progress.filter(
     (peer) =>
       peer.id !== replica.options.self &&
       !excluded.has(peer.id) &&
       config.voters.includes(peer.id) &&
       isReachable(replica, peer),
   )
-  return able.reduce<Peer | undefined>((best, peer) => (best && best.match >= peer.match ? best : peer), undefined)?.id
+  return candidates.reduce<Peer | undefined>(
+    (best, peer) => (best && best.match >= peer.match ? best : peer),
+    undefined,
+  )?.id
 }
 
 /**

@@ -12,7 +12,7 @@ import type { PendingRequests } from './proposals/pending-requests.ts'
 
 type PendingRead = { readonly deadlineMs: number; readonly done: (result: Result<void>) => void }
 /** An in-flight ReadIndex request. `askedMs` is undefined if it is due to be resent. */
-type ReadIndexRound = { readonly askedMs: number | undefined; readonly reads: PendingRead[] }
+type ReadIndexRound = { readonly sentMs: number | undefined; readonly reads: PendingRead[] }
 
 /** Maximum concurrent ReadIndex rounds. More would not help: the next starts as soon as one completes. */
 const MAX_CONTEXTS = 2
@@ -30,7 +30,7 @@ export interface Reads extends PendingRequests {
   /** Whether reads are waiting with no ReadIndex round in flight, so that no response would trigger the next turn. */
   isStranded(): boolean
   /** Returns the ReadIndex context to send: an overdue one, or a new one covering all waiting reads. */
-  ask(nowMs: number): number
+  takeContext(nowMs: number): number
   /** Records the confirmed read index of a context. Its reads complete once `index` is applied. */
   confirmed(context: number, index: LogIndex): void
   refused(context: number): void
@@ -39,14 +39,14 @@ export interface Reads extends PendingRequests {
   /** Fails reads whose read index is beyond `last`, which a server with a full disk cannot reach. */
   rejectAfter(last: LogIndex, error: Failure): void
   /** Answers up to `most` reads whose read index is applied. Returns whether there are more. */
-  release(most: number): boolean
+  release(limit: number): boolean
 }
 
 const OK: Result<void> = ok()
 
 /** A ReadIndex request without a response after `retryAfterMs` is resent; the first response counts. */
 export function createReads(maxReads: number, retryAfterMs: number, space = 'default'): Reads {
-  let fresh: PendingRead[] = []
+  let unsent: PendingRead[] = []
   const rounds = new Map<number, ReadIndexRound>()
   let confirmedReads: { index: LogIndex; reads: PendingRead[] }[] = []
   let due: PendingRead[] = []
@@ -54,33 +54,33 @@ export function createReads(maxReads: number, retryAfterMs: number, space = 'def
   let failed = 0
   let nextContext = 1
   /** Whether any ReadIndex request may be overdue. */
-  let mayBeLate = false
+  let mayBeOverdue = false
   let appliedIndex = 0
   /** Lower bound on the deadlines of pending reads; `expire` recomputes it. */
   let nextDeadline = Number.POSITIVE_INFINITY
 
-  const answer = (reads: readonly PendingRead[], result: Result<void>): void => {
+  const complete = (reads: readonly PendingRead[], result: Result<void>): void => {
     size -= reads.length
     if (!result.ok) failed += reads.length
     for (const read of reads) read.done(result)
   }
 
-  const again = (context: number): void => {
-    const group = rounds.get(context)
-    if (group === undefined) return
+  const requeue = (context: number): void => {
+    const round = rounds.get(context)
+    if (round === undefined) return
     rounds.delete(context)
-    fresh = group.reads.concat(fresh)
+    unsent = round.reads.concat(unsent)
   }
 
-  const lateContext = (): number | undefined => {
-    if (mayBeLate) for (const [context, { askedMs }] of rounds) if (askedMs === undefined) return context
-    mayBeLate = false
+  const overdueContext = (): number | undefined => {
+    if (mayBeOverdue) for (const [context, { sentMs }] of rounds) if (sentMs === undefined) return context
+    mayBeOverdue = false
     return undefined
   }
 
   const takeUnconfirmed = (): readonly PendingRead[] => {
-    const all = [...fresh, ...[...rounds.values()].flatMap((group) => group.reads)]
-    fresh = []
+    const all = [...unsent, ...[...rounds.values()].flatMap((round) => round.reads)]
+    unsent = []
     rounds.clear()
     return all
   }
@@ -103,92 +103,91 @@ export function createReads(maxReads: number, retryAfterMs: number, space = 'def
         return failure('too-many-requests', `${size} reads wait at this server, the limit is ${maxReads}`)
       size++
       if (read.deadlineMs < nextDeadline) nextDeadline = read.deadlineMs
-      if (index === undefined) fresh.push(read)
+      if (index === undefined) unsent.push(read)
       else confirm([read], index)
       return undefined
     },
-    wantsContext: () => (fresh.length > 0 && rounds.size < MAX_CONTEXTS) || lateContext() !== undefined,
-    isStranded: () => fresh.length > 0 && rounds.size === 0,
-    ask(nowMs) {
-      const late = lateContext()
-      if (late !== undefined) {
-        rounds.set(late, { askedMs: nowMs, reads: rounds.get(late)?.reads ?? [] })
-        return late
+    wantsContext: () => (unsent.length > 0 && rounds.size < MAX_CONTEXTS) || overdueContext() !== undefined,
+    isStranded: () => unsent.length > 0 && rounds.size === 0,
+    takeContext(nowMs) {
+      const overdue = overdueContext()
+      if (overdue !== undefined) {
+        rounds.set(overdue, { sentMs: nowMs, reads: rounds.get(overdue)?.reads ?? [] })
+        return overdue
       }
       const context = nextContext++
-      rounds.set(context, { askedMs: nowMs, reads: fresh })
-      fresh = []
+      rounds.set(context, { sentMs: nowMs, reads: unsent })
+      unsent = []
       return context
     },
     confirmed(context, index) {
-      const group = rounds.get(context)
-      if (group === undefined) return
+      const round = rounds.get(context)
+      if (round === undefined) return
       rounds.delete(context)
-      confirm(group.reads, index)
+      confirm(round.reads, index)
     },
-    refused: again,
+    refused: requeue,
     applied(index) {
       appliedIndex = index
       if (confirmedReads.length === 0) return
-      const ready = confirmedReads.filter((group) => group.index <= index)
+      const ready = confirmedReads.filter((round) => round.index <= index)
       if (ready.length === 0) return
-      confirmedReads = confirmedReads.filter((group) => group.index > index)
+      confirmedReads = confirmedReads.filter((round) => round.index > index)
       for (const { reads } of ready) for (const read of reads) due.push(read)
     },
     rejectAfter(last, error) {
-      const beyond = confirmedReads.filter((group) => group.index > last)
+      const beyond = confirmedReads.filter((round) => round.index > last)
       if (beyond.length === 0) return
-      confirmedReads = confirmedReads.filter((group) => group.index <= last)
-      for (const group of beyond) answer(group.reads, err(error))
+      confirmedReads = confirmedReads.filter((round) => round.index <= last)
+      for (const round of beyond) complete(round.reads, err(error))
     },
-    release(most) {
+    release(limit) {
       if (due.length === 0) return false
-      const now = due.length <= most ? due : due.slice(0, most)
-      due = due.length <= most ? [] : due.slice(most)
-      answer(now, OK)
+      const batch = due.length <= limit ? due : due.slice(0, limit)
+      due = due.length <= limit ? [] : due.slice(limit)
+      complete(batch, OK)
       return due.length > 0
     },
     nextDeadline() {
       let next = size === 0 ? Number.POSITIVE_INFINITY : nextDeadline
-      for (const { askedMs } of rounds.values())
-        if (askedMs !== undefined) next = Math.min(next, askedMs + retryAfterMs)
+      for (const { sentMs } of rounds.values()) if (sentMs !== undefined) next = Math.min(next, sentMs + retryAfterMs)
       return next
     },
     expire(nowMs) {
-      for (const [context, { askedMs, reads }] of rounds) {
-        if (askedMs === undefined || nowMs - askedMs < retryAfterMs) continue
-        rounds.set(context, { askedMs: undefined, reads })
-        mayBeLate = true
+      for (const [context, { sentMs, reads }] of rounds) {
+        if (sentMs === undefined || nowMs - sentMs < retryAfterMs) continue
+        rounds.set(context, { sentMs: undefined, reads })
+        mayBeOverdue = true
       }
       if (nowMs < nextDeadline) return
       nextDeadline = Number.POSITIVE_INFINITY
-      const split = (reads: readonly PendingRead[], late: PendingRead[]): PendingRead[] =>
+      const split = (reads: readonly PendingRead[], overdue: PendingRead[]): PendingRead[] =>
         reads.filter((read) => {
           if (read.deadlineMs > nowMs) nextDeadline = Math.min(nextDeadline, read.deadlineMs)
-          else late.push(read)
+          else overdue.push(read)
           return read.deadlineMs > nowMs
         })
       const unconfirmed: PendingRead[] = []
       const unapplied: PendingRead[] = []
-      fresh = split(fresh, unconfirmed)
-      for (const [context, { askedMs, reads }] of rounds)
-        rounds.set(context, { askedMs, reads: split(reads, unconfirmed) })
+      unsent = split(unsent, unconfirmed)
+      for (const [context, { sentMs, reads }] of rounds)
+        rounds.set(context, { sentMs, reads: split(reads, unconfirmed) })
       confirmedReads = confirmedReads
         .map(({ index, reads }) => ({ index, reads: split(reads, unapplied) }))
         .filter(({ reads }) => reads.length > 0)
-      answer(unconfirmed, err(failure('no-leader', notConfirmed(space))))
-      answer(unapplied, err(failure('timed-out', NOT_APPLIED)))
+      complete(unconfirmed, err(failure('no-leader', notConfirmed(space))))
+      complete(unapplied, err(failure('timed-out', NOT_APPLIED)))
     },
     failWithoutLeader(error) {
       // Fail only unconfirmed reads: those that have a read index need no leader, only for this server to apply up to
       // it.
-      answer(takeUnconfirmed(), err(error))
+      complete(takeUnconfirmed(), err(error))
     },
     failAll(error) {
-      const all = [...due, ...takeUnconfirmed(), ...confirmedReads.flatMap((group) => group.reads)]
+      const all = [...due, ...takeUnconfirmed(), ...confirmedReads.flatMap((round) => round.reads)]
       due = []
       confirmedReads = []
-      answer(all, err(error))
+      complete(all, err(error))
     },
   }
 }

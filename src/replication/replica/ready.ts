@@ -5,7 +5,7 @@
 import { invariant, labChecksEnabled, type LogIndex, type Term, type Writable } from '../../platform/base/index.ts'
 import type { LogWrite } from '../../storage/wal/index.ts'
 import { encodeConfig, type Entry, type RaftMessage, type Ready } from '../../raft/index.ts'
-import { answerLost } from './apply/apply-command.ts'
+import { responseLost } from './apply/apply-command.ts'
 import { onInstalled, takeSnapshot } from './snapshots/snapshot-receiver.ts'
 import { sendSnapshot, stopSending } from './snapshots/snapshot-sender.ts'
 import { step, type ReplicaState } from './state.ts'
@@ -50,7 +50,7 @@ function installSnapshot(replica: ReplicaState, meta: NonNullable<Ready['snapsho
   applier.restore(takeSnapshot(snapshotReceiver, meta.index), meta, () => {
     onInstalled(snapshotReceiver)
     for (const sequence of proposals.sequences()) {
-      if (applier.wasApplied(sequence)) proposals.complete(sequence, answerLost())
+      if (applier.wasApplied(sequence)) proposals.complete(sequence, responseLost())
     }
     done()
   })
@@ -122,12 +122,13 @@ function onLeadership(replica: ReplicaState, change: NonNullable<Ready['change']
   const nowMs = replica.world.clock.monotonicMs()
   if (change.leader !== replica.leader || change.term !== replica.term) replica.proposals.rewind()
   if (replica.leader !== undefined && change.leader === undefined) replica.leaderlessSinceMs = nowMs
-  if (change.role !== 'leader' || change.term !== replica.term) replica.writability.ended(change.ledUntilMs ?? nowMs)
+  if (change.role !== 'leader' || change.term !== replica.term)
+    replica.writability.onLeadershipEnd(change.ledUntilMs ?? nowMs)
   replica.role = change.role
   replica.leader = change.leader
   replica.term = change.term
   replica.leases.onLeadership()
-  replica.transfers.leaderIs(replica.options.self, change.leader)
+  replica.transfers.onLeaderChange(replica.options.self, change.leader)
   replica.memberChanges.onLeadership(change.role === 'leader', nowMs)
   if (change.role !== 'leader') stopSending(replica.snapshotSender, 'leadership lost')
   replica.environment.onChange(change)

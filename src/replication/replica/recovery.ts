@@ -140,7 +140,7 @@ function begin(options: ReplicaOptions, append: Append, done: (result: Result<Ra
  * start.
  */
 function firstEntry({ space, bootstrap = [] }: ReplicaOptions): Entry {
-  const members = inOrder(bootstrap)
+  const members = sortById(bootstrap)
   const voters = members.map(({ id }) => id)
   const command = encodeCommand({
     ...originOf(bootstrap, 0),
@@ -167,18 +167,18 @@ function rootEntries({ space, bootstrap = [], rootPasswordHash }: ReplicaOptions
 /** Bootstrap entry that reserves a space for a restore from backup, so that it rejects clients from the start. */
 function reserveEntries({ space, bootstrap = [], rootPasswordHash, isReserved }: ReplicaOptions): readonly Entry[] {
   if (isReserved !== true) return []
-  const place = rootPasswordHash === undefined ? 1 : 2
+  const sequence = rootPasswordHash === undefined ? 1 : 2
   const body = encodeRestoreEntry({ type: 'reserve' })
-  const data = encodeCommand({ ...originOf(bootstrap, place), kind: 'restore', space, body })
-  return [{ index: logIndex(place + 1), term: FIRST_TERM, type: 'normal', data }]
+  const data = encodeCommand({ ...originOf(bootstrap, sequence), kind: 'restore', space, body })
+  return [{ index: logIndex(sequence + 1), term: FIRST_TERM, type: 'normal', data }]
 }
 
 /** A shard's bootstrap entries set its key range before it serves any request. It has no users of its own. */
 function boundsEntries({ space, bootstrap = [], bounds, isChild = false }: ReplicaOptions): readonly Entry[] {
   if (bounds === undefined) return []
-  const entry = (place: number, kind: 'bounds' | 'cut', body: Uint8Array): Entry => {
-    const data = encodeCommand({ ...originOf(bootstrap, place), kind, space, body })
-    return { index: logIndex(place + 1), term: FIRST_TERM, type: 'normal', data }
+  const entry = (sequence: number, kind: 'bounds' | 'cut', body: Uint8Array): Entry => {
+    const data = encodeCommand({ ...originOf(bootstrap, sequence), kind, space, body })
+    return { index: logIndex(sequence + 1), term: FIRST_TERM, type: 'normal', data }
   }
   const own = entry(1, 'bounds', encodeShardBounds(bounds))
   return isChild ? [own, entry(2, 'cut', encodeSplitEntry({ type: 'receive' }))] : [own]
@@ -186,12 +186,12 @@ function boundsEntries({ space, bootstrap = [], bounds, isChild = false }: Repli
 
 type Founders = NonNullable<ReplicaOptions['bootstrap']>
 
-function inOrder(founders: Founders): Founders {
+function sortById(founders: Founders): Founders {
   return [...founders].sort((a, b) => (a.id < b.id ? -1 : 1))
 }
 
 function originOf(founders: Founders, sequence: number): Omit<Command, 'kind' | 'space' | 'body'> {
-  const [first] = inOrder(founders)
+  const [first] = sortById(founders)
   invariant(first !== undefined, 'group-begins-with-somebody')
   // Bootstrap commands use incarnation 0. Real incarnations start at 1, so deduplication cannot confuse the two.
   return { server: first.id, incarnation: 0n, sequence, completedBelow: 0, session: undefined }
@@ -212,7 +212,7 @@ function recoveredHardState(recovered: RecoveredGroup, applied: LogIndex, atLeas
 function termAt(recovered: RecoveredGroup, index: LogIndex): Term | undefined {
   if (index === recovered.base.index) return recovered.base.term
   if (index < recovered.base.index || index > recovered.lastIndex) return undefined
-  let found: Term | undefined
-  for (const run of recovered.termRuns) if (run.firstIndex <= index) found = run.term
-  return found
+  let entryTerm: Term | undefined
+  for (const run of recovered.termRuns) if (run.firstIndex <= index) entryTerm = run.term
+  return entryTerm
 }

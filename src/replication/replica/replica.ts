@@ -39,7 +39,7 @@ const LEASE_PROPOSAL_MS = 10_000
 /**
  * How many election timeouts requests wait for a leader before they are rejected; enough for an election to succeed.
  */
-const LEADER_GRACE = 3
+const LEADER_GRACE_TIMEOUTS = 3
 
 /** Opens the group's replica by recovery, or bootstraps it from `options.bootstrap`. */
 export function openReplica(
@@ -116,7 +116,7 @@ function createState(
       proposals,
       memberChanges,
       step: (input) => raft.step(input, nowMs()),
-      takeTime: () => applier.time.take(nowMs(), environment.clocks?.() ?? NO_CLOCKS),
+      takeTime: () => applier.time.stamp(nowMs(), environment.clocks?.() ?? NO_CLOCKS),
       beforeDated(isTimed) {
         const { role, term } = raft.basicStatus()
         if (role === 'leader') state.revisionTimestamps.beforeAppend(term, isTimed)
@@ -131,7 +131,7 @@ function createState(
       step(state, { type: 'message', message }),
     ),
     consistency: openConsistency(() => state, { world, options, environment, raft, applier }),
-    revisionTimestamps: openTimeNotes(() => state, { world, environment, applier }),
+    revisionTimestamps: openRevisionTimestamps(() => state, { world, environment, applier }),
     writability: openWritability(world, options, environment),
     logWrites: createDiskStalls(world.clock, electionTimeoutMs),
     logReads: createDiskStalls(world.clock, electionTimeoutMs),
@@ -139,7 +139,7 @@ function createState(
     leader: undefined,
     term: start.hardState.term,
     leaderlessSinceMs: nowMs(),
-    leaderGraceMs: electionTimeoutMs * LEADER_GRACE,
+    leaderGraceMs: electionTimeoutMs * LEADER_GRACE_TIMEOUTS,
     level: undefined,
     persistedReady: 0,
     isLogFull: false,
@@ -165,8 +165,8 @@ function createState(
 type ApplierDependencies = Pick<ReplicaState, 'world' | 'options' | 'environment' | 'raft' | 'proposals' | 'reads'>
 
 /** Creates the applier and wires its callbacks to proposals, reads, leases and listeners. */
-function openApplier(replica: () => ReplicaState, start: RaftStart, parts: ApplierDependencies): Applier {
-  const { world, options, environment, raft, proposals, reads } = parts
+function openApplier(replica: () => ReplicaState, start: RaftStart, dependencies: ApplierDependencies): Applier {
+  const { world, options, environment, raft, proposals, reads } = dependencies
   const applier = createApplier(world, options, environment, start, {
     tail: (from, through) => raft.tail(from, through),
     onApplied(index, store) {
@@ -176,10 +176,10 @@ function openApplier(replica: () => ReplicaState, start: RaftStart, parts: Appli
       environment.observer?.applied(index, environment.engine, store)
     },
     onLease: (change) => replica().leases.onLease(change),
-    onAnswer: (sequence, result) => proposals.complete(sequence, result),
+    onResponse: (sequence, result) => proposals.complete(sequence, result),
     onWritten(changes) {
-      const ends = replica().role === 'leader' ? jobOutcomesIn(changes) : []
-      if (ends.length > 0) environment.onJobEnds?.(ends)
+      const outcomes = replica().role === 'leader' ? jobOutcomesIn(changes) : []
+      if (outcomes.length > 0) environment.onJobOutcomes?.(outcomes)
     },
     onJob() {
       for (const listener of replica().jobListeners) listener()
@@ -189,11 +189,11 @@ function openApplier(replica: () => ReplicaState, start: RaftStart, parts: Appli
     onSpaces: () => environment.onSpaces?.(),
     onMetadata: () => environment.onMetadata?.(),
     onAuth() {
-      for (const changed of Array.from(replica().authListeners)) changed()
+      for (const listener of Array.from(replica().authListeners)) listener()
     },
     onRestored: () => replica().leases.onLeadership(),
     onSplits() {
-      for (const changed of Array.from(replica().splitListeners)) changed()
+      for (const listener of Array.from(replica().splitListeners)) listener()
     },
   })
   return applier
@@ -211,9 +211,9 @@ function openMemberChanges(
     applier,
     nowMs,
     levelOf: (member) => environment.levels?.of(member),
-    hasReportedLevel: (member) => environment.levels?.hasSaid(member) === true,
+    hasReportedLevel: (member) => environment.levels?.hasReported(member) === true,
     isSpaceGroup: environment.levels === undefined,
-    mayHaveFiles: (server) => environment.mayHaveFiles?.(server) === true,
+    mayHaveBlobs: (server) => environment.mayHaveBlobs?.(server) === true,
     step: (input) => step(replica(), input),
     proposeOwn: (bytes, deadlineMs, done) =>
       propose(replica(), { kind: 'member', bytes, session: undefined, deadlineMs }, done),
@@ -222,9 +222,9 @@ function openMemberChanges(
 
 function openConsistency(
   replica: () => ReplicaState,
-  parts: Pick<ReplicaState, 'world' | 'options' | 'environment' | 'raft' | 'applier'>,
+  dependencies: Pick<ReplicaState, 'world' | 'options' | 'environment' | 'raft' | 'applier'>,
 ): Consistency {
-  const { world, options, environment, raft, applier } = parts
+  const { world, options, environment, raft, applier } = dependencies
   return createConsistency(world, options, {
     tasks: environment.tasks,
     transport: environment.transport,
@@ -244,7 +244,7 @@ function openWritability(
   return createWritability(clock, raft.heartbeatIntervalMs, onWrites)
 }
 
-function openTimeNotes(
+function openRevisionTimestamps(
   replica: () => ReplicaState,
   { world, environment, applier }: Pick<ReplicaState, 'world' | 'environment' | 'applier'>,
 ): RevisionTimestamps {
@@ -252,7 +252,7 @@ function openTimeNotes(
   return createRevisionTimestamps({
     clock: world.clock,
     store: () => applier.store,
-    mayNote: () => !isRestoring(applier.restoreRecord) && environment.mayNoteTime?.() === true,
+    mayNote: () => !isRestoring(applier.restoreRecord) && environment.mayLogTime?.() === true,
     knowsTime: () => applier.time.now(nowMs(), environment.clocks?.() ?? NO_CLOCKS) > 0,
     isApplied: () => applier.appliedIndex === replica().raft.basicStatus().lastIndex,
     append: (bytes, time) => replica().routing.appendClock(bytes, time),

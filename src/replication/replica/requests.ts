@@ -37,7 +37,7 @@ export function noLeader({ raft, options: { name = 'default' } }: ReplicaState):
  * although a quorum has free space.
  */
 export function isDiskFull({ isLogFull, role, logWrites, raft }: ReplicaState): boolean {
-  return isLogFull && (role !== 'leader' || logWrites.areUnderWay || raft.status().config.voters.length === 1)
+  return isLogFull && (role !== 'leader' || logWrites.areInFlight || raft.status().config.voters.length === 1)
 }
 
 /**
@@ -50,7 +50,7 @@ export function checkForwardedWrite({ isLogFull, role, logWrites, raft }: Replic
   if (config.voters.length === 1 || (logWrites.isStalled() && transferee === undefined)) {
     return failure('disk-full', 'the leader has no space left on its disk, and no other server can store the write')
   }
-  if (!logWrites.areUnderWay) return undefined
+  if (!logWrites.areInFlight) return undefined
   return failure('transfer-in-progress', 'the leader has no space left on its disk and looks for another one to lead')
 }
 
@@ -70,7 +70,7 @@ function checkWritable(replica: ReplicaState, nowMs: number): Failure | undefine
  * Command kinds that the server builds itself, so nothing has decoded them yet. They are validated before proposing,
  * because an undecodable entry would crash every replica.
  */
-const CHECKED: ReadonlySet<CommandKind> = new Set(['space', 'auth'])
+const VALIDATED_KINDS: ReadonlySet<CommandKind> = new Set(['space', 'auth'])
 
 export function propose(replica: ReplicaState, request: ProposalRequest, done: (result: Result<Answer>) => void): void {
   const { proposals, options, world, environment } = replica
@@ -79,10 +79,12 @@ export function propose(replica: ReplicaState, request: ProposalRequest, done: (
   const level = COMMAND_LEVELS[request.kind] ?? 0
   // Callers must first require the command's feature level (`Levels.need`), or an older member could no longer read its
   // log. Only the home group's configuration has a feature level, so other groups are not checked.
-  const isKnown = environment.levels === undefined || level <= replica.applier.members.membership.level
-  invariant(isKnown, 'command-has-level', () => `${request.kind}: ${level}`)
-  const unsound = CHECKED.has(request.kind) ? operationOf({ kind: request.kind, body: request.bytes }) : undefined
-  if (unsound?.ok === false) return done(unsound)
+  const isSupported = environment.levels === undefined || level <= replica.applier.members.membership.level
+  invariant(isSupported, 'command-has-level', () => `${request.kind}: ${level}`)
+  const decoded = VALIDATED_KINDS.has(request.kind)
+    ? operationOf({ kind: request.kind, body: request.bytes })
+    : undefined
+  if (decoded?.ok === false) return done(decoded)
   // Read the deduplication watermark before allocating the sequence number: a proposal that is numbered but not yet
   // queued would count as completed, and replicas would skip it as a duplicate.
   const completedBelow = proposals.completedBelow()
@@ -110,9 +112,9 @@ export function confirmRead(
   trustsClocks = false,
 ): void {
   const { environment, raft, reads, world } = replica
-  const mayTrust = trustsClocks && environment.mayAskPromises?.() === true
+  const mayUseLease = trustsClocks && environment.mayRequestLeases?.() === true
   // Lease read: the clock is read after the request arrived, so a valid leader lease covers every earlier write.
-  const index = mayTrust ? raft.leaseReadIndex(world.clock.monotonicMs()) : undefined
+  const index = mayUseLease ? raft.leaseReadIndex(world.clock.monotonicMs()) : undefined
   if (index !== undefined) world.probe?.('read-by-clock')
   const rejection = checkReadable(replica) ?? reads.add({ deadlineMs, done }, index)
   if (rejection !== undefined) done(err(rejection))

@@ -22,7 +22,7 @@ const READS_PER_TURN = 1_000
  * Error for a linearizable read that this server cannot catch up with because its disk is full. That may last hours,
  * while other servers can answer now.
  */
-const LACKS_LAST_WRITES = failure(
+const BEHIND_ON_FULL_DISK = failure(
   'timed-out',
   'this server has no space left on its disk and lacks the last writes: ask another server',
 )
@@ -35,14 +35,14 @@ export function runTurn(replica: ReplicaState): void {
   for (let ready = raft.ready(); ready !== undefined; ready = raft.ready()) processReady(replica, ready)
   if (replica.role === 'leader') leaveLeadershipIfBlocked(replica)
   applier.slice()
-  if (replica.isLogFull) replica.reads.rejectAfter(raft.basicStatus().persisted, LACKS_LAST_WRITES)
+  if (replica.isLogFull) replica.reads.rejectAfter(raft.basicStatus().persisted, BEHIND_ON_FULL_DISK)
   applier.notifyWatchers()
   // Clients get their answers before commit notices are sent, because a notice only saves a follower some milliseconds.
   replica.commitNotices.flush()
-  const leadsWholeState = replica.role === 'leader' && applier.appliedTerm === replica.term
-  replica.leases.turn(leadsWholeState ? replica.term : undefined)
-  replica.revisionTimestamps.turn(leadsWholeState ? replica.term : undefined)
-  if (leadsWholeState) trackWriteAvailability(replica)
+  const isEstablishedLeader = replica.role === 'leader' && applier.appliedTerm === replica.term
+  replica.leases.turn(isEstablishedLeader ? replica.term : undefined)
+  replica.revisionTimestamps.turn(isEstablishedLeader ? replica.term : undefined)
+  if (isEstablishedLeader) trackWriteAvailability(replica)
   if (replica.reads.release(READS_PER_TURN)) replica.schedule()
   startTimer(replica)
   armDelayedAppendTimer(replica)
@@ -70,10 +70,10 @@ function forwardToLeader(replica: ReplicaState, leader: MemberId): void {
   const isSelf = leader === replica.options.self
   if (isSelf) replica.routing.toOwnCore()
   else replica.routing.toLeader(leader)
-  replica.leases.handOver(leader, isSelf)
+  replica.leases.flushTo(leader, isSelf)
   while (reads.wantsContext()) {
     const now = world.clock.monotonicMs()
-    raft.step({ type: 'readIndex', context: reads.ask(now) }, now)
+    raft.step({ type: 'readIndex', context: reads.takeContext(now) }, now)
   }
 }
 

@@ -129,12 +129,12 @@ export type ReplicaEnvironment = {
   /** Called when the metadata that data servers follow has changed, once `metadataSince` has been used. */
   readonly onMetadata?: () => void
   /** Whether the server may hold blobs. Like replicas, they must move before it leaves the cluster. */
-  readonly mayHaveFiles?: (server: MemberId) => boolean
+  readonly mayHaveBlobs?: (server: MemberId) => boolean
   readonly onChange: (change: { role: Role; leader: MemberId | undefined; term: Term }) => void
   /** Called on the leader when the group's write availability changes. */
-  readonly onWrites?: (told: WriteAvailabilityEvent) => void
+  readonly onWrites?: (event: WriteAvailabilityEvent) => void
   /** Called on the leader with the counts of completed and failed queue jobs. */
-  readonly onJobEnds?: (ends: readonly JobOutcomes[]) => void
+  readonly onJobOutcomes?: (outcomes: readonly JobOutcomes[]) => void
   /** Tracks members' feature levels. Omitted for groups whose Raft configuration has no feature level. */
   readonly levels?: GroupLevels | undefined
   readonly observer?: ReplicaObserver | undefined
@@ -143,14 +143,14 @@ export type ReplicaEnvironment = {
    */
   readonly clocks?: () => Clocks
   /** Whether all members support the `clock` command, so that the leader may timestamp revisions. Default: no. */
-  readonly mayNoteTime?: () => boolean
+  readonly mayLogTime?: () => boolean
   /** Whether all members support leader leases. If omitted, every linearizable read uses ReadIndex. */
-  readonly mayAskPromises?: () => boolean
+  readonly mayRequestLeases?: () => boolean
   /**
    * Distance to another replica: 0 on the same machine, 1 in the same zone, else 2. Appends are never delayed if it is
    * unknown.
    */
-  readonly distanceTo?: (copy: MemberId) => number | undefined
+  readonly distanceTo?: (replica: MemberId) => number | undefined
   /** Called once the WAL has the group. The replica neither votes nor acknowledges anything until `start` is called. */
   readonly beforeStart?: (start: () => void) => void
 }
@@ -160,7 +160,7 @@ export type GroupLevels = {
   /** The highest feature level that the member supports. Undefined if it has not been heard from. */
   of(member: MemberId): number | undefined
   /** Whether the member has reported its feature level since this server started. */
-  hasSaid(member: MemberId): boolean
+  hasReported(member: MemberId): boolean
   /**
    * Called with the feature level of the newest configuration, committed or not. From then on nothing may be sent to a
    * member that does not support it.
@@ -173,7 +173,7 @@ export type ReplicaObserver = {
   /** Called when the replica starts, with its recovered Raft state. */
   started(self: MemberId, start: RaftStart): void
   /** Called with each Ready before it is processed. */
-  ready(ready: Ready, standing: RaftBasicStatus): void
+  ready(ready: Ready, status: RaftBasicStatus): void
   /** Called once this Ready and all earlier ones are durable, before the dependent messages are sent. */
   persisted(ready: number): void
   /** Called after a batch of log entries, or a received snapshot, has been applied. */
@@ -208,7 +208,7 @@ export type ReplicaStatus = {
   readonly pendingProposals: number
   readonly pendingReads: number
   /** Number of lease requests waiting for the leader. */
-  readonly pendingLeaseAsks: number
+  readonly pendingLeaseRequests: number
 }
 
 /** The records that bring metadata to `index`: all of them, or those written since an earlier index. */
@@ -239,7 +239,7 @@ export type ReplicaStats = {
   /** Reads queue metrics and the cluster time. */
   readonly queues: () => {
     readonly nowMs: number
-    readonly figures: readonly QueueMetrics[]
+    readonly metrics: readonly QueueMetrics[]
     /** Counts the clients whose workers recently waited for a job from this queue. */
     readonly workersOf: (queue: string) => number
   }
@@ -269,7 +269,7 @@ export interface Replica {
   /** The shard's split state. Immutable: each change creates a new object. */
   readonly splits: ShardSplits
   /** Subscribes to changes of the shard's split state. Returns an unsubscribe function. */
-  onSplits(changed: () => void): () => void
+  onSplits(listener: () => void): () => void
   /** The error for clients while the cluster mirrors an etcd or the space is being restored, otherwise undefined. */
   refusalOfClients(): Failure | undefined
   /** Progress of a restore of the whole cluster. Undefined unless this is the home group, and one has begun. */
@@ -288,17 +288,17 @@ export interface Replica {
   /** The cluster's random identity, if it has been drawn and applied here. */
   clusterIdentity(): ClusterIdentity | undefined
   /** The initial password hash of a space's root user. Undefined if the space starts without authentication. */
-  rootOf(space: GroupId): string | undefined
+  rootPasswordHashOf(space: GroupId): string | undefined
   /** Whether the space was created for a restore from backup. */
   isReserved(space: GroupId): boolean
   /** Permissions of the `default` space's users on an available (CRDT) space. Root needs none. */
-  rightsIn(space: GroupId): UserPermissions
+  permissionsIn(space: GroupId): UserPermissions
   /** Numeric ids of the users of `default`. A snapshot install replaces this object, so do not keep it across turns. */
   readonly userNumbers: UserNumbers
   /** Users and roles as applied here so far. A received snapshot replaces them, so never keep this for a later turn. */
   readonly auth: Auth
   /** Subscribes to changes of users and roles. Returns an unsubscribe function. */
-  onAuth(changed: () => void): () => void
+  onAuth(listener: () => void): () => void
   /**
    * Subscribes to new ready or delayed jobs. `listener` runs during apply, so it must only record the event. Returns an
    * unsubscribe function.
@@ -324,8 +324,8 @@ export interface Replica {
    * Asks the leader about a lease, and renews it if `renew` is true. The result is undefined if the lease does not
    * exist. Failures: no-leader, timed-out, too-many-requests.
    */
-  askLease(
-    ask: { readonly lease: bigint; readonly renew: boolean },
+  queryLease(
+    query: { readonly lease: bigint; readonly renew: boolean },
     deadlineMs: number,
     done: (result: Result<LeaseTimes | undefined>) => void,
   ): void

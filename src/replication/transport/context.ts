@@ -10,7 +10,7 @@ export type Context = {
   readonly world: World
   readonly options: LinksOptions
   readonly handlers: LinksHandlers
-  readonly party: LocalMember
+  readonly localMember: LocalMember
   readonly refusals: RejectionReporter
   /** Returns this process's next dial number, by which peers tell a new dial from a delayed one. */
   nextAttempt(): number
@@ -23,7 +23,7 @@ export interface Admission {
   /**
    * Calls `answer` with whether the peer's instance id is accepted, possibly synchronously. Returns a cancel function.
    */
-  ask(instance: Uint8Array, answer: (admitted: boolean) => void): () => void
+  ask(instance: Uint8Array, response: (admitted: boolean) => void): () => void
 }
 
 /**

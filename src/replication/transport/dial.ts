@@ -22,23 +22,23 @@ export function connect(
   opened: (dialled: Result<Connection>, address: string) => ConnectionHandlers | undefined,
 ): () => void {
   const endMs = world.clock.monotonicMs() + timeoutMs
-  let isOver = false
-  let unanswered = 0
-  let again: Timer | undefined
+  let isSettled = false
+  let pendingDials = 0
+  let retry: Timer | undefined
   const stop = (): void => {
-    isOver = true
-    again?.cancel()
+    isSettled = true
+    retry?.cancel()
   }
   const dial = (dials: number): void => {
     const address = addressAt(dials)
-    const leftMs = Math.max(1, endMs - world.clock.monotonicMs())
-    if (leftMs > options.handshakeTimeoutMs)
-      again = world.clock.setTimer(options.handshakeTimeoutMs, () => dial(dials + 1))
-    unanswered++
-    world.network.dial(address, { timeoutMs: leftMs, ...(options.tls && { tls: options.tls }) }, (dialled) => {
-      unanswered--
+    const remainingMs = Math.max(1, endMs - world.clock.monotonicMs())
+    if (remainingMs > options.handshakeTimeoutMs)
+      retry = world.clock.setTimer(options.handshakeTimeoutMs, () => dial(dials + 1))
+    pendingDials++
+    world.network.dial(address, { timeoutMs: remainingMs, ...(options.tls && { tls: options.tls }) }, (dialled) => {
+      pendingDials--
       // Ignore a failed dial while others are pending: a distant peer may still answer an earlier one.
-      if (isOver || (!dialled.ok && unanswered > 0)) return undefined
+      if (isSettled || (!dialled.ok && pendingDials > 0)) return undefined
       stop()
       return opened(dialled, address)
     })

@@ -39,7 +39,7 @@ export function createRecordWriter(tag: Tagger): RecordWriter {
       let streamBytes = 0
       for (const parts of frames) streamBytes += LENGTH_BYTES + lengthOf(parts)
       const out = makeBytes(streamBytes + Math.ceil(streamBytes / MAX_RECORD_BYTES) * RECORD_HEAD_BYTES)
-      let leftBytes = streamBytes
+      let remainingBytes = streamBytes
       let at = 0
       let begin = 0
       let end = 0
@@ -47,8 +47,8 @@ export function createRecordWriter(tag: Tagger): RecordWriter {
       const openRecord = (): void => {
         begin = at
         at += RECORD_HEAD_BYTES
-        end = at + Math.min(leftBytes, MAX_RECORD_BYTES)
-        leftBytes -= end - at
+        end = at + Math.min(remainingBytes, MAX_RECORD_BYTES)
+        remainingBytes -= end - at
       }
       const closeRecord = (): void => {
         const body = out.subarray(begin + RECORD_HEAD_BYTES, end)

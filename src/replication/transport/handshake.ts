@@ -104,13 +104,13 @@ export const NO_SESSION: Uint8Array = new Uint8Array(SESSION_BYTES)
 /** Limit on buffered handshake bytes. A peer that sends more without waiting for a reply speaks another protocol. */
 const MAX_WAITING_BYTES = 2 * (MAGIC.length + MAX_MESSAGE_BYTES)
 
-export function encodeRefusal(party: LocalMember, reason: RefusalReason): Uint8Array {
-  const { cluster, self: member, lowest, highest } = party
+export function encodeRefusal(localMember: LocalMember, reason: RefusalReason): Uint8Array {
+  const { cluster, self: member, lowest, highest } = localMember
   return encodeMessage({ type: 'refusal', reason, cluster, member, lowest, highest })
 }
 
-function introduce(party: LocalMember, nonce: Uint8Array): Introduction {
-  const { self: member, instance, process, lowest, highest } = party
+function introduce(localMember: LocalMember, nonce: Uint8Array): Introduction {
+  const { self: member, instance, process, lowest, highest } = localMember
   return { member, instance, process, lowest, highest, nonce }
 }
 
@@ -193,14 +193,14 @@ export interface DiallerHandshake {
 }
 
 export function createDiallerHandshake(
-  party: LocalMember,
+  localMember: LocalMember,
   to: bigint,
   lane: Lane,
   attempt: number,
   nonce: Uint8Array,
 ): DiallerHandshake {
-  const { cluster, key } = party
-  const hello = encodeMessage({ type: 'hello', lane, cluster, to, attempt, ...introduce(party, nonce) })
+  const { cluster, key } = localMember
+  const hello = encodeMessage({ type: 'hello', lane, cluster, to, attempt, ...introduce(localMember, nonce) })
   const inbox = createInbox()
   let transcript: readonly Uint8Array[] = [hello]
   let stage: 'challenge' | 'asking' | 'ready' = 'challenge'
@@ -220,11 +220,11 @@ export function createDiallerHandshake(
           type: 'refuse',
           reason,
           claimed: { member, lowest, highest },
-          bytes: encodeRefusal(party, reason),
+          bytes: encodeRefusal(localMember, reason),
         })
         if (!isProven(key, LABEL.challenge, transcript, raw)) return refuse('proof')
         if (member !== to) return refuse('wrong-member')
-        if (negotiateProtocol(party, message) !== protocol) return refuse('version')
+        if (negotiateProtocol(localMember, message) !== protocol) return refuse('version')
         transcript = [...transcript, raw]
         stage = 'asking'
         return { type: 'proved', who: { member, instance, process, lane, protocol, attempt, last: NO_SESSION } }
@@ -268,8 +268,8 @@ export interface AcceptorHandshake {
   rejectInstance(): Uint8Array
 }
 
-export function createAcceptorHandshake(party: LocalMember, nonce: Uint8Array): AcceptorHandshake {
-  const { key } = party
+export function createAcceptorHandshake(localMember: LocalMember, nonce: Uint8Array): AcceptorHandshake {
+  const { key } = localMember
   const inbox = createInbox()
   let transcript: readonly Uint8Array[] = []
   let stage: 'hello' | 'finish' | 'asking' = 'hello'
@@ -279,7 +279,7 @@ export function createAcceptorHandshake(party: LocalMember, nonce: Uint8Array): 
     type: 'refuse',
     reason,
     claimed,
-    bytes: encodeRefusal(party, reason),
+    bytes: encodeRefusal(localMember, reason),
   })
 
   return {
@@ -293,11 +293,11 @@ export function createAcceptorHandshake(party: LocalMember, nonce: Uint8Array): 
       if (stage === 'hello' && message.type === 'hello') {
         const { member, cluster, lowest, highest, instance, process, lane, attempt } = message
         const claimed = { member, cluster, lowest, highest }
-        if (cluster !== party.cluster) return refuse('wrong-cluster', claimed)
-        if (message.to !== party.self || member === party.self) return refuse('wrong-member', claimed)
-        const protocol = negotiateProtocol(party, message)
+        if (cluster !== localMember.cluster) return refuse('wrong-cluster', claimed)
+        if (message.to !== localMember.self || member === localMember.self) return refuse('wrong-member', claimed)
+        const protocol = negotiateProtocol(localMember, message)
         if (protocol === undefined) return refuse('version', claimed)
-        const bare = encodeMessage({ type: 'challenge', protocol, proof: NO_PROOF, ...introduce(party, nonce) })
+        const bare = encodeMessage({ type: 'challenge', protocol, proof: NO_PROOF, ...introduce(localMember, nonce) })
         const challenge = withProof(key, LABEL.challenge, [raw], bare)
         transcript = [raw, challenge]
         proven = { member, instance, process, lane, protocol, attempt }

@@ -24,10 +24,10 @@ export interface Incoming {
  */
 export function createIncoming(
   context: Context,
-  find: (who: AuthenticatedPeer) => Link | undefined,
+  find: (peer: AuthenticatedPeer) => Link | undefined,
   wasRemoved: (member: bigint) => boolean,
 ): Incoming {
-  const { world, options, party, refusals } = context
+  const { world, options, localMember: party, refusals } = context
   /** Unauthenticated connections, oldest first. */
   const unauthenticated = new Set<() => void>()
   let closed = false
@@ -35,7 +35,7 @@ export function createIncoming(
   const accept = (connection: Connection, firstBytes: Uint8Array): ConnectionHandlers => {
     const address = connection.remoteAddress
     const handshake = createAcceptorHandshake(party, world.random.bytes(NONCE_BYTES))
-    let over = false
+    let isSettled = false
     let session: ConnectionHandlers | undefined
     let withdraw = (): void => {}
 
@@ -44,8 +44,8 @@ export function createIncoming(
      * closes.
      */
     const decide = (): boolean => {
-      if (over) return false
-      over = true
+      if (isSettled) return false
+      isSettled = true
       withdraw()
       return true
     }
@@ -67,33 +67,33 @@ export function createIncoming(
     let challengeSentMs = 0
     let roundTripMs = 0
 
-    const refuseProven = (reason: ReportedReason, who: AuthenticatedPeer, remote: Remote | undefined): void => {
+    const refuseProven = (reason: ReportedReason, peer: AuthenticatedPeer, remote: Remote | undefined): void => {
       refuse(reason === 'instance' ? handshake.rejectInstance() : encodeRefusal(party, reason))
-      refusals.report(remote?.id, rejectedByUs(reason, address, { member: who.member }, party, undefined))
+      refusals.report(remote?.id, rejectedByUs(reason, address, { member: peer.member }, party, undefined))
     }
 
-    const admit = (who: AuthenticatedPeer): void => {
-      const remote = find(who)?.remote
-      if (remote === undefined && wasRemoved(who.member)) return refuse(handshake.rejectRemoved())
-      if (remote === undefined && context.handlers.onStranger(memberId(who.member))) return admit(who)
-      if (remote === undefined) return refuseProven('unknown-member', who, undefined)
+    const admit = (peer: AuthenticatedPeer): void => {
+      const remote = find(peer)?.remote
+      if (remote === undefined && wasRemoved(peer.member)) return refuse(handshake.rejectRemoved())
+      if (remote === undefined && context.handlers.onUnknownPeer(memberId(peer.member))) return admit(peer)
+      if (remote === undefined) return refuseProven('unknown-member', peer, undefined)
       // The dialler is authenticated, so a flood of unauthenticated connections must not evict it.
       unauthenticated.delete(drop)
-      withdraw = remote.admission.ask(who.instance, (admitted) => {
-        if (over) return
+      withdraw = remote.admission.ask(peer.instance, (admitted) => {
+        if (isSettled) return
         // Look the peer up again: the membership may have changed while its instance id was being persisted.
-        const link = find(who)
-        if (link === undefined) return refuseProven('unknown-member', who, undefined)
-        if (!admitted) return refuseProven('instance', who, remote)
+        const link = find(peer)
+        if (link === undefined) return refuseProven('unknown-member', peer, undefined)
+        if (!admitted) return refuseProven('instance', peer, remote)
         // Our minimum protocol version may have risen since the handshake began.
-        if (who.protocol < party.lowest) return refuseProven('version', who, remote)
-        if (considerDialler(link, who) === 'busy') return refuse(encodeRefusal(party, 'busy'))
+        if (peer.protocol < party.lowest) return refuseProven('version', peer, remote)
+        if (considerDialler(link, peer) === 'busy') return refuse(encodeRefusal(party, 'busy'))
         if (!decide()) return
         leave()
         const { bytes, agreement } = handshake.accept()
         connection.write(bytes)
         link.roundTripMs = roundTripMs
-        session = openLink(link, connection, who, agreement, 'them')
+        session = openLink(link, connection, peer, agreement, 'them')
       })
     }
 
@@ -124,7 +124,7 @@ export function createIncoming(
         }
         case 'changed':
           drop()
-          context.handlers.onChanged(memberId(step.by))
+          context.handlers.onInstanceChanged(memberId(step.by))
           return refusals.report(undefined, rejectedByPeer({ reason: 'instance', member: step.by }, address, party))
         case 'malformed':
           world.diagnostics.log('info', 'peer-not-understood', { address, message: step.message })
@@ -152,7 +152,7 @@ export function createIncoming(
     return {
       onData(bytes) {
         if (session !== undefined) session.onData(bytes)
-        else if (!over) take(handshake.receive(bytes))
+        else if (!isSettled) take(handshake.receive(bytes))
       },
       onDrain: () => session?.onDrain(),
       onClose(reason) {

@@ -25,26 +25,26 @@ export function createAdmission(
     get instance() {
       return persisted
     },
-    ask(instance, answer) {
+    ask(instance, decide) {
       candidate ??= instance
       if (persisted !== undefined || !equalBytes(candidate, instance)) {
-        answer(equalBytes(candidate, instance))
+        decide(equalBytes(candidate, instance))
         return () => {}
       }
       const shouldPersist = waiting.size === 0 || hasFailed
-      waiting.add(answer)
+      waiting.add(decide)
       if (shouldPersist) {
         hasFailed = false
         onInstance(peer, instance, (isPersisted) => {
           hasFailed = !isPersisted
           if (!isPersisted) return
           persisted = instance
-          const answers = [...waiting]
+          const callbacks = [...waiting]
           waiting.clear()
-          for (const callback of answers) callback(true)
+          for (const callback of callbacks) callback(true)
         })
       }
-      return () => void waiting.delete(answer)
+      return () => void waiting.delete(decide)
     },
   }
 }

@@ -41,7 +41,7 @@ export type Link = {
   roundTripMs: number | undefined
   isStopped: boolean
   /** When the previous connection last received data. */
-  heardMs: number
+  lastReceivedMs: number
   lastSession: Uint8Array
   dials: number
   /** Bytes sent and received on this link's earlier connections, for metrics. */
@@ -55,7 +55,7 @@ export function createLink(context: Context, remote: Remote, lane: Lane, onUp: (
     remote,
     lane,
     onUp,
-    isLower: context.party.self < remote.id,
+    isLower: context.localMember.self < remote.id,
     open: undefined,
     outgoing: undefined,
     awaited: undefined,
@@ -64,7 +64,7 @@ export function createLink(context: Context, remote: Remote, lane: Lane, onUp: (
     slow: 0,
     roundTripMs: undefined,
     isStopped: false,
-    heardMs: 0,
+    lastReceivedMs: 0,
     lastSession: NO_SESSION,
     dials: 0,
     sentBefore: 0,
@@ -95,11 +95,11 @@ export function sendFrame({ open, context, remote, lane }: Link, frame: Parts): 
 }
 
 /** Decides whether an authenticated incoming connection wins over this link's open connection or outgoing dial. */
-export function considerDialler(link: Link, who: AuthenticatedPeer): 'accept' | 'busy' {
+export function considerDialler(link: Link, peer: AuthenticatedPeer): 'accept' | 'busy' {
   const committedTo = link.outgoing === link.awaited ? undefined : link.outgoing?.committedTo
-  const answer = resolveCollision(who, link.open, committedTo, link.isLower)
-  if (answer === 'busy') link.awaited = link.outgoing
-  return answer
+  const decision = resolveCollision(peer, link.open, committedTo, link.isLower)
+  if (decision === 'busy') link.awaited = link.outgoing
+  return decision
 }
 
 /** Takes over a connection whose handshake is done, and returns the handlers of its events. */
@@ -118,7 +118,7 @@ export function openLink(
   if (link.open !== undefined) {
     retire(link, link.open, 'reset')
     const reason = failure('connection-lost', 'the connection was replaced by a newer one of the same peer')
-    handlers.onDown(remote.id, lane, reason, link.heardMs)
+    handlers.onDown(remote.id, lane, reason, link.lastReceivedMs)
   }
   const session = createSession(world, connection, agreement, options, {
     onFrame: (frame) => handlers.onFrame(remote.id, lane, frame),
@@ -126,12 +126,12 @@ export function openLink(
     onEnd(reason) {
       if (link.open?.session !== session) return
       retire(link, link.open)
-      handlers.onDown(remote.id, lane, reason, link.heardMs)
+      handlers.onDown(remote.id, lane, reason, link.lastReceivedMs)
       dialAfter(link, link.isLower ? backoffMs(link) / 2 : options.redialMinMs + backoffMs(link))
     },
   })
   // Extend the connection's first liveness deadline: the peer's first heartbeat takes a round trip to arrive.
-  session.heardMs += link.roundTripMs ?? 0
+  session.lastReceivedMs += link.roundTripMs ?? 0
   link.open = { session, id: agreement.id, process, dialledBy, attempt, protocol }
   link.lastSession = agreement.id
   context.refusals.forget(remote.id)
@@ -145,10 +145,10 @@ export function openLink(
 /** Closes the connection if its protocol version is below our current minimum. `onDown` follows. */
 export function closeIfTooOld(link: Link): void {
   const { open, context, remote, lane } = link
-  if (open === undefined || open.protocol >= context.party.lowest) return
+  if (open === undefined || open.protocol >= context.localMember.lowest) return
   retire(link, open, 'reset')
   const reason = failure('version-mismatch', 'the peer does not support the cluster’s feature level')
-  context.world.endOfTurn(() => context.handlers.onDown(remote.id, lane, reason, link.heardMs))
+  context.world.endOfTurn(() => context.handlers.onDown(remote.id, lane, reason, link.lastReceivedMs))
   dialAfter(link, context.options.redialMaxMs)
 }
 
@@ -159,7 +159,7 @@ export function stopLink(link: Link, isSilent: boolean): void {
   stopDialling(link)
   if (open === undefined) return
   retire(link, open, 'close')
-  if (!isSilent) context.world.endOfTurn(() => context.handlers.onDown(remote.id, lane, undefined, link.heardMs))
+  if (!isSilent) context.world.endOfTurn(() => context.handlers.onDown(remote.id, lane, undefined, link.lastReceivedMs))
 }
 
 export function statsOf({ remote, lane, open, sentBefore, receivedBefore, dials }: Link): LinkStats {
@@ -177,8 +177,8 @@ export function statsOf({ remote, lane, open, sentBefore, receivedBefore, dials 
 /** Exponential backoff from `redialMinMs` to `redialMaxMs`, with jitter so that peers do not dial in lockstep. */
 function backoffMs({ context, failures }: Link, isLongest = false): number {
   const { redialMinMs, redialMaxMs } = context.options
-  const wholeMs = isLongest ? redialMaxMs : Math.min(redialMaxMs, redialMinMs * 2 ** Math.min(failures, 30))
-  return wholeMs * (0.5 + 0.5 * context.world.random.fraction())
+  const fullBackoffMs = isLongest ? redialMaxMs : Math.min(redialMaxMs, redialMinMs * 2 ** Math.min(failures, 30))
+  return fullBackoffMs * (0.5 + 0.5 * context.world.random.fraction())
 }
 
 /**
@@ -207,7 +207,7 @@ function dial(link: Link): void {
   if (address === undefined) return
   link.dials++
   const timeoutMs = dialTimeoutMs(link)
-  const beganMs = context.world.clock.monotonicMs()
+  const startMs = context.world.clock.monotonicMs()
   link.outgoing = dialOut(
     context,
     remote,
@@ -215,16 +215,16 @@ function dial(link: Link): void {
     { addressAt: (dials) => remote.address(failures + dials) ?? address, timeoutMs },
     {
       last: () => link.lastSession,
-      onOpen(connection, who, agreement, roundTripMs) {
+      onOpen(connection, peer, agreement, roundTripMs) {
         link.outgoing = undefined
         link.roundTripMs = roundTripMs
-        return openLink(link, connection, who, agreement, 'us')
+        return openLink(link, connection, peer, agreement, 'us')
       },
       onFailed(reason, isRefused) {
         link.outgoing = undefined
         const delayMs = backoffMs(link, isRefused)
         link.failures++
-        if (context.world.clock.monotonicMs() - beganMs >= timeoutMs) link.slow++
+        if (context.world.clock.monotonicMs() - startMs >= timeoutMs) link.slow++
         context.world.diagnostics.log('debug', 'peer-not-reached', { peer: remote.id, lane, message: reason.message })
         dialAfter(link, delayMs)
       },
@@ -241,7 +241,7 @@ function stopDialling(link: Link): void {
 
 /** Detaches the link's current connection but keeps its byte counters. `how` closes or resets it first. */
 function retire(link: Link, { session }: Open, how?: 'close' | 'reset'): void {
-  link.heardMs = session.heardMs
+  link.lastReceivedMs = session.lastReceivedMs
   if (how !== undefined) endSession(session, how)
   link.sentBefore += session.sentBytes
   link.receivedBefore += session.receivedBytes

@@ -65,9 +65,9 @@ async function open(t: TestContext, at: number, tell: () => void, tls?: TlsOptio
       onDown: tell,
       onDrain: tell,
       onInstance: (_peer, _instance, done) => void world.clock.setTimer(1, () => done(true)),
-      onStranger: () => false,
+      onUnknownPeer: () => false,
       onRemoved() {},
-      onChanged() {},
+      onInstanceChanged() {},
       onRefused: (_peer, reason) => assert.fail(reason.message),
     },
   )

@@ -178,9 +178,9 @@ export function createCluster(
               done(true)
             })
           },
-          onStranger: () => false,
+          onUnknownPeer: () => false,
           onRemoved() {},
-          onChanged: (by) => void member.heard.push(`changed by ${nameOf(by)}`),
+          onInstanceChanged: (by) => void member.heard.push(`changed by ${nameOf(by)}`),
           onRefused(peer, reason) {
             member.refusals.push(reason)
             member.heard.push(`refused ${nameOf(peer)} ${reason.code}`)

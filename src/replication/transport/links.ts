@@ -31,7 +31,7 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
   let unwritten: LinkSession[] = []
   let ticker: Timer | undefined
 
-  const party: Writable<LocalMember> = {
+  const localMember: Writable<LocalMember> = {
     cluster: options.cluster,
     self: options.self,
     instance: options.instance,
@@ -41,9 +41,9 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
     key: options.clusterKey,
   }
   const flushAll = (): void => {
-    const now = unwritten
+    const sessions = unwritten
     unwritten = []
-    for (const session of now) {
+    for (const session of sessions) {
       session.isFlushPlanned = false
       if (flush(session)) context.flushSoon(session)
     }
@@ -52,7 +52,7 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
     world,
     options,
     handlers,
-    party,
+    localMember,
     refusals: createRejectionReporter(world, (peer, reason) => handlers.onRefused(peer, reason)),
     nextAttempt: () => ++attempts,
     flushSoon(session) {
@@ -63,7 +63,7 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
   }
   const incoming = createIncoming(
     context,
-    (who) => peerStates.get(who.member)?.lanes[who.lane],
+    (authenticated) => peerStates.get(authenticated.member)?.lanes[authenticated.lane],
     (member) => removedMembers.has(member),
   )
 
@@ -135,7 +135,7 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
       return link === undefined ? 'down' : sendFrame(link, parts)
     },
     requireProtocol(lowest) {
-      party.lowest = lowest
+      localMember.lowest = lowest
       for (const peerState of peerStates.values()) for (const link of lanesOf(peerState)) closeIfTooOld(link)
     },
     isUp: (peer, lane) => sessionOf(peer, lane) !== undefined,

@@ -17,7 +17,7 @@ export interface OutgoingEvents {
   /** Takes over the authenticated connection and returns its event handlers. */
   onOpen(
     connection: Connection,
-    who: AuthenticatedPeer,
+    peer: AuthenticatedPeer,
     agreement: SessionKeys,
     roundTripMs: number,
   ): ConnectionHandlers
@@ -42,21 +42,21 @@ export function dialOut(
   plan: DialPlan,
   events: OutgoingEvents,
 ): Outgoing {
-  const { world, party, refusals, handlers } = context
+  const { world, localMember: party, refusals, handlers } = context
   const { timeoutMs } = plan
   let address = plan.addressAt(0)
   const attempt = context.nextAttempt()
   const handshake = createDiallerHandshake(party, remote.id, lane, attempt, world.random.bytes(NONCE_BYTES))
   let connection: Connection | undefined
-  let over = false
+  let isSettled = false
   let session: ConnectionHandlers | undefined
-  let who: AuthenticatedPeer | undefined
+  let peer: AuthenticatedPeer | undefined
   let committedTo: Uint8Array | undefined
   let withdraw = (): void => {}
 
   const settle = (): boolean => {
-    if (over) return false
-    over = true
+    if (isSettled) return false
+    isSettled = true
     timer.cancel()
     stopConnecting()
     withdraw()
@@ -68,7 +68,7 @@ export function dialOut(
     events.onFailed(reason, refused)
   }
   const refused = (why: Failure): void => {
-    if (!over) refusals.report(remote.id, why)
+    if (!isSettled) refusals.report(remote.id, why)
     fail(why, true)
   }
   const refuse = (bytes: Uint8Array, why: Failure): void => {
@@ -92,9 +92,9 @@ export function dialOut(
   let helloSentMs = 0
   let roundTripMs = 0
   const admit = (proven: AuthenticatedPeer): void => {
-    who = proven
+    peer = proven
     withdraw = remote.admission.ask(proven.instance, (admitted) => {
-      if (over) return
+      if (isSettled) return
       if (!admitted) {
         const why = rejectedByUs('instance', address, { member: proven.member }, party, remote.id)
         refuse(handshake.rejectInstance(), why)
@@ -115,13 +115,13 @@ export function dialOut(
         roundTripMs = world.clock.monotonicMs() - helloSentMs
         return admit(step.who)
       case 'open':
-        if (connection === undefined || who === undefined) return
+        if (connection === undefined || peer === undefined) return
         // Our minimum protocol version may have risen since the handshake began. The next dial reports the full reason.
-        if (who.protocol < party.lowest) {
-          return fail(failure('version-mismatch', `${address} speaks only protocol ${who.protocol}`), true)
+        if (peer.protocol < party.lowest) {
+          return fail(failure('version-mismatch', `${address} speaks only protocol ${peer.protocol}`), true)
         }
         if (!settle()) return
-        session = events.onOpen(connection, who, step.agreement, roundTripMs)
+        session = events.onOpen(connection, peer, step.agreement, roundTripMs)
         return
       case 'refuse':
         return refuse(step.bytes, rejectedByUs(step.reason, address, step.claimed, party, remote.id))
@@ -134,7 +134,7 @@ export function dialOut(
         return refused(rejectedByPeer({ ...step.refusal, reason }, address, party))
       }
       case 'changed':
-        handlers.onChanged(remote.id)
+        handlers.onInstanceChanged(remote.id)
         return refused(rejectedByTrustedPeer(remote.id, address, party))
       case 'removed':
         fail(failure('member-removed', `${address} reports that this server was removed from the cluster`), true)
@@ -153,7 +153,7 @@ export function dialOut(
     if (!dialled.ok) {
       const why = dialled.error
       // Report TLS errors: they are not transient, and would go unnoticed in a working server's log.
-      if (!over && tlsHintFor(why.message) !== undefined)
+      if (!isSettled && tlsHintFor(why.message) !== undefined)
         refusals.report(remote.id, { ...why, code: 'certificate-refused' })
       fail(why, false)
       return undefined
@@ -165,7 +165,7 @@ export function dialOut(
     return {
       onData(bytes) {
         if (session !== undefined) session.onData(bytes)
-        else if (!over) take(handshake.receive(bytes))
+        else if (!isSettled) take(handshake.receive(bytes))
       },
       onDrain: () => session?.onDrain(),
       onClose(reason) {
@@ -177,7 +177,7 @@ export function dialOut(
 
   return {
     get committedTo() {
-      return over ? undefined : committedTo
+      return isSettled ? undefined : committedTo
     },
     abandon() {
       if (settle()) connection?.reset()

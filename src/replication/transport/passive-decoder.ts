@@ -23,28 +23,28 @@ export type ObservedMessage =
  * `isDialler` selects the bytes sent by the dialler.
  */
 export function createPassiveDecoder(isDialler: boolean): (bytes: Uint8Array) => readonly ObservedMessage[] {
-  let left = EMPTY
+  let unparsed = EMPTY
   let stream = EMPTY
   let handshakes = 0
   let isLost = false
 
   const handshake = (): readonly ObservedMessage[] | undefined => {
-    const decoded = decodeMessage(left, isDialler && handshakes === 0)
+    const decoded = decodeMessage(unparsed, isDialler && handshakes === 0)
     if (decoded.type === 'need-more') return undefined
     if (decoded.type !== 'message') {
       isLost = true
       return undefined
     }
     handshakes++
-    left = left.subarray(decoded.raw.length)
+    unparsed = unparsed.subarray(decoded.raw.length)
     return [{ type: 'handshake', what: decoded.message.type }]
   }
   const record = (): readonly ObservedMessage[] | undefined => {
-    if (left.length < RECORD_HEAD_BYTES) return undefined
-    const end = RECORD_HEAD_BYTES + recordLength(lengthAt(left, 0))
-    if (left.length < end) return undefined
-    const body = left.subarray(RECORD_HEAD_BYTES, end)
-    left = left.subarray(end)
+    if (unparsed.length < RECORD_HEAD_BYTES) return undefined
+    const end = RECORD_HEAD_BYTES + recordLength(lengthAt(unparsed, 0))
+    if (unparsed.length < end) return undefined
+    const body = unparsed.subarray(RECORD_HEAD_BYTES, end)
+    unparsed = unparsed.subarray(end)
     if (body.length === 0) return [{ type: 'beat' }]
     stream = stream.length === 0 ? body : concatBytes([stream, body])
     const frames: ObservedMessage[] = []
@@ -59,7 +59,7 @@ export function createPassiveDecoder(isDialler: boolean): (bytes: Uint8Array) =>
 
   return (bytes) => {
     if (isLost) return []
-    left = left.length === 0 ? bytes : concatBytes([left, bytes])
+    unparsed = unparsed.length === 0 ? bytes : concatBytes([unparsed, bytes])
     const observed: ObservedMessage[] = []
     for (;;) {
       const more = handshakes < HANDSHAKE_MESSAGES ? handshake() : record()

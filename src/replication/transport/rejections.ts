@@ -25,11 +25,12 @@ const range = (of: { readonly lowest?: number; readonly highest?: number }): str
  * Message for a protocol version mismatch: which server is too old and what to install. Operators see it without a
  * separate hint.
  */
-function versions(theirs: Claimed, party: LocalMember): string {
-  const ranges = `that server speaks ${range(theirs)}, this one ${range(party)}`
-  if (theirs.highest === undefined || theirs.lowest === undefined) return `${ranges}: install the same version on both`
-  return theirs.highest < party.lowest
-    ? `that server is too old for what this cluster uses (it runs ${versionAtLevel(levelOf(theirs.highest))}; ${ranges}): install ${VERSION} there`
+function versions(peerRange: Claimed, localMember: LocalMember): string {
+  const ranges = `that server speaks ${range(peerRange)}, this one ${range(localMember)}`
+  if (peerRange.highest === undefined || peerRange.lowest === undefined)
+    return `${ranges}: install the same version on both`
+  return peerRange.highest < localMember.lowest
+    ? `that server is too old for what this cluster uses (it runs ${versionAtLevel(levelOf(peerRange.highest))}; ${ranges}): install ${VERSION} there`
     : `this server is too old for what the cluster uses (it runs ${VERSION}; ${ranges}): install the cluster's version here`
 }
 
@@ -38,7 +39,7 @@ export function rejectedByUs(
   reason: ReportedReason,
   address: string,
   claimed: Claimed,
-  party: LocalMember,
+  localMember: LocalMember,
   expected: bigint | undefined,
 ): Failure {
   const member = hex(claimed.member ?? expected)
@@ -51,7 +52,9 @@ export function rejectedByUs(
   const toFailure = (message: string): Failure => failure(REFUSAL_CODES[reason], message, details)
   switch (reason) {
     case 'wrong-cluster':
-      return toFailure(`${address} belongs to cluster ${hex(claimed.cluster)}, this server to ${hex(party.cluster)}`)
+      return toFailure(
+        `${address} belongs to cluster ${hex(claimed.cluster)}, this server to ${hex(localMember.cluster)}`,
+      )
     case 'wrong-member':
       return expected === undefined
         ? toFailure(`member ${member} at ${address} takes this server for another member`)
@@ -59,7 +62,7 @@ export function rejectedByUs(
     case 'unknown-member':
       return toFailure(`member ${member} at ${address} is not a member that this server knows`)
     case 'version':
-      return toFailure(`the server at ${address} cannot take part: ${versions(claimed, party)}`)
+      return toFailure(`the server at ${address} cannot take part: ${versions(claimed, localMember)}`)
     case 'proof':
       return toFailure(`${address}, which says it is member ${member}, does not have this cluster's key`)
     case 'instance':
@@ -83,20 +86,20 @@ export function certificateRejection(address: string, problem: string): Failure 
 export function rejectedByPeer(
   refusal: Claimed & Pick<Refusal, 'member'> & { readonly reason: ReportedReason },
   address: string,
-  party: LocalMember,
+  localMember: LocalMember,
 ): Failure {
   const { reason, member } = refusal
   const toFailure = (why: string): Failure =>
     failure(REFUSAL_CODES[reason], `${address} refuses this server: ${why}`, { address, by: 'them', reason, member })
   switch (reason) {
     case 'wrong-cluster':
-      return toFailure(`it belongs to cluster ${hex(refusal.cluster)}, this server to ${hex(party.cluster)}`)
+      return toFailure(`it belongs to cluster ${hex(refusal.cluster)}, this server to ${hex(localMember.cluster)}`)
     case 'wrong-member':
       return toFailure(`it is member ${hex(member)}, or reached another member than it dialled`)
     case 'unknown-member':
       return toFailure('it does not know this server as a member')
     case 'version':
-      return toFailure(versions(refusal, party))
+      return toFailure(versions(refusal, localMember))
     case 'proof':
       return toFailure("this server does not have that cluster's key")
     case 'instance':
@@ -110,8 +113,8 @@ export function rejectedByPeer(
  * The error when a peer rejects our instance id after we have accepted its own. Only this shows which side has lost its
  * disk: two servers can reject each other, if one of them first met the other on an empty directory.
  */
-export function rejectedByTrustedPeer(member: MemberId, address: string, party: LocalMember): Failure {
-  const rejection = rejectedByPeer({ reason: 'instance', member }, address, party)
+export function rejectedByTrustedPeer(member: MemberId, address: string, localMember: LocalMember): Failure {
+  const rejection = rejectedByPeer({ reason: 'instance', member }, address, localMember)
   return { ...rejection, details: { ...rejection.details, isOneSided: true } }
 }
 

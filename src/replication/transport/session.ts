@@ -64,7 +64,7 @@ export type LinkSession = {
   /** Guards against re-entrant delivery when a frame handler resumes the session. */
   isDelivering: boolean
   isEnded: boolean
-  heardMs: number
+  lastReceivedMs: number
   /** Bytes received since a record was last completed, or counted as progress. */
   uncountedBytes: number
   sentMs: number
@@ -104,7 +104,7 @@ export function createSession(
     isPaused: false,
     isDelivering: false,
     isEnded: false,
-    heardMs: nowMs,
+    lastReceivedMs: nowMs,
     uncountedBytes: 0,
     sentMs: nowMs,
   }
@@ -139,13 +139,13 @@ export function queuedBytes({ isEnded, pendingBytes, connection }: LinkSession):
 /** Closes the session if the peer is silent, and sends a heartbeat if idle. `stalledMs` is how late this tick is. */
 export function tick(session: LinkSession, nowMs: number, stalledMs: number): void {
   if (session.isEnded) return
-  session.heardMs += stalledMs
+  session.lastReceivedMs += stalledMs
   // A paused connection reads nothing, so it cannot detect that the peer is silent.
-  if (session.isPaused) session.heardMs = nowMs
-  const silentMs = nowMs - session.heardMs
+  if (session.isPaused) session.lastReceivedMs = nowMs
+  const silentMs = nowMs - session.lastReceivedMs
   if (silentMs > SILENCE_MS) {
-    const who = session.connection.remoteAddress
-    return fail(session, failure('connection-lost', `${who} has been silent for ${Math.round(silentMs)} ms`))
+    const peerAddress = session.connection.remoteAddress
+    return fail(session, failure('connection-lost', `${peerAddress} has been silent for ${Math.round(silentMs)} ms`))
   }
   // Under backpressure a heartbeat would only queue; the pending bytes already show liveness.
   const isIdle = session.pending.length === 0 && !session.isBlocked
@@ -161,7 +161,7 @@ export function pause(session: LinkSession): void {
 export function resume(session: LinkSession): void {
   if (session.isEnded || !session.isPaused) return
   session.isPaused = false
-  session.heardMs = session.world.clock.monotonicMs()
+  session.lastReceivedMs = session.world.clock.monotonicMs()
   // Defer delivery, so that the caller gets no frames before `resume` returns. Frames buffered during the pause go
   // before new ones.
   session.world.endOfTurn(() => {
@@ -188,7 +188,7 @@ function receive(session: LinkSession, bytes: Uint8Array): void {
   deliver(session)
   const hasCompletedRecord = session.reader.records() > recordsBefore
   if (!hasCompletedRecord && session.uncountedBytes < MIN_PROGRESS_BYTES) return
-  session.heardMs = session.world.clock.monotonicMs()
+  session.lastReceivedMs = session.world.clock.monotonicMs()
   session.uncountedBytes = 0
 }
 

@@ -62,11 +62,11 @@ export interface LinksHandlers {
   /**
    * Called when an authenticated member connects that is not in the peer list. Return true if it has now been added.
    */
-  onStranger(id: MemberId): boolean
+  onUnknownPeer(id: MemberId): boolean
   /** An authenticated peer reports that this server was permanently removed from the cluster. */
   onRemoved(by: MemberId): void
   /** An authenticated peer has a different instance id stored for this server. `onRefused` is called as well. */
-  onChanged(by: MemberId): void
+  onInstanceChanged(by: MemberId): void
   /**
    * A peer handshake was rejected by either side, and retrying will not help: wrong cluster, instance, version or key.
    */

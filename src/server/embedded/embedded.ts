@@ -80,18 +80,18 @@ const LIBRARY_HINTS: Partial<Readonly<Record<FailureCode, string>>> = {
 }
 
 function startError(error: Failure): SkeinError {
-  const fix = error.hint === FAILURES[error.code].hint ? LIBRARY_HINTS[error.code] : undefined
-  return new SkeinError(fix === undefined ? error : { ...error, hint: fix })
+  const libraryHint = error.hint === FAILURES[error.code].hint ? LIBRARY_HINTS[error.code] : undefined
+  return new SkeinError(libraryHint === undefined ? error : { ...error, hint: libraryHint })
 }
 
 /** Starts a server in this thread. Rejects with `SkeinError`. */
-export function startHere(options: ServerOptions, onEvent: OnEvent): Promise<ServerHandle> {
+export function startInProcess(options: ServerOptions, onEvent: OnEvent): Promise<ServerHandle> {
   return new Promise((resolve, reject) => {
-    const over = createLatch()
+    const stopped = createLatch()
     const world = openNodeWorld({
       tracing: loadTracing(),
       onFail: (violation) => {
-        over.open()
+        stopped.open()
         onEvent({ type: 'failed', violation })
         reject(new SkeinError(failure('internal', violation.message), { cause: violation }))
       },
@@ -103,12 +103,12 @@ export function startHere(options: ServerOptions, onEvent: OnEvent): Promise<Ser
       }
       const running = result.value
       resolve(
-        embedded(running.address, running.status, () => {
+        createHandle(running.address, running.status, () => {
           running.stop(() => {
             world.stop()
-            over.open()
+            stopped.open()
           })
-          return over.opened
+          return stopped.opened
         }),
       )
     }
@@ -121,45 +121,45 @@ export function startHere(options: ServerOptions, onEvent: OnEvent): Promise<Ser
 export function startInThread(
   options: ServerOptions,
   onEvent: OnEvent,
-  otherwise: (why: string) => Promise<ServerHandle> = noThread,
+  fallback: (why: string) => Promise<ServerHandle> = rejectWithoutThread,
 ): Promise<ServerHandle> {
   // In a CommonJS bundle `import.meta.url` is undefined, so the worker's file cannot be located.
-  const here = import.meta.url as string | undefined
-  if (here === undefined) return otherwise('the file of the worker thread cannot be located in a CommonJS bundle')
+  const moduleUrl = import.meta.url as string | undefined
+  if (moduleUrl === undefined) return fallback('the file of the worker thread cannot be located in a CommonJS bundle')
   return new Promise((resolve, reject) => {
-    const over = createLatch()
-    let last: ServerStatus | undefined
-    let isExpected = false
+    const stopped = createLatch()
+    let lastStatus: ServerStatus | undefined
+    let isExitExpected = false
     const fail = (violation: InvariantViolation): void => {
-      if (isExpected) return
-      isExpected = true
+      if (isExitExpected) return
+      isExitExpected = true
       onEvent({ type: 'failed', violation })
       reject(new SkeinError(failure('internal', violation.message), { cause: violation }))
     }
     const handlers: ThreadHandlers = {
-      onMessage(said) {
-        const message = said as FromThread
+      onMessage(data) {
+        const message = data as FromThread
         switch (message.type) {
           case 'started':
-            last = message.status
+            lastStatus = message.status
             resolve(
-              embedded(
+              createHandle(
                 message.address,
-                () => last ?? message.status,
+                () => lastStatus ?? message.status,
                 () => {
-                  if (!isExpected) thread.send({ type: 'stop' } satisfies ToThread)
-                  return over.opened
+                  if (!isExitExpected) thread.send({ type: 'stop' } satisfies ToThread)
+                  return stopped.opened
                 },
               ),
             )
             return
           case 'refused':
-            isExpected = true
+            isExitExpected = true
             reject(startError(message.error))
             void thread.end()
             return
           case 'status':
-            last = message.status
+            lastStatus = message.status
             return
           case 'event':
             return onEvent(message.event)
@@ -168,20 +168,20 @@ export function startInThread(
             void thread.end()
             return
           case 'stopped':
-            isExpected = true
+            isExitExpected = true
             void thread.end()
             return
           default:
             message satisfies never
         }
       },
-      onEnd(why, hasBegun) {
-        if (!hasBegun) return resolve(otherwise(why.message))
+      onEnd(why, hasStarted) {
+        if (!hasStarted) return resolve(fallback(why.message))
         fail(new InvariantViolation('thread-runs', why.message))
-        over.open()
+        stopped.open()
       },
     }
-    const thread = startThread(new URL('./server-thread.js', here), options, handlers, { usesAddon: true })
+    const thread = startThread(new URL('./server-thread.js', moduleUrl), options, handlers, { usesAddon: true })
   })
 }
 
@@ -189,13 +189,13 @@ export function startInThread(
  * Rejects the start instead of falling back to the main thread: an application that asked for a worker thread may block
  * its event loop, which would silently delay heartbeats.
  */
-function noThread(why: string): Promise<never> {
+function rejectWithoutThread(why: string): Promise<never> {
   const message = `cannot start the server in a worker thread: ${why}`
   const hint = 'If `skein` was bundled, leave it out of the bundle (`external`), or give the option `thread: false`.'
   return Promise.reject(new SkeinError({ ...failure('invalid-request', message), hint }))
 }
 
-function embedded(address: string, status: () => ServerStatus, stop: () => Promise<void>): ServerHandle {
+function createHandle(address: string, status: () => ServerStatus, stop: () => Promise<void>): ServerHandle {
   return { address, status, stop, [Symbol.asyncDispose]: stop }
 }
 

@@ -7,5 +7,5 @@
  * Never: exits the application's process.
  */
 export type { EmbeddedServer, ServerHandle, SingleServerOptions, StartOptions } from './embedded.ts'
-export { startHere, startInThread } from './embedded.ts'
+export { startInProcess, startInThread } from './embedded.ts'
 export { checkStartOptions } from './start-options.ts'

@@ -23,11 +23,11 @@ function run(port: NonNullable<typeof host>): void {
   let lastSent = ''
   const sendStatus = (): void => {
     if (status === undefined) return
-    const now = status()
-    const shown = Object.values(now).join(' ')
-    if (shown === lastSent) return
-    lastSent = shown
-    send({ type: 'status', status: now })
+    const current = status()
+    const serialized = Object.values(current).join(' ')
+    if (serialized === lastSent) return
+    lastSent = serialized
+    send({ type: 'status', status: current })
   }
   const pollStatus = (): void => {
     world.clock.setTimer(STATUS_EVERY_MS, () => {

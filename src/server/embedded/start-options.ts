@@ -6,7 +6,7 @@ import { unknownOption, type OptionNames, type Warn } from '../../platform/base/
 import { checkTlsOptions } from '../../client/index.ts'
 import type { StartOptions } from './embedded.ts'
 
-const START: OptionNames<StartOptions> = {
+const START_OPTION_NAMES: OptionNames<StartOptions> = {
   name: true,
   dataDirectory: true,
   listen: true,
@@ -50,7 +50,7 @@ const START: OptionNames<StartOptions> = {
 }
 
 export function checkStartOptions(options: Partial<StartOptions>, warn: Warn): void {
-  const why = unknownOption('Skein.start', options, Object.keys(START))
+  const why = unknownOption('Skein.start', options, Object.keys(START_OPTION_NAMES))
   if (why !== undefined) warn('unknown-option', why)
   for (const tls of [options.tls, options.peerTls]) checkTlsOptions(tls, warn)
 }

@@ -39,8 +39,8 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/proposals/sessions.ts',
-        text: 'if (known.print !== print) {',
-        replacement: 'if (known.revision < 0) {',
+        text: 'if (cached.fingerprint !== fingerprint) {',
+        replacement: 'if (cached.revision < 0) {',
       },
     ],
     scenario: 'kv',

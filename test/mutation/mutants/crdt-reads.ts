@@ -59,7 +59,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy-responder.ts',
-        text: 'relayable = state.vector\n      answerAll()',
+        text: 'relayable = state.vector\n      respondToAll()',
         replacement: '',
       },
     ],
@@ -74,7 +74,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/watches.ts',
-        text: 'if (!covers(after, state.floor.vector)) return steps.restart(watcher)',
+        text: 'if (!covers(after, state.floor.vector)) return catchUp.restart(watcher)',
         replacement: '',
       },
     ],
@@ -86,8 +86,8 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/bounded-staleness.ts',
-        text: 'peer.owed = { vector, atMs: peer.asked.atMs }',
-        replacement: 'peer.owed = { vector, atMs: world.clock.monotonicMs() }',
+        text: 'peer.uncovered = { vector, atMs: peer.probe.atMs }',
+        replacement: 'peer.uncovered = { vector, atMs: world.clock.monotonicMs() }',
       },
     ],
     ...FRESHNESS,
@@ -98,8 +98,8 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/bounded-staleness.ts',
-        text: 'if (owed === undefined || !covers(state.vector, owed.vector)) return false',
-        replacement: 'if (owed === undefined) return false',
+        text: 'if (uncovered === undefined || !covers(state.vector, uncovered.vector)) return false',
+        replacement: 'if (uncovered === undefined) return false',
       },
     ],
     ...FRESHNESS,
@@ -110,8 +110,8 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/ttl.ts',
-        text: 'Math.ceil(nowMs + leftMs + GRACE_MS)',
-        replacement: 'Math.ceil(leftMs)',
+        text: 'Math.ceil(nowMs + remainingMs + GRACE_MS)',
+        replacement: 'Math.ceil(remainingMs)',
       },
     ],
     ...EXPIRY,

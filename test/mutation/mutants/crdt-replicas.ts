@@ -8,8 +8,8 @@ export const CRDT_REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
-        text: 'union(all, known.get(peer) ?? EMPTY_VECTOR), EMPTY_VECTOR)',
-        replacement: 'union(all, known.get(peer) ?? state.vector), EMPTY_VECTOR)',
+        text: 'union(merged, peerVectors.get(peer) ?? EMPTY_VECTOR),\n        EMPTY_VECTOR,\n      )',
+        replacement: 'union(merged, peerVectors.get(peer) ?? state.vector), EMPTY_VECTOR)',
       },
     ],
     scenario: 'crdt-replica-changes',
@@ -22,8 +22,8 @@ export const CRDT_REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/available-moves.ts',
-        text: 'here?.hasAllOf(server)',
-        replacement: 'here?.hasAllOf(server) !== undefined',
+        text: 'localState?.hasAllOf(server)',
+        replacement: 'localState?.hasAllOf(server) !== undefined',
       },
     ],
     scenario: 'crdt-replica-changes',
@@ -36,8 +36,8 @@ export const CRDT_REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/available-moves.ts',
-        text: "state !== 'joining' && here?.hasAllOf(server)",
-        replacement: 'state !== undefined && here?.hasAllOf(server)',
+        text: "state !== 'joining' && localState?.hasAllOf(server)",
+        replacement: 'state !== undefined && localState?.hasAllOf(server)',
       },
     ],
     scenario: 'crdt-replica-changes',
@@ -50,8 +50,9 @@ export const CRDT_REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/available-moves.ts',
-        text: "others.some(({ server, state }) => state !== 'joining' && here?.hasAllOf(server))",
-        replacement: "others.every(({ server, state }) => state === 'joining' || here?.hasAllOf(server) === true)",
+        text: "others.some(({ server, state }) => state !== 'joining' && localState?.hasAllOf(server))",
+        replacement:
+          "others.every(({ server, state }) => state === 'joining' || localState?.hasAllOf(server) === true)",
       },
     ],
     scenario: 'crdt-replica-changes',

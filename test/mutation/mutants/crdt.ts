@@ -15,8 +15,8 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
-        text: 'return sharesInOrder(Array.from(newest.values()))',
-        replacement: 'return sharesInOrder(Array.from(newest.values()).slice(0, 1))',
+        text: 'return sortByActor(Array.from(newest.values()))',
+        replacement: 'return sortByActor(Array.from(newest.values()).slice(0, 1))',
       },
     ],
     ...FOUND_BY,
@@ -27,7 +27,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
-        text: "    case 'remove':\n      return rest",
+        text: "    case 'remove':\n      return remaining",
         replacement: "    case 'remove':\n      return []",
       },
     ],
@@ -39,8 +39,8 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
-        text: '(one) => !includes(a.vector, one.dot) && ',
-        replacement: '(one) => ',
+        text: '(value) => !includes(a.vector, value.dot) && ',
+        replacement: '(value) => ',
       },
     ],
     ...FOUND_BY,
@@ -51,8 +51,8 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
-        text: 'return includes(b.vector, one.dot) ? [] : one',
-        replacement: 'return one',
+        text: 'return includes(b.vector, value.dot) ? [] : value',
+        replacement: 'return value',
       },
     ],
     ...FOUND_BY,
@@ -87,8 +87,8 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
-        text: 'const before = known.get(from)',
-        replacement: 'const before = known.get(from)\n      state.vector = union(state.vector, vector)',
+        text: 'const before = peerVectors.get(from)',
+        replacement: 'const before = peerVectors.get(from)\n      state.vector = union(state.vector, vector)',
       },
     ],
     ...FOUND_BY,
@@ -99,7 +99,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy-responder.ts',
-        text: 'const isCompacted = !covers(theirs, state.floor.vector)',
+        text: 'const isCompacted = !covers(peerVector, state.floor.vector)',
         replacement: 'const isCompacted = false',
       },
     ],
@@ -137,7 +137,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/replication/crdt/crdt-values.ts',
         text: 'if (isSameDot(life, dot)) {',
-        replacement: 'if (isSameDot(life, dot) || held.length === 0) {',
+        replacement: 'if (isSameDot(life, dot) || values.length === 0) {',
       },
     ],
     ...FOUND_BY,
@@ -163,7 +163,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
-        text: 'new Set([...peers(), ...known.keys()])',
+        text: 'new Set([...peers(), ...peerVectors.keys()])',
         replacement: 'peers()',
       },
     ],
@@ -208,8 +208,8 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
-        text: 'return inOrder([...rest, withExpiry({ dot, timeMs: effect.timeMs',
-        replacement: 'return inOrder([withExpiry({ dot, timeMs: effect.timeMs',
+        text: 'return sortByDot([\n        ...remaining,\n        withExpiry({ dot, timeMs: effect.timeMs',
+        replacement: 'return sortByDot([withExpiry({ dot, timeMs: effect.timeMs',
       },
     ],
     scenario: 'available',
@@ -222,7 +222,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/available-moves.ts',
-        text: "own?.state === 'leaving' && here?.canGo(staying(others))",
+        text: "own?.state === 'leaving' && localState?.canBeDeleted(staying(others))",
         replacement: "own?.state === 'leaving'",
       },
     ],
@@ -252,8 +252,8 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/replica-reconciler.ts',
-        text: "if (space?.kind !== 'available') deleteReplica(reconciler, one)",
-        replacement: "if (space?.kind !== 'available' || now === undefined) deleteReplica(reconciler, one)",
+        text: "if (space?.kind !== 'available') deleteReplica(reconciler, replica)",
+        replacement: "if (space?.kind !== 'available' || assignment === undefined) deleteReplica(reconciler, replica)",
       },
     ],
     test: {
@@ -267,8 +267,8 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
-        text: 'taking.has(peer) || isAdopting(peer)',
-        replacement: 'taking.has(peer)',
+        text: 'storing.has(peer) || isMerging(peer)',
+        replacement: 'storing.has(peer)',
       },
     ],
     test: {
@@ -282,8 +282,8 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
-        text: '!isNew && comparisons.isUnheard(from, vector)',
-        replacement: 'isNew && comparisons.isUnheard(from, vector)',
+        text: '!isNew && fullSyncSender.predatesTransfer(from, vector)',
+        replacement: 'isNew && fullSyncSender.predatesTransfer(from, vector)',
       },
     ],
     test: {
@@ -297,7 +297,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
-        text: 'onUp: (peer) => (peers().includes(peer) ? ask(peer) : undefined),',
+        text: 'onUp: (peer) => (peers().includes(peer) ? requestFrom(peer) : undefined),',
         replacement: 'onUp: () => undefined,',
       },
     ],

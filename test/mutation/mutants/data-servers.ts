@@ -141,8 +141,8 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/members/members.ts',
-        text: 'else if (isMore)',
-        replacement: 'else if (isMore && !isMore)',
+        text: 'else if (exceedsWanted)',
+        replacement: 'else if (exceedsWanted && !exceedsWanted)',
       },
     ],
     test: { file, name: 'the number of voters follows the operator, and never falls by itself' },

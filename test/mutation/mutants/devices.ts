@@ -37,8 +37,8 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/offline-clients.ts',
-        text: 'const asked = { ...operation, seen: [...seen, ...ownSeen] }',
-        replacement: 'const asked = { ...operation, unseen: [...seen, ...ownSeen] }',
+        text: 'const withContext = { ...operation, seen: [...seen, ...ownSeen] }',
+        replacement: 'const withContext = { ...operation, unseen: [...seen, ...ownSeen] }',
       },
     ],
     ...HISTORIES,
@@ -77,8 +77,8 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/offline-clients.ts',
-        text: 'if (batch.door !== door) return look()',
-        replacement: 'if (batch.door !== door) return decide(batch, true, done)',
+        text: 'if (batch.door !== door) return catchUpAndApply()',
+        replacement: 'if (batch.door !== door) return applyOnce(batch, true, done)',
       },
     ],
     ...LOSSES,
@@ -117,8 +117,8 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/api/etcd/offline-push.ts',
-        text: 'if (!isHere && server !== 0n && replica.isAt(memberId(server)))',
-        replacement: 'if (!isHere && server !== 0n && replica.isAt(memberId(server)) && life === 0n)',
+        text: 'if (!isHere && server !== 0n && replica.hasReplicaOn(memberId(server)))',
+        replacement: 'if (!isHere && server !== 0n && replica.hasReplicaOn(memberId(server)) && life === 0n)',
       },
     ],
     test: {
@@ -132,9 +132,9 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/offline-clients.ts',
-        text: '        return taken.changes\n',
+        text: '        return applied.changes\n',
         replacement:
-          '        writes.add({ sizeBytes: 256, make: () => taken.changes.slice(-1), done() {} })\n        return taken.changes.slice(0, -1)\n',
+          '        writes.add({ sizeBytes: 256, make: () => applied.changes.slice(-1), done() {} })\n        return applied.changes.slice(0, -1)\n',
       },
     ],
     ...HISTORIES,

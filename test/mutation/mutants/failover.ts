@@ -22,7 +22,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
     name: 'failover-without-stickiness',
     bug: 'a follower that still hears the leader grants a pre-vote',
     edits: [
-      { file: ELECTION, text: ' || core.now - core.leaderHeardMs < core.options.electionTimeoutMs', replacement: '' },
+      { file: ELECTION, text: ' || core.now - core.leaderContactMs < core.options.electionTimeoutMs', replacement: '' },
     ],
     test: { file, name: 'a flapping link causes no election and fails no call' },
   },

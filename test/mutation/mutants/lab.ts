@@ -13,7 +13,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: READINESS,
-        text: "return caughtUpMs === undefined || isLate() ? 'catching up' : undefined",
+        text: "return caughtUpMs === undefined || isCheckOverdue() ? 'catching up' : undefined",
         replacement: 'return undefined',
       },
     ],
@@ -112,7 +112,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/members/directory.ts',
-        text: '...given.filter((member) => member.name === name).map(({ address }) => address),',
+        text: '...configuredMembers.filter((member) => member.name === name).map(({ address }) => address),',
         replacement: '',
       },
     ],
@@ -140,8 +140,8 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/members/identity.ts',
-        text: 'found.hasMoved || (found.address',
-        replacement: '(found.address',
+        text: 'stored.hasMoved || (stored.address',
+        replacement: '(stored.address',
       },
     ],
     scenario: 'address-changes',
@@ -154,8 +154,8 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/members/directory.ts',
-        text: '[...urls.map(addressOfUrl), ...knownAddresses(context, id, name)]',
-        replacement: '[...knownAddresses(context, id, name), ...urls.map(addressOfUrl)].slice(0, 1)',
+        text: '[...urls.map(addressOfUrl), ...fallbackAddresses(context, id, name)]',
+        replacement: '[...fallbackAddresses(context, id, name), ...urls.map(addressOfUrl)].slice(0, 1)',
       },
     ],
     scenario: 'address-changes',
@@ -236,8 +236,9 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/history/event-history.ts',
-        text: 'number: ++count, atMs: Math.round(atMs + aheadMs) }',
-        replacement: "number: ++count, atMs: Math.round(atMs + aheadMs) + (news.type === 'leads' ? 3_000 : 0) }",
+        text: 'number: ++lastNumber, atMs: Math.round(atMs + clockOffsetMs) }',
+        replacement:
+          "number: ++lastNumber, atMs: Math.round(atMs + clockOffsetMs) + (body.type === 'leads' ? 3_000 : 0) }",
       },
     ],
     scenario: 'outage-history',

@@ -25,11 +25,9 @@ export const LOAD_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: PLANNER,
-        text: '    plan: (input, most) => plan(state, input, most),',
-        replacement: `    plan(input, most) {
-      const idle = { busyShare: 0, waitMs: 0, load: 0, isMachineFull: false, relayLoad: 0, otherLoad: 0, replicas: [] }
-      return plan(state, { ...input, reportOf: (server) => input.reportOf(server) ?? idle }, most)
-    },`,
+        text: '    plan: (input, limit) => plan(state, input, limit),',
+        replacement:
+          '    plan(input, limit) {\n      const idle = { busyShare: 0, waitMs: 0, load: 0, isMachineFull: false, relayLoad: 0, otherLoad: 0, replicas: [] }\n      return plan(state, { ...input, reportOf: (server) => input.reportOf(server) ?? idle }, limit)\n    },',
       },
     ],
     test: { file, name: 'a server without a report takes no load, and with many of them nothing moves' },
@@ -49,7 +47,7 @@ export const LOAD_MUTANTS: readonly Mutant[] = [
   {
     name: 'count-undoes-load',
     bug: 'balancing by count moves busy replicas to busy servers',
-    edits: [{ file: PLANNER, text: 'const CALM = 0.4', replacement: 'const CALM = 40' }],
+    edits: [{ file: PLANNER, text: 'const CALM_LOAD = 0.4', replacement: 'const CALM_LOAD = 40' }],
     test: { file, name: 'balancing by count moves load only to servers that stay calm, and none that is unknown' },
   },
   {

@@ -54,7 +54,7 @@ export const MIGRATION_MUTANTS: readonly Mutant[] = [
   {
     name: 'site-deletes-rivals-files',
     bug: 'an agent deletes the bundles of another agent with the same site name',
-    edits: [{ file: 'src/ops/sites/carrier-writer.ts', text: 'if (!isRivals(name)) await', replacement: 'await' }],
+    edits: [{ file: 'src/ops/sites/carrier-writer.ts', text: 'if (!isFromRival(name)) await', replacement: 'await' }],
     test: {
       file: 'test/integration/sites-spool.test.ts',
       name: 'two agents with one site name both report it, and keep each other’s files',

@@ -25,8 +25,8 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/maintenance/revision-timestamps.ts',
-        text: "{ term: leads }), 'backdated')",
-        replacement: "{ term: leads }), 'now')",
+        text: "{ term: leaderTerm }), 'backdated')",
+        replacement: "{ term: leaderTerm }), 'now')",
       },
     ],
     scenario,

@@ -160,7 +160,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/cluster-time.ts',
-        text: 'Math.max(clockMs, last.timeMs + passedMs * SLEW_RATE)',
+        text: 'Math.max(clockMs, last.timeMs + elapsedMs * SLEW_RATE)',
         replacement: 'clockMs',
       },
     ],

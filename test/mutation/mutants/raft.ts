@@ -168,8 +168,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: ELECTION,
-        text: 'const granted = free && upToDate',
-        replacement: 'const granted = free || (free && upToDate)',
+        text: 'const granted = canVote && upToDate',
+        replacement: 'const granted = canVote || (canVote && upToDate)',
       },
     ],
     scenario: 'kv',
@@ -196,8 +196,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: APPENDS,
-        text: 'const out = index <= core.log.persisted && core.durableTerm >= core.term ? core.messages : core.messagesAfterPersist',
-        replacement: 'const out = core.messages',
+        text: 'const outbox =\n    index <= core.log.persisted && core.durableTerm >= core.term ? core.messages : core.messagesAfterPersist',
+        replacement: 'const outbox = core.messages',
       },
     ],
     scenario: 'kv',

@@ -128,7 +128,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/members/member-rules.ts',
-        text: "case 'update':\n      return unlessTaken(change.peerUrls, id)",
+        text: "case 'update':\n      return unlessUrlTaken(change.peerUrls, id)",
         replacement: "case 'update':\n      return ok(afterPromotion(id, record, health.config))",
       },
     ],
@@ -159,8 +159,8 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/placement/plan.ts',
-        text: '(isSilent(copy) ? 2e6 : 0)',
-        replacement: '(isSilent(copy) ? 0 : 0)',
+        text: '(isUnreachable(replica) ? 2e6 : 0)',
+        replacement: '(isUnreachable(replica) ? 0 : 0)',
       },
     ],
     test: {
@@ -175,7 +175,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/replication/replica/members/member-rules.ts',
         text: 'if (active >= majorityOf(staying.length)) return undefined',
-        replacement: 'if (health.isOfCopies || active >= majorityOf(staying.length)) return undefined',
+        replacement: 'if (health.isSpaceGroup || active >= majorityOf(staying.length)) return undefined',
       },
     ],
     test: {
@@ -204,8 +204,8 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/reconfigure.ts',
-        text: 'unreplaced[unreplaced.findIndex(({ id }) => id === refused) + 1]',
-        replacement: 'unreplaced.find(({ id }) => id !== refused)',
+        text: 'unreplaced[unreplaced.findIndex(({ id }) => id === lastRejected) + 1]',
+        replacement: 'unreplaced.find(({ id }) => id !== lastRejected)',
       },
     ],
     test: {
@@ -462,7 +462,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/cluster/spaces/sharding/shard-requests.ts',
         text: 'if (stream.isSynced(watchId)) {',
-        replacement: 'if (stream.isSynced(watchId) || !isLate) {',
+        replacement: 'if (stream.isSynced(watchId) || !hasLaggingWatch) {',
       },
     ],
     test: {
@@ -476,7 +476,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/sharding/shard-requests.ts',
-        text: '    if (isLate) stream.whenSynced()\n',
+        text: '    if (hasLaggingWatch) stream.whenSynced()\n',
         replacement: '',
       },
     ],
@@ -541,8 +541,8 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/full-sync-receiver.ts',
-        text: '!covers(merge.theirs, message.vector)',
-        replacement: '!covers(message.vector, merge.theirs)',
+        text: '!covers(merge.peerVector, message.vector)',
+        replacement: '!covers(message.vector, merge.peerVector)',
       },
     ],
     test: {

@@ -42,8 +42,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: PROPOSALS,
-        text: 'if (lasting && entry.open === 0) {',
-        replacement: 'if (lasting || entry.open === 0) {',
+        text: 'if (isPermanent && entry.unresolvedSends === 0) {',
+        replacement: 'if (isPermanent || entry.unresolvedSends === 0) {',
       },
     ],
     test: {
@@ -57,8 +57,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: PROPOSALS,
-        text: "return failure('timed-out', `${late}; whether it takes effect is unknown`)",
-        replacement: "return failure('no-leader', late)",
+        text: "return failure('timed-out', `${overdue}; whether it takes effect is unknown`)",
+        replacement: "return failure('no-leader', overdue)",
       },
     ],
     test: {
@@ -72,8 +72,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: PROPOSALS,
-        text: 'entry.open === 0\n              ? error\n              : failure(',
-        replacement: 'entry.open < 1e9\n              ? error\n              : failure(',
+        text: 'entry.unresolvedSends === 0\n              ? error\n              : failure(',
+        replacement: 'entry.unresolvedSends < 1e9\n              ? error\n              : failure(',
       },
     ],
     test: {
@@ -151,8 +151,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
       },
       {
         file: 'src/replication/replica/turn.ts',
-        text: "const leadsWholeState = replica.role === 'leader' && applier.appliedTerm === replica.term",
-        replacement: 'const leadsWholeState = applier.appliedTerm >= 0',
+        text: "const isEstablishedLeader = replica.role === 'leader' && applier.appliedTerm === replica.term",
+        replacement: 'const isEstablishedLeader = applier.appliedTerm >= 0',
       },
     ],
     test: {
@@ -198,7 +198,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
       {
         file: KEEPER,
         text: '      load(manager, manager.leading)\n',
-        replacement: '      if (leads < 0) load(manager, manager.leading)\n',
+        replacement: '      if (leaderTerm < 0) load(manager, manager.leading)\n',
       },
     ],
     scenario: 'lease',
@@ -226,8 +226,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/reads.ts',
-        text: 'rounds.set(context, { askedMs: undefined, reads })',
-        replacement: 'if (reads.length > 0) again(context)',
+        text: 'rounds.set(context, { sentMs: undefined, reads })',
+        replacement: 'if (reads.length > 0) requeue(context)',
       },
     ],
     test: {

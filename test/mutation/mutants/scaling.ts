@@ -14,7 +14,7 @@ export const SCALING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/members/member-entries.ts',
-        text: '  if (outside !== undefined) return outside\n',
+        text: '  if (slotRejection !== undefined) return slotRejection\n',
         replacement: '',
       },
     ],

@@ -243,8 +243,8 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/sharding/auto-split.ts',
-        text: 'one.untilMs = nowMs() + jitteredBackoffMs',
-        replacement: 'one.untilMs = nowMs() + 0 * jitteredBackoffMs',
+        text: 'splitState.untilMs = nowMs() + jitteredBackoffMs',
+        replacement: 'splitState.untilMs = nowMs() + 0 * jitteredBackoffMs',
       },
     ],
     test: { file: PAUSES, name: 'rejected splits are retried with growing backoff' },
@@ -267,8 +267,8 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/spaces/split-point.ts',
-        text: 'isShared(partitionKeys.slice(0, half), one) && isShared(partitionKeys.slice(half), one)',
-        replacement: 'isShared(partitionKeys, one)',
+        text: 'dividesLoad(partitionKeys.slice(0, half), candidate) &&\n      dividesLoad(partitionKeys.slice(half), candidate)',
+        replacement: 'dividesLoad(partitionKeys, candidate)',
       },
     ],
     test: {
@@ -282,8 +282,8 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/sharding/hot-shards.ts',
-        text: '(led.get(id) ?? 0) + writes / 2 < (led.get(self) ?? 0)',
-        replacement: '(led.get(id) ?? 0) >= 0',
+        text: '(writesByLeader.get(id) ?? 0) + writes / 2 < (writesByLeader.get(self) ?? 0)',
+        replacement: '(writesByLeader.get(id) ?? 0) >= 0',
       },
     ],
     test: {
@@ -306,8 +306,8 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/storage/shard-quota.ts',
-        text: 'else if (grows()) full(growing)',
-        replacement: 'else if (grows !== undefined) full(growing)',
+        text: 'else if (grows()) waitOrReject(growingWrites)',
+        replacement: 'else if (grows !== undefined) waitOrReject(growingWrites)',
       },
     ],
     test: {

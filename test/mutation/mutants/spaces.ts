@@ -13,8 +13,8 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/spaces/space-records.ts',
-        text: 'spaceNameOf(one) === name && (one.part?.first ?? one.number) === number',
-        replacement: 'spaceNameOf(one) === name && number >= 0',
+        text: 'spaceNameOf(space) === name && (space.part?.first ?? space.number) === number',
+        replacement: 'spaceNameOf(space) === name && number >= 0',
       },
     ],
     test: {
@@ -42,7 +42,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
         file: CHANGES,
         text: 'server).length > 0',
         replacement:
-          'server).some(({ copies }) => copies.filter((copy) => copy.server !== server && healthOf(raft.status()).isActive(copy.server)).length <= copies.length / 2)',
+          'server).some(({ copies }) => copies.filter((replica) => replica.server !== server && healthOf(raft.status()).isActive(replica.server)).length <= copies.length / 2)',
       },
     ],
     test: { ...LEAVING, name: 'a space whose replicas move during a server replacement keeps its quorum' },
@@ -100,8 +100,8 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/groups/replica-addresses.ts',
-        text: 'unlisted.set(server, copy)',
-        replacement: 'if (copy > 0n) return false',
+        text: 'unlisted.set(server, replica)',
+        replacement: 'if (replica > 0n) return false',
       },
     ],
     test: {
@@ -116,7 +116,8 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/cluster/spaces/replica-reconciler.ts',
         text: 'space.copies.findLast(({ server }) => server === member.self)?.id',
-        replacement: "space.copies.findLast((copy) => copy.server === member.self && copy.state !== 'leaving')?.id",
+        replacement:
+          "space.copies.findLast((replica) => replica.server === member.self && replica.state !== 'leaving')?.id",
       },
     ],
     scenario: 'spaces',
@@ -143,7 +144,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/replica-reconciler.ts',
-        text: 'if (isDifferent) confirm(reconciler)',
+        text: 'if (isDifferent) confirmCatalogue(reconciler)',
         replacement: 'if (isDifferent) applyCatalogue(reconciler)',
       },
     ],
@@ -157,8 +158,8 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/replica-reconciler.ts',
-        text: '(begin) => persistReplica(reconciler, one, begin)',
-        replacement: '(begin) => begin()',
+        text: '(startReplica) => persistReplica(reconciler, replica, startReplica)',
+        replacement: '(startReplica) => startReplica()',
       },
     ],
     scenario: 'spaces',
@@ -213,8 +214,8 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/space-stats.ts',
-        text: 'if (measure(one, { ...reading, addedBytes }, endMs)) served.changed()',
-        replacement: 'measure(one, { ...reading, addedBytes }, endMs)',
+        text: 'if (measure(measurement, { ...reading, addedBytes }, endMs)) served.changed()',
+        replacement: 'measure(measurement, { ...reading, addedBytes }, endMs)',
       },
       { file: 'src/cluster/spaces/space-stats.ts', text: 'if (isNotable) served.changed()', replacement: '' },
     ],
@@ -228,8 +229,8 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/space-stats.ts',
-        text: 'era: replica.store.oldVersionsRemovedTo()',
-        replacement: 'era: 0',
+        text: 'removalEpoch: replica.store.oldVersionsRemovedTo()',
+        replacement: 'removalEpoch: 0',
       },
     ],
     test: {
@@ -258,8 +259,8 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/members/feature-levels.ts',
-        text: 'reported(member) ?? identity.current.peerLevels.get(member)',
-        replacement: 'reported(member)',
+        text: 'reportedLevel(member) ?? identity.current.peerLevels.get(member)',
+        replacement: 'reportedLevel(member)',
       },
     ],
     test: {
@@ -273,8 +274,8 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/members/member-changes.ts',
-        text: 'HEAR_TIMEOUTS * electionTimeoutMs',
-        replacement: '0 * HEAR_TIMEOUTS',
+        text: 'LEVEL_REPORT_TIMEOUTS * electionTimeoutMs',
+        replacement: '0 * LEVEL_REPORT_TIMEOUTS',
       },
     ],
     test: {
@@ -285,7 +286,13 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   {
     name: 'space-lost-write-called-refused',
     bug: 'a forwarded write whose response was lost is reported as refused, because another server refuses it later',
-    edits: [{ file: 'src/server/forwarding.ts', text: 'call.fail(open ?? status)', replacement: 'call.fail(status)' }],
+    edits: [
+      {
+        file: 'src/server/forwarding.ts',
+        text: 'call.fail(pendingStatus ?? status)',
+        replacement: 'call.fail(status)',
+      },
+    ],
     test: {
       file: 'src/cluster/spaces/forwarding.test.ts',
       name: 'a forwarded write with a lost response is not reported as rejected',

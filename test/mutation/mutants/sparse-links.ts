@@ -19,7 +19,7 @@ export const SPARSE_LINK_MUTANTS: readonly Mutant[] = [
   {
     name: 'absence-not-relayed',
     bug: 'a home server does not tell the others that it has lost a server',
-    edits: [{ file: REPORTS, text: '      note(peer, true)\n', replacement: '' }],
+    edits: [{ file: REPORTS, text: '      record(peer, true)\n', replacement: '' }],
     test: REPAIRED,
   },
   {
@@ -40,8 +40,8 @@ export const SPARSE_LINK_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/replica-rebalancer.ts',
-        text: 'awayMs: absences.awayMs(id),',
-        replacement: "awayMs: absences.awayMs(id) + (home.marks().get(id) === 'away' ? replaceAfterMs : 0),",
+        text: 'awayMs: downtime.awayMs(id),',
+        replacement: "awayMs: downtime.awayMs(id) + (home.marks().get(id) === 'away' ? replaceAfterMs : 0),",
       },
     ],
     test: { file: ABSENCE, name: 'a night with all servers stopped starts no repair' },
@@ -64,8 +64,8 @@ export const SPARSE_LINK_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/placement/plan.ts',
-        text: 'let isHeld = isBraking(sites)',
-        replacement: 'let isHeld = false',
+        text: 'let isRebalancingPaused = isBraking(sites)',
+        replacement: 'let isRebalancingPaused = false',
       },
     ],
     test: { file: PLAN, name: 'with over two fifths of the servers away, repairs go on and rebalancing stops' },

@@ -56,7 +56,11 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
     name: 'peer-port-serves-clients',
     bug: 'a peer URL answers calls without the token of a member',
     edits: [
-      { file: 'src/server/peer-port.ts', text: '!isOpen && !isMember(call)', replacement: '!isOpen && call.cancelled' },
+      {
+        file: 'src/server/peer-port.ts',
+        text: '!needsNoToken && !isMember(call)',
+        replacement: '!needsNoToken && call.cancelled',
+      },
     ],
     test: {
       file: 'src/server/peer-port.test.ts',

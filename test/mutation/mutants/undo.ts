@@ -144,8 +144,8 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/maintenance/revision-timestamps.ts',
-        text: "{ term: leads }), 'backdated')",
-        replacement: "{ term: leads }), 'now')",
+        text: "{ term: leaderTerm }), 'backdated')",
+        replacement: "{ term: leaderTerm }), 'now')",
       },
     ],
     test: { file: TIMES, name: 'a write just before a crash keeps its time' },

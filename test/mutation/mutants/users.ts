@@ -116,7 +116,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
       {
         file: USERS,
         text: "commonName === '' || metadata.has(FORWARDED_METADATA)",
-        replacement: "commonName === '' || metadata.has(`${FORWARDED_METADATA}-by`)",
+        replacement: "commonName === '' || metadata.has(`${FORWARDED_METADATA}-credentials`)",
       },
     ],
     ...found('caller', 5),

@@ -13,25 +13,25 @@ const NOTICE_MS = 25
 /** Leader transfer timeout, as a fraction of the election timeout. */
 const TRANSFER_TIMEOUT_FRACTION = 0.6
 
-export interface Stopper {
-  peerStops(peer: MemberId): void
-  peerIsBack(peer: MemberId): void
+export interface GracefulShutdown {
+  onPeerStopping(peer: MemberId): void
+  onPeerUp(peer: MemberId): void
   handOver(done: () => void): void
 }
 
-export function createStopper(
+export function createGracefulShutdown(
   world: World,
   transport: ServerTransport,
-  copies: () => readonly ServingReplica[],
+  replicas: () => readonly ServingReplica[],
   electionTimeoutMs: number,
   perMember: PerMember,
-): Stopper {
+): GracefulShutdown {
   const stopping = perMember(new Set<MemberId>())
 
-  const transfer = ({ replica, self, copyAt }: ServingReplica, done: () => void): void => {
+  const transfer = ({ replica, self, replicaAt }: ServingReplica, done: () => void): void => {
     const { role, config } = replica.status()
     if (role !== 'leader') return done()
-    const excluded = new Set(Array.from(stopping, copyAt).filter((copy) => copy !== undefined))
+    const excluded = new Set(Array.from(stopping, replicaAt).filter((member) => member !== undefined))
     const staying = config.voters.filter((voter) => voter !== self && !excluded.has(voter))
     const successor = replica.successor(excluded)
     if (successor === undefined || staying.length <= config.voters.length / 2) return done()
@@ -44,19 +44,19 @@ export function createStopper(
   }
 
   const transferAll = (done: () => void): void => {
-    const all = copies()
-    let open = all.length
-    if (open === 0) return done()
-    for (const copy of all)
-      transfer(copy, () => {
-        open--
-        if (open === 0) done()
+    const serving = replicas()
+    let pending = serving.length
+    if (pending === 0) return done()
+    for (const member of serving)
+      transfer(member, () => {
+        pending--
+        if (pending === 0) done()
       })
   }
 
   return {
-    peerStops: (peer) => stopping.add(peer),
-    peerIsBack: (peer) => stopping.delete(peer),
+    onPeerStopping: (peer) => stopping.add(peer),
+    onPeerUp: (peer) => stopping.delete(peer),
     handOver(done) {
       transport.broadcast({ type: 'stopping' })
       world.clock.setTimer(NOTICE_MS, () => transferAll(done))

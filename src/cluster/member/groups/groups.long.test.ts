@@ -70,10 +70,10 @@ function startHosts(simulation: Simulation): ReadonlyMap<bigint, Host> {
       transport,
       () => ({
         of: () => undefined,
-        hasSaid: () => false,
+        hasReported: () => false,
         inForce() {},
       }),
-      { onWrites: () => undefined, onJobEnds: () => undefined, distanceTo: () => 1 },
+      { onWrites: () => undefined, onJobOutcomes: () => undefined, distanceTo: () => 1 },
     )
     hosts.set(self, { groups, storage })
     for (const group of [FIRST, SECOND]) {

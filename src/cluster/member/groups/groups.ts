@@ -18,7 +18,7 @@ import type { PeerFrame } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { throughServers, type ReplicaAddresses } from './replica-addresses.ts'
 import type { Storage } from '../storage/storage.ts'
-import { namesAnother, type ServerTransport } from './transport.ts'
+import { namesOtherSender, type ServerTransport } from './transport.ts'
 
 export type GroupEnvironment = Omit<
   ReplicaEnvironment,
@@ -28,12 +28,12 @@ export type GroupEnvironment = Omit<
   | 'recovered'
   | 'levels'
   | 'clocks'
-  | 'mayNoteTime'
-  | 'mayAskPromises'
+  | 'mayLogTime'
+  | 'mayRequestLeases'
   | 'distanceTo'
   | 'tasks'
   | 'onWrites'
-  | 'onJobEnds'
+  | 'onJobOutcomes'
 > & {
   /** Maps the group's replicas to servers. If omitted, replica ids equal member ids. */
   readonly addresses?: ReplicaAddresses
@@ -43,7 +43,7 @@ export type GroupEnvironment = Omit<
 export type ServingReplica = {
   readonly replica: Replica
   readonly self: MemberId
-  readonly copyAt: (server: MemberId) => MemberId | undefined
+  readonly replicaAt: (server: MemberId) => MemberId | undefined
 }
 
 export interface Groups {
@@ -73,13 +73,13 @@ export interface Groups {
 }
 
 /** The part of `ReplicaEnvironment` that is the same for all replicas on this server. */
-type SharedEnvironment = Pick<ReplicaEnvironment, 'clocks' | 'mayNoteTime' | 'mayAskPromises' | 'tasks'> & {
+type SharedEnvironment = Pick<ReplicaEnvironment, 'clocks' | 'mayLogTime' | 'mayRequestLeases' | 'tasks'> & {
   /** Network distance to another server: 0 for the same machine, 1 for the same zone, otherwise 2. */
   readonly distanceTo: (server: MemberId) => number | undefined
   /** Reports changes in the write availability of a group that this server leads. */
-  readonly onWrites: (group: GroupId, told: WriteAvailabilityEvent) => void
+  readonly onWrites: (group: GroupId, event: WriteAvailabilityEvent) => void
   /** Reports finished queue jobs of a group that this server leads. */
-  readonly onJobEnds: (group: GroupId, ends: readonly JobOutcomes[]) => void
+  readonly onJobOutcomes: (group: GroupId, outcomes: readonly JobOutcomes[]) => void
 }
 
 /** A replica that is open on this server, but may not be serving yet. */
@@ -95,28 +95,28 @@ export function createGroups(
   storage: Storage,
   transport: Pick<ServerTransport, 'of'>,
   levelsOf: (group: GroupId) => GroupLevels,
-  { onWrites, onJobEnds, distanceTo, ...common }: SharedEnvironment,
+  { onWrites, onJobOutcomes, distanceTo, ...common }: SharedEnvironment,
 ): Groups {
   const { log, engine } = storage
   const serving = new Map<GroupId, LocalReplica>()
   const opened = new Map<GroupId, LocalReplica>()
   /** Groups recovered from the WAL at startup, minus those erased since. */
-  const recovered = new Map(log.recovered.map((one) => [one.group, one]))
+  const recovered = new Map(log.recovered.map((group) => [group.group, group]))
   let isClosed = false
 
   const close = (group: GroupId): void => {
-    const copy = opened.get(group)
+    const local = opened.get(group)
     opened.delete(group)
     serving.delete(group)
-    copy?.stopListening()
-    copy?.replica.close()
+    local?.stopListening()
+    local?.replica.close()
   }
 
   /** Calls `tell` for each serving local replica whose group also has a replica on `server`, with that replica's id. */
-  const notifyReplicas = (server: MemberId, tell: (replica: Replica, peer: MemberId) => void): void => {
+  const notifyReplicas = (server: MemberId, notify: (replica: Replica, peer: MemberId) => void): void => {
     for (const { replica, addresses } of serving.values()) {
-      const peer = addresses === undefined ? server : addresses.copyAt(server)
-      if (peer !== undefined) tell(replica, peer)
+      const peer = addresses === undefined ? server : addresses.replicaAt(server)
+      if (peer !== undefined) notify(replica, peer)
     }
   }
 
@@ -125,7 +125,7 @@ export function createGroups(
       Array.from(serving.values(), ({ replica, self, addresses }) => ({
         replica,
         self,
-        copyAt: addresses === undefined ? (server) => server : addresses.copyAt,
+        replicaAt: addresses === undefined ? (server) => server : addresses.replicaAt,
       })),
     get: (group) => serving.get(group)?.replica,
     has: (group) => opened.has(group) || recovered.has(group),
@@ -138,12 +138,12 @@ export function createGroups(
         // Only the home group's configuration holds the cluster feature level.
         levels: addresses === undefined ? levelsOf(group) : undefined,
         ...common,
-        distanceTo(copy: MemberId) {
-          const server = addresses === undefined ? copy : addresses.serverOf(copy)
+        distanceTo(local: MemberId) {
+          const server = addresses === undefined ? local : addresses.serverOf(local)
           return server === undefined ? undefined : distanceTo(server)
         },
-        onWrites: (told: WriteAvailabilityEvent) => onWrites(group, told),
-        onJobEnds: (ends: readonly JobOutcomes[]) => onJobEnds(group, ends),
+        onWrites: (event: WriteAvailabilityEvent) => onWrites(group, event),
+        onJobOutcomes: (outcomes: readonly JobOutcomes[]) => onJobOutcomes(group, outcomes),
         log,
         engine,
         recovered: recovered.get(group),
@@ -158,8 +158,8 @@ export function createGroups(
       })
     },
     serve(replica) {
-      const copy = opened.get(replica.group)
-      if (copy !== undefined) serving.set(replica.group, copy)
+      const local = opened.get(replica.group)
+      if (local !== undefined) serving.set(replica.group, local)
     },
     close,
     erase(group, space, done) {
@@ -182,19 +182,19 @@ export function createGroups(
     onFrame(from, frame) {
       if (frame.type === 'raft') {
         for (const { group, message } of frame.messages) {
-          const copy = serving.get(group)
-          if (copy === undefined) continue
-          const { addresses, self, replica } = copy
+          const local = serving.get(group)
+          if (local === undefined) continue
+          const { addresses, self, replica } = local
           if (addresses !== undefined && (message.to !== self || !addresses.accepts(from, message.from))) continue
           replica.onRaft(message)
         }
         return
       }
       if (frame.type === 'causal' || !('group' in frame)) return
-      const copy = serving.get(frame.group)
-      if (copy === undefined) return
-      const sender = copy.addresses === undefined ? from : copy.addresses.copyAt(from)
-      if (sender !== undefined && !namesAnother(frame, sender)) copy.replica.onFrame(sender, frame)
+      const local = serving.get(frame.group)
+      if (local === undefined) return
+      const sender = local.addresses === undefined ? from : local.addresses.replicaAt(from)
+      if (sender !== undefined && !namesOtherSender(frame, sender)) local.replica.onFrame(sender, frame)
     },
     onPeerUp: (server, lane) => notifyReplicas(server, (replica, peer) => replica.onPeerUp(peer, lane)),
     onPeerDown: (server, lane) => notifyReplicas(server, (replica, peer) => replica.onPeerDown(peer, lane)),

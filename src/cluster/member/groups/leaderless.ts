@@ -6,14 +6,14 @@ import type { MemberId, Term } from '../../../platform/base/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
 /** Election timeouts without a leader before listeners are notified, as in etcd. */
-const GRACE = 3
+const GRACE_TIMEOUTS = 3
 
 export interface Leaderless {
   changed(leader: MemberId | undefined, term: Term): void
   /** Leader changes seen. Failed elections do not count, nor does finding the same term's leader again. */
   readonly changes: number
   /** Calls `lost` whenever the leader has been unknown for too long. Returns an unsubscribe function. */
-  on(lost: () => void): () => void
+  on(onLost: () => void): () => void
   close(): void
 }
 
@@ -34,14 +34,14 @@ export function createLeaderless(world: World, electionTimeoutMs: number): Leade
         timer = undefined
         return
       }
-      timer ??= world.clock.setTimer(electionTimeoutMs * GRACE, () => {
+      timer ??= world.clock.setTimer(electionTimeoutMs * GRACE_TIMEOUTS, () => {
         timer = undefined
-        for (const lost of Array.from(listeners)) lost()
+        for (const onLost of Array.from(listeners)) onLost()
       })
     },
-    on(lost) {
+    on(onLost) {
       // Wrap the callback, so that the same function can be subscribed twice.
-      const listener = (): void => lost()
+      const listener = (): void => onLost()
       listeners.add(listener)
       return () => listeners.delete(listener)
     },

@@ -12,15 +12,15 @@ import type { SpaceRecord } from '../../../protocol/wire/index.ts'
 
 export interface ReplicaAddresses {
   /** The server hosting the replica, if known. */
-  serverOf(copy: MemberId): MemberId | undefined
-  copyAt(server: MemberId): MemberId | undefined
+  serverOf(replica: MemberId): MemberId | undefined
+  replicaAt(server: MemberId): MemberId | undefined
   /**
    * Whether to accept a message that `server` sends on behalf of the given replica. Records the server of a replica
    * missing from the catalogue.
    */
-  accepts(server: MemberId, copy: MemberId): boolean
+  accepts(server: MemberId, replica: MemberId): boolean
   /** Servers that may host a replica missing from the catalogue. */
-  others(): readonly MemberId[]
+  candidateServers(): readonly MemberId[]
 }
 
 export type ReplicaAddressesContext = {
@@ -33,44 +33,45 @@ export type ReplicaAddressesContext = {
 
 /** Maps a space's replica ids to servers. Once the space is deleted, no id resolves. */
 export function createReplicaAddresses({ group, spaces, removed, peers }: ReplicaAddressesContext): ReplicaAddresses {
-  let known: readonly SpaceRecord[] | undefined
+  let cachedSpaces: readonly SpaceRecord[] | undefined
   let record: SpaceRecord | undefined
   /** By server, replicas that sent a message but are missing from the catalogue. */
   const unlisted = new Map<MemberId, MemberId>()
   const listed = (): SpaceRecord['copies'] => {
-    const now = spaces()
-    if (now !== known) {
-      const next = now.find(({ number }) => number === group)
+    const currentSpaces = spaces()
+    if (currentSpaces !== cachedSpaces) {
+      const next = currentSpaces.find(({ number }) => number === group)
       // The space's new catalogue record may list newer replicas on the same servers, so forget the learned locations.
       // Live replicas are learned again.
       if (next !== record) unlisted.clear()
       record = next
     }
-    known = now
+    cachedSpaces = currentSpaces
     return record?.copies ?? []
   }
   // The id of the replica that the catalogue lists on a server. If there are several, the last is the newest.
-  const listedAt = (server: MemberId): MemberId | undefined => listed().findLast((copy) => copy.server === server)?.id
+  const listedAt = (server: MemberId): MemberId | undefined =>
+    listed().findLast((replica) => replica.server === server)?.id
 
   return {
-    serverOf(copy) {
-      const server = listed().find(({ id }) => id === copy)?.server
-      return server ?? Array.from(unlisted).find(([, id]) => id === copy)?.[0]
+    serverOf(replica) {
+      const server = listed().find(({ id }) => id === replica)?.server
+      return server ?? Array.from(unlisted).find(([, id]) => id === replica)?.[0]
     },
-    copyAt(server) {
-      const copy = listedAt(server)
-      return unlisted.get(server) ?? copy
+    replicaAt(server) {
+      const replica = listedAt(server)
+      return unlisted.get(server) ?? replica
     },
-    accepts(server, copy) {
-      if (listedAt(server) === copy) {
+    accepts(server, replica) {
+      if (listedAt(server) === replica) {
         unlisted.delete(server)
         return true
       }
-      if (record === undefined || listed().some(({ id }) => id === copy) || removed().has(copy)) return false
-      unlisted.set(server, copy)
+      if (record === undefined || listed().some(({ id }) => id === replica) || removed().has(replica)) return false
+      unlisted.set(server, replica)
       return true
     },
-    others: () => (listed().length === 0 ? [] : peers()),
+    candidateServers: () => (listed().length === 0 ? [] : peers()),
   }
 }
 
@@ -81,12 +82,13 @@ export function createReplicaAddresses({ group, spaces, removed, peers }: Replic
 const BROADCAST_TYPES: ReadonlySet<RaftMessage['type']> = new Set(['vote', 'heartbeat'])
 
 /** Wraps a server-addressed transport so that it addresses replicas. */
-export function throughServers(transport: Transport, { serverOf, others }: ReplicaAddresses): Transport {
+export function throughServers(transport: Transport, { serverOf, candidateServers }: ReplicaAddresses): Transport {
   return {
     sendRaft(to, message) {
       const server = serverOf(to)
       if (server !== undefined) transport.sendRaft(server, message)
-      else if (BROADCAST_TYPES.has(message.type)) for (const other of others()) transport.sendRaft(other, message)
+      else if (BROADCAST_TYPES.has(message.type))
+        for (const candidate of candidateServers()) transport.sendRaft(candidate, message)
     },
     sendControl(to, frame) {
       const server = serverOf(to)

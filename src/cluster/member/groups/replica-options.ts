@@ -3,7 +3,7 @@ import type { ReplicaOptions } from '../../../replication/replica/index.ts'
 import { LIMITS } from '../limits.ts'
 import type { MemberContext } from '../member.ts'
 
-type Group = Pick<ReplicaOptions, 'group' | 'space' | 'self' | 'incarnation' | 'bootstrap' | 'rootPasswordHash'>
+type GroupOptions = Pick<ReplicaOptions, 'group' | 'space' | 'self' | 'incarnation' | 'bootstrap' | 'rootPasswordHash'>
 
 /**
  * The stagger between followers' elections after the leader's connection closes, in election timeouts. It must exceed
@@ -14,12 +14,12 @@ const LEADER_LOST_STEP = 1 / 2
 
 export function replicaOptions(
   { options, settings }: Pick<MemberContext, 'options' | 'settings'>,
-  of: Group,
+  group: GroupOptions,
 ): ReplicaOptions {
   const { tuning, corruptCheckMs } = options
   const { electionTimeoutMs, heartbeatIntervalMs, spareCopyDelayMs } = settings
   return {
-    ...of,
+    ...group,
     raft: { electionTimeoutMs, heartbeatIntervalMs, ...LIMITS.raft },
     spareCopyDelayMs,
     leaderLostStepMs: electionTimeoutMs * LEADER_LOST_STEP,

@@ -37,18 +37,18 @@ function entryBytes({ message }: GroupMessage): number {
 
 /** Splits a batch of Raft messages into frames of about `FRAME_BYTES`. Nearly always one frame suffices. */
 function inFrames(messages: readonly GroupMessage[], send: (frame: readonly GroupMessage[]) => void): void {
-  let begin = 0
+  let start = 0
   let sizeBytes = 0
-  for (let at = 0; at < messages.length; at++) {
-    const moreBytes = entryBytes(messages[at] as GroupMessage)
+  for (let index = 0; index < messages.length; index++) {
+    const moreBytes = entryBytes(messages[index] as GroupMessage)
     if (sizeBytes > 0 && sizeBytes + moreBytes > FRAME_BYTES) {
-      send(messages.slice(begin, at))
-      begin = at
+      send(messages.slice(start, index))
+      start = index
       sizeBytes = 0
     }
     sizeBytes += moreBytes
   }
-  send(begin === 0 ? messages : messages.slice(begin))
+  send(start === 0 ? messages : messages.slice(start))
 }
 
 /**
@@ -58,23 +58,23 @@ function inFrames(messages: readonly GroupMessage[], send: (frame: readonly Grou
 function hasWrongSender(frame: PeerFrame, from: MemberId): boolean {
   if (frame.type === 'raft')
     return frame.messages.some(({ group, message }) => group === HOME_GROUP && message.from !== from)
-  return 'group' in frame && frame.group === HOME_GROUP && namesAnother(frame, from)
+  return 'group' in frame && frame.group === HOME_GROUP && namesOtherSender(frame, from)
 }
 
 /** Whether a proposal or snapshot frame names a replica other than its sender. */
-export function namesAnother(frame: PeerFrame, sender: MemberId): boolean {
+export function namesOtherSender(frame: PeerFrame, sender: MemberId): boolean {
   if (frame.type === 'proposal') return frame.server !== sender
   return frame.type === 'snapshotStart' && frame.from !== sender
 }
 
 export function createTransport(world: World, links: Links, peers: () => readonly MemberId[]): ServerTransport {
-  let waiting = new Map<MemberId, GroupMessage[]>()
+  let pending = new Map<MemberId, GroupMessage[]>()
   const encode = createPeerEncoder()
 
   const flush = (): void => {
-    const now = waiting
-    waiting = new Map()
-    for (const [to, all] of now) inFrames(all, (messages) => send(to, 'control', { type: 'raft', messages }))
+    const batches = pending
+    pending = new Map()
+    for (const [to, batch] of batches) inFrames(batch, (messages) => send(to, 'control', { type: 'raft', messages }))
   }
 
   const send = (to: MemberId, lane: Lane, frame: PeerFrame): 'sent' | 'full' | 'down' =>
@@ -83,9 +83,9 @@ export function createTransport(world: World, links: Links, peers: () => readonl
   return {
     of: (group) => ({
       sendRaft(to, message) {
-        if (waiting.size === 0) world.endOfTurn(flush)
-        const list = waiting.get(to)
-        if (list === undefined) waiting.set(to, [{ group, message }])
+        if (pending.size === 0) world.endOfTurn(flush)
+        const list = pending.get(to)
+        if (list === undefined) pending.set(to, [{ group, message }])
         else list.push({ group, message })
       },
       sendControl: (to, frame) => send(to, 'control', frame),

@@ -34,7 +34,7 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
 }
 
 const told = (days: DailyDowntime): Readonly<Record<string, DaysOfSpace>> =>
-  (JSON.parse(`{${[...days.tell()].join('')}}`) as { readonly days: Record<string, DaysOfSpace> }).days
+  (JSON.parse(`{${[...days.toJsonChunks()].join('')}}`) as { readonly days: Record<string, DaysOfSpace> }).days
 
 stage('an outage over midnight counts on both days, and no outage counts twice', async ({ open, close }) => {
   const first = await open()

@@ -17,7 +17,7 @@ const ROWS = 1_024
 const [SPACE, SINCE, NEWEST, COUNTED, FIRST] = [1, 2, 3, 4, 6] as const
 const CELLS = FIRST + DAYS
 const CELL_BYTES = 4
-const PIECE = 50
+const SPACES_PER_CHUNK = 50
 
 export interface DailyDowntime {
   /** Whether the downtime file has been loaded. No outage may be added before that. */
@@ -30,11 +30,11 @@ export interface DailyDowntime {
   /** Drops the downtime totals of deleted spaces. */
   keepOnly(spaces: ReadonlySet<number>): void
   /** Yields each space's daily downtime as JSON chunks, keyed by space number. */
-  tell(): Generator<string, void, void>
+  toJsonChunks(): Generator<string, void, void>
   close(done: () => void): void
 }
 
-type DaysContext = {
+type DowntimeContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
   readonly directory: string
   /** This server's permanent id. Rows of the file that another server wrote are ignored. */
@@ -43,7 +43,7 @@ type DaysContext = {
   readonly wallMs: () => number
 }
 
-export function createDailyDowntime({ world, directory, owner, wallMs }: DaysContext): DailyDowntime {
+export function createDailyDowntime({ world, directory, owner, wallMs }: DowntimeContext): DailyDowntime {
   const rowOf = new Map<number, number>()
   let isLoaded = false
   const rowBytes = CELLS * CELL_BYTES
@@ -59,22 +59,22 @@ export function createDailyDowntime({ world, directory, owner, wallMs }: DaysCon
   )
   const cells = new Uint32Array(file.bytes.buffer)
   const times = new Float64Array(file.bytes.buffer)
-  const countedAt = (at: number): number => (at + COUNTED) / 2
+  const countedAt = (offset: number): number => (offset + COUNTED) / 2
 
-  const dayAt = (at: number, day: number): number => at + FIRST + (day % DAYS)
+  const dayAt = (offset: number, day: number): number => offset + FIRST + (day % DAYS)
   /** Advances a space's ring buffer of daily totals to `day`, clearing the oldest days. */
-  const reach = (at: number, day: number): void => {
-    const newest = cells[at + NEWEST] as number
-    for (let next = Math.max(newest, day - DAYS) + 1; next <= day; next++) cells[dayAt(at, next)] = 0
-    cells[at + NEWEST] = Math.max(newest, day)
+  const advanceTo = (offset: number, day: number): void => {
+    const newest = cells[offset + NEWEST] as number
+    for (let next = Math.max(newest, day - DAYS) + 1; next <= day; next++) cells[dayAt(offset, next)] = 0
+    cells[offset + NEWEST] = Math.max(newest, day)
   }
-  const daysOf = (at: number): Record<string, number> => {
+  const daysOf = (offset: number): Record<string, number> => {
     const today = Math.floor(wallMs() / DAY_MS)
-    const newest = cells[at + NEWEST] as number
-    const known = Array.from({ length: DAYS }, (_, i) => newest - i).filter((day) => day > today - DAYS)
+    const newest = cells[offset + NEWEST] as number
+    const recentDays = Array.from({ length: DAYS }, (_, i) => newest - i).filter((day) => day > today - DAYS)
     return Object.fromEntries(
-      known.flatMap((day) => {
-        const downMs = cells[dayAt(at, day)] as number
+      recentDays.flatMap((day) => {
+        const downMs = cells[dayAt(offset, day)] as number
         return downMs === 0 ? [] : [[day, downMs]]
       }),
     )
@@ -84,33 +84,34 @@ export function createDailyDowntime({ world, directory, owner, wallMs }: DaysCon
     isReady: () => isLoaded,
     has: (space) => rowOf.has(space),
     begin(space, sinceMs) {
-      const taken = new Set(rowOf.values())
-      const row = Array.from({ length: ROWS }, (_, i) => i).find((one) => !taken.has(one))
+      const usedRows = new Set(rowOf.values())
+      const row = Array.from({ length: ROWS }, (_, i) => i).find((candidate) => !usedRows.has(candidate))
       if (row === undefined || rowOf.has(space)) return
-      const at = row * CELLS
-      cells.fill(0, at, at + CELLS)
-      cells[at + SPACE] = space
-      cells[at + SINCE] = Math.floor(sinceMs / DAY_MS)
-      cells[at + NEWEST] = Math.floor(sinceMs / DAY_MS)
+      const offset = row * CELLS
+      cells.fill(0, offset, offset + CELLS)
+      cells[offset + SPACE] = space
+      cells[offset + SINCE] = Math.floor(sinceMs / DAY_MS)
+      cells[offset + NEWEST] = Math.floor(sinceMs / DAY_MS)
       rowOf.set(space, row)
-      file.changed(row)
+      file.markDirty(row)
     },
     add(space, fromMs, toMs) {
       const row = rowOf.get(space)
       if (row === undefined) return
-      const at = row * CELLS
-      const countedMs = times[countedAt(at)] as number
+      const offset = row * CELLS
+      const countedMs = times[countedAt(offset)] as number
       if (toMs <= countedMs) return
       for (let ms = Math.max(fromMs, countedMs, toMs - DAYS * DAY_MS); ms < toMs;) {
         const day = Math.floor(ms / DAY_MS)
         const endMs = Math.min(toMs, (day + 1) * DAY_MS)
-        reach(at, day)
-        const cell = dayAt(at, day)
-        if (day > (cells[at + NEWEST] as number) - DAYS) cells[cell] = (cells[cell] as number) + Math.round(endMs - ms)
+        advanceTo(offset, day)
+        const cell = dayAt(offset, day)
+        if (day > (cells[offset + NEWEST] as number) - DAYS)
+          cells[cell] = (cells[cell] as number) + Math.round(endMs - ms)
         ms = endMs
       }
-      times[countedAt(at)] = toMs
-      file.changed(row)
+      times[countedAt(offset)] = toMs
+      file.markDirty(row)
     },
     keepOnly(spaces) {
       const highest = Math.max(...spaces)
@@ -120,16 +121,19 @@ export function createDailyDowntime({ world, directory, owner, wallMs }: DaysCon
         if (spaces.has(space) || space > highest) continue
         cells.fill(0, row * CELLS, (row + 1) * CELLS)
         rowOf.delete(space)
-        file.changed(row)
+        file.markDirty(row)
       }
     },
-    *tell() {
-      const all = [...rowOf].map(([space, row]) => [space, row * CELLS] as const)
+    *toJsonChunks() {
+      const offsets = [...rowOf].map(([space, row]) => [space, row * CELLS] as const)
       yield '"days":{'
-      for (let from = 0; from < all.length; from += PIECE) {
-        const texts = all
-          .slice(from, from + PIECE)
-          .map(([space, at]) => `"${space}":${JSON.stringify({ since: cells[at + SINCE], downMs: daysOf(at) })}`)
+      for (let from = 0; from < offsets.length; from += SPACES_PER_CHUNK) {
+        const texts = offsets
+          .slice(from, from + SPACES_PER_CHUNK)
+          .map(
+            ([space, offset]) =>
+              `"${space}":${JSON.stringify({ since: cells[offset + SINCE], downMs: daysOf(offset) })}`,
+          )
         yield `${from === 0 ? '' : ','}${texts.join()}`
       }
       yield '}'

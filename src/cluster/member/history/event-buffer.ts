@@ -19,18 +19,18 @@ export type EventSummary = {
 export interface EventBuffer {
   add(event: HistoryEvent): void
   /** Loads the persisted events. Call it before adding any others. */
-  restore(kept: StoredEvents): void
+  restore(stored: StoredEvents): void
   /** Merges a peer's events and returns the new ones. Each incarnation's events must arrive in order. */
-  hear(events: readonly HistoryEvent[]): readonly HistoryEvent[]
+  merge(events: readonly HistoryEvent[]): readonly HistoryEvent[]
   /** Returns all events, the oldest first. */
   all(): readonly HistoryEvent[]
-  since(mark?: string): { readonly mark: string; readonly events: readonly HistoryEvent[] }
-  known(): EventSummary
-  missing(than: EventSummary): readonly HistoryEvent[]
+  since(cursor?: string): { readonly mark: string; readonly events: readonly HistoryEvent[] }
+  summary(): EventSummary
+  missing(summary: EventSummary): readonly HistoryEvent[]
 }
 
 /** An event and its position in the order of arrival at this server. */
-type Known = { readonly event: HistoryEvent; readonly place: number }
+type BufferedEvent = { readonly event: HistoryEvent; readonly position: number }
 
 const isAboutConnection = ({ type }: HistoryEvent): boolean => type === 'away' || type === 'back'
 
@@ -41,28 +41,31 @@ const keyOf = ({ run, number }: HistoryEvent): string => `${run} ${number}`
  * within it.
  */
 export function createEventBuffer(run: string): EventBuffer {
-  const known: Known[] = []
-  let places = 0
+  const buffered: BufferedEvent[] = []
+  let nextPosition = 0
   let connectionEvents = 0
   /** The highest event number per incarnation, including evicted events. */
   const newest = new Map<string, number>()
   /** Events salvaged from a damaged history file, kept to detect duplicates when peers resend all events. */
-  let saved: ReadonlyMap<string, HistoryEvent> = new Map()
+  let salvaged: ReadonlyMap<string, HistoryEvent> = new Map()
 
-  const note = ({ run: one, number }: HistoryEvent): void => {
-    newest.set(one, Math.max(number, newest.get(one) ?? 0))
+  const updateVector = ({ run: entry, number }: HistoryEvent): void => {
+    newest.set(entry, Math.max(number, newest.get(entry) ?? 0))
     const [oldestRun] = newest.keys()
     if (newest.size > MAX_EVENTS && oldestRun !== undefined) newest.delete(oldestRun)
   }
   const add = (event: HistoryEvent): void => {
-    note(event)
-    let at = known.length
-    while (at > 0 && (known[at - 1] as Known).event.atMs > event.atMs) at--
-    known.splice(at, 0, { event, place: places++ })
+    updateVector(event)
+    let index = buffered.length
+    while (index > 0 && (buffered[index - 1] as BufferedEvent).event.atMs > event.atMs) index--
+    buffered.splice(index, 0, { event, position: nextPosition++ })
     if (isAboutConnection(event)) connectionEvents++
-    if (known.length <= MAX_EVENTS) return
-    const hasMany = connectionEvents > MAX_CONNECTION_EVENTS
-    const [evicted] = known.splice(hasMany ? known.findIndex((one) => isAboutConnection(one.event)) : 0, 1)
+    if (buffered.length <= MAX_EVENTS) return
+    const hasTooManyConnectionEvents = connectionEvents > MAX_CONNECTION_EVENTS
+    const [evicted] = buffered.splice(
+      hasTooManyConnectionEvents ? buffered.findIndex((entry) => isAboutConnection(entry.event)) : 0,
+      1,
+    )
     if (evicted !== undefined && isAboutConnection(evicted.event)) connectionEvents--
   }
 
@@ -70,35 +73,37 @@ export function createEventBuffer(run: string): EventBuffer {
     add,
     restore({ events, isDamaged }) {
       // Deduplicate: after a crash the history file may contain an event twice.
-      const once = new Map(events.map((event) => [keyOf(event), event]))
-      for (const event of once.values()) add(event)
+      const unique = new Map(events.map((event) => [keyOf(event), event]))
+      for (const event of unique.values()) add(event)
       if (!isDamaged) return
       // The history file was damaged: reset the version vector, so that peers resend the lost events.
       newest.clear()
-      saved = once
+      salvaged = unique
     },
-    hear(events) {
-      const added = events.filter((event) => event.number > (newest.get(event.run) ?? 0) && !saved.has(keyOf(event)))
-      for (const event of events) note(event)
+    merge(events) {
+      const added = events.filter((event) => event.number > (newest.get(event.run) ?? 0) && !salvaged.has(keyOf(event)))
+      for (const event of events) updateVector(event)
       for (const event of added) add(event)
       return added
     },
-    all: () => known.map(({ event }) => event),
-    since(mark) {
-      const [of, place] = mark?.split(':') ?? []
-      const first = of === run ? Number(place) : 0
-      const events = known.flatMap((one) => (one.place >= first ? [one.event] : []))
-      return { mark: `${run}:${places}`, events }
+    all: () => buffered.map(({ event }) => event),
+    since(cursor) {
+      const [cursorRun, position] = cursor?.split(':') ?? []
+      const first = cursorRun === run ? Number(position) : 0
+      const events = buffered.flatMap((entry) => (entry.position >= first ? [entry.event] : []))
+      return { mark: `${run}:${nextPosition}`, events }
     },
-    known: () => ({
-      sinceMs: known.length < MAX_EVENTS ? 0 : Math.max(0, known[0]?.event.atMs ?? 0),
-      runs: Array.from(newest, ([one, number]) => ({ run: one, number })),
+    summary: () => ({
+      sinceMs: buffered.length < MAX_EVENTS ? 0 : Math.max(0, buffered[0]?.event.atMs ?? 0),
+      runs: Array.from(newest, ([entry, number]) => ({ run: entry, number })),
     }),
     missing({ sinceMs, runs }) {
-      const has = new Map(runs.map((one) => [one.run, one.number]))
-      return known
-        .flatMap(({ event }) => (event.number > (has.get(event.run) ?? 0) && event.atMs >= sinceMs ? [event] : []))
-        .toSorted((one, other) => one.number - other.number)
+      const peerNumbers = new Map(runs.map((entry) => [entry.run, entry.number]))
+      return buffered
+        .flatMap(({ event }) =>
+          event.number > (peerNumbers.get(event.run) ?? 0) && event.atMs >= sinceMs ? [event] : [],
+        )
+        .toSorted((entry, other) => entry.number - other.number)
     },
   }
 }

@@ -49,7 +49,7 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
         name: machine.name,
         run: `${id}.${run}`,
         agreedMs: () => world.clock.wallMs(),
-        onRecorded: exchange.tell,
+        onRecorded: exchange.push,
       })
       eventHistory.record({ type: 'started' })
       return { id, eventHistory, exchange }
@@ -124,5 +124,5 @@ stage('what damaged lines had comes back from the others, once', async (it) => {
   await sleep(SOON_MS)
   assert.equal(eventsOf(one).length, 6)
   assert.deepEqual(eventsOf(restarted), eventsOf(one))
-  assert.deepEqual(one.eventHistory.missing(restarted.eventHistory.known()), [])
+  assert.deepEqual(one.eventHistory.missing(restarted.eventHistory.summary()), [])
 })

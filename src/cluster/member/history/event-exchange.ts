@@ -19,7 +19,7 @@ const EVENTS_PER_FRAME = 200
 
 export interface EventExchange {
   /** Pushes new local events to the peers. */
-  tell(events: readonly HistoryEvent[]): void
+  push(events: readonly HistoryEvent[]): void
   onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'pastKnown' | 'pastEvents' }>): void
   onUp(peer: MemberId, protocol: number): void
   onDown(peer: MemberId): void
@@ -30,11 +30,11 @@ type ExchangeContext = {
   readonly directory: Pick<Directory, 'isSparse' | 'roleOf'>
   readonly tasks: Tasks
   readonly transport: Pick<ServerTransport, 'send'>
-  readonly eventHistory: () => Pick<EventHistory, 'hear' | 'known' | 'missing' | 'whenRead'>
+  readonly eventHistory: () => Pick<EventHistory, 'merge' | 'summary' | 'missing' | 'whenLoaded'>
 }
 
 /** An incarnation's id begins with its member's. */
-function isOf(member: MemberId): (one: { readonly run: string }) => boolean {
+function belongsTo(member: MemberId): (event: { readonly run: string }) => boolean {
   const prefix = `${member.toString(16)}.`
   return ({ run }) => run.startsWith(prefix)
 }
@@ -52,56 +52,56 @@ export function createEventExchange({
    * Peers known to have all events so far. Other peers are pushed no new events until they send their version vector,
    * which avoids gaps.
    */
-  const current = new Set<MemberId>()
+  const upToDate = new Set<MemberId>()
   const hasOnlyOwn = (id: MemberId): boolean => directory.isSparse() && directory.roleOf(id) === 'data'
-  const compare = (peer: MemberId): void =>
-    eventHistory().whenRead(() => {
+  const sendSummary = (peer: MemberId): void =>
+    eventHistory().whenLoaded(() => {
       if (hasOnlyOwn(self)) return
-      const { sinceMs, runs } = eventHistory().known()
-      transport.send(peer, { type: 'pastKnown', sinceMs, runs: hasOnlyOwn(peer) ? runs.filter(isOf(peer)) : runs })
+      const { sinceMs, runs } = eventHistory().summary()
+      transport.send(peer, { type: 'pastKnown', sinceMs, runs: hasOnlyOwn(peer) ? runs.filter(belongsTo(peer)) : runs })
     })
   const send = (peer: MemberId, events: readonly HistoryEvent[]): void => {
     for (let from = 0; from < events.length; from += EVENTS_PER_FRAME) {
       const texts = events.slice(from, from + EVENTS_PER_FRAME).map(encodeHistoryEvent)
-      if (transport.send(peer, { type: 'pastEvents', events: texts }) !== 'sent') return void current.delete(peer)
+      if (transport.send(peer, { type: 'pastEvents', events: texts }) !== 'sent') return void upToDate.delete(peer)
     }
   }
   tasks.begin({
     name: 'compare-past',
     everyMs: COMPARE_EVERY_MS,
     step(ended) {
-      for (const peer of peers) compare(peer)
+      for (const peer of peers) sendSummary(peer)
       ended()
     },
   })
-  const tell = (events: readonly HistoryEvent[]): void => {
-    for (const peer of current) {
-      if (hasOnlyOwn(peer)) current.delete(peer)
+  const push = (events: readonly HistoryEvent[]): void => {
+    for (const peer of upToDate) {
+      if (hasOnlyOwn(peer)) upToDate.delete(peer)
       else send(peer, events)
     }
   }
   return {
-    tell,
+    push,
     onFrame(from, frame) {
       if (frame.type === 'pastKnown')
-        return eventHistory().whenRead(() => {
+        return eventHistory().whenLoaded(() => {
           if (hasOnlyOwn(from)) return
-          current.add(from)
+          upToDate.add(from)
           const missing = eventHistory().missing(frame)
-          send(from, hasOnlyOwn(self) ? missing.filter(isOf(self)) : missing)
+          send(from, hasOnlyOwn(self) ? missing.filter(belongsTo(self)) : missing)
         })
       const events = frame.events.flatMap((text) => decodeHistoryEvent(text) ?? [])
-      eventHistory().hear(events)
-      return hasOnlyOwn(from) ? tell(events) : undefined
+      eventHistory().merge(events)
+      return hasOnlyOwn(from) ? push(events) : undefined
     },
     onUp(peer, protocol) {
       if (protocol < protocolOf(LEVELS.events)) return
       peers.add(peer)
-      compare(peer)
+      sendSummary(peer)
     },
     onDown(peer) {
       peers.delete(peer)
-      current.delete(peer)
+      upToDate.delete(peer)
     },
   }
 }

@@ -180,9 +180,9 @@ stage('servers find out what the other lacks, and tell each event once', async (
   for (const eventHistory of [one, other]) eventHistory.record({ type: 'started' })
   await sleep(100)
   for (let i = 0; i < 2; i++) {
-    other.hear(one.missing(other.known()))
-    one.hear(other.missing(one.known()))
-    other.hear(one.missing({ sinceMs: 0, runs: [] }))
+    other.merge(one.missing(other.summary()))
+    one.merge(other.missing(one.summary()))
+    other.merge(one.missing({ sinceMs: 0, runs: [] }))
   }
   const runsIn = (eventHistory: EventHistory): readonly string[] =>
     eventHistory

@@ -14,12 +14,12 @@ import { openEventsFile, type EventsFile } from './events-file.ts'
 import { createEventBuffer, type EventSummary } from './event-buffer.ts'
 
 /** Batching window for events: a server may become leader of hundreds of spaces at once. */
-const GATHER_MS = 50
+const BATCH_MS = 50
 /**
  * How long after startup events wait to be timestamped until the peers have reported their clocks, since the local
  * clock may be wrong.
  */
-const CLOCKS_MS = 3_000
+const CLOCK_WAIT_MS = 3_000
 /**
  * Interval of the heartbeat written to the history file. If all servers are killed at once, it is the only record of
  * when.
@@ -38,17 +38,17 @@ type SpaceEvent =
 
 export interface EventHistory {
   /** Records an event. Times in `news` are on the local monotonic clock. */
-  record(news: HistoryEventBody): void
-  recordSpaceEvent(space: GroupId, told: SpaceEvent): void
+  record(body: HistoryEventBody): void
+  recordSpaceEvent(space: GroupId, event: SpaceEvent): void
   /** The known events, oldest first. With the `mark` of an earlier result, only those added since. */
-  since(mark?: string): { readonly mark: string; readonly events: readonly HistoryEvent[] }
+  since(cursor?: string): { readonly mark: string; readonly events: readonly HistoryEvent[] }
   /** Merges a peer's events. Each incarnation's events must arrive in order. */
-  hear(events: readonly HistoryEvent[]): void
+  merge(events: readonly HistoryEvent[]): void
   /** A summary of the known events, from which a peer computes what is missing. */
-  known(): EventSummary
+  summary(): EventSummary
   /** Calls back once persisted events are loaded. Until then `known` and `missing` are incomplete. */
-  whenRead(then: () => void): void
-  missing(than: EventSummary): readonly HistoryEvent[]
+  whenLoaded(then: () => void): void
+  missing(summary: EventSummary): readonly HistoryEvent[]
   /** Writes pending events to disk. No event may be recorded afterwards. */
   close(done: () => void): void
 }
@@ -65,7 +65,7 @@ export type EventHistoryContext = {
   readonly onRecorded: (events: readonly HistoryEvent[]) => void
 }
 
-type Waiting = { readonly atMs: number; readonly news: HistoryEventBody; readonly spaces?: number[] }
+type PendingEvent = { readonly atMs: number; readonly body: HistoryEventBody; readonly spaces?: number[] }
 
 export function createEventHistory({
   world,
@@ -73,130 +73,130 @@ export function createEventHistory({
   name,
   run,
   agreedMs,
-  onRecorded: onTold,
+  onRecorded,
 }: EventHistoryContext): EventHistory {
   const { clock } = world
-  const beganMs = clock.monotonicMs()
-  const memory = createEventBuffer(run)
-  let waiting: Waiting[] = []
+  const startMs = clock.monotonicMs()
+  const buffer = createEventBuffer(run)
+  let pending: PendingEvent[] = []
   /** For each space, the index of its last event in the pending batch `waiting`. */
-  const lastPlaces = new Map<GroupId, number>()
-  let count = 0
+  const lastIndexes = new Map<GroupId, number>()
+  let lastNumber = 0
   let isLoaded = false
-  const afterReading: (() => void)[] = []
+  const loadWaiters: (() => void)[] = []
   /** Whether this incarnation has recorded its `started` event. */
   let hasStarted = false
   /** When this server's previous incarnation was last alive, and whether it shut down cleanly. */
-  let before: { readonly aliveMs: number; readonly wasStopped: boolean } | undefined
+  let previousRun: { readonly aliveMs: number; readonly wasStopped: boolean } | undefined
   let isStopping = false
-  let closing: (() => void) | undefined
+  let onClosed: (() => void) | undefined
   let timer: Timer | undefined
 
-  const whenRead = (then: () => void): void => {
+  const whenLoaded = (then: () => void): void => {
     if (isLoaded) then()
-    else afterReading.push(then)
+    else loadWaiters.push(then)
   }
   const wallMs = (): number => agreedMs() ?? clock.wallMs()
 
   const flush = (): void => {
     const nowMs = clock.monotonicMs()
-    const isEarly = agreedMs() === undefined && nowMs - beganMs < CLOCKS_MS && closing === undefined
-    if (waiting.length === 0 || !isLoaded || isEarly) return
-    hasStarted ||= waiting.some(({ news }) => news.type === 'started')
+    const isEarly = agreedMs() === undefined && nowMs - startMs < CLOCK_WAIT_MS && onClosed === undefined
+    if (pending.length === 0 || !isLoaded || isEarly) return
+    hasStarted ||= pending.some(({ body }) => body.type === 'started')
     if (!hasStarted) return
-    const aheadMs = wallMs() - nowMs
-    const told = waiting.map(({ atMs, news, spaces }): HistoryEvent => {
-      const about = { by: name, run, number: ++count, atMs: Math.round(atMs + aheadMs) }
-      const since = 'sinceMs' in news ? { sinceMs: Math.round(news.sinceMs + aheadMs) } : {}
-      const lastRun = news.type === 'started' ? before : {}
-      return { ...about, ...news, ...lastRun, ...since, ...(spaces && { spaces: rangesOf(spaces) }) }
+    const clockOffsetMs = wallMs() - nowMs
+    const told = pending.map(({ atMs, body, spaces }): HistoryEvent => {
+      const header = { by: name, run, number: ++lastNumber, atMs: Math.round(atMs + clockOffsetMs) }
+      const since = 'sinceMs' in body ? { sinceMs: Math.round(body.sinceMs + clockOffsetMs) } : {}
+      const lastRun = body.type === 'started' ? previousRun : {}
+      return { ...header, ...body, ...lastRun, ...since, ...(spaces && { spaces: rangesOf(spaces) }) }
     })
-    waiting = []
-    lastPlaces.clear()
-    for (const event of told) memory.add(event)
+    pending = []
+    lastIndexes.clear()
+    for (const event of told) buffer.add(event)
     file.add(told)
-    onTold(told)
+    onRecorded(told)
   }
 
-  const gather = (): void => {
+  const flushPeriodically = (): void => {
     flush()
-    timer = waiting.length === 0 ? undefined : clock.setTimer(GATHER_MS, gather)
+    timer = pending.length === 0 ? undefined : clock.setTimer(BATCH_MS, flushPeriodically)
   }
-  const add = (one: Waiting): void => {
-    waiting.push(one)
-    timer ??= clock.setTimer(GATHER_MS, gather)
+  const add = (event: PendingEvent): void => {
+    pending.push(event)
+    timer ??= clock.setTimer(BATCH_MS, flushPeriodically)
   }
 
-  const file: EventsFile = openEventsFile({ world, directory, all: memory.all }, (kept) => {
-    memory.restore(kept)
+  const file: EventsFile = openEventsFile({ world, directory, all: buffer.all }, (stored) => {
+    buffer.restore(stored)
     isLoaded = true
-    const { lastSign } = kept
-    if (lastSign !== undefined) before = { aliveMs: lastSign.atMs, wasStopped: lastSign.hasStopped }
-    for (const then of afterReading.splice(0)) then()
-    if (closing !== undefined) finish(closing)
+    const { lastHeartbeat } = stored
+    if (lastHeartbeat !== undefined) previousRun = { aliveMs: lastHeartbeat.atMs, wasStopped: lastHeartbeat.hasStopped }
+    for (const then of loadWaiters.splice(0)) then()
+    if (onClosed !== undefined) finish(onClosed)
   })
   /**
    * Writes the liveness heartbeat to disk, but not before the `started` event has recorded the previous incarnation's
    * last one.
    */
   const writeHeartbeat = (hasStopped: boolean): void => {
-    if (hasStarted) file.sign({ atMs: Math.round(wallMs()), hasStopped })
+    if (hasStarted) file.writeHeartbeat({ atMs: Math.round(wallMs()), hasStopped })
   }
   const finish = (done: () => void): void => {
     flush()
     writeHeartbeat(isStopping)
     file.close(done)
   }
-  let signs = clock.setTimer(HEARTBEAT_MS, function sign() {
-    signs = clock.setTimer(HEARTBEAT_MS, sign)
+  let heartbeatTimer = clock.setTimer(HEARTBEAT_MS, function beat() {
+    heartbeatTimer = clock.setTimer(HEARTBEAT_MS, beat)
     writeHeartbeat(false)
   })
 
   return {
-    record(news) {
+    record(body) {
       // Disconnects during shutdown do not mean that the peers are down.
-      if (isStopping && news.type === 'away') return
-      isStopping ||= news.type === 'stopping'
-      add({ atMs: clock.monotonicMs(), news })
+      if (isStopping && body.type === 'away') return
+      isStopping ||= body.type === 'stopping'
+      add({ atMs: clock.monotonicMs(), body })
     },
-    recordSpaceEvent(space, told) {
+    recordSpaceEvent(space, event) {
       // Equal events of several spaces are merged, but only into one queued after this space's last event, to preserve
       // its event order.
-      const after = lastPlaces.get(space) ?? -1
-      const same = waiting.findIndex(
-        ({ news, spaces }, place) =>
-          place > after &&
+      const after = lastIndexes.get(space) ?? -1
+      const mergeIndex = pending.findIndex(
+        ({ body, spaces }, index) =>
+          index > after &&
           spaces !== undefined &&
-          news.type === told.type &&
-          termOf(news) === termOf(told) &&
-          aboutOf(news) === aboutOf(told) &&
-          (!('sinceMs' in news) || !('sinceMs' in told) || Math.abs(news.sinceMs - told.sinceMs) < GATHER_MS),
+          body.type === event.type &&
+          termOf(body) === termOf(event) &&
+          subjectOf(body) === subjectOf(event) &&
+          (!('sinceMs' in body) || !('sinceMs' in event) || Math.abs(body.sinceMs - event.sinceMs) < BATCH_MS),
       )
-      lastPlaces.set(space, same < 0 ? waiting.length : same)
-      if (same < 0) add({ atMs: clock.monotonicMs(), news: { ...told, spaces: '' }, spaces: [space] })
-      else waiting[same]?.spaces?.push(space)
+      lastIndexes.set(space, mergeIndex < 0 ? pending.length : mergeIndex)
+      if (mergeIndex < 0) add({ atMs: clock.monotonicMs(), body: { ...event, spaces: '' }, spaces: [space] })
+      else pending[mergeIndex]?.spaces?.push(space)
     },
-    since: memory.since,
-    hear: (events) =>
-      whenRead(() => {
-        const added = memory.hear(events)
+    since: buffer.since,
+    merge: (events) =>
+      whenLoaded(() => {
+        const added = buffer.merge(events)
         if (added.length > 0) file.add(added)
       }),
-    whenRead,
-    known: memory.known,
-    missing: memory.missing,
+    whenLoaded,
+    summary: buffer.summary,
+    missing: buffer.missing,
     close(done) {
-      signs.cancel()
+      heartbeatTimer.cancel()
       timer?.cancel()
-      closing = done
+      onClosed = done
       if (isLoaded) finish(done)
     },
   }
 }
 
-const termOf = (told: HistoryEventBody | SpaceEvent): number | undefined => ('term' in told ? told.term : undefined)
+const termOf = (event: HistoryEventBody | SpaceEvent): number | undefined => ('term' in event ? event.term : undefined)
 
 /** An event's stall reason or leader name, if it has one. Events that differ in this value are not merged. */
-function aboutOf(told: HistoryEventBody | SpaceEvent): string | undefined {
-  return told.type === 'stalled' ? told.why : told.type === 'follows' ? told.server : undefined
+function subjectOf(event: HistoryEventBody | SpaceEvent): string | undefined {
+  return event.type === 'stalled' ? event.why : event.type === 'follows' ? event.server : undefined
 }

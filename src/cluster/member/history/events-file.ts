@@ -15,7 +15,7 @@ const KEPT_BYTES = MAX_BYTES / 2
 /** The first line holds the liveness heartbeat and is overwritten in place, so its size is fixed. */
 const FIRST_LINE_BYTES = 128
 const RETRY_MS = 60_000
-const SUM_CHARS = 8
+const CHECKSUM_CHARS = 8
 
 /** The last liveness heartbeat of an incarnation. */
 export type LastHeartbeat = { readonly atMs: number; readonly hasStopped: boolean }
@@ -23,12 +23,12 @@ export type StoredEvents = {
   readonly events: readonly HistoryEvent[]
   /** True if some lines of the history file were unreadable. */
   readonly isDamaged: boolean
-  readonly lastSign: LastHeartbeat | undefined
+  readonly lastHeartbeat: LastHeartbeat | undefined
 }
 
 export interface EventsFile {
   add(events: readonly HistoryEvent[]): void
-  sign(last: LastHeartbeat): void
+  writeHeartbeat(heartbeat: LastHeartbeat): void
   /** Calls back once pending writes have completed or failed. */
   close(done: () => void): void
 }
@@ -40,36 +40,39 @@ type EventsFileContext = {
   readonly all: () => readonly HistoryEvent[]
 }
 
-export function openEventsFile(context: EventsFileContext, done: (kept: StoredEvents) => void): EventsFile {
+export function openEventsFile(context: EventsFileContext, done: (stored: StoredEvents) => void): EventsFile {
   const { world, directory, all } = context
   const { clock, disk, diagnostics } = world
   const path = `${directory}/${FILE}`
   let file: DiskFile | undefined
   let sizeBytes = 0
   let unsaved: HistoryEvent[] = []
-  let sign: LastHeartbeat | undefined
+  let pendingHeartbeat: LastHeartbeat | undefined
   /** The heartbeat currently in the file's first line. */
-  let signed: LastHeartbeat | undefined
+  let writtenHeartbeat: LastHeartbeat | undefined
   let needsRewrite = false
   let isBusy = true
   let hasFailed = false
-  let againMs = 0
-  let whenClosed: (() => void) | undefined
+  let retryAtMs = 0
+  let onClosed: (() => void) | undefined
 
-  const seal = (text: string): string => `${world.checksum(utf8(text)).toString(16).padStart(SUM_CHARS, '0')} ${text}`
-  const lineOf = (event: HistoryEvent): Uint8Array => utf8(`${seal(encodeHistoryEvent(event))}\n`)
+  const withChecksum = (text: string): string =>
+    `${world.checksum(utf8(text)).toString(16).padStart(CHECKSUM_CHARS, '0')} ${text}`
+  const lineOf = (event: HistoryEvent): Uint8Array => utf8(`${withChecksum(encodeHistoryEvent(event))}\n`)
   const firstLine = (): Uint8Array =>
-    utf8(`${(signed === undefined ? '' : seal(JSON.stringify(signed))).padEnd(FIRST_LINE_BYTES - 1)}\n`)
-  const unsealed = (line: string): string | undefined => {
-    const text = line.slice(SUM_CHARS + 1).trimEnd()
-    return line.length > SUM_CHARS && seal(text) === line.trimEnd() ? text : undefined
+    utf8(
+      `${(writtenHeartbeat === undefined ? '' : withChecksum(JSON.stringify(writtenHeartbeat))).padEnd(FIRST_LINE_BYTES - 1)}\n`,
+    )
+  const verifyLine = (line: string): string | undefined => {
+    const text = line.slice(CHECKSUM_CHARS + 1).trimEnd()
+    return line.length > CHECKSUM_CHARS && withChecksum(text) === line.trimEnd() ? text : undefined
   }
 
-  const failed = (message: string): void => {
+  const onFailure = (message: string): void => {
     // After a write error the retry rewrites the whole history file, so unsaved events need not stay queued.
     needsRewrite = true
     unsaved = []
-    againMs = clock.monotonicMs() + RETRY_MS
+    retryAtMs = clock.monotonicMs() + RETRY_MS
     if (!hasFailed) diagnostics.log('warn', 'past-not-saved', { message })
     hasFailed = true
   }
@@ -79,8 +82,8 @@ export function openEventsFile(context: EventsFileContext, done: (kept: StoredEv
     file?.write(offset, parts, (written) => {
       isBusy = false
       if (written.ok) then()
-      else failed(written.error.message)
-      next()
+      else onFailure(written.error.message)
+      writeNext()
     })
   }
 
@@ -104,14 +107,14 @@ export function openEventsFile(context: EventsFileContext, done: (kept: StoredEv
       // A crash before this truncation leaves old event lines after the rewritten ones, which is harmless.
       file?.truncate(sizeBytes, () => {
         isBusy = false
-        next()
+        writeNext()
       })
     })
   }
 
-  const next = (): void => {
+  const writeNext = (): void => {
     if (isBusy) return
-    const mayWrite = file !== undefined && clock.monotonicMs() >= againMs
+    const mayWrite = file !== undefined && clock.monotonicMs() >= retryAtMs
     if (mayWrite && needsRewrite) return writeAll()
     if (mayWrite && unsaved.length > 0) {
       const lines = unsaved.map(lineOf)
@@ -120,32 +123,32 @@ export function openEventsFile(context: EventsFileContext, done: (kept: StoredEv
       unsaved = []
       return write(sizeBytes, lines, () => void (sizeBytes += bytes))
     }
-    if (mayWrite && sign !== undefined) {
-      signed = sign
-      sign = undefined
+    if (mayWrite && pendingHeartbeat !== undefined) {
+      writtenHeartbeat = pendingHeartbeat
+      pendingHeartbeat = undefined
       return write(0, [firstLine()], () => undefined)
     }
-    if (whenClosed === undefined) return
-    const tell = whenClosed
-    whenClosed = undefined
-    if (file === undefined) tell()
-    else file.close(tell)
+    if (onClosed === undefined) return
+    const callback = onClosed
+    onClosed = undefined
+    if (file === undefined) callback()
+    else file.close(callback)
   }
 
   disk.readWhole(path, 2 * MAX_BYTES, (read) => {
     const lines = read.ok ? linesIn(read.value) : []
-    const texts = lines.map(unsealed)
+    const texts = lines.map(verifyLine)
     const events = texts.slice(1).flatMap((text) => (text === undefined ? [] : (decodeHistoryEvent(text) ?? [])))
     sizeBytes = read.ok ? read.value.length : 0
     needsRewrite = sizeBytes < FIRST_LINE_BYTES || texts.includes(undefined)
     const isDamaged = texts.slice(1).includes(undefined)
-    signed = texts[0] === undefined ? undefined : asSign(texts[0])
-    done({ events, isDamaged, lastSign: signed })
+    writtenHeartbeat = texts[0] === undefined ? undefined : parseHeartbeat(texts[0])
+    done({ events, isDamaged, lastHeartbeat: writtenHeartbeat })
     disk.open(path, { create: true }, (opened) => {
       isBusy = false
       if (opened.ok) file = opened.value
-      else failed(opened.error.message)
-      next()
+      else onFailure(opened.error.message)
+      writeNext()
     })
   })
 
@@ -153,15 +156,15 @@ export function openEventsFile(context: EventsFileContext, done: (kept: StoredEv
     add(events) {
       // A pending rewrite includes all known events, so they need not be queued.
       if (!needsRewrite) unsaved.push(...events)
-      next()
+      writeNext()
     },
-    sign(last) {
-      sign = last
-      next()
+    writeHeartbeat(heartbeat) {
+      pendingHeartbeat = heartbeat
+      writeNext()
     },
     close(then) {
-      whenClosed = then
-      next()
+      onClosed = then
+      writeNext()
     },
   }
 }
@@ -169,16 +172,16 @@ export function openEventsFile(context: EventsFileContext, done: (kept: StoredEv
 function linesIn(bytes: Uint8Array): readonly string[] {
   const lines: string[] = []
   for (let from = 0; from < bytes.length;) {
-    const at = bytes.indexOf(10, from)
-    const end = at < 0 ? bytes.length : at
+    const newline = bytes.indexOf(10, from)
+    const end = newline < 0 ? bytes.length : newline
     lines.push(strictText(bytes.subarray(from, end)) ?? '')
     from = end + 1
   }
   return lines
 }
 
-function asSign(text: string): LastHeartbeat | undefined {
+function parseHeartbeat(text: string): LastHeartbeat | undefined {
   // Ignore a heartbeat line in any other format: a newer version may have written it.
-  const found = /^\{"atMs":(\d{1,15}),"hasStopped":(true|false)\}$/.exec(text)
-  return found === null ? undefined : { atMs: Number(found[1]), hasStopped: found[2] === 'true' }
+  const match = /^\{"atMs":(\d{1,15}),"hasStopped":(true|false)\}$/.exec(text)
+  return match === null ? undefined : { atMs: Number(match[1]), hasStopped: match[2] === 'true' }
 }

@@ -32,11 +32,11 @@ export type CountedJobs = JobSeries & { readonly space: number; readonly queue: 
 
 export interface JobCounts {
   /** Counts finished jobs of a space that this server leads. */
-  ended(space: GroupId, ends: readonly JobOutcomes[]): void
+  add(space: GroupId, outcomes: readonly JobOutcomes[]): void
   /** Drops the queues of deleted spaces. */
   keepOnly(spaces: ReadonlySet<number>): void
   /** Each tracked queue's hourly job counts for the last week, up to the current hour. */
-  told(): readonly CountedJobs[]
+  hours(): readonly CountedJobs[]
   /** The same for the last hour by the minute. A queue may be tracked at only one of the two resolutions. */
   minutes(): readonly CountedJobs[]
   /** A week of null job counts, reported for a queue that is not tracked. */
@@ -57,15 +57,15 @@ export function createJobCounts(context: JobsContext): JobCounts {
   const [hours, minutes] = [openCounts(context, HOURLY), openCounts(context, MINUTELY)]
   return {
     ...hours,
-    ended(space, ends) {
-      hours.ended(space, ends)
-      minutes.ended(space, ends)
+    add(space, outcomes) {
+      hours.add(space, outcomes)
+      minutes.add(space, outcomes)
     },
     keepOnly(spaces) {
       hours.keepOnly(spaces)
       minutes.keepOnly(spaces)
     },
-    minutes: () => minutes.told(),
+    minutes: () => minutes.hours(),
     close: (done) => hours.close(() => minutes.close(done)),
   }
 }
@@ -74,13 +74,13 @@ function openCounts(
   { world, directory, owner, wallMs }: JobsContext,
   { name: fileName, stepMs, steps }: Resolution,
 ): Omit<JobCounts, 'minutes'> {
-  const failedAt = DONE + steps
-  const rowCells = failedAt + steps
+  const failedColumn = DONE + steps
+  const rowCells = failedColumn + steps
   const rowOf = new Map<string, number>()
   /** Total jobs of each queue that has no row in the file, since the queue was first seen. */
-  const others = new Map<string, number>()
+  const untracked = new Map<string, number>()
   /** The step of the last failed search for a queue to evict, and the smallest job total that it found. */
-  let searched = { step: 0, least: 0 }
+  let lastSearch = { step: 0, least: 0 }
   let isLoaded = false
   const rowBytes = rowCells * CELL_BYTES
   const file: RowsFile = openRowsFile(
@@ -101,12 +101,12 @@ function openCounts(
   }
 
   /** Advances a queue's ring buffer of job counts to `step`, clearing the oldest steps. */
-  const reach = (row: number, step: number): void => {
-    const at = row * rowCells
-    const newest = cells[at + NEWEST] as number
+  const advanceTo = (row: number, step: number): void => {
+    const offset = row * rowCells
+    const newest = cells[offset + NEWEST] as number
     for (let next = Math.max(newest, step - steps) + 1; next <= step; next++)
-      for (const first of [DONE, failedAt]) cells[at + first + (next % steps)] = 0
-    cells[at + NEWEST] = Math.max(newest, step)
+      for (const first of [DONE, failedColumn]) cells[offset + first + (next % steps)] = 0
+    cells[offset + NEWEST] = Math.max(newest, step)
   }
   const sumOf = (row: number): number =>
     cells.subarray(row * rowCells + DONE, (row + 1) * rowCells).reduce((sum, count) => sum + count, 0)
@@ -115,56 +115,56 @@ function openCounts(
   const rowFor = (count: number): number | undefined => {
     const step = stepNow()
     // Skip the search for a queue to evict if it already failed this step: job totals only grow within a step.
-    if (searched.step === step && count <= searched.least) return undefined
-    const taken = new Map(Array.from(rowOf, ([key, row]) => [row, key]))
-    let least: { readonly row: number; readonly sum: number } | undefined
+    if (lastSearch.step === step && count <= lastSearch.least) return undefined
+    const keysByRow = new Map(Array.from(rowOf, ([key, row]) => [row, key]))
+    let leastBusy: { readonly row: number; readonly sum: number } | undefined
     for (let row = 0; row < ROWS; row++) {
-      if (!taken.has(row)) return row
-      reach(row, step)
+      if (!keysByRow.has(row)) return row
+      advanceTo(row, step)
       const sum = sumOf(row)
-      if (least === undefined || sum < least.sum) least = { row, sum }
+      if (leastBusy === undefined || sum < leastBusy.sum) leastBusy = { row, sum }
     }
-    if (least === undefined || least.sum >= count) {
-      searched = { step, least: least?.sum ?? 0 }
+    if (leastBusy === undefined || leastBusy.sum >= count) {
+      lastSearch = { step, least: leastBusy?.sum ?? 0 }
       return undefined
     }
-    rowOf.delete(taken.get(least.row) ?? '')
-    return least.row
+    rowOf.delete(keysByRow.get(leastBusy.row) ?? '')
+    return leastBusy.row
   }
 
-  const begin = (space: number, queue: string, count: number): number | undefined => {
+  const startTracking = (space: number, queue: string, count: number): number | undefined => {
     const name = utf8(queue)
     const row = name.length > NAME_BYTES ? undefined : rowFor(count)
     if (row === undefined) return undefined
-    const at = row * rowCells
-    cells.fill(0, at, at + rowCells)
-    cells[at + SPACE] = space
-    cells[at + SINCE] = stepNow()
-    cells[at + LENGTH] = name.length
-    file.bytes.set(name, (at + NAME) * CELL_BYTES)
+    const offset = row * rowCells
+    cells.fill(0, offset, offset + rowCells)
+    cells[offset + SPACE] = space
+    cells[offset + SINCE] = stepNow()
+    cells[offset + LENGTH] = name.length
+    file.bytes.set(name, (offset + NAME) * CELL_BYTES)
     rowOf.set(keyOf(space, queue), row)
     return row
   }
 
   return {
-    ended(space, ends) {
+    add(space, outcomes) {
       if (!isLoaded) return
-      for (const { queue, done, failed } of ends) {
+      for (const { queue, done, failed } of outcomes) {
         const key = keyOf(space, queue)
-        const count = (others.get(key) ?? 0) + done + failed
-        const row = rowOf.get(key) ?? begin(space, queue, count)
+        const count = (untracked.get(key) ?? 0) + done + failed
+        const row = rowOf.get(key) ?? startTracking(space, queue, count)
         if (row === undefined) {
-          if (others.size >= MAX_CANDIDATES) others.clear()
-          others.set(key, count)
+          if (untracked.size >= MAX_CANDIDATES) untracked.clear()
+          untracked.set(key, count)
           continue
         }
-        others.delete(key)
+        untracked.delete(key)
         const step = stepNow()
-        reach(row, step)
-        const at = row * rowCells + (step % steps)
-        cells[at + DONE] = (cells[at + DONE] as number) + done
-        cells[at + failedAt] = (cells[at + failedAt] as number) + failed
-        file.changed(row)
+        advanceTo(row, step)
+        const offset = row * rowCells + (step % steps)
+        cells[offset + DONE] = (cells[offset + DONE] as number) + done
+        cells[offset + failedColumn] = (cells[offset + failedColumn] as number) + failed
+        file.markDirty(row)
       }
     },
     keepOnly(spaces) {
@@ -173,31 +173,33 @@ function openCounts(
         if (spaces.has(spaceIn(row)) || spaceIn(row) > highest) continue
         cells.fill(0, row * rowCells, (row + 1) * rowCells)
         rowOf.delete(key)
-        file.changed(row)
+        file.markDirty(row)
       }
     },
-    told() {
+    hours() {
       const step = stepNow()
       return [...rowOf.values()].map((row) => {
-        reach(row, step)
-        const at = row * rowCells
+        advanceTo(row, step)
+        const offset = row * rowCells
         const column = (first: number): readonly (number | null)[] =>
           Array.from({ length: steps }, (_, i) => {
-            const then = step - steps + 1 + i
-            return then < (cells[at + SINCE] as number) ? null : (cells[at + first + (then % steps)] as number)
+            const pastStep = step - steps + 1 + i
+            return pastStep < (cells[offset + SINCE] as number)
+              ? null
+              : (cells[offset + first + (pastStep % steps)] as number)
           })
         return {
           space: spaceIn(row),
           queue: nameIn(row),
           from: step - steps + 1,
           done: column(DONE),
-          failed: column(failedAt),
+          failed: column(failedColumn),
         }
       })
     },
     unknown() {
-      const nothing = Array.from({ length: steps }, () => null)
-      return { from: stepNow() - steps + 1, done: nothing, failed: nothing }
+      const nulls = Array.from({ length: steps }, () => null)
+      return { from: stepNow() - steps + 1, done: nulls, failed: nulls }
     },
     close: file.close,
   }

@@ -65,7 +65,7 @@ function ask(
   fromMs = 0,
   names: readonly HistoryMetric[] = HISTORY_METRIC_NAMES,
 ): Told {
-  const text = [...figures.tell({ stepMs, fromMs, names })].join('')
+  const text = [...figures.toJsonChunks({ stepMs, fromMs, names })].join('')
   const { from = 0, columns = {} } = JSON.parse(`{${text}}`) as Partial<EventHistoryResponse>
   return { from, columns }
 }

@@ -30,7 +30,7 @@ const RUN = 2
 const FIRST = 3
 const CELL_BYTES = 4
 const ROWS = HISTORY_STEPS.reduce((sum, { rows }) => sum + rows, 0)
-const RAN = FIRST
+const RAN_MS_CELL = FIRST
 /**
  * If the wall clock steps back by less than this, samples stay in the current time bucket until the clock catches up.
  */
@@ -39,9 +39,9 @@ const CORRECTION_MS = 10_000
  * How far a row's recorded duration may exceed its time bucket's elapsed time, since a sample that spans two buckets
  * counts toward one.
  */
-const ACROSS_MS = 1_000
+const OVERLAP_MS = 1_000
 /** Metric values per chunk of JSON output. */
-const PIECE = 500
+const VALUES_PER_CHUNK = 500
 
 export type MetricsQuery = {
   readonly stepMs: number
@@ -56,7 +56,7 @@ export interface MetricsHistory {
    */
   add(values: readonly number[], buckets?: readonly number[]): void
   /** Yields the requested metrics since `fromMs` as JSON chunks, without the enclosing braces. */
-  tell(asked: MetricsQuery): Generator<string, void, void>
+  toJsonChunks(query: MetricsQuery): Generator<string, void, void>
   close(done: () => void): void
 }
 
@@ -78,8 +78,8 @@ export function createMetricsHistory(context: MetricsHistoryContext): MetricsHis
       scalars.add(values)
       if (buckets !== undefined) latency.add([values[0] as number, ...buckets])
     },
-    *tell({ stepMs, fromMs, names }) {
-      const { rows } = HISTORY_STEPS.find((one) => one.stepMs === stepMs) ?? HISTORY_STEPS[0]
+    *toJsonChunks({ stepMs, fromMs, names }) {
+      const { rows } = HISTORY_STEPS.find((candidate) => candidate.stepMs === stepMs) ?? HISTORY_STEPS[0]
       const last = Math.floor(context.wallMs() / stepMs)
       const from = Math.min(last, Math.max(last - rows + 1, Math.floor(fromMs / stepMs)))
       yield `"stepMs":${stepMs},"from":${from},"columns":{`
@@ -87,8 +87,8 @@ export function createMetricsHistory(context: MetricsHistoryContext): MetricsHis
         const valueAt = (SCALARS.metrics.includes(name) ? scalars : latency).column(name, stepMs)
         let text = `${i === 0 ? '' : ','}"${name}":[`
         for (let step = from; step <= last; step++) {
-          text += `${step === from ? '' : ','}${short(valueAt(step))}`
-          if ((step - from) % PIECE < PIECE - 1) continue
+          text += `${step === from ? '' : ','}${formatValue(valueAt(step))}`
+          if ((step - from) % VALUES_PER_CHUNK < VALUES_PER_CHUNK - 1) continue
           yield text
           text = ''
         }
@@ -109,7 +109,7 @@ interface Table {
 
 function openTable({ world, directory, owner, run, wallMs }: MetricsHistoryContext, { name, metrics }: Layout): Table {
   const rowCells = FIRST + metrics.length
-  const folds = metrics.map(aggregationOf)
+  const aggregations = metrics.map(aggregationOf)
   let isLoaded = false
   const file: RowsFile = openRowsFile(
     {
@@ -122,23 +122,23 @@ function openTable({ world, directory, owner, run, wallMs }: MetricsHistoryConte
     () => {
       // Discard rows written by this or a later incarnation: they come from a copy of the data directory that ran
       // elsewhere.
-      for (let at = 0; at < whole.length; at += rowCells)
-        if ((whole[at + RUN] as number) >= run) whole.fill(0, at, at + rowCells)
+      for (let offset = 0; offset < integers.length; offset += rowCells)
+        if ((integers[offset + RUN] as number) >= run) integers.fill(0, offset, offset + rowCells)
       isLoaded = true
     },
   )
-  const whole = new Uint32Array(file.bytes.buffer)
+  const integers = new Uint32Array(file.bytes.buffer)
   const cells = new Float32Array(file.bytes.buffer)
   /** The number of the last time bucket written, for each resolution. */
-  const present: (number | undefined)[] = []
+  const currentSteps: (number | undefined)[] = []
   let lastMs = Number.NEGATIVE_INFINITY
 
   /**
    * Whether a stored row holds earlier samples of this time bucket. If it covers more time than has elapsed, the clock
    * was set back.
    */
-  const goesOn = (at: number, step: number, passedMs: number): boolean =>
-    whole[at + STEP] === step && (cells[at + RAN] as number) <= passedMs + ACROSS_MS
+  const continuesBucket = (offset: number, step: number, elapsedMs: number): boolean =>
+    integers[offset + STEP] === step && (cells[offset + RAN_MS_CELL] as number) <= elapsedMs + OVERLAP_MS
 
   return {
     add(values) {
@@ -150,26 +150,31 @@ function openTable({ world, directory, owner, run, wallMs }: MetricsHistoryConte
       for (const [i, { stepMs, rows }] of HISTORY_STEPS.entries()) {
         const step = Math.floor(lastMs / stepMs)
         const row = first + (step % rows)
-        const at = row * rowCells
-        const isPresent = present[i] === step && !wasSetBack
-        if (!isPresent && !goesOn(at, step, lastMs - step * stepMs)) cells.fill(Number.NaN, at + FIRST, at + rowCells)
-        present[i] = step
-        whole[at + STEP] = step
-        whole[at + RUN] = run
-        for (const [j, fold] of folds.entries())
-          cells[at + FIRST + j] = aggregateMetric(fold, cells[at + FIRST + j] as number, values[j] as number)
-        file.changed(row)
+        const offset = row * rowCells
+        const isCurrentStep = currentSteps[i] === step && !wasSetBack
+        if (!isCurrentStep && !continuesBucket(offset, step, lastMs - step * stepMs))
+          cells.fill(Number.NaN, offset + FIRST, offset + rowCells)
+        currentSteps[i] = step
+        integers[offset + STEP] = step
+        integers[offset + RUN] = run
+        for (const [j, aggregation] of aggregations.entries())
+          cells[offset + FIRST + j] = aggregateMetric(
+            aggregation,
+            cells[offset + FIRST + j] as number,
+            values[j] as number,
+          )
+        file.markDirty(row)
         first += rows
       }
     },
     column(metric, stepMs) {
-      const place = HISTORY_STEPS.findIndex((one) => one.stepMs === stepMs)
-      const { rows } = HISTORY_STEPS[place] ?? HISTORY_STEPS[0]
-      const first = HISTORY_STEPS.slice(0, place).reduce((sum, one) => sum + one.rows, 0)
+      const resolution = HISTORY_STEPS.findIndex((candidate) => candidate.stepMs === stepMs)
+      const { rows } = HISTORY_STEPS[resolution] ?? HISTORY_STEPS[0]
+      const first = HISTORY_STEPS.slice(0, resolution).reduce((sum, candidate) => sum + candidate.rows, 0)
       const cell = FIRST + metrics.indexOf(metric)
       return (step) => {
-        const at = (first + (step % rows)) * rowCells
-        return whole[at + STEP] === step ? (cells[at + cell] as number) : Number.NaN
+        const offset = (first + (step % rows)) * rowCells
+        return integers[offset + STEP] === step ? (cells[offset + cell] as number) : Number.NaN
       }
     },
     close: file.close,
@@ -177,6 +182,6 @@ function openTable({ world, directory, owner, run, wallMs }: MetricsHistoryConte
 }
 
 /** Rounds to four significant digits. */
-function short(value: number): string {
+function formatValue(value: number): string {
   return Number.isNaN(value) ? 'null' : String(Number(value.toPrecision(4)))
 }

@@ -9,17 +9,17 @@ import { queuesOf } from './queues.ts'
 import type { HistoryView } from './history-view.ts'
 
 /** Events or spaces per chunk of the JSON response. */
-const PIECE = 100
+const ITEMS_PER_CHUNK = 100
 
 export function historyViewOf(member: MemberState): HistoryView {
   const { eventHistory, clocks, directory } = member
   const members = directory.list().map(({ id }) => memberId(id))
-  const isSilent = (id: MemberId): boolean => !isConnected(member, id)
+  const isUnreachable = (id: MemberId): boolean => !isConnected(member, id)
   return {
     ...eventHistory.since(),
     nowMs: clocks.agreed.clock.wallMs(),
     servers: members.map((id) => nameIn(member, id)),
-    silent: members.filter(isSilent).map((id) => nameIn(member, id)),
+    silent: members.filter(isUnreachable).map((id) => nameIn(member, id)),
     spaces: new Map(spacesOf(member)),
   }
 }
@@ -28,24 +28,24 @@ export function historyViewOf(member: MemberState): HistoryView {
 export function* historyOf(
   member: MemberState,
   { after, figures, also }: EventHistoryQuery,
-  partsOf: (events: readonly HistoryEvent[]) => readonly HistoryShard[],
+  shardsOf: (events: readonly HistoryEvent[]) => readonly HistoryShard[],
 ): Generator<string, void, void> {
   const { eventHistory, clocks, settings } = member
   const { mark, events } = eventHistory.since(after)
   const nowMs = Math.round(clocks.agreed.clock.wallMs())
   const head = { name: settings.name, nowMs, mark, latencyBoundsMs: LATENCY_BOUNDS_MS }
   yield `${JSON.stringify(head).slice(0, -1)},"spaces":{`
-  yield* pieces(spacesOf(member), ([number, space]) => `"${number}":${JSON.stringify(space)}`)
+  yield* jsonChunks(spacesOf(member), ([number, space]) => `"${number}":${JSON.stringify(space)}`)
   yield '},"events":['
-  yield* pieces(events, (event) => JSON.stringify(event))
+  yield* jsonChunks(events, (event) => JSON.stringify(event))
   yield ']'
   if (figures !== undefined) {
     yield ','
-    yield* member.figures.tell(figures)
+    yield* member.metricsHistory.toJsonChunks(figures)
   }
   if (also?.has('days') === true) {
     yield ','
-    yield* member.days.tell()
+    yield* member.dailyDowntime.toJsonChunks()
   }
   if (also?.has('queues') === true) {
     yield ',"queues":['
@@ -56,15 +56,15 @@ export function* historyOf(
     }
     yield ']'
   }
-  if (also?.has('parts') === true) yield `,"parts":${JSON.stringify(partsOf(eventHistory.since().events))}`
+  if (also?.has('parts') === true) yield `,"parts":${JSON.stringify(shardsOf(eventHistory.since().events))}`
   yield '}\n'
 }
 
-function* pieces<T>(all: readonly T[], write: (one: T) => string): Generator<string, void, void> {
-  for (let from = 0; from < all.length; from += PIECE)
+function* jsonChunks<T>(all: readonly T[], toJson: (item: T) => string): Generator<string, void, void> {
+  for (let from = 0; from < all.length; from += ITEMS_PER_CHUNK)
     yield `${from === 0 ? '' : ','}${all
-      .slice(from, from + PIECE)
-      .map(write)
+      .slice(from, from + ITEMS_PER_CHUNK)
+      .map(toJson)
       .join()}`
 }
 

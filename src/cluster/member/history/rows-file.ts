@@ -16,13 +16,13 @@ export const SAVE_MS = 50_000
 /** Each row begins with its checksum. */
 export const CHECKSUM_BYTES = 4
 /** Row checksums verified per event loop turn while the file is loaded. */
-const CHECKED_ROWS = 500
+const ROWS_CHECKED_PER_TURN = 500
 
 export interface RowsFile {
   /** All rows. The first `CHECKSUM_BYTES` of each are reserved for the checksum. An empty row is all zeros. */
   readonly bytes: Uint8Array
   /** Marks a row as modified, so that the next save writes it to disk. */
-  changed(row: number): void
+  markDirty(row: number): void
   /** Flushes dirty rows and calls back, even if that fails. */
   close(done: () => void): void
 }
@@ -40,44 +40,44 @@ type RowsFileContext = {
 }
 
 /** Opens the file and calls `loaded` once its rows are in memory. No row may be modified before that. */
-export function openRowsFile(context: RowsFileContext, loaded: () => void): RowsFile {
+export function openRowsFile(context: RowsFileContext, onLoaded: () => void): RowsFile {
   const { world, path, rowBytes, rows, owner } = context
   const { clock, disk, diagnostics } = world
   const sizeBytes = rows * rowBytes
   const bytes = new Uint8Array(sizeBytes)
-  const seals = new DataView(bytes.buffer)
+  const checksums = new DataView(bytes.buffer)
   const seed = world.checksum(utf8(owner))
-  const changed = new Set<number>()
+  const dirtyRows = new Set<number>()
   let file: DiskFile | undefined
   let isBusy = true
   let hasFailed = false
-  let whenClosed: (() => void) | undefined
+  let onClosed: (() => void) | undefined
 
-  const sealOf = (row: number): number =>
+  const checksumOf = (row: number): number =>
     world.checksum(bytes.subarray(row * rowBytes + CHECKSUM_BYTES, (row + 1) * rowBytes), seed)
 
-  const failed = (message: string): void => {
+  const onFailure = (message: string): void => {
     if (!hasFailed) diagnostics.log('warn', 'past-not-saved', { path, message })
     hasFailed = true
   }
 
   /** Takes the next contiguous range of dirty rows. */
-  const take = (): { readonly from: number; readonly end: number } | undefined => {
-    const [from] = changed
+  const takeDirtyRange = (): { readonly from: number; readonly end: number } | undefined => {
+    const [from] = dirtyRows
     if (from === undefined) return undefined
     let end = from
-    while (changed.delete(end)) end++
+    while (dirtyRows.delete(end)) end++
     return { from, end }
   }
 
   /** Writes the dirty rows, one range at a time. */
   const save = (): void => {
     if (isBusy) return
-    const next = file === undefined ? undefined : take()
+    const next = file === undefined ? undefined : takeDirtyRange()
     if (next === undefined || file === undefined) return finish()
     const { from, end } = next
     isBusy = true
-    for (let row = from; row < end; row++) seals.setUint32(row * rowBytes, sealOf(row), true)
+    for (let row = from; row < end; row++) checksums.setUint32(row * rowBytes, checksumOf(row), true)
     file.write(from * rowBytes, [bytes.slice(from * rowBytes, end * rowBytes)], (written) => {
       isBusy = false
       if (written.ok) {
@@ -85,18 +85,18 @@ export function openRowsFile(context: RowsFileContext, loaded: () => void): Rows
         return save()
       }
       // The write failed: mark its rows dirty again, so that the next save retries them.
-      for (let row = from; row < end; row++) changed.add(row)
-      failed(written.error.message)
+      for (let row = from; row < end; row++) dirtyRows.add(row)
+      onFailure(written.error.message)
       return finish()
     })
   }
 
   const finish = (): void => {
-    if (whenClosed === undefined) return
-    const tell = whenClosed
-    whenClosed = undefined
-    if (file === undefined) tell()
-    else file.close(tell)
+    if (onClosed === undefined) return
+    const callback = onClosed
+    onClosed = undefined
+    if (file === undefined) callback()
+    else file.close(callback)
   }
 
   let timer = clock.setTimer(SAVE_MS, function saveAgain() {
@@ -109,42 +109,43 @@ export function openRowsFile(context: RowsFileContext, loaded: () => void): Rows
   const open = (): void => {
     if (isBusy) return
     isBusy = true
-    const ended = (problem?: string): void => {
+    const onOpenDone = (problem?: string): void => {
       isBusy = false
-      if (problem !== undefined) failed(problem)
-      if (whenClosed !== undefined) save()
+      if (problem !== undefined) onFailure(problem)
+      if (onClosed !== undefined) save()
     }
     disk.open(path, { create: true }, (opened) => {
-      if (!opened.ok) return ended(opened.error.message)
+      if (!opened.ok) return onOpenDone(opened.error.message)
       file = opened.value
-      return file.truncate(sizeBytes, (cut) => ended(cut.ok ? undefined : cut.error.message))
+      return file.truncate(sizeBytes, (truncated) => onOpenDone(truncated.ok ? undefined : truncated.error.message))
     })
   }
 
-  const check = (from: number): void => {
-    const end = Math.min(from + CHECKED_ROWS, rows)
+  const verifyRows = (from: number): void => {
+    const end = Math.min(from + ROWS_CHECKED_PER_TURN, rows)
     for (let row = from; row < end; row++)
-      if (seals.getUint32(row * rowBytes, true) !== sealOf(row)) bytes.fill(0, row * rowBytes, (row + 1) * rowBytes)
-    if (end < rows) return world.endOfTurn(() => check(end))
-    return begin()
+      if (checksums.getUint32(row * rowBytes, true) !== checksumOf(row))
+        bytes.fill(0, row * rowBytes, (row + 1) * rowBytes)
+    if (end < rows) return world.endOfTurn(() => verifyRows(end))
+    return finishLoading()
   }
-  const begin = (): void => {
+  const finishLoading = (): void => {
     isBusy = false
-    loaded()
+    onLoaded()
     open()
   }
   disk.readWhole(path, sizeBytes, (read) => {
-    if (!read.ok) return begin()
+    if (!read.ok) return finishLoading()
     bytes.set(read.value)
-    return check(0)
+    return verifyRows(0)
   })
 
   return {
     bytes,
-    changed: (row) => void changed.add(row),
+    markDirty: (row) => void dirtyRows.add(row),
     close(done) {
       timer.cancel()
-      whenClosed = done
+      onClosed = done
       save()
     },
   }

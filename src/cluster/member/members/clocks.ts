@@ -31,8 +31,8 @@ export interface MemberClocks extends TokenClock {
   /** The voters' median wall time, or undefined until a majority has reported. */
   agreedMs(): number | undefined
   /** The wall clocks of the home group's voters. */
-  look(): Clocks
-  heard(from: MemberId, wallMs: number): void
+  votersClocks(): Clocks
+  onPeerClock(from: MemberId, wallMs: number): void
   onUp(peer: MemberId): void
 }
 
@@ -57,65 +57,68 @@ export function createMemberClocks({
 }: ClocksContext): MemberClocks {
   const { clock } = world
   /** Each member's wall clock minus the local monotonic clock. */
-  const ahead = directory.perMember(new Map<MemberId, number>())
+  const offsets = directory.perMember(new Map<MemberId, number>())
   let sentMs = Number.NEGATIVE_INFINITY
-  let sentAheadMs = 0
+  let sentOffsetMs = 0
 
-  const isAllowed = (): boolean => levels.current >= LEVELS.commands
+  const isExchangeEnabled = (): boolean => levels.current >= LEVELS.commands
   const isData = (id: MemberId): boolean => directory.roleOf(id) === 'data'
   const voters = (): readonly MemberId[] => home()?.status().config.voters ?? []
   const votersClocks = (): { readonly server: MemberId; readonly wallMs: number }[] =>
     voters().flatMap((server) => {
-      const aheadMs = ahead.get(server)
+      const offsetMs = offsets.get(server)
       if (server === self) return [{ server, wallMs: clock.wallMs() }]
-      return aheadMs === undefined ? [] : [{ server, wallMs: clock.monotonicMs() + aheadMs }]
+      return offsetMs === undefined ? [] : [{ server, wallMs: clock.monotonicMs() + offsetMs }]
     })
-  const sendClock = (to: readonly MemberId[]): void => {
+  const sendClock = (peers: readonly MemberId[]): void => {
     const frame = { type: 'clock', wallMs: encodable(clock.wallMs()) } as const
     const isRelaying = directory.isSparse() && !isData(self)
     const clocks = isRelaying ? votersClocks().map(({ server, wallMs }) => ({ server, wallMs: encodable(wallMs) })) : []
-    for (const peer of to) transport.send(peer, isRelaying && isData(peer) ? { type: 'clocks', clocks } : frame)
+    for (const peer of peers) transport.send(peer, isRelaying && isData(peer) ? { type: 'clocks', clocks } : frame)
   }
   /** The voters whose clocks were last relayed. A data server may lack a majority until it hears of another one. */
-  let relayed = ''
+  let relayedVoters = ''
   const step = (ended: StepDone): void => {
     const known =
       directory.isSparse() && !isData(self)
         ? voters()
-            .filter((id) => ahead.has(id))
+            .filter((id) => offsets.has(id))
             .join()
         : ''
-    const aheadMs = clock.wallMs() - clock.monotonicMs()
-    const hasStepped = Math.abs(aheadMs - sentAheadMs) > STEP_MS
-    if (isAllowed() && (clock.monotonicMs() - sentMs >= SEND_EVERY_MS || known !== relayed || hasStepped)) {
-      sentAheadMs = aheadMs
+    const offsetMs = clock.wallMs() - clock.monotonicMs()
+    const hasStepped = Math.abs(offsetMs - sentOffsetMs) > STEP_MS
+    if (
+      isExchangeEnabled() &&
+      (clock.monotonicMs() - sentMs >= SEND_EVERY_MS || known !== relayedVoters || hasStepped)
+    ) {
+      sentOffsetMs = offsetMs
       sentMs = clock.monotonicMs()
-      relayed = known
+      relayedVoters = known
       sendClock(directory.peers)
     }
     ended()
   }
   tasks.begin({ name: 'tell-clocks', everyMs: POLL_MS, step })
 
-  const look = (): Clocks => {
+  const readClocks = (): Clocks => {
     const nowMs = clock.monotonicMs()
     const ids = voters()
     const known = ids.flatMap((id) => {
-      const aheadMs = ahead.get(id)
+      const offsetMs = offsets.get(id)
       if (id === self) return [clock.wallMs()]
-      return aheadMs === undefined ? [] : [nowMs + aheadMs]
+      return offsetMs === undefined ? [] : [nowMs + offsetMs]
     })
     return { voters: ids.length, known }
   }
 
-  const agreedMs = (): number | undefined => medianOf(look(), clock.wallMs())
+  const agreedMs = (): number | undefined => medianOf(readClocks(), clock.wallMs())
 
   const readings = (): readonly number[] => {
-    const clocks = look()
+    const clocks = readClocks()
     const middle = middleClocks(clocks)
     if (middle.length > 0) return middle
-    const set = [clock.wallMs(), ...clocks.known].filter(isClockSet)
-    return set.length > 0 ? set : [clock.wallMs()]
+    const validClocks = [clock.wallMs(), ...clocks.known].filter(isClockSet)
+    return validClocks.length > 0 ? validClocks : [clock.wallMs()]
   }
   const wallMs = (): number => agreedMs() ?? (readings()[0] as number)
 
@@ -124,10 +127,10 @@ export function createMemberClocks({
     wallMs,
     readings,
     agreedMs,
-    look,
-    heard: (from, wallMs) => void ahead.set(from, wallMs - clock.monotonicMs()),
+    votersClocks: readClocks,
+    onPeerClock: (from, wallMs) => void offsets.set(from, wallMs - clock.monotonicMs()),
     onUp(peer) {
-      if (isAllowed()) sendClock([peer])
+      if (isExchangeEnabled()) sendClock([peer])
     },
   }
 }

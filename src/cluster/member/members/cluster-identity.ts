@@ -17,15 +17,17 @@ export function identify(member: MemberState, deadlineMs: number, done: Done<big
   const { world, settings, levels } = member
   const home = member.metadata()
   if (home === undefined) return done(err(failure('stopping', 'this server is shutting down')))
-  const known = home.clusterIdentity()
-  if (known !== undefined) return done(ok(known.id))
+  const identity = home.clusterIdentity()
+  if (identity !== undefined) return done(ok(identity.id))
   const untilMs = Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
-  return home.linearizable(untilMs, (fresh) => {
-    if (!fresh.ok) return done(fresh)
-    if (levels.current < LEVELS.identity) return done(err(levels.lacking('identity')))
+  return home.linearizable(untilMs, (barrier) => {
+    if (!barrier.ok) return done(barrier)
+    if (levels.current < LEVELS.identity) return done(err(levels.missingFeatureError('identity')))
     if (home.clusterIdentity() !== undefined) return identify(member, untilMs, done)
     // Read again afterwards: a data server can get the response to its proposal before the metadata.
-    return propose(member, home, untilMs, (drawn) => (drawn.ok ? identify(member, untilMs, done) : done(drawn)))
+    return propose(member, home, untilMs, (proposed) =>
+      proposed.ok ? identify(member, untilMs, done) : done(proposed),
+    )
   })
 }
 
@@ -36,13 +38,15 @@ function propose({ world }: MemberState, home: Metadata, deadlineMs: number, don
 }
 
 /** Starts the task by which the leader draws the identity unasked. Wake it when the leader or the level changes. */
-export function drawIdentity(member: MemberState, home: Metadata): Task {
+export function startIdentityGeneration(member: MemberState, home: Metadata): Task {
   const { world, settings, levels, tasks } = member
   const step = (ended: StepDone): void => {
     if (home.clusterIdentity() !== undefined) return task.end()
     if (home.status().role !== 'leader' || levels.current < LEVELS.identity) return ended()
     if (home.refusalOfClients() !== undefined) return ended(ok(), RETRY_MS)
-    return propose(member, home, world.clock.monotonicMs() + settings.requestTimeoutMs, (drawn) => ended(drawn, 0))
+    return propose(member, home, world.clock.monotonicMs() + settings.requestTimeoutMs, (proposed) =>
+      ended(proposed, 0),
+    )
   }
   const task = tasks.begin({ name: 'draw-identity', everyMs: UNTIL_WOKEN, backoff: BACKOFF, step })
   return task

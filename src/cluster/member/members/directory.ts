@@ -72,7 +72,7 @@ export type DirectoryContext = {
   /** Addresses to dial instead of those in the membership, by member name. */
   readonly overrides: Readonly<Record<string, Address>>
   /** The member list from the startup options. */
-  readonly given: readonly BootstrapMember[]
+  readonly configuredMembers: readonly BootstrapMember[]
   readonly identity: () => Identity
   readonly fullMeshServers?: number | undefined
 }
@@ -81,72 +81,74 @@ export function createDirectory(context: DirectoryContext): Directory {
   const { world, self, links, identity, fullMeshServers } = context
   let membership: Membership = { members: [], removed: new Set(), level: 0 }
   let guests: readonly MemberId[] = []
-  let farewell: Timer | undefined
+  let lingerTimer: Timer | undefined
   /** Removed members that stay connected until they learn of their removal. */
-  let parting: readonly Peer[] = []
+  let lingering: readonly Peer[] = []
   let linked: readonly Peer[] = []
   let peerIds: readonly MemberId[] = []
-  let homes: readonly MemberId[] = []
+  let otherHomeServers: readonly MemberId[] = []
   const collections: Keyed<MemberId>[] = []
   const viewOf = (id: MemberId): MemberView | undefined => memberWithId(membership, id)
   const sparse = createSparseLinks({ world, links, fullMeshServers })
 
-  const peerOf = (id: MemberId, addresses: readonly Address[], agreed?: Uint8Array): Peer => {
+  const peerOf = (id: MemberId, addresses: readonly Address[], publishedInstance?: Uint8Array): Peer => {
     const [address, ...alternatives] = addresses
-    return { id, address, alternatives, instance: identity().peers.get(id) ?? agreed }
+    return { id, address, alternatives, instance: identity().peers.get(id) ?? publishedInstance }
   }
 
   /** A replacement may reuse a leaving member's name and address, which then refer to the replacement. */
   const memberAsPeer = ({ id, name, peerUrls, instance, leaves }: MemberView): Peer => {
     const addresses = addressesOf(context, id, name, peerUrls)
     if (!leaves) return peerOf(id, addresses, instance)
-    const taken = new Set(
-      membership.members.flatMap((one) => (one.leaves ? [] : addressesOf(context, one.id, one.name, one.peerUrls))),
+    const reusedAddresses = new Set(
+      membership.members.flatMap((member) =>
+        member.leaves ? [] : addressesOf(context, member.id, member.name, member.peerUrls),
+      ),
     )
     return peerOf(
       id,
-      addresses.filter((address) => !taken.has(address)),
+      addresses.filter((address) => !reusedAddresses.has(address)),
       instance,
     )
   }
 
   /** Bootstrap members that are neither in the applied membership nor removed. */
-  const unknown = (): readonly InitialMember[] =>
+  const pendingBootstrapMembers = (): readonly InitialMember[] =>
     // A membership that contains this server supersedes the bootstrap list.
     viewOf(self) === undefined
       ? identity().bootstrap.filter(({ id }) => id !== self && !viewOf(id) && !membership.removed.has(id))
       : []
 
   /** With sparse links this takes time in the number of links, not of members. */
-  const compute = (): void => {
+  const computePeers = (): void => {
     for (const id of guests) if (viewOf(id) !== undefined) sparse.admit(id)
     guests = guests.filter((id) => viewOf(id) === undefined && !membership.removed.has(id))
     const views = sparse.isSparse() ? sparse.linked().flatMap((id) => viewOf(id) ?? []) : membership.members
-    const now = [
+    const memberPeers = [
       ...views
         .filter(({ id }) => id !== self)
         .map((view) => (sparse.isOptional(view.id) ? peerOf(view.id, [], view.instance) : memberAsPeer(view))),
-      ...unknown().map(({ id, name }) => peerOf(id, addressesOf(context, id, name, []))),
+      ...pendingBootstrapMembers().map(({ id, name }) => peerOf(id, addressesOf(context, id, name, []))),
     ]
-    const added = guests.filter((id) => now.every((peer) => peer.id !== id)).map((id) => peerOf(id, []))
-    const gone = linked.filter(({ id }) => membership.removed.has(id) && viewOf(id) === undefined)
-    linked = [...now, ...added]
+    const guestPeers = guests.filter((id) => memberPeers.every((peer) => peer.id !== id)).map((id) => peerOf(id, []))
+    const removedPeers = linked.filter(({ id }) => membership.removed.has(id) && viewOf(id) === undefined)
+    linked = [...memberPeers, ...guestPeers]
     peerIds = linked.map(({ id }) => id)
-    if (gone.length > 0) part(gone)
+    if (removedPeers.length > 0) keepLingering(removedPeers)
   }
 
-  const part = (gone: readonly Peer[]): void => {
-    parting = [...parting, ...gone]
-    farewell ??= world.clock.setTimer(REMOVED_LINGER_MS, () => {
-      farewell = undefined
-      parting = []
+  const keepLingering = (removedPeers: readonly Peer[]): void => {
+    lingering = [...lingering, ...removedPeers]
+    lingerTimer ??= world.clock.setTimer(REMOVED_LINGER_MS, () => {
+      lingerTimer = undefined
+      lingering = []
       setPeers()
     })
   }
 
   const setPeers = (): void => {
-    compute()
-    links.setPeers([...linked, ...parting], membership.removed)
+    computePeers()
+    links.setPeers([...linked, ...lingering], membership.removed)
   }
 
   return {
@@ -154,7 +156,7 @@ export function createDirectory(context: DirectoryContext): Directory {
       if (next.removed !== membership.removed)
         for (const collection of collections) deleteWhere(collection, (id) => next.removed.has(id))
       membership = next
-      homes = homeServersIn(next).filter((id) => id !== self)
+      otherHomeServers = homeServersIn(next).filter((id) => id !== self)
       sparse.changed(next.members.length, homeServersIn(next), viewOf(self), peerIds)
       setPeers()
     },
@@ -170,7 +172,7 @@ export function createDirectory(context: DirectoryContext): Directory {
     setNeeded(needed) {
       if (sparse.setNeeded(needed)) setPeers()
     },
-    homeServers: () => homes,
+    homeServers: () => otherHomeServers,
     hasDataServers: () => homeServersIn(membership).length < membership.members.length,
     viewOf,
     roleOf: (id) => viewOf(id)?.role,
@@ -178,7 +180,10 @@ export function createDirectory(context: DirectoryContext): Directory {
       return new Map([...identity().bootstrap, ...membership.members].map(({ id, name }) => [id, name]))
     },
     // Falls back to the bootstrap list, because the leader may be known before any membership is applied locally.
-    nameOf: (id) => viewOf(id)?.name ?? identity().bootstrap.find((first) => first.id === id)?.name ?? id.toString(16),
+    nameOf: (id) =>
+      viewOf(id)?.name ??
+      identity().bootstrap.find((bootstrapEntries) => bootstrapEntries.id === id)?.name ??
+      id.toString(16),
     addressOf(id) {
       const view = sparse.isSparse() && id !== self ? viewOf(id) : undefined
       return (view === undefined ? linked.find((peer) => peer.id === id) : memberAsPeer(view))?.address
@@ -189,11 +194,14 @@ export function createDirectory(context: DirectoryContext): Directory {
     list: () => memberList(context, membership),
     mayBeAt(address, id) {
       const view = id === undefined ? undefined : viewOf(memberId(id))
-      const first = identity().bootstrap.filter((member) => member.id === id)
+      const bootstrapEntries = identity().bootstrap.filter((member) => member.id === id)
       // Accept any address for an unknown member: it may have joined after the last membership change applied locally.
-      if (view === undefined && first.length === 0) return true
+      if (view === undefined && bootstrapEntries.length === 0) return true
       const urls = view?.peerUrls ?? []
-      return urls.some((url) => addressOfUrl(url) === address) || first.some((member) => member.address === address)
+      return (
+        urls.some((url) => addressOfUrl(url) === address) ||
+        bootstrapEntries.some((member) => member.address === address)
+      )
     },
     knows: (id) => membership.removed.has(id) || viewOf(id) !== undefined,
     isRemoved: (id) => membership.removed.has(id),
@@ -204,18 +212,22 @@ export function createDirectory(context: DirectoryContext): Directory {
     admitGuest(id) {
       if (membership.removed.has(id) || id === self) return false
       if (viewOf(id) !== undefined) sparse.admit(id)
-      else guests = [...guests.filter((one) => one !== id), id].slice(-MAX_GUESTS)
+      else guests = [...guests.filter((guest) => guest !== id), id].slice(-MAX_GUESTS)
       setPeers()
       return true
     },
     setPeers,
-    close: () => farewell?.cancel(),
+    close: () => lingerTimer?.cancel(),
   }
 }
 
 /** Fallback addresses of a member, from the startup options and the bootstrap list. */
-const knownAddresses = ({ given, identity }: DirectoryContext, id: MemberId, name: string): readonly Address[] => [
-  ...given.filter((member) => member.name === name).map(({ address }) => address),
+const fallbackAddresses = (
+  { configuredMembers, identity }: DirectoryContext,
+  id: MemberId,
+  name: string,
+): readonly Address[] => [
+  ...configuredMembers.filter((member) => member.name === name).map(({ address }) => address),
   ...identity()
     .bootstrap.filter((member) => member.id === id)
     .map(({ address }) => address),
@@ -228,7 +240,7 @@ function addressesOf(
   urls: readonly string[],
 ): readonly Address[] {
   const override = context.overrides[name]
-  return override === undefined ? [...urls.map(addressOfUrl), ...knownAddresses(context, id, name)] : [override]
+  return override === undefined ? [...urls.map(addressOfUrl), ...fallbackAddresses(context, id, name)] : [override]
 }
 
 function memberList(context: DirectoryContext, membership: Membership): readonly Member[] {
@@ -249,7 +261,7 @@ function memberList(context: DirectoryContext, membership: Membership): readonly
   return staying.map((view) => {
     const message = memberMessage(view)
     // Bootstrap members have no address in the membership until they publish one.
-    const [address] = message.peerUrls.length === 0 ? knownAddresses(context, view.id, view.name) : []
+    const [address] = message.peerUrls.length === 0 ? fallbackAddresses(context, view.id, view.name) : []
     if (address === undefined) return message
     const urls = [url(address)]
     return Object.assign({}, message, { peerUrls: urls, clientUrls: hasPeerPort ? [] : urls })
@@ -257,32 +269,37 @@ function memberList(context: DirectoryContext, membership: Membership): readonly
 }
 
 /** A warning if the member list in the startup options differs from the replicated membership. */
-export function memberListMismatch(given: readonly BootstrapMember[], { members }: Membership): string | undefined {
-  if (given.length === 0 || members.length === 0) return undefined
+export function memberListMismatch(
+  configuredMembers: readonly BootstrapMember[],
+  { members }: Membership,
+): string | undefined {
+  if (configuredMembers.length === 0 || members.length === 0) return undefined
   const staying = members.filter(({ leaves }) => !leaves)
   const differences = [
-    ...given.flatMap(({ name, address }) => {
-      const member = staying.find((one) => one.name === name)
+    ...configuredMembers.flatMap(({ name, address }) => {
+      const member = staying.find((member) => member.name === name)
       if (member === undefined) return [`${name} is not a member`]
       const addresses = member.peerUrls.map(addressOfUrl)
       return addresses.length === 0 || addresses.includes(address) ? [] : [`${name} is at ${addresses.join(', ')}`]
     }),
     // Data servers are never in the list of founders.
     ...staying.flatMap(({ name, id, role }) =>
-      role === 'data' || given.some((one) => one.name === name)
+      role === 'data' || configuredMembers.some((configured) => configured.name === name)
         ? []
         : [`${name === '' ? id.toString(16) : name} is a member too`],
     ),
   ]
   if (differences.length === 0) return undefined
-  const told = `the configured list of servers is used only at the first start, and differs from the current membership: ${differences.join('; ')}`
-  const others = staying.filter(({ name }) => name !== given[0]?.name).flatMap(({ peerUrls }) => peerUrls.slice(0, 1))
-  if (given.length > 1 || others.length === 0) return told
-  return `${told}. From now on start it with --join ${others.map(addressOfUrl).join()} instead: should it lose its disk, it would bootstrap a second cluster with this list`
+  const warning = `the configured list of servers is used only at the first start, and differs from the current membership: ${differences.join('; ')}`
+  const others = staying
+    .filter(({ name }) => name !== configuredMembers[0]?.name)
+    .flatMap(({ peerUrls }) => peerUrls.slice(0, 1))
+  if (configuredMembers.length > 1 || others.length === 0) return warning
+  return `${warning}. From now on start it with --join ${others.map(addressOfUrl).join()} instead: should it lose its disk, it would bootstrap a second cluster with this list`
 }
 
 /** If peers rejected this server because it lost its disk, returns an error with recovery commands. */
-export function afterLostDisk(reason: Failure, name: string, address: Address): Failure | undefined {
+export function explainLostDisk(reason: Failure, name: string, address: Address): Failure | undefined {
   if (reason.code !== 'wrong-instance' || reason.details?.['isOneSided'] !== true) return undefined
   return {
     ...failure(

@@ -22,7 +22,7 @@ const MAX_NAMES = 5
 /** `undo` cancels the drain. Call it if the member is not removed after all. */
 export type Drained = { readonly undo: () => void }
 
-const ifLost = (name: string, id: MemberId): string =>
+const lostDiskAdvice = (name: string, id: MemberId): string =>
   `${name} is unreachable, and may have writes that no other server has. If its disk is gone: skein member remove ${id.toString(16)} --disk-lost`
 
 /** The spaces whose last replica cannot leave the server, because every member is drained or being replaced. */
@@ -31,7 +31,7 @@ export function strandedOn(home: Metadata, server: MemberId): readonly SpaceReco
   const drainStateOf = drainStates(members, home.drained())
   if (members.some((member) => drainStateOf(member) === 'open')) return []
   return spacesOn(home.spaces(), server).filter(({ copies }) =>
-    copies.every((copy) => (copy.server === server) === (copy.state !== 'leaving')),
+    copies.every((replica) => (replica.server === server) === (replica.state !== 'leaving')),
   )
 }
 
@@ -40,7 +40,7 @@ function listOf(names: readonly string[]): string {
   return `${names.slice(0, MAX_NAMES).join(', ')}${more}`
 }
 
-function nowhereToGo(name: string, stranded: readonly SpaceRecord[]): Failure {
+function lastReplicaFailure(name: string, stranded: readonly SpaceRecord[]): Failure {
   const spaces = listOf(stranded.map((space) => space.name))
   return {
     ...failure('invalid-request', `${name} has the last replica of ${spaces}, and all other servers are drained`),
@@ -63,10 +63,10 @@ export function drainMember(
   const untilMs = Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
   const hasBlobs = (): boolean => {
     const { membership } = home.status()
-    if (membership.level < LEVELS.dataServers) return listener().mayHaveFiles(id)
+    if (membership.level < LEVELS.dataServers) return listener().mayHaveBlobs(id)
     return mayHoldBlobs(memberWithId(membership, id), home.spaces())
   }
-  const spacesThere = (): readonly string[] => {
+  const remainingSpaces = (): readonly string[] => {
     const names = home
       .spaces()
       .flatMap(({ name, copies }) => (copies.some(({ server }) => server === id) ? [name] : []))
@@ -74,38 +74,43 @@ export function drainMember(
     return names.includes(OBJECT_METADATA_SPACE) || !hasBlobs() ? names : [...names, OBJECT_METADATA_SPACE]
   }
   /** Whether the member being drained is unreachable and may hold unreplicated writes of an available space. */
-  const isWaitedFor = (): boolean =>
+  const mayHoldUnreplicatedWrites = (): boolean =>
     !isConnected(state, id) &&
     home.spaces().some(({ kind, copies }) => kind === 'available' && copies.some(({ server }) => server === id))
   const drain = (isDrained: boolean, then: (result: Result<unknown>) => void): void => {
     const bytes = encodeSpaceChange({ type: 'drain', server: id, isDrained })
     home.propose({ kind: 'space', bytes, session: undefined, deadlineMs: untilMs }, then)
   }
-  const wait = (undo: () => void): void => {
-    const names = spacesThere()
+  const awaitEmpty = (undo: () => void): void => {
+    const names = remainingSpaces()
     if (names.length === 0) return done(ok({ undo }))
     const stranded = strandedOn(home, id)
     if (stranded.length > 0) {
       undo()
-      return done(err(nowhereToGo(directory.nameOf(id), stranded)))
+      return done(err(lastReplicaFailure(directory.nameOf(id), stranded)))
     }
     // Stop polling early enough for the "still draining" error to reach the client before its deadline.
-    if (world.clock.monotonicMs() + 2 * POLL_MS < untilMs) return void world.clock.setTimer(POLL_MS, () => wait(undo))
+    if (world.clock.monotonicMs() + 2 * POLL_MS < untilMs)
+      return void world.clock.setTimer(POLL_MS, () => awaitEmpty(undo))
     const member = directory.nameOf(id)
     const why = `the replicas of ${listOf(names)} still have to leave ${member}. They keep moving: repeat the request to wait for them`
-    return done(err(failure('config-change-refused', isWaitedFor() ? `${why}. ${ifLost(member, id)}` : why)))
+    return done(
+      err(
+        failure('config-change-refused', mayHoldUnreplicatedWrites() ? `${why}. ${lostDiskAdvice(member, id)}` : why),
+      ),
+    )
   }
 
   // A cluster at feature level 0 has no spaces to drain.
   if (home.status().membership.level === 0) return done(ok({ undo: () => undefined }))
-  return home.linearizable(untilMs, (fresh) => {
-    if (!fresh.ok) return done(fresh)
+  return home.linearizable(untilMs, (barrier) => {
+    if (!barrier.ok) return done(barrier)
     const { config, membership } = home.status()
     const isActive = (member: MemberId): boolean => isConnected(state, member)
     // Do not drain the member if the leader is going to reject its removal anyway.
     if (isRemovalRejected(id, membership.members, { config, isActive })) return done(ok({ undo: () => undefined }))
-    if (home.drained().has(id)) return wait(() => undefined)
+    if (home.drained().has(id)) return awaitEmpty(() => undefined)
     // Drain even a member without replicas, so that a concurrently created space places none there.
-    return drain(true, (drained) => (drained.ok ? wait(() => drain(false, () => undefined)) : done(drained)))
+    return drain(true, (drained) => (drained.ok ? awaitEmpty(() => drain(false, () => undefined)) : done(drained)))
   })
 }

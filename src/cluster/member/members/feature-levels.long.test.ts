@@ -177,10 +177,10 @@ test('a peer’s version is the last reported one, or else derived from its feat
   })
   assert.equal(levels.versionOf(memberId(8n)), undefined)
   assert.equal(levels.versionOf(member), '0.1.0')
-  levels.heard(member, protocolOf(9))
-  levels.heardVersion(member, '0.9.0')
+  levels.onHandshake(member, protocolOf(9))
+  levels.onVersion(member, '0.9.0')
   assert.equal(levels.versionOf(member), '0.9.0')
-  levels.heard(member, protocolOf(4))
+  levels.onHandshake(member, protocolOf(4))
   assert.equal(levels.versionOf(member), '0.2.0')
 })
 

@@ -36,12 +36,12 @@ export interface Levels {
    * The `unimplemented` error for a feature above the cluster's level, with the remedy. It is a retryable error instead
    * while a new cluster is about to reach its level.
    */
-  lacking(name: GatedFeature): Failure
+  missingFeatureError(name: GatedFeature): Failure
   /** Whether any member has reported a level too low for this feature. */
   isAnyOlder(name: GatedFeature): boolean
   /** Records a peer's handshake protocol, which implies its feature level. */
-  heard(member: MemberId, protocol: number): void
-  heardVersion(member: MemberId, version: string): void
+  onHandshake(member: MemberId, protocol: number): void
+  onVersion(member: MemberId, version: string): void
   /** A peer's reported version, or the one implied by its feature level. Undefined if it has never connected. */
   versionOf(member: MemberId): string | undefined
   readonly ofGroup: (group: GroupId) => GroupLevels
@@ -77,9 +77,9 @@ export function createLevels(context: LevelsContext): Levels {
   /** When this server started, or last heard a peer for the first time. */
   let newestPeerMs = nowMs()
   /** The feature level that each peer has reported since this server started. */
-  const heard = directory.perMember(new Map<MemberId, number>())
+  const handshakeLevels = directory.perMember(new Map<MemberId, number>())
   const versions = directory.perMember(new Map<MemberId, string>())
-  const inForce = new Map<GroupId, number>()
+  const requiredByGroup = new Map<GroupId, number>()
   /** Callbacks waiting for an in-flight proposal to raise the cluster feature level, keyed by target level. */
   const raising = new Map<number, (() => void)[]>()
 
@@ -88,20 +88,20 @@ export function createLevels(context: LevelsContext): Levels {
     return membership && memberWithId(membership, member)
   }
   /** A data server may have been upgraded since its last link to this server, so its record counts unless one is up. */
-  const reported = (member: MemberId): number | undefined => {
+  const reportedLevel = (member: MemberId): number | undefined => {
     const { kind, level } = recordOf(member) ?? {}
     return kind === 'data' && !links.isUp(member, 'control')
-      ? (level ?? heard.get(member))
-      : (heard.get(member) ?? level)
+      ? (level ?? handshakeLevels.get(member))
+      : (handshakeLevels.get(member) ?? level)
   }
 
   /** The members that reported a feature level below `level`. */
-  const behind = ({ members }: Membership, level: number): Parameters<typeof needsUpgrade>[1] =>
+  const outdatedMembers = ({ members }: Membership, level: number): Parameters<typeof needsUpgrade>[1] =>
     members
-      .filter(({ id }) => id !== self && (reported(id) ?? level) < level)
+      .filter(({ id }) => id !== self && (reportedLevel(id) ?? level) < level)
       .map(({ id, name, leaves }) => ({
         name: name || id.toString(16),
-        level: reported(id),
+        level: reportedLevel(id),
         version: versions.get(id),
         leavesAs: leaves ? id.toString(16) : undefined,
       }))
@@ -111,7 +111,7 @@ export function createLevels(context: LevelsContext): Levels {
    * every feature.
    */
   const lastReportedLevel = (member: MemberId): number | undefined =>
-    reported(member) ?? identity.current.peerLevels.get(member)
+    reportedLevel(member) ?? identity.current.peerLevels.get(member)
 
   const current = (): number => home()?.status().membership.level ?? identity.current.level
 
@@ -120,8 +120,8 @@ export function createLevels(context: LevelsContext): Levels {
       return current()
     },
     get common() {
-      const others = (home()?.status().membership.members ?? []).filter(({ id }) => id !== self)
-      return Math.max(current(), Math.min(MAX_SUPPORTED_LEVEL, ...others.map(({ id }) => reported(id) ?? 0)))
+      const waiters = (home()?.status().membership.members ?? []).filter(({ id }) => id !== self)
+      return Math.max(current(), Math.min(MAX_SUPPORTED_LEVEL, ...waiters.map(({ id }) => reportedLevel(id) ?? 0)))
     },
     need(name, deadlineMs, done) {
       const level = LEVELS[name]
@@ -129,12 +129,12 @@ export function createLevels(context: LevelsContext): Levels {
       if (replica === undefined) return done(err(failure('stopping', 'this server is shutting down')))
       if (replica.status().membership.level >= level) return done(ok())
       // Fail locally if a member is too old: it may be the leader, which would not understand the proposal.
-      const old = behind(replica.status().membership, level)
-      if (old.length > 0) return done(err(needsUpgrade(level, old)))
-      const others = raising.get(level)
+      const outdated = outdatedMembers(replica.status().membership, level)
+      if (outdated.length > 0) return done(err(needsUpgrade(level, outdated)))
+      const waiters = raising.get(level)
       // Raft allows one configuration change at a time, so concurrent requests for the same feature level wait for the
       // first.
-      if (others !== undefined) return void others.push(() => levels.need(name, deadlineMs, done))
+      if (waiters !== undefined) return void waiters.push(() => levels.need(name, deadlineMs, done))
       const waiting: (() => void)[] = []
       raising.set(level, waiting)
       const request = {
@@ -147,32 +147,34 @@ export function createLevels(context: LevelsContext): Levels {
         // The leader did not understand the proposal to raise the feature level: a server of an older version has
         // become leader meanwhile.
         else if (result.error.code === 'protocol-error')
-          done(err(needsUpgrade(level, behind(replica.status().membership, level))))
+          done(err(needsUpgrade(level, outdatedMembers(replica.status().membership, level))))
         else done(result)
-        for (const ask of waiting) ask()
+        for (const retry of waiting) retry()
       })
     },
     isAnyOlder(name) {
       const membership = home()?.status().membership
-      return membership !== undefined && behind(membership, LEVELS[name]).length > 0
+      return membership !== undefined && outdatedMembers(membership, LEVELS[name]).length > 0
     },
-    lacking(name) {
+    missingFeatureError(name) {
       const membership = home()?.status().membership
-      const old = membership === undefined ? [] : behind(membership, LEVELS[name])
-      if (old.length > 0) return needsUpgrade(LEVELS[name], old)
+      const outdated = membership === undefined ? [] : outdatedMembers(membership, LEVELS[name])
+      if (outdated.length > 0) return needsUpgrade(LEVELS[name], outdated)
       const isNew = isFounder && current() === 0
       // The wait is bounded, because a member may never start. Clients have a fallback for `commands`.
       if (isNew && name !== 'commands' && nowMs() - newestPeerMs < requestTimeoutMs)
         return failure('too-many-requests', 'the new cluster has not reached its feature level yet')
-      const absent = isNew ? membership?.members.find(({ id }) => id !== self && reported(id) === undefined) : undefined
+      const absent = isNew
+        ? membership?.members.find(({ id }) => id !== self && reportedLevel(id) === undefined)
+        : undefined
       if (absent !== undefined) return notStarted(LEVELS[name], absent)
       const text = `the cluster does not use ${describeLevel(LEVELS[name])} before its upgrade is finished: run \`skein upgrade finish\``
       return failure('unimplemented', text)
     },
-    heard(member, protocol) {
+    onHandshake(member, protocol) {
       const level = levelOf(protocol)
-      if (!heard.has(member)) newestPeerMs = nowMs()
-      heard.set(member, level)
+      if (!handshakeLevels.has(member)) newestPeerMs = nowMs()
+      handshakeLevels.set(member, level)
       // Forget the peer's version on each handshake: it may have been downgraded to a release that does not report one.
       versions.delete(member)
       if (identity.current.peerLevels.get(member) === level || recordOf(member)?.kind === 'data') return
@@ -181,17 +183,17 @@ export function createLevels(context: LevelsContext): Levels {
       // a restart.
       identity.change({ peerLevels: new Map([...identity.current.peerLevels, [member, level]]) }, () => undefined)
     },
-    heardVersion: (member, version) => void versions.set(member, version),
+    onVersion: (member, version) => void versions.set(member, version),
     versionOf(member) {
       const level = lastReportedLevel(member)
       return versions.get(member) ?? (level === undefined ? undefined : versionAtLevel(level))
     },
     ofGroup: (group) => ({
       of: lastReportedLevel,
-      hasSaid: (member) => reported(member) !== undefined,
+      hasReported: (member) => reportedLevel(member) !== undefined,
       inForce(level) {
-        inForce.set(group, level)
-        const highest = Math.max(...inForce.values())
+        requiredByGroup.set(group, level)
+        const highest = Math.max(...requiredByGroup.values())
         links.requireProtocol(protocolOf(highest))
         // Persist the feature level, best effort: if the save fails (logged), an older version rejects the WAL instead
         // of the identity file.

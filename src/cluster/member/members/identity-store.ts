@@ -7,11 +7,11 @@ import { createSaver, type Saver } from '../storage/file-saver.ts'
 export interface IdentityStore extends Pick<Saver, 'whenIdle'> {
   readonly current: Identity
   /** Updates fields of the identity. `done` gets the result of persisting them. */
-  change(part: Partial<Identity>, done: (saved: Result<void>) => void): void
+  change(fields: Partial<Identity>, done: (saved: Result<void>) => void): void
 }
 
-export function createIdentityStore(world: World, directory: string, first: Identity): IdentityStore {
-  let current = first
+export function createIdentityStore(world: World, directory: string, initial: Identity): IdentityStore {
+  let current = initial
   const saver = createSaver((done) =>
     saveIdentity(world, directory, current, (saved) => {
       if (!saved.ok) world.diagnostics.log('error', 'identity-not-saved', { message: saved.error.message })
@@ -22,8 +22,8 @@ export function createIdentityStore(world: World, directory: string, first: Iden
     get current() {
       return current
     },
-    change(part, done) {
-      current = { ...current, ...part }
+    change(fields, done) {
+      current = { ...current, ...fields }
       saver.request(done)
     },
     whenIdle: saver.whenIdle,

@@ -113,8 +113,8 @@ export function memberIdOf(cluster: ClusterId, name: string): MemberId {
  * The cluster id in a space's response headers, tokens and sessions. It differs for each generation of the space and,
  * unless the space is older than the cluster's identity, between clusters with the same cluster id.
  */
-export function generationIdOf(cluster: ClusterId, space: GroupId, drawn: ClusterIdentity | undefined): ClusterId {
-  const salt = drawn !== undefined && space > drawn.lastSpace ? [drawn.id.toString(16)] : []
+export function generationIdOf(cluster: ClusterId, space: GroupId, identity: ClusterIdentity | undefined): ClusterId {
+  const salt = identity !== undefined && space > identity.lastSpace ? [identity.id.toString(16)] : []
   return clusterId(idOf(['skein space', cluster.toString(16), `${space}`, ...salt]))
 }
 
@@ -139,53 +139,53 @@ export function readIdentity(
 export function openIdentity(
   world: World,
   directory: string,
-  wanted: ExpectedIdentity,
-  begin: (done: (result: Result<BootstrapInfo>) => void) => void,
+  expected: ExpectedIdentity,
+  bootstrap: (done: (result: Result<BootstrapInfo>) => void) => void,
   done: (result: Result<Identity>) => void,
 ): void {
   const save = (identity: Identity): void =>
     saveIdentity(world, directory, identity, (saved) => done(saved.ok ? ok(identity) : saved))
   readIdentity(world, directory, (read) => {
     if (!read.ok) return done(read)
-    const found = read.value
-    if (found === undefined) {
-      begin((begun) => {
-        if (!begun.ok) return done(begun)
-        const { members, ...rest } = begun.value
-        const { name, address } = wanted
+    const stored = read.value
+    if (stored === undefined) {
+      bootstrap((info) => {
+        if (!info.ok) return done(info)
+        const { members, ...rest } = info.value
+        const { name, address } = expected
         const instance = world.random.bytes(16)
-        const fresh = { name, address, instance, incarnation: 1n, peers: new Map(), peerLevels: new Map() }
-        const states = { founded: false, hasMoved: false, removed: false, lostDisk: false, level: 0 }
-        save({ ...rest, ...fresh, ...states, bootstrap: members })
+        const initial = { name, address, instance, incarnation: 1n, peers: new Map(), peerLevels: new Map() }
+        const flags = { founded: false, hasMoved: false, removed: false, lostDisk: false, level: 0 }
+        save({ ...rest, ...initial, ...flags, bootstrap: members })
       })
       return
     }
-    const refused = refusalOf(found, wanted, directory)
+    const refused = checkIdentity(stored, expected, directory)
     if (refused !== undefined) return done(err(refused))
-    const { address } = wanted
-    const hasMoved = found.hasMoved || (found.address !== '' && found.address !== address)
-    save({ ...found, incarnation: found.incarnation + 1n, address, hasMoved })
+    const { address } = expected
+    const hasMoved = stored.hasMoved || (stored.address !== '' && stored.address !== address)
+    save({ ...stored, incarnation: stored.incarnation + 1n, address, hasMoved })
   })
 }
 
-function refusalOf(
-  found: Identity,
-  wanted: ExpectedIdentity,
+function checkIdentity(
+  stored: Identity,
+  expected: ExpectedIdentity,
   directory: string,
 ): ReturnType<typeof failure> | undefined {
-  const of = `of cluster ${found.cluster.toString(16)}`
-  if (found.name !== wanted.name)
+  const ofCluster = `of cluster ${stored.cluster.toString(16)}`
+  if (stored.name !== expected.name)
     return failure(
       'data-mismatch',
-      `${directory} holds server ${found.name} ${of}, but this server is configured as ${wanted.name}`,
+      `${directory} holds server ${stored.name} ${ofCluster}, but this server is configured as ${expected.name}`,
     )
-  if (wanted.token !== undefined && found.token !== undefined && wanted.token !== found.token)
+  if (expected.token !== undefined && stored.token !== undefined && expected.token !== stored.token)
     return failure(
       'data-mismatch',
-      `${directory} holds a server ${of}, which was created with a different cluster token`,
+      `${directory} holds a server ${ofCluster}, which was created with a different cluster token`,
     )
-  if (found.removed) return removedFailure(found, directory)
-  return found.lostDisk ? lostDiskFailure(found, directory) : undefined
+  if (stored.removed) return removedFailure(stored, directory)
+  return stored.lostDisk ? lostDiskFailure(stored, directory) : undefined
 }
 
 /** The error of a removed member, also returned on every later start. */
@@ -372,8 +372,8 @@ function parsePeers(peers: object, levels: unknown, path: string): Result<Pick<I
 function parseBootstrap(value: unknown): readonly InitialMember[] | undefined {
   if (!Array.isArray(value)) return undefined
   const members: InitialMember[] = []
-  for (const one of value as unknown[]) {
-    const { id, name, address } = Object(one) as Partial<Record<string, unknown>>
+  for (const entry of value as unknown[]) {
+    const { id, name, address } = Object(entry) as Partial<Record<string, unknown>>
     const parsed = parseId(id)
     if (parsed === undefined || typeof name !== 'string' || typeof address !== 'string') return undefined
     members.push({ id: memberId(parsed), name, address })

@@ -35,7 +35,7 @@ export function raiseInitialLevel(member: MemberState): void {
       if (result.ok) raising.end()
     })
   }
-  const pauses = { firstMs: RETRY_MS, longestMs: RETRY_MS }
-  const raising = tasks.begin({ name: 'raise-level', everyMs: UNTIL_WOKEN, backoff: pauses, step })
+  const backoff = { firstMs: RETRY_MS, longestMs: RETRY_MS }
+  const raising = tasks.begin({ name: 'raise-level', everyMs: UNTIL_WOKEN, backoff, step })
   world.endOfTurn(raising.wake)
 }

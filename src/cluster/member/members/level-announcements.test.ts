@@ -26,7 +26,7 @@ async function isolate(it: ClusterTest, server: SimServer, peers: readonly SimSe
       { ...options, highestProtocol: highest ?? options.highestProtocol },
       {
         ...handlers,
-        onStranger: (id) => isKept(id) && handlers.onStranger(id),
+        onUnknownPeer: (id) => isKept(id) && handlers.onUnknownPeer(id),
         onRefused: () => undefined,
         onFrame(from, lane, bytes) {
           const frame = decodePeerFrame(bytes)

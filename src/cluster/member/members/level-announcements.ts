@@ -20,7 +20,7 @@ const RESEND_MS = 10
 export interface LevelAnnouncements {
   /** Call with each applied membership. */
   onMembers(membership: Membership): void
-  heard(level: number): void
+  onAnnouncement(level: number): void
   onUp(peer: MemberId, lane: Lane): void
 }
 
@@ -33,11 +33,11 @@ type LevelAnnouncementsContext = {
 
 export function createLevelAnnouncements(context: LevelAnnouncementsContext): LevelAnnouncements {
   const { links, identity, levels, tasks } = context
-  const known = (): number => identity.current.appliedLevel ?? 0
-  if (known() > 0) levels.ofGroup(NO_GROUP).inForce(known())
+  const appliedLevel = (): number => identity.current.appliedLevel ?? 0
+  if (appliedLevel() > 0) levels.ofGroup(NO_GROUP).inForce(appliedLevel())
 
   const announce = (peer: MemberId, lane: Lane): boolean =>
-    links.send(peer, lane, encodePeerFrame({ type: 'level', level: known() })) !== 'full'
+    links.send(peer, lane, encodePeerFrame({ type: 'level', level: appliedLevel() })) !== 'full'
   const announceToAll = (): boolean => links.stats().filter(({ peer, lane }) => !announce(peer, lane)).length === 0
   const resendUntilSent = (): void => {
     const resending = tasks.begin({
@@ -48,9 +48,9 @@ export function createLevelAnnouncements(context: LevelAnnouncementsContext): Le
     resending.wake()
   }
 
-  const heard = (level: number): void => {
+  const adoptLevel = (level: number): void => {
     // A peer closes its links to servers that do not support a level before it announces it.
-    if (level <= known() || level > MAX_SUPPORTED_LEVEL) return
+    if (level <= appliedLevel() || level > MAX_SUPPORTED_LEVEL) return
     identity.change({ appliedLevel: level }, () => undefined)
     levels.ofGroup(NO_GROUP).inForce(level)
     if (!announceToAll()) resendUntilSent()
@@ -61,11 +61,11 @@ export function createLevelAnnouncements(context: LevelAnnouncementsContext): Le
       // Without data servers, every member has the home group's log.
       const hasDataServers = (): boolean =>
         identity.current.isData === true || members.some(({ kind }) => kind !== undefined)
-      if (level > known() && hasDataServers()) heard(level)
+      if (level > appliedLevel() && hasDataServers()) adoptLevel(level)
     },
-    heard,
+    onAnnouncement: adoptLevel,
     onUp(peer, lane) {
-      if (known() > 0) announce(peer, lane)
+      if (appliedLevel() > 0) announce(peer, lane)
     },
   }
 }

@@ -13,52 +13,53 @@ import type { MemberChangeRequest, Requests } from '../requests.ts'
 import { createSessionCheck } from '../requests/session-check.ts'
 import type { ServedSpace } from '../served-space.ts'
 
-const UNCERTAIN: ReadonlySet<FailureCode> = new Set(['timed-out', 'outcome-unknown', 'member-not-found'])
+const UNKNOWN_OUTCOME_CODES: ReadonlySet<FailureCode> = new Set(['timed-out', 'outcome-unknown', 'member-not-found'])
 
 export type MemberRequests = Pick<Requests, 'members' | 'changeMembers'>
 
 export function createMemberRequests(member: MemberState, home: Metadata): MemberRequests {
   const { world, settings, directory } = member
-  const limit = (deadlineMs: number): number =>
+  const capDeadline = (deadlineMs: number): number =>
     Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
   const checkSession = createSessionCheck(() => home.status().appliedIndex, home, member.identity.current.cluster)
   return {
     members(isLinearizable, deadlineMs, done) {
-      const answer = (): void => done(ok({ members: directory.list(), revision: home.status().revision }))
-      if (!isLinearizable) return answer()
-      home.linearizable(deadlineMs, (confirmed) => (confirmed.ok ? answer() : done(confirmed)))
+      const respond = (): void => done(ok({ members: directory.list(), revision: home.status().revision }))
+      if (!isLinearizable) return respond()
+      home.linearizable(deadlineMs, (confirmed) => (confirmed.ok ? respond() : done(confirmed)))
     },
-    changeMembers(ask, session, deadlineMs, done) {
-      const change = (told: typeof done): void => {
-        const asked = inSlot(member, home, changeOf(member, ask))
-        if (!asked.ok) return told(asked)
-        const bytes = encodeMemberChange(asked.value)
-        return checkSession(session, limit(deadlineMs), (stale) => {
-          if (stale !== undefined) told(err(stale))
-          else home.propose({ kind: 'member', bytes, session, deadlineMs: limit(deadlineMs) }, told)
+    changeMembers(request, session, deadlineMs, done) {
+      const change = (onResult: typeof done): void => {
+        const resolved = applySlotPolicy(member, home, changeOf(member, request))
+        if (!resolved.ok) return onResult(resolved)
+        const bytes = encodeMemberChange(resolved.value)
+        return checkSession(session, capDeadline(deadlineMs), (stale) => {
+          if (stale !== undefined) onResult(err(stale))
+          else home.propose({ kind: 'member', bytes, session, deadlineMs: capDeadline(deadlineMs) }, onResult)
         })
       }
-      if (ask.type === 'voters') {
-        const lacking = member.levels.current < LEVELS.dataServers ? member.levels.lacking('dataServers') : undefined
-        const rejection = checkVoters(ask.count) ?? lacking
+      if (request.type === 'voters') {
+        const missingFeature =
+          member.levels.current < LEVELS.dataServers ? member.levels.missingFeatureError('dataServers') : undefined
+        const rejection = checkVoters(request.count) ?? missingFeature
         if (rejection !== undefined) return done(err(rejection))
       }
       // Reject the promotion of a replaced member at once: the leader would do so only at the deadline, as most
       // membership rejections are transient.
       if (
-        ask.type === 'promote' &&
-        home.status().membership.members.some(({ id, leaves }) => id === ask.id && leaves)
+        request.type === 'promote' &&
+        home.status().membership.members.some(({ id, leaves }) => id === request.id && leaves)
       ) {
-        const text = `cannot promote ${directory.nameOf(ask.id)}: it has been replaced, and leaves once its replicas have moved`
+        const text = `cannot promote ${directory.nameOf(request.id)}: it has been replaced, and leaves once its replicas have moved`
         return done(err(failure('config-change-refused', text)))
       }
       // Servers that join a new cluster at once must not all become voters because they beat its first leader's raise.
-      if (ask.type === 'add' && ask.isJoin && isNewCluster(member))
+      if (request.type === 'add' && request.isJoin && isNewCluster(member))
         return member.levels.need(NEWEST_FEATURE, deadlineMs, () => change(done))
-      if (ask.type !== 'remove') return change(done)
-      const wasMember = home.status().membership.members.some(({ id }) => id === ask.id)
-      return drainMember(member, home, ask.id, deadlineMs, (cleared) => {
-        if (!cleared.ok) return done(cleared)
+      if (request.type !== 'remove') return change(done)
+      const wasMember = home.status().membership.members.some(({ id }) => id === request.id)
+      return drainMember(member, home, request.id, deadlineMs, (drained) => {
+        if (!drained.ok) return done(drained)
         return change((result) => {
           // A replaced member removes itself, possibly concurrently with this request. If it is already removed, report
           // success.
@@ -66,7 +67,7 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
             wasMember &&
             !result.ok &&
             result.error.code === 'member-not-found' &&
-            home.status().membership.removed.has(ask.id)
+            home.status().membership.removed.has(request.id)
           ) {
             const body = MEMBER_LIST_RESPONSE.encode({
               members: directory.list().filter(({ isData }) => isData !== true),
@@ -74,7 +75,7 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
             return done(ok({ body, revision: home.status().revision }))
           }
           // The removal definitely failed, so cancel the drain.
-          if (!result.ok && !UNCERTAIN.has(result.error.code)) cleared.value.undo()
+          if (!result.ok && !UNKNOWN_OUTCOME_CODES.has(result.error.code)) drained.value.undo()
           return done(result)
         })
       })
@@ -85,18 +86,18 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
 /** Creates the request that transfers the leadership of a space's group. */
 export function createMoveLeader(
   member: MemberState,
-  { replica, copyAt }: Pick<ServedSpace, 'replica' | 'copyAt'>,
+  { replica, replicaAt }: Pick<ServedSpace, 'replica' | 'replicaAt'>,
 ): Requests['moveLeader'] {
   const { world, settings } = member
-  const limit = (deadlineMs: number): number =>
+  const capDeadline = (deadlineMs: number): number =>
     Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
   return (to, deadlineMs, done) => {
     const { role, config } = replica.status()
-    const next = copyAt(to)
+    const target = replicaAt(to)
     if (role !== 'leader')
       done(err(failure('not-leader', `cannot transfer leadership: ${settings.name} is not the leader`)))
-    else if (next !== undefined && config.voters.includes(next))
-      replica.transferLeadership(next, limit(deadlineMs), (moved) => {
+    else if (target !== undefined && config.voters.includes(target))
+      replica.transferLeadership(target, capDeadline(deadlineMs), (moved) => {
         if (moved.ok) replacePreferredLeader(member, replica.group, to)
         done(moved)
       })
@@ -128,7 +129,7 @@ function replacePreferredLeader({ world, settings, metadata }: MemberState, numb
  * Under a scaling policy, a server that starts empty replaces an absent member of its name that has no vote. That
  * includes one whose machine failed before its first start was complete.
  */
-function inSlot(member: MemberState, home: Metadata, change: MemberChange): Result<MemberChange> {
+function applySlotPolicy(member: MemberState, home: Metadata, change: MemberChange): Result<MemberChange> {
   if (change.type !== 'join' || home.scaling().slots === undefined) return ok(change)
   const holder = home.status().membership.members.find(({ name, leaves }) => name === change.name && !leaves)
   if (holder?.kind === undefined) return ok(change)
@@ -142,13 +143,14 @@ function inSlot(member: MemberState, home: Metadata, change: MemberChange): Resu
 }
 
 /** Builds the membership change for a request. A new member gets a random id. */
-function changeOf({ world, settings, levels }: MemberState, ask: MemberChangeRequest): MemberChange {
-  if (ask.type !== 'add') return ask
+function changeOf({ world, settings, levels }: MemberState, request: MemberChangeRequest): MemberChange {
+  if (request.type !== 'add') return request
   const random = world.random.bytes(8)
-  const drawn = new DataView(random.buffer, random.byteOffset).getBigUint64(0)
-  const id = memberId(drawn === 0n ? 1n : drawn)
-  const mayBeData = ask.isJoin && !ask.isLearner && ask.replaces === undefined && levels.current >= LEVELS.dataServers
+  const randomId = new DataView(random.buffer, random.byteOffset).getBigUint64(0)
+  const id = memberId(randomId === 0n ? 1n : randomId)
+  const mayBeData =
+    request.isJoin && !request.isLearner && request.replaces === undefined && levels.current >= LEVELS.dataServers
   return mayBeData
-    ? { type: 'join', id, name: ask.name, peerUrls: ask.peerUrls, voters: settings.voters }
-    : { ...ask, id }
+    ? { type: 'join', id, name: request.name, peerUrls: request.peerUrls, voters: settings.voters }
+    : { ...request, id }
 }

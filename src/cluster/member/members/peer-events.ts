@@ -2,7 +2,7 @@
 import { LEVELS, protocolOf, VERSION, type Failure, type MemberId } from '../../../platform/base/index.ts'
 import type { LinksHandlers } from '../../../replication/transport/index.ts'
 import type { MemberState } from '../member.ts'
-import { leave } from './removal.ts'
+import { stopPermanently } from './removal.ts'
 
 /**
  * A first connection is an event only for a server with at most this many peers. Such events grow with the square of
@@ -13,16 +13,27 @@ const MAX_PEERS_WITH_FIRST_EVENTS = 8
 export function linksHandlers(member: () => MemberState): LinksHandlers {
   return {
     onFrame(from, _lane, bytes) {
-      const { transport, stopper, groups, levels, listener, clocks, eventExchange, feedSource, dataServer } = member()
+      const {
+        transport,
+        gracefulShutdown: stopper,
+        groups,
+        levels,
+        listener,
+        clocks,
+        eventExchange,
+        feedSource,
+        dataServer,
+      } = member()
       const frame = transport.decode(from, bytes)
       if (frame?.type === 'metadataRequest') member().directory.noteFed(from)
-      if (frame?.type === 'stopping') stopper.peerStops(from)
+      if (frame?.type === 'stopping') stopper.onPeerStopping(from)
       else if (frame?.type === 'spaces' || frame?.type === 'causal') listener().onFrame(from, frame)
       else if (frame?.type === 'reports' || frame?.type === 'report') listener().onFrame(from, frame)
-      else if (frame?.type === 'level') member().levelAnnouncements.heard(frame.level)
-      else if (frame?.type === 'version') levels.heardVersion(from, frame.version)
-      else if (frame?.type === 'clock') clocks.heard(from, frame.wallMs)
-      else if (frame?.type === 'clocks') for (const { server, wallMs } of frame.clocks) clocks.heard(server, wallMs)
+      else if (frame?.type === 'level') member().levelAnnouncements.onAnnouncement(frame.level)
+      else if (frame?.type === 'version') levels.onVersion(from, frame.version)
+      else if (frame?.type === 'clock') clocks.onPeerClock(from, frame.wallMs)
+      else if (frame?.type === 'clocks')
+        for (const { server, wallMs } of frame.clocks) clocks.onPeerClock(server, wallMs)
       else if (frame?.type === 'pastKnown' || frame?.type === 'pastEvents') eventExchange.onFrame(from, frame)
       else if (frame?.type === 'metadataRequest') feedSource.onRequest(from, frame)
       else if (frame?.type === 'metadataRecords' || frame?.type === 'metadataReply') dataServer?.onFrame(from, frame)
@@ -33,10 +44,10 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
         world,
         directory,
         transport,
-        stopper,
+        gracefulShutdown: stopper,
         groups,
         levels,
-        refused,
+        rejectedPeers: refused,
         listener,
         clocks,
         eventHistory,
@@ -44,8 +55,8 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       } = member()
       member().levelAnnouncements.onUp(peer, lane)
       refused.delete(peer)
-      stopper.peerIsBack(peer)
-      levels.heard(peer, protocol)
+      stopper.onPeerUp(peer)
+      levels.onHandshake(peer, protocol)
       world.diagnostics.log('info', 'peer-up', { peer: directory.nameOf(peer), lane, protocol })
       groups.onPeerUp(peer, lane)
       if (lane === 'control' && protocol >= protocolOf(LEVELS.versions))
@@ -56,9 +67,10 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       member().dataServer?.wake()
       eventExchange.onUp(peer, protocol)
       const isSmall = !directory.isSparse() && directory.peers.length <= MAX_PEERS_WITH_FIRST_EVENTS
-      if (member().away.delete(peer) || isSmall) eventHistory.record({ type: 'back', server: directory.nameOf(peer) })
+      if (member().disconnectedPeers.delete(peer) || isSmall)
+        eventHistory.record({ type: 'back', server: directory.nameOf(peer) })
     },
-    onDown(peer, lane, reason, heardMs) {
+    onDown(peer, lane, reason, lastReceivedMs) {
       const { world, directory, groups, listener, eventHistory, eventExchange } = member()
       world.diagnostics.log('info', 'peer-down', { peer: directory.nameOf(peer), lane, reason: reason?.message })
       groups.onPeerDown(peer, lane)
@@ -68,8 +80,8 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       eventExchange.onDown(peer)
       // The sparse links of data servers come and go. The leader records their absence when it marks them.
       if (directory.isSparse() && [peer, member().self].some((id) => directory.roleOf(id) === 'data')) return
-      member().away.add(peer)
-      eventHistory.record({ type: 'away', server: directory.nameOf(peer), sinceMs: heardMs })
+      member().disconnectedPeers.add(peer)
+      eventHistory.record({ type: 'away', server: directory.nameOf(peer), sinceMs: lastReceivedMs })
     },
     onDrain(peer, lane) {
       if (lane !== 'bulk') return
@@ -85,14 +97,14 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       const done = (isSaved: boolean): void => onPinned(isSaved && identity.current.peers.has(peer))
       identity.change({ peers }, (saved) => done(saved.ok))
     },
-    onStranger: (id) => member().directory.admitGuest(id),
-    onRemoved: () => leave(member(), 'removed'),
-    onChanged(by) {
+    onUnknownPeer: (id) => member().directory.admitGuest(id),
+    onRemoved: () => stopPermanently(member(), 'removed'),
+    onInstanceChanged(peer) {
       // A peer reports that this server's instance id has changed (lost disk). If it was bootstrapped alone, stop it,
       // or it would lead an empty cluster. One bootstrapped with others has no quorum alone, so the operator decides.
       const { identity, directory } = member()
       const { joined, bootstrap } = identity.current
-      if (!joined && bootstrap.length === 1 && !directory.knows(by)) leave(member(), 'lostDisk')
+      if (!joined && bootstrap.length === 1 && !directory.knows(peer)) stopPermanently(member(), 'lostDisk')
     },
     onRefused: (peer, reason) => onRefused(member(), peer, reason),
   }
@@ -103,8 +115,8 @@ function onRefused(member: MemberState, peer: MemberId | undefined, reason: Fail
   const { code, message } = reason
   const name = peer === undefined ? undefined : directory.nameOf(peer)
   if (isOutdated(member, peer, reason)) return world.diagnostics.log('info', 'peer-elsewhere', { peer: name, message })
-  member.refusals++
-  if (peer !== undefined) member.refused.set(peer, reason)
+  member.rejectedHandshakes++
+  if (peer !== undefined) member.rejectedPeers.set(peer, reason)
   world.diagnostics.log('error', 'peer-refused', { peer: name, code, message })
   // Emit no `peer-refused` event if the peer just has not learned of this member yet, or if this server is already
   // reporting its own removal.

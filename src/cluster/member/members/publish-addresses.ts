@@ -28,13 +28,13 @@ export type MemberAttributes = {
 export type PublishingContext = {
   readonly world: Pick<World, 'clock' | 'diagnostics'>
   readonly tasks: Tasks
-  readonly card: MemberAttributes
+  readonly attributes: MemberAttributes
   /** Returns this server's entry in the membership. */
   readonly own: () => MemberView | undefined
   readonly home: () => Pick<Metadata, 'propose' | 'status'> | undefined
   readonly requestTimeoutMs: number
   /** Called once the membership has this server's new address. */
-  readonly onAddressKnown: () => void
+  readonly onAddressPublished: () => void
 }
 
 /**
@@ -42,34 +42,34 @@ export type PublishingContext = {
  * leader changes.
  */
 export function publishAttributes(context: PublishingContext): Task {
-  const { world, tasks, card, own, home, requestTimeoutMs, onAddressKnown } = context
-  let hasMoved = card.hasMoved
+  const { world, tasks, attributes, own, home, requestTimeoutMs, onAddressPublished } = context
+  let hasMoved = attributes.hasMoved
 
-  const wanted = (): Uint8Array | undefined => {
+  const pendingChange = (): Uint8Array | undefined => {
     const entry = own()
     if (entry === undefined || entry.role === 'leaving') return undefined
-    const { id, name, peerUrl, clientUrls, instance, incarnation, site } = card
+    const { id, name, peerUrl, clientUrls, instance, incarnation, site } = attributes
     const members = home()?.status().membership.members ?? []
     const needsDetails = entry.incarnation !== undefined || members.some(({ kind }) => kind !== undefined)
     const hasDetails = entry.zone === site.zone && entry.machine === site.machine && entry.level === MAX_SUPPORTED_LEVEL
     // A server whose address changed always publishes it: after a restart, its local membership may lack the last
     // published address.
-    const tellsPeers = entry.peerUrls.length === 0 || hasMoved
+    const publishesPeerUrls = entry.peerUrls.length === 0 || hasMoved
     const isSame =
       entry.name === name &&
       entry.clientUrls.join() === clientUrls.join() &&
       entry.instance !== undefined &&
       equalBytes(entry.instance, instance)
-    if (isSame && !tellsPeers && (hasDetails || !needsDetails)) return undefined
-    const known = entry.peerUrls.includes(peerUrl) ? entry.peerUrls : [peerUrl]
-    const peerUrls = tellsPeers ? known : []
+    if (isSame && !publishesPeerUrls && (hasDetails || !needsDetails)) return undefined
+    const currentUrls = entry.peerUrls.includes(peerUrl) ? entry.peerUrls : [peerUrl]
+    const peerUrls = publishesPeerUrls ? currentUrls : []
     const published = { id, name, peerUrls, clientUrls, instance }
     if (!needsDetails) return encodeMemberChange({ type: 'publish', ...published })
     return encodeMemberChange({ type: 'advertise', ...published, incarnation, ...site, level: MAX_SUPPORTED_LEVEL })
   }
 
   const step = (ended: StepDone): void => {
-    const change = wanted()
+    const change = pendingChange()
     if (change === undefined) return ended(ok(), UNTIL_WOKEN)
     const deadlineMs = world.clock.monotonicMs() + requestTimeoutMs
     return home()?.propose({ kind: 'member', bytes: change, session: undefined, deadlineMs }, (result) => {
@@ -78,7 +78,7 @@ export function publishAttributes(context: PublishingContext): Task {
         world.diagnostics.log('warn', 'not-published', { code, message })
       } else if (hasMoved) {
         hasMoved = false
-        onAddressKnown()
+        onAddressPublished()
       }
       ended(result, RETRY_MS)
     })

@@ -64,7 +64,7 @@ test('a server that has lost its leader catches up with the next one before it i
   const it = rig()
   it.confirm()
   it.leader = undefined
-  it.readiness.look()
+  it.readiness.recheck()
   assert.equal(it.readiness.problem(), 'no leader')
   it.leader = memberId(2n)
   assert.equal(it.readiness.problem(), 'catching up')

@@ -15,7 +15,7 @@ import type { Settings } from '../options.ts'
  * How long a readiness check stays valid, in election timeouts (which scale with network latency). If a check takes
  * longer, the server counts as lagging.
  */
-const RECENT = 2
+const VALID_TIMEOUTS = 2
 
 const JOINING = 'joining: it has no vote yet'
 
@@ -24,9 +24,9 @@ export type ReadyCondition = 'vote' | 'data'
 
 export interface Readiness {
   /** The reason the server is not ready, or undefined. `part` restricts the check to one condition. */
-  problem(part?: ReadyCondition): string | undefined
+  problem(condition?: ReadyCondition): string | undefined
   /** Rechecks readiness. Call it after a leader change. */
-  look(): void
+  recheck(): void
 }
 
 /** Creates the readiness check. `isJoining` tells whether this server is a learner awaiting promotion. */
@@ -36,38 +36,38 @@ export function createReadiness(
   isJoining: () => boolean,
   replica: Pick<Metadata, 'status' | 'linearizable' | 'refusalOfClients' | 'clusterRestore'>,
 ): Readiness {
-  const recentMs = RECENT * electionTimeoutMs
+  const validMs = VALID_TIMEOUTS * electionTimeoutMs
   /** Start time of the readiness check (a linearizable read) that is in flight, if any. */
-  let askedMs: number | undefined
+  let checkStartMs: number | undefined
   /** Start time of the last successful readiness check. Undefined until the server has caught up. */
   let caughtUpMs: number | undefined
-  const look = (): void => {
+  const recheck = (): void => {
     const nowMs = world.clock.monotonicMs()
     // Without a leader, the server cannot tell how far behind it is.
     if (replica.status().leader === undefined) caughtUpMs = undefined
-    else if (askedMs === undefined && (caughtUpMs === undefined || nowMs - caughtUpMs > recentMs)) ask(nowMs)
+    else if (checkStartMs === undefined && (caughtUpMs === undefined || nowMs - caughtUpMs > validMs)) startCheck(nowMs)
   }
-  const ask = (nowMs: number): void => {
-    askedMs = nowMs
+  const startCheck = (nowMs: number): void => {
+    checkStartMs = nowMs
     // A linearizable read completes once the commit index at its start is applied locally.
     replica.linearizable(nowMs + requestTimeoutMs, ({ ok }) => {
-      askedMs = undefined
+      checkStartMs = undefined
       caughtUpMs = ok ? nowMs : undefined
     })
   }
-  const isLate = (): boolean => askedMs !== undefined && world.clock.monotonicMs() - askedMs > recentMs
-  look()
+  const isCheckOverdue = (): boolean => checkStartMs !== undefined && world.clock.monotonicMs() - checkStartMs > validMs
+  recheck()
   return {
-    look,
-    problem(part) {
-      if (part === 'vote') return isJoining() ? JOINING : undefined
+    recheck,
+    problem(condition) {
+      if (condition === 'vote') return isJoining() ? JOINING : undefined
       if (replica.status().leader === undefined) return 'no leader'
-      if (part === undefined && isJoining()) return JOINING
+      if (condition === undefined && isJoining()) return JOINING
       const refusal = replica.refusalOfClients()
       // Stay ready during a restore of the cluster: a load balancer would otherwise cut off the command that runs it.
       if (refusal !== undefined && replica.clusterRestore() === undefined) return refusal.message
-      look()
-      return caughtUpMs === undefined || isLate() ? 'catching up' : undefined
+      recheck()
+      return caughtUpMs === undefined || isCheckOverdue() ? 'catching up' : undefined
     },
   }
 }

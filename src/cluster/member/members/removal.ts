@@ -6,7 +6,7 @@ import type { MemberState } from '../member.ts'
 const SAVE_RETRY_MS = 1_000
 
 /** Permanently stops a server that was removed, or that lost its disk and bootstrapped again. */
-export function leave(member: MemberState, why: 'removed' | 'lostDisk'): void {
+export function stopPermanently(member: MemberState, why: 'removed' | 'lostDisk'): void {
   if (member.isLeaving) return
   member.isLeaving = true
   const { world, options, identity } = member

@@ -26,7 +26,12 @@ export interface SparseLinks {
   /** Notes that this server feeds the data server, whose link it must therefore not close. */
   readonly noteFed: (id: MemberId) => void
   /** Takes a new membership. `peers` are the servers that were linked under the previous one. */
-  changed(count: number, homes: readonly MemberId[], own: MemberView | undefined, peers: readonly MemberId[]): void
+  changed(
+    memberCount: number,
+    homes: readonly MemberId[],
+    own: MemberView | undefined,
+    peers: readonly MemberId[],
+  ): void
   /** The servers to dial, and the visitors. */
   linked(): readonly MemberId[]
   admit(visitor: MemberId): void
@@ -45,30 +50,30 @@ export function createSparseLinks(context: SparseLinksContext): SparseLinks {
   const nowMs = (): number => world.clock.monotonicMs()
   let isSparse = false
   /** On a home server, all home servers. */
-  let fellows: readonly MemberId[] = []
+  let homeServers: readonly MemberId[] = []
   /** When each server was last needed or fed, and each visitor last connected. */
   const needed = new Map<MemberId, number>()
   const fed = new Map<MemberId, number>()
   const visitors = new Map<MemberId, number>()
 
-  const expire = (all: Map<MemberId, number>, lingerMs: number): boolean => {
-    const [before, oldestMs] = [all.size, nowMs() - lingerMs]
-    for (const [id, atMs] of all) if (atMs < oldestMs) all.delete(id)
-    return all.size < before
+  const expire = (timestamps: Map<MemberId, number>, lingerMs: number): boolean => {
+    const [before, oldestMs] = [timestamps.size, nowMs() - lingerMs]
+    for (const [id, atMs] of timestamps) if (atMs < oldestMs) timestamps.delete(id)
+    return timestamps.size < before
   }
 
   return {
     isSparse: () => isSparse,
-    isOptional: (id) => isSparse && !needed.has(id) && !fellows.includes(id),
+    isOptional: (id) => isSparse && !needed.has(id) && !homeServers.includes(id),
     noteFed: (id) => void fed.set(id, nowMs()),
-    changed(count, homes, own, peers) {
+    changed(memberCount, homes, own, peers) {
       const wasSparse = isSparse
-      isSparse = count > fullMeshServers && homes.length < count
-      fellows = own?.role === 'data' ? [] : homes
+      isSparse = memberCount > fullMeshServers && homes.length < memberCount
+      homeServers = own?.role === 'data' ? [] : homes
       // Which of the open links are needed is not known yet.
       if (isSparse && !wasSparse) for (const id of peers) if (links.isUp(id, 'control')) needed.set(id, nowMs())
     },
-    linked: () => [...new Set([...fellows, ...needed.keys(), ...fed.keys(), ...visitors.keys()])],
+    linked: () => [...new Set([...homeServers, ...needed.keys(), ...fed.keys(), ...visitors.keys()])],
     admit: (visitor) => void visitors.set(visitor, nowMs()),
     setNeeded(ids) {
       const before = needed.size

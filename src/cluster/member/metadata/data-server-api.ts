@@ -37,10 +37,10 @@ export function createDefaultApi(
 /** An object that reads each property from, and sends each call to, the current target. */
 function delegate<T extends object>(current: () => T): T {
   const delegated = {}
-  for (const [key, first] of Object.entries(current())) {
+  for (const [key, initialValue] of Object.entries(current())) {
     const get = (): unknown => current()[key as keyof T]
     const call = (...args: unknown[]): unknown => (get() as (...args: unknown[]) => unknown)(...args)
-    Object.defineProperty(delegated, key, typeof first === 'function' ? { value: call } : { get })
+    Object.defineProperty(delegated, key, typeof initialValue === 'function' ? { value: call } : { get })
   }
   return delegated as T
 }
@@ -66,7 +66,7 @@ function createDataServerApi(member: MemberState, metadata: Metadata): SpaceApi 
     onLeaderless: (lost) => leaderless.on(lost),
     ...createMemberRequests(member, metadata),
     ...createServerMaintenance(member),
-    problem: (part) => readiness.problem(part),
+    problem: (condition) => readiness.problem(condition),
     status,
     tasks: member.tasks.status,
     term: () => metadata.status().term,
@@ -79,11 +79,11 @@ function createDataServerApi(member: MemberState, metadata: Metadata): SpaceApi 
     following: () => followingOf(metadata.following(), () => member.clocks.agreed.clock.wallMs()),
     ...WITHOUT_KEYS,
   }
-  return { requests, onLeader: () => readiness.look(), close: () => undefined }
+  return { requests, onLeader: () => readiness.recheck(), close: () => undefined }
 }
 
 const refuse = (...args: unknown[]): void => (args.at(-1) as Done<never>)(NO_REPLICA)
-const notRouted = (): never => {
+const failNotForwarded = (): never => {
   throw new InvariantViolation('default-is-forwarded', 'a stream of the space default reached a data server')
 }
 
@@ -96,8 +96,8 @@ const WITHOUT_KEYS = {
   leases: { keepAlive: refuse, timeToLive: refuse, list: refuse },
   minLeaseTtl: 0,
   timeOfChanges: () => NO_REPLICA,
-  forecastQuota: notRouted,
-  watch: notRouted,
-  awaitJob: notRouted,
-  whenOldVersionsRemoved: notRouted,
+  forecastQuota: failNotForwarded,
+  watch: failNotForwarded,
+  awaitJob: failNotForwarded,
+  whenOldVersionsRemoved: failNotForwarded,
 } satisfies Partial<Requests>

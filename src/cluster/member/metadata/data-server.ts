@@ -21,7 +21,7 @@ import type { DataServer, Metadata, MetadataStatus } from './metadata.ts'
 /** How long a server without metadata waits for a home server before it warns. */
 const FIRST_METADATA_MS = 30_000
 
-type State = {
+type DataServerState = {
   readonly member: MemberState
   readonly events: HomeEvents
   readonly store: MetadataStore
@@ -45,7 +45,15 @@ export function createDataServer(member: MemberState): DataServer {
     if (isOpen) enlisting.wake()
   })
   const feed = createFeed({ ...member, store, onLeader: () => events.onChange({ role: 'follower', ...feed.status }) })
-  const state: State = { member, events, store, feed, replica: undefined, home: undefined, onHome: () => undefined }
+  const state: DataServerState = {
+    member,
+    events,
+    store,
+    feed,
+    replica: undefined,
+    home: undefined,
+    onHome: () => undefined,
+  }
   const metadata = metadataOf(state)
   const backoff = { firstMs: settings.electionTimeoutMs, longestMs: settings.electionTimeoutMs }
   const step = (ended: StepDone): void => becomeHomeServer(state, ended)
@@ -65,8 +73,8 @@ export function createDataServer(member: MemberState): DataServer {
         isLoaded = true
         directory.setPeers()
         feed.wake()
-        return awaitMetadata(state, world.clock.monotonicMs() + FIRST_METADATA_MS, (fed) => {
-          if (!fed.ok) return done(fed)
+        return awaitMetadata(state, world.clock.monotonicMs() + FIRST_METADATA_MS, (received) => {
+          if (!received.ok) return done(received)
           isOpen = true
           enlisting.wake()
           return done(ok(metadata))
@@ -86,27 +94,27 @@ export function createDataServer(member: MemberState): DataServer {
 }
 
 /** The server is a member by now, so it waits however long the cluster is busy or without a leader. */
-function awaitMetadata(state: State, warnAtMs: number, done: Done<void>): void {
+function awaitMetadata(state: DataServerState, warnAtMs: number, done: Done<void>): void {
   const { world, settings, isLeaving, onEvent } = state.member
   if (state.store.view !== undefined) return done(ok())
   if (isLeaving) return done(err(failure('member-removed', 'this server was removed before it had any metadata')))
-  const isLate = world.clock.monotonicMs() >= warnAtMs
-  if (isLate) {
+  const shouldWarn = world.clock.monotonicMs() >= warnAtMs
+  if (shouldWarn) {
     const message = 'this data server has no metadata yet, and keeps waiting for a home server with a leader'
     world.diagnostics.log('warn', 'no-metadata-yet', { message })
     onEvent({ type: 'warning', message })
   }
-  const again = (): void => awaitMetadata(state, isLate ? Number.POSITIVE_INFINITY : warnAtMs, done)
-  return void world.clock.setTimer(settings.heartbeatIntervalMs / 4, again)
+  const checkAgain = (): void => awaitMetadata(state, shouldWarn ? Number.POSITIVE_INFINITY : warnAtMs, done)
+  return void world.clock.setTimer(settings.heartbeatIntervalMs / 4, checkAgain)
 }
 
-function viewOf({ store: { view } }: State): MetadataView {
+function viewOf({ store: { view } }: DataServerState): MetadataView {
   invariant(view !== undefined, 'data-server-has-metadata')
   return view
 }
 
 /** The next step from data server to home server, if the home group's configuration has this member. */
-function becomeHomeServer(state: State, ended: StepDone): void {
+function becomeHomeServer(state: DataServerState, ended: StepDone): void {
   const { member, store, feed, events, replica } = state
   const { self, identity, settings, storage, world } = member
   if (identity.current.isData !== true) return ended(ok(), UNTIL_WOKEN)
@@ -149,10 +157,10 @@ function markFounded(member: MemberState, done: Done<void>): void {
   })
 }
 
-function metadataOf(state: State): Metadata {
+function metadataOf(state: DataServerState): Metadata {
   const { feed, store } = state
   const catalogue = (): MetadataView['catalogue'] => viewOf(state).catalogue
-  const fedStatus = (): MetadataStatus => {
+  const feedStatus = (): MetadataStatus => {
     const { config, membership } = viewOf(state)
     return { role: 'follower', ...feed.status, config, membership, appliedIndex: logIndex(store.index) }
   }
@@ -169,9 +177,9 @@ function metadataOf(state: State): Metadata {
     marks: () => state.home?.marks() ?? catalogue().marks,
     scaling: () => state.home?.scaling() ?? catalogue().scaling.current,
     clusterIdentity: () => (state.home === undefined ? catalogue().identity : state.home.clusterIdentity()),
-    rootOf: (space) => (state.home ?? catalogue()).rootOf(space),
+    rootPasswordHashOf: (space) => (state.home ?? catalogue()).rootPasswordHashOf(space),
     isReserved: (space) => (state.home ?? catalogue()).isReserved(space),
-    rightsIn: (space) => (state.home ?? catalogue()).rightsIn(space),
+    permissionsIn: (space) => (state.home ?? catalogue()).permissionsIn(space),
     get userNumbers() {
       return (state.home ?? catalogue()).userNumbers
     },
@@ -181,7 +189,7 @@ function metadataOf(state: State): Metadata {
     refusalOfClients: () => (state.home ?? viewOf(state).progress).refusalOfClients(),
     following: () => (state.home ?? viewOf(state).progress).following(),
     clusterRestore: () => (state.home ?? viewOf(state).progress).clusterRestore(),
-    status: () => state.home?.status() ?? fedStatus(),
+    status: () => state.home?.status() ?? feedStatus(),
     linearizable,
     propose: (request, done) => (state.home ?? feed).propose(request, done),
   }

@@ -46,7 +46,7 @@ export function createFeedSource({ world, settings, transport, home }: FeedSourc
   let confirmedMs = Number.NEGATIVE_INFINITY
   let isRenewing = false
   /** The index up to which changes have been examined. Undefined before the first poll. */
-  let examined: number | undefined
+  let examinedIndex: number | undefined
   /** The index of the last change that concerned all servers, and of later ones that concerned single servers. */
   let urgentForAll = 0
   const urgentFor = new Map<MemberId, number>()
@@ -69,24 +69,24 @@ export function createFeedSource({ world, settings, transport, home }: FeedSourc
       const { incarnation, id } = request
       for (const records of inFrames(update)) transport.send(to, { type: 'metadataRecords', incarnation, id, records })
       const position = { ...update, records: update.records.length, ...status }
-      const outcome = result.ok ? { body: result.value?.body ?? EMPTY } : failed(result.error)
+      const outcome = result.ok ? { body: result.value?.body ?? EMPTY } : failureReply(result.error)
       transport.send(to, { type: 'metadataReply', incarnation, id, position, ...outcome })
     })
   }
 
   const release = (to: MemberId): void => {
-    const held = polls.get(to)
-    if (held === undefined) return
+    const pendingPoll = polls.get(to)
+    if (pendingPoll === undefined) return
     polls.delete(to)
-    held.timer.cancel()
-    reply(to, held.request)
+    pendingPoll.timer.cancel()
+    reply(to, pendingPoll.request)
   }
 
   const examine = (replica: Replica): void =>
-    replica.metadataSince(examined ?? replica.status().appliedIndex, (update) => {
+    replica.metadataSince(examinedIndex ?? replica.status().appliedIndex, (update) => {
       // Starting afresh drops the servers that were removed meanwhile.
-      const servers = examined === undefined || urgentFor.size > MAX_SERVERS ? 'all' : serversConcerned(update)
-      examined = update.index
+      const servers = examinedIndex === undefined || urgentFor.size > MAX_SERVERS ? 'all' : serversConcerned(update)
+      examinedIndex = update.index
       if (servers === 'all') {
         urgentForAll = update.index
         urgentFor.clear()
@@ -101,7 +101,7 @@ export function createFeedSource({ world, settings, transport, home }: FeedSourc
     }
     polls.get(from)?.timer.cancel()
     polls.set(from, { request, timer: world.clock.setTimer(electionTimeoutMs, () => release(from)) })
-    if (examined === undefined) examine(replica)
+    if (examinedIndex === undefined) examine(replica)
     else if (request.since < (urgentFor.get(from) ?? urgentForAll) || replica.status().leader === undefined)
       release(from)
   }
@@ -117,7 +117,7 @@ export function createFeedSource({ world, settings, transport, home }: FeedSourc
           incarnation,
           id,
           position: undefined,
-          ...failed(NO_REPLICA),
+          ...failureReply(NO_REPLICA),
         })
       if (query.type === 'poll') return poll(replica, from, request)
       if (query.type === 'confirm') return confirm(replica, (result) => reply(from, request, result))
@@ -127,7 +127,7 @@ export function createFeedSource({ world, settings, transport, home }: FeedSourc
     },
     onMetadata() {
       const replica = home()
-      if (replica !== undefined && examined !== undefined) examine(replica)
+      if (replica !== undefined && examinedIndex !== undefined) examine(replica)
     },
     onLeader() {
       for (const to of Array.from(polls.keys())) release(to)
@@ -139,7 +139,7 @@ export function createFeedSource({ world, settings, transport, home }: FeedSourc
   }
 }
 
-const failed = ({ code, message }: Failure) => ({ body: EMPTY, failure: { code, message } })
+const failureReply = ({ code, message }: Failure) => ({ body: EMPTY, failure: { code, message } })
 
 function inFrames({ records }: MetadataUpdate): readonly (readonly MetadataRecord[])[] {
   const frames: MetadataRecord[][] = []

@@ -72,8 +72,8 @@ export function createFeed(context: FeedContext): Feed {
   const linearizable: Feed['linearizable'] = (deadlineMs, done) => {
     const rejection = checkReadable(feed)
     if (rejection !== undefined) return done(err(rejection))
-    const leftMs = Math.min(deadlineMs - world.clock.monotonicMs(), settings.requestTimeoutMs)
-    const timer = world.clock.setTimer(Math.max(0, leftMs), () => complete(feed, [read], err(NO_LEADER)))
+    const remainingMs = Math.min(deadlineMs - world.clock.monotonicMs(), settings.requestTimeoutMs)
+    const timer = world.clock.setTimer(Math.max(0, remainingMs), () => complete(feed, [read], err(NO_LEADER)))
     const read = { done, timer }
     feed.reads.add(read)
     return confirming.wake()
@@ -90,7 +90,7 @@ export function createFeed(context: FeedContext): Feed {
     propose(request, done) {
       if (feed.source !== undefined && feed.status.leader !== undefined) return relay(feed, request, done)
       // A change that was sent cannot be retried at another home server, so find a working one first.
-      return linearizable(request.deadlineMs, (found) => (found.ok ? relay(feed, request, done) : done(found)))
+      return linearizable(request.deadlineMs, (barrier) => (barrier.ok ? relay(feed, request, done) : done(barrier)))
     },
     onFrame: feed.requests.onFrame,
     onDown: feed.requests.abandon,
@@ -134,22 +134,22 @@ const weightOf = (self: MemberId, home: MemberId): number =>
 function poll(feed: FeedState, ended: StepDone): void {
   // A barrier tests a new source, and is answered as soon as there is a leader again.
   const isSettled = feed.source !== undefined && feed.status.leader !== undefined
-  ask(feed, { type: isSettled ? 'poll' : 'confirm' }, (result) => ended(result, 0))
+  querySource(feed, { type: isSettled ? 'poll' : 'confirm' }, (result) => ended(result, 0))
 }
 
 /** Sends one barrier for all waiting reads. Reads that arrive meanwhile need the next one. */
 function confirmReads(feed: FeedState, ended: StepDone): void {
   const reads = Array.from(feed.reads)
   if (reads.length === 0) return ended()
-  return ask(feed, { type: 'confirm' }, (result) => {
+  return querySource(feed, { type: 'confirm' }, (result) => {
     if (result.ok) complete(feed, reads, ok())
     else if (isLeaderless(feed)) complete(feed, Array.from(feed.reads), err(NO_LEADER))
     ended(result)
   })
 }
 
-function complete({ reads }: FeedState, some: readonly WaitingRead[], result: Result<void>): void {
-  for (const read of some) {
+function complete({ reads }: FeedState, completed: readonly WaitingRead[], result: Result<void>): void {
+  for (const read of completed) {
     if (!reads.delete(read)) continue
     read.timer.cancel()
     read.done(result)
@@ -168,7 +168,7 @@ function checkReadable(feed: FeedState): Failure | undefined {
 }
 
 /** Sends a poll or a barrier to the source, and gives that source up if it fails. */
-function ask(feed: FeedState, query: MetadataQuery, done: Done<unknown>): void {
+function querySource(feed: FeedState, query: MetadataQuery, done: Done<unknown>): void {
   const { failed, settings } = feed
   const sources = sourcesOf(feed)
   if (sources.every((id) => failed.has(id))) failed.clear()
@@ -220,14 +220,17 @@ function exchange(
   })
 }
 
-function setStatus(feed: FeedState, { leader, term: now, revision }: Pick<MetadataPosition, keyof FeedStatus>): void {
+function setStatus(
+  feed: FeedState,
+  { leader, term: newTerm, revision }: Pick<MetadataPosition, keyof FeedStatus>,
+): void {
   const { world, settings, status: before } = feed
   if (feed.isClosed) return
-  feed.status = { leader, term: now, revision: Math.max(revision, before.revision) }
+  feed.status = { leader, term: newTerm, revision: Math.max(revision, before.revision) }
   feed.leaderTimer?.cancel()
   if (leader !== undefined) {
     const forget = (): void => setStatus(feed, { ...feed.status, leader: undefined })
     feed.leaderTimer = world.clock.setTimer(LEADER_TIMEOUTS * settings.electionTimeoutMs, forget)
   } else if (before.leader !== undefined) feed.leaderlessSinceMs = world.clock.monotonicMs()
-  if (leader !== before.leader || now !== before.term) feed.onLeader()
+  if (leader !== before.leader || newTerm !== before.term) feed.onLeader()
 }

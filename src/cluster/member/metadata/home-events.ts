@@ -7,7 +7,7 @@ import { replicaOptions } from '../groups/replica-options.ts'
 import { recordOlderLeader } from '../history/older-leader.ts'
 import type { MemberState } from '../member.ts'
 import { raiseInitialLevel } from '../members/initial-feature-level.ts'
-import { leave } from '../members/removal.ts'
+import { stopPermanently } from '../members/removal.ts'
 import { forgetFormerPeers } from '../members/known-peers.ts'
 
 export type HomeEvents = Required<Pick<GroupEnvironment, 'onChange' | 'onSpaces' | 'onMembers'>>
@@ -33,13 +33,13 @@ export function homeEventsOf(member: MemberState): HomeEvents {
       directory.changed(membership)
       forgetFormerPeers(member.identity, membership)
       listener().onMembers()
-      if (membership.removed.has(self)) leave(member, 'removed')
+      if (membership.removed.has(self)) stopPermanently(member, 'removed')
       else if (isServing()) publishing.wake()
     },
   }
 }
 
-type HomeOpening = {
+type OpenHomeOptions = {
   /** Whether the member still takes its metadata from the feed, not from this replica. */
   readonly isIgnored?: () => boolean
   /** Runs once the replica is recovered, before it takes part in Raft. */
@@ -49,7 +49,7 @@ type HomeOpening = {
 /** Recovers or creates the home group's replica, and lets it take part in Raft. */
 export function openHomeReplica(
   member: MemberState,
-  { isIgnored = () => false, prepare = (_home, done) => done(ok()) }: HomeOpening,
+  { isIgnored = () => false, prepare = (_home, done) => done(ok()) }: OpenHomeOptions,
   done: Done<Replica>,
 ): void {
   const { options, identity, groups, feedSource, listener } = member
@@ -64,7 +64,7 @@ export function openHomeReplica(
     onSpaces: () => (isIgnored() ? undefined : events.onSpaces()),
     onMembers: (membership) => (isIgnored() ? undefined : events.onMembers(membership)),
     onMetadata: feedSource.onMetadata,
-    mayHaveFiles: (server) => listener().mayHaveFiles(server),
+    mayHaveBlobs: (server) => listener().mayHaveBlobs(server),
   }
   const group = { group: HOME_GROUP, space: HOME_SPACE, self, incarnation, bootstrap: joined ? undefined : bootstrap }
   groups.open(replicaOptions(member, group), environment, (opened) => {

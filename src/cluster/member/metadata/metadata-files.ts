@@ -48,13 +48,14 @@ export function openMetadataFiles(world: World, directory: string): MetadataFile
   return {
     load: (done) =>
       read(snapshotPath, (snapshot) =>
-        read(deltaPath, (later) => {
-          const error = !snapshot.ok ? snapshot.error : later.ok ? undefined : later.error
+        read(deltaPath, (deltaFile) => {
+          const error = !snapshot.ok ? snapshot.error : deltaFile.ok ? undefined : deltaFile.error
           if (error !== undefined && error.code !== 'protocol-error') return done(err(error))
           if (error !== undefined)
             world.diagnostics.log('warn', 'metadata-damaged', { directory, message: error.message })
-          if (!snapshot.ok || !later.ok || snapshot.value === undefined) return done(ok([]))
-          const deltas = later.value?.since === snapshot.value.index ? [{ ...later.value, isSnapshot: false }] : []
+          if (!snapshot.ok || !deltaFile.ok || snapshot.value === undefined) return done(ok([]))
+          const deltas =
+            deltaFile.value?.since === snapshot.value.index ? [{ ...deltaFile.value, isSnapshot: false }] : []
           return done(ok([{ ...snapshot.value, isSnapshot: true }, ...deltas]))
         }),
       ),

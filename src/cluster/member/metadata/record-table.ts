@@ -26,9 +26,9 @@ export function updateTable(
   if (changed.length === 0) return { table, changed }
   const rows = table.rows.slice()
   for (const record of changed) {
-    const at = positionIn(rows, record.key)
-    const isThere = at < rows.length && equalBytes((rows[at] as Row).key, record.key)
-    rows.splice(at, Number(isThere), ...(isRow(record) ? [record] : []))
+    const index = positionIn(rows, record.key)
+    const exists = index < rows.length && equalBytes((rows[index] as Row).key, record.key)
+    rows.splice(index, Number(exists), ...(isRow(record) ? [record] : []))
   }
   return { table: tableOf(rows), changed }
 }
@@ -48,7 +48,7 @@ function positionIn(rows: readonly Row[], key: Uint8Array): number {
 
 function tableOf(rows: readonly Row[]): RecordTable {
   if (labChecksEnabled()) {
-    const isSorted = rows.every(({ key }, at) => at === 0 || compareBytes((rows[at - 1] as Row).key, key) < 0)
+    const isSorted = rows.every(({ key }, index) => index === 0 || compareBytes((rows[index - 1] as Row).key, key) < 0)
     invariant(isSorted, 'record-table-sorted')
   }
   const find = (key: Uint8Array): number => positionIn(rows, key)
@@ -61,16 +61,16 @@ function tableOf(rows: readonly Row[]): RecordTable {
     scan(start, end, options) {
       invariant(options?.reverse !== true, 'record-table-scans-forward')
       const [first, last] = [find(start), find(end)]
-      let at = first - 1
+      let index = first - 1
       const moveTo = (next: number): boolean => {
-        at = next
-        if (at < last) Object.assign(cursor, rows[at])
-        return at < last
+        index = next
+        if (index < last) Object.assign(cursor, rows[index])
+        return index < last
       }
       const cursor = {
         key: EMPTY,
         value: EMPTY,
-        next: () => moveTo(at + 1),
+        next: () => moveTo(index + 1),
         seek: (key: Uint8Array) => moveTo(Math.max(first, find(key))),
         close: () => undefined,
       }

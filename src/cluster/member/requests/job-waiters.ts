@@ -36,65 +36,65 @@ export function createJobWaiters(
   world: Pick<World, 'clock' | 'endOfTurn'>,
   replica: Pick<Replica, 'store' | 'timeMs' | 'onJobs'>,
 ): JobWaiters {
-  const lines = new Map<string, WaitQueue>()
-  let isLooking = false
+  const waitQueues = new Map<string, WaitQueue>()
+  let isScheduled = false
 
-  const lookLater = (): void => {
-    if (isLooking || lines.size === 0) return
-    isLooking = true
+  const scheduleWake = (): void => {
+    if (isScheduled || waitQueues.size === 0) return
+    isScheduled = true
     world.endOfTurn(() => {
-      isLooking = false
-      for (const line of Array.from(lines.values())) look(line)
+      isScheduled = false
+      for (const waitQueue of Array.from(waitQueues.values())) wakeWorkers(waitQueue)
     })
   }
 
-  const look = (line: WaitQueue): void => {
+  const wakeWorkers = (waitQueue: WaitQueue): void => {
     const nowMs = world.clock.monotonicMs()
-    const { items, packed, nextInMs } = readyIn(
+    const { items, packed, nextInMs } = findReadyJobs(
       replica,
-      line.queue,
-      Math.min(MAX_WOKEN, line.callers.size + line.woken.size),
+      waitQueue.queue,
+      Math.min(MAX_WOKEN, waitQueue.callers.size + waitQueue.woken.size),
     )
     const woken = new Map<string, number>()
     let prefetched = 0
     for (const [i, item] of [...packed, ...items].entries()) {
-      const sinceMs = line.woken.get(item)
-      const [[wake, spare = 0] = []] = line.callers
+      const sinceMs = waitQueue.woken.get(item)
+      const [[wake, spare = 0] = []] = waitQueue.callers
       if (sinceMs !== undefined && nowMs - sinceMs < CLAIM_TIMEOUT_MS) woken.set(item, sinceMs)
       else if (i < packed.length && prefetched-- > 0) woken.set(item, nowMs)
       else if (wake !== undefined) {
         prefetched = spare
         woken.set(item, nowMs)
-        line.callers.delete(wake)
+        waitQueue.callers.delete(wake)
         wake()
       }
     }
-    line.woken = woken
-    line.timer?.cancel()
-    if (line.callers.size === 0) return void lines.delete(latin1(line.queue))
+    waitQueue.woken = woken
+    waitQueue.timer?.cancel()
+    if (waitQueue.callers.size === 0) return void waitQueues.delete(latin1(waitQueue.queue))
     const pauseMs = Math.min(woken.size > 0 ? CLAIM_TIMEOUT_MS : POLL_MS, Math.max(1, nextInMs))
-    line.timer = world.clock.setTimer(pauseMs, () => look(line))
+    waitQueue.timer = world.clock.setTimer(pauseMs, () => wakeWorkers(waitQueue))
   }
 
-  const stopListening = replica.onJobs(lookLater)
+  const stopListening = replica.onJobs(scheduleWake)
   return {
     wait(queue, wake, spare = 0) {
       const name = latin1(queue)
-      const line = lines.get(name) ?? { queue, callers: new Map(), woken: new Map(), timer: undefined }
-      lines.set(name, line)
-      line.callers.set(wake, Math.min(spare, MAX_BATCH_JOBS - 1))
-      lookLater()
+      const waitQueue = waitQueues.get(name) ?? { queue, callers: new Map(), woken: new Map(), timer: undefined }
+      waitQueues.set(name, waitQueue)
+      waitQueue.callers.set(wake, Math.min(spare, MAX_BATCH_JOBS - 1))
+      scheduleWake()
       return () => {
-        line.callers.delete(wake)
-        if (line.callers.size > 0 || lines.get(name) !== line) return
-        line.timer?.cancel()
-        lines.delete(name)
+        waitQueue.callers.delete(wake)
+        if (waitQueue.callers.size > 0 || waitQueues.get(name) !== waitQueue) return
+        waitQueue.timer?.cancel()
+        waitQueues.delete(name)
       }
     },
     close() {
       stopListening()
-      for (const { timer } of lines.values()) timer?.cancel()
-      lines.clear()
+      for (const { timer } of waitQueues.values()) timer?.cancel()
+      waitQueues.clear()
     },
   }
 }
@@ -103,10 +103,10 @@ export function createJobWaiters(
  * Returns up to `most` claimable jobs, the first packed ones that workers may prefetch, and the time until a delayed job
  * is due or a rate allows another start. It applies the same limits as `take`, so that no worker is woken in vain.
  */
-function readyIn(
+function findReadyJobs(
   { store, timeMs }: Pick<Replica, 'store' | 'timeMs'>,
   name: Uint8Array,
-  most: number,
+  limit: number,
 ): { readonly items: readonly string[]; readonly packed: readonly string[]; readonly nextInMs: number } {
   const queue = store.queues.find(name)
   // If the job queue's index is not fully built, wake one worker: its attempt to claim a job builds the index.
@@ -116,19 +116,19 @@ function readyIn(
   const { isPaused, flow } = store.queues.settings(queue)
   if (isPaused) return { items: [], packed: [], nextInMs: Infinity }
   let items: string[] = []
-  store.queues.visit(queue, 'free', (item) => items.push(latin1(item)) < most)
+  store.queues.visit(queue, 'free', (item) => items.push(latin1(item)) < limit)
   let packed: string[] = []
   // Number a segment's jobs from its end, so that each keeps its name while the earlier ones are taken.
   for (const { name: segment, count } of store.queues.segments(queue, MAX_PACKED))
     for (let left = count; left > 0 && packed.length < MAX_PACKED; left--) packed.push(`${segment} ${left}`)
-  const plan = queue.isControlled ? store.planTake(queue, timeMs(), most) : undefined
+  const plan = queue.isControlled ? store.planTake(queue, timeMs(), limit) : undefined
   if (plan !== undefined && !(plan.isUnconstrained && allowsPrefetch(flow))) {
-    const ungrouped = [...packed, ...items].slice(0, most)
+    const ungrouped = [...packed, ...items].slice(0, limit)
     // A group's job is named by the group's turn, which changes when the job is claimed.
     const turns = plan.turns.map((group, i, all) =>
       group === undefined
         ? ungrouped.shift()
-        : `${latin1(group.name)} ${latin1(group.turn)} ${all.slice(0, i).filter((one) => one === group).length}`,
+        : `${latin1(group.name)} ${latin1(group.turn)} ${all.slice(0, i).filter((entry) => entry === group).length}`,
     )
     items = plan.isUnconstrained ? ungrouped : turns.filter((item) => item !== undefined)
     packed = []
@@ -136,12 +136,12 @@ function readyIn(
   // Only a take parks blocked groups, which may hide runnable ones, and deletes the keys of finished groups.
   if (plan !== undefined && items.length + packed.length === 0 && plan.blocked.length + plan.expired.length > 0)
     items.push('tidy')
-  store.queues.visit(queue, 'lost', (lease) => items.push(latin1(lease)) < most)
+  store.queues.visit(queue, 'lost', (lease) => items.push(latin1(lease)) < limit)
   let nextInMs = Infinity
   store.queues.visit(queue, 'due', (item) => {
     nextInMs = Number(latin1(item, TIME_DIGITS)) - timeMs()
     if (nextInMs > 0) return false
-    return items.push(latin1(item)) < most
+    return items.push(latin1(item)) < limit
   })
   const planInMs = (plan?.nextMs ?? Infinity) - timeMs()
   return { items, packed, nextInMs: Math.min(nextInMs, planInMs) }

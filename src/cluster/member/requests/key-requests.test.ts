@@ -83,7 +83,7 @@ function scene(requestTimeoutMs = 1_000_000): {
       looksOf.set(request, looks)
       router.read(
         {
-          by: { metadata: new Map() },
+          caller: { metadata: new Map() },
           request,
           serializable: true,
           deadlineMs: 1_000_000,

@@ -33,14 +33,15 @@ export function createKeyRequests(
   users: Pick<Users, 'callerOf' | 'refusalOfRead'>,
   traffic: Traffic = new Traffic(undefined),
 ): KeyRequests {
-  const deadline = (asked: number): number => Math.min(asked, world.clock.monotonicMs() + requestTimeoutMs)
-  const reads = createKeyReads({ world, source: replica, users, deadline, traffic })
+  const capDeadline = (requestedMs: number): number =>
+    Math.min(requestedMs, world.clock.monotonicMs() + requestTimeoutMs)
+  const reads = createKeyReads({ world, source: replica, users, deadline: capDeadline, traffic })
 
   return {
     write(write, done) {
-      const { kind, bytes, session, by } = write
+      const { kind, bytes, session, caller: by } = write
       traffic.write()
-      const deadlineMs = deadline(write.deadlineMs)
+      const deadlineMs = capDeadline(write.deadlineMs)
       const propose = (attemptsLeft: number): void => {
         const caller = users.callerOf(by)
         if (!caller.ok) return done(caller)
@@ -48,15 +49,16 @@ export function createKeyRequests(
         if (user === undefined) return replica.propose({ kind, bytes, session, deadlineMs }, done)
         return replica.propose({ kind, bytes, session, user, deadlineMs }, (result) => {
           // Users or roles changed after the proposal, so the write had no effect. Retry with the new auth revision.
-          const isOld = !result.ok && result.error.details?.['etcd'] === 'ErrAuthOldRevision'
-          if (isOld && attemptsLeft > 0 && !isSame(users.callerOf(by), user)) propose(attemptsLeft - 1)
+          const isAuthOutdated = !result.ok && result.error.details?.['etcd'] === 'ErrAuthOldRevision'
+          if (isAuthOutdated && attemptsLeft > 0 && !hasSameAuthRevision(users.callerOf(by), user))
+            propose(attemptsLeft - 1)
           else done(result)
         })
       }
       propose(MAX_AUTH_RETRIES)
     },
     read(read, done) {
-      const deadlineMs = deadline(read.deadlineMs)
+      const deadlineMs = capDeadline(read.deadlineMs)
       if (read.serializable) return startKeyRead(reads, read, deadlineMs, done)
       const start = (confirmed: Result<void>): void => {
         if (confirmed.ok) startKeyRead(reads, read, deadlineMs, done)
@@ -76,6 +78,6 @@ export function createKeyRequests(
  * Whether the caller's auth revision is unchanged, as for a JWT bound to one revision. Retrying the rejected write is
  * then futile.
  */
-function isSame(now: ReturnType<Users['callerOf']>, before: CommandUser): boolean {
-  return now.ok && now.value?.revision === before.revision
+function hasSameAuthRevision(current: ReturnType<Users['callerOf']>, before: CommandUser): boolean {
+  return current.ok && current.value?.revision === before.revision
 }

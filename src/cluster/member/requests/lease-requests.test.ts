@@ -9,7 +9,7 @@ test('a TTL query waits for the grant to be applied, so that it has the holderâ€
   const { world } = createSimulation({ seed: 'lease-requests' }).process('a')
   let isApplied = false
   const source: LeaseSource = {
-    askLease: (_ask, _deadlineMs, done) => done(ok({ grantedTtl: 60, remainingMs: 59_000 })),
+    queryLease: (_ask, _deadlineMs, done) => done(ok({ grantedTtl: 60, remainingMs: 59_000 })),
     linearizable(_deadlineMs, done) {
       isApplied = true
       done(ok())
@@ -20,7 +20,7 @@ test('a TTL query waits for the grant to be applied, so that it has the holderâ€
     },
   }
   const requests = createLeaseRequests(world, 1_000, source, { refusalOfLease: () => undefined })
-  const question = { by: {} as never, id: 6n, keys: false, deadlineMs: 1_000, cancelled: () => false }
+  const question = { caller: {} as never, id: 6n, keys: false, deadlineMs: 1_000, cancelled: () => false }
   const names: unknown[] = []
   for (let i = 0; i < 2; i++) requests.timeToLive(question, (told) => names.push(told.ok && told.value?.holder))
   assert.deepEqual(names, ['shop', 'shop'])

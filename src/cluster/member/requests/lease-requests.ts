@@ -9,7 +9,7 @@ import type { Credentials, Users } from '../users/users.ts'
 
 export type LeaseQuery = {
   /** The caller, who needs permission for all keys attached to the lease. */
-  readonly by: Credentials
+  readonly caller: Credentials
   readonly id: bigint
   readonly deadlineMs: number
   /** Whether the client has cancelled. Polled between time slices. */
@@ -36,22 +36,22 @@ const ITEMS_PER_TURN = 2_000
 const MAX_LISTS = 1_000
 const MAX_KEYS_BYTES = 33_554_432
 
-export type LeaseSource = Pick<Replica, 'askLease' | 'linearizable'> & {
+export type LeaseSource = Pick<Replica, 'queryLease' | 'linearizable'> & {
   readonly store: Pick<Replica['store'], 'leases' | 'revision'>
 }
 
 export interface LeaseRequests {
-  keepAlive(question: LeaseQuery, done: (result: Result<{ readonly ttl: number } | undefined>) => void): void
+  keepAlive(query: LeaseQuery, done: (result: Result<{ readonly ttl: number } | undefined>) => void): void
   timeToLive(
-    question: LeaseQuery & { readonly keys: boolean },
+    query: LeaseQuery & { readonly keys: boolean },
     done: (result: Result<LeaseInfo | undefined>) => void,
   ): void
-  list(question: Omit<LeaseQuery, 'id'>, done: (result: Result<LeaseList>) => void): void
+  list(query: Omit<LeaseQuery, 'id'>, done: (result: Result<LeaseList>) => void): void
   close(): void
 }
 
 /** A listing of leases or attached keys in progress. `step` reads one batch, and returns undefined if more remain. */
-type LeaseReading = { readonly step: () => Result<void> | undefined; readonly done: (result: Result<void>) => void }
+type LeaseListing = { readonly step: () => Result<void> | undefined; readonly done: (result: Result<void>) => void }
 
 export function createLeaseRequests(
   world: Pick<World, 'clock' | 'endOfTurn'>,
@@ -59,14 +59,15 @@ export function createLeaseRequests(
   source: LeaseSource,
   users: Pick<Users, 'refusalOfLease'>,
 ): LeaseRequests {
-  let jobs: LeaseReading[] = []
+  let listings: LeaseListing[] = []
   let isScheduled = false
   let isClosed = false
 
-  const deadline = (asked: number): number => Math.min(asked, world.clock.monotonicMs() + requestTimeoutMs)
+  const capDeadline = (requestedMs: number): number =>
+    Math.min(requestedMs, world.clock.monotonicMs() + requestTimeoutMs)
 
   const schedule = (): void => {
-    if (isScheduled || jobs.length === 0) return
+    if (isScheduled || listings.length === 0) return
     isScheduled = true
     world.endOfTurn(turn)
   }
@@ -74,17 +75,17 @@ export function createLeaseRequests(
   /** Reads one batch of the lease listing that has waited longest. */
   const turn = (): void => {
     isScheduled = false
-    const job = jobs.shift()
-    if (job === undefined) return
-    const result = isClosed ? err(failure('stopping', 'this server is shutting down')) : job.step()
-    if (result === undefined) jobs.push(job)
-    else job.done(result)
+    const listing = listings.shift()
+    if (listing === undefined) return
+    const result = isClosed ? err(failure('stopping', 'this server is shutting down')) : listing.step()
+    if (result === undefined) listings.push(listing)
+    else listing.done(result)
     schedule()
   }
 
-  const start = (job: LeaseReading): void => {
-    if (jobs.length >= MAX_LISTS)
-      return job.done(
+  const start = (listing: LeaseListing): void => {
+    if (listings.length >= MAX_LISTS)
+      return listing.done(
         err(
           failure(
             'too-many-requests',
@@ -92,19 +93,18 @@ export function createLeaseRequests(
           ),
         ),
       )
-    jobs.push(job)
+    listings.push(listing)
     schedule()
   }
 
-  const gone = (question: Omit<LeaseQuery, 'id'>, deadlineMs: number): Result<void> | undefined => {
-    if (question.cancelled())
-      return err(failure('timed-out', 'the client cancelled the listing of leases or their keys'))
+  const checkAbandoned = (query: Omit<LeaseQuery, 'id'>, deadlineMs: number): Result<void> | undefined => {
+    if (query.cancelled()) return err(failure('timed-out', 'the client cancelled the listing of leases or their keys'))
     if (world.clock.monotonicMs() <= deadlineMs) return undefined
     return err(failure('timed-out', 'the listing of leases or their keys did not complete before the deadline'))
   }
 
   const readKeys = (
-    question: LeaseQuery,
+    query: LeaseQuery,
     deadlineMs: number,
     keys: Uint8Array[],
     done: (result: Result<void>) => void,
@@ -113,7 +113,7 @@ export function createLeaseRequests(
     start({
       done,
       step() {
-        const mayBeMore = source.store.leases.visitKeys(question.id, keys.at(-1), ITEMS_PER_TURN, (key) => {
+        const mayBeMore = source.store.leases.visitKeys(query.id, keys.at(-1), ITEMS_PER_TURN, (key) => {
           keys.push(key)
           sizeBytes += key.length + 8
         })
@@ -124,50 +124,47 @@ export function createLeaseRequests(
               `cannot list the keys of the lease: they have more than ${MAX_KEYS_BYTES} bytes, which is the limit`,
             ),
           )
-        return mayBeMore ? gone(question, deadlineMs) : ok()
+        return mayBeMore ? checkAbandoned(query, deadlineMs) : ok()
       },
     })
   }
 
   return {
-    keepAlive(question, done) {
-      const refusal = users.refusalOfLease(question.by, question.id, 'write')
+    keepAlive(query, done) {
+      const refusal = users.refusalOfLease(query.caller, query.id, 'write')
       if (refusal !== undefined) return done(err(refusal))
-      source.askLease({ lease: question.id, renew: true }, deadline(question.deadlineMs), (result) => {
+      source.queryLease({ lease: query.id, renew: true }, capDeadline(query.deadlineMs), (result) => {
         if (!result.ok) done(result)
         else done(ok(result.value && { ttl: result.value.grantedTtl }))
       })
     },
-    timeToLive(question, done) {
-      const deadlineMs = deadline(question.deadlineMs)
-      source.askLease({ lease: question.id, renew: false }, deadlineMs, (result) => {
+    timeToLive(query, done) {
+      const deadlineMs = capDeadline(query.deadlineMs)
+      source.queryLease({ lease: query.id, renew: false }, deadlineMs, (result) => {
         if (!result.ok) return done(result)
         const times = result.value
         if (times === undefined) return done(ok(undefined))
-        const tell = (keys: readonly Uint8Array[]): void =>
-          done(
-            ok({ ...times, keys, holder: source.store.leases.holderOf(question.id), revision: source.store.revision }),
-          )
+        const respond = (keys: readonly Uint8Array[]): void =>
+          done(ok({ ...times, keys, holder: source.store.leases.holderOf(query.id), revision: source.store.revision }))
         // The leader knows the lease, but its grant, which has the holder's name, may not be applied here yet.
-        if (!question.keys && !source.store.leases.has(question.id))
-          return source.linearizable(deadlineMs, () => tell([]))
-        if (!question.keys) return tell([])
+        if (!query.keys && !source.store.leases.has(query.id)) return source.linearizable(deadlineMs, () => respond([]))
+        if (!query.keys) return respond([])
         // Wait for a linearizable read, so that every key attached to the lease before this request is visible locally.
         source.linearizable(deadlineMs, (confirmed) => {
           if (!confirmed.ok) return done(confirmed)
-          const refusal = users.refusalOfLease(question.by, question.id, 'read')
+          const refusal = users.refusalOfLease(query.caller, query.id, 'read')
           if (refusal !== undefined) return done(err(refusal))
           const keys: Uint8Array[] = []
-          readKeys(question, deadlineMs, keys, (read) => {
+          readKeys(query, deadlineMs, keys, (read) => {
             if (!read.ok) done(read)
-            else if (source.store.leases.has(question.id)) tell(keys)
+            else if (source.store.leases.has(query.id)) respond(keys)
             else done(ok(undefined))
           })
         })
       })
     },
-    list(question, done) {
-      const deadlineMs = deadline(question.deadlineMs)
+    list(query, done) {
+      const deadlineMs = capDeadline(query.deadlineMs)
       source.linearizable(deadlineMs, (confirmed) => {
         if (!confirmed.ok) return done(confirmed)
         const leases: { id: bigint; holder: string | undefined }[] = []
@@ -177,19 +174,19 @@ export function createLeaseRequests(
             let refusal: Failure | undefined
             const mayBeMore = source.store.leases.visit(leases.at(-1)?.id, ITEMS_PER_TURN, ({ id }) => {
               leases.push({ id, holder: source.store.leases.holderOf(id) })
-              refusal ??= users.refusalOfLease(question.by, id, 'read')
+              refusal ??= users.refusalOfLease(query.caller, id, 'read')
             })
             if (refusal !== undefined) return err(refusal)
-            return mayBeMore ? gone(question, deadlineMs) : ok()
+            return mayBeMore ? checkAbandoned(query, deadlineMs) : ok()
           },
         })
       })
     },
     close() {
       isClosed = true
-      const left = jobs
-      jobs = []
-      for (const job of left) job.done(err(failure('stopping', 'this server is shutting down')))
+      const unfinished = listings
+      listings = []
+      for (const listing of unfinished) listing.done(err(failure('stopping', 'this server is shutting down')))
     },
   }
 }

@@ -30,7 +30,14 @@ export type MaintenanceRequests = Pick<
 
 type ServerMaintenance = Pick<
   Requests,
-  'storage' | 'isDiskFull' | 'defragment' | 'commonLevel' | 'lacks' | 'finishUpgrade' | 'identify' | 'knownIdentity'
+  | 'storage'
+  | 'isDiskFull'
+  | 'defragment'
+  | 'commonLevel'
+  | 'checkFeature'
+  | 'finishUpgrade'
+  | 'identify'
+  | 'knownIdentity'
 >
 
 const UNFINISHED_RESTORE = failure('invalid-request', 'the cluster cannot be backed up until its restore is complete')
@@ -43,15 +50,19 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
     storage: () => storage.sizes(),
     isDiskFull: () => storage.isFull(),
     commonLevel: () => levels.common,
-    lacks: (name) => (levels.current >= LEVELS[name] ? undefined : levels.lacking(name)),
+    checkFeature: (name) => (levels.current >= LEVELS[name] ? undefined : levels.missingFeatureError(name)),
     finishUpgrade: (deadlineMs, done) => levels.need(NEWEST_FEATURE, deadlineMs, done),
     identify: (deadlineMs, done) => identify(member, deadlineMs, done),
     knownIdentity: () => member.metadata()?.clusterIdentity()?.id,
     defragment(done) {
-      const before = engine.stats().diskBytes
+      const beforeBytes = engine.stats().diskBytes
       engine.defragment((result) => {
-        const why = result.ok ? {} : { code: result.error.code, message: result.error.message }
-        world.diagnostics.log('info', 'defragmented', { before, after: engine.stats().diskBytes, ...why })
+        const errorFields = result.ok ? {} : { code: result.error.code, message: result.error.message }
+        world.diagnostics.log('info', 'defragmented', {
+          before: beforeBytes,
+          after: engine.stats().diskBytes,
+          ...errorFields,
+        })
         done(result)
       })
     },
@@ -74,7 +85,7 @@ export function createMaintenanceRequests(
     alarms: () => replica.alarms(),
     whenOldVersionsRemoved: (revision, callback) => replica.whenOldVersionsRemoved(revision, callback),
     hashKeys: (kind, revision, done) => replica.hashKeys(kind, revision, done),
-    problem: (part) => readiness.problem(part),
+    problem: (condition) => readiness.problem(condition),
     refusalOfClients: () => replica.refusalOfClients(),
     catchUp: (deadlineMs, done) =>
       replica.linearizable(Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs), done),
@@ -83,7 +94,7 @@ export function createMaintenanceRequests(
     timeOfChanges: () =>
       levels.current >= LEVELS.revisionTimes
         ? ok({ nowMs: replica.timeMs(), undatedMs })
-        : err(levels.lacking('revisionTimes')),
+        : err(levels.missingFeatureError('revisionTimes')),
     backup(format, done) {
       // Wait for partly applied writes to finish, or the backup would restore them half done.
       const open = (): void =>
@@ -95,7 +106,7 @@ export function createMaintenanceRequests(
           if (stepsDone < steps) return done(err(UNFINISHED_RESTORE))
           const listed = metadata()
             ?.spaces()
-            .find((one) => one.number === replica.group)
+            .find((space) => space.number === replica.group)
           return done(
             format === 'etcd'
               ? openEtcdSnapshot(world, whole, number, self)

@@ -61,7 +61,7 @@ type KeyReadsContext = {
   readonly source: ReadSource
   readonly users: Pick<Users, 'refusalOfRead'>
   /** Caps a client's deadline by the request timeout, counted from now. */
-  readonly deadline: (asked: number) => number
+  readonly deadline: (requestedMs: number) => number
   readonly traffic: Traffic
 }
 
@@ -69,38 +69,38 @@ export type KeyReads = KeyReadsContext & {
   /** Range reads since startup. */
   ranges: number
   /** FIFO queue of reads that have not started. */
-  fresh: OpenRead[]
+  queued: OpenRead[]
   /** FIFO queue of partly completed reads. */
-  begun: OpenRead[]
+  running: OpenRead[]
   /** Number of reads waiting for their client to consume earlier responses, or for its running long read to finish. */
   parked: number
   /** Per client, the long reads queued behind its running one. */
-  readonly later: Map<object, OpenRead[]>
+  readonly queuedLongReads: Map<object, OpenRead[]>
   /** Per client, the number of reads with `isStreaming`. */
   readonly streaming: Map<object, number>
   heldBytes: number
   /** When this turn's first read started, if any, and how many read steps the turn has left. */
-  sinceMs: number | undefined
-  looksLeft: number
+  sliceStartMs: number | undefined
+  stepsLeft: number
   isClosed: boolean
   /** Continues queued reads at the end of a turn. */
-  readonly goOn: () => void
+  readonly resume: () => void
 }
 
 export function createKeyReads(context: KeyReadsContext): KeyReads {
   const reads: KeyReads = {
     ...context,
     ranges: 0,
-    fresh: [],
-    begun: [],
+    queued: [],
+    running: [],
     parked: 0,
-    later: new Map(),
+    queuedLongReads: new Map(),
     streaming: new Map(),
     heldBytes: 0,
-    sinceMs: undefined,
-    looksLeft: STEPS_PER_SLICE,
+    sliceStartMs: undefined,
+    stepsLeft: STEPS_PER_SLICE,
     isClosed: false,
-    goOn: () => continueReads(reads),
+    resume: () => continueReads(reads),
   }
   return reads
 }
@@ -122,13 +122,13 @@ export function startKeyRead(
     )
   // Authorize range reads up front, so a forbidden one costs no work. Point reads are cheap, and are checked only at
   // the end.
-  const refusal = isPoint(read) ? undefined : reads.users.refusalOfRead(read.by, read.request)
+  const refusal = isPointRead(read) ? undefined : reads.users.refusalOfRead(read.caller, read.request)
   if (refusal !== undefined) return done(err(refusal))
   reads.ranges++
   const { store } = reads.source
   const sliced = openSliced(store, read)
   const cursor = sliced ?? store.read(read.request)
-  return beginInTime(reads, {
+  return beginOrQueue(reads, {
     read,
     done,
     deadlineMs,
@@ -156,37 +156,37 @@ function restart(reads: KeyReads, job: OpenRead): void {
 }
 
 /** The number of queued and running reads. */
-export function openKeyReads({ fresh, begun, parked }: KeyReads): number {
-  return fresh.length + begun.length + parked
+export function openKeyReads({ queued: fresh, running, parked }: KeyReads): number {
+  return fresh.length + running.length + parked
 }
 
-function holdsTooMuch({ heldBytes }: KeyReads): boolean {
+function isOverMemoryLimit({ heldBytes }: KeyReads): boolean {
   return heldBytes > MAX_HELD_BYTES
 }
 
 /** Whether this turn's time budget for reads allows another step. */
 function hasTime(reads: KeyReads): boolean {
-  const { world, sinceMs } = reads
-  if (sinceMs !== undefined) return reads.looksLeft > 0 && world.clock.monotonicMs() - sinceMs < SLICE_MS
-  reads.sinceMs = world.clock.monotonicMs()
-  reads.looksLeft = STEPS_PER_SLICE
-  world.endOfTurn(reads.goOn)
+  const { world, sliceStartMs: sinceMs } = reads
+  if (sinceMs !== undefined) return reads.stepsLeft > 0 && world.clock.monotonicMs() - sinceMs < SLICE_MS
+  reads.sliceStartMs = world.clock.monotonicMs()
+  reads.stepsLeft = STEPS_PER_SLICE
+  world.endOfTurn(reads.resume)
   return true
 }
 
-function beginInTime(reads: KeyReads, job: OpenRead): void {
+function beginOrQueue(reads: KeyReads, job: OpenRead): void {
   if (hasTime(reads)) begin(reads, job)
-  else reads.fresh.push(job)
+  else reads.queued.push(job)
 }
 
 /** Starts a read, unless its client has unread responses or partial results already use too much memory. */
 function begin(reads: KeyReads, job: OpenRead): void {
-  if (!isPoint(job.read) && holdsTooMuch(reads)) return void reads.fresh.push(job)
+  if (!isPointRead(job.read) && isOverMemoryLimit(reads)) return void reads.queued.push(job)
   const hasRoom = job.read.hasRoom(() => {
     reads.parked--
     // Restart the timeout: the read was only waiting for its client to consume responses.
     job.deadlineMs = reads.deadline(job.read.deadlineMs)
-    beginInTime(reads, job)
+    beginOrQueue(reads, job)
   })
   if (hasRoom) advance(reads, job)
   else reads.parked++
@@ -198,7 +198,7 @@ function advance(reads: KeyReads, job: OpenRead): void {
   const result = stepRead(reads, job)
   if (result !== undefined) return finish(reads, job, result)
   const isBlocked = sink !== undefined && job.isLong && !writeSlice(job, sink) && !job.read.cancelled()
-  hold(reads, job, job.cursor.sizeBytes())
+  setHeldBytes(reads, job, job.cursor.sizeBytes())
   return isBlocked ? waitForClient(reads, job, sink) : requeue(reads, job)
 }
 
@@ -221,7 +221,7 @@ function waitForClient(reads: KeyReads, job: OpenRead, sink: RangeSink): void {
   }
   reads.parked++
   let isWaiting = true
-  const stall = reads.world.clock.setTimer(MAX_STALL_MS, () => {
+  const stallTimer = reads.world.clock.setTimer(MAX_STALL_MS, () => {
     isWaiting = false
     reads.parked--
     finish(reads, job, err(failure('timed-out', `the client has not read the range for ${MAX_STALL_MS} ms`)))
@@ -229,21 +229,21 @@ function waitForClient(reads: KeyReads, job: OpenRead, sink: RangeSink): void {
   })
   sink.whenWritable(() => {
     if (!isWaiting) return
-    stall.cancel()
+    stallTimer.cancel()
     reads.parked--
-    reads.begun.push(job)
+    reads.running.push(job)
     hasTime(reads)
   })
 }
 
 function finish(reads: KeyReads, job: OpenRead, result: Result<Answer>): void {
   const { read } = job
-  hold(reads, job, 0)
+  setHeldBytes(reads, job, 0)
   job.sliced?.close()
   if (result.ok) reads.traffic.send(result.value.body.length)
   // Check read permission again at the end, as it may have been revoked. A denial takes precedence over any other
   // error.
-  const refusal = reads.users.refusalOfRead(read.by, read.request)
+  const refusal = reads.users.refusalOfRead(read.caller, read.request)
   job.done(refusal === undefined ? result : err(refusal))
   if (job.isStreaming) {
     const others = (reads.streaming.get(read.client) ?? 1) - 1
@@ -264,11 +264,11 @@ function stepRead(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
     if (job.hasWritten) return err(failure('stale', 'a Raft snapshot replaced this replica during the read'))
     restart(reads, job)
   }
-  reads.looksLeft--
+  reads.stepsLeft--
   reads.traffic.read(job.read.request)
   if (job.sliced !== undefined && job.isLong) {
     // Slices leave before the final permission check.
-    const refusal = reads.users.refusalOfRead(job.read.by, job.read.request)
+    const refusal = reads.users.refusalOfRead(job.read.caller, job.read.request)
     if (refusal !== undefined) return err(refusal)
   }
   if (job.cursor.step(RECORDS_PER_STEP)) return job.cursor.result()
@@ -277,22 +277,22 @@ function stepRead(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
   return err(failure('timed-out', 'the range was not read before the deadline: request fewer keys, with a limit'))
 }
 
-function hold(reads: KeyReads, job: OpenRead, heldBytes: number): void {
+function setHeldBytes(reads: KeyReads, job: OpenRead, heldBytes: number): void {
   reads.heldBytes += heldBytes - job.heldBytes
   job.heldBytes = heldBytes
 }
 
 function requeue(reads: KeyReads, job: OpenRead): void {
   const { client } = job.read
-  const others = reads.later.get(client)
+  const others = reads.queuedLongReads.get(client)
   if (others === undefined && !job.isStreaming) {
-    reads.later.set(client, [])
+    reads.queuedLongReads.set(client, [])
     job.isLong = true
   }
-  if (job.isLong) return void reads.begun.push(job)
+  if (job.isLong) return void reads.running.push(job)
   // The client already has a long read running. Discard this one's partial result, so that it holds no memory while it
   // waits.
-  hold(reads, job, 0)
+  setHeldBytes(reads, job, 0)
   restart(reads, job)
   reads.parked++
   others?.push(job)
@@ -301,37 +301,41 @@ function requeue(reads: KeyReads, job: OpenRead): void {
 
 /** Starts the client's next long read. */
 function startNextLongRead(reads: KeyReads, client: object): void {
-  const next = reads.later.get(client)?.shift()
-  if (next === undefined) return void reads.later.delete(client)
+  const next = reads.queuedLongReads.get(client)?.shift()
+  if (next === undefined) return void reads.queuedLongReads.delete(client)
   reads.parked--
   next.isLong = true
   next.deadlineMs = reads.deadline(next.read.deadlineMs)
-  reads.fresh.push(next)
+  reads.queued.push(next)
   return undefined
 }
 
 function continueReads(reads: KeyReads): void {
-  reads.sinceMs = undefined
-  if (reads.fresh.length + reads.begun.length === 0) return
-  const [longest] = reads.begun.splice(holdsTooMuch(reads) ? largest(reads.begun) : 0, 1)
+  reads.sliceStartMs = undefined
+  if (reads.queued.length + reads.running.length === 0) return
+  const [longest] = reads.running.splice(isOverMemoryLimit(reads) ? indexOfLargest(reads.running) : 0, 1)
   hasTime(reads)
   if (longest !== undefined) advance(reads, longest)
-  const first = reads.fresh
-  reads.fresh = []
+  const batch = reads.queued
+  reads.queued = []
   let next = 0
-  while (next < first.length && hasTime(reads)) begin(reads, first[next++] as OpenRead)
-  reads.fresh = [...first.slice(next), ...reads.fresh]
+  while (next < batch.length && hasTime(reads)) begin(reads, batch[next++] as OpenRead)
+  reads.queued = [...batch.slice(next), ...reads.queued]
   next = 0
-  while (next < reads.begun.length && !holdsTooMuch(reads) && hasTime(reads))
-    advance(reads, reads.begun[next++] as OpenRead)
-  reads.begun = reads.begun.slice(next)
+  while (next < reads.running.length && !isOverMemoryLimit(reads) && hasTime(reads))
+    advance(reads, reads.running[next++] as OpenRead)
+  reads.running = reads.running.slice(next)
 }
 
 /** The index of the read with the largest partial result. */
-function largest(begun: readonly OpenRead[]): number {
-  return begun.reduce((most, job, at) => (job.heldBytes > (begun[most] as OpenRead).heldBytes ? at : most), 0)
+function indexOfLargest(running: readonly OpenRead[]): number {
+  return running.reduce(
+    (largestIndex, job, index) =>
+      job.heldBytes > (running[largestIndex] as OpenRead).heldBytes ? index : largestIndex,
+    0,
+  )
 }
 
-function isPoint({ request }: Read): boolean {
+function isPointRead({ request }: Read): boolean {
   return !('compare' in request || 'nowMs' in request) && request.rangeEnd.length === 0
 }

@@ -19,10 +19,10 @@ export function createSessionCheck(
   generation: ClusterId,
 ): SessionCheck {
   return (session, deadlineMs, done) => {
-    const named = session === undefined ? undefined : generationInSessionId(session.id)
-    if (session === undefined || named === undefined) return done(undefined)
-    if (named !== generation)
-      return done(stale('it was opened in another space, or in an earlier one of the same name'))
+    const sessionGeneration = session === undefined ? undefined : generationInSessionId(session.id)
+    if (session === undefined || sessionGeneration === undefined) return done(undefined)
+    if (sessionGeneration !== generation)
+      return done(staleSession('it was opened in another space, or in an earlier one of the same name'))
     const position = positionInSessionId(session.id) ?? 0
     const isReached = (): boolean => position <= appliedIndex()
     if (isReached()) return done(undefined)
@@ -34,12 +34,14 @@ export function createSessionCheck(
         done(
           isReached()
             ? undefined
-            : stale(`its id names the log index ${position}, which this space has not reached, as after a restore`),
+            : staleSession(
+                `its id names the log index ${position}, which this space has not reached, as after a restore`,
+              ),
         )
     })
   }
 }
 
-function stale(why: string): Failure {
+function staleSession(why: string): Failure {
   return failure('session-stale', `the client session of the write does not belong to this space: ${why}`)
 }

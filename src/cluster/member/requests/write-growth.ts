@@ -30,7 +30,7 @@ function growthOf(store: Store, operations: readonly RequestOp[]): number {
       const { key, value, ignoreValue } = operation.put
       return ignoreValue ? sum : sum + key.length + value.length - sizeOf(store, key)
     }
-    if (operation.type === 'enqueue') return operation.enqueue.jobs.reduce((all, job) => all + job.length + 1, sum)
+    if (operation.type === 'enqueue') return operation.enqueue.jobs.reduce((total, job) => total + job.length + 1, sum)
     const isOneKey = operation.type === 'deleteRange' && operation.deleteRange.rangeEnd.length === 0
     return isOneKey ? sum - sizeOf(store, operation.deleteRange.key) : sum
   }, 0)
@@ -38,6 +38,6 @@ function growthOf(store: Store, operations: readonly RequestOp[]): number {
 
 function sizeOf(store: Store, key: Uint8Array): number {
   const stored = store.valueAt(key, store.revision)
-  const found = stored && KEY_VALUE.decode(stored)
-  return found?.ok === true ? key.length + found.value.value.length : 0
+  const decoded = stored && KEY_VALUE.decode(stored)
+  return decoded?.ok === true ? key.length + decoded.value.value.length : 0
 }

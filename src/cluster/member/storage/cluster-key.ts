@@ -24,7 +24,7 @@ export type ClusterKey = {
 export type FetchKey = (done: (key: Result<Uint8Array>) => void) => void
 
 type KeySources = {
-  readonly given: Uint8Array | undefined
+  readonly configured: Uint8Array | undefined
   readonly fetchKey?: FetchKey | undefined
   readonly isAlone: boolean
 }
@@ -36,15 +36,17 @@ type KeySources = {
 export function findClusterKey(
   { disk, random }: Pick<World, 'disk' | 'random'>,
   directory: string,
-  { given, fetchKey, isAlone }: KeySources,
+  { configured, fetchKey, isAlone }: KeySources,
   done: (result: Result<ClusterKey>) => void,
 ): void {
   const path = `${directory}/${FILE}`
   disk.readWhole(path, MAX_FILE_BYTES, (read) => {
-    if (!read.ok && read.error.code !== 'not-found') return done(given === undefined ? read : ok(asGiven(given)))
-    const kept = read.ok ? hexKeyOfFile(read.value) : undefined
-    if (given !== undefined) return done(ok(asGiven(given, kept === undefined ? undefined : { path, kept })))
-    if (kept !== undefined) return done(ok({ key: kept, isNew: false }))
+    if (!read.ok && read.error.code !== 'not-found')
+      return done(configured === undefined ? read : ok(useConfigured(configured)))
+    const stored = read.ok ? hexKeyOfFile(read.value) : undefined
+    if (configured !== undefined)
+      return done(ok(useConfigured(configured, stored === undefined ? undefined : { path, stored })))
+    if (stored !== undefined) return done(ok({ key: stored, isNew: false }))
     if (read.ok) return done(err(damaged(path)))
     if (fetchKey !== undefined) return fetchKey((key) => done(key.ok ? ok({ key: key.value, isNew: true }) : key))
     if (!isAlone) return done(err(keyMissing()))
@@ -74,8 +76,8 @@ export function keyMissing(): Failure {
  * A configured cluster key overrides the stored one, which stays on disk so that credentials derived from it can be
  * recovered.
  */
-function asGiven(key: Uint8Array, file?: { readonly path: string; readonly kept: Uint8Array }): ClusterKey {
-  if (file === undefined || equalBytes(file.kept, key)) return { key, isNew: false }
+function useConfigured(key: Uint8Array, file?: { readonly path: string; readonly stored: Uint8Array }): ClusterKey {
+  if (file === undefined || equalBytes(file.stored, key)) return { key, isNew: false }
   const warning =
     `${file.path} has another cluster key than the configured one, which takes precedence: access keys, auth tokens and tokens of offline clients ` +
     'that were made with the stored key are refused. Give the key in that file to all servers to use them again. Delete the file only if none of them is needed.'

@@ -28,31 +28,34 @@ const REVISION_CHECK_MS = 300_000
 
 /** Compacts regularly until the returned function is called. */
 export function startCompactor(world: World, options: AutoCompaction, host: CompactorHost): () => void {
-  const run =
+  const policy =
     options.mode === 'periodic' ? periodic(world, options.retentionMs, host) : byRevision(options.revisions, host)
   let timer: Timer | undefined
-  const again = (): void => {
-    timer = world.clock.setTimer(run.everyMs, () => {
-      run.look((revision, kept) => {
+  const scheduleNext = (): void => {
+    timer = world.clock.setTimer(policy.everyMs, () => {
+      policy.compactIfDue((revision, kept) => {
         // The compaction stays due, and so follows soon after the pin's release.
         if (revision > (host.pinned?.() ?? revision)) return
         host.compact(revision, (problem) => {
-          const why = problem === undefined ? {} : { code: problem.code, message: problem.message }
-          world.diagnostics.log(problem === undefined ? 'info' : 'warn', 'auto-compaction', { revision, ...why })
+          const errorFields = problem === undefined ? {} : { code: problem.code, message: problem.message }
+          world.diagnostics.log(problem === undefined ? 'info' : 'warn', 'auto-compaction', {
+            revision,
+            ...errorFields,
+          })
           if (problem === undefined) kept()
         })
       })
-      again()
+      scheduleNext()
     })
   }
-  again()
+  scheduleNext()
   return () => timer?.cancel()
 }
 
 type CompactionPolicy = {
   readonly everyMs: number
   /** Calls `compact` if a compaction is due. `compact` calls `done` on success. */
-  readonly look: (compact: (revision: number, done: () => void) => void) => void
+  readonly compactIfDue: (compact: (revision: number, done: () => void) => void) => void
 }
 
 function periodic(world: World, retentionMs: number, { leads, revision }: CompactorHost): CompactionPolicy {
@@ -66,7 +69,7 @@ function periodic(world: World, retentionMs: number, { leads, revision }: Compac
   let waitMs = retentionMs
   return {
     everyMs,
-    look(compact) {
+    compactIfDue(compact) {
       const [oldest = 0] = revisions
       const nowMs = world.clock.monotonicMs()
       // Allow half a sampling period of slack, so that a timer firing slightly early does not postpone the compaction.
@@ -81,15 +84,15 @@ function periodic(world: World, retentionMs: number, { leads, revision }: Compac
   }
 }
 
-function byRevision(keep: number, { leads, revision }: CompactorHost): CompactionPolicy {
-  let before = 0
+function byRevision(retainedRevisions: number, { leads, revision }: CompactorHost): CompactionPolicy {
+  let lastCompacted = 0
   return {
     everyMs: REVISION_CHECK_MS,
-    look(compact) {
-      const to = revision() - keep
-      if (!leads() || to <= 0 || to === before) return
-      compact(to, () => {
-        before = to
+    compactIfDue(compact) {
+      const target = revision() - retainedRevisions
+      if (!leads() || target <= 0 || target === lastCompacted) return
+      compact(target, () => {
+        lastCompacted = target
       })
     },
   }

@@ -20,7 +20,7 @@ export function createSaver(save: (done: Done<void>) => void): Saver {
     unsaved = []
     save((saved) => {
       isSaving = false
-      for (const tell of covered) tell(saved)
+      for (const callback of covered) callback(saved)
       if (unsaved.length > 0) run()
       else whenIdle?.()
     })

@@ -20,7 +20,7 @@ export interface HostedReplicas extends Pick<Saver, 'whenIdle'> {
   /** Whether the file existed at startup. */
   readonly wasStored: boolean
   /** Persists the entry for a space's replica. */
-  put(copy: HostedReplica, done: (saved: Result<void>) => void): void
+  put(replica: HostedReplica, done: (saved: Result<void>) => void): void
   remove(space: GroupId, done: (saved: Result<void>) => void): void
 }
 
@@ -48,25 +48,25 @@ export function openHostedReplicas(
 function createHostedReplicas(
   world: World,
   path: string,
-  first: readonly HostedReplica[],
+  initial: readonly HostedReplica[],
   wasStored: boolean,
 ): HostedReplicas {
-  let list = first
+  let list = initial
   const saver = createSaver((done) =>
     replaceWithin(world.disk, path, [serialise(world, list)], MAX_FILE_BYTES, (saved) => {
       if (!saved.ok) world.diagnostics.log('error', 'copies-not-saved', { message: saved.error.message })
       done(saved)
     }),
   )
-  const without = (space: GroupId): readonly HostedReplica[] => list.filter((one) => one.space !== space)
+  const without = (space: GroupId): readonly HostedReplica[] => list.filter((entry) => entry.space !== space)
   return {
     path,
     wasStored,
     get list() {
       return list
     },
-    put(copy, done) {
-      list = [...without(copy.space), copy]
+    put(replica, done) {
+      list = [...without(replica.space), replica]
       saver.request(done)
     },
     remove(space, done) {
@@ -78,8 +78,8 @@ function createHostedReplicas(
 }
 
 function serialise(world: World, list: readonly HostedReplica[]): Uint8Array {
-  const copies = list.map(({ space, copy, isLeaving }) => ({ space, copy: copy.toString(16), isLeaving }))
-  const fields = { format: FORMAT, copies }
+  const replicas = list.map(({ space, copy: replica, isLeaving }) => ({ space, copy: replica.toString(16), isLeaving }))
+  const fields = { format: FORMAT, copies: replicas }
   const checksum = world.checksum(utf8(JSON.stringify(fields)))
   return utf8(`${JSON.stringify({ ...fields, checksum }, undefined, 2)}\n`)
 }
@@ -100,11 +100,12 @@ function parse(world: World, bytes: Uint8Array, path: string): Result<readonly H
   if (checksum !== world.checksum(utf8(JSON.stringify(fields)))) return damaged('its checksum is wrong')
   if (!Array.isArray(copies)) return damaged('it has no list of replicas')
   const list: HostedReplica[] = []
-  for (const one of copies as unknown[]) {
-    const { space, copy, isLeaving } = Object(one) as Partial<Record<string, unknown>>
-    const isSound = Number.isSafeInteger(space) && typeof copy === 'string' && /^[1-9a-f][0-9a-f]{0,15}$/.test(copy)
-    if (!isSound || typeof isLeaving !== 'boolean') return damaged('a replica in it is malformed')
-    list.push({ space: groupId(Number(space)), copy: memberId(BigInt(`0x${copy}`)), isLeaving })
+  for (const entry of copies as unknown[]) {
+    const { space, copy: replica, isLeaving } = Object(entry) as Partial<Record<string, unknown>>
+    const isValid =
+      Number.isSafeInteger(space) && typeof replica === 'string' && /^[1-9a-f][0-9a-f]{0,15}$/.test(replica)
+    if (!isValid || typeof isLeaving !== 'boolean') return damaged('a replica in it is malformed')
+    list.push({ space: groupId(Number(space)), copy: memberId(BigInt(`0x${replica}`)), isLeaving })
   }
   return ok(list)
 }

@@ -53,7 +53,7 @@ export type QuotaCompactorHost = {
 
 export interface QuotaCompactor {
   /** Checks whether compaction is due. Call it when the space has grown. */
-  look(): void
+  compactIfDue(): void
   /**
    * Starts a compaction for writes waiting on quota, and returns whether one is running. If `isFull` (the writes would
    * be rejected), even a small compaction is tried, since a recent delete may free enough.
@@ -69,71 +69,79 @@ export function createQuotaCompactor(
   const { clock, diagnostics } = world
   const { limitBytes, maxRevisions = Number.POSITIVE_INFINITY } = host
   /** Revision samples, oldest first, reaching back to the newest one older than `RECENT_MS`. */
-  const noted: { readonly revision: number; readonly atMs: number }[] = []
+  const samples: { readonly revision: number; readonly atMs: number }[] = []
   /** The store's revision and bytes written when all eligible history was last compacted. */
-  let clearedAt: { readonly addedBytes: number; readonly revision: number } | undefined
+  let lastFullCompaction: { readonly addedBytes: number; readonly revision: number } | undefined
   let isBusy = false
   let isClosed = false
   let timer: Timer | undefined
   let aboveSinceMs: number | undefined
-  let lookedMs = Number.NEGATIVE_INFINITY
+  let checkedMs = Number.NEGATIVE_INFINITY
 
-  const note = (): void => {
+  const takeSample = (): void => {
     const atMs = clock.monotonicMs()
-    noted.push({ revision: host.store().revision, atMs })
-    while (noted.length > 1 && atMs - (noted[1]?.atMs ?? atMs) >= RECENT_MS) noted.shift()
+    samples.push({ revision: host.store().revision, atMs })
+    while (samples.length > 1 && atMs - (samples[1]?.atMs ?? atMs) >= RECENT_MS) samples.shift()
   }
 
   /** Returns the newest revision that is older than a minute, or 0. */
-  const newestOld = (): number => {
-    const [first] = noted
+  const newestExpired = (): number => {
+    const [first] = samples
     return first !== undefined && clock.monotonicMs() - first.atMs >= RECENT_MS ? first.revision : 0
   }
-  const isLong = (): boolean => newestOld() - Math.max(1, host.store().compactedRevision) >= maxRevisions
+  const hasTooManyRevisions = (): boolean =>
+    newestExpired() - Math.max(1, host.store().compactedRevision) >= maxRevisions
 
   /** Returns the newest revision that may be compacted now. */
-  const newestToGo = (usedBytes: number): number => {
-    return usedBytes >= limitBytes * URGENT_FRACTION ? host.store().revision : newestOld()
+  const newestCompactable = (usedBytes: number): number => {
+    return usedBytes >= limitBytes * URGENT_FRACTION ? host.store().revision : newestExpired()
   }
 
   /** The target revision of the next compaction, or undefined if none is worthwhile. */
   const nextTarget = (usedBytes: number, isFull: boolean): number | undefined => {
     const { revision, compactedRevision, addedBytes } = host.store()
     const pinned = host.pinned?.() ?? revision
-    const to = Math.min(newestToGo(usedBytes), pinned)
+    const to = Math.min(newestCompactable(usedBytes), pinned)
     const from = Math.max(1, compactedRevision)
     if (to <= from) return undefined
-    if (isLong()) return Math.min(newestOld(), pinned)
+    if (hasTooManyRevisions()) return Math.min(newestExpired(), pinned)
     // Ignore `clearedAt` if the store's revision or bytes written are now lower: a Raft snapshot has replaced the
     // store.
-    const isSame = clearedAt !== undefined && clearedAt.revision <= revision && clearedAt.addedBytes <= addedBytes
-    if (!isFull && isSame && addedBytes - (clearedAt?.addedBytes ?? 0) < limitBytes * MIN_WRITTEN_FRACTION)
+    const isSameStore =
+      lastFullCompaction !== undefined &&
+      lastFullCompaction.revision <= revision &&
+      lastFullCompaction.addedBytes <= addedBytes
+    if (
+      !isFull &&
+      isSameStore &&
+      addedBytes - (lastFullCompaction?.addedBytes ?? 0) < limitBytes * MIN_WRITTEN_FRACTION
+    )
       return undefined
     const target = to - from <= FEW_REVISIONS ? to : from + Math.ceil((to - from) / 2)
-    clearedAt = target === to && (to < pinned || to === revision) ? { addedBytes, revision } : undefined
+    lastFullCompaction = target === to && (to < pinned || to === revision) ? { addedBytes, revision } : undefined
     return target
   }
 
   /** Starts a compaction if one is due. Returns whether one is running. */
-  const step = (isAsked: boolean, isFull: boolean = false): boolean => {
+  const startIfDue = (hasWaitingWrites: boolean, isFull: boolean = false): boolean => {
     if (isBusy || isClosed) return isBusy
     // If a write is waiting for quota, treat the space as nearly full: the write has just measured it, whereas
     // `usedBytes` may be stale.
-    const usedBytes = Math.max(host.usedBytes(), isAsked ? limitBytes * URGENT_FRACTION : 0)
-    if (usedBytes < limitBytes * START_FRACTION && !isLong()) {
+    const usedBytes = Math.max(host.usedBytes(), hasWaitingWrites ? limitBytes * URGENT_FRACTION : 0)
+    if (usedBytes < limitBytes * START_FRACTION && !hasTooManyRevisions()) {
       aboveSinceMs = undefined
       return false
     }
     const nowMs = clock.monotonicMs()
     aboveSinceMs ??= nowMs
-    if (!host.leads() && !isAsked && nowMs - aboveSinceMs < LEADER_FIRST_MS) return false
+    if (!host.leads() && !hasWaitingWrites && nowMs - aboveSinceMs < LEADER_FIRST_MS) return false
     const target = nextTarget(usedBytes, isFull)
     if (target === undefined) return false
     isBusy = true
     const from = host.store().compactedRevision
     host.compact(target, (problem) => {
       if (problem !== undefined) {
-        clearedAt = undefined
+        lastFullCompaction = undefined
         isBusy = false
         return diagnostics.log('warn', 'history-not-cleared', {
           to: target,
@@ -147,29 +155,29 @@ export function createQuotaCompactor(
         aboveSinceMs = undefined
         const fields = { from: Math.max(1, from), to: target, usedBytes, usedAfterBytes: host.usedBytes(), limitBytes }
         diagnostics.log('info', 'history-cleared', fields)
-        step(false)
+        startIfDue(false)
       })
     })
     return true
   }
 
-  const again = (): void => {
+  const scheduleNext = (): void => {
     timer = clock.setTimer(POLL_MS, () => {
-      note()
-      step(false)
-      again()
+      takeSample()
+      startIfDue(false)
+      scheduleNext()
     })
   }
-  note()
-  again()
+  takeSample()
+  scheduleNext()
   return {
-    look() {
+    compactIfDue() {
       const nowMs = clock.monotonicMs()
-      if (isBusy || nowMs - lookedMs < MIN_INTERVAL_MS) return
-      lookedMs = nowMs
-      step(false)
+      if (isBusy || nowMs - checkedMs < MIN_INTERVAL_MS) return
+      checkedMs = nowMs
+      startIfDue(false)
     },
-    makeRoom: (isFull) => step(true, isFull),
+    makeRoom: (isFull) => startIfDue(true, isFull),
     close() {
       isClosed = true
       timer?.cancel()

@@ -11,7 +11,7 @@ import { countStored } from './stored-bytes.ts'
 /** After this long the scan stops, and the history that it has not seen counts as kept. */
 const MAX_SCAN_MS = 2_000
 
-export type QuotaQuestion = { readonly addedBytes: number; readonly pinnedRevision: number }
+export type QuotaQuery = { readonly addedBytes: number; readonly pinnedRevision: number }
 
 /** `quotaBytes` is 0 if there is no quota. A `neededBytes` below it is only an upper bound. */
 export type QuotaForecast = { readonly neededBytes: number; readonly quotaBytes: number }
@@ -31,23 +31,26 @@ export type QuotaForecastHost = {
 export function forecastQuota(
   world: Pick<World, 'clock'>,
   host: QuotaForecastHost,
-  { addedBytes, pinnedRevision }: QuotaQuestion,
+  { addedBytes, pinnedRevision }: QuotaQuery,
   done: (forecast: QuotaForecast) => void,
 ): void {
   const { limitBytes } = host
-  const answer = (keptBytes: number): void =>
-    done({ neededBytes: Math.ceil(keptBytes + addedBytes), quotaBytes: Number.isFinite(limitBytes) ? limitBytes : 0 })
-  if (host.usedBytes() + addedBytes < limitBytes) return answer(host.usedBytes())
+  const respond = (retainedBytes: number): void =>
+    done({
+      neededBytes: Math.ceil(retainedBytes + addedBytes),
+      quotaBytes: Number.isFinite(limitBytes) ? limitBytes : 0,
+    })
+  if (host.usedBytes() + addedBytes < limitBytes) return respond(host.usedBytes())
   // A deleted value counts twice until the next checkpoint.
-  return host.engine.checkpoint(() => measureKept(world, host, host.compactableTo(pinnedRevision), answer))
+  return host.engine.checkpoint(() => measureRetained(world, host, host.compactableTo(pinnedRevision), respond))
 }
 
 /** Calls back with the space's size after a compaction at `revision`. */
-function measureKept(
+function measureRetained(
   world: Pick<World, 'clock'>,
   host: QuotaForecastHost,
   revision: number,
-  answer: (keptBytes: number) => void,
+  respond: (retainedBytes: number) => void,
 ): void {
   const usedBytes = host.usedBytes()
   const isRemoved = removedByCompaction(revision)
@@ -59,10 +62,10 @@ function measureKept(
   const finish = (isComplete: boolean): void => {
     stopScan()
     timer.cancel()
-    if (host.isShared()) return answer(seenBytes - removedBytes)
+    if (host.isShared()) return respond(seenBytes - removedBytes)
     // A record takes more room in the database than its bytes, which a complete scan can allow for.
     const overhead = isComplete && seenBytes > 0 ? usedBytes / seenBytes : 1
-    return answer(Math.max(0, usedBytes - removedBytes * overhead))
+    return respond(Math.max(0, usedBytes - removedBytes * overhead))
   }
   const stopScan = countStored(world, host.engine, host.space, () => finish(true), visit)
   const timer = world.clock.setTimer(MAX_SCAN_MS, () => finish(false))

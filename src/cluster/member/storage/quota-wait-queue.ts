@@ -8,8 +8,8 @@ import type { Timer, World } from '../../../platform/world/index.ts'
 /** Polling interval for free quota. */
 const POLL_MS = 20
 /** Maximum wait of a write that still fits in the quota, and of one that does not. */
-const SHORT_MS = 1_000
-const LONG_MS = 4_000
+const TIGHT_WAIT_MS = 1_000
+const FULL_WAIT_MS = 4_000
 /** Limits on the number and total size of waiting writes. */
 const MAX_WAITING = 16_384
 const MAX_WAITING_BYTES = 67_108_864
@@ -52,38 +52,38 @@ export function createWaitingWrites({ clock }: Pick<World, 'clock'>, host: Waiti
     if (first === undefined) return false
     const { costBytes, sinceMs, done } = first
     const waitedMs = clock.monotonicMs() - sinceMs
-    const isGoing = fit !== 'well' && host.makeRoom(fit === 'full')
-    if (isGoing && waitedMs < (fit === 'tight' ? SHORT_MS : LONG_MS)) return false
+    const isCompacting = fit !== 'well' && host.makeRoom(fit === 'full')
+    if (isCompacting && waitedMs < (fit === 'tight' ? TIGHT_WAIT_MS : FULL_WAIT_MS)) return false
     waiting.shift()
     waitingBytes -= costBytes
     if (fit !== 'full') done(undefined)
-    else if (isGoing) done(BUSY)
+    else if (isCompacting) done(BUSY)
     else host.refuse(costBytes, done)
     return true
   }
 
-  const look = (): void => {
+  const processQueue = (): void => {
     timer = undefined
-    let isLater = false
+    let isAsync = false
     let fit: Fit | undefined
     do {
       const [first] = waiting
       if (first === undefined || isClosed) return
       fit = undefined
-      isLater = false
-      host.checkFit(first.costBytes, (found) => {
-        if (!isLater) fit = found
-        else if (decide(found)) look()
-        else lookAgain()
+      isAsync = false
+      host.checkFit(first.costBytes, (result) => {
+        if (!isAsync) fit = result
+        else if (decide(result)) processQueue()
+        else scheduleRetry()
       })
-      isLater = true
+      isAsync = true
     } while (fit !== undefined && decide(fit))
-    if (fit !== undefined) lookAgain()
+    if (fit !== undefined) scheduleRetry()
   }
 
-  const lookAgain = (): void => {
+  const scheduleRetry = (): void => {
     if (isClosed || waiting.length === 0) return
-    timer ??= clock.setTimer(POLL_MS, () => host.flush(look))
+    timer ??= clock.setTimer(POLL_MS, () => host.flush(processQueue))
   }
 
   return {
@@ -92,14 +92,14 @@ export function createWaitingWrites({ clock }: Pick<World, 'clock'>, host: Waiti
       if (waiting.length >= MAX_WAITING || waitingBytes + costBytes > MAX_WAITING_BYTES) return done(BUSY)
       waiting.push({ costBytes, sinceMs: clock.monotonicMs(), done })
       waitingBytes += costBytes
-      if (waiting.length === 1) look()
+      if (waiting.length === 1) processQueue()
     },
     close() {
       isClosed = true
       timer?.cancel()
-      const left = waiting
+      const unfinished = waiting
       waiting = []
-      for (const { done } of left) done(STOPPING)
+      for (const { done } of unfinished) done(STOPPING)
     },
   }
 }

@@ -48,8 +48,8 @@ export type WriteTraits = {
 }
 
 /** Parses the gRPC metadata `FREES_METADATA`, by which a server marks its write as freeing space now or later. */
-export const freesOf = (told: string | undefined): WriteTraits['frees'] =>
-  told === undefined ? undefined : told === 'later' ? 'later' : 'now'
+export const freesOf = (event: string | undefined): WriteTraits['frees'] =>
+  event === undefined ? undefined : event === 'later' ? 'later' : 'now'
 
 export interface Quota {
   /** The quota in bytes. Infinity if there is none. */
@@ -63,7 +63,7 @@ export interface Quota {
 export type QuotaHost = {
   readonly self: MemberId
   /** Whether part of the quota is reserved for writes that free space. */
-  readonly keepsRest?: boolean
+  readonly reservesForDeletes?: boolean
   /** Returns the size of the whole database that counts for the quota. */
   readonly sizeBytes: () => number
   readonly usedBytes: () => number
@@ -71,7 +71,7 @@ export type QuotaHost = {
   readonly fileBytes: () => number
   /** The quota-driven compactor. Undefined if an auto-compaction retention is configured instead. */
   readonly history:
-    | (Pick<WaitingHost, 'makeRoom' | 'flush'> & Pick<QuotaCompactor, 'look'> & Pick<World, 'clock'>)
+    | (Pick<WaitingHost, 'makeRoom' | 'flush'> & Pick<QuotaCompactor, 'compactIfDue'> & Pick<World, 'clock'>)
     | undefined
   /** The size tracker of this space, or undefined if it is the only space. */
   readonly own: () => Pick<StoredBytes, 'measure'> | undefined
@@ -84,8 +84,8 @@ export type QuotaHost = {
 
 /** Interprets `quotaBytes` as etcd does: 0 is the default, negative is unlimited. */
 export function quotaOf(quotaBytes: number | undefined): number {
-  const asked = quotaBytes ?? 0
-  return asked < 0 ? Number.POSITIVE_INFINITY : asked === 0 ? DEFAULT_QUOTA_BYTES : asked
+  const configured = quotaBytes ?? 0
+  return configured < 0 ? Number.POSITIVE_INFINITY : configured === 0 ? DEFAULT_QUOTA_BYTES : configured
 }
 
 export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Quota {
@@ -102,19 +102,19 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
     if (waiting.length > 1) return
     const request = { action: ALARM_ACTION.activate, memberId: host.self, alarm: ALARM_TYPE.nospace }
     host.raise(ALARM_REQUEST.encode(request), () => {
-      const told = waiting
+      const event = waiting
       waiting = []
-      for (const tell of told) tell()
+      for (const callback of event) callback()
     })
   }
 
   /** Creates the admission check for writes that may fill the space up to `maxBytes`. */
   const createGate = (maxBytes: number): Pick<Quota, 'admit' | 'close'> => {
-    const refuse = (what: string, size: number, costBytes: number, done: Admitted): void => {
-      const text = `the ${what} has ${size} bytes, the write may add ${costBytes}, and the quota is ${limitBytes}`
-      const rest = maxBytes < limitBytes ? ', of which a sixteenth is for deletions' : ''
+    const refuse = (subject: string, size: number, costBytes: number, done: Admitted): void => {
+      const text = `the ${subject} has ${size} bytes, the write may add ${costBytes}, and the quota is ${limitBytes}`
+      const reserveNote = maxBytes < limitBytes ? ', of which a sixteenth is for deletions' : ''
       const pin = host.pin?.()
-      const refusal = failure('quota-exceeded', text + rest + (pin === undefined ? '' : `; ${describePin(pin)}`))
+      const refusal = failure('quota-exceeded', text + reserveNote + (pin === undefined ? '' : `; ${describePin(pin)}`))
       // Compaction frees space once the pin is gone, but an alarm would stay until an operator disarms it.
       if (pin !== undefined && host.history !== undefined) done(refusal)
       else raise(() => done(refusal))
@@ -143,7 +143,7 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
     }
 
     const { history } = host
-    const waits =
+    const waitQueue =
       history &&
       createWaitingWrites(history, {
         ...history,
@@ -155,24 +155,25 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
     return {
       admit(costBytes, done) {
         if (costBytes === 0) return done(undefined)
-        if (waits === undefined || isRaised()) return admit(costBytes, done)
+        if (waitQueue === undefined || isRaised()) return admit(costBytes, done)
         const sizeBytes = host.sizeBytes() + costBytes
-        if (sizeBytes >= limitBytes / 2) history?.look()
+        if (sizeBytes >= limitBytes / 2) history?.compactIfDue()
         if (sizeBytes < maxBytes * TIGHT_FRACTION) return done(undefined)
-        return waits.add(costBytes, done)
+        return waitQueue.add(costBytes, done)
       },
-      close: () => waits?.close(),
+      close: () => waitQueue?.close(),
     }
   }
 
-  const whole = createGate(limitBytes)
-  const gate = (part: number): typeof whole => (host.keepsRest === true ? createGate(limitBytes * part) : whole)
-  const gates = { now: whole, later: gate(FREES_LATER_FRACTION), never: gate(ORDINARY_FRACTION) }
+  const fullGate = createGate(limitBytes)
+  const gate = (fraction: number): typeof fullGate =>
+    host.reservesForDeletes === true ? createGate(limitBytes * fraction) : fullGate
+  const gates = { now: fullGate, later: gate(FREES_LATER_FRACTION), never: gate(ORDINARY_FRACTION) }
   return {
     limitBytes,
     admit: (costBytes, done, write) => gates[write?.frees ?? 'never'].admit(costBytes, done),
     close() {
-      for (const one of Object.values(gates)) one.close()
+      for (const each of Object.values(gates)) each.close()
     },
   }
 }

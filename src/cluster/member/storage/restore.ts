@@ -51,7 +51,7 @@ export type RestoreOptions = {
 type Reader = {
   readonly onHeader?: (header: BackupHeader) => void
   /** Receives the backup's next batch of records. It must call `room` when ready for more. */
-  readonly onPairs?: (pairs: readonly BackupPair[], room: () => void) => void
+  readonly onPairs?: (pairs: readonly BackupPair[], onReady: () => void) => void
 }
 
 /** Reads and verifies a whole backup. Errors: backup-damaged, data-newer, and those of the disk. */
@@ -62,35 +62,35 @@ export function readBackup(
   done: (result: Result<BackupSummary>) => void,
 ): void {
   let header: BackupHeader | undefined
-  let gathered: BackupPair[] = []
+  let pending: BackupPair[] = []
   const decoder = createBackupDecoder(world, {
     onHeader(found) {
       header = found
       reader.onHeader?.(found)
     },
-    onPairs: (pairs) => gathered.push(...pairs),
+    onPairs: (pairs) => pending.push(...pairs),
   })
-  const named = (error: ReturnType<typeof failure>): ReturnType<typeof failure> => ({
+  const withPath = (error: ReturnType<typeof failure>): ReturnType<typeof failure> => ({
     ...error,
     message: `${path}: ${error.message}`,
   })
   world.disk.open(path, { create: false }, (opened) => {
     if (!opened.ok) return done(opened)
     const file = opened.value
-    const end = (result: Result<BackupSummary>): void => file.close(() => done(result))
+    const finishWith = (result: Result<BackupSummary>): void => file.close(() => done(result))
     const step = (offset: number): void =>
       file.read(offset, READ_BYTES, (read) => {
-        if (!read.ok) return end(read)
+        if (!read.ok) return finishWith(read)
         if (read.value.length === 0) {
-          const whole = decoder.finish()
-          if (!whole.ok) return end(err(named(whole.error)))
-          return end(ok({ ...(header as BackupHeader), ...whole.value }))
+          const trailer = decoder.finish()
+          if (!trailer.ok) return finishWith(err(withPath(trailer.error)))
+          return finishWith(ok({ ...(header as BackupHeader), ...trailer.value }))
         }
         const problem = decoder.push(read.value)
-        if (problem !== undefined) return end(err(named(problem)))
+        if (problem !== undefined) return finishWith(err(withPath(problem)))
         const next = (): void => step(offset + read.value.length)
-        const pairs = gathered
-        gathered = []
+        const pairs = pending
+        pending = []
         if (reader.onPairs === undefined || pairs.length === 0) return next()
         return reader.onPairs(pairs, next)
       })
@@ -124,12 +124,12 @@ export function checkServerRestore(
   const cluster = clusterIdOf(options.clusterToken ?? '', members)
   if (members.every((member) => member.name !== name))
     return done(err(failure('invalid-request', `the cluster list does not name ${JSON.stringify(name)}`)))
-  requireEmpty(world, directory, (unused) => {
-    if (!unused.ok) return done(unused)
+  requireEmpty(world, directory, (empty) => {
+    if (!empty.ok) return done(empty)
     let clusterLevel = 0
-    const onPairs: Reader['onPairs'] = (pairs, room) => {
+    const onPairs: Reader['onPairs'] = (pairs, onReady) => {
       for (const pair of pairs) clusterLevel = clusterLevelIn(HOME_SPACE, pair) ?? clusterLevel
-      room()
+      onReady()
     }
     return readBackup(world, options.file, { onPairs }, (checked) => {
       if (!checked.ok) return done(checked)
@@ -163,12 +163,12 @@ function writeDataDirectory(
   options: RestoreOptions,
   backup: BackupSummary,
   { cluster, self }: { readonly cluster: ReturnType<typeof clusterIdOf>; readonly self: ReturnType<typeof memberIdOf> },
-  told: (result: Result<BackupSummary>) => void,
+  onDone: (result: Result<BackupSummary>) => void,
 ): void {
   let lock: DirectoryLock | undefined
   const done = (result: Result<BackupSummary>): void => {
     lock?.release()
-    told(result)
+    onDone(result)
   }
   const { dataDirectory: directory } = options
   const group = groupId(backup.group)
@@ -212,14 +212,14 @@ function writeDataDirectory(
     )
   }
 
-  const beginLog = (): void => {
-    const bounds = {
+  const createLog = (): void => {
+    const limits = {
       segmentBytes: LIMITS.segmentBytes,
       markerDelayMs: LIMITS.markerDelayMs,
       fullRetryMs: LIMITS.fullRetryMs,
     }
-    let onFull = nothing
-    openLog(world, { directory: `${directory}/log`, ...bounds, onFull: () => onFull() }, (log) => {
+    let onFull = noop
+    openLog(world, { directory: `${directory}/log`, ...limits, onFull: () => onFull() }, (log) => {
       if (!log.ok) return done(log)
       const base = { index, term: term(backup.term), config: encodeConfig(config) }
       const hardState = { term: base.term, vote: undefined, commit: index }
@@ -230,9 +230,9 @@ function writeDataDirectory(
   }
 
   const { checkpointBytes, checkpointDelayMs, maxOverlayBytes } = LIMITS
-  const nothing = (): void => undefined
-  const hooks = { onPressure: nothing, onDurable: nothing }
-  const makeEngine = (): void => {
+  const noop = (): void => undefined
+  const hooks = { onPressure: noop, onDurable: noop }
+  const createEngine = (): void => {
     const engineOptions = {
       directory: `${directory}/engine`,
       checkpointBytes,
@@ -248,24 +248,24 @@ function writeDataDirectory(
       let hasRoom = true
       let refusal: Failure | undefined
       const source = { space: spaceId(backup.space), revision: backup.revision, term: term(backup.term) }
-      const as = { ...source, config, members, compactedAt, follows: options.follows === true }
-      const restored = createRestored(as, ({ key, value }) => {
+      const target = { ...source, config, members, compactedAt, follows: options.follows === true }
+      const restored = createRestored(target, ({ key, value }) => {
         // The storage engine retains the key and value, so copy them rather than keep the whole read buffer alive.
         hasRoom = staged.add(key.slice(), value.slice())
       })
-      const fill = (take: (pair: BackupPair) => void, then: () => void): void => {
-        const onPairs: Reader['onPairs'] = (pairs, room) => {
+      const readInto = (take: (pair: BackupPair) => void, then: () => void): void => {
+        const onPairs: Reader['onPairs'] = (pairs, onReady) => {
           // After a storage engine error, the backup's remaining records are read but discarded.
           if (refusal === undefined) for (const pair of pairs) take(pair)
-          if (hasRoom || refusal !== undefined) return room()
+          if (hasRoom || refusal !== undefined) return onReady()
           return unlessFull(
             world,
             engine,
-            (over) => staged.onDrain(() => over(undefined)),
+            (onSettled) => staged.onDrain(() => onSettled(undefined)),
             (why) => {
               refusal = why
               hasRoom = true
-              room()
+              onReady()
             },
           )
         }
@@ -280,30 +280,30 @@ function writeDataDirectory(
         unlessFull(
           world,
           engine,
-          (over) => staged.commit(index, (committed) => over(committed.ok ? undefined : committed.error)),
+          (onSettled) => staged.commit(index, (committed) => onSettled(committed.ok ? undefined : committed.error)),
           (why) =>
             engine.close((closed) => {
               if (why !== undefined) return done(err(why))
-              return closed.ok ? beginLog() : done(closed)
+              return closed.ok ? createLog() : done(closed)
             }),
         )
-      return fill(restored.take, () => {
+      return readInto(restored.take, () => {
         restored.finish()
-        if (restored.hasLater) fill(restored.takeLater, commit)
+        if (restored.hasLater) readInto(restored.takeLater, commit)
         else commit()
       })
     })
   }
-  world.disk.makeDirectory(directory, (made) => {
-    if (!made.ok) return done(made)
+  world.disk.makeDirectory(directory, (created) => {
+    if (!created.ok) return done(created)
     return world.disk.lock(directory, (locked) => {
       if (!locked.ok) return done(locked)
       lock = locked.value
       // Check again, under the lock, that the data directory is empty: another restore or a server may have started
       // while the backup was verified.
-      return requireEmpty(world, directory, (unused) => {
-        if (!unused.ok) return done(unused)
-        return reserveIdentity(world, directory, (reserved) => (reserved.ok ? makeEngine() : done(reserved)))
+      return requireEmpty(world, directory, (empty) => {
+        if (!empty.ok) return done(empty)
+        return reserveIdentity(world, directory, (reserved) => (reserved.ok ? createEngine() : done(reserved)))
       })
     })
   })
@@ -316,25 +316,25 @@ function writeDataDirectory(
 function unlessFull(
   world: World,
   engine: Engine,
-  wait: (over: (refusal: Failure | undefined) => void) => void,
+  wait: (onSettled: (refusal: Failure | undefined) => void) => void,
   then: (refusal: Failure | undefined) => void,
 ): void {
-  let isOver = false
+  let isFinished = false
   let timer: Timer | undefined
-  const end = (refusal: Failure | undefined): void => {
-    if (isOver) return
-    isOver = true
+  const finishWith = (refusal: Failure | undefined): void => {
+    if (isFinished) return
+    isFinished = true
     timer?.cancel()
     then(refusal)
   }
-  const look = (): void => {
+  const pollDisk = (): void => {
     timer = world.clock.setTimer(POLL_MS, () =>
       engine.checkpoint((result) => {
-        if (!result.ok) end(result.error)
-        else if (!isOver) look()
+        if (!result.ok) finishWith(result.error)
+        else if (!isFinished) pollDisk()
       }),
     )
   }
-  look()
-  wait(end)
+  pollDisk()
+  wait(finishWith)
 }

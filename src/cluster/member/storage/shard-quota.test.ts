@@ -16,7 +16,7 @@ test('a non-growing write waits for compaction, and only needs to fit in the ful
     own: { measure: (_limitBytes, _addedBytes, done) => done(size()) },
     history: {
       clock,
-      look() {},
+      compactIfDue() {},
       flush: (done) => done(),
       makeRoom() {
         clock.setTimer(100, () => void (historyBytes = 0))

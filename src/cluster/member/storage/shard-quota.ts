@@ -36,35 +36,36 @@ export function createShardQuota(
     })
   const refuse = (costBytes: number, done: Admitted): void =>
     done(refusal(`it has ${lastBytes} bytes, the write may add ${costBytes}, and the quota is ${limitBytes}`))
-  const waitsFor = (withinBytes: number): WaitingWrites | undefined =>
+  const createWaitQueue = (withinBytes: number): WaitingWrites | undefined =>
     history &&
     createWaitingWrites(history, {
       ...history,
       checkFit: (costBytes, done) => fits(costBytes, withinBytes, (isFitting) => done(isFitting ? 'well' : 'full')),
       refuse,
     })
-  const growing = waitsFor(maxBytes)
-  const others = waitsFor(limitBytes)
+  const growingWrites = createWaitQueue(maxBytes)
+  const otherWrites = createWaitQueue(limitBytes)
 
   return {
     limitBytes,
     admit(costBytes, done, { grows = () => true } = {}) {
       // The whole database's size is an upper bound on the shard's.
-      const wholeBytes = sizeBytes() + costBytes
+      const databaseBytes = sizeBytes() + costBytes
       if (costBytes === 0) return done(undefined)
-      if (wholeBytes >= limitBytes / 2) history?.look()
-      if (wholeBytes < maxBytes) return done(undefined)
-      const full = (waits: WaitingWrites | undefined): void =>
-        waits === undefined ? refuse(costBytes, done) : waits.add(costBytes, done)
+      if (databaseBytes >= limitBytes / 2) history?.compactIfDue()
+      if (databaseBytes < maxBytes) return done(undefined)
+      const waitOrReject = (waitQueue: WaitingWrites | undefined): void =>
+        waitQueue === undefined ? refuse(costBytes, done) : waitQueue.add(costBytes, done)
       return fits(costBytes, maxBytes, (isFitting) => {
         if (isFitting) done(undefined)
-        else if (grows()) full(growing)
-        else fits(costBytes, limitBytes, (isInRest) => (isInRest ? done(undefined) : full(others)))
+        else if (grows()) waitOrReject(growingWrites)
+        else
+          fits(costBytes, limitBytes, (fitsInReserve) => (fitsInReserve ? done(undefined) : waitOrReject(otherWrites)))
       })
     },
     close() {
-      growing?.close()
-      others?.close()
+      growingWrites?.close()
+      otherWrites?.close()
     },
   }
 }

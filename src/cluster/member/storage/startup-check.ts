@@ -17,7 +17,7 @@ export function checkStoredState(
   { log, engine }: Pick<Storage, 'log' | 'engine'>,
   hosted: Pick<HostedReplicas, 'list' | 'wasStored' | 'path'>,
 ): Failure | undefined {
-  const recovered = new Map(log.recovered.map((one) => [one.group, one]))
+  const recovered = new Map(log.recovered.map((group) => [group.group, group]))
   const lostLog = failure(
     'log-damaged',
     `${directory}/log holds nothing of what this server has acknowledged: its files are missing`,

@@ -47,9 +47,10 @@ export function openStorage(
     checkpointBytes: tuning?.checkpointBytes ?? LIMITS.checkpointBytes,
     checkpointDelayMs: tuning?.checkpointDelayMs ?? LIMITS.checkpointDelayMs,
     maxOverlayBytes: tuning?.maxOverlayBytes ?? LIMITS.maxOverlayBytes,
-    onPressure(under: boolean) {
-      if (listeners.size > 0) world.diagnostics.log(under ? 'warn' : 'info', 'engine-pressure', { under })
-      for (const listener of listeners) listener.onEnginePressure(under)
+    onPressure(isUnderPressure: boolean) {
+      if (listeners.size > 0)
+        world.diagnostics.log(isUnderPressure ? 'warn' : 'info', 'engine-pressure', { under: isUnderPressure })
+      for (const listener of listeners) listener.onEnginePressure(isUnderPressure)
     },
     onDurable() {
       for (const listener of listeners) listener.onEngineDurable()

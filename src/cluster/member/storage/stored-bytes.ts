@@ -8,7 +8,7 @@ import { restoredInterval } from '../../../replication/replica/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
 /** Records scanned per turn. */
-const SLICE = 1_000
+const RECORDS_PER_TURN = 1_000
 /** Pause between batches of the scan that measures a space's size, to throttle it. */
 const PAUSE_MS = 5
 /** How long writes wait for the first measurement of a space's size before they are admitted without it. */
@@ -39,8 +39,8 @@ function without(engine: Scanned, left: Interval | undefined): Scanned {
       const cursor = engine.scan(start, end, options)
       const next = (): boolean => {
         if (!cursor.next()) return false
-        const isLeft = compareBytes(cursor.key, left.start) >= 0 && compareBytes(cursor.key, left.end) < 0
-        return isLeft ? cursor.seek(left.end) : true
+        const isExcluded = compareBytes(cursor.key, left.start) >= 0 && compareBytes(cursor.key, left.end) < 0
+        return isExcluded ? cursor.seek(left.end) : true
       }
       return {
         next,
@@ -70,7 +70,7 @@ export function countStored(
   const count = (from: Uint8Array, before: number): void => {
     const cursor = engine.scan(from, end)
     let sizeBytes = before
-    let left = SLICE
+    let left = RECORDS_PER_TURN
     let last = from
     while (left > 0 && cursor.next()) {
       sizeBytes += cursor.key.length + cursor.value.length
@@ -89,75 +89,76 @@ export function countStored(
 type StoredSpace = {
   readonly space: SpaceId
   /** The interval to exclude: keys that the shard has split off but not yet deleted. */
-  readonly left?: () => Interval | undefined
+  readonly excluded?: () => Interval | undefined
   /**
    * Returns a string that changes whenever data is removed from the space, which invalidates the last measured size.
    */
-  readonly era?: () => string
+  readonly removalEpoch?: () => string
 }
 
 /** The result of the last size scan. `addedBytes` is the size of the writes admitted since. */
-type Counted = { readonly sizeBytes: number; readonly era: string; addedBytes: number }
+type ScanResult = { readonly sizeBytes: number; readonly removalEpoch: string; addedBytes: number }
 
 export function createStoredBytes(
   world: Pick<World, 'clock'>,
   engine: Scanned,
-  { space, left = () => undefined, era = () => '' }: StoredSpace,
+  { space, excluded: left = () => undefined, removalEpoch = () => '' }: StoredSpace,
 ): StoredBytes {
-  let counted: Counted | undefined
+  let lastScan: ScanResult | undefined
   let waiting: (() => void)[] = []
   /** Bytes of writes admitted before the first size scan finished. */
   let earlyBytes = 0
-  let patience: Timer | undefined
-  let isLate = false
-  let stop: (() => void) | undefined
+  let firstScanTimer: Timer | undefined
+  let isFirstScanOverdue = false
+  let cancelScan: (() => void) | undefined
 
-  const tell = (): void => {
-    patience?.cancel()
-    patience = undefined
-    const told = waiting
+  const notifyWaiters = (): void => {
+    firstScanTimer?.cancel()
+    firstScanTimer = undefined
+    const waiters = waiting
     waiting = []
-    for (const one of told) one()
+    for (const waiter of waiters) waiter()
   }
 
   const count = (): void => {
-    const began = era()
-    stop = countStored(world, without(engine, left()), space, (sizeBytes) => {
-      stop = undefined
-      counted = { sizeBytes, era: began, addedBytes: earlyBytes }
+    const startEpoch = removalEpoch()
+    cancelScan = countStored(world, without(engine, left()), space, (sizeBytes) => {
+      cancelScan = undefined
+      lastScan = { sizeBytes, removalEpoch: startEpoch, addedBytes: earlyBytes }
       earlyBytes = 0
-      tell()
+      notifyWaiters()
     })
   }
 
   return {
     measure(limitBytes, addedBytes, done): void {
-      const answer = (): void => {
-        const sizeBytes = counted === undefined ? earlyBytes : counted.sizeBytes + counted.addedBytes
+      const respond = (): void => {
+        const sizeBytes = lastScan === undefined ? earlyBytes : lastScan.sizeBytes + lastScan.addedBytes
         if (sizeBytes + addedBytes < limitBytes) {
-          if (counted === undefined) earlyBytes += addedBytes
-          else counted.addedBytes += addedBytes
+          if (lastScan === undefined) earlyBytes += addedBytes
+          else lastScan.addedBytes += addedBytes
         }
         done(sizeBytes)
       }
-      if (counted !== undefined && waiting.length === 0) {
-        const isFitting = counted.sizeBytes + counted.addedBytes + addedBytes < limitBytes
-        const isCertain = counted.era === era() && counted.addedBytes <= limitBytes * RESCAN_FRACTION
-        if (isFitting || isCertain) return answer()
+      if (lastScan !== undefined && waiting.length === 0) {
+        const isFitting = lastScan.sizeBytes + lastScan.addedBytes + addedBytes < limitBytes
+        const isScanCurrent =
+          lastScan.removalEpoch === removalEpoch() && lastScan.addedBytes <= limitBytes * RESCAN_FRACTION
+        if (isFitting || isScanCurrent) return respond()
       }
-      if (counted === undefined && isLate) return answer()
-      waiting.push(answer)
-      if (stop !== undefined) return
-      if (counted === undefined)
-        patience = world.clock.setTimer(FIRST_SCAN_WAIT_MS, () => {
-          isLate = true
-          tell()
+      if (lastScan === undefined && isFirstScanOverdue) return respond()
+      waiting.push(respond)
+      if (cancelScan !== undefined) return
+      if (lastScan === undefined)
+        firstScanTimer = world.clock.setTimer(FIRST_SCAN_WAIT_MS, () => {
+          isFirstScanOverdue = true
+          notifyWaiters()
         })
       count()
     },
     close() {
-      stop?.()
-      patience?.cancel()
+      cancelScan?.()
+      firstScanTimer?.cancel()
     },
   }
 }

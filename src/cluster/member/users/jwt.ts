@@ -15,14 +15,14 @@ import { hasExpired, type TokenClock } from './token-time.ts'
 /** The default lifetime of a JWT, as in etcd. */
 const TTL_MS = 300_000
 /** Size of the cache of verified tokens. */
-const MAX_CHECKED = 20_000
+const MAX_VERIFIED = 20_000
 
 export type JwtSigner = Signer & { readonly method: string; readonly ttlMs: number }
 
 type Claims = { readonly username: string; readonly revision: number; readonly exp?: number; readonly space?: string }
-type Checked = { readonly holder: Holder; readonly fromMs: number; readonly untilMs: number }
+type VerifiedToken = { readonly holder: Holder; readonly fromMs: number; readonly untilMs: number }
 
-const ONLY_PUBLIC = err(
+const VERIFY_ONLY = err(
   failure(
     'authentication-failed',
     'cannot issue a JWT: this server has only the public key, so authenticate at one that has the private key',
@@ -53,11 +53,11 @@ export function createJwtTokens(
   clock: TokenClock,
   signer: JwtSigner,
   generation: ClusterId | undefined,
-  own: Tokens,
+  simpleTokens: Tokens,
 ): Tokens {
   const space = generation?.toString(16)
-  const checked = new Map<string, Checked>()
-  const check = (token: string): Checked | undefined => {
+  const verified = new Map<string, VerifiedToken>()
+  const verify = (token: string): VerifiedToken | undefined => {
     const claims = openToken(signer, token)
     if (claims === undefined || claims['space'] !== space) return undefined
     const { username: name, revision, exp, iat, nbf } = claims
@@ -70,40 +70,40 @@ export function createJwtTokens(
 
   return {
     issue({ name, revision }) {
-      if (signer.sign === undefined) return ONLY_PUBLIC
+      if (signer.sign === undefined) return VERIFY_ONLY
       const exp = Math.floor((clock.wallMs() + signer.ttlMs) / 1_000)
       const claims: Claims = { username: name, revision, exp, ...(space !== undefined && { space }) }
       const body = `${encodePart({ alg: signer.method, typ: 'JWT' })}.${encodePart(claims)}`
       return ok(`${body}.${toBase64Url(signer.sign(utf8(body)))}`)
     },
     holderOf(token) {
-      if (!token.includes('.')) return own.holderOf(token)
-      const known = checked.get(token) ?? check(token)
-      if (known === undefined) return undefined
+      if (!token.includes('.')) return simpleTokens.holderOf(token)
+      const entry = verified.get(token) ?? verify(token)
+      if (entry === undefined) return undefined
       const readings = clock.readings()
       // Like etcd's, the tokens of this cluster have no issue time.
-      const issuedMs = known.fromMs > 0 ? known.fromMs : known.untilMs - signer.ttlMs
-      const isExpired = hasExpired({ issuedMs, expiresMs: known.untilMs }, readings)
-      if (isExpired) checked.delete(token)
-      else if (!checked.has(token)) {
-        if (checked.size >= MAX_CHECKED) for (const oldest of checked.keys()) if (checked.delete(oldest)) break
-        checked.set(token, known)
+      const issuedMs = entry.fromMs > 0 ? entry.fromMs : entry.untilMs - signer.ttlMs
+      const isExpired = hasExpired({ issuedMs, expiresMs: entry.untilMs }, readings)
+      if (isExpired) verified.delete(token)
+      else if (!verified.has(token)) {
+        if (verified.size >= MAX_VERIFIED) for (const oldest of verified.keys()) if (verified.delete(oldest)) break
+        verified.set(token, entry)
       }
-      return !isExpired && readings.some((nowMs) => nowMs >= known.fromMs) ? known.holder : undefined
+      return !isExpired && readings.some((nowMs) => nowMs >= entry.fromMs) ? entry.holder : undefined
     },
   }
 }
 
 /** Verifies a token and returns its claims. Only the configured algorithm is accepted, to prevent downgrade attacks. */
 function openToken(signer: JwtSigner, token: string): Readonly<Record<string, unknown>> | undefined {
-  const [head = '', body = '', signature = '', ...more] = token.split('.')
-  const parts = [decodePart(head), decodePart(body)]
-  const code = fromBase64Url(signature)
+  const [encodedHeader = '', body = '', signature = '', ...extra] = token.split('.')
+  const parts = [decodePart(encodedHeader), decodePart(body)]
+  const signatureBytes = fromBase64Url(signature)
   const [header, claims] = parts
-  if (header === undefined || claims === undefined || code === undefined || more.length > 0) return undefined
+  if (header === undefined || claims === undefined || signatureBytes === undefined || extra.length > 0) return undefined
   // RFC 7515, section 4.1.11: reject unknown `crit` headers. Skein supports none.
   if (header['alg'] !== signer.method || header['crit'] !== undefined) return undefined
-  return signer.verify(utf8(`${head}.${body}`), code) ? claims : undefined
+  return signer.verify(utf8(`${encodedHeader}.${body}`), signatureBytes) ? claims : undefined
 }
 
 function encodePart(value: object): string {
@@ -133,6 +133,6 @@ function toBase64Url(bytes: Uint8Array): string {
 
 function fromBase64Url(text: string): Uint8Array | undefined {
   if (!/^[\w-]*$/.test(text)) return undefined
-  const plain = text.replaceAll('-', '+').replaceAll('_', '/')
-  return fromBase64(plain.padEnd(Math.ceil(plain.length / 4) * 4, '='))
+  const base64 = text.replaceAll('-', '+').replaceAll('_', '/')
+  return fromBase64(base64.padEnd(Math.ceil(base64.length / 4) * 4, '='))
 }

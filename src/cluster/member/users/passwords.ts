@@ -30,17 +30,17 @@ export const BCRYPT_COST = { least: 4, most: 31, usual: 10 } as const
 export function createPasswords({ passwords }: Pick<World, 'passwords'>, cost: number): Passwords {
   const dummyHash = DUMMY_HASH.replace('$10$', `$${String(cost).padStart(2, '0')}$`)
   const waiting: (() => void)[] = []
-  let atWork = 0
+  let running = 0
 
-  const next = (): void => {
-    while (atWork < MAX_CONCURRENT && waiting.length > 0) {
-      atWork++
+  const startWaiting = (): void => {
+    while (running < MAX_CONCURRENT && waiting.length > 0) {
+      running++
       waiting.shift()?.()
     }
   }
-  const enter = (refused: (result: Result<never>) => void, work: () => void): void => {
-    if (atWork >= MAX_CONCURRENT && waiting.length >= MAX_WAITING)
-      return refused(
+  const enqueue = (onRejected: (result: Result<never>) => void, work: () => void): void => {
+    if (running >= MAX_CONCURRENT && waiting.length >= MAX_WAITING)
+      return onRejected(
         err(
           failure(
             'too-many-requests',
@@ -49,25 +49,25 @@ export function createPasswords({ passwords }: Pick<World, 'passwords'>, cost: n
         ),
       )
     waiting.push(work)
-    return next()
+    return startWaiting()
   }
-  const leave = (): void => {
-    atWork--
-    next()
+  const release = (): void => {
+    running--
+    startWaiting()
   }
 
   return {
     hash: (password, done) =>
-      enter(done, () =>
+      enqueue(done, () =>
         passwords.hash(password, cost, (hash) => {
-          leave()
+          release()
           done(ok(hash))
         }),
       ),
     check: (password, hash, done) =>
-      enter(done, () =>
+      enqueue(done, () =>
         passwords.matches(password, hash ?? dummyHash, (matches) => {
-          leave()
+          release()
           done(ok(matches && hash !== undefined))
         }),
       ),

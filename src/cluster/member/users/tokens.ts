@@ -17,11 +17,11 @@ import type { TokenClock } from './token-time.ts'
 /** The default of etcd's `--auth-token-ttl`. */
 export const TOKEN_TTL_MS = 300_000
 /** Size of the LRU cache of each token's last use. An evicted token's expiry is counted from its issue time. */
-const MAX_SEEN = 20_000
+const MAX_CACHED = 20_000
 /** Each server uses one root token at a time. */
 const MAX_ROOT_TOKENS = 256
 const SIGNATURE_BYTES = 16
-const HEAD_BYTES = 24
+const HEADER_BYTES = 24
 const ALL_SPACES = 0n
 
 export type Holder = {
@@ -54,22 +54,22 @@ export function createTokens(
   generation: ClusterId,
   ttlMs: number,
 ): Tokens {
-  const seen = new Map<string, { readonly holder: Holder; readonly usedMs: number }>()
+  const lastUses = new Map<string, { readonly holder: Holder; readonly usedMs: number }>()
   return {
     issue: (holder) => ok(issueToken({ clock }, clusterKey, generation, holder)),
     holderOf(token) {
       const nowMs = clock.monotonicMs()
-      const known = seen.get(token)
-      seen.delete(token)
-      if (known !== undefined && nowMs - known.usedMs <= ttlMs) {
+      const cached = lastUses.get(token)
+      lastUses.delete(token)
+      if (cached !== undefined && nowMs - cached.usedMs <= ttlMs) {
         // Reinsert the token, so that the Map's insertion order is LRU order.
-        seen.set(token, { holder: known.holder, usedMs: nowMs })
-        return known.holder
+        lastUses.set(token, { holder: cached.holder, usedMs: nowMs })
+        return cached.holder
       }
       const opened = openToken(clusterKey, generation, token)
       if (opened === undefined || !isRecent(opened.issuedMs, ttlMs, clock)) return undefined
-      if (seen.size >= MAX_SEEN) for (const oldest of seen.keys()) if (seen.delete(oldest)) break
-      seen.set(token, { holder: opened.holder, usedMs: nowMs })
+      if (lastUses.size >= MAX_CACHED) for (const oldest of lastUses.keys()) if (lastUses.delete(oldest)) break
+      lastUses.set(token, { holder: opened.holder, usedMs: nowMs })
       return opened.holder
     },
   }
@@ -96,11 +96,11 @@ export function rootTokenCheck(
 }
 
 export function issueToken({ clock }: Clocks, clusterKey: Uint8Array, generation: bigint, holder: Holder): string {
-  const head = new DataView(new ArrayBuffer(HEAD_BYTES))
-  head.setBigUint64(0, generation)
-  head.setBigUint64(8, BigInt(holder.passwordRevision ?? 0))
-  head.setBigUint64(16, BigInt(Math.floor(clock.wallMs())))
-  const body = concatBytes([new Uint8Array(head.buffer), utf8(holder.name)])
+  const header = new DataView(new ArrayBuffer(HEADER_BYTES))
+  header.setBigUint64(0, generation)
+  header.setBigUint64(8, BigInt(holder.passwordRevision ?? 0))
+  header.setBigUint64(16, BigInt(Math.floor(clock.wallMs())))
+  const body = concatBytes([new Uint8Array(header.buffer), utf8(holder.name)])
   return toHex(concatBytes([signToken(clusterKey, body).subarray(0, SIGNATURE_BYTES), body]))
 }
 
@@ -110,15 +110,15 @@ function openToken(
   token: string,
 ): { readonly holder: Holder; readonly issuedMs: number } | undefined {
   const bytes = fromHex(token)
-  if (bytes === undefined || bytes.length <= SIGNATURE_BYTES + HEAD_BYTES) return undefined
+  if (bytes === undefined || bytes.length <= SIGNATURE_BYTES + HEADER_BYTES) return undefined
   const body = bytes.subarray(SIGNATURE_BYTES)
   const signature = signToken(clusterKey, body).subarray(0, SIGNATURE_BYTES)
   if (!equalProofs(signature, bytes.subarray(0, SIGNATURE_BYTES))) return undefined
-  const head = new DataView(body.buffer, body.byteOffset, HEAD_BYTES)
-  const name = strictText(body.subarray(HEAD_BYTES))
-  const valid = head.getBigUint64(0)
-  if (name === undefined || (valid !== generation && valid !== ALL_SPACES)) return undefined
-  const revision = Number(head.getBigUint64(8))
+  const header = new DataView(body.buffer, body.byteOffset, HEADER_BYTES)
+  const name = strictText(body.subarray(HEADER_BYTES))
+  const tokenGeneration = header.getBigUint64(0)
+  if (name === undefined || (tokenGeneration !== generation && tokenGeneration !== ALL_SPACES)) return undefined
+  const revision = Number(header.getBigUint64(8))
   const holder = { name, passwordRevision: revision === 0 ? undefined : revision }
-  return { holder, issuedMs: Number(head.getBigUint64(16)) }
+  return { holder, issuedMs: Number(header.getBigUint64(16)) }
 }

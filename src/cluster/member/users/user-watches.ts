@@ -4,25 +4,25 @@
  */
 import { err } from '../../../platform/base/index.ts'
 import type { Replica, WatchStream } from '../../../replication/replica/index.ts'
-import type { Watching } from '../requests.ts'
+import type { WatchCallbacks } from '../requests.ts'
 import type { Caller, Credentials, Users } from './users.ts'
 
 export function watchAs(
   users: Users,
   replica: Pick<Replica, 'onAuth'>,
-  by: Credentials,
-  sink: Watching,
+  credentials: Credentials,
+  sink: WatchCallbacks,
   stream: WatchStream,
 ): WatchStream {
   /** The user who owns this watch stream, resolved when a watch is created. */
   let caller: Caller | undefined
-  const stopListening = replica.onAuth(() => sink.onRights((keys) => users.refusalToContinue(caller, keys)))
+  const stopListening = replica.onAuth(() => sink.onPermissions((keys) => users.refusalToContinue(caller, keys)))
   return {
     create(spec) {
-      const refusal = users.refusalOfRead(by, spec)
+      const refusal = users.refusalOfRead(credentials, spec)
       if (refusal !== undefined) return err(refusal)
-      const found = users.callerOf(by)
-      if (found.ok) caller = found.value
+      const authenticated = users.callerOf(credentials)
+      if (authenticated.ok) caller = authenticated.value
       return stream.create(spec)
     },
     cancel: (watchId) => stream.cancel(watchId),

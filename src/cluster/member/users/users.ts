@@ -42,11 +42,11 @@ export interface Users {
    * The authenticated user, or undefined if the call is anonymous or auth is disabled. Fails for an invalid or expired
    * token.
    */
-  callerOf(by: Credentials): Result<Caller | undefined>
+  callerOf(credentials: Credentials): Result<Caller | undefined>
   /** Returns an error unless the caller is an authenticated user or root, as `access` requires. */
-  refusal(access: Access, by: Credentials): Failure | undefined
-  refusalOfRead(by: Credentials, request: Keys | TxnRequest): Failure | undefined
-  refusalOfLease(by: Credentials, lease: bigint, right: 'read' | 'write'): Failure | undefined
+  refusal(access: Access, credentials: Credentials): Failure | undefined
+  refusalOfRead(credentials: Credentials, request: Keys | TxnRequest): Failure | undefined
+  refusalOfLease(credentials: Credentials, lease: bigint, permission: 'read' | 'write'): Failure | undefined
   /** Rechecks read permission after users or roles changed. Token expiry is ignored, a password change is not. */
   refusalToContinue(caller: Caller | undefined, keys: Keys): Failure | undefined
   /** An error if the user was deleted or changed password since authenticating. Token expiry is ignored. */
@@ -56,9 +56,9 @@ export interface Users {
    * serializable reads and available spaces.
    */
   login(name: string, password: string, deadlineMs: number, done: (result: Result<string>) => void): void
-  change(asked: UserChange, deadlineMs: number, done: (result: Result<Answer>) => void): void
+  change(normalized: UserChange, deadlineMs: number, done: (result: Result<Answer>) => void): void
   /** Reads users and roles linearizably, and calls back with them and the caller. */
-  look(by: Credentials, deadlineMs: number, done: (result: Result<AuthView>) => void): void
+  readAuth(credentials: Credentials, deadlineMs: number, done: (result: Result<AuthView>) => void): void
 }
 
 export type UsersContext = {
@@ -101,12 +101,13 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
    * Users that a forwarding server authenticated by certificate, cached by the call's metadata. The client cannot renew
    * that server's token, so it stays valid for the whole call.
    */
-  const vouched = new WeakMap<Credentials['metadata'], Holder>()
+  const forwardedUsers = new WeakMap<Credentials['metadata'], Holder>()
 
   const holderOf = (metadata: Credentials['metadata'], token: string): Holder | undefined => {
-    const holder = vouched.get(metadata) ?? tokens.holderOf(token.replace(/^bearer /i, ''))
-    const isVouched = holder?.passwordRevision === undefined && holder?.revision === undefined
-    if (holder !== undefined && isVouched && metadata.has(FORWARDED_METADATA)) vouched.set(metadata, holder)
+    const holder = forwardedUsers.get(metadata) ?? tokens.holderOf(token.replace(/^bearer /i, ''))
+    const isAssertedByServer = holder?.passwordRevision === undefined && holder?.revision === undefined
+    if (holder !== undefined && isAssertedByServer && metadata.has(FORWARDED_METADATA))
+      forwardedUsers.set(metadata, holder)
     return holder
   }
 
@@ -123,10 +124,10 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
     if (holder === undefined || !isCurrent(holder)) return err(INVALID_TOKEN)
     const { name, passwordRevision, revision: issuedAt } = holder
     if (issuedAt === undefined) return ok({ name, passwordRevision, revision })
-    const now = replica.auth.user(name)?.passwordRevision
-    return now !== undefined && now > issuedAt
+    const currentRevision = replica.auth.user(name)?.passwordRevision
+    return currentRevision !== undefined && currentRevision > issuedAt
       ? err(OLD_TOKEN)
-      : ok({ name, passwordRevision: now, revision: issuedAt })
+      : ok({ name, passwordRevision: currentRevision, revision: issuedAt })
   }
 
   const state = (): { readonly auth: Auth; readonly leases: Replica['store']['leases'] } => {
@@ -135,14 +136,14 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
     return { auth, leases: store.leases }
   }
   /** Wraps a permission check with caller lookup. Allows everything while auth is disabled. */
-  const asking =
+  const withCaller =
     <Rest extends readonly unknown[]>(check: (caller: Caller | undefined, ...rest: Rest) => Failure | undefined) =>
-    (by: Credentials, ...rest: Rest): Failure | undefined => {
+    (credentials: Credentials, ...rest: Rest): Failure | undefined => {
       if (!replica.auth.isEnabled) return undefined
-      const caller = callerOf(by)
+      const caller = callerOf(credentials)
       return caller.ok ? check(caller.value, ...rest) : caller.error
     }
-  const refusalOf = asking((caller: Caller | undefined, access: Access) =>
+  const refusalOf = withCaller((caller: Caller | undefined, access: Access) =>
     access === 'root' ? authorizeRoot(replica.auth, caller) : caller === undefined ? NO_USER_NAMED : undefined,
   )
 
@@ -178,50 +179,50 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
 
   return {
     callerOf,
-    refusal: (access, by) => refusalOf(by, access),
-    refusalOfRead: asking((caller, request: Keys | TxnRequest) => authorizeRead(state(), caller, request)),
-    refusalOfLease: asking((caller, lease: bigint, right: 'read' | 'write') =>
-      authorizeLeaseUse(state(), caller, lease, right),
+    refusal: (access, credentials) => refusalOf(credentials, access),
+    refusalOfRead: withCaller((caller, request: Keys | TxnRequest) => authorizeRead(state(), caller, request)),
+    refusalOfLease: withCaller((caller, lease: bigint, permission: 'read' | 'write') =>
+      authorizeLeaseUse(state(), caller, lease, permission),
     ),
     refusalToContinue: (caller, keys) =>
       refusalOfLogin(caller) ??
       authorizeRead(state(), caller && { name: caller.name, revision: replica.auth.revision }, keys),
     refusalOfLogin,
-    login(givenName, givenPassword, deadlineMs, done) {
-      const [name, password] = [withoutBom(givenName), withoutBom(givenPassword)]
-      const askLeader = (reason = ''): void =>
+    login(rawName, rawPassword, deadlineMs, done) {
+      const [name, password] = [withoutBom(rawName), withoutBom(rawPassword)]
+      const loginLinearizably = (reason = ''): void =>
         replica.linearizable(limit(deadlineMs), (confirmed) => {
           if (confirmed.ok) return issue(name, password, done)
           const { error } = confirmed
           return done(err({ ...error, message: `${error.message}${reason}` }))
         })
-      if (replica.status().leader !== undefined) return askLeader()
+      if (replica.status().leader !== undefined) return loginLinearizably()
       return issue(name, password, (result) => {
         if (result.ok || result.error.code === 'too-many-requests') return done(result)
         // The local users may be stale, so a failed login is not final: retry after a linearizable read.
-        return askLeader(`; as far as this server knows, ${result.error.message}`)
+        return loginLinearizably(`; as far as this server knows, ${result.error.message}`)
       })
     },
     change(given, deadlineMs, done) {
-      const asked = plain(given)
+      const normalized = stripBoms(given)
       // The length limit applies only to new passwords. Longer ones set by earlier versions still work.
-      if (utf8(asked.password ?? '').length > MAX_PASSWORD_BYTES) return done(err(PASSWORD_TOO_LONG))
+      if (utf8(normalized.password ?? '').length > MAX_PASSWORD_BYTES) return done(err(PASSWORD_TOO_LONG))
       levels.need('auth', limit(deadlineMs), (allowed) => {
         if (!allowed.ok) return done(allowed)
-        return withHash(asked, deadlineMs, (change) => {
+        return withHash(normalized, deadlineMs, (change) => {
           if (!change.ok) return done(change)
-          const caller = callerOf(asked.by)
+          const caller = callerOf(normalized.by)
           if (!caller.ok) return done(caller)
           const bytes = encodeAuthChange(change.value)
-          const request = { kind: 'auth', bytes, session: asked.session, user: caller.value } as const
+          const request = { kind: 'auth', bytes, session: normalized.session, user: caller.value } as const
           return replica.propose({ ...request, deadlineMs: limit(deadlineMs) }, done)
         })
       })
     },
-    look(by, deadlineMs, done) {
+    readAuth(credentials, deadlineMs, done) {
       replica.linearizable(limit(deadlineMs), (confirmed) => {
         if (!confirmed.ok) return done(confirmed)
-        const caller = callerOf(by)
+        const caller = callerOf(credentials)
         return done(caller.ok ? ok({ auth: replica.auth, caller: caller.value }) : caller)
       })
     },
@@ -234,7 +235,7 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
  */
 const withoutBom = (text: string): string => text.replace(/^\uFEFF+/, '')
 
-function plain({ change, password, ...rest }: UserChange): UserChange {
+function stripBoms({ change, password, ...rest }: UserChange): UserChange {
   const { user, role } = change
   const names = {
     ...(user !== undefined && { user: withoutBom(user) }),

@@ -58,7 +58,7 @@ const LOADED = { servers: 5, server: loadServerOptions(0.1) }
 clusterTest('a hot shard is split, and its halves move', LOADED, async (it) => {
   const steps = await stepsUnder(it, 0, 120_000)
   assert.ok(steps.includes('split') && steps.includes('replica'), steps.join())
-  const events = it.cluster.leader()?.running?.remembered().events ?? []
+  const events = it.cluster.leader()?.running?.historyView().events ?? []
   assert.ok(events.some(({ type }) => type === 'relieved'))
 })
 

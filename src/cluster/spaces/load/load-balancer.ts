@@ -41,17 +41,17 @@ export function startLoadBalancer(
   const { member, home, served, reports } = context
   const { world, levels, options, tasks } = member
   const { timeFactor } = loadTuningOf(options)
-  const taken = { leader: 0, replica: 0, split: 0 }
+  const stepCounts = { leader: 0, replica: 0, split: 0 }
   let current: { readonly term: number; readonly planner: LoadPlanner } | undefined
 
-  const plannerNow = (): LoadPlanner | undefined => {
+  const currentPlanner = (): LoadPlanner | undefined => {
     const { role, term } = home.status()
     if (role !== 'leader' || levels.current < LEVELS.loads) current = undefined
     else if (current?.term !== term)
       current = { term, planner: createLoadPlanner(world.clock.monotonicMs(), timeFactor) }
     return current?.planner
   }
-  const inputNow = (): LoadInput => ({
+  const currentInput = (): LoadInput => ({
     nowMs: world.clock.monotonicMs(),
     sites: rebalancer.sites(),
     spaces: home.spaces(),
@@ -60,21 +60,21 @@ export function startLoadBalancer(
   })
 
   const step = (ended: StepDone): void => {
-    const planner = plannerNow()
+    const planner = currentPlanner()
     if (planner === undefined) return ended()
-    const input = inputNow()
+    const input = currentInput()
     planner.observe(input)
     if (isBraking(input.sites)) return ended()
-    const room = createMoveRoom({ ...input, ageMs: rebalancer.ageMs, capacity: rebalancer.capacity })
-    const steps = planner.plan({ ...input, takeRoom: room }, MAX_STEPS_AT_ONCE)
+    const takeRoom = createMoveRoom({ ...input, ageMs: rebalancer.ageMs, capacity: rebalancer.capacity })
+    const steps = planner.plan({ ...input, takeRoom }, MAX_STEPS_AT_ONCE)
     if (steps.length === 0) return ended()
     const done = whenAll(steps.length, ended)
-    for (const one of steps) {
-      const load = input.reportOf(one.from)?.load ?? 0
-      begin(context, splits, one, (result) => {
+    for (const loadStep of steps) {
+      const load = input.reportOf(loadStep.from)?.load ?? 0
+      startStep(context, splits, loadStep, (result) => {
         if (result.ok) {
-          taken[one.type]++
-          record(context, one, load)
+          stepCounts[loadStep.type]++
+          recordStep(context, loadStep, load)
         }
         done(result)
       })
@@ -89,23 +89,23 @@ export function startLoadBalancer(
 
   return {
     view() {
-      const planner = plannerNow()
+      const planner = currentPlanner()
       if (planner === undefined) return undefined
-      const input = inputNow()
+      const input = currentInput()
       return clusterLoadOf(input, world.cpu && planner.lastStepMs(input.nowMs))
     },
-    gate: () => world.cpu && plannerNow()?.gate(inputNow()),
+    gate: () => world.cpu && currentPlanner()?.gate(currentInput()),
     metrics() {
       const metrics = new Metrics()
       const help = 'Leader transfers, replica moves and splits that this server began for load, as the home leader.'
-      for (const [step, count] of Object.entries(taken))
+      for (const [step, count] of Object.entries(stepCounts))
         metrics.counter('skein_load_steps_total', help, count, { step })
       return metrics.list
     },
   }
 }
 
-function begin(
+function startStep(
   { member, home, served }: SpacesContext,
   splits: ShardSplits,
   step: LoadStep,
@@ -135,7 +135,7 @@ function begin(
   }
 }
 
-function record({ member: { world, directory, eventHistory } }: SpacesContext, step: LoadStep, load: number): void {
+function recordStep({ member: { world, directory, eventHistory } }: SpacesContext, step: LoadStep, load: number): void {
   const fields = {
     step: step.type,
     space: step.space.name,

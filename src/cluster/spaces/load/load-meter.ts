@@ -75,12 +75,12 @@ export function createLoadMeter(context: SpacesContext): LoadMeter {
     const rate = (mean: number, count: number): number => smooth(mean, (1_000 * Math.max(0, count)) / periodMs)
     const before = usages
     usages = new Map()
-    for (const [group, counted] of traffic.groups) {
+    for (const [group, groupTraffic] of traffic.groups) {
       const { entries, addedBytes, store, isLeader } = countersOf(context, group)
-      const known = before.get(group) ?? { store: undefined, units: 0, readUnits: 0, entryRate: 0 }
+      const previous = before.get(group) ?? { store: undefined, units: 0, readUnits: 0, entryRate: 0 }
       // A snapshot replaces the store, and advances the counters by work that was not done here.
-      const last = 'entries' in known && known.store === store ? known : { ...known, entries, addedBytes }
-      const counts = counted.take()
+      const last = 'entries' in previous && previous.store === store ? previous : { ...previous, entries, addedBytes }
+      const counts = groupTraffic.take()
       const applied = entries - last.entries
       const stored = applied * (isLeader ? COST.ledEntry : COST.entry) + (addedBytes - last.addedBytes) * COST.byte
       usages.set(group, {
@@ -94,7 +94,7 @@ export function createLoadMeter(context: SpacesContext): LoadMeter {
     }
     relayUnits = rate(relayUnits, unitsOf(traffic.relayed.take()))
     const now = cpu.sample()
-    latest = divide({
+    latest = attributeLoad({
       busyShare: smooth(latest.busyShare, now.busyShare),
       // Clamped, so that one long pause does not count as waiting for minutes.
       waitMs: smooth(latest.waitMs, Math.min(now.waitMs / costFactor, MAX_WAIT_MS)),
@@ -102,7 +102,7 @@ export function createLoadMeter(context: SpacesContext): LoadMeter {
     })
   }
 
-  const divide = (sample: CpuSample): LoadReport => {
+  const attributeLoad = (sample: CpuSample): LoadReport => {
     const load = loadOf(sample.busyShare, sample.waitMs)
     let units = relayUnits
     for (const usage of usages.values()) units += usage.units
@@ -133,7 +133,7 @@ export function createLoadMeter(context: SpacesContext): LoadMeter {
 function countersOf({ member, available }: SpacesContext, group: GroupId) {
   const replica = member.groups.get(group)
   if (replica === undefined) {
-    const { writes = 0, grownBytes = 0 } = available.figuresOf(group) ?? {}
+    const { writes = 0, grownBytes = 0 } = available.countersOf(group) ?? {}
     return { entries: writes, addedBytes: grownBytes, store: undefined, isLeader: false }
   }
   const { appliedIndex, role } = replica.status()

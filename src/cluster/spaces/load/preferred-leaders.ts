@@ -27,25 +27,29 @@ export const serversInLeaderZone = (
 function preferredOf(context: SpacesContext, space: SpaceRecord, steady: ReadonlySet<MemberId>): MemberId | undefined {
   const { preferredLeader: server } = space
   if (server === undefined || !steady.has(server)) return undefined
-  const inLeaderZone = serversInLeaderZone(context, space)?.filter((one) => steady.has(one)) ?? []
+  const inLeaderZone = serversInLeaderZone(context, space)?.filter((candidate) => steady.has(candidate)) ?? []
   return inLeaderZone.length === 0 || inLeaderZone.includes(server) ? server : undefined
 }
 
 /** Returns the home leader's step, which names at most one preferred leader. `steady` servers may be named. */
 export function createLeaderChoice(
   context: SpacesContext,
-  gateNow: LoadBalancer['gate'],
+  currentGate: LoadBalancer['gate'],
 ): (steady: readonly MemberId[], ended: StepDone) => void {
   const { member, home, served } = context
   /** The inputs of the last plan, if it found nothing to do. Planning reads every space. */
-  let idleWith: readonly unknown[] = []
+  let lastIdleInputs: readonly unknown[] = []
   let calls = 0
 
   return (servers, ended) => {
     const inputs = [home.spaces(), served.version(), Math.floor(calls++ / REPLAN_CALLS), ...servers]
-    if (inputs.length === idleWith.length && inputs.every((one, at) => one === idleWith[at])) return ended()
+    if (
+      inputs.length === lastIdleInputs.length &&
+      inputs.every((candidate, index) => candidate === lastIdleInputs[index])
+    )
+      return ended()
     const steady = new Set(servers)
-    const gate = gateNow()
+    const gate = currentGate()
     const led = home.spaces().flatMap((space): readonly LedSpace[] => {
       const actual = served.leaderOf(space)
       if (actual === undefined) return []
@@ -62,7 +66,7 @@ export function createLeaderChoice(
     })
     const next = planLeaderTransfer(servers, led)
     const space = next && spaceNumbered(home.spaces(), next.space)
-    idleWith = next === undefined ? inputs : []
+    lastIdleInputs = next === undefined ? inputs : []
     if (next === undefined || space === undefined) return ended()
     gate?.book({ type: 'leader', space, from: next.from, to: next.to })
     const bytes = encodeSpaceChange({ type: 'prefer', number: next.space, server: next.to })
@@ -84,17 +88,17 @@ export function createDueTransfers(
   const { member, home, served } = context
   const { world, self: from } = member
   /** For each local group, when this server last did not lead it, and the preference at that time. */
-  let followed = new Map<GroupId, { readonly atMs: number; readonly preferred: MemberId | undefined }>()
+  let lastFollowed = new Map<GroupId, { readonly atMs: number; readonly preferred: MemberId | undefined }>()
 
   return (servers) => {
     const nowMs = world.clock.monotonicMs()
     const steady = new Set(servers)
-    const before = followed
-    followed = new Map()
+    const before = lastFollowed
+    lastFollowed = new Map()
     return spacesOn(home.spaces(), from).flatMap((space): readonly DueTransfer[] => {
       const leads = served.leaderOf(space) === from
       const last = (leads ? before.get(space.number) : undefined) ?? { atMs: nowMs, preferred: space.preferredLeader }
-      followed.set(space.number, last)
+      lastFollowed.set(space.number, last)
       if (!leads || space.copies.some(({ state }) => state !== 'stays')) return []
       const to = preferredOf(context, space, steady)
       const inLeaderZone = serversInLeaderZone(context, space)

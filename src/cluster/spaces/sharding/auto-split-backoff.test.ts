@@ -51,7 +51,7 @@ function asked({ spaces = [RECORD], splits = {}, fails = false, bytes = 2_000, a
   const keeping = {
     member,
     home: { spaces: () => spaces },
-    served: { setFullFolders() {}, figuresOf: () => undefined },
+    served: { setUnsplittableShards() {}, statsOf: () => undefined },
   }
   startAutoSplit(keeping as never, {
     cut({ at }, _session, _deadlineMs, done) {
@@ -137,10 +137,10 @@ test('after a load split, only later writes count towards the next', () => {
     },
     home: { spaces: () => spaces, drained: () => new Set() },
     served: {
-      setFullFolders() {},
+      setUnsplittableShards() {},
       isFull: () => false,
       leaderOf: () => COPY.server,
-      figuresOf: () => ({ writesPerMinute: writes }),
+      statsOf: () => ({ writesPerMinute: writes }),
     },
   }
   const times: number[] = []

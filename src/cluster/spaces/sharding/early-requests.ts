@@ -22,7 +22,7 @@ export interface EarlyRequests {
 
 export function createEarlyRequests(
   { clock }: Pick<World, 'clock'>,
-  part: Pick<Replica, 'splits' | 'onSplits'>,
+  shard: Pick<Replica, 'splits' | 'onSplits'>,
 ): EarlyRequests {
   let waiting: (() => void)[] = []
   let timer: Timer | undefined
@@ -34,13 +34,13 @@ export function createEarlyRequests(
     waiting = []
     for (const callback of released) callback()
   }
-  const stopListening = part.onSplits(() => {
-    if (part.splits.receiving === undefined) release()
+  const stopListening = shard.onSplits(() => {
+    if (shard.splits.receiving === undefined) release()
   })
 
   return {
     whenOpen(callback) {
-      if (part.splits.receiving === undefined || waiting.length >= MAX_WAITING) return callback()
+      if (shard.splits.receiving === undefined || waiting.length >= MAX_WAITING) return callback()
       waiting.push(callback)
       timer ??= clock.setTimer(MAX_HOLD_MS, release)
     },

@@ -42,7 +42,7 @@ function cutsOf({
     served: {
       isFull: () => false,
       leaderOf: ({ number }: typeof PART) => (number === PART.number ? SELF : othersLeader),
-      figuresOf: ({ number }: typeof PART) => ({ writesPerMinute: 60 * (number === PART.number ? writes : others) }),
+      statsOf: ({ number }: typeof PART) => ({ writesPerMinute: 60 * (number === PART.number ? writes : others) }),
     },
   }
   const store = {

@@ -20,12 +20,12 @@ const SAMPLED_WRITES = 300
 
 export interface HotShards {
   /** The split key, if the shard should split now. Call it regularly for each shard that this server leads. */
-  splitKeyOf(part: SpaceRecord, replica: Pick<Replica, 'store'>): Uint8Array | undefined
+  splitKeyOf(shard: SpaceRecord, replica: Pick<Replica, 'store'>): Uint8Array | undefined
   /** Resets the shard's hot-shard timer. Call it after losing leadership and during a split. */
-  forget(part: GroupId): void
+  forget(shard: GroupId): void
 }
 
-type FigureSource = Pick<SpacesContext['served'], 'figuresOf' | 'leaderOf'>
+type StatsSource = Pick<SpacesContext['served'], 'statsOf' | 'leaderOf'>
 
 export function createHotShards({ member, home, served }: SpacesContext): HotShards {
   const { world, self, options } = member
@@ -37,19 +37,19 @@ export function createHotShards({ member, home, served }: SpacesContext): HotSha
     member.directory.known.filter((id) => isConnected(member, id) && !home.drained().has(id) && !served.isFull(id))
 
   return {
-    splitKeyOf(part, { store }) {
-      const writes = served.figuresOf(part)?.writesPerMinute ?? 0
-      const sinceMs = busySinceMs.get(part.number) ?? nowMs()
-      if (writes <= maxWrites) busySinceMs.delete(part.number)
-      else busySinceMs.set(part.number, sinceMs)
+    splitKeyOf(shard, { store }) {
+      const writes = served.statsOf(shard)?.writesPerMinute ?? 0
+      const sinceMs = busySinceMs.get(shard.number) ?? nowMs()
+      if (writes <= maxWrites) busySinceMs.delete(shard.number)
+      else busySinceMs.set(shard.number, sinceMs)
       if (writes <= maxWrites || nowMs() - sinceMs < BUSY_MS) return undefined
       // Restart the hot-shard timer: choosing a split key costs hundreds of reads, and the shard may be unsplittable.
-      busySinceMs.set(part.number, nowMs())
+      busySinceMs.set(shard.number, nowMs())
       if (!canHelp(served, home.spaces(), { self, others: others(), writes })) return undefined
       const after = Math.max(store.compactedRevision, store.revision - writes, 1)
       return chooseLoadSplitPoint(store.sampleWrites(after, SAMPLED_WRITES, () => world.random.fraction()))
     },
-    forget: (part) => void busySinceMs.delete(part),
+    forget: (shard) => void busySinceMs.delete(shard),
   }
 }
 
@@ -57,15 +57,15 @@ export function createHotShards({ member, home, served }: SpacesContext): HotSha
  * Whether another server, given half of the shard's writes, would still handle fewer writes than this server does now.
  */
 function canHelp(
-  served: FigureSource,
+  served: StatsSource,
   spaces: readonly SpaceRecord[],
   { self, others, writes }: { readonly self: MemberId; readonly others: readonly MemberId[]; readonly writes: number },
 ): boolean {
-  const led = new Map<MemberId, number>()
+  const writesByLeader = new Map<MemberId, number>()
   for (const space of spaces) {
     const leader = served.leaderOf(space)
-    const more = served.figuresOf(space)?.writesPerMinute ?? 0
-    if (leader !== undefined) led.set(leader, (led.get(leader) ?? 0) + more)
+    const spaceWrites = served.statsOf(space)?.writesPerMinute ?? 0
+    if (leader !== undefined) writesByLeader.set(leader, (writesByLeader.get(leader) ?? 0) + spaceWrites)
   }
-  return others.some((id) => (led.get(id) ?? 0) + writes / 2 < (led.get(self) ?? 0))
+  return others.some((id) => (writesByLeader.get(id) ?? 0) + writes / 2 < (writesByLeader.get(self) ?? 0))
 }

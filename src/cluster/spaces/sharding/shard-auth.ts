@@ -11,7 +11,7 @@ import { createValueUsers, type RefusalOfValues } from '../available-auth.ts'
 /** The sharded space's name and permission check, which a shard's gRPC services need. */
 export type ShardAuth = { readonly space: string; readonly refusalOf: RefusalOfValues }
 
-type Home = Pick<Metadata, 'spaces' | 'auth' | 'rightsIn'>
+type Home = Pick<Metadata, 'spaces' | 'auth' | 'permissionsIn'>
 
 /** Returns the permission check for a shard, or undefined if the catalogue record is not a shard. */
 export function shardAuthOf(home: Home, record: SpaceRecord | undefined): ShardAuth | undefined {
@@ -26,7 +26,7 @@ export function shardAuthOf(home: Home, record: SpaceRecord | undefined): ShardA
  */
 function refusalIn(home: Home, name: string, first: GroupId): RefusalOfValues {
   return (caller, access) => {
-    const refusal = authorizeValues(home.auth, caller, { name, permissions: home.rightsIn(first) }, access)
+    const refusal = authorizeValues(home.auth, caller, { name, permissions: home.permissionsIn(first) }, access)
     if (refusal?.code !== 'permission-denied' || home.spaces().some(({ part }) => part?.first === first)) return refusal
     // A deleted space has no permissions. Report `space-unknown` instead of a denial, so that the client looks for a
     // recreated space.
@@ -36,26 +36,28 @@ function refusalIn(home: Home, name: string, first: GroupId): RefusalOfValues {
 
 export interface ShardMapAccess {
   /** An error if the caller may not list the shards of this space. */
-  refusal(parts: readonly SpaceRecord[], by: Credentials): Failure | undefined
+  refusal(shards: readonly SpaceRecord[], credentials: Credentials): Failure | undefined
   /** Redacts the shard boundaries of spaces that the caller may not use. */
-  withoutSecrets(views: readonly SpaceView[], by: Credentials): readonly SpaceView[]
+  withoutSecrets(views: readonly SpaceView[], credentials: Credentials): readonly SpaceView[]
 }
 
 export function createShardMapAccess(
-  home: Pick<Metadata, 'spaces' | 'auth' | 'rightsIn' | 'status'>,
+  home: Pick<Metadata, 'spaces' | 'auth' | 'permissionsIn' | 'status'>,
   users: Pick<Users, 'callerOf' | 'refusalOfLogin'>,
 ): ShardMapAccess {
-  const isCutOff = (): boolean => home.status().leader === undefined
-  const refusal: ShardMapAccess['refusal'] = ([first], by) => {
-    const part = shardAuthOf(home, first)
-    return part && createValueUsers({ users, refusalOf: part.refusalOf, isCutOff }).refusal('any', by)
+  const isLeaderless = (): boolean => home.status().leader === undefined
+  const refusal: ShardMapAccess['refusal'] = ([first], credentials) => {
+    const shardAuth = shardAuthOf(home, first)
+    return (
+      shardAuth && createValueUsers({ users, refusalOf: shardAuth.refusalOf, isLeaderless }).refusal('any', credentials)
+    )
   }
   return {
     refusal,
-    withoutSecrets(views, by) {
+    withoutSecrets(views, credentials) {
       const names = new Set(views.map(({ partOf }) => partOf).filter((name) => name !== ''))
       const secret = new Set(
-        Array.from(names).filter((name) => refusal(shardsOfSpace(home.spaces(), name), by) !== undefined),
+        Array.from(names).filter((name) => refusal(shardsOfSpace(home.spaces(), name), credentials) !== undefined),
       )
       return views.map((view) => (secret.has(view.partOf) ? { ...view, partStart: EMPTY, partEnd: EMPTY } : view))
     },

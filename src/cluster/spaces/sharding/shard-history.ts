@@ -12,11 +12,14 @@ export function shardHistoryOf(
   return spaces.flatMap((space): readonly HistoryShard[] => {
     const { name, part } = space
     if (part === undefined) return []
-    const figures = served.figuresOf(space)
-    const told = splits.get(name)
+    const stats = served.statsOf(space)
+    const splitEvent = splits.get(name)
     // The split event may have expired from the history, so fall back to the parent shard recorded in the catalogue.
     const parent = spaces.find(({ number }) => number === part.cutFrom?.parent)?.name
-    const cut = told === undefined ? parent && { from: parent } : { from: told.from, why: told.why, atMs: told.atMs }
-    return [{ space: spaceNameOf(space), part: name, ...figures, ...(cut && { cut }) }]
+    const cut =
+      splitEvent === undefined
+        ? parent && { from: parent }
+        : { from: splitEvent.from, why: splitEvent.why, atMs: splitEvent.atMs }
+    return [{ space: spaceNameOf(space), part: name, ...stats, ...(cut && { cut }) }]
   })
 }

@@ -4,7 +4,7 @@
  */
 import { err, failure, ok, type Failure, type Result } from '../../../platform/base/index.ts'
 import { checkShardOpen, type Replica, type WatchStream } from '../../../replication/replica/index.ts'
-import type { Requests, Watching } from '../../member/index.ts'
+import type { Requests, WatchCallbacks } from '../../member/index.ts'
 import type { Handoff, KeyInterval, ShardRedirect } from '../../../protocol/wire/index.ts'
 import { encodeShardRedirect, redirectToCancelReason, intersectBounds } from '../../../protocol/wire/index.ts'
 import type { EarlyRequests } from './early-requests.ts'
@@ -17,12 +17,13 @@ export type ShardSource = {
 }
 
 export function requestsOfShard(requests: Requests, source: ShardSource): Requests {
-  const named = <T>(result: Result<T>): Result<T> => (result.ok ? result : err(withRedirect(result.error, source)))
+  const addRedirect = <T>(result: Result<T>): Result<T> =>
+    result.ok ? result : err(withRedirect(result.error, source))
   return {
     ...requests,
-    write: (write, done) => source.early.whenOpen(() => requests.write(write, (result) => done(named(result)))),
-    read: (read, done) => source.early.whenOpen(() => requests.read(read, (result) => done(named(result)))),
-    watch: (by, sink) => watchShard(source, sink, (own) => requests.watch(by, own)),
+    write: (write, done) => source.early.whenOpen(() => requests.write(write, (result) => done(addRedirect(result)))),
+    read: (read, done) => source.early.whenOpen(() => requests.read(read, (result) => done(addRedirect(result)))),
+    watch: (credentials, sink) => watchShard(source, sink, (shardSink) => requests.watch(credentials, shardSink)),
   }
 }
 
@@ -33,23 +34,23 @@ function withRedirect(error: Failure, { replica, movedTo }: ShardSource): Failur
 
 function watchShard(
   { replica, movedTo }: ShardSource,
-  sink: Watching,
-  open: (sink: Watching) => WatchStream,
+  sink: WatchCallbacks,
+  open: (sink: WatchCallbacks) => WatchStream,
 ): WatchStream {
   const watches = new Map<number, KeyInterval>()
   /**
    * Whether the client requested a progress notification. This wrapper also requests them, to learn when a watch has
    * caught up.
    */
-  let isAsked = false
+  let isProgressRequested = false
 
   const handoffIn = (keys: KeyInterval): Handoff | undefined =>
     replica.splits.handoffs.find((handoff) => intersectBounds(handoff, keys) !== undefined)
 
   /** Cancels watches on moved keys. A lagging watch first delivers its events from before the split. */
-  const look = (): void => {
+  const cancelMovedWatches = (): void => {
     if (replica.splits.handoffs.length === 0) return
-    let isLate = false
+    let hasLaggingWatch = false
     for (const [watchId, keys] of Array.from(watches)) {
       const handoff = handoffIn(keys)
       if (handoff === undefined) continue
@@ -57,9 +58,9 @@ function watchShard(
         watches.delete(watchId)
         stream.cancel(watchId)
         sink.onMoved?.(watchId, redirectToCancelReason(movedTo(handoff)))
-      } else isLate = true
+      } else hasLaggingWatch = true
     }
-    if (isLate) stream.whenSynced()
+    if (hasLaggingWatch) stream.whenSynced()
   }
 
   const stream = open({
@@ -72,22 +73,23 @@ function watchShard(
     },
     onSynced(revision) {
       // Reset first: the sink may ask again.
-      const wasAsked = isAsked
-      isAsked = false
-      if (wasAsked) sink.onSynced(revision)
-      look()
+      const wasRequested = isProgressRequested
+      isProgressRequested = false
+      if (wasRequested) sink.onSynced(revision)
+      cancelMovedWatches()
     },
-    onRights: (refusal) => sink.onRights(refusal),
+    onPermissions: (refusal) => sink.onPermissions(refusal),
   })
-  const stopListening = replica.onSplits(look)
+  const stopListening = replica.onSplits(cancelMovedWatches)
 
   return {
     create(spec) {
-      const early = checkShardOpen(replica.splits)
-      if (early !== undefined) return err(early)
+      const notOpen = checkShardOpen(replica.splits)
+      if (notOpen !== undefined) return err(notOpen)
       const handoff = handoffIn(spec)
-      const isOver = handoff !== undefined && (spec.startRevision === 0 || spec.startRevision > handoff.revision)
-      if (isOver) return err(failure('invalid-request', redirectToCancelReason(movedTo(handoff))))
+      const startsAfterSplit =
+        handoff !== undefined && (spec.startRevision === 0 || spec.startRevision > handoff.revision)
+      if (startsAfterSplit) return err(failure('invalid-request', redirectToCancelReason(movedTo(handoff))))
       const created = stream.create(spec)
       if (!created.ok) return created
       watches.set(created.value, { key: spec.key, rangeEnd: spec.rangeEnd })
@@ -100,7 +102,7 @@ function watchShard(
     },
     isSynced: (watchId) => stream.isSynced(watchId),
     whenSynced(minRevision) {
-      isAsked = true
+      isProgressRequested = true
       stream.whenSynced(minRevision)
     },
     resume: (hasRest) => stream.resume(hasRest),

@@ -41,8 +41,8 @@ export interface ShardedSpaces {
    * Creates a sharded space, pre-split at the given keys, and returns its shards. Errors: space-exists,
    * too-many-spaces, invalid-request, unimplemented, and those of any write.
    */
-  createWide(
-    ask: CreateShardedRequest,
+  createSharded(
+    request: CreateShardedRequest,
     session: ClientSession | undefined,
     deadlineMs: number,
     done: Done<readonly SpaceView[]>,
@@ -51,7 +51,12 @@ export interface ShardedSpaces {
    * Lists a space's shards in key order. A `fresh` request falls back to the local catalogue if no leader is reachable,
    * as shards work without the home group. Errors: space-unknown, space-kind, permission-denied, and those of a read.
    */
-  parts(ask: ShardsRequest, by: Credentials, deadlineMs: number, done: Done<Omit<SpacesResponse, 'drained'>>): void
+  parts(
+    request: ShardsRequest,
+    credentials: Credentials,
+    deadlineMs: number,
+    done: Done<Omit<SpacesResponse, 'drained'>>,
+  ): void
 }
 
 export type ShardedSpacesContext = {
@@ -64,10 +69,10 @@ export type ShardedSpacesContext = {
   readonly limit: (deadlineMs: number) => number
   readonly change: ChangeCatalogue
   readonly sites: () => readonly PlacementServer[]
-  readonly drawCopyId: () => MemberId
+  readonly newReplicaId: () => MemberId
   readonly viewOf: (record: SpaceRecord) => SpaceView
   /** Validates a new space's name and replication factor. */
-  readonly refuseNew: (name: string, copies: number) => Result<never> | undefined
+  readonly checkNewSpace: (name: string, copies: number) => Result<never> | undefined
 }
 
 /** Maximum wait for a linearizable read of the catalogue when this server already knows the space's shards. */
@@ -79,47 +84,49 @@ export function createShardedSpaces(context: ShardedSpacesContext): ShardedSpace
   const recordsOf = (name: string): readonly SpaceRecord[] => shardsOfSpace(home.spaces(), name).filter(isOpenShard)
   const viewsOf = (parts: readonly SpaceRecord[]): readonly SpaceView[] =>
     parts.map(viewOf).sort((a, b) => compareBytes(a.partStart, b.partStart))
-  const refusalOf = (name: string, by: Credentials): Failure | undefined => {
+  const refusalOf = (name: string, credentials: Credentials): Failure | undefined => {
     const shards = shardsOfSpace(home.spaces(), name)
-    return shards.length === 0 ? notShardedError(name, home.spaces()) : readers.refusal(shards, by)
+    return shards.length === 0 ? notShardedError(name, home.spaces()) : readers.refusal(shards, credentials)
   }
   /** Every active client polls the shard map, so its fingerprint is computed only after a change. */
   const cacheOf = memoize(() => ({ version: -1, fingerprint: 0 }))
-  const known = (ask: ShardsRequest, by: Credentials): Result<Omit<SpacesResponse, 'drained'>> => {
-    const refusal = refusalOf(ask.name, by)
+  const localShardMap = (request: ShardsRequest, credentials: Credentials): Result<Omit<SpacesResponse, 'drained'>> => {
+    const refusal = refusalOf(request.name, credentials)
     if (refusal !== undefined) return err(refusal)
-    const cache = cacheOf(shardsOfSpace(home.spaces(), ask.name))
-    if (cache.version !== served.version()) cache.fingerprint = fingerprintOf(recordsOf(ask.name), served)
+    const cache = cacheOf(shardsOfSpace(home.spaces(), request.name))
+    if (cache.version !== served.version()) cache.fingerprint = fingerprintOf(recordsOf(request.name), served)
     cache.version = served.version()
     const { fingerprint } = cache
-    return ok({ spaces: fingerprint === ask.fingerprint ? [] : viewsOf(recordsOf(ask.name)), fingerprint })
+    return ok({ spaces: fingerprint === request.fingerprint ? [] : viewsOf(recordsOf(request.name)), fingerprint })
   }
 
   return {
-    createWide({ name, copies, cuts }, session, deadlineMs, done) {
-      const refusal = context.refuseNew(name, copies) ?? validateSplitKeys(cuts)
+    createSharded({ name, copies, cuts }, session, deadlineMs, done) {
+      const refusal = context.checkNewSpace(name, copies) ?? validateSplitKeys(cuts)
       if (refusal !== undefined) return done(refusal)
       return levels.need('sharding', deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
-        const attempt = (told: typeof done): void =>
-          home.linearizable(limit(deadlineMs), (fresh) => {
-            if (!fresh.ok) return told(fresh)
-            const parts = place(context, copies, cuts)
-            if (!parts.ok) return told(parts)
-            return change({ type: 'createWide', name, parts: parts.value }, session, deadlineMs, (made) =>
-              told(made.ok ? ok(viewsOf(recordsOf(name))) : made),
+        const attempt = (callback: typeof done): void =>
+          home.linearizable(limit(deadlineMs), (barrier) => {
+            if (!barrier.ok) return callback(barrier)
+            const parts = placeShards(context, copies, cuts)
+            if (!parts.ok) return callback(parts)
+            return change({ type: 'createWide', name, parts: parts.value }, session, deadlineMs, (created) =>
+              callback(created.ok ? ok(viewsOf(recordsOf(name))) : created),
             )
           })
         return retryPlacement(attempt, done)
       })
     },
-    parts(ask, by, deadlineMs, done) {
-      const isKnown = refusalOf(ask.name, by) === undefined
-      if (isKnown && !ask.fresh) return done(known(ask, by))
+    parts(request, credentials, deadlineMs, done) {
+      const isKnown = refusalOf(request.name, credentials) === undefined
+      if (isKnown && !request.fresh) return done(localShardMap(request, credentials))
       // If the local lookup failed, wait the full deadline for a linearizable read: the space or permission may be too
       // new for the local catalogue.
       const untilMs = isKnown ? Math.min(limit(deadlineMs), clock.monotonicMs() + FRESH_MS) : limit(deadlineMs)
-      return home.linearizable(untilMs, (confirmed) => done(confirmed.ok || isKnown ? known(ask, by) : confirmed))
+      return home.linearizable(untilMs, (confirmed) =>
+        done(confirmed.ok || isKnown ? localShardMap(request, credentials) : confirmed),
+      )
     },
   }
 }
@@ -129,29 +136,29 @@ export function createShardedSpaces(context: ShardedSpacesContext): ShardedSpace
  * Replica ids are random, which tells apart clusters with equal histories.
  */
 function fingerprintOf(shards: readonly SpaceRecord[], served: ShardedSpacesContext['served']): number {
-  const lines = shards.map((one) => `${one.number} ${one.founders[0]} ${one.version} ${served.leaderOf(one)}`)
+  const lines = shards.map((shard) => `${shard.number} ${shard.founders[0]} ${shard.version} ${served.leaderOf(shard)}`)
   return crc32(utf8(lines.join())) + 1
 }
 
 export function shardedSpaceError(name: string): Failure {
-  const way = `client.space(${JSON.stringify(name)}, { kind: 'wide' })`
+  const usage = `client.space(${JSON.stringify(name)}, { kind: 'wide' })`
   return failure(
     'space-kind',
-    `the space ${name} is sharded, which this call does not support; ${firstVersionWith(LEVELS.sharding)} and newer use it as ${way}, and their skein backup saves it`,
+    `the space ${name} is sharded, which this call does not support; ${firstVersionWith(LEVELS.sharding)} and newer use it as ${usage}, and their skein backup saves it`,
   )
 }
 
 /** Places the new shards, counting those already placed so that they spread evenly. */
-function place(
-  { home, sites, drawCopyId }: ShardedSpacesContext,
+function placeShards(
+  { home, sites, newReplicaId }: ShardedSpacesContext,
   wanted: number,
-  cuts: readonly Uint8Array[],
+  splitKeys: readonly Uint8Array[],
 ): Result<readonly NewShard[]> {
   const parts: NewShard[] = []
   const placeNext = createPlacer(sites(), home.spaces())
-  for (const bounds of boundsBetween(cuts)) {
+  for (const bounds of boundsBetween(splitKeys)) {
     const copies = placeNext(wanted).map((server): SpaceReplica => ({
-      id: drawCopyId(),
+      id: newReplicaId(),
       server,
       state: 'stays',
       reason: 'created',
@@ -165,21 +172,22 @@ function place(
 export const NO_SERVER =
   'no server can take a replica: each is drained or about to leave (skein drain NAME --undo lets a server take replicas again)'
 
-function validateSplitKeys(cuts: readonly Uint8Array[]): Result<never> | undefined {
+function validateSplitKeys(splitKeys: readonly Uint8Array[]): Result<never> | undefined {
   const refuse = (message: string): Result<never> => err(failure('invalid-request', message))
-  if (cuts.length >= MAX_INITIAL_SHARDS)
-    return refuse(`a sharded space begins with at most ${MAX_INITIAL_SHARDS} shards, not ${cuts.length + 1}`)
-  for (const [at, cut] of cuts.entries()) {
-    const named = JSON.stringify(text(cut))
-    if (cut.length === 0) return refuse('a shard cannot begin at an empty key')
-    if (cut.length > MAX_SPLIT_KEY_BYTES) return refuse(`a shard cannot begin at a key of ${cut.length} bytes`)
-    if (!isValidSplitKey(cut))
+  if (splitKeys.length >= MAX_INITIAL_SHARDS)
+    return refuse(`a sharded space begins with at most ${MAX_INITIAL_SHARDS} shards, not ${splitKeys.length + 1}`)
+  for (const [index, splitKey] of splitKeys.entries()) {
+    const quotedKey = JSON.stringify(text(splitKey))
+    if (splitKey.length === 0) return refuse('a shard cannot begin at an empty key')
+    if (splitKey.length > MAX_SPLIT_KEY_BYTES)
+      return refuse(`a shard cannot begin at a key of ${splitKey.length} bytes`)
+    if (!isValidSplitKey(splitKey))
       return refuse(
-        `${named} is inside the partition key ${JSON.stringify(text(partitionKeyOf(cut)))}, which must stay in one shard`,
+        `${quotedKey} is inside the partition key ${JSON.stringify(text(partitionKeyOf(splitKey)))}, which must stay in one shard`,
       )
-    const before = cuts[at - 1]
-    if (before !== undefined && compareBytes(before, cut) >= 0)
-      return refuse(`the split keys must be in ascending order, and ${named} is not`)
+    const before = splitKeys[index - 1]
+    if (before !== undefined && compareBytes(before, splitKey) >= 0)
+      return refuse(`the split keys must be in ascending order, and ${quotedKey} is not`)
   }
   return undefined
 }

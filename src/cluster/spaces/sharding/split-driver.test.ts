@@ -32,14 +32,14 @@ function letsLead(spaces: readonly SpaceRecord[]): void {
     world,
     tasks: createTasks(world),
     electionTimeoutMs: 1_000,
-    keptMs: undefined,
+    retainMs: undefined,
     home: {
       spaces: () => spaces,
       propose: () => assert.fail('the catalogue changes only at the end of a cut'),
     },
     replica: replica as unknown as Replica,
-    onCut: () => undefined,
-    copyOf: () => undefined,
+    onSplitDone: () => undefined,
+    replicaOf: () => undefined,
   })
   parent.wake()
   simulation.run({ untilMs: 20_000 })
@@ -91,11 +91,11 @@ test('a split backs off while the child shard has no leader', () => {
     world,
     tasks: createTasks(world),
     electionTimeoutMs: 1_000,
-    keptMs: undefined,
+    retainMs: undefined,
     home: { spaces: () => [], propose: () => assert.fail('the catalogue changes only at the end of a cut') },
     replica: replica as unknown as Replica,
-    onCut: () => undefined,
-    copyOf: () => child as unknown as Replica,
+    onSplitDone: () => undefined,
+    replicaOf: () => child as unknown as Replica,
   })
   parent.wake()
   simulation.run({ untilMs: 9_900 })

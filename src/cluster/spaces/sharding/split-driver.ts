@@ -23,7 +23,7 @@ const STUCK_MS = 600_000
  */
 const SLOW_MS = 60_000
 /** Initial delay before retrying a failed split step. It is short because clients may be waiting for the moved keys. */
-const SOON_MS = 20
+const FIRST_RETRY_MS = 20
 /**
  * Once the parent shard has released its keys, a leader with no local replica of the child transfers leadership after
  * this long.
@@ -37,14 +37,14 @@ export type SplitDriverContext = {
   readonly tasks: Tasks
   readonly electionTimeoutMs: number
   /** Called when a split completes. */
-  readonly onCut: (child: GroupId) => void
+  readonly onSplitDone: (child: GroupId) => void
   /** Overrides `RETAIN_MOVED_KEYS_MS`. */
-  readonly keptMs: number | undefined
+  readonly retainMs: number | undefined
   readonly home: Pick<Metadata, 'spaces' | 'propose'>
   /** The local replica of the parent shard. */
   readonly replica: Replica
   /** The serving local replica of another group, if any. */
-  readonly copyOf: (group: GroupId) => Replica | undefined
+  readonly replicaOf: (group: GroupId) => Replica | undefined
 }
 
 type PendingSplit = { readonly child: GroupId; readonly at: Uint8Array }
@@ -58,19 +58,19 @@ export function driveSplits({
   world,
   tasks,
   electionTimeoutMs,
-  keptMs = RETAIN_MOVED_KEYS_MS,
+  retainMs = RETAIN_MOVED_KEYS_MS,
   home,
   replica,
-  copyOf,
-  onCut,
+  replicaOf,
+  onSplitDone,
 }: SplitDriverContext): Task {
   const number = replica.group
   const nowMs = (): number => world.clock.monotonicMs()
   /** When this server first saw each child shard open. */
-  const givenMs = new Map<GroupId, number>()
+  const childOpenedMs = new Map<GroupId, number>()
   let progress: Progress | undefined
   let changesSinceMs: number | undefined
-  let told = ''
+  let lastLogged = ''
 
   /** Whether the moved keys are unavailable: the parent shard has released them and the child shard is not open yet. */
   const isPausing = (): boolean => replica.splits.handoffs.some(({ phase }) => phase === 'closed')
@@ -87,20 +87,20 @@ export function driveSplits({
     return record?.part && { child: record.number, at: record.part.start }
   }
 
-  const look = (ended: StepDone): void => {
+  const advance = (ended: StepDone): void => {
     if (replica.bounds === undefined) return ended(ok(), UNTIL_WOKEN)
     if (replica.status().role !== 'leader') {
       progress = undefined
-      givenMs.clear()
+      childOpenedMs.clear()
       return ended(ok(), UNTIL_WOKEN)
     }
     const wanted = pendingSplit()
     if (wanted === undefined) return discard(ended)
     return replica.whenWhole(({ store }) => {
-      const child = copyOf(wanted.child)
+      const child = replicaOf(wanted.child)
       const steps = stepsOf(wanted, child, store)
-      if (steps.length > 0) return carryOut(steps, wanted, child, ended)
-      if (isPausing() && progress !== undefined && nowMs() - progress.sinceMs > WITHOUT_CHILD_MS) leadElsewhere()
+      if (steps.length > 0) return runSteps(steps, wanted, child, ended)
+      if (isPausing() && progress !== undefined && nowMs() - progress.sinceMs > WITHOUT_CHILD_MS) transferLeadership()
       return ended(ok(), electionTimeoutMs / 2)
     })
   }
@@ -109,7 +109,7 @@ export function driveSplits({
    * Transfers the parent shard's leadership: its released keys stay unavailable until a server with replicas of both
    * parent and child leads it.
    */
-  const leadElsewhere = (): void => {
+  const transferLeadership = (): void => {
     const next = replica.successor(new Set())
     if (next !== undefined) replica.transferLeadership(next, nowMs() + electionTimeoutMs, () => undefined)
   }
@@ -122,7 +122,7 @@ export function driveSplits({
     const { child: to } = wanted
     const receiving = child?.splits.receiving
     if (progress?.child !== to) changesSinceMs = undefined
-    if (progress?.child !== to || !isSame(progress.at, receiving))
+    if (progress?.child !== to || !isSamePosition(progress.at, receiving))
       progress = { child: to, at: receiving, sinceMs: nowMs() }
     if (receiving?.type === 'change') changesSinceMs ??= nowMs()
     return nextSplitSteps({
@@ -136,13 +136,13 @@ export function driveSplits({
 
   /** Logs each phase of a split only once, because copying a large shard takes thousands of pages. */
   const logStep = (child: GroupId, step: string): void => {
-    if (told === `${child} ${step}`) return
-    told = `${child} ${step}`
-    const part = home.spaces().find((one) => one.number === child)?.name ?? String(child)
-    world.diagnostics.log('info', 'part-cut', { part, step })
+    if (lastLogged === `${child} ${step}`) return
+    lastLogged = `${child} ${step}`
+    const shard = home.spaces().find((space) => space.number === child)?.name ?? String(child)
+    world.diagnostics.log('info', 'part-cut', { part: shard, step })
   }
 
-  const carryOut = (
+  const runSteps = (
     steps: readonly SplitStep[],
     { child: to }: PendingSplit,
     child: Replica | undefined,
@@ -156,12 +156,12 @@ export function driveSplits({
         const { isOpen } = step
         const bytes = encodeSpaceChange({ type: 'settle', number: to, isOpen })
         home.propose({ kind: 'space', bytes, ...common }, (result) => {
-          if (result.ok && isOpen) onCut(to)
+          if (result.ok && isOpen) onSplitDone(to)
           done(result)
         })
       } else {
-        const part = step.to === 'parent' ? replica : child
-        part?.propose({ kind: 'cut', bytes: encodeSplitEntry(step.entry), ...common }, done)
+        const shard = step.to === 'parent' ? replica : child
+        shard?.propose({ kind: 'cut', bytes: encodeSplitEntry(step.entry), ...common }, done)
       }
     }
   }
@@ -169,13 +169,13 @@ export function driveSplits({
   /** Discards split-off keys after their retention period. */
   const discard = (ended: StepDone): void => {
     let untilMs = Number.POSITIVE_INFINITY
-    deleteWhere(givenMs, (given) => !replica.splits.handoffs.some(({ child }) => child === given))
+    deleteWhere(childOpenedMs, (group) => !replica.splits.handoffs.some(({ child }) => child === group))
     for (const { child, phase } of replica.splits.handoffs) {
       if (phase !== 'given') continue
-      const sinceMs = givenMs.get(child) ?? nowMs()
-      givenMs.set(child, sinceMs)
-      if (nowMs() < sinceMs + keptMs) {
-        untilMs = Math.min(untilMs, sinceMs + keptMs)
+      const sinceMs = childOpenedMs.get(child) ?? nowMs()
+      childOpenedMs.set(child, sinceMs)
+      if (nowMs() < sinceMs + retainMs) {
+        untilMs = Math.min(untilMs, sinceMs + retainMs)
         continue
       }
       const bytes = encodeSplitEntry({ type: 'discard', child })
@@ -189,11 +189,11 @@ export function driveSplits({
 
   // Back off after a failed split step: a leaderless child shard rejects each attempt at once, and each reads many
   // keys. The child's next leader wakes the task.
-  const pauses = { firstMs: SOON_MS, longestMs: electionTimeoutMs }
-  return tasks.begin({ name: 'give-keys', everyMs: UNTIL_WOKEN, backoff: pauses, step: look })
+  const backoff = { firstMs: FIRST_RETRY_MS, longestMs: electionTimeoutMs }
+  return tasks.begin({ name: 'give-keys', everyMs: UNTIL_WOKEN, backoff, step: advance })
 }
 
-function isSame(a: SplitPosition | undefined, b: SplitPosition | undefined): boolean {
+function isSamePosition(a: SplitPosition | undefined, b: SplitPosition | undefined): boolean {
   if (a === undefined || b === undefined) return a === b
   if (a.type === 'key') return b.type === 'key' && equalBytes(a.key, b.key)
   return b.type === 'change' && a.main === b.main && a.sub === b.sub

@@ -19,7 +19,7 @@ export interface ShardSplits {
    * too-many-spaces, unimplemented, and those of any write.
    */
   cut(
-    ask: SplitSpaceRequest & { readonly why?: SplitReason },
+    request: SplitSpaceRequest & { readonly why?: SplitReason },
     session: ClientSession | undefined,
     deadlineMs: number,
     done: Parameters<ChangeCatalogue>[3],
@@ -31,29 +31,29 @@ export type ShardSplitsContext = {
   readonly levels: Pick<Levels, 'need'>
   readonly limit: (deadlineMs: number) => number
   readonly change: ChangeCatalogue
-  readonly drawCopyId: () => MemberId
+  readonly newReplicaId: () => MemberId
 }
 
-export function createShardSplits({ home, levels, limit, change, drawCopyId }: ShardSplitsContext): ShardSplits {
+export function createShardSplits({ home, levels, limit, change, newReplicaId }: ShardSplitsContext): ShardSplits {
   return {
     cut({ name, at, why }, session, deadlineMs, done) {
       if (at.length === 0 || at.length > MAX_SPLIT_KEY_BYTES)
         return done(err(failure('invalid-request', `a shard cannot begin at a key of ${at.length} bytes`)))
       return levels.need('shardSplits', deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
-        const attempt = (told: typeof done): void =>
-          home.linearizable(limit(deadlineMs), (fresh) => {
-            if (!fresh.ok) return told(fresh)
+        const attempt = (callback: typeof done): void =>
+          home.linearizable(limit(deadlineMs), (barrier) => {
+            if (!barrier.ok) return callback(barrier)
             const parent = shardContaining(home.spaces(), name, at)
-            if (parent === undefined) return told(err(notShardedError(name, home.spaces())))
+            if (parent === undefined) return callback(err(notShardedError(name, home.spaces())))
             const { number, version, wanted } = parent
             const copies = parent.copies.map(({ server }): SpaceReplica => ({
-              id: drawCopyId(),
+              id: newReplicaId(),
               server,
               state: 'stays',
               reason: why ?? 'created',
             }))
-            return change({ type: 'cut', number, version, at, wanted, copies }, session, deadlineMs, told)
+            return change({ type: 'cut', number, version, at, wanted, copies }, session, deadlineMs, callback)
           })
         return retryPlacement(attempt, done)
       })
@@ -65,13 +65,13 @@ export function createShardSplits({ home, levels, limit, change, drawCopyId }: S
 function shardContaining(spaces: readonly SpaceRecord[], name: string, key: Uint8Array): SpaceRecord | undefined {
   const startOf = ({ part }: SpaceRecord): Uint8Array => part?.start ?? key
   return spaces
-    .filter((one) => isOpenShard(one) && spaceNameOf(one) === name && compareBytes(startOf(one), key) <= 0)
+    .filter((space) => isOpenShard(space) && spaceNameOf(space) === name && compareBytes(startOf(space), key) <= 0)
     .sort((a, b) => compareBytes(startOf(b), startOf(a)))[0]
 }
 
 /** The error for a name that is not a sharded space. */
 export function notShardedError(name: string, spaces: readonly SpaceRecord[]): ReturnType<typeof failure> {
-  const isOther = name === 'default' || spaces.some((one) => one.name === name)
-  if (isOther) return failure('space-kind', `the space ${name} is not sharded`)
+  const isUnsharded = name === 'default' || spaces.some((space) => space.name === name)
+  if (isUnsharded) return failure('space-kind', `the space ${name} is not sharded`)
   return failure('space-unknown', `there is no space ${JSON.stringify(name)}`)
 }

@@ -25,7 +25,7 @@ import {
   applyCommand,
   applyConfig,
   isKnown,
-  type Answers,
+  type PendingResponses,
   type AppliedState,
   type LoadedState,
 } from './apply-command.ts'
@@ -67,7 +67,7 @@ export type ApplierHandlers = {
   /** `store` is for the lab's invariants, which also inspect partly applied writes. */
   readonly onApplied: (index: LogIndex, store: MvccStore) => void
   readonly onLease: (change: LeaseChange) => void
-  readonly onAnswer: (sequence: number, result: Result<Answer>) => void
+  readonly onResponse: (sequence: number, result: Result<Answer>) => void
   readonly onJob: () => void
   /** Called with all key changes of an applied write. */
   readonly onWritten: (changes: readonly WrittenChange[]) => void
@@ -402,21 +402,21 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
     'applies-in-order',
     () => `${firstIndex} after ${state.appliedIndex}`,
   )
-  const answers: Answers = []
+  const responses: PendingResponses = []
   const startMs = world.clock.monotonicMs()
   const configBefore = state.position.config
   const membersBefore = state.members.changes
   const spacesBefore = state.catalogue.spaces
   const { auth } = state
   const authBefore = auth.changes
-  const cutsBefore = state.splits
+  const splitsBefore = state.splits
   let batch: Batch = { count: 0, config: configBefore, sizeBytes: 0 }
   // How many log entries fit in a time slice is known only afterwards, so the engine asks for the applied index at the
   // batch's end.
   const indexAfter = (): LogIndex => entries[batch.count - 1]?.index ?? state.appliedIndex
-  environment.engine.applyBatch(options.group, indexAfter, (plain) => {
-    const writer = state.journal?.observe(plain) ?? plain
-    batch = applyBatch(state, entries, { writer, left: options.stepsPerSlice ?? STEPS_PER_SLICE }, answers)
+  environment.engine.applyBatch(options.group, indexAfter, (engineWriter) => {
+    const writer = state.journal?.observe(engineWriter) ?? engineWriter
+    batch = applyBatch(state, entries, { writer, left: options.stepsPerSlice ?? STEPS_PER_SLICE }, responses)
     state.store.saveCount(writer)
     for (const changed of state.windows.takeChanged()) {
       writer.put(recordKey(options.space, 'window', u64(changed.server)), changed.bytes)
@@ -439,14 +439,14 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
   if (state.fetched !== undefined) {
     state.fetched = batch.count < state.fetched.length ? state.fetched.slice(batch.count) : undefined
   }
-  for (const answer of answers) handlers.onAnswer(answer.sequence, answer.result)
+  for (const response of responses) handlers.onResponse(response.sequence, response.result)
   handlers.onApplied(state.appliedIndex, state.store)
   if (state.members.changes !== membersBefore) handlers.onMembers()
   if (state.catalogue.spaces !== spacesBefore) handlers.onSpaces()
   if (state.auth !== auth || auth.changes !== authBefore) handlers.onAuth()
   if (hasMetadata) handlers.onMetadata()
   if (state.store !== store) handlers.onRestored()
-  if (state.splits !== cutsBefore) handlers.onSplits()
+  if (state.splits !== splitsBefore) handlers.onSplits()
 }
 
 type Batch = { readonly count: number; readonly config: Position['config']; readonly sizeBytes: number }
@@ -459,7 +459,7 @@ function applyBatch(
   state: ApplierState,
   entries: readonly Entry[],
   steps: Parameters<typeof applyCommand>[2],
-  answers: Answers,
+  responses: PendingResponses,
 ): Batch {
   const { clock } = state.world
   const endMs = clock.monotonicMs() + SLICE_MS
@@ -469,8 +469,8 @@ function applyBatch(
   let sinceClock = { count: 0, sizeBytes: 0 }
   while (count < entries.length && steps.left > 0) {
     const entry = entries[count] as Entry
-    if (entry.type === 'config') config = applyConfig(state, entry, steps.writer, answers)
-    else if (entry.data.length > 0 && !applyCommand(state, entry, steps, answers)) break
+    if (entry.type === 'config') config = applyConfig(state, entry, steps.writer, responses)
+    else if (entry.data.length > 0 && !applyCommand(state, entry, steps, responses)) break
     count++
     sizeBytes += entry.data.length
     if (count - sinceClock.count < ENTRIES_PER_CLOCK && sizeBytes - sinceClock.sizeBytes < BYTES_PER_CLOCK) continue

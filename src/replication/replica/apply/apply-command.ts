@@ -67,12 +67,12 @@ export type AppliedState = LoadedState & {
 }
 
 /** Responses to this server's own proposals, sent once the engine batch with their effects is complete. */
-export type Answers = { readonly sequence: number; readonly result: Result<Answer> }[]
+export type PendingResponses = { readonly sequence: number; readonly result: Result<Answer> }[]
 
 /**
  * Applies a log entry's command. Returns false if the time slice ran out; the caller must pass the same entry again.
  */
-export function applyCommand(state: AppliedState, entry: Entry, slice: Slice, answers: Answers): boolean {
+export function applyCommand(state: AppliedState, entry: Entry, slice: Slice, responses: PendingResponses): boolean {
   const decoded = decodeCommand(entry.data)
   invariant(decoded.ok, 'log-entry-decodes', () => undecodableEntryMessage(entry, decoded))
   const command = decoded.value
@@ -84,7 +84,7 @@ export function applyCommand(state: AppliedState, entry: Entry, slice: Slice, an
   const result = execute(state, command, entry, slice)
   if (result === undefined) return false
   state.windows.admit(command)
-  addAnswer(state, command, result, answers)
+  addResponse(state, command, result, responses)
   return true
 }
 
@@ -93,7 +93,12 @@ export function applyCommand(state: AppliedState, entry: Entry, slice: Slice, an
  * takes effect, because its configuration does and the two must never differ. The leader validated both against exactly
  * this state.
  */
-export function applyConfig(state: AppliedState, entry: Entry, writer: EngineWriter, answers: Answers): Config {
+export function applyConfig(
+  state: AppliedState,
+  entry: Entry,
+  writer: EngineWriter,
+  responses: PendingResponses,
+): Config {
   const { members, windows, options, environment } = state
   const decoded = decodeConfigEntry(entry.data)
   invariant(decoded.ok, 'config-entry-decodes', () => undecodableEntryMessage(entry, decoded))
@@ -113,10 +118,10 @@ export function applyConfig(state: AppliedState, entry: Entry, writer: EngineWri
   state.catalogue.scaling.onMembers(members, writer)
   if (!isFirst) return config
   if (session !== undefined) {
-    const attempt = { session, print: fingerprintOf(command.value), index: entry.index, applied }
+    const attempt = { session, fingerprint: fingerprintOf(command.value), index: entry.index, applied }
     cacheResult(environment.engine, writer, options.space, attempt)
   }
-  addAnswer(state, command.value, ok(applied), answers)
+  addResponse(state, command.value, ok(applied), responses)
   return config
 }
 
@@ -137,7 +142,7 @@ export function isKnown({ windows, environment, options }: AppliedState, command
 }
 
 /** The result for a proposal applied via a snapshot: it took effect, but this server has no response for it. */
-export function answerLost(): Result<Answer> {
+export function responseLost(): Result<Answer> {
   return err(
     failure(
       'outcome-unknown',
@@ -146,9 +151,14 @@ export function answerLost(): Result<Answer> {
   )
 }
 
-function addAnswer({ options }: AppliedState, command: Command, result: Result<Answer>, answers: Answers): void {
+function addResponse(
+  { options }: AppliedState,
+  command: Command,
+  result: Result<Answer>,
+  responses: PendingResponses,
+): void {
   if (command.server === options.self && command.incarnation === options.incarnation) {
-    answers.push({ sequence: command.sequence, result })
+    responses.push({ sequence: command.sequence, result })
   }
 }
 
@@ -169,7 +179,7 @@ function execute(state: AppliedState, command: Command, entry: Entry, slice: Sli
       ? applyMemberEntry(state, command, entry, slice)
       : applyRequest(state, command, entry, slice)
   if (result?.ok === true && session !== undefined) {
-    const attempt = { session, print: fingerprint, index: entry.index, applied: result.value }
+    const attempt = { session, fingerprint, index: entry.index, applied: result.value }
     cacheResult(environment.engine, slice.writer, options.space, attempt)
   }
   return result
@@ -180,9 +190,9 @@ function applyMemberEntry(state: AppliedState, { body }: Command, entry: Entry, 
   invariant(change.ok, 'member-change-decodes', () => undecodableEntryMessage(entry, change))
   const rejection = checkMemberEntry(change.value, state)
   if (rejection !== undefined) return err(rejection)
-  const answer = state.members.applyEntry(change.value, writer)
+  const responseBody = state.members.applyEntry(change.value, writer)
   state.catalogue.scaling.onMembers(state.members, writer)
-  return ok({ body: answer, revision: 0 })
+  return ok({ body: responseBody, revision: 0 })
 }
 
 function applyRequest(state: AppliedState, command: Command, entry: Entry, slice: Slice): Result<Answer> | undefined {
@@ -253,9 +263,9 @@ function applyOperation(
     return result.ok ? ok({ body: result.value, revision: store.revision }) : result
   }
   if (operation.type === 'auth') {
-    const { type, user: changed = '' } = operation.request
+    const { type, user: changedUser = '' } = operation.request
     const result = auth.apply(operation.request, slice.writer)
-    if (result.ok && type === 'userDelete') catalogue.forgetUser(changed, slice.writer)
+    if (result.ok && type === 'userDelete') catalogue.forgetUser(changedUser, slice.writer)
     return result.ok ? ok({ body: EMPTY, revision: store.revision }) : result
   }
   if (operation.type === 'bounds') {

@@ -45,11 +45,11 @@ export type Operation =
 export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>): Result<Operation> {
   switch (command.kind) {
     case 'put':
-      return as('put', PUT_REQUEST.decode(command.body))
+      return toOperation('put', PUT_REQUEST.decode(command.body))
     case 'deleteRange':
-      return as('deleteRange', DELETE_RANGE_REQUEST.decode(command.body))
+      return toOperation('deleteRange', DELETE_RANGE_REQUEST.decode(command.body))
     case 'txn':
-      return as('txn', TXN_REQUEST.decode(command.body))
+      return toOperation('txn', TXN_REQUEST.decode(command.body))
     case 'do':
     case 'doBatched':
     case 'doControlled': {
@@ -62,7 +62,7 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
       return request.ok ? ok({ type: 'clock', request: request.value, timeMs: command.timeMs ?? 0 }) : request
     }
     case 'compact':
-      return as('compact', COMPACTION_REQUEST.decode(command.body))
+      return toOperation('compact', COMPACTION_REQUEST.decode(command.body))
     case 'autoCompact': {
       const request = COMPACTION_REQUEST.decode(command.body)
       return request.ok ? ok({ type: 'compact', request: request.value, isAutomatic: true }) : request
@@ -70,23 +70,23 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
     case 'alarm':
       return alarmOf(ALARM_REQUEST.decode(command.body))
     case 'leaseGrant':
-      return as('leaseGrant', LEASE_GRANT_REQUEST.decode(command.body))
+      return toOperation('leaseGrant', LEASE_GRANT_REQUEST.decode(command.body))
     case 'leaseRevoke':
-      return as('leaseRevoke', LEASE_REVOKE_REQUEST.decode(command.body))
+      return toOperation('leaseRevoke', LEASE_REVOKE_REQUEST.decode(command.body))
     case 'leaseExpiry':
-      return as('leaseExpiry', decodeLeaseExpiry(command.body))
+      return toOperation('leaseExpiry', decodeLeaseExpiry(command.body))
     case 'leaseCheckpoints':
-      return as('leaseCheckpoints', decodeLeaseCheckpoints(command.body))
+      return toOperation('leaseCheckpoints', decodeLeaseCheckpoints(command.body))
     case 'space':
-      return as('space', decodeSpaceChange(command.body))
+      return toOperation('space', decodeSpaceChange(command.body))
     case 'auth':
-      return as('auth', decodeAuthChange(command.body))
+      return toOperation('auth', decodeAuthChange(command.body))
     case 'bounds':
-      return as('bounds', decodeShardBounds(command.body))
+      return toOperation('bounds', decodeShardBounds(command.body))
     case 'cut':
-      return as('cut', decodeSplitEntry(command.body))
+      return toOperation('cut', decodeSplitEntry(command.body))
     case 'restore':
-      return as('restore', decodeRestoreEntry(command.body))
+      return toOperation('restore', decodeRestoreEntry(command.body))
     case 'follow': {
       const request = decodeFollowEntry(command.body)
       return request.ok ? ok({ type: 'follow', request: request.value, timeMs: command.timeMs ?? 0 }) : request
@@ -108,7 +108,7 @@ export function termOf(operation: Operation): Term | undefined {
 
 type RequestOf<Type extends Operation['type']> = Extract<Operation, { type: Type }>['request']
 
-function as<Type extends Operation['type']>(type: Type, request: Result<RequestOf<Type>>): Result<Operation> {
+function toOperation<Type extends Operation['type']>(type: Type, request: Result<RequestOf<Type>>): Result<Operation> {
   return request.ok ? ok({ type, request: request.value } as Operation) : request
 }
 
@@ -116,6 +116,6 @@ function as<Type extends Operation['type']>(type: Type, request: Result<RequestO
 function alarmOf(request: Result<AlarmRequest>): Result<Operation> {
   if (!request.ok) return request
   const { alarm } = request.value
-  if (alarm >= ALARM_TYPE.none && alarm <= ALARM_TYPE.corrupt) return as('alarm', request)
+  if (alarm >= ALARM_TYPE.none && alarm <= ALARM_TYPE.corrupt) return toOperation('alarm', request)
   return err(failure('invalid-request', `there is no alarm of type ${alarm}`))
 }

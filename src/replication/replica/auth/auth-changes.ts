@@ -40,7 +40,7 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
     if (root === undefined) return reject('ErrRootUserNotExist', 'there is no user root')
     if (!isRoot(root)) return reject('ErrRootRoleNotExist', 'the user root does not have the role root')
     auth.isEnabled = true
-    return changed(auth, writer, false)
+    return commitChange(auth, writer, false)
   },
   begin(auth, { passwordHash = '' }, writer) {
     auth.isEnabled = true
@@ -49,7 +49,7 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
   disable(auth, _change, writer) {
     if (!auth.isEnabled) return ok()
     auth.isEnabled = false
-    return changed(auth, writer)
+    return commitChange(auth, writer)
   },
   userAdd(auth, { user: name = '', passwordHash = '' }, writer) {
     if (name === '') return err(NO_USER_NAMED)
@@ -64,7 +64,7 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
     auth.users.delete(name)
     auth.sizeBytes -= USER_RECORD.encode(user).length
     writer.remove(userKey(auth, name))
-    return changed(auth, writer)
+    return commitChange(auth, writer)
   },
   userChangePassword(auth, { user: name = '', passwordHash = '' }, writer) {
     const user = auth.users.get(name)
@@ -87,7 +87,7 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
     if (user === undefined) return unknownUser(name)
     if (!user.roles.includes(role))
       return reject('ErrRoleNotGranted', `the user ${name} does not have the role ${role}`)
-    return putUser(auth, { ...user, roles: user.roles.filter((one) => one !== role) }, writer)
+    return putUser(auth, { ...user, roles: user.roles.filter((roleName) => roleName !== role) }, writer)
   },
   roleAdd(auth, { role: name = '' }, writer) {
     if (name === '') return reject('ErrRoleEmpty', 'the request names no role')
@@ -104,27 +104,28 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
     writer.remove(roleKey(auth, name))
     for (const user of auth.users.values()) {
       if (!user.roles.includes(name)) continue
-      const without = { ...user, roles: user.roles.filter((one) => one !== name) }
-      auth.users.set(user.name, without)
-      put(auth, writer, userKey(auth, user.name), USER_RECORD.encode(user).length, USER_RECORD.encode(without))
+      const updated = { ...user, roles: user.roles.filter((roleName) => roleName !== name) }
+      auth.users.set(user.name, updated)
+      put(auth, writer, userKey(auth, user.name), USER_RECORD.encode(user).length, USER_RECORD.encode(updated))
     }
-    return changed(auth, writer)
+    return commitChange(auth, writer)
   },
   roleGrantPermission(auth, { role: name = '', permission }, writer) {
     if (permission === undefined) return reject('ErrPermissionNotGiven', 'the request has no permission')
     const longest = Math.max(permission.key.length, permission.rangeEnd.length)
     if (longest > MAX_KEY_BYTES)
       return err(failure('invalid-request', `the key has ${longest} bytes, the limit is ${MAX_KEY_BYTES}`))
-    if (!isSound(permission)) return reject('ErrInvalidAuthMgmt', 'the permission is for no key: its range is empty')
+    if (!isValidPermission(permission))
+      return reject('ErrInvalidAuthMgmt', 'the permission is for no key: its range is empty')
     const role = auth.roles.get(name)
     if (role === undefined) return unknownRole(name)
-    const others = role.permissions.filter((one) => !isSameRange(one, permission))
+    const others = role.permissions.filter((granted) => !isSameRange(granted, permission))
     return putRole(auth, { name, permissions: [...others, permission].sort(byRange) }, writer)
   },
   roleRevokePermission(auth, { role: name = '', permission }, writer) {
     const role = auth.roles.get(name)
     if (role === undefined) return unknownRole(name)
-    const others = role.permissions.filter((one) => permission === undefined || !isSameRange(one, permission))
+    const others = role.permissions.filter((granted) => permission === undefined || !isSameRange(granted, permission))
     if (others.length === role.permissions.length)
       return reject('ErrPermissionNotGranted', `the role ${name} has no permission for exactly these keys`)
     return putRole(auth, { name, permissions: others }, writer)
@@ -134,7 +135,7 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
 /**
  * Persists the auth revision and clears the permission cache. Every successful change of users or roles must call it.
  */
-function changed(auth: AuthState, writer: EngineWriter, isNewRevision = true): Result<void> {
+function commitChange(auth: AuthState, writer: EngineWriter, isNewRevision = true): Result<void> {
   if (isNewRevision) auth.revision++
   auth.changes++
   auth.permissions.clear()
@@ -147,9 +148,9 @@ function changed(auth: AuthState, writer: EngineWriter, isNewRevision = true): R
  * replaces.
  */
 function put(auth: AuthState, writer: EngineWriter, key: Uint8Array, before: number, record: Uint8Array): boolean {
-  const grown = record.length - before
-  if (grown > 0 && auth.sizeBytes + grown > MAX_BYTES) return false
-  auth.sizeBytes += grown
+  const growthBytes = record.length - before
+  if (growthBytes > 0 && auth.sizeBytes + growthBytes > MAX_BYTES) return false
+  auth.sizeBytes += growthBytes
   writer.put(key, record)
   return true
 }
@@ -159,7 +160,7 @@ function putUser(auth: AuthState, user: UserRecord, writer: EngineWriter): Resul
   const bytes = before === undefined ? 0 : USER_RECORD.encode(before).length
   if (!put(auth, writer, userKey(auth, user.name), bytes, USER_RECORD.encode(user))) return SIZE_LIMIT_EXCEEDED
   auth.users.set(user.name, user)
-  return changed(auth, writer)
+  return commitChange(auth, writer)
 }
 
 function putRole(auth: AuthState, role: RoleRecord, writer: EngineWriter): Result<void> {
@@ -167,7 +168,7 @@ function putRole(auth: AuthState, role: RoleRecord, writer: EngineWriter): Resul
   const bytes = before === undefined ? 0 : ROLE_RECORD.encode(before).length
   if (!put(auth, writer, roleKey(auth, role.name), bytes, ROLE_RECORD.encode(role))) return SIZE_LIMIT_EXCEEDED
   auth.roles.set(role.name, role)
-  return changed(auth, writer)
+  return commitChange(auth, writer)
 }
 
 function userKey({ space }: AuthState, name: string): Uint8Array {
@@ -206,7 +207,7 @@ export function unknownRole(name: string): Result<never> {
   return reject('ErrRoleNotFound', `there is no role ${JSON.stringify(name)}`)
 }
 
-function isSound({ key, rangeEnd }: Permission): boolean {
+function isValidPermission({ key, rangeEnd }: Permission): boolean {
   if (key.length === 0) return false
   const isOpen = rangeEnd.length === 0 || (rangeEnd.length === 1 && rangeEnd[0] === 0)
   return isOpen || compareBytes(key, rangeEnd) < 0

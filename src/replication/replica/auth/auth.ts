@@ -33,7 +33,7 @@ export interface Auth {
 
 export function openAuth(engine: EngineReader, space: SpaceId): Auth {
   const stored = engine.get(recordKey(space, 'auth', EMPTY))
-  const { isEnabled, revision } = stored === undefined ? NEW : read(AUTH_RECORD.decode(stored))
+  const { isEnabled, revision } = stored === undefined ? INITIAL_AUTH : unwrapRecord(AUTH_RECORD.decode(stored))
   const users = new Map(load(engine, space, 'authUser', USER_RECORD.decode).map((user) => [user.name, user]))
   const roles = new Map(load(engine, space, 'authRole', ROLE_RECORD.decode).map((role) => [role.name, role]))
   const auth: AuthState = { space, users, roles, permissions: new Map(), isEnabled, revision, changes: 0, sizeBytes: 0 }
@@ -55,8 +55,8 @@ export function openAuth(engine: EngineReader, space: SpaceId): Auth {
     userNames: () => Array.from(users.keys()).sort(byBytes),
     roleNames: () => Array.from(roles.keys()).sort(byBytes),
     permissionsOf(user) {
-      const known = auth.permissions.get(user.name)
-      if (known !== undefined) return known
+      const cached = auth.permissions.get(user.name)
+      if (cached !== undefined) return cached
       const found = mergePermissions(user.roles.flatMap((role) => roles.get(role)?.permissions ?? []))
       auth.permissions.set(user.name, found)
       return found
@@ -66,7 +66,7 @@ export function openAuth(engine: EngineReader, space: SpaceId): Auth {
   }
 }
 
-const NEW = { isEnabled: false, revision: 1 } as const
+const INITIAL_AUTH = { isEnabled: false, revision: 1 } as const
 
 function load<T>(
   engine: EngineReader,
@@ -76,12 +76,12 @@ function load<T>(
 ): T[] {
   const found: T[] = []
   const cursor = engine.scan(recordKey(space, kind, EMPTY), recordEnd(space, kind))
-  while (cursor.next()) found.push(read(decode(cursor.value)))
+  while (cursor.next()) found.push(unwrapRecord(decode(cursor.value)))
   cursor.close()
   return found
 }
 
-function read<T>(record: Result<T>): T {
+function unwrapRecord<T>(record: Result<T>): T {
   invariant(record.ok, 'auth-record', () => (record.ok ? '' : record.error.message))
   return record.value
 }

@@ -17,7 +17,7 @@ import type { UserPermissions } from '../spaces/space-permissions.ts'
 export type AccessState = { readonly auth: Auth; readonly leases: Pick<Leases, 'visitKeys' | 'isAttached'> }
 
 type Keys = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
-const ONE_KEY = new Uint8Array(0)
+const NO_RANGE_END = new Uint8Array(0)
 /** No key is empty, so a zero byte is the first. */
 const ALL_KEYS = { start: Uint8Array.of(0), end: undefined } as const
 
@@ -82,11 +82,11 @@ export function authorizeLeaseUse(
   state: AccessState,
   user: CommandUser | undefined,
   lease: bigint,
-  right: keyof RangePermissions,
+  access: keyof RangePermissions,
 ): Failure | undefined {
-  const changesPin = right === 'write' && isPinLeaseId(lease)
+  const changesPin = access === 'write' && isPinLeaseId(lease)
   return withPrincipal(state, user, (principal) =>
-    changesPin ? authorizePin(principal) : authorizeLease(principal, lease, right),
+    changesPin ? authorizePin(principal) : authorizeLease(principal, lease, access),
   )
 }
 
@@ -100,10 +100,10 @@ function authorizePin({ user, permissions }: Principal): Failure | undefined {
 export function authorizeRoot(auth: Auth, user: CommandUser | undefined): Failure | undefined {
   if (!auth.isEnabled) return undefined
   if (user === undefined || user.name === '') return NO_USER_NAMED
-  const found = auth.user(user.name)
-  if (found === undefined)
+  const record = auth.user(user.name)
+  if (record === undefined)
     return failure('authentication-failed', `there is no user ${user.name}`, { etcd: 'ErrUserNotFound' })
-  return isRoot(found) ? undefined : denied(`the user ${user.name} does not have the role root`)
+  return isRoot(record) ? undefined : denied(`the user ${user.name} does not have the role root`)
 }
 
 /**
@@ -114,16 +114,16 @@ export function authorizeValues(
   auth: Auth,
   user: CommandUser | undefined,
   { name, permissions }: { readonly name: string; readonly permissions: UserPermissions },
-  wanted: 'read' | 'write' | 'any' | 'root',
+  access: 'read' | 'write' | 'any' | 'root',
 ): Failure | undefined {
   if (!auth.isEnabled) return undefined
-  const found = recordOf(auth, user)
-  if (!found.ok) return found.error
-  if (wanted === 'root' && !isRoot(found.value)) return denied(`only root may link the space ${name} with other sites`)
-  const right = permissions.get(found.value.name)
-  if (isRoot(found.value) || right === 'readwrite') return undefined
-  if (wanted === 'any' ? right !== undefined : right === wanted) return undefined
-  return denied(`the user ${found.value.name} may not ${wanted === 'any' ? 'use' : wanted} the space ${name}`)
+  const record = recordOf(auth, user)
+  if (!record.ok) return record.error
+  if (access === 'root' && !isRoot(record.value)) return denied(`only root may link the space ${name} with other sites`)
+  const right = permissions.get(record.value.name)
+  if (isRoot(record.value) || right === 'readwrite') return undefined
+  if (access === 'any' ? right !== undefined : right === access) return undefined
+  return denied(`the user ${record.value.name} may not ${access === 'any' ? 'use' : access} the space ${name}`)
 }
 
 type Principal = AccessState & { readonly user: UserRecord; readonly permissions: RangePermissions }
@@ -132,15 +132,15 @@ type Principal = AccessState & { readonly user: UserRecord; readonly permissions
 function withPrincipal(
   state: AccessState,
   user: CommandUser | undefined,
-  look: (principal: Principal) => Failure | undefined,
+  check: (principal: Principal) => Failure | undefined,
 ): Failure | undefined {
   const { auth, leases } = state
   if (!auth.isEnabled) return undefined
-  const found = recordOf(auth, user)
-  if (!found.ok) return found.error
-  return isRoot(found.value)
+  const record = recordOf(auth, user)
+  if (!record.ok) return record.error
+  return isRoot(record.value)
     ? undefined
-    : look({ auth, leases, user: found.value, permissions: auth.permissionsOf(found.value) })
+    : check({ auth, leases, user: record.value, permissions: auth.permissionsOf(record.value) })
 }
 
 function recordOf(auth: Auth, user: CommandUser | undefined): Result<UserRecord> {
@@ -149,8 +149,8 @@ function recordOf(auth: Auth, user: CommandUser | undefined): Result<UserRecord>
     const message = 'users or roles have changed since the server authenticated the caller'
     return err(failure('authentication-failed', message, { etcd: 'ErrAuthOldRevision' }))
   }
-  const found = auth.user(user.name)
-  return found === undefined ? err(denied(`there is no user ${user.name}`)) : ok(found)
+  const record = auth.user(user.name)
+  return record === undefined ? err(denied(`there is no user ${user.name}`)) : ok(record)
 }
 
 function denied(message: string): Failure {
@@ -159,19 +159,19 @@ function denied(message: string): Failure {
 
 function authorizeKeys(
   { user, permissions }: Principal,
-  right: keyof RangePermissions,
+  access: keyof RangePermissions,
   { key, rangeEnd }: Keys,
 ): Failure | undefined {
-  if (covers(permissions[right], keyRange(key, rangeEnd))) return undefined
-  const which =
+  if (covers(permissions[access], keyRange(key, rangeEnd))) return undefined
+  const keysText =
     rangeEnd.length === 0
       ? JSON.stringify(text(key))
       : `all keys of the requested range, which starts at ${JSON.stringify(text(key))}`
-  return denied(`the user ${user.name} may not ${right} ${which}`)
+  return denied(`the user ${user.name} may not ${access} ${keysText}`)
 }
 
 function authorizePut(principal: Principal, { key, lease, prevKv }: PutRequest): Failure | undefined {
-  const keys = { key, rangeEnd: ONE_KEY }
+  const keys = { key, rangeEnd: NO_RANGE_END }
   return (
     authorizeKeys(principal, 'write', keys) ??
     // Attaching a key to a lease needs the same permission as revoking the lease.
@@ -189,18 +189,21 @@ function authorizeTake(principal: Principal, { queue, lease }: TakeRequest): Fai
   )
 }
 
-function authorizeQueue(principal: Principal, right: keyof RangePermissions, queue: Uint8Array): Failure | undefined {
+function authorizeQueue(principal: Principal, access: keyof RangePermissions, queue: Uint8Array): Failure | undefined {
   // '0' follows '/' in ASCII, so this range is the prefix `QUEUE/`.
   const keys = { key: concatBytes([queue, utf8('/')]), rangeEnd: concatBytes([queue, utf8('0')]) }
-  return authorizeKeys(principal, right, keys)
+  return authorizeKeys(principal, access, keys)
 }
 
-function authorizeTxn(principal: Principal, { compare, success, failure: otherwise }: TxnRequest): Failure | undefined {
+function authorizeTxn(
+  principal: Principal,
+  { compare, success, failure: failureOps }: TxnRequest,
+): Failure | undefined {
   for (const keys of compare) {
     const rejection = authorizeKeys(principal, 'read', keys)
     if (rejection !== undefined) return rejection
   }
-  for (const op of [...success, ...otherwise]) {
+  for (const op of [...success, ...failureOps]) {
     const rejection = authorizeOp(principal, op)
     if (rejection !== undefined) return rejection
   }
@@ -239,16 +242,16 @@ function authorizeOp(principal: Principal, op: RequestOp): Failure | undefined {
 function authorizeLease(
   { user, permissions, leases }: Principal,
   lease: bigint,
-  right: keyof RangePermissions,
+  access: keyof RangePermissions,
 ): Failure | undefined {
   let after: Uint8Array | undefined
   for (;;) {
     let key: Uint8Array | undefined
     leases.visitKeys(lease, after, 1, (next) => (key = next))
     if (key === undefined) return undefined
-    const range = rangeWith(permissions[right], key)
+    const range = rangeWith(permissions[access], key)
     if (range === undefined || (range.end !== undefined && leases.isAttached(lease, range.end)))
-      return denied(`the user ${user.name} may not ${right} all keys of lease ${lease.toString(16)}`)
+      return denied(`the user ${user.name} may not ${access} all keys of lease ${lease.toString(16)}`)
     if (range.end === undefined) return undefined
     after = range.end
   }

@@ -25,16 +25,16 @@ export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
 }
 
 export function mergePermissions(permissions: readonly Permission[]): RangePermissions {
-  const allowing = (other: number): KeyRanges =>
-    joined(
+  const rangesAllowing = (accessType: number): KeyRanges =>
+    mergeRanges(
       permissions
-        .filter(({ type }) => type === PERMISSION_TYPE.readWrite || type === other)
+        .filter(({ type }) => type === PERMISSION_TYPE.readWrite || type === accessType)
         .map(({ key, rangeEnd }) => keyRange(key, rangeEnd)),
     )
-  return { read: allowing(PERMISSION_TYPE.read), write: allowing(PERMISSION_TYPE.write) }
+  return { read: rangesAllowing(PERMISSION_TYPE.read), write: rangesAllowing(PERMISSION_TYPE.write) }
 }
 
-function joined(ranges: KeyRange[]): KeyRanges {
+function mergeRanges(ranges: KeyRange[]): KeyRanges {
   const result: KeyRange[] = []
   for (const range of ranges.sort((a, b) => compareBytes(a.start, b.start))) {
     const last = result.at(-1)
@@ -58,9 +58,9 @@ export function rangeWith(ranges: KeyRanges, key: Uint8Array): KeyRange | undefi
     if (compareBytes((ranges[middle] as KeyRange).start, key) <= 0) low = middle + 1
     else high = middle
   }
-  const found = ranges[low - 1]
-  if (found === undefined) return undefined
-  return found.end === undefined || compareBytes(key, found.end) < 0 ? found : undefined
+  const range = ranges[low - 1]
+  if (range === undefined) return undefined
+  return range.end === undefined || compareBytes(key, range.end) < 0 ? range : undefined
 }
 
 /**
@@ -68,6 +68,6 @@ export function rangeWith(ranges: KeyRanges, key: Uint8Array): KeyRange | undefi
  * agrees, but may reject it if another permission lies between its end and start.
  */
 export function covers(ranges: KeyRanges, wanted: KeyRange): boolean {
-  const found = rangeWith(ranges, wanted.start)
-  return found !== undefined && !endsBefore(found, wanted)
+  const range = rangeWith(ranges, wanted.start)
+  return range !== undefined && !endsBefore(range, wanted)
 }

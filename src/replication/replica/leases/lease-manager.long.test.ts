@@ -69,8 +69,8 @@ function rig(): {
     },
     ask(id: bigint, renew: boolean) {
       const answers: Result<LeaseTimes | undefined>[] = []
-      manager.ask({ lease: id, renew }, self.nowMs + 5_000, (result) => answers.push(result))
-      manager.handOver(memberId(1n), true)
+      manager.request({ lease: id, renew }, self.nowMs + 5_000, (result) => answers.push(result))
+      manager.flushTo(memberId(1n), true)
       return { answers }
     },
   }
@@ -134,17 +134,17 @@ describe('lease keeper', () => {
     at.manager.onLeadership()
     at.confirm()
     assert.deepEqual(answers, [])
-    at.manager.handOver(OTHER, false)
+    at.manager.flushTo(OTHER, false)
     const [first] = at.sent
     assert.ok(first?.frame.type === 'leaseAsks')
     const [ask] = first.frame.asks
     assert.deepEqual([first.to, ask?.lease, ask?.renew], [OTHER, 1n, true])
     const answer: LeaseAnswer = { number: ask?.number ?? 0, knowledge: 'known', grantedTtl: 10, remainingMs: 9_000 }
     const frame = { type: 'leaseAnswers', group: groupId(1), answers: [answer] } as const
-    at.manager.onAnswers({ ...frame, incarnation: 2n })
+    at.manager.onReplies({ ...frame, incarnation: 2n })
     assert.deepEqual(answers, [], 'an answer to an earlier run')
-    at.manager.onAnswers({ ...frame, incarnation: 3n })
-    at.manager.onAnswers({ ...frame, incarnation: 3n })
+    at.manager.onReplies({ ...frame, incarnation: 3n })
+    at.manager.onReplies({ ...frame, incarnation: 3n })
     assert.deepEqual(secondsOf(answers), [9_000])
   })
 
@@ -154,8 +154,8 @@ describe('lease keeper', () => {
     at.manager.turn(TERM)
     const asks = [1n, 2n].map((lease, number) => ({ number, renew: true, lease }))
     const frame = { type: 'leaseAsks', group: groupId(1), incarnation: 9n, asks } as const
-    at.manager.onAsks(OTHER, frame)
-    at.manager.onAsks(OTHER, frame)
+    at.manager.onRequests(OTHER, frame)
+    at.manager.onRequests(OTHER, frame)
     at.confirms.shift()?.(ok())
     at.confirms.shift()?.(err(failure('no-leader', 'nobody')))
     assert.deepEqual(
@@ -191,7 +191,7 @@ describe('lease keeper', () => {
     at.manager.turn(TERM)
     const ask = { number: 1, renew: true, lease: 1n }
     for (let i = 0; i < 1_000; i++)
-      at.manager.onAsks(OTHER, { type: 'leaseAsks', group: groupId(1), incarnation: 9n, asks: [ask] })
+      at.manager.onRequests(OTHER, { type: 'leaseAsks', group: groupId(1), incarnation: 9n, asks: [ask] })
     at.confirm()
     const told = (): readonly unknown[] =>
       at.sent.splice(0).map(({ frame }) => frame.type === 'leaseAnswers' && frame.answers[0]?.knowledge)

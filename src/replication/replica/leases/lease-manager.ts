@@ -58,13 +58,13 @@ export interface LeaseManager extends PendingRequests {
    * Calls `done` exactly once, with undefined if there is no such lease. Failures: no-leader,
    * timed-out, too-many-requests.
    */
-  ask(
-    ask: Pick<LeaseQuery, 'renew' | 'lease'>,
+  request(
+    query: Pick<LeaseQuery, 'renew' | 'lease'>,
     deadlineMs: number,
     done: (result: Result<LeaseTimes | undefined>) => void,
   ): void
-  onAsks(from: MemberId, frame: Extract<PeerFrame, { type: 'leaseAsks' }>): void
-  onAnswers(frame: Extract<PeerFrame, { type: 'leaseAnswers' }>): void
+  onRequests(from: MemberId, frame: Extract<PeerFrame, { type: 'leaseAsks' }>): void
+  onReplies(frame: Extract<PeerFrame, { type: 'leaseAnswers' }>): void
   /** Drops the leader's lease state and resends pending lease requests. Call when the leader or term changes. */
   onLeadership(): void
   /** Resends lease requests that may have been lost on the way to the leader. */
@@ -72,12 +72,12 @@ export interface LeaseManager extends PendingRequests {
   /** Updates the leader's expiry tracking after the store changes a lease. */
   onLease(change: LeaseChange): void
   /** Sends queued lease requests to the leader, which may be this server. */
-  handOver(leader: MemberId, isSelf: boolean): void
+  flushTo(leader: MemberId, isSelf: boolean): void
   /**
    * Expires leases and writes due checkpoints. `leads` is this server's term as leader; undefined until all earlier
    * terms are applied.
    */
-  turn(leads: Term | undefined): void
+  turn(leaderTerm: Term | undefined): void
 }
 
 /** Lease state that exists only on the leader. */
@@ -93,10 +93,10 @@ type LeadingLeases = {
    * Keep-alives waiting for their lease's TTL checkpoint to be cleared. Clearing is not yet proposed for the ids in
    * `toClear`.
    */
-  readonly clearing: Map<bigint, ((answer: LeaseReply) => void)[]>
+  readonly clearing: Map<bigint, ((reply: LeaseReply) => void)[]>
   toClear: bigint[]
   /** Renewals of expired leases, which are answered once the lease is revoked. */
-  readonly ending: Map<bigint, ((answer: LeaseReply) => void)[]>
+  readonly awaitingRevocation: Map<bigint, ((reply: LeaseReply) => void)[]>
 }
 
 type LeaseReply = Omit<LeaseAnswer, 'number'>
@@ -111,87 +111,87 @@ type ManagerState = LeaseManagerEnvironment & {
 
 export function createLeaseManager(environment: LeaseManagerEnvironment): LeaseManager {
   const { group, transport } = environment
-  const asks = createLeaseRequests(environment.retryAfterMs)
+  const queries = createLeaseRequests(environment.retryAfterMs)
   const manager: ManagerState = { ...environment, leading: undefined }
   const failAll = (error: Failure): void => {
     resign(manager)
-    asks.failAll(error)
+    queries.failAll(error)
   }
 
   return {
-    needLeader: () => asks.needLeader(),
-    ask(ask, deadlineMs, done) {
-      asks.add(ask, deadlineMs, done)
+    needLeader: () => queries.needLeader(),
+    request(query, deadlineMs, done) {
+      queries.add(query, deadlineMs, done)
     },
-    onAsks(from, frame) {
+    onRequests(from, frame) {
       const { incarnation } = frame
-      answerAll(manager, frame.asks, (answers) => {
+      respondToAll(manager, frame.asks, (replies) => {
         // If the response is lost, the follower resends its lease requests.
-        transport.sendControl(from, { type: 'leaseAnswers', group, incarnation, answers })
+        transport.sendControl(from, { type: 'leaseAnswers', group, incarnation, answers: replies })
       })
     },
-    onAnswers(frame) {
+    onReplies(frame) {
       if (frame.incarnation !== manager.incarnation) return
-      for (const answer of frame.answers) asks.answered(answer)
+      for (const reply of frame.answers) queries.onReply(reply)
     },
     onLeadership() {
       resign(manager)
-      asks.rewind()
+      queries.rewind()
     },
-    rewind: () => asks.rewind(),
+    rewind: () => queries.rewind(),
     onLease(change) {
       if (manager.leading === undefined) return
       manager.leading.lessor.onChange(change, manager.now())
       if (change.type !== 'revoked') return
-      for (const waiting of [manager.leading.ending, manager.leading.clearing]) {
+      for (const waiting of [manager.leading.awaitingRevocation, manager.leading.clearing]) {
         const waiters = waiting.get(change.id) ?? []
         waiting.delete(change.id)
         for (const respond of waiters) respond(UNKNOWN)
       }
     },
-    handOver(leader, isSelf) {
-      while (asks.isWaiting()) {
-        const taken = asks.take(manager.now())
-        if (taken.length === 0) continue
+    flushTo(leader, isSelf) {
+      while (queries.isWaiting()) {
+        const batch = queries.take(manager.now())
+        if (batch.length === 0) continue
         if (isSelf) {
-          answerAll(manager, taken, (answers) => {
-            for (const answer of answers) asks.answered(answer)
-            if (asks.hasPaused()) manager.wake()
+          respondToAll(manager, batch, (replies) => {
+            for (const reply of replies) queries.onReply(reply)
+            if (queries.hasPaused()) manager.wake()
           })
           continue
         }
-        const frame = { type: 'leaseAsks', group, incarnation: manager.incarnation, asks: taken } as const
-        if (transport.sendControl(leader, frame) !== 'sent') asks.retryLater(taken)
+        const frame = { type: 'leaseAsks', group, incarnation: manager.incarnation, asks: batch } as const
+        if (transport.sendControl(leader, frame) !== 'sent') queries.retryLater(batch)
       }
     },
-    turn(leads) {
+    turn(leaderTerm) {
       // When expiry resumes after cutover from etcd, every lease restarts with its full TTL, as after an election.
-      if (leads === undefined || manager.isExpirySuspended()) return resign(manager)
-      if (manager.leading === undefined || manager.leading.term !== leads) {
+      if (leaderTerm === undefined || manager.isExpirySuspended()) return resign(manager)
+      if (manager.leading === undefined || manager.leading.term !== leaderTerm) {
         resign(manager)
-        manager.leading = begin(manager, leads)
+        manager.leading = startLeading(manager, leaderTerm)
       }
       load(manager, manager.leading)
-      clear(manager, manager.leading)
+      clearCheckpoints(manager, manager.leading)
       expire(manager, manager.leading)
       checkpoint(manager, manager.leading)
     },
     nextDeadline() {
-      if (manager.leading === undefined) return asks.nextDeadline()
+      if (manager.leading === undefined) return queries.nextDeadline()
       const { lessor, isExpiring, isCheckpointing, retryMs } = manager.leading
       const expiry = isExpiring ? Number.POSITIVE_INFINITY : lessor.nextExpiry()
       const due = isCheckpointing ? Number.POSITIVE_INFINITY : lessor.nextCheckpoint()
-      return Math.min(asks.nextDeadline(), Math.max(Math.min(expiry, due), retryMs))
+      return Math.min(queries.nextDeadline(), Math.max(Math.min(expiry, due), retryMs))
     },
-    hasPaused: () => asks.hasPaused(),
-    resume: () => asks.resume(),
-    expire: (nowMs) => asks.expire(nowMs),
+    hasPaused: () => queries.hasPaused(),
+    resume: () => queries.resume(),
+    expire: (nowMs) => queries.expire(nowMs),
     failWithoutLeader: failAll,
     failAll,
   }
 }
 
-function begin({ extendMs }: ManagerState, term: Term): LeadingLeases {
+function startLeading({ extendMs }: ManagerState, term: Term): LeadingLeases {
   return {
     term,
     lessor: createLessor(extendMs),
@@ -201,53 +201,53 @@ function begin({ extendMs }: ManagerState, term: Term): LeadingLeases {
     retryMs: Number.NEGATIVE_INFINITY,
     clearing: new Map(),
     toClear: [],
-    ending: new Map(),
+    awaitingRevocation: new Map(),
   }
 }
 
 /** Drops the leader's lease state and rejects all waiting renewals. */
 function resign(manager: ManagerState): void {
   if (manager.leading === undefined) return
-  const { clearing, ending } = manager.leading
+  const { clearing, awaitingRevocation: ending } = manager.leading
   manager.leading = undefined
   for (const waiting of [...clearing.values(), ...ending.values()]) for (const respond of waiting) respond(REFUSED)
 }
 
 /** Loads the next batch of stored leases into the leader's expiry tracking. */
-function load(manager: ManagerState, of: LeadingLeases): void {
-  if (of.loadFrom === undefined) return
-  let { after } = of.loadFrom
+function load(manager: ManagerState, leading: LeadingLeases): void {
+  if (leading.loadFrom === undefined) return
+  let { after } = leading.loadFrom
   const nowMs = manager.now()
   const mayBeMore = manager.store().leases.visit(after, LOAD_PER_TURN, (lease) => {
-    of.lessor.add(lease, nowMs)
+    leading.lessor.add(lease, nowMs)
     after = lease.id
   })
-  of.loadFrom = mayBeMore ? { after } : undefined
+  leading.loadFrom = mayBeMore ? { after } : undefined
   if (mayBeMore) manager.wake()
 }
 
 /** Loads a lease on demand, if a request for it arrives while a new leader is still loading leases. */
-function ensureLoaded(manager: ManagerState, of: LeadingLeases, id: bigint, nowMs: number): void {
-  if (of.loadFrom === undefined || of.lessor.find(id) !== undefined) return
+function ensureLoaded(manager: ManagerState, leading: LeadingLeases, id: bigint, nowMs: number): void {
+  if (leading.loadFrom === undefined || leading.lessor.find(id) !== undefined) return
   const lease = manager.store().leases.get(id)
-  if (lease !== undefined) of.lessor.add(lease, nowMs)
+  if (lease !== undefined) leading.lessor.add(lease, nowMs)
 }
 
-function timesOf(manager: ManagerState, of: LeadingLeases, id: bigint): LeaseReply {
-  const found = of.lessor.find(id)
-  if (found === undefined) return UNKNOWN
+function timesOf(manager: ManagerState, leading: LeadingLeases, id: bigint): LeaseReply {
+  const tracked = leading.lessor.find(id)
+  if (tracked === undefined) return UNKNOWN
   return {
     knowledge: 'known',
-    grantedTtl: found.ttl,
-    remainingMs: Math.max(0, Math.floor(found.expiryMs - manager.now())),
+    grantedTtl: tracked.ttl,
+    remainingMs: Math.max(0, Math.floor(tracked.expiryMs - manager.now())),
   }
 }
 
 /** Adds a keep-alive to those waiting on its lease. Returns whether it is the first. */
-function waitIn(
-  waiting: Map<bigint, ((answer: LeaseReply) => void)[]>,
+function addWaiter(
+  waiting: Map<bigint, ((reply: LeaseReply) => void)[]>,
   id: bigint,
-  respond: (answer: LeaseReply) => void,
+  respond: (reply: LeaseReply) => void,
 ): boolean {
   const others = waiting.get(id)
   if (others === undefined) {
@@ -259,27 +259,27 @@ function waitIn(
   return false
 }
 
-function answerRequest(
+function respondTo(
   manager: ManagerState,
-  of: LeadingLeases,
+  leading: LeadingLeases,
   { lease, renew }: LeaseQuery,
-  respond: (answer: LeaseReply) => void,
+  respond: (reply: LeaseReply) => void,
 ): void {
   const nowMs = manager.now()
-  ensureLoaded(manager, of, lease, nowMs)
-  if (!renew) return respond(timesOf(manager, of, lease))
-  const renewal = of.lessor.renew(lease, nowMs)
+  ensureLoaded(manager, leading, lease, nowMs)
+  if (!renew) return respond(timesOf(manager, leading, lease))
+  const renewal = leading.lessor.renew(lease, nowMs)
   switch (renewal) {
     case 'renewed':
-      return respond(timesOf(manager, of, lease))
+      return respond(timesOf(manager, leading, lease))
     case 'unknown':
       return respond(UNKNOWN)
     case 'wait':
-      waitIn(of.ending, lease, respond)
+      addWaiter(leading.awaitingRevocation, lease, respond)
       return
     case 'clear':
-      if (!waitIn(of.clearing, lease, respond)) return
-      of.toClear.push(lease)
+      if (!addWaiter(leading.clearing, lease, respond)) return
+      leading.toClear.push(lease)
       manager.wake()
       return
     default:
@@ -288,90 +288,96 @@ function answerRequest(
 }
 
 /** Answers lease requests after confirming that this server was still leader when they arrived. */
-function answerAll(
+function respondToAll(
   manager: ManagerState,
-  asked: readonly LeaseQuery[],
-  respond: (answers: readonly LeaseAnswer[]) => void,
+  queries: readonly LeaseQuery[],
+  respond: (replies: readonly LeaseAnswer[]) => void,
 ): void {
   manager.confirm(manager.now() + CONFIRM_MS, (confirmed) => {
-    const at = manager.leading
-    if (!confirmed.ok || at === undefined) return respond(asked.map(({ number }) => ({ number, ...REFUSED })))
+    const leading = manager.leading
+    if (!confirmed.ok || leading === undefined) return respond(queries.map(({ number }) => ({ number, ...REFUSED })))
     // Lease responses that are available immediately are batched into one frame.
-    let together: LeaseAnswer[] | undefined = []
-    for (const ask of asked) {
-      answerRequest(manager, at, ask, (answer) => {
-        if (together === undefined) respond([{ number: ask.number, ...answer }])
-        else together.push({ number: ask.number, ...answer })
+    let batch: LeaseAnswer[] | undefined = []
+    for (const query of queries) {
+      respondTo(manager, leading, query, (reply) => {
+        if (batch === undefined) respond([{ number: query.number, ...reply }])
+        else batch.push({ number: query.number, ...reply })
       })
     }
-    if (together.length > 0) respond(together)
-    together = undefined
+    if (batch.length > 0) respond(batch)
+    batch = undefined
   })
 }
 
 /** Proposes a lease expiry or checkpoint as leader. If the term ends first, `done` is never called. */
 function propose(
   manager: ManagerState,
-  of: LeadingLeases,
+  leading: LeadingLeases,
   kind: CommandKind,
   bytes: Uint8Array,
   done: (isApplied: boolean) => void,
 ): void {
   manager.propose(kind, bytes, (result) => {
-    if (manager.leading !== of) return
-    if (!result.ok) of.retryMs = manager.now() + RETRY_MS
+    if (manager.leading !== leading) return
+    if (!result.ok) leading.retryMs = manager.now() + RETRY_MS
     done(result.ok)
     manager.wake()
   })
 }
 
-function expire(manager: ManagerState, of: LeadingLeases): void {
-  if (of.isExpiring || manager.now() < of.retryMs) return
+function expire(manager: ManagerState, leading: LeadingLeases): void {
+  if (leading.isExpiring || manager.now() < leading.retryMs) return
   const nowMs = manager.now()
   const ids: bigint[] = []
-  const budget = { looks: MAX_SCANNED_PER_TURN, keys: MAX_EXPIRING_KEYS }
+  const budget = { scans: MAX_SCANNED_PER_TURN, keys: MAX_EXPIRING_KEYS }
   while (ids.length < MAX_EXPIRING && budget.keys > 0) {
-    const id = of.lessor.takeExpired(nowMs, budget)
+    const id = leading.lessor.takeExpired(nowMs, budget)
     if (id === undefined) break
     ids.push(id)
     manager.store().leases.visitKeys(id, undefined, MAX_EXPIRING_KEYS, () => void budget.keys--)
   }
   if (ids.length === 0) return
-  of.isExpiring = true
-  propose(manager, of, 'leaseExpiry', encodeLeaseExpiry({ term: of.term, ids }), (isApplied) => {
-    of.isExpiring = false
-    if (!isApplied) for (const id of ids) of.lessor.retry(id, of.retryMs)
+  leading.isExpiring = true
+  propose(manager, leading, 'leaseExpiry', encodeLeaseExpiry({ term: leading.term, ids }), (isApplied) => {
+    leading.isExpiring = false
+    if (!isApplied) for (const id of ids) leading.lessor.retry(id, leading.retryMs)
   })
 }
 
-function checkpoint(manager: ManagerState, of: LeadingLeases): void {
-  if (of.isCheckpointing || manager.now() < of.retryMs) return
-  const checkpoints = of.lessor.takeCheckpoints(
+function checkpoint(manager: ManagerState, leading: LeadingLeases): void {
+  if (leading.isCheckpointing || manager.now() < leading.retryMs) return
+  const checkpoints = leading.lessor.takeCheckpoints(
     manager.now(),
     MAX_CHECKPOINTS,
-    (id) => of.clearing.has(id),
+    (id) => leading.clearing.has(id),
     MAX_SCANNED_PER_TURN,
   )
   if (checkpoints.length === 0) return
-  of.isCheckpointing = true
-  propose(manager, of, 'leaseCheckpoints', encodeLeaseCheckpoints({ term: of.term, checkpoints }), () => {
-    of.isCheckpointing = false
+  leading.isCheckpointing = true
+  propose(manager, leading, 'leaseCheckpoints', encodeLeaseCheckpoints({ term: leading.term, checkpoints }), () => {
+    leading.isCheckpointing = false
   })
 }
 
 /** Proposes clearing leases' TTL checkpoints, so that the keep-alives waiting for that can be acknowledged. */
-function clear(manager: ManagerState, of: LeadingLeases): void {
-  const ids = of.toClear
+function clearCheckpoints(manager: ManagerState, leading: LeadingLeases): void {
+  const ids = leading.toClear
   // Wait for any TTL checkpoint in flight: it could commit after the clearing entry and undo it.
-  if (ids.length === 0 || of.isCheckpointing) return
-  of.toClear = []
+  if (ids.length === 0 || leading.isCheckpointing) return
+  leading.toClear = []
   const checkpoints = ids.map((id) => ({ id, remaining: 0 }))
-  propose(manager, of, 'leaseCheckpoints', encodeLeaseCheckpoints({ term: of.term, checkpoints }), (isApplied) => {
-    for (const id of ids) {
-      const waiting = of.clearing.get(id) ?? []
-      of.clearing.delete(id)
-      const answer = isApplied ? timesOf(manager, of, id) : REFUSED
-      for (const respond of waiting) respond(answer)
-    }
-  })
+  propose(
+    manager,
+    leading,
+    'leaseCheckpoints',
+    encodeLeaseCheckpoints({ term: leading.term, checkpoints }),
+    (isApplied) => {
+      for (const id of ids) {
+        const waiting = leading.clearing.get(id) ?? []
+        leading.clearing.delete(id)
+        const reply = isApplied ? timesOf(manager, leading, id) : REFUSED
+        for (const respond of waiting) respond(reply)
+      }
+    },
+  )
 }

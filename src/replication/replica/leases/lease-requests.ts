@@ -23,7 +23,7 @@ type PendingLeaseRequest = LeaseQuery & {
 
 export interface LeaseRequests extends PendingRequests {
   add(
-    ask: Pick<LeaseQuery, 'renew' | 'lease'>,
+    request: Pick<LeaseQuery, 'renew' | 'lease'>,
     deadlineMs: number,
     done: (result: Result<LeaseTimes | undefined>) => void,
   ): void
@@ -31,8 +31,8 @@ export interface LeaseRequests extends PendingRequests {
   /** Returns the next frame's worth of lease requests and marks them as sent. */
   take(nowMs: number): readonly LeaseQuery[]
   /** Requeues lease requests that could not be sent, to retry after a pause. */
-  retryLater(asks: readonly LeaseQuery[]): void
-  answered(answer: LeaseAnswer): void
+  retryLater(queries: readonly LeaseQuery[]): void
+  onReply(reply: LeaseAnswer): void
   /** Requeues all lease requests after a leader change. */
   rewind(): void
 }
@@ -42,7 +42,7 @@ export function createLeaseRequests(retryAfterMs: number): LeaseRequests {
   const pending = new Map<number, PendingLeaseRequest>()
   let waiting: PendingLeaseRequest[] = []
   let paused: PendingLeaseRequest[] = []
-  let next = 1
+  let nextNumber = 1
   /**
    * The earliest deadline and send time of pending lease requests. Lower bounds: those requests may have been answered
    * since.
@@ -50,21 +50,21 @@ export function createLeaseRequests(retryAfterMs: number): LeaseRequests {
   let nextDeadline = Number.POSITIVE_INFINITY
   let oldestSent = Number.POSITIVE_INFINITY
 
-  const settle = (ask: PendingLeaseRequest, result: Result<LeaseTimes | undefined>): void => {
-    if (pending.delete(ask.number)) ask.done(result)
+  const settle = (request: PendingLeaseRequest, result: Result<LeaseTimes | undefined>): void => {
+    if (pending.delete(request.number)) request.done(result)
   }
 
-  const wait = (ask: PendingLeaseRequest): void => {
-    if (ask.sentMs === undefined || !pending.has(ask.number)) return
-    ask.sentMs = undefined
-    waiting.push(ask)
+  const requeue = (request: PendingLeaseRequest): void => {
+    if (request.sentMs === undefined || !pending.has(request.number)) return
+    request.sentMs = undefined
+    waiting.push(request)
   }
 
   const failAll = (error: Failure): void => {
-    const all = [...pending.values()]
+    const requests = [...pending.values()]
     waiting = []
     paused = []
-    for (const ask of all) settle(ask, err(error))
+    for (const request of requests) settle(request, err(error))
   }
 
   return {
@@ -79,49 +79,49 @@ export function createLeaseRequests(retryAfterMs: number): LeaseRequests {
             ),
           ),
         )
-      const ask: PendingLeaseRequest = { number: next++, renew, lease, deadlineMs, done, sentMs: undefined }
-      pending.set(ask.number, ask)
-      waiting.push(ask)
+      const request: PendingLeaseRequest = { number: nextNumber++, renew, lease, deadlineMs, done, sentMs: undefined }
+      pending.set(request.number, request)
+      waiting.push(request)
       if (deadlineMs < nextDeadline) nextDeadline = deadlineMs
     },
     isWaiting: () => waiting.length > 0,
     take(nowMs) {
-      const taken = waiting.slice(0, MAX_LEASE_QUERIES)
+      const batch = waiting.slice(0, MAX_LEASE_QUERIES)
       waiting = waiting.slice(MAX_LEASE_QUERIES)
-      for (const ask of taken) ask.sentMs = nowMs
+      for (const request of batch) request.sentMs = nowMs
       if (nowMs < oldestSent) oldestSent = nowMs
-      return taken.filter(({ number }) => pending.has(number))
+      return batch.filter(({ number }) => pending.has(number))
     },
-    retryLater(asks) {
-      for (const { number } of asks) {
-        const ask = pending.get(number)
-        if (ask !== undefined && ask.sentMs !== undefined) paused.push(ask)
+    retryLater(queries) {
+      for (const { number } of queries) {
+        const request = pending.get(number)
+        if (request !== undefined && request.sentMs !== undefined) paused.push(request)
       }
     },
-    answered(answer) {
-      const ask = pending.get(answer.number)
-      if (ask === undefined) return
-      const { grantedTtl, remainingMs } = answer
-      switch (answer.knowledge) {
+    onReply(reply) {
+      const request = pending.get(reply.number)
+      if (request === undefined) return
+      const { grantedTtl, remainingMs } = reply
+      switch (reply.knowledge) {
         case 'known':
-          return settle(ask, ok({ grantedTtl, remainingMs }))
+          return settle(request, ok({ grantedTtl, remainingMs }))
         case 'unknown':
-          return settle(ask, ok(undefined))
+          return settle(request, ok(undefined))
         case 'refused':
-          if (ask.sentMs !== undefined) paused.push(ask)
+          if (request.sentMs !== undefined) paused.push(request)
           return
         default:
-          answer.knowledge satisfies never
+          reply.knowledge satisfies never
       }
     },
     rewind() {
-      for (const ask of pending.values()) wait(ask)
+      for (const request of pending.values()) requeue(request)
       paused = []
     },
     resume() {
-      const all = paused
+      const requests = paused
       paused = []
-      for (const ask of all) wait(ask)
+      for (const request of requests) requeue(request)
     },
     hasPaused: () => paused.length > 0,
     nextDeadline() {
@@ -131,13 +131,13 @@ export function createLeaseRequests(retryAfterMs: number): LeaseRequests {
       if (nowMs < nextDeadline && nowMs < oldestSent + retryAfterMs) return
       nextDeadline = Number.POSITIVE_INFINITY
       oldestSent = Number.POSITIVE_INFINITY
-      for (const ask of Array.from(pending.values())) {
-        if (ask.deadlineMs <= nowMs)
-          settle(ask, err(failure('timed-out', 'the leader did not respond to the lease request in time')))
-        else if (ask.sentMs !== undefined && nowMs - ask.sentMs >= retryAfterMs) wait(ask)
-        if (!pending.has(ask.number)) continue
-        nextDeadline = Math.min(nextDeadline, ask.deadlineMs)
-        if (ask.sentMs !== undefined) oldestSent = Math.min(oldestSent, ask.sentMs)
+      for (const request of Array.from(pending.values())) {
+        if (request.deadlineMs <= nowMs)
+          settle(request, err(failure('timed-out', 'the leader did not respond to the lease request in time')))
+        else if (request.sentMs !== undefined && nowMs - request.sentMs >= retryAfterMs) requeue(request)
+        if (!pending.has(request.number)) continue
+        nextDeadline = Math.min(nextDeadline, request.deadlineMs)
+        if (request.sentMs !== undefined) oldestSent = Math.min(oldestSent, request.sentMs)
       }
       waiting = waiting.filter(({ number }) => pending.has(number))
     },

@@ -11,9 +11,9 @@ const lease = (id: bigint, ttl: number, remaining = 0): Parameters<Lessor['add']
 const granted = (lessor: Lessor, id: bigint, ttl: number, nowMs: number): void =>
   lessor.onChange({ type: 'granted', lease: lease(id, ttl) }, nowMs)
 
-function expired(lessor: Lessor, nowMs: number, looks = 1_000): bigint[] {
+function expired(lessor: Lessor, nowMs: number, scans = 1_000): bigint[] {
   const found: bigint[] = []
-  const budget = { looks }
+  const budget = { scans }
   for (let id = lessor.takeExpired(nowMs, budget); id !== undefined; id = lessor.takeExpired(nowMs, budget))
     found.push(id)
   return found
@@ -71,9 +71,9 @@ describe('lessor', () => {
     const lessor = createLessor(EXTEND_MS)
     for (let id = 1n; id <= 100n; id++) granted(lessor, id, 10, 0)
     for (let id = 1n; id <= 100n; id++) lessor.renew(id, 5_000)
-    const budget = { looks: 30 }
+    const budget = { scans: 30 }
     assert.equal(lessor.takeExpired(10_000, budget), undefined)
-    assert.equal(budget.looks, 0)
+    assert.equal(budget.scans, 0)
     assert.equal(lessor.nextExpiry(), 10_000)
     assert.deepEqual(expired(lessor, 10_000), [])
     assert.equal(lessor.nextExpiry(), 15_000)

@@ -15,7 +15,7 @@ export const CHECKPOINT_INTERVAL_MS = 300_000
 
 const MS_PER_SECOND = 1_000
 
-type Entry = {
+type TrackedLease = {
   readonly ttl: number
   /** The lease's remaining TTL in seconds, as last checkpointed to the log (or proposed); 0 if none. */
   remaining: number
@@ -48,9 +48,9 @@ export interface Lessor {
   nextCheckpoint(): number
   /**
    * Returns an expired lease for the caller to revoke, once unless `retry` is called. Undefined if there is none or
-   * `budget.looks` (one per lease examined) is used up.
+   * `budget.scans` (one per lease examined) is used up.
    */
-  takeExpired(nowMs: number, budget: { looks: number }): bigint | undefined
+  takeExpired(nowMs: number, budget: { scans: number }): bigint | undefined
   /** Offers the lease to `takeExpired` again after this time, because its revocation may have failed. */
   retry(id: bigint, atMs: number): void
   /**
@@ -59,29 +59,29 @@ export interface Lessor {
    */
   takeCheckpoints(
     nowMs: number,
-    most: number,
-    mayNot: (id: bigint) => boolean,
-    looks: number,
+    limit: number,
+    isExcluded: (id: bigint) => boolean,
+    maxScans: number,
   ): readonly LeaseCheckpoint[]
 }
 
 /** Create one lessor per term as leader, after applying all entries of earlier terms. */
 export function createLessor(extendMs: number): Lessor {
-  const entries = new Map<bigint, Entry>()
+  const entries = new Map<bigint, TrackedLease>()
   const expiries = createDeadlines()
   const checkpoints = createDeadlines()
 
-  const schedule = (id: bigint, entry: Entry): void => {
+  const schedule = (id: bigint, entry: TrackedLease): void => {
     if (entry.expiryMs >= entry.scheduledMs) return
     entry.scheduledMs = entry.expiryMs
     expiries.add(entry.expiryMs, id)
   }
 
-  const begin = (lease: Lease, nowMs: number, moreMs: number): void => {
+  const track = (lease: Lease, nowMs: number, extensionMs: number): void => {
     const { id, ttl, remaining } = lease
-    const leftMs = (remaining > 0 ? remaining : ttl) * MS_PER_SECOND
-    const expiryMs = nowMs + leftMs + moreMs
-    const entry: Entry = { ttl, remaining, expiryMs, renewedMs: nowMs, scheduledMs: Number.POSITIVE_INFINITY }
+    const remainingMs = (remaining > 0 ? remaining : ttl) * MS_PER_SECOND
+    const expiryMs = nowMs + remainingMs + extensionMs
+    const entry: TrackedLease = { ttl, remaining, expiryMs, renewedMs: nowMs, scheduledMs: Number.POSITIVE_INFINITY }
     entries.set(id, entry)
     schedule(id, entry)
     if (ttl * MS_PER_SECOND > CHECKPOINT_INTERVAL_MS) checkpoints.add(nowMs + CHECKPOINT_INTERVAL_MS, id)
@@ -90,12 +90,12 @@ export function createLessor(extendMs: number): Lessor {
   return {
     size: () => entries.size,
     add(lease, nowMs) {
-      if (!entries.has(lease.id)) begin(lease, nowMs, extendMs)
+      if (!entries.has(lease.id)) track(lease, nowMs, extendMs)
     },
     onChange(change, nowMs) {
       switch (change.type) {
         case 'granted':
-          return begin(change.lease, nowMs, 0)
+          return track(change.lease, nowMs, 0)
         case 'checkpointed': {
           const entry = entries.get(change.id)
           if (entry !== undefined) entry.remaining = change.remaining
@@ -122,8 +122,8 @@ export function createLessor(extendMs: number): Lessor {
     nextExpiry: () => expiries.next(),
     nextCheckpoint: () => checkpoints.next(),
     takeExpired(nowMs, budget) {
-      while (expiries.next() <= nowMs && budget.looks > 0) {
-        budget.looks--
+      while (expiries.next() <= nowMs && budget.scans > 0) {
+        budget.scans--
         const atMs = expiries.next()
         const id = expiries.take()
         const entry = entries.get(id)
@@ -140,22 +140,22 @@ export function createLessor(extendMs: number): Lessor {
       entry.scheduledMs = atMs
       expiries.add(atMs, id)
     },
-    takeCheckpoints(nowMs, most, mayNot, looks) {
-      const taken: LeaseCheckpoint[] = []
-      for (let left = looks; left > 0 && taken.length < most && checkpoints.next() <= nowMs; left--) {
+    takeCheckpoints(nowMs, limit, isExcluded, maxScans) {
+      const due: LeaseCheckpoint[] = []
+      for (let scansLeft = maxScans; scansLeft > 0 && due.length < limit && checkpoints.next() <= nowMs; scansLeft--) {
         const id = checkpoints.take()
         const entry = entries.get(id)
         if (entry === undefined || entry.expiryMs <= nowMs) continue
         const isIdle = nowMs - entry.renewedMs >= CHECKPOINT_INTERVAL_MS
         const remaining = Math.ceil((entry.expiryMs - nowMs) / MS_PER_SECOND)
-        if (isIdle && remaining < entry.ttl && !mayNot(id)) {
+        if (isIdle && remaining < entry.ttl && !isExcluded(id)) {
           // Assume that the TTL checkpoint reaches the log: a proposal may commit even if it appears to fail.
           entry.remaining = remaining
-          taken.push({ id, remaining })
+          due.push({ id, remaining })
         }
         checkpoints.add(nowMs + CHECKPOINT_INTERVAL_MS, id)
       }
-      return taken
+      return due
     },
   }
 }

@@ -35,22 +35,22 @@ export function openAlarms(engine: EngineReader, space: SpaceId): Alarms {
   return {
     list: () => alarms,
     apply({ action, memberId, alarm }, writer) {
-      const same = alarms.filter((one) => one.memberId === memberId && one.alarm === alarm)
+      const matching = alarms.filter((raised) => raised.memberId === memberId && raised.alarm === alarm)
       switch (action) {
         case ALARM_ACTION.get:
           return ALARM_RESPONSE.encode({ alarms: ofType(alarm) })
         case ALARM_ACTION.activate: {
           const raised = { memberId, alarm }
-          if (same.length === 0) {
+          if (matching.length === 0) {
             alarms = [...alarms, raised].sort(byTypeAndMember)
             writer.put(alarmKey(space, raised), EMPTY)
           }
           return ALARM_RESPONSE.encode({ alarms: [raised] })
         }
         case ALARM_ACTION.deactivate:
-          for (const gone of same) writer.remove(alarmKey(space, gone))
-          alarms = alarms.filter((one) => !same.includes(one))
-          return ALARM_RESPONSE.encode({ alarms: same })
+          for (const cleared of matching) writer.remove(alarmKey(space, cleared))
+          alarms = alarms.filter((raised) => !matching.includes(raised))
+          return ALARM_RESPONSE.encode({ alarms: matching })
         default:
           // Unknown alarm actions are ignored, as in etcd.
           return ALARM_RESPONSE.encode({ alarms: [] })
@@ -60,15 +60,15 @@ export function openAlarms(engine: EngineReader, space: SpaceId): Alarms {
       if (alarms.length === 0 || isAlwaysAllowed(operation)) return undefined
       const [corrupt] = ofType(ALARM_TYPE.corrupt)
       if (corrupt !== undefined) {
-        const who = corrupt.memberId.toString(16)
-        return failure('data-corrupt', `member ${who} was found to differ from the others: writes are refused`)
+        const member = corrupt.memberId.toString(16)
+        return failure('data-corrupt', `member ${member} was found to differ from the others: writes are refused`)
       }
       const [full] = ofType(ALARM_TYPE.nospace)
       if (full === undefined || !grows(operation)) return undefined
-      const who = full.memberId.toString(16)
+      const member = full.memberId.toString(16)
       return failure(
         'quota-exceeded',
-        `the database of member ${who} has reached its quota: writes are refused until the NOSPACE alarm is disarmed`,
+        `the database of member ${member} has reached its quota: writes are refused until the NOSPACE alarm is disarmed`,
       )
     },
   }
@@ -108,22 +108,22 @@ function grows(operation: Operation): boolean {
   return (operation.type === 'txn' || operation.type === 'do') && hasPut(operation.request)
 }
 
-function hasPut({ success, failure: otherwise }: TxnRequest): boolean {
+function hasPut({ success, failure: failureOps }: TxnRequest): boolean {
   const isPut = (op: RequestOp): boolean =>
     op.type === 'put' || op.type === 'enqueue' || (op.type === 'txn' && hasPut(op.txn))
-  return success.some(isPut) || otherwise.some(isPut)
+  return success.some(isPut) || failureOps.some(isPut)
 }
 
 function load(engine: EngineReader, space: SpaceId): AlarmMember[] {
   const start = recordKey(space, 'alarm', EMPTY)
-  const found: AlarmMember[] = []
+  const alarms: AlarmMember[] = []
   const cursor = engine.scan(start, recordEnd(space, 'alarm'))
   while (cursor.next()) {
     const { key } = cursor
-    found.push({ alarm: key[start.length] ?? 0, memberId: readU64(key, start.length + 1) })
+    alarms.push({ alarm: key[start.length] ?? 0, memberId: readU64(key, start.length + 1) })
   }
   cursor.close()
-  return found.sort(byTypeAndMember)
+  return alarms.sort(byTypeAndMember)
 }
 
 function alarmKey(space: SpaceId, { memberId, alarm }: AlarmMember): Uint8Array {

@@ -34,7 +34,7 @@ const ALARM_ELECTION_TIMEOUTS = 3
 export function createConsistency(world: World, options: ReplicaOptions, host: ConsistencyHost): Consistency {
   const { group, self, compareIntervalMs: everyMs } = options
   const hashes = createHashes(world, host.store, host.scope)
-  const comparison = createHashCheck(
+  const hashCheck = createHashCheck(
     world,
     { tasks: host.tasks, everyMs },
     {
@@ -42,7 +42,7 @@ export function createConsistency(world: World, options: ReplicaOptions, host: C
       self,
       leads: host.leads,
       others: () => membersOf(host.config()).filter((member) => member !== self),
-      hash: (revision, answer) => hashes.make('own', revision, answer),
+      hash: (revision, done) => hashes.compute('own', revision, done),
       send: (to, frame) => void host.transport.sendControl(to, frame),
       raise(member) {
         const request = { action: ALARM_ACTION.activate, memberId: member, alarm: ALARM_TYPE.corrupt }
@@ -52,13 +52,13 @@ export function createConsistency(world: World, options: ReplicaOptions, host: C
     },
   )
   return {
-    hashKeys: (kind, revision, done) => hashes.make(kind, revision, done),
+    hashKeys: (kind, revision, done) => hashes.compute(kind, revision, done),
     onFrame(from, frame) {
-      if (frame.type === 'hashRequest') comparison.onRequest(from, frame)
-      else comparison.onReply(from, frame)
+      if (frame.type === 'hashRequest') hashCheck.onRequest(from, frame)
+      else hashCheck.onReply(from, frame)
     },
     close() {
-      comparison.close()
+      hashCheck.close()
       hashes.close()
     },
   }

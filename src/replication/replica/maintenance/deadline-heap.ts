@@ -16,24 +16,24 @@ export function createDeadlines(): Deadlines {
   const times: number[] = []
   const ids: bigint[] = []
 
-  const set = (at: number, time: number, id: bigint): void => {
-    times[at] = time
-    ids[at] = id
+  const set = (index: number, time: number, id: bigint): void => {
+    times[index] = time
+    ids[index] = id
   }
 
   return {
     size: () => times.length,
     next: () => times[0] ?? Number.POSITIVE_INFINITY,
     add(atMs, id) {
-      let at = times.length
-      while (at > 0) {
-        const parent = (at - 1) >> 1
+      let index = times.length
+      while (index > 0) {
+        const parent = (index - 1) >> 1
         const time = times[parent] as number
         if (time <= atMs) break
-        set(at, time, ids[parent] as bigint)
-        at = parent
+        set(index, time, ids[parent] as bigint)
+        index = parent
       }
-      set(at, atMs, id)
+      set(index, atMs, id)
     },
     take() {
       const first = ids[0] as bigint
@@ -41,17 +41,17 @@ export function createDeadlines(): Deadlines {
       const id = ids.pop() as bigint
       const size = times.length
       if (size === 0) return first
-      let at = 0
+      let index = 0
       for (;;) {
-        let child = at * 2 + 1
+        let child = index * 2 + 1
         if (child >= size) break
         if (child + 1 < size && (times[child + 1] as number) < (times[child] as number)) child++
         const least = times[child] as number
         if (least >= time) break
-        set(at, least, ids[child] as bigint)
-        at = child
+        set(index, least, ids[child] as bigint)
+        index = child
       }
-      set(at, time, id)
+      set(index, time, id)
       return first
     },
   }

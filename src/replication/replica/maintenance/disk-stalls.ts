@@ -5,26 +5,26 @@ import type { Clock } from '../../../platform/world/index.ts'
 export interface DiskStalls {
   begin(): void
   end(): void
-  readonly areUnderWay: boolean
+  readonly areInFlight: boolean
   /** Whether disk operations are in flight and none has completed within `limitMs`. */
   isStalled(): boolean
 }
 
 export function createDiskStalls(clock: Clock, limitMs: number): DiskStalls {
-  let underWay = 0
+  let inFlight = 0
   /** When a disk operation last completed, or one started on an idle disk. */
-  let movedMs = 0
+  let progressMs = 0
   return {
     begin() {
-      if (underWay++ === 0) movedMs = clock.monotonicMs()
+      if (inFlight++ === 0) progressMs = clock.monotonicMs()
     },
     end() {
-      underWay--
-      movedMs = clock.monotonicMs()
+      inFlight--
+      progressMs = clock.monotonicMs()
     },
-    get areUnderWay() {
-      return underWay > 0
+    get areInFlight() {
+      return inFlight > 0
     },
-    isStalled: () => underWay > 0 && clock.monotonicMs() - movedMs > limitMs,
+    isStalled: () => inFlight > 0 && clock.monotonicMs() - progressMs > limitMs,
   }
 }

@@ -34,9 +34,9 @@ export interface HashCheck {
 type Round = {
   readonly id: number
   readonly own: KeysHash
-  readonly asked: readonly MemberId[]
-  readonly answers: Map<MemberId, KeysHash | undefined>
-  readonly limit: Timer
+  readonly members: readonly MemberId[]
+  readonly replies: Map<MemberId, KeysHash | undefined>
+  readonly timer: Timer
   readonly ended: StepDone
 }
 
@@ -50,44 +50,44 @@ export function createHashCheck(
   let nextId = 1
   let isClosed = false
 
-  const begin = (ended: StepDone): void => {
+  const startRound = (ended: StepDone): void => {
     if (!host.leads()) return ended()
     return host.hash(0, (own) => {
       if (isClosed || !own.ok || !host.leads()) return ended(own)
-      const asked = host.others()
+      const members = host.others()
       const id = nextId++
-      const limit = world.clock.setTimer(RESPONSE_TIMEOUT_MS, finishRound)
-      round = { id, own: own.value, asked, answers: new Map(), limit, ended }
-      for (const member of asked)
+      const timer = world.clock.setTimer(RESPONSE_TIMEOUT_MS, finishRound)
+      round = { id, own: own.value, members, replies: new Map(), timer, ended }
+      for (const member of members)
         host.send(member, { type: 'hashRequest', group: host.group, id, revision: own.value.revision })
-      if (asked.length === 0) finishRound()
+      if (members.length === 0) finishRound()
     })
   }
 
   const finishRound = (): void => {
     if (round === undefined) return
-    const { own, asked, answers, limit, ended } = round
+    const { own, members, replies, timer, ended } = round
     round = undefined
-    limit.cancel()
+    timer.cancel()
     ended()
     if (isClosed || !host.leads()) return
     const compared = new Map<MemberId, number>([[host.self, own.hash]])
-    for (const [member, answer] of answers) {
-      const isSame = answer?.revision === own.revision && answer.compactedRevision === own.compactedRevision
-      if (isSame) compared.set(member, answer.hash)
+    for (const [member, reply] of replies) {
+      const isSame = reply?.revision === own.revision && reply.compactedRevision === own.compactedRevision
+      if (isSame) compared.set(member, reply.hash)
     }
     const { revision, compactedRevision } = own
-    const details = { revision, compactedRevision, compared: compared.size, of: asked.length + 1 }
-    const wrong = divergentMembers(compared, host.self)
-    if (wrong.length === 0) return world.diagnostics.log('info', 'replicas-compared', details)
-    for (const member of wrong) {
+    const details = { revision, compactedRevision, compared: compared.size, of: members.length + 1 }
+    const divergent = divergentMembers(compared, host.self)
+    if (divergent.length === 0) return world.diagnostics.log('info', 'replicas-compared', details)
+    for (const member of divergent) {
       const hashes = { hash: compared.get(member), leaderHash: own.hash }
       world.diagnostics.log('error', 'replica-differs', { member: member.toString(16), ...hashes, ...details })
       host.raise(member)
     }
   }
 
-  const task = everyMs === undefined ? undefined : tasks?.begin({ name: 'compare-replicas', everyMs, step: begin })
+  const task = everyMs === undefined ? undefined : tasks?.begin({ name: 'compare-replicas', everyMs, step: startRound })
   return {
     onRequest(from, { id, revision }) {
       host.hash(revision, (result) => {
@@ -98,18 +98,18 @@ export function createHashCheck(
       })
     },
     onReply(from, frame) {
-      if (round === undefined || frame.id !== round.id || !round.asked.includes(from)) return
+      if (round === undefined || frame.id !== round.id || !round.members.includes(from)) return
       if (frame.failure !== undefined) {
         const why = failure(frame.failure.code, frame.failure.message)
         world.diagnostics.log('info', 'replica-not-compared', { member: from.toString(16), why: why.message })
       }
-      round.answers.set(from, frame.result)
-      if (round.answers.size === round.asked.length) finishRound()
+      round.replies.set(from, frame.result)
+      if (round.replies.size === round.members.length) finishRound()
     },
     close() {
       isClosed = true
       task?.end()
-      round?.limit.cancel()
+      round?.timer.cancel()
     },
   }
 }
@@ -118,7 +118,7 @@ export function createHashCheck(
 export function divergentMembers(hashes: ReadonlyMap<MemberId, number>, leader: MemberId): MemberId[] {
   const votes = new Map<number, number>()
   for (const hash of hashes.values()) votes.set(hash, (votes.get(hash) ?? 0) + 1)
-  const most = [...votes].find(([, count]) => count * 2 > hashes.size)
-  const right = most === undefined ? hashes.get(leader) : most[0]
-  return [...hashes].filter(([, hash]) => hash !== right).map(([member]) => member)
+  const majority = [...votes].find(([, count]) => count * 2 > hashes.size)
+  const expectedHash = majority === undefined ? hashes.get(leader) : majority[0]
+  return [...hashes].filter(([, hash]) => hash !== expectedHash).map(([member]) => member)
 }

@@ -26,13 +26,13 @@ export interface Hashes {
    * Hashes the keys at a revision, or at the newest one if it is 0. Failures: compacted, future-revision,
    * too-many-requests, stopping.
    */
-  make(kind: HashKind, revision: number, done: (result: Result<KeysHash>) => void): void
+  compute(kind: HashKind, revision: number, done: (result: Result<KeysHash>) => void): void
   close(): void
 }
 
 export function createHashes(
   world: World,
-  storeNow: () => StoreView,
+  currentStore: () => StoreView,
   scope: () => HashScope | undefined = () => undefined,
 ): Hashes {
   let jobs: HashRun[] = []
@@ -49,7 +49,7 @@ export function createHashes(
   const slice = (): void => {
     const [job] = jobs
     if (job === undefined || isClosed) return
-    const store = storeNow()
+    const store = currentStore()
     if (store !== job.store) {
       job.store = store
       job.cursor = open(store, job.kind, job.revision)
@@ -65,7 +65,7 @@ export function createHashes(
   }
 
   return {
-    make(kind, revision, done) {
+    compute(kind, revision, done) {
       if (isClosed) return done(err(failure('stopping', 'this server is shutting down')))
       if (jobs.length >= MAX_JOBS)
         return done(
@@ -73,15 +73,15 @@ export function createHashes(
             failure('too-many-requests', `${jobs.length} hashes are being computed on this server, which is the limit`),
           ),
         )
-      const store = storeNow()
+      const store = currentStore()
       jobs.push({ kind, revision, done, store, cursor: open(store, kind, revision) })
       if (jobs.length === 1) world.endOfTurn(slice)
     },
     close() {
       isClosed = true
-      const all = jobs
+      const unfinished = jobs
       jobs = []
-      for (const { done } of all) done(err(failure('stopping', 'this server is shutting down')))
+      for (const { done } of unfinished) done(err(failure('stopping', 'this server is shutting down')))
     },
   }
 }

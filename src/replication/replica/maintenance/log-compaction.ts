@@ -23,7 +23,7 @@ export type CompactionLimits = {
 
 export interface LogCompaction {
   /** Records that entries up to `place.index` were applied, totalling `sizeBytes` since the last call. */
-  onApplied(place: CompactionPoint, sizeBytes: number): void
+  onApplied(point: CompactionPoint, sizeBytes: number): void
   /** Drops all compaction candidates after a snapshot install. */
   clear(): void
   /** The best index at which to compact the Raft log now; undefined if that would free too little. */
@@ -33,31 +33,31 @@ export interface LogCompaction {
 export function createLogCompaction(options: Pick<ReplicaOptions, 'keepEntries' | 'maxHeldLogBytes'>): LogCompaction {
   const { keepEntries, maxHeldLogBytes } = options
   /** Log positions at which the Raft log could be compacted, oldest first. */
-  let places: CompactionPoint[] = []
+  let points: CompactionPoint[] = []
   let bytesSinceLast = 0
 
   return {
-    onApplied(place, sizeBytes) {
+    onApplied(point, sizeBytes) {
       bytesSinceLast += sizeBytes
-      const last = places.at(-1)
-      const isFar = last === undefined || place.index - last.index >= Math.max(1, keepEntries * SPACING_FRACTION)
+      const last = points.at(-1)
+      const isFar = last === undefined || point.index - last.index >= Math.max(1, keepEntries * SPACING_FRACTION)
       if (!isFar && bytesSinceLast <= maxHeldLogBytes * SPACING_FRACTION) return
       bytesSinceLast = 0
-      places.push(place)
+      points.push(point)
     },
     clear() {
-      places = []
+      points = []
     },
     take({ durableIndex, neededFrom, firstIndex, logBytes }) {
       // The log keeps some entries for followers that are a little behind. Large entries would fill the disk that way,
       // so a log above its size limit keeps only what this server itself needs.
       const isLarge = logBytes > maxHeldLogBytes
       const limit = isLarge ? durableIndex : Math.min(durableIndex - keepEntries, neededFrom)
-      const place = places.findLast(({ index }) => index <= limit)
-      const leastGain = isLarge ? 1 : keepEntries * SPACING_FRACTION
-      if (place === undefined || place.index - firstIndex < leastGain) return undefined
-      places = places.filter(({ index }) => index > place.index)
-      return { index: place.index, term: place.term, config: encodeConfig(place.config) }
+      const point = points.findLast(({ index }) => index <= limit)
+      const minGain = isLarge ? 1 : keepEntries * SPACING_FRACTION
+      if (point === undefined || point.index - firstIndex < minGain) return undefined
+      points = points.filter(({ index }) => index > point.index)
+      return { index: point.index, term: point.term, config: encodeConfig(point.config) }
     },
   }
 }

@@ -35,9 +35,9 @@ export interface RevisionTimestamps {
    * Proposes a timestamp if due. `leads` is this server's term as leader, or undefined until all earlier terms are
    * applied.
    */
-  turn(leads: Term | undefined): void
+  turn(leaderTerm: Term | undefined): void
   /** Appends the clock entries that must precede a write or a timed command. `isTimed`: it carries the time itself. */
-  beforeAppend(leads: Term, isTimed: boolean): void
+  beforeAppend(leaderTerm: Term, isTimed: boolean): void
   close(): void
 }
 
@@ -45,55 +45,56 @@ export function createRevisionTimestamps(context: RevisionTimestampsContext): Re
   const { clock, store, mayNote, knowsTime, isApplied, propose, append } = context
   let term: Term | undefined
   let timer: Timer | undefined
-  let isUnderWay = false
+  let isProposing = false
   let hasFailed = false
   /** When this leader last appended a command, and the time, by its monotonic clock. */
   let last: { readonly term: Term; appendedMs: number; timedMs: number } | undefined
 
-  const isMissing = (): boolean => {
+  const hasUndatedRevisions = (): boolean => {
     const { notes, revision } = store()
     return notes.newest !== revision
   }
 
-  const note = (): void => {
-    if (term === undefined || isUnderWay || !isMissing() || !mayNote() || !knowsTime()) return
-    isUnderWay = true
+  const proposeTimestamp = (): void => {
+    if (term === undefined || isProposing || !hasUndatedRevisions() || !mayNote() || !knowsTime()) return
+    isProposing = true
     propose(encodeClockNote({ term }), (result) => {
-      isUnderWay = false
+      isProposing = false
       hasFailed = !result.ok
     })
   }
 
   /** Dates the writes from before an outage. Returns false if the log rejected the entry. */
-  const backdate = (leads: Term): boolean => {
-    const isAllDated = isApplied() && (!isMissing() || store().notes.newest === undefined)
-    return isAllDated || append(encodeClockNote({ term: leads }), 'backdated')
+  const backdate = (leaderTerm: Term): boolean => {
+    const isAllDated = isApplied() && (!hasUndatedRevisions() || store().notes.newest === undefined)
+    return isAllDated || append(encodeClockNote({ term: leaderTerm }), 'backdated')
   }
 
   return {
-    turn(leads) {
-      term = leads
-      if (leads === undefined || timer !== undefined || isUnderWay || !isMissing()) return
+    turn(leaderTerm) {
+      term = leaderTerm
+      if (leaderTerm === undefined || timer !== undefined || isProposing || !hasUndatedRevisions()) return
       // Propose a space's first timestamp at once, since only later revisions get a time, and so the one for an earlier
       // leader's writes. After a rejection wait for the timer, or a leader with a hung disk would retry in a tight loop.
-      const isUrgent = store().notes.newest === undefined || last?.term !== leads
-      if (isUrgent && !hasFailed) return note()
+      const isUrgent = store().notes.newest === undefined || last?.term !== leaderTerm
+      if (isUrgent && !hasFailed) return proposeTimestamp()
       timer = clock.setTimer(NOTE_EVERY_MS, () => {
         timer = undefined
-        note()
+        proposeTimestamp()
       })
     },
-    beforeAppend(leads, isTimed) {
+    beforeAppend(leaderTerm, isTimed) {
       if (!mayNote()) return
       const nowMs = clock.monotonicMs()
-      if (last?.term !== leads || nowMs - last.appendedMs > OVERDUE_MS) {
-        if (!backdate(leads)) return
-        last = { term: leads, appendedMs: nowMs, timedMs: Number.NEGATIVE_INFINITY }
+      if (last?.term !== leaderTerm || nowMs - last.appendedMs > OVERDUE_MS) {
+        if (!backdate(leaderTerm)) return
+        last = { term: leaderTerm, appendedMs: nowMs, timedMs: Number.NEGATIVE_INFINITY }
       }
       last.appendedMs = nowMs
       // Under steady writes the timer's entry is due, and logs the time.
       const isStale = nowMs - last.timedMs > NOTE_EVERY_MS + (timer === undefined ? 0 : NOTE_EVERY_MS / 2)
-      if (isTimed || (isStale && knowsTime() && append(encodeClockNote({ term: leads }), 'now'))) last.timedMs = nowMs
+      if (isTimed || (isStale && knowsTime() && append(encodeClockNote({ term: leaderTerm }), 'now')))
+        last.timedMs = nowMs
     },
     close: () => timer?.cancel(),
   }

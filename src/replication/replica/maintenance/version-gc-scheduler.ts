@@ -66,13 +66,13 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
   let waiting: readonly { readonly revision: number; readonly callback: () => void }[] = []
   let slicesOfEntries = 0
   let writtenMs = Number.NEGATIVE_INFINITY
-  let rest: Timer | undefined
+  let pauseTimer: Timer | undefined
   let pinnedSinceMs: number | undefined
   let isClosed = false
 
-  const restFor = (delayMs: number): void => {
-    rest = world.clock.setTimer(delayMs, () => {
-      rest = undefined
+  const pauseFor = (delayMs: number): void => {
+    pauseTimer = world.clock.setTimer(delayMs, () => {
+      pauseTimer = undefined
       wake()
     })
   }
@@ -103,17 +103,17 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
     },
     isDue: () =>
       slicesOfEntries >= SLICES_OF_ENTRIES &&
-      rest === undefined &&
+      pauseTimer === undefined &&
       ifWhole() !== undefined &&
       store().hasOldVersions() &&
       !isHeld() &&
       !isNeeded(),
     slice() {
-      if (!store().hasOldVersions() || rest !== undefined || isHeld()) return
+      if (!store().hasOldVersions() || pauseTimer !== undefined || isHeld()) return
       const whole = ifWhole()
       if (whole === undefined) return
       if (isNeeded()) return wake()
-      if (waitsForRanges()) return restFor(PIN_POLL_MS)
+      if (waitsForRanges()) return pauseFor(PIN_POLL_MS)
       slicesOfEntries = 0
       const startMs = nowMs()
       engine.applyBatch(group, appliedIndex, (writer) => {
@@ -123,7 +123,7 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
       if (!store().hasOldVersions()) return
       const endMs = nowMs()
       if (endMs - writtenMs > CLIENTS_WRITE_MS) return wake()
-      restFor(Math.min(MAX_PAUSE_MS, Math.max(1, (endMs - startMs) * PAUSE_FACTOR)))
+      pauseFor(Math.min(MAX_PAUSE_MS, Math.max(1, (endMs - startMs) * PAUSE_FACTOR)))
     },
     whenRemoved(revision, callback) {
       if (isClosed) return callback()
@@ -132,10 +132,10 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
     },
     close() {
       isClosed = true
-      rest?.cancel()
-      const left = waiting
+      pauseTimer?.cancel()
+      const unfinished = waiting
       waiting = []
-      for (const { callback } of left) callback()
+      for (const { callback } of unfinished) callback()
     },
   }
 }

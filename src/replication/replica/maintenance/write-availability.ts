@@ -19,7 +19,7 @@ export type WriteAvailabilityEvent =
   | { readonly type: 'ends'; readonly term: Term; readonly sinceMs: number }
 
 /** End-of-turn state of a leader that has applied an entry of its own term. */
-export type Leading = {
+export type LeaderProgress = {
   readonly term: Term
   readonly lastIndex: number
   readonly appliedIndex: number
@@ -34,31 +34,31 @@ export interface Writability {
    * Updates write availability. Call at the end of each turn in which the replica leads and has applied an entry of its
    * term.
    */
-  turn(leading: Leading): void
+  turn(leading: LeaderProgress): void
   /** Call when leadership ends. `ledUntilMs` is when a quorum last responded. */
-  ended(ledUntilMs: number): void
+  onLeadershipEnd(ledUntilMs: number): void
 }
 
 /** A write pending for less than this does not count as an outage. */
 const STALL_MS = 1_000
 /** A leader runs a turn per heartbeat; missing this many means that its process was paused. */
-const MISSED_BEATS = 3
+const MISSED_HEARTBEATS = 3
 
 export function createWritability(
   clock: Clock,
-  beatMs: number,
+  heartbeatMs: number,
   report: (event: WriteAvailabilityEvent) => void,
 ): Writability {
   let term: Term | undefined
   let applied = 0
   /** When a write last committed, or none was pending. */
-  let movedMs = 0
+  let progressMs = 0
   let isWaiting = false
   let isStalled = false
 
-  const stall = (since: Term, why: WriteBlockReason | undefined): void => {
+  const stall = (stalledTerm: Term, why: WriteBlockReason | undefined): void => {
     isStalled = true
-    report({ type: 'stalled', term: since, sinceMs: movedMs, ...(why && { why }) })
+    report({ type: 'stalled', term: stalledTerm, sinceMs: progressMs, ...(why && { why }) })
   }
 
   return {
@@ -70,8 +70,8 @@ export function createWritability(
         isStalled = false
         report({ type: 'leads', term })
       } else {
-        const limitMs = isWaiting ? STALL_MS : Math.max(STALL_MS, MISSED_BEATS * beatMs)
-        if (!isStalled && nowMs - movedMs >= limitMs) stall(term, rejection)
+        const limitMs = isWaiting ? STALL_MS : Math.max(STALL_MS, MISSED_HEARTBEATS * heartbeatMs)
+        if (!isStalled && nowMs - progressMs >= limitMs) stall(term, rejection)
         isWaiting = appliedIndex < lastIndex || isFull || rejection !== undefined
         // Deletes still commit under an alarm, but that does not end the write outage.
         if (isWaiting && (rejection !== undefined || appliedIndex === applied)) return
@@ -79,11 +79,11 @@ export function createWritability(
         isStalled = false
       }
       applied = appliedIndex
-      movedMs = nowMs
+      progressMs = nowMs
     },
-    ended(ledUntilMs) {
+    onLeadershipEnd(ledUntilMs) {
       if (term === undefined) return
-      report({ type: 'ends', term, sinceMs: Math.min(ledUntilMs, movedMs) })
+      report({ type: 'ends', term, sinceMs: Math.min(ledUntilMs, progressMs) })
       term = undefined
     },
   }

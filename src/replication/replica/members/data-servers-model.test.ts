@@ -58,7 +58,7 @@ function openLog() {
     levelOf: () => level,
     hasReportedLevel: () => true,
     isSpaceGroup: false,
-    mayHaveFiles: () => false,
+    mayHaveBlobs: () => false,
     step(input) {
       const change = proposed
       if (input.type === 'changeConfig') {
@@ -79,10 +79,10 @@ function openLog() {
       return result.ok ? 'appended' : result.error.message
     },
     changeCatalogue(change: SpaceChange): void {
-      if (leader.refuseCopies(commandOf('space', encodeSpaceChange(change))) !== undefined) return
+      if (leader.checkNewReplicas(commandOf('space', encodeSpaceChange(change))) !== undefined) return
       const apply = () =>
         checkPlacement(change, catalogue, members) ?? catalogue.apply(change, NO_WRITER, NO_USERS, level)
-      leader.catalogueChanges(log.push(apply))
+      leader.onCatalogueAppended(log.push(apply))
     },
     applyNext(): void {
       if (applier.appliedIndex === log.length) return

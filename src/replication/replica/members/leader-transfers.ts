@@ -8,14 +8,14 @@ export interface Transfers extends PendingRequests {
    * Settles pending leader transfers after a leader change: success if the target leads, failure if a third server
    * does.
    */
-  leaderIs(self: MemberId, leader: MemberId | undefined): void
+  onLeaderChange(self: MemberId, leader: MemberId | undefined): void
 }
 
 export function createTransfers(): Transfers {
   let waiting: { to: MemberId; deadlineMs: number; done: (result: Result<void>) => void }[] = []
-  const settle = (which: (transfer: (typeof waiting)[number]) => boolean, result: Result<void>): void => {
-    const settled = waiting.filter(which)
-    waiting = waiting.filter((transfer) => !which(transfer))
+  const settle = (matches: (transfer: (typeof waiting)[number]) => boolean, result: Result<void>): void => {
+    const settled = waiting.filter(matches)
+    waiting = waiting.filter((transfer) => !matches(transfer))
     for (const transfer of settled) transfer.done(result)
   }
   return {
@@ -27,7 +27,7 @@ export function createTransfers(): Transfers {
     add(to, deadlineMs, done) {
       waiting.push({ to, deadlineMs, done })
     },
-    leaderIs(self, leader) {
+    onLeaderChange(self, leader) {
       settle((transfer) => transfer.to === leader, ok())
       if (leader === undefined || leader === self || waiting.length === 0) return
       const message = `the leader transfer failed: member ${leader.toString(16)} became leader instead of its target`

@@ -30,7 +30,7 @@ const JOIN_CHECK_FRACTION = 1 / 4
 /** A waiting membership change is forgotten after this many election timeouts. */
 const FORGET_TIMEOUTS = 10
 /** Election timeouts for which raising the feature level waits for members that have not connected yet. */
-const HEAR_TIMEOUTS = 5
+const LEVEL_REPORT_TIMEOUTS = 5
 
 export type MemberChangesContext = {
   readonly self: MemberId
@@ -43,7 +43,7 @@ export type MemberChangesContext = {
   readonly hasReportedLevel: (member: MemberId) => boolean
   /** Whether the group's members are replicas of a space rather than servers of the cluster. */
   readonly isSpaceGroup: boolean
-  readonly mayHaveFiles: NonNullable<ReplicaEnvironment['mayHaveFiles']>
+  readonly mayHaveBlobs: NonNullable<ReplicaEnvironment['mayHaveBlobs']>
   readonly step: (input: RaftInput) => Result<Proposed | undefined>
   /** Proposes a membership change initiated by the leader itself. `done` is called on success or failure. */
   readonly proposeOwn: (change: Uint8Array, deadlineMs: number, done: () => void) => void
@@ -57,9 +57,9 @@ export interface MemberChanges extends PendingRequests {
   propose(command: Uint8Array): Result<Proposed | undefined>
   onLeadership(isLeader: boolean, nowMs: number): void
   /** Rejects a catalogue change that places a new replica on a departing server. The sender must choose again. */
-  refuseCopies(command: Uint8Array): Failure | undefined
+  checkNewReplicas(command: Uint8Array): Failure | undefined
   /** Records the log index at which this leader appended a catalogue change. */
-  catalogueChanges(index: number): void
+  onCatalogueAppended(index: number): void
 }
 
 const replicasIn = (change: SpaceChange): readonly SpaceReplica[] => {
@@ -69,7 +69,7 @@ const replicasIn = (change: SpaceChange): readonly SpaceReplica[] => {
 
 const inTransit = memoize(({ members }: Membership) => members.filter(({ joining, leaves }) => joining || leaves))
 
-const notYet = (why: string): Result<never> => err(failure('config-change-refused', why))
+const retryLater = (why: string): Result<never> => err(failure('config-change-refused', why))
 
 /** No requests are queued here: membership commands wait with the other proposals. */
 const NO_REQUESTS = {
@@ -80,14 +80,14 @@ const NO_REQUESTS = {
   resume: () => undefined,
 } as const
 
-const hasEntries = ({ applier }: MemberChangesContext): boolean =>
+const supportsMemberEntries = ({ applier }: MemberChangesContext): boolean =>
   (applier.members.config.level ?? 0) >= LEVELS.dataServers
 
 function hasBlobs(context: MemberChangesContext, server: MemberId): boolean {
   const { members, catalogue } = context.applier
-  return hasEntries(context)
+  return supportsMemberEntries(context)
     ? mayHoldBlobs(members.records.get(server), catalogue.spaces)
-    : context.mayHaveFiles(server)
+    : context.mayHaveBlobs(server)
 }
 
 export function createMemberChanges(context: MemberChangesContext): MemberChanges {
@@ -102,7 +102,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
   /** Until then such changes are held back, because a stream of them would starve a change of the configuration. */
   let heldUntilMs = Number.NEGATIVE_INFINITY
 
-  const firstAskedMs = trackFirstRequests(context)
+  const firstRequestedMs = trackFirstRequests(context)
 
   /** The leader's view of member health. A member that has not responded since `sinceMs` counts as down. */
   const healthOf = (status: RaftStatus, sinceMs = now() - electionTimeoutMs): Health => {
@@ -113,7 +113,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       durableIndex: status.persisted,
       progressOf: (id) => progress.get(id),
       levelOf: (id) => (id === self ? MAX_SUPPORTED_LEVEL : context.levelOf(id)),
-      isOfCopies: context.isSpaceGroup,
+      isSpaceGroup: context.isSpaceGroup,
       holdsData: hasReplicas,
       isActive: (id) => id === self || (progress.get(id)?.heardMs ?? Number.NEGATIVE_INFINITY) > sinceMs,
     }
@@ -135,9 +135,11 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       : joinCheckedMs + electionTimeoutMs * JOIN_CHECK_FRACTION
 
   const proposeEntry = (bytes: Uint8Array, change: MemberChange): Result<Proposed | undefined> => {
-    if (now() < heldUntilMs) return notYet('the membership change has to wait for a pending change of the home servers')
+    if (now() < heldUntilMs)
+      return retryLater('the membership change has to wait for a pending change of the home servers')
     // The proposal is retried while this holds. Whether the removal is safe is decided when it is applied.
-    if (change.type === 'remove' && hasReplicas(change.id)) return notYet('replicas on this member have to move first')
+    if (change.type === 'remove' && hasReplicas(change.id))
+      return retryLater('replicas on this member have to move first')
     const proposed = step({ type: 'propose', data: [bytes] })
     if (proposed.ok && proposed.value !== undefined) lastEntryIndex = proposed.value.firstIndex
     return proposed
@@ -147,46 +149,46 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
     bytes: Uint8Array,
     command: Command,
     change: MemberChange,
-    ledMs: number,
+    leaderForMs: number,
   ): Result<Proposed | undefined> => {
     const status = raft.status()
-    if (!isSettled(status)) return notYet('another membership change is under way')
+    if (!isSettled(status)) return retryLater('another membership change is under way')
     // An earlier attempt of the same command has been applied. The command goes into the log without a configuration,
     // so that its caller gets the first attempt's result.
     if (applier.isKnown(command)) return step({ type: 'propose', data: [bytes] })
     // A configuration entry cannot fail when applied. It could otherwise promote a server that was just removed.
     const knowsMembers =
-      !hasEntries(context) || (applier.appliedTerm === status.term && applier.appliedIndex >= lastEntryIndex)
+      !supportsMemberEntries(context) || (applier.appliedTerm === status.term && applier.appliedIndex >= lastEntryIndex)
     heldUntilMs = knowsMembers ? Number.NEGATIVE_INFINITY : now() + electionTimeoutMs
     // One of three servers may have just died; removing another would then lose the quorum, permanently if the dead
     // one lost its disk. So a removal waits, up to an election timeout, for fresh responses from the remaining
     // members.
-    const askedMs = change.type === 'remove' || change.type === 'unseat' ? firstAskedMs(command) : undefined
+    const requestedMs = change.type === 'remove' || change.type === 'unseat' ? firstRequestedMs(command) : undefined
     // Check a departing server for replicas only after applying every change that may have placed some there.
     const mayRemove = !context.isSpaceGroup && (change.type === 'remove' || change.type === 'promote')
     // A scaling policy in the log would decide whether a server may join.
     if (!knowsMembers || ((mayRemove || change.type === 'join') && !knowsCatalogue()))
-      return notYet('the leader cannot validate the membership change before it has applied its log')
-    const plan = planChange(change, applier.members, healthOf(status, askedMs))
+      return retryLater('the leader cannot validate the membership change before it has applied its log')
+    const plan = planChange(change, applier.members, healthOf(status, requestedMs))
     if (plan.ok && change.type === 'remove' && hasReplicas(change.id))
-      return notYet('replicas on this member have to move first')
+      return retryLater('replicas on this member have to move first')
     if (plan.ok) return step({ type: 'changeConfig', change: plan.value, context: bytes })
     const { code } = plan.error
-    const mayPass = code === 'unhealthy-cluster' || code === 'learner-not-ready' || code === 'not-enough-started'
+    const isTransient = code === 'unhealthy-cluster' || code === 'learner-not-ready' || code === 'not-enough-started'
     // A new leader has not heard from all live members yet and would count them as down.
-    if (mayPass && ledMs < electionTimeoutMs)
-      return notYet('the leader was just elected, and does not know yet which members are healthy')
+    if (isTransient && leaderForMs < electionTimeoutMs)
+      return retryLater('the leader was just elected, and does not know yet which members are healthy')
     // While a voter is silent the server joins as a data server, unless all servers are to vote, and is promoted later.
     if (code === 'unhealthy-cluster' && change.type === 'join' && change.voters < MAX_MEMBERS)
       return proposeEntry(bytes, change)
-    if (code === 'unhealthy-cluster' && askedMs !== undefined && now() - askedMs < electionTimeoutMs)
-      return notYet('the remaining voters have not responded since the removal was requested')
+    if (code === 'unhealthy-cluster' && requestedMs !== undefined && now() - requestedMs < electionTimeoutMs)
+      return retryLater('the remaining voters have not responded since the removal was requested')
     if (
       change.type === 'raise' &&
-      mayBeHeard(context, status, change.level) &&
-      now() - firstAskedMs(command) < HEAR_TIMEOUTS * electionTimeoutMs
+      awaitsLevelReports(context, status, change.level) &&
+      now() - firstRequestedMs(command) < LEVEL_REPORT_TIMEOUTS * electionTimeoutMs
     )
-      return notYet('cannot raise the feature level yet: not every member has reported the level that it supports')
+      return retryLater('cannot raise the feature level yet: not every member has reported the level that it supports')
     return plan
   }
 
@@ -208,13 +210,13 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
             change.replaces !== undefined ||
             countVoting(members, members.config) >= (members.wantedVoters ?? change.voters)
           : isMemberEntry(change, members)
-      if (isEntry && hasEntries(context)) return proposeEntry(bytes, change)
+      if (isEntry && supportsMemberEntries(context)) return proposeEntry(bytes, change)
       // The proposer has seen the feature level, and this leader is about to apply it.
-      if (isEntry) return notYet('the leader cannot validate the membership change before it has applied its log')
+      if (isEntry) return retryLater('the leader cannot validate the membership change before it has applied its log')
       return proposeConfig(bytes, command.value, change, now() - leadsSinceMs)
     },
-    refuseCopies: (command) => refuseCopies(context, command),
-    catalogueChanges(index) {
+    checkNewReplicas: (command) => checkNewReplicas(context, command),
+    onCatalogueAppended(index) {
       lastCatalogueIndex = index
     },
     onLeadership(isLeader, nowMs) {
@@ -241,7 +243,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
   }
 }
 
-function refuseCopies(context: MemberChangesContext, command: Uint8Array): Failure | undefined {
+function checkNewReplicas(context: MemberChangesContext, command: Uint8Array): Failure | undefined {
   const { raft, applier } = context
   if (context.isSpaceGroup) return undefined
   const decoded = decodeCommand(command)
@@ -251,15 +253,15 @@ function refuseCopies(context: MemberChangesContext, command: Uint8Array): Failu
   const { voters, learners, learnersNext } = raft.status().config
   const staying = new Set([...voters, ...learners, ...learnersNext])
   const isListed = ({ id, server }: SpaceReplica): boolean =>
-    spacesOn(applier.catalogue.spaces, server).some(({ copies }) => copies.some((copy) => copy.id === id))
+    spacesOn(applier.catalogue.spaces, server).some(({ copies }) => copies.some((replica) => replica.id === id))
   const isData = (server: MemberId): boolean => applier.members.records.get(server)?.kind === 'data'
-  const gone = replicasIn(change.value).find(
-    (copy) => !staying.has(copy.server) && !isData(copy.server) && !isListed(copy),
+  const misplaced = replicasIn(change.value).find(
+    (replica) => !staying.has(replica.server) && !isData(replica.server) && !isListed(replica),
   )
-  if (gone === undefined) return undefined
+  if (misplaced === undefined) return undefined
   return failure(
     'member-not-found',
-    `cannot place a replica on member ${gone.server.toString(16)}: it has just left the cluster`,
+    `cannot place a replica on member ${misplaced.server.toString(16)}: it has just left the cluster`,
   )
 }
 
@@ -268,11 +270,11 @@ function trackFirstRequests({ electionTimeoutMs, nowMs: now }: MemberChangesCont
   const waiting = new Map<string, number>()
   return ({ server, incarnation, sequence }: Command): number => {
     const nowMs = now()
-    for (const [old, atMs] of waiting) if (nowMs - atMs > FORGET_TIMEOUTS * electionTimeoutMs) waiting.delete(old)
+    for (const [oldKey, atMs] of waiting) if (nowMs - atMs > FORGET_TIMEOUTS * electionTimeoutMs) waiting.delete(oldKey)
     const key = `${server}/${incarnation}/${sequence}`
-    const askedMs = waiting.get(key) ?? nowMs
-    waiting.set(key, askedMs)
-    return askedMs
+    const requestedMs = waiting.get(key) ?? nowMs
+    waiting.set(key, requestedMs)
+    return requestedMs
   }
 }
 
@@ -280,7 +282,7 @@ function trackFirstRequests({ electionTimeoutMs, nowMs: now }: MemberChangesCont
  * Whether a feature level raise should wait: every member supports `level` or has not reported yet, as after cluster
  * start.
  */
-const mayBeHeard = (context: MemberChangesContext, { config }: RaftStatus, level: number): boolean =>
+const awaitsLevelReports = (context: MemberChangesContext, { config }: RaftStatus, level: number): boolean =>
   serversOf(context.applier.members, config).every(
     (id) => id === context.self || (context.levelOf(id) ?? 0) >= level || !context.hasReportedLevel(id),
   )

@@ -24,21 +24,21 @@ const hex = (id: MemberId): string => id.toString(16)
 const notFound = (id: MemberId): Failure => failure('member-not-found', `there is no member ${hex(id)}`)
 
 /** The leader appends any other change without a configuration only if an earlier attempt of it was applied. */
-const MADE_BEFORE = failure('session-stale', 'the membership change was already applied by an earlier attempt')
+const ALREADY_APPLIED = failure('session-stale', 'the membership change was already applied by an earlier attempt')
 
 /** Whether a change, other than a join, needs no configuration entry. */
 export function isMemberEntry(change: MemberChange, { records }: Pick<Members, 'records'>): boolean {
   if (change.type === 'advertise' || change.type === 'emptied' || change.type === 'voters') return true
   // The replacement of a data server or a standby is a data server.
   if (change.type === 'add') return change.replaces !== undefined && records.get(change.replaces)?.kind !== undefined
-  const isOfOne = change.type === 'publish' || change.type === 'update' || change.type === 'remove'
-  return isOfOne && records.get(change.id)?.kind === 'data'
+  const concernsOneMember = change.type === 'publish' || change.type === 'update' || change.type === 'remove'
+  return concernsOneMember && records.get(change.id)?.kind === 'data'
 }
 
 /** Returns why an ordinary entry's change is rejected in the state that the earlier entries have produced. */
 export function checkMemberEntry(change: MemberChange, context: MemberEntryContext): Failure | undefined {
   const { members } = context
-  if ((members.config.level ?? 0) < LEVELS.dataServers) return MADE_BEFORE
+  if ((members.config.level ?? 0) < LEVELS.dataServers) return ALREADY_APPLIED
   switch (change.type) {
     case 'join':
       return checkJoin(change, context)
@@ -63,7 +63,7 @@ export function checkMemberEntry(change: MemberChange, context: MemberEntryConte
     case 'raise':
     case 'enlist':
     case 'seat':
-      return MADE_BEFORE
+      return ALREADY_APPLIED
     default:
       return change satisfies never
   }
@@ -78,8 +78,8 @@ function checkNewId(id: MemberId, { members }: MemberEntryContext): Failure | un
 function checkJoin(change: MemberChangeOf<'join'>, context: MemberEntryContext): Failure | undefined {
   const { id, name, peerUrls, replaces } = change
   const { members, catalogue } = context
-  const outside = checkSlot(catalogue.scaling.current, name)
-  if (outside !== undefined) return outside
+  const slotRejection = checkSlot(catalogue.scaling.current, name)
+  if (slotRejection !== undefined) return slotRejection
   if (replaces !== undefined) return checkReplacement({ id, peerUrls, replaces }, context)
   // The address comes first: that error tells a server that its earlier attempt has succeeded.
   const rejection = checkNewId(id, context) ?? checkPeerUrls(peerUrls, id, members, members.config)
@@ -110,7 +110,7 @@ function checkReplacement(
   context: MemberEntryContext,
 ): Failure | undefined {
   const { members } = context
-  if (replaces === undefined) return MADE_BEFORE
+  if (replaces === undefined) return ALREADY_APPLIED
   if (!members.records.has(replaces)) return notFound(replaces)
   const state = stateOf(replaces, members, members.config)
   if (state === 'replaced-data' || state === 'replaced-standby')
@@ -156,9 +156,9 @@ function checkAttributes(
       `member ${hex(id)} has restarted since it proposed these addresses, so they are outdated`,
     )
   // A replacement may have been given the address of the member that it replaces.
-  const isGiven = (url: string): boolean => record.replaces !== undefined && record.peerUrls.includes(url)
+  const isInherited = (url: string): boolean => record.replaces !== undefined && record.peerUrls.includes(url)
   return checkPeerUrls(
-    peerUrls.filter((url) => !isGiven(url)),
+    peerUrls.filter((url) => !isInherited(url)),
     id,
     members,
     members.config,

@@ -39,7 +39,7 @@ test('a pending replacement cannot itself be replaced', () => {
     isActive: () => true,
     progressOf: () => undefined,
     levelOf: () => 0,
-    isOfCopies: false,
+    isSpaceGroup: false,
     holdsData: () => false,
   }
   const records = new Map([
@@ -83,7 +83,7 @@ function replacementInProgress(more: {
     isActive: (id) => id !== THREE,
     progressOf: () => progress,
     levelOf: () => level,
-    isOfCopies: false,
+    isSpaceGroup: false,
     holdsData: (id) => isHeld && id === THREE,
   }
   return [{ records, removed: new Set() }, health]

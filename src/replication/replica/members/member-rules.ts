@@ -33,7 +33,7 @@ export type Health = {
   /** The highest feature level that the member supports; undefined if this leader has not heard from it. */
   readonly levelOf: (id: MemberId) => number | undefined
   /** Whether the members are replicas of a space rather than servers of the cluster. */
-  readonly isOfCopies: boolean
+  readonly isSpaceGroup: boolean
   /** Whether the server may hold replicas of spaces or blobs. It must stay a member while it does. */
   readonly holdsData: (server: MemberId) => boolean
 }
@@ -41,14 +41,14 @@ export type Health = {
 const hex = (id: MemberId): string => id.toString(16)
 const majorityOf = (count: number): number => Math.floor(count / 2) + 1
 const without = (ids: readonly MemberId[], id: MemberId | undefined): readonly MemberId[] =>
-  ids.filter((one) => one !== id)
+  ids.filter((memberId) => memberId !== id)
 
 /**
  * Validates a membership change and returns the resulting Raft configuration. Error codes: platform/base/failure.ts.
  */
 export function planChange(change: MemberChange, known: KnownMembers, health: Health): Result<ConfigChange> {
   const { voters, learners } = health.config
-  const same: ConfigChange = { voters, learners }
+  const unchanged: ConfigChange = { voters, learners }
   if (change.type === 'bootstrap')
     return err(failure('protocol-error', 'cannot bootstrap the cluster: it is already running'))
   if (change.type === 'voters' || change.type === 'emptied')
@@ -57,22 +57,22 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
     )
   if (change.type === 'join')
     return planChange({ ...change, type: 'add', isLearner: false, replaces: undefined }, known, health)
-  const unlessTaken = (urls: readonly string[], owner: MemberId): Result<ConfigChange> => {
+  const unlessUrlTaken = (urls: readonly string[], owner: MemberId): Result<ConfigChange> => {
     const taken = checkPeerUrls(urls, owner, known, health.config)
-    return taken === undefined ? ok(same) : err(taken)
+    return taken === undefined ? ok(unchanged) : err(taken)
   }
   if (change.type === 'add') {
     const refused = checkAdd(change, known, health)
     return refused ?? ok({ voters, learners: [...learners, change.id] })
   }
   if (change.type === 'raise') {
-    return checkLevelRaise(change.level, known, health) ?? ok({ ...same, level: change.level })
+    return checkLevelRaise(change.level, known, health) ?? ok({ ...unchanged, level: change.level })
   }
   const { id } = change
   const record = known.records.get(id)
   const state = stateOf(id, known, health.config)
   // Removal of a replica that was never added. Record its id as removed: a delayed proposal to add it may still arrive.
-  if (change.type === 'remove' && state === 'new' && health.isOfCopies) return ok(same)
+  if (change.type === 'remove' && state === 'new' && health.isSpaceGroup) return ok(unchanged)
   if (record === undefined || !isMember(state)) return err(failure('member-not-found', `there is no member ${hex(id)}`))
   switch (change.type) {
     case 'remove':
@@ -82,7 +82,7 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
         ok({ voters: without(voters, id), learners: without(learners, id) })
       )
     case 'update':
-      return unlessTaken(change.peerUrls, id)
+      return unlessUrlTaken(change.peerUrls, id)
     case 'promote':
       return promote(id, record, known, health)
     case 'enlist':
@@ -111,7 +111,7 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
     case 'advertise':
       if (record.instance !== undefined && !equalBytes(record.instance, change.instance))
         return err(failure('wrong-instance', `member ${hex(id)} has another instance id than before`))
-      return unlessTaken(change.peerUrls, id)
+      return unlessUrlTaken(change.peerUrls, id)
     default:
       return change satisfies never
   }
@@ -139,7 +139,9 @@ function seat(
       ? countVoting(known, config) < (known.wantedVoters ?? wanted)
       : config.voters.includes(replaces) &&
         replaces !== self &&
-        [...known.records].every(([one, other]) => other.replaces !== replaces && (one !== replaces || !other.joining))
+        [...known.records].every(
+          ([memberId, other]) => other.replaces !== replaces && (memberId !== replaces || !other.joining),
+        )
   if (!allows('seat', stateOf(id, known, config)) || !isNeeded)
     return err(
       failure('not-a-learner', `cannot give member ${hex(id)} a vote: it is not a standby, or the vote is not needed`),
@@ -180,7 +182,7 @@ export function isRemovalRejected(
   health: Pick<Health, 'config' | 'isActive'>,
 ): boolean {
   const records = new Map(members.map((member) => [member.id, member]))
-  return checkRemove(id, { records }, { ...health, isOfCopies: false }) !== undefined
+  return checkRemove(id, { records }, { ...health, isSpaceGroup: false }) !== undefined
 }
 
 function checkAdd(
@@ -195,13 +197,13 @@ function checkAdd(
   // A server may take over the address of the member that it replaces.
   const taken = checkPeerUrls(peerUrls, replaces ?? id, known, health.config)
   if (taken !== undefined) return err(taken)
-  const all = [...records.values()]
-  const joining = all.filter((record) => record.joining).length
+  const allRecords = [...records.values()]
+  const joining = allRecords.filter((record) => record.joining).length
   const learners = health.config.learners.filter((learner) => stateOf(learner, known, health.config) === 'learner')
   if (isLearner && learners.length >= MAX_LEARNERS)
     return err(failure('too-many-learners', `the cluster has ${MAX_LEARNERS} learner, which is the limit`))
   const isFull =
-    all.filter(({ kind }) => kind !== 'data').length >= MAX_MEMBERS ||
+    allRecords.filter(({ kind }) => kind !== 'data').length >= MAX_MEMBERS ||
     (replaces === undefined && records.size >= MAX_SERVERS)
   if ((!isLearner && joining >= MAX_JOINING) || isFull)
     return err(
@@ -218,7 +220,7 @@ function checkAdd(
       return err(
         failure('member-exists', `${hex(replaces)} has been replaced already, and leaves once its replicas have moved`),
       )
-    if (all.some((record) => record.replaces === replaces))
+    if (allRecords.some((record) => record.replaces === replaces))
       return err(failure('member-exists', `another member is about to take the place of ${hex(replaces)}`))
     return checkReplaceable(replaces, known, health.config)
   }
@@ -227,13 +229,13 @@ function checkAdd(
 
 /** A member that is still replacing another cannot itself be replaced, or the original would stay a voter for ever. */
 function checkReplaceable(successor: MemberId, known: KnownMembers, config: Config): Result<never> | undefined {
-  const first = known.records.get(successor)?.replaces
-  if (first === undefined) return undefined
+  const predecessor = known.records.get(successor)?.replaces
+  if (predecessor === undefined) return undefined
   if (config.voters.includes(successor)) return checkPredecessorLeft(successor, known, config)
-  const text = `member ${hex(successor)} has not taken the place of ${hex(first)} yet: remove ${hex(successor)}, then replace ${hex(first)}`
+  const text = `member ${hex(successor)} has not taken the place of ${hex(predecessor)} yet: remove ${hex(successor)}, then replace ${hex(predecessor)}`
   return err({
     ...failure('member-exists', text),
-    hint: `skein member remove ${hex(successor)}, then skein member replace ${hex(first)}`,
+    hint: `skein member remove ${hex(successor)}, then skein member replace ${hex(predecessor)}`,
   })
 }
 
@@ -246,9 +248,10 @@ function checkPredecessorLeft(
   { records }: KnownMembers,
   config: Config,
 ): Result<never> | undefined {
-  const first = records.get(successor)?.replaces
-  if (first === undefined || !config.voters.includes(successor) || !isInConfig(config, first)) return undefined
-  const text = `member ${hex(first)} has to leave first, because ${hex(successor)} has replaced it; after \`skein upgrade finish\` that is not necessary`
+  const predecessor = records.get(successor)?.replaces
+  if (predecessor === undefined || !config.voters.includes(successor) || !isInConfig(config, predecessor))
+    return undefined
+  const text = `member ${hex(predecessor)} has to leave first, because ${hex(successor)} has replaced it; after \`skein upgrade finish\` that is not necessary`
   return err(failure('config-change-refused', text))
 }
 
@@ -256,9 +259,9 @@ function checkPredecessorLeft(
  * Whether a voter may be added, by etcd's IsReadyToAddVotingMember and isConnectedFullySince. Joining members count as
  * voters.
  */
-function checkGrowth({ records }: KnownMembers, { config, isActive, isOfCopies }: Health): Result<never> | undefined {
+function checkGrowth({ records }: KnownMembers, { config, isActive, isSpaceGroup }: Health): Result<never> | undefined {
   const voting = [...records].filter(([id, record]) => record.joining || config.voters.includes(id))
-  const started = voting.filter(([id, { name }]) => name !== '' || (isOfCopies && config.voters.includes(id))).length
+  const started = voting.filter(([id, { name }]) => name !== '' || (isSpaceGroup && config.voters.includes(id))).length
   const isAlone = started === 1 && voting.length === 1
   if (!isAlone && started < majorityOf(voting.length + 1))
     return err(
@@ -267,11 +270,13 @@ function checkGrowth({ records }: KnownMembers, { config, isActive, isOfCopies }
         `cannot add a voter: only ${started} of ${voting.length} members have started, which would not be a quorum`,
       ),
     )
-  const silent = config.voters.filter((id) => !isActive(id))
+  const inactive = config.voters.filter((id) => !isActive(id))
   // A space's group may add a replica while another is unreachable: that is how it gets replaced. Promotion still needs
   // a quorum.
-  if (silent.length === 0 || isOfCopies) return undefined
-  return err(failure('unhealthy-cluster', `${silent.map(hex).join(', ')} does not answer: replace it rather than add`))
+  if (inactive.length === 0 || isSpaceGroup) return undefined
+  return err(
+    failure('unhealthy-cluster', `${inactive.map(hex).join(', ')} does not answer: replace it rather than add`),
+  )
 }
 
 /**
@@ -280,14 +285,16 @@ function checkGrowth({ records }: KnownMembers, { config, isActive, isOfCopies }
 function checkRemove(
   id: MemberId,
   { records }: { readonly records: ReadonlyMap<MemberId, Pick<MemberRecord, 'name'>> },
-  health: Pick<Health, 'config' | 'isActive' | 'isOfCopies'>,
+  health: Pick<Health, 'config' | 'isActive' | 'isSpaceGroup'>,
 ): Result<never> | undefined {
   const { config, isActive } = health
   if (!config.voters.includes(id)) return undefined
   const staying = without(config.voters, id)
   // Servers publish a name once started; a space's replicas do not. A voting replica counts as started: it had to catch
   // up.
-  const started = health.isOfCopies ? staying.length : staying.filter((one) => records.get(one)?.name !== '').length
+  const started = health.isSpaceGroup
+    ? staying.length
+    : staying.filter((memberId) => records.get(memberId)?.name !== '').length
   if (staying.length === 0) return err(failure('not-enough-started', 'the last voter cannot be removed'))
   if (started < majorityOf(staying.length))
     return err(
@@ -311,9 +318,9 @@ function checkRemove(
  * longer read its own log.
  */
 function checkLevelRaise(level: number, known: KnownMembers, { config, levelOf }: Health): Result<never> | undefined {
-  const behind = serversOf(known, config).filter((id) => (levelOf(id) ?? -1) < level)
-  if (behind.length === 0) return undefined
-  const servers = behind.map((id) => ({
+  const outdated = serversOf(known, config).filter((id) => (levelOf(id) ?? -1) < level)
+  if (outdated.length === 0) return undefined
+  const servers = outdated.map((id) => ({
     name: known.records.get(id)?.name || hex(id),
     level: levelOf(id),
     leavesAs: isLeaving(id, known, config) ? hex(id) : undefined,
@@ -350,9 +357,9 @@ function promote(id: MemberId, record: MemberRecord, known: KnownMembers, health
     return err(
       failure('not-a-learner', `member ${hex(id)} is a data server: the leader promotes one when a voter is missing`),
     )
-  const votes = state === 'taking-over'
+  const hasVote = state === 'taking-over'
   if (!allows('promote', state)) return err(failure('not-a-learner', `member ${hex(id)} votes already`))
-  const rejection = votes ? undefined : checkPromotable(id, record, health)
+  const rejection = hasVote ? undefined : checkPromotable(id, record, health)
   if (rejection !== undefined) return err(rejection)
   const next = afterPromotion(id, record, config)
   if (replaces === undefined || !isInConfig(config, replaces) || !health.holdsData(replaces)) return ok(next)
@@ -363,8 +370,8 @@ function promote(id: MemberId, record: MemberRecord, known: KnownMembers, health
         `cannot promote member ${hex(id)} yet: ${hex(replaces)} stays the only voter until its replicas have moved`,
       ),
     )
-  if (knowsLeaves(config)) return ok({ ...next, learners: [...next.learners, replaces] })
-  if (votes) return err(failure('not-a-learner', `member ${hex(id)} votes already`))
+  if (canMarkLeaving(config)) return ok({ ...next, learners: [...next.learners, replaces] })
+  if (hasVote) return err(failure('not-a-learner', `member ${hex(id)} votes already`))
   return err(failure('config-change-refused', `${hex(id)} is about to get the vote of ${hex(replaces)}`))
 }
 
@@ -376,13 +383,13 @@ function takeVote(id: MemberId, record: MemberRecord, health: Health): ConfigCha
   const { config } = health
   const { replaces } = record
   if (replaces === undefined || config.voters.includes(id) || !isInConfig(config, replaces)) return undefined
-  if (knowsLeaves(config) || isOnlyVoter(replaces, config) || checkPromotable(id, record, health) !== undefined)
+  if (canMarkLeaving(config) || isOnlyVoter(replaces, config) || checkPromotable(id, record, health) !== undefined)
     return undefined
   const { voters, learners } = afterPromotion(id, record, config)
   return { voters, learners: [...learners, replaces] }
 }
 
-const knowsLeaves = ({ level = 0 }: Config): boolean => level >= LEVELS.replacedMembers
+const canMarkLeaving = ({ level = 0 }: Config): boolean => level >= LEVELS.replacedMembers
 
 /**
  * A sole voter that is being replaced keeps its vote until drained: otherwise the cluster would depend on two servers

@@ -81,7 +81,7 @@ function transitionsIn(level: number, actions: readonly Action[]): readonly stri
       isActive: () => true,
       progressOf: () => ({ state: 'replicate', match: 0 }) as PeerProgress,
       levelOf: () => level,
-      isOfCopies: action.type === 'remove' && action.flag,
+      isSpaceGroup: action.type === 'remove' && action.flag,
       holdsData: () => action.holdsData,
     } satisfies Health
     const step = action.type === 'automatic' ? nextMemberStep(members, health) : undefined

@@ -101,9 +101,9 @@ class AppliedMembers implements Members {
 
   get membership(): Membership {
     if (this.#builtAt === this.changes) return this.#built
-    const kept = this.#built.members.filter(({ id }) => !this.#stale.has(id))
+    const unchanged = this.#built.members.filter(({ id }) => !this.#stale.has(id))
     // The sort finds `kept` in order, and only merges.
-    const members = [...kept, ...this.#viewsOf(this.#stale)].sort(byAddress)
+    const members = [...unchanged, ...this.#viewsOf(this.#stale)].sort(byAddress)
     this.#stale.clear()
     this.#builtAt = this.changes
     const { removed, config, wantedVoters } = this
@@ -113,14 +113,14 @@ class AppliedMembers implements Members {
   apply(change: MemberChange | undefined, config: Config, writer: EngineWriter): Uint8Array {
     const before = membersOf(this.config)
     // A voter that an operator adds keeps its vote, even beyond the number that was set earlier.
-    const isMore =
+    const exceedsWanted =
       config.voters.length > Math.max(this.config.voters.length, this.wantedVoters ?? Number.POSITIVE_INFINITY)
     if (change?.type === 'voters') this.#setVoters(change.count, writer)
-    else if (isMore) this.#setVoters(config.voters.length, writer)
+    else if (exceedsWanted) this.#setVoters(config.voters.length, writer)
     this.#setConfig(config)
     const written = new Map<MemberId, MemberRecord>()
     const get = (id: MemberId): MemberRecord | undefined => written.get(id) ?? this.records.get(id)
-    if (change !== undefined) merge({ get, set: (id, record) => written.set(id, record) }, change, config)
+    if (change !== undefined) applyToRecords({ get, set: (id, record) => written.set(id, record) }, change, config)
     const present = new Set(membersOf(config))
     const reopened: MemberId[] = []
     for (const id of new Set([...before, ...written.keys()])) {
@@ -158,13 +158,13 @@ class AppliedMembers implements Members {
   }
 
   reload(reader: EngineReader, config: Config, ids: Iterable<MemberId>): void {
-    const gone: MemberId[] = []
+    const removedIds: MemberId[] = []
     for (const id of ids) {
       const value = reader.get(recordKey(this.#space, 'member', u64(id)))
       this.#set(id, value && recordIn(value))
-      if (value === undefined) gone.push(id)
+      if (value === undefined) removedIds.push(id)
     }
-    if (gone.length > 0) this.removed = new Set([...this.removed, ...gone])
+    if (removedIds.length > 0) this.removed = new Set([...this.removed, ...removedIds])
     this.wantedVoters = reader.get(recordKey(this.#space, 'voters', NOTHING))?.[0]
     this.#setConfig(config)
   }
@@ -242,7 +242,7 @@ export function firstMembers(
 }
 
 /** Applies a membership change to the member records. The Raft configuration decides which home servers exist. */
-function merge(records: MemberRecords, change: MemberChange, config: Config): void {
+function applyToRecords(records: MemberRecords, change: MemberChange, config: Config): void {
   switch (change.type) {
     case 'bootstrap':
       for (const { id, name } of change.members) records.set(id, { ...NO_RECORD, name })
@@ -257,22 +257,22 @@ function merge(records: MemberRecords, change: MemberChange, config: Config): vo
       return
     }
     case 'join':
-      merge(records, { ...change, type: 'add', isLearner: false, replaces: change.replaces }, config)
+      applyToRecords(records, { ...change, type: 'add', isLearner: false, replaces: change.replaces }, config)
       // A voter with a name counts as started.
       if (membersOf(config).includes(change.id)) return
-      amend(records, change.id, { name: change.name })
+      updateFields(records, change.id, { name: change.name })
       return completeReplacement(records, change.id)
     case 'emptied':
-      return amend(records, change.id, { isEmptied: true })
+      return updateFields(records, change.id, { isEmptied: true })
     case 'enlist':
     case 'unseat':
-      return amend(records, change.id, { kind: 'standby' })
+      return updateFields(records, change.id, { kind: 'standby' })
     case 'seat':
-      amend(records, change.id, { kind: undefined })
-      return amend(records, change.replaces, { kind: 'standby' })
+      updateFields(records, change.id, { kind: undefined })
+      return updateFields(records, change.replaces, { kind: 'standby' })
     case 'remove':
       // Without its kind, a data server's record is dropped like any that the configuration lacks.
-      return records.get(change.id)?.kind === 'data' ? amend(records, change.id, { kind: undefined }) : undefined
+      return records.get(change.id)?.kind === 'data' ? updateFields(records, change.id, { kind: undefined }) : undefined
     case 'raise':
     case 'voters':
       return
@@ -283,7 +283,7 @@ function merge(records: MemberRecords, change: MemberChange, config: Config): vo
       // A membership change that reached the log twice may be applied after its member was removed.
       const before = records.get(change.id)
       if (before === undefined) return
-      records.set(change.id, changed(before, change))
+      records.set(change.id, updatedRecord(before, change))
       if (change.type === 'promote') markLeaving(records, before.replaces, config)
       else if (change.type !== 'update') completeReplacement(records, change.id)
       return
@@ -293,7 +293,7 @@ function merge(records: MemberRecords, change: MemberChange, config: Config): vo
   }
 }
 
-function amend(records: MemberRecords, id: MemberId | undefined, fields: Partial<MemberRecord>): void {
+function updateFields(records: MemberRecords, id: MemberId | undefined, fields: Partial<MemberRecord>): void {
   const record = id === undefined ? undefined : records.get(id)
   if (id !== undefined && record !== undefined) records.set(id, { ...record, ...fields })
 }
@@ -302,8 +302,8 @@ function amend(records: MemberRecords, id: MemberId | undefined, fields: Partial
 function completeReplacement(records: MemberRecords, successor: MemberId): void {
   const { kind, replaces } = records.get(successor) ?? NO_RECORD
   if (kind !== 'data' || replaces === undefined) return
-  amend(records, successor, { replaces: undefined })
-  if (records.get(replaces)?.kind !== undefined) amend(records, replaces, { leaves: true })
+  updateFields(records, successor, { replaces: undefined })
+  if (records.get(replaces)?.kind !== undefined) updateFields(records, replaces, { leaves: true })
 }
 
 /** Marks a replaced member as leaving if it stays on as a learner until its replicas have moved. */
@@ -313,7 +313,7 @@ function markLeaving(records: MemberRecords, replaced: MemberId | undefined, { l
   if (learners.includes(replaced) || learnersNext.includes(replaced)) records.set(replaced, { ...record, leaves: true })
 }
 
-function changed(
+function updatedRecord(
   before: MemberRecord,
   change: Extract<MemberChange, { type: 'update' | 'promote' | 'publish' | 'advertise' }>,
 ): MemberRecord {
@@ -341,8 +341,8 @@ function roleOf(id: MemberId, { joining, kind }: MemberRecord, { voters, learner
 
 /** Sorts members by their first peer URL, as in etcd's member list. */
 function byAddress(a: MemberView, b: MemberView): number {
-  const [one, other] = [a.peerUrls[0] ?? '', b.peerUrls[0] ?? '']
-  if (one !== other) return one < other ? -1 : 1
+  const [urlOfA, urlOfB] = [a.peerUrls[0] ?? '', b.peerUrls[0] ?? '']
+  if (urlOfA !== urlOfB) return urlOfA < urlOfB ? -1 : 1
   return a.id < b.id ? -1 : 1
 }
 

@@ -123,14 +123,14 @@ function leaderOf(
     levelOf: () => config.level,
     hasReportedLevel: () => true,
     isSpaceGroup: false,
-    mayHaveFiles: () => false,
+    mayHaveBlobs: () => false,
     step(input) {
       if (input.type === 'changeConfig') stepped(input.change, input.context)
       return { ok: true, value: undefined }
     },
     proposeOwn: (bytes) => void changes.propose(commandOf('member', bytes)),
   })
-  if (isBehind === 'own') changes.catalogueChanges(last)
+  if (isBehind === 'own') changes.onCatalogueAppended(last)
   changes.onLeadership(true, 0)
   return changes
 }
@@ -307,7 +307,7 @@ export function searchModel(options: ModelOptions): Searched {
       )
       const create: SpaceChange = { type: 'create', name: 'h', wanted: 2, copies }
       const leader = leaderOf({ home, catalogue: catalogueOf(state), up, isBehind: 'no' }, () => undefined)
-      const refused = leader.refuseCopies(commandOf('space', encodeSpaceChange(create)))
+      const refused = leader.checkNewReplicas(commandOf('space', encodeSpaceChange(create)))
       if (refused === undefined) yield ['H is in the log', { ...state, planned: 0, proposed: planned }]
       else yield ['H is refused, and can be asked for again', { ...state, planned: 0 }]
     }

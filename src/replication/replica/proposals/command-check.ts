@@ -25,8 +25,8 @@ export function checkCommand(
   }
   const operation = operationOf(command)
   if (!operation.ok) return operation.error
-  const isOfBeginning = operation.value.type === 'auth' && operation.value.request.type === 'begin'
-  return termOf(operation.value) === undefined && !isOfBeginning
+  const isBootstrapCommand = operation.value.type === 'auth' && operation.value.request.type === 'begin'
+  return termOf(operation.value) === undefined && !isBootstrapCommand
     ? undefined
     : failure(
         'protocol-error',

@@ -35,10 +35,10 @@ export function createCommitNotices(clock: Clock, send: (notice: Notice) => void
   const sendAll = (): void => {
     timer = undefined
     if (sinceMs === undefined) return
-    const restMs = sinceMs + NOTICE_DELAY_MS - clock.monotonicMs()
-    if (restMs > 0) {
+    const remainingMs = sinceMs + NOTICE_DELAY_MS - clock.monotonicMs()
+    if (remainingMs > 0) {
       // Appends have superseded the commit notices that armed this timer; re-arm it for the newer ones.
-      timer = clock.setTimer(restMs, sendAll)
+      timer = clock.setTimer(remainingMs, sendAll)
       return
     }
     sinceMs = undefined

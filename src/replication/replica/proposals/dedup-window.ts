@@ -61,7 +61,7 @@ export function createDedupWindows(): DedupWindows {
   const packed = new Map<bigint, Uint8Array>()
   const changed = new Set<bigint>()
   /** Reuse one DataView for all window headers: allocating one each time would cost more than the encoding itself. */
-  const head = new DataView(new ArrayBuffer(HEADER_BYTES))
+  const header = new DataView(new ArrayBuffer(HEADER_BYTES))
 
   const unpack = (server: bigint): ServerWindow | undefined => {
     const bytes = packed.get(server)
@@ -80,7 +80,7 @@ export function createDedupWindows(): DedupWindows {
     return ((window.bits[bit >> 3] as number) & (1 << (bit & 7))) !== 0
   }
 
-  const raise = (window: ServerWindow, completedBelow: number): void => {
+  const advance = (window: ServerWindow, completedBelow: number): void => {
     if (completedBelow <= window.completedBelow) return
     const until = Math.min(completedBelow, window.end)
     for (let sequence = window.completedBelow; sequence < until; sequence++) {
@@ -91,7 +91,7 @@ export function createDedupWindows(): DedupWindows {
     if (window.end < completedBelow) window.end = completedBelow
   }
 
-  const fresh = (incarnation: bigint): ServerWindow => ({
+  const emptyWindow = (incarnation: bigint): ServerWindow => ({
     incarnation,
     completedBelow: 0,
     end: 0,
@@ -107,11 +107,11 @@ export function createDedupWindows(): DedupWindows {
     admit(origin) {
       let window = windowOf(origin.server)
       if (window === undefined || origin.incarnation > window.incarnation) {
-        window = fresh(origin.incarnation)
+        window = emptyWindow(origin.incarnation)
         windows.set(origin.server, window)
       } else if (origin.incarnation < window.incarnation) return false
       changed.add(origin.server)
-      raise(window, origin.completedBelow)
+      advance(window, origin.completedBelow)
       if (has(window, origin.sequence)) return false
       invariant(
         origin.sequence < window.completedBelow + WINDOW_SIZE,
@@ -136,7 +136,7 @@ export function createDedupWindows(): DedupWindows {
     takeChanged() {
       const encoded = [...changed].map((server) => ({
         server,
-        bytes: packed.get(server) ?? encode(head, windows.get(server) as ServerWindow),
+        bytes: packed.get(server) ?? encode(header, windows.get(server) as ServerWindow),
       }))
       changed.clear()
       return encoded
@@ -146,7 +146,7 @@ export function createDedupWindows(): DedupWindows {
       packed.set(server, Uint8Array.from(bytes))
     },
     pack() {
-      for (const [server, window] of windows) packed.set(server, encode(head, window))
+      for (const [server, window] of windows) packed.set(server, encode(header, window))
       windows.clear()
     },
   }
@@ -156,13 +156,13 @@ export function createDedupWindows(): DedupWindows {
  * Encodes a deduplication window: incarnation (u64), completedBelow (f64), end (f64), then the bits of [completedBelow,
  * end) from bit 0.
  */
-function encode(head: DataView<ArrayBuffer>, window: ServerWindow): Uint8Array {
+function encode(header: DataView<ArrayBuffer>, window: ServerWindow): Uint8Array {
   const count = window.end - window.completedBelow
   const bytes = new Uint8Array(HEADER_BYTES + Math.ceil(count / 8))
-  head.setBigUint64(0, window.incarnation, true)
-  head.setFloat64(8, window.completedBelow, true)
-  head.setFloat64(16, window.end, true)
-  bytes.set(new Uint8Array(head.buffer))
+  header.setBigUint64(0, window.incarnation, true)
+  header.setFloat64(8, window.completedBelow, true)
+  header.setFloat64(16, window.end, true)
+  bytes.set(new Uint8Array(header.buffer))
   for (let i = 0; i < count; i++) {
     const bit = (window.completedBelow + i) % WINDOW_SIZE
     if (((window.bits[bit >> 3] as number) & (1 << (bit & 7))) !== 0) {

@@ -36,7 +36,7 @@ export type ProposalRoutingContext = {
   readonly options: Pick<ReplicaOptions, 'group' | 'self' | 'incarnation' | 'space'>
   readonly transport: Pick<Transport, 'sendControl'>
   readonly proposals: Proposals
-  readonly memberChanges: Pick<MemberChanges, 'propose' | 'refuseCopies' | 'catalogueChanges'>
+  readonly memberChanges: Pick<MemberChanges, 'propose' | 'checkNewReplicas' | 'onCatalogueAppended'>
   /**
    * Feeds an input to the Raft core. Called from within the replica's loop, so it must not schedule another iteration.
    */
@@ -51,7 +51,7 @@ export function createProposalRouting(context: ProposalRoutingContext): Proposal
   const { transport, proposals, memberChanges, step } = context
   const { group, self, incarnation, space } = context.options
 
-  const timed = (command: Uint8Array): Uint8Array =>
+  const withTime = (command: Uint8Array): Uint8Array =>
     isTimedCommand(command) ? withCommandTime(command, context.takeTime()) : command
 
   const proposeData = (waiting: readonly Pending[]): void => {
@@ -59,35 +59,39 @@ export function createProposalRouting(context: ProposalRoutingContext): Proposal
     const dated = waiting.find(({ command }) => isDatedCommand(command))
     if (dated !== undefined) context.beforeDated(isTimedCommand(dated.command))
     let rejection: Failure | undefined
-    const all = step({ type: 'propose', data: waiting.map((entry) => timed(entry.command)) })
+    const all = step({ type: 'propose', data: waiting.map((entry) => withTime(entry.command)) })
     for (const entry of waiting) {
       // The Raft core rejects a batch as a whole, but a prefix may fit, so retry one by one. Stop at the first
       // rejection to preserve proposal order.
       if (!all.ok && rejection === undefined) {
-        const one = isTransient(all.error) ? all : step({ type: 'propose', data: [timed(entry.command)] })
-        if (!one.ok) rejection = one.error
+        const single = isTransient(all.error) ? all : step({ type: 'propose', data: [withTime(entry.command)] })
+        if (!single.ok) rejection = single.error
       }
       proposals.markSent(entry)
-      if (rejection !== undefined) proposals.refused(entry.sequence, rejection, !isTransient(rejection))
+      if (rejection !== undefined) proposals.onRejected(entry.sequence, rejection, !isTransient(rejection))
     }
   }
 
   const changeCatalogue = (command: Uint8Array): Result<unknown> => {
-    const rejection = memberChanges.refuseCopies(command)
+    const rejection = memberChanges.checkNewReplicas(command)
     if (rejection !== undefined) return err(rejection)
     const result = step({ type: 'propose', data: [command] })
-    if (result.ok && result.value !== undefined) memberChanges.catalogueChanges(result.value.firstIndex)
+    if (result.ok && result.value !== undefined) memberChanges.onCatalogueAppended(result.value.firstIndex)
     return result
   }
 
-  const enterLog = (from: MemberId, frame: Frame<'proposal'>, rejection: Failure | undefined): Result<unknown> => {
-    const unsound = checkCommand(frame, from, space)
-    if (unsound !== undefined) return err(unsound)
+  const appendForwarded = (
+    from: MemberId,
+    frame: Frame<'proposal'>,
+    rejection: Failure | undefined,
+  ): Result<unknown> => {
+    const invalid = checkCommand(frame, from, space)
+    if (invalid !== undefined) return err(invalid)
     if (rejection !== undefined) return err(rejection)
     if (isMemberCommand(frame.command)) return memberChanges.propose(frame.command)
     if (isSpaceCommand(frame.command)) return changeCatalogue(frame.command)
     if (isDatedCommand(frame.command)) context.beforeDated(isTimedCommand(frame.command))
-    return step({ type: 'propose', data: [timed(frame.command)] })
+    return step({ type: 'propose', data: [withTime(frame.command)] })
   }
 
   return {
@@ -96,10 +100,10 @@ export function createProposalRouting(context: ProposalRoutingContext): Proposal
       const needValidation = all.filter(({ command }) => isMemberCommand(command) || isSpaceCommand(command))
       proposeData(needValidation.length === 0 ? all : all.filter((entry) => !needValidation.includes(entry)))
       for (const entry of needValidation) {
-        const isOfMembers = isMemberCommand(entry.command)
-        const result = isOfMembers ? memberChanges.propose(entry.command) : changeCatalogue(entry.command)
+        const isMemberChange = isMemberCommand(entry.command)
+        const result = isMemberChange ? memberChanges.propose(entry.command) : changeCatalogue(entry.command)
         proposals.markSent(entry)
-        if (!result.ok) proposals.refused(entry.sequence, result.error, !isTransient(result.error))
+        if (!result.ok) proposals.onRejected(entry.sequence, result.error, !isTransient(result.error))
       }
     },
     toLeader(leader) {
@@ -114,7 +118,7 @@ export function createProposalRouting(context: ProposalRoutingContext): Proposal
       }
     },
     onProposal(from, frame, rejection) {
-      const result = enterLog(from, frame, rejection)
+      const result = appendForwarded(from, frame, rejection)
       if (result.ok) return
       const { code, message } = result.error
       const { sequence } = frame
@@ -134,7 +138,7 @@ export function createProposalRouting(context: ProposalRoutingContext): Proposal
       // Ignore rejections for an earlier incarnation, in which the sequence number meant another proposal.
       if (frame.incarnation !== incarnation) return
       const error = failure(frame.code, frame.message)
-      proposals.refused(frame.sequence, error, !isTransient(error))
+      proposals.onRejected(frame.sequence, error, !isTransient(error))
     },
   }
 }

@@ -21,7 +21,7 @@ export type NewProposal = {
 
 export type Pending = NewProposal & {
   /** Number of sends of this proposal not known to be rejected. While it is above 0, the proposal may take effect. */
-  open: number
+  unresolvedSends: number
   /** True until the proposal is sent to the current leader. */
   waiting: boolean
   /** Why the proposal was last rejected, for the error returned at its deadline. */
@@ -52,7 +52,7 @@ export interface Proposals extends PendingRequests {
   /** Answers the proposal with this sequence number, once its log entry is applied. */
   complete(sequence: number, result: Result<Answer>): void
   /** Records that one send of a proposal was rejected. `lasting` means that a retry would be rejected too. */
-  refused(sequence: number, error: Failure, lasting: boolean): void
+  onRejected(sequence: number, error: Failure, isPermanent: boolean): void
   sequences(): readonly number[]
 }
 
@@ -105,7 +105,15 @@ export function createProposals(
       return next++
     },
     add({ sequence, command, deadlineMs, done }) {
-      const entry: Pending = { sequence, command, deadlineMs, done, open: 0, waiting: true, rejection: undefined }
+      const entry: Pending = {
+        sequence,
+        command,
+        deadlineMs,
+        done,
+        unresolvedSends: 0,
+        waiting: true,
+        rejection: undefined,
+      }
       pending.set(sequence, entry)
       sizeBytes += command.length
       if (deadlineMs < nextDeadline) nextDeadline = deadlineMs
@@ -113,12 +121,12 @@ export function createProposals(
     },
     waiting() {
       if (unsent.length === 0) return unsent
-      const found = unsent.filter((entry) => entry.waiting && pending.has(entry.sequence))
+      const unsentNow = unsent.filter((entry) => entry.waiting && pending.has(entry.sequence))
       unsent = []
-      return found
+      return unsentNow
     },
     markSent(entry) {
-      entry.open++
+      entry.unresolvedSends++
       entry.waiting = false
     },
     pause(entry) {
@@ -141,12 +149,12 @@ export function createProposals(
       remove(entry)
       entry.done(result)
     },
-    refused(sequence, error, lasting) {
+    onRejected(sequence, error, isPermanent) {
       const entry = pending.get(sequence)
-      if (entry === undefined || entry.open === 0) return
-      entry.open--
+      if (entry === undefined || entry.unresolvedSends === 0) return
+      entry.unresolvedSends--
       entry.rejection = error
-      if (lasting && entry.open === 0) {
+      if (isPermanent && entry.unresolvedSends === 0) {
         remove(entry)
         failed++
         entry.done(err(error))
@@ -160,18 +168,18 @@ export function createProposals(
     expire(nowMs) {
       if (nowMs < nextDeadline) return
       nextDeadline = Number.POSITIVE_INFINITY
-      const late: Pending[] = []
+      const overdue: Pending[] = []
       for (const entry of pending.values()) {
-        if (entry.deadlineMs <= nowMs) late.push(entry)
+        if (entry.deadlineMs <= nowMs) overdue.push(entry)
         else if (entry.deadlineMs < nextDeadline) nextDeadline = entry.deadlineMs
       }
-      for (const entry of late) remove(entry)
-      failed += late.length
-      for (const entry of late) entry.done(err(expired(entry, space)))
+      for (const entry of overdue) remove(entry)
+      failed += overdue.length
+      for (const entry of overdue) entry.done(err(expired(entry, space)))
     },
     failWithoutLeader(error) {
       // A proposal that was sent to a leader may still take effect, so it waits for its deadline.
-      const all = [...pending.values()].filter((entry) => entry.open === 0)
+      const all = [...pending.values()].filter((entry) => entry.unresolvedSends === 0)
       for (const entry of all) remove(entry)
       failed += all.length
       for (const entry of all) entry.done(err(error))
@@ -186,7 +194,7 @@ export function createProposals(
       for (const entry of all) {
         entry.done(
           err(
-            entry.open === 0
+            entry.unresolvedSends === 0
               ? error
               : failure('outcome-unknown', `${error.message}; the write had been sent to a leader and may take effect`),
           ),
@@ -198,12 +206,12 @@ export function createProposals(
 
 /** The error for a timed-out proposal: no effect if no leader accepted it, otherwise an unknown outcome. */
 function expired(entry: Pending, space: string): Failure {
-  if (entry.open === 0) {
+  if (entry.unresolvedSends === 0) {
     if (entry.rejection?.code === 'config-change-refused') return entry.rejection
     return failure('no-leader', `no leader of the space ${space} took the write before the deadline; it has no effect`)
   }
-  const late = `the space ${space} did not commit the write before the deadline`
-  return failure('timed-out', `${late}; whether it takes effect is unknown`)
+  const overdue = `the space ${space} did not commit the write before the deadline`
+  return failure('timed-out', `${overdue}; whether it takes effect is unknown`)
 }
 
 const TRANSIENT_CODES: ReadonlySet<Failure['code']> = new Set([

@@ -20,7 +20,7 @@ function table(): {
       index++
       const applied = { body: new Uint8Array(bodyBytes), revision: index }
       const session = { id: utf8(id), sequence }
-      cacheResult(engine, engine.writer, SPACE, { session, print: 0, index: logIndex(index), applied })
+      cacheResult(engine, engine.writer, SPACE, { session, fingerprint: 0, index: logIndex(index), applied })
     },
     answer(id, sequence) {
       const earlier = earlierResult(engine, SPACE, { id: utf8(id), sequence }, 0)

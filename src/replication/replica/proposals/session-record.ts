@@ -12,7 +12,7 @@ import { RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
 export type SessionResult = {
   readonly sequence: number
   /** Checksum of the request that produced this result: see `fingerprintOf` in sessions.ts. */
-  readonly print: number
+  readonly fingerprint: number
   readonly revision: number
   readonly body: Uint8Array | 'apart' | undefined
 }
@@ -21,34 +21,34 @@ export type SessionResult = {
 const NOT_KEPT = 0xffffffff
 const STORED_SEPARATELY = 0xfffffffe
 
-const FIRST_AT = 8
+const FIRST_OFFSET = 8
 /** Size of a cached result's fixed header in the session record. */
 const HEAD_BYTES = 24
-const LENGTH_AT = 20
+const LENGTH_OFFSET = 20
 
 export function lastUseOf(record: Uint8Array): number {
   return readU53(record, 0)
 }
 
 /** Returns the end offset of the cached result that starts at offset `at` of a session record. */
-function endOf(record: Uint8Array, at: number): number {
-  invariant(at + HEAD_BYTES <= record.length, 'session-record', 'a session record ends in the middle')
-  const length = readU32(record, at + LENGTH_AT)
-  const end = at + HEAD_BYTES + (length < STORED_SEPARATELY ? length : 0)
+function endOf(record: Uint8Array, offset: number): number {
+  invariant(offset + HEAD_BYTES <= record.length, 'session-record', 'a session record ends in the middle')
+  const length = readU32(record, offset + LENGTH_OFFSET)
+  const end = offset + HEAD_BYTES + (length < STORED_SEPARATELY ? length : 0)
   invariant(end <= record.length, 'session-record', 'a session record ends in the middle')
   return end
 }
 
-function resultAt(record: Uint8Array, at: number): SessionResult {
-  const length = readU32(record, at + LENGTH_AT)
-  const begin = at + HEAD_BYTES
+function resultAt(record: Uint8Array, offset: number): SessionResult {
+  const length = readU32(record, offset + LENGTH_OFFSET)
+  const bodyStart = offset + HEAD_BYTES
   return {
-    sequence: readU53(record, at),
-    revision: readU53(record, at + 8),
-    print: readU32(record, at + 16),
+    sequence: readU53(record, offset),
+    revision: readU53(record, offset + 8),
+    fingerprint: readU32(record, offset + 16),
     body:
       length < STORED_SEPARATELY
-        ? record.subarray(begin, begin + length)
+        ? record.subarray(bodyStart, bodyStart + length)
         : length === STORED_SEPARATELY
           ? 'apart'
           : undefined,
@@ -61,17 +61,18 @@ function resultAt(record: Uint8Array, at: number): SessionResult {
  */
 export function findResult(record: Uint8Array, sequence: number): SessionResult | undefined {
   let count = 0
-  for (let at = FIRST_AT; at < record.length; at = endOf(record, at)) {
-    if (readU53(record, at) === sequence) return resultAt(record, at)
+  for (let offset = FIRST_OFFSET; offset < record.length; offset = endOf(record, offset)) {
+    if (readU53(record, offset) === sequence) return resultAt(record, offset)
     count++
   }
-  const isOlder = count >= RESULTS_PER_SESSION && sequence < readU53(record, FIRST_AT)
-  return isOlder ? resultAt(record, FIRST_AT) : undefined
+  const isOlder = count >= RESULTS_PER_SESSION && sequence < readU53(record, FIRST_OFFSET)
+  return isOlder ? resultAt(record, FIRST_OFFSET) : undefined
 }
 
 export function allResults(record: Uint8Array): readonly SessionResult[] {
   const results: SessionResult[] = []
-  for (let at = FIRST_AT; at < record.length; at = endOf(record, at)) results.push(resultAt(record, at))
+  for (let offset = FIRST_OFFSET; offset < record.length; offset = endOf(record, offset))
+    results.push(resultAt(record, offset))
   return results
 }
 
@@ -81,35 +82,35 @@ export function withResult(
   lastUse: LogIndex,
   result: SessionResult,
 ): { readonly record: Uint8Array; readonly dropped: SessionResult | undefined } {
-  const { sequence, revision, print, body } = result
-  const before = record ?? new Uint8Array(FIRST_AT)
+  const { sequence, revision, fingerprint, body } = result
+  const before = record ?? new Uint8Array(FIRST_OFFSET)
   let count = 1
-  let place = FIRST_AT
-  for (let at = FIRST_AT; at < before.length; count++) {
-    const end = endOf(before, at)
-    if (readU53(before, at) < sequence) place = end
-    at = end
+  let insertAt = FIRST_OFFSET
+  for (let offset = FIRST_OFFSET; offset < before.length; count++) {
+    const end = endOf(before, offset)
+    if (readU53(before, offset) < sequence) insertAt = end
+    offset = end
   }
   const isFull = count > RESULTS_PER_SESSION
   // If the session's cache is full and the new result has the lowest sequence number, the new result is the one
   // evicted.
-  if (isFull && place === FIRST_AT) {
-    const same = before.slice()
-    writeU53(same, 0, lastUse)
-    return { record: same, dropped: result }
+  if (isFull && insertAt === FIRST_OFFSET) {
+    const unchanged = before.slice()
+    writeU53(unchanged, 0, lastUse)
+    return { record: unchanged, dropped: result }
   }
-  const from = isFull ? endOf(before, FIRST_AT) : FIRST_AT
-  const isHere = body !== undefined && body !== 'apart'
-  const added = HEAD_BYTES + (isHere ? body.length : 0)
-  const after = new Uint8Array(FIRST_AT + before.length - from + added)
+  const from = isFull ? endOf(before, FIRST_OFFSET) : FIRST_OFFSET
+  const isInline = body !== undefined && body !== 'apart'
+  const added = HEAD_BYTES + (isInline ? body.length : 0)
+  const after = new Uint8Array(FIRST_OFFSET + before.length - from + added)
   writeU53(after, 0, lastUse)
-  after.set(before.subarray(from, place), FIRST_AT)
-  const at = FIRST_AT + place - from
-  writeU53(after, at, sequence)
-  writeU53(after, at + 8, revision)
-  writeU32(after, at + 16, print)
-  writeU32(after, at + LENGTH_AT, isHere ? body.length : body === 'apart' ? STORED_SEPARATELY : NOT_KEPT)
-  if (isHere) after.set(body, at + HEAD_BYTES)
-  after.set(before.subarray(place), at + added)
-  return { record: after, dropped: isFull ? resultAt(before, FIRST_AT) : undefined }
+  after.set(before.subarray(from, insertAt), FIRST_OFFSET)
+  const offset = FIRST_OFFSET + insertAt - from
+  writeU53(after, offset, sequence)
+  writeU53(after, offset + 8, revision)
+  writeU32(after, offset + 16, fingerprint)
+  writeU32(after, offset + LENGTH_OFFSET, isInline ? body.length : body === 'apart' ? STORED_SEPARATELY : NOT_KEPT)
+  if (isInline) after.set(body, offset + HEAD_BYTES)
+  after.set(before.subarray(insertAt), offset + added)
+  return { record: after, dropped: isFull ? resultAt(before, FIRST_OFFSET) : undefined }
 }

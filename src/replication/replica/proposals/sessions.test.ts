@@ -27,7 +27,7 @@ function createTable(): {
       const earlier = earlierResult(engine, SPACE, session, print)
       if (earlier !== undefined) return earlier.ok ? `again at ${earlier.value.revision}` : earlier.error.code
       const applied = { body, revision: index }
-      cacheResult(engine, engine.writer, SPACE, { session, print, index: logIndex(index), applied })
+      cacheResult(engine, engine.writer, SPACE, { session, fingerprint: print, index: logIndex(index), applied })
       return 'new'
     },
   }

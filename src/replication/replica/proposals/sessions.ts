@@ -46,31 +46,31 @@ export function earlierResult(
   reader: EngineReader,
   space: SpaceId,
   session: ClientSession,
-  print: number,
+  fingerprint: number,
 ): Result<Answer> | undefined {
   const bytes = reader.get(recordKey(space, 'session', session.id))
   if (bytes === undefined) return checkEvicted(reader, space, session)
-  const known = findResult(bytes, session.sequence)
-  if (known === undefined) return undefined
-  if (known.sequence !== session.sequence) {
+  const cached = findResult(bytes, session.sequence)
+  if (cached === undefined) return undefined
+  if (cached.sequence !== session.sequence) {
     return err(
       failure(
         'session-stale',
-        `request ${session.sequence} is older than the ${RESULTS_PER_SESSION} last ones of its session, which begin at ${known.sequence}`,
+        `request ${session.sequence} is older than the ${RESULTS_PER_SESSION} last ones of its session, which begin at ${cached.sequence}`,
       ),
     )
   }
-  if (known.print !== print) {
+  if (cached.fingerprint !== fingerprint) {
     const message = `request ${session.sequence} of this session differs from its first attempt: another client uses the session`
     return err(failure('session-stale', message))
   }
-  const body = known.body === 'apart' ? reader.get(bodyKey(space, session.id, known.sequence)) : known.body
-  invariant(known.body === undefined || body !== undefined, 'session-body', `request ${known.sequence}`)
-  if (body !== undefined) return ok({ body, revision: known.revision })
+  const body = cached.body === 'apart' ? reader.get(bodyKey(space, session.id, cached.sequence)) : cached.body
+  invariant(cached.body === undefined || body !== undefined, 'session-body', `request ${cached.sequence}`)
+  if (body !== undefined) return ok({ body, revision: cached.revision })
   return err(
     failure(
       'session-stale',
-      `request ${session.sequence} of this session took effect at revision ${known.revision}; its response was too large to keep`,
+      `request ${session.sequence} of this session took effect at revision ${cached.revision}; its response was too large to keep`,
     ),
   )
 }
@@ -79,12 +79,12 @@ function checkEvicted(reader: EngineReader, space: SpaceId, session: ClientSessi
   const after = positionInSessionId(session.id)
   const stored = reader.get(recordKey(space, 'sessionForgotten', NOTHING))
   if (after === undefined || stored === undefined) return undefined
-  const forgotten = Number(readU64(stored, 0))
-  if (forgotten <= after) return undefined
+  const evictedUpTo = Number(readU64(stored, 0))
+  if (evictedUpTo <= after) return undefined
   return err(
     failure(
       'session-stale',
-      `this session is unknown, and sessions used up to position ${forgotten} of the log have been forgotten: open a new one`,
+      `this session is unknown, and sessions used up to position ${evictedUpTo} of the log have been forgotten: open a new one`,
     ),
   )
 }
@@ -95,7 +95,7 @@ const NOTHING = new Uint8Array(0)
 export type Attempt = {
   readonly session: ClientSession
   /** Fingerprint of the request, to detect reuse of its sequence number. */
-  readonly print: number
+  readonly fingerprint: number
   readonly index: LogIndex
   readonly applied: Answer
 }
@@ -105,16 +105,20 @@ export function cacheResult(
   reader: EngineReader,
   writer: EngineWriter,
   space: SpaceId,
-  { session, print, index, applied }: Attempt,
+  { session, fingerprint, index, applied }: Attempt,
 ): void {
   const key = recordKey(space, 'session', session.id)
   const before = reader.get(key)
   const { sequence } = session
   const { revision, body } = applied
-  const isApart = body.length > INLINE_BYTES && body.length <= MAX_RESULT_BYTES
-  const kept: SessionResult['body'] = isApart ? 'apart' : body.length <= INLINE_BYTES ? body : undefined
-  if (isApart) writer.put(bodyKey(space, session.id, sequence), body)
-  const { record, dropped } = withResult(before, index, { sequence, print, revision, body: kept })
+  const isStoredSeparately = body.length > INLINE_BYTES && body.length <= MAX_RESULT_BYTES
+  const storedBody: SessionResult['body'] = isStoredSeparately
+    ? 'apart'
+    : body.length <= INLINE_BYTES
+      ? body
+      : undefined
+  if (isStoredSeparately) writer.put(bodyKey(space, session.id, sequence), body)
+  const { record, dropped } = withResult(before, index, { sequence, fingerprint, revision, body: storedBody })
   if (dropped !== undefined) removeBody(writer, space, session.id, dropped)
   writer.put(key, record)
   // Update the LRU index. A log entry uses one session, so a log index is a unique key.

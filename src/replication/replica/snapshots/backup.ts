@@ -42,9 +42,9 @@ export function openBackup(
     cursor: reader.scan(start, end),
   }))
   let settingsRecord = settings && { key: recordKey(space, 'settings', EMPTY), value: encodeSpaceSettings([settings]) }
-  let at = 0
-  let began = false
-  let ended = false
+  let sectionIndex = 0
+  let hasHeader = false
+  let isFinished = false
 
   const header = (): Uint8Array => {
     const position = readPosition(reader, space)
@@ -60,8 +60,8 @@ export function openBackup(
     })
   }
   const nextPair = (): BackupPair | undefined => {
-    for (; at < sections.length; at++) {
-      const { cursor, isLater } = sections[at] as (typeof sections)[number]
+    for (; sectionIndex < sections.length; sectionIndex++) {
+      const { cursor, isLater } = sections[sectionIndex] as (typeof sections)[number]
       // Emit the space's settings record here to keep key order: it sorts right before the records wrapped by
       // `laterKey`.
       if (isLater && settingsRecord !== undefined) {
@@ -76,9 +76,9 @@ export function openBackup(
 
   return ok({
     next() {
-      if (ended) return undefined
-      if (!began) {
-        began = true
+      if (isFinished) return undefined
+      if (!hasHeader) {
+        hasHeader = true
         return { bytes: header(), isLast: false }
       }
       const pairs: BackupPair[] = []
@@ -90,7 +90,7 @@ export function openBackup(
         sizeBytes += pair.key.length + pair.value.length
       }
       if (pairs.length > 0) return { bytes: encoder.block(pairs), isLast: false }
-      ended = true
+      isFinished = true
       return { bytes: encoder.end(), isLast: true }
     },
     close() {

@@ -69,7 +69,7 @@ export function etcdVersionOf(db: BoltFile): string {
 export function* backupOfEtcd(
   db: BoltFile,
   sorters: { readonly versions: PairSorter; readonly attached: PairSorter },
-  sums: HashFunctions,
+  hashFunctions: HashFunctions,
 ): Generator<Uint8Array, EtcdSummary> {
   rejectUnknownBuckets(db)
   const meta = pairsOf(db, 'meta')
@@ -82,21 +82,21 @@ export function* backupOfEtcd(
   let versions = 0
   let tooLong = 0
   let firstLong = ''
-  const noted = (main: number): void => {
+  const observeRevision = (main: number): void => {
     revision = Math.max(revision, main)
   }
-  for (const change of changesOf(db, noted)) {
+  for (const change of changesOf(db, observeRevision)) {
     if (++versions % PAIRS_PER_STEP === 0) yield EMPTY
     const isLong = !store.add(change) || (change.pair?.value.length ?? 0) > MAX_PAIR_BYTES
     if (isLong && ++tooLong === 1) firstLong = JSON.stringify(text(change.key.subarray(0, 60)))
   }
   if (tooLong > 0) {
     const what = `${tooLong} versions of keys are too long for Skein, first of ${firstLong}`
-    const most = `a key has at most ${MAX_KEY_BYTES} bytes, and a value ${MAX_PAIR_BYTES}`
-    throw refused('invalid-request', `${what}: ${most}`, 'Delete these keys in etcd, compact it, and save it again.')
+    const limits = `a key has at most ${MAX_KEY_BYTES} bytes, and a value ${MAX_PAIR_BYTES}`
+    throw refused('invalid-request', `${what}: ${limits}`, 'Delete these keys in etcd, compact it, and save it again.')
   }
 
-  const encoder = createBackupEncoder(sums)
+  const encoder = createBackupEncoder(hashFunctions)
   const users = pairsOf(db, 'authUsers')
   const position = { index: Math.max(1, etcdNumber(meta.get('consistent_index')) ?? 1), term: 1 }
   const level = users.size > 0 ? LEVELS.auth : 0
@@ -139,8 +139,8 @@ export function* backupOfEtcd(
   }
   if (block.length > 0) yield encoder.block(block)
   yield encoder.end()
-  const found = { revision, compactedRevision: compacted, keys, versions, leases: leases.size, users: users.size }
-  return { version: etcdVersionOf(db), ...found }
+  const summary = { revision, compactedRevision: compacted, keys, versions, leases: leases.size, users: users.size }
+  return { version: etcdVersionOf(db), ...summary }
 }
 
 function rejectUnknownBuckets(db: BoltFile): void {
@@ -159,14 +159,14 @@ type EtcdChange = Parameters<ReturnType<typeof createImport>['add']>[0]
  */
 function* changesOf(db: BoltFile, onRevision?: (main: number) => void): Generator<EtcdChange> {
   for (const { key, value } of db.pairs('key')) {
-    const at = decodeRevision(key)
-    if (at === undefined) throw damaged('a key in it is not a revision')
-    onRevision?.(at.main)
+    const position = decodeRevision(key)
+    if (position === undefined) throw damaged('a key in it is not a revision')
+    onRevision?.(position.main)
     if (value.length === 0) continue
     const pair = read(KEY_VALUE.decode(value), 'a pair')
-    if (!at.isDeletion && pair.modRevision !== at.main)
-      throw damaged(`revision ${at.main} has a pair of revision ${pair.modRevision}`)
-    yield { main: at.main, sub: at.sub, key: pair.key, pair: at.isDeletion ? undefined : pair }
+    if (!position.isDeletion && pair.modRevision !== position.main)
+      throw damaged(`revision ${position.main} has a pair of revision ${pair.modRevision}`)
+    yield { main: position.main, sub: position.sub, key: pair.key, pair: position.isDeletion ? undefined : pair }
   }
 }
 
@@ -187,8 +187,8 @@ function* userRecords(db: BoltFile, users: ReadonlyMap<string, Uint8Array>): Gen
   const isEnabled = auth.get('authEnabled')?.[0] === 1
   yield { key: recordKey(SPACE, 'auth', EMPTY), value: AUTH_RECORD.encode({ isEnabled, revision }) }
   for (const [name, value] of users) {
-    const { password, roles: had } = read(ETCD_USER.decode(value), 'a user')
-    const user = { name, passwordHash: password, passwordRevision: revision, roles: Array.from(had).sort() }
+    const { password, roles: roleNames } = read(ETCD_USER.decode(value), 'a user')
+    const user = { name, passwordHash: password, passwordRevision: revision, roles: Array.from(roleNames).sort() }
     yield { key: recordKey(SPACE, 'authUser', utf8(name)), value: USER_RECORD.encode(user) }
   }
   for (const [name, value] of roles) {

@@ -13,7 +13,7 @@ import { encodePosition, isAuthRecord, levelInPosition, positionKey } from '../m
 import { laterRecord } from './backup-compat.ts'
 import { withLastTimestamp } from './undated-revisions.ts'
 
-export type RestoredAs = {
+export type RestoreTarget = {
   readonly space: SpaceId
   /** The backup's revision. */
   readonly revision: number
@@ -56,50 +56,50 @@ export interface Restored {
   takeLater(pair: BackupPair): void
 }
 
-export function createRestored(as: RestoredAs, emit: (pair: BackupPair) => void): Restored {
-  const { space, compactedAt } = as
+export function createRestored(target: RestoreTarget, emit: (pair: BackupPair) => void): Restored {
+  const { space, compactedAt } = target
   const meta = recompacted(space, undefined, 0).key
   const replica = replicaPrefix(space)
-  const dated = withLastTimestamp(space, as.revision)
+  const dated = withLastTimestamp(space, target.revision)
   let hasMeta = false
   let hasPosition = false
   let hasLater = false
 
-  const giveMeta = (copied: Uint8Array | undefined): void => {
+  const emitMeta = (copied: Uint8Array | undefined): void => {
     hasMeta = true
     if (compactedAt !== undefined) emit(recompacted(space, copied, compactedAt))
     else if (copied !== undefined) emit({ key: meta, value: copied })
   }
-  const givePosition = (): void => {
+  const emitPosition = (): void => {
     hasPosition = true
-    const value = encodePosition({ restored: false, term: as.term, config: as.config })
+    const value = encodePosition({ restored: false, term: target.term, config: target.config })
     emit({ key: positionKey(space), value })
-    for (const pair of firstMembers(space, as.members)) emit(pair)
-    if (as.follows === true) emit(firstFollow(space))
+    for (const pair of firstMembers(space, target.members)) emit(pair)
+    if (target.follows === true) emit(firstFollow(space))
   }
 
-  const upTo = (key: Uint8Array): void => {
-    if (!hasMeta && compareBytes(key, meta) > 0) giveMeta(undefined)
-    if (!hasPosition && compareBytes(key, replica) > 0) givePosition()
+  const emitMetadataBefore = (key: Uint8Array): void => {
+    if (!hasMeta && compareBytes(key, meta) > 0) emitMeta(undefined)
+    if (!hasPosition && compareBytes(key, replica) > 0) emitPosition()
   }
 
   return {
     take(pair) {
-      if (!hasMeta && equalBytes(pair.key, meta)) return giveMeta(pair.value)
-      upTo(pair.key)
+      if (!hasMeta && equalBytes(pair.key, meta)) return emitMeta(pair.value)
+      emitMetadataBefore(pair.key)
       hasLater ||= laterRecord(space, pair) !== undefined
       if (!equalBytes(pair.key.subarray(0, replica.length), replica) || isAuthRecord(space, pair.key)) emit(pair)
     },
     finish() {
-      if (!hasMeta) giveMeta(undefined)
-      if (!hasPosition) givePosition()
+      if (!hasMeta) emitMeta(undefined)
+      if (!hasPosition) emitPosition()
     },
     get hasLater() {
       return hasLater
     },
     takeLater(pair) {
-      for (const one of dated(pair)) {
-        const later = laterRecord(space, one)
+      for (const record of dated(pair)) {
+        const later = laterRecord(space, record)
         if (later !== undefined) emit(later)
       }
     },

@@ -42,7 +42,7 @@ export type SnapshotReceiver = {
   /** Completely received snapshots that were offered to the Raft core in this turn. */
   staged: readonly Incoming[]
   /** Whether an accepted snapshot is being installed. */
-  isSwapping: boolean
+  isInstalling: boolean
   /** Numbers of snapshots installed and of failed snapshot transfers since startup, for metrics. */
   done: number
   failed: number
@@ -61,7 +61,7 @@ export function createSnapshotReceiver(
     offer,
     incoming: undefined,
     staged: [],
-    isSwapping: false,
+    isInstalling: false,
     done: 0,
     failed: 0,
   }
@@ -85,21 +85,21 @@ export function receiveSnapshot(receiver: SnapshotReceiver, from: MemberId, fram
  * `onInstalled`.
  */
 export function takeSnapshot(receiver: SnapshotReceiver, index: LogIndex): EngineRestore {
-  const taken = receiver.staged.find(({ meta }) => meta.index === index)
-  invariant(taken !== undefined, 'snapshot-staged', `index ${index}`)
-  receiver.staged = receiver.staged.filter((other) => other !== taken)
-  receiver.isSwapping = true
+  const staged = receiver.staged.find(({ meta }) => meta.index === index)
+  invariant(staged !== undefined, 'snapshot-staged', `index ${index}`)
+  receiver.staged = receiver.staged.filter((other) => other !== staged)
+  receiver.isInstalling = true
   drop(receiver)
-  return taken.restore
+  return staged.restore
 }
 
 export function onInstalled(receiver: SnapshotReceiver): void {
-  receiver.isSwapping = false
+  receiver.isInstalling = false
   receiver.done++
 }
 
 /** Number of snapshots currently being received or installed. */
-export function openSnapshots({ incoming, isSwapping }: SnapshotReceiver): number {
+export function openSnapshots({ incoming, isInstalling: isSwapping }: SnapshotReceiver): number {
   return (incoming === undefined ? 0 : 1) + (isSwapping ? 1 : 0)
 }
 
@@ -133,7 +133,7 @@ function dropStaged(receiver: SnapshotReceiver): void {
   receiver.staged = []
 }
 
-function answer({ options, environment }: SnapshotReceiver, to: MemberId, stream: number, why?: Failure): void {
+function acknowledge({ options, environment }: SnapshotReceiver, to: MemberId, stream: number, why?: Failure): void {
   const frame = { type: 'snapshotAck', group: options.group, stream, accepted: why === undefined } as const
   environment.transport.sendControl(to, why === undefined ? frame : { ...frame, failure: why })
 }
@@ -142,7 +142,7 @@ function reject(receiver: SnapshotReceiver, from: MemberId, stream: number, why:
   const { incoming, world } = receiver
   world.diagnostics.log('warn', 'snapshot-refused', { from, why: why.message })
   if (incoming?.from === from && incoming.start.stream === stream) drop(receiver)
-  answer(receiver, from, stream, why)
+  acknowledge(receiver, from, stream, why)
 }
 
 function startTimer(receiver: SnapshotReceiver): Timer {
@@ -156,7 +156,7 @@ function startTimer(receiver: SnapshotReceiver): Timer {
 
 function begin(receiver: SnapshotReceiver, from: MemberId, start: Start): void {
   const { world, options, environment } = receiver
-  if (receiver.isSwapping) {
+  if (receiver.isInstalling) {
     const why = failure('too-many-requests', 'cannot receive a Raft snapshot while another one is being installed')
     return reject(receiver, from, start.stream, why)
   }
@@ -189,7 +189,7 @@ function add(receiver: SnapshotReceiver, from: MemberId, frame: Chunk): void {
   if (stream === undefined || stream.from !== from || stream.start.stream !== frame.stream) return
   const problem =
     frame.sequence === stream.nextSequence
-      ? problemOf(receiver, frame.pairs, stream.lastKey)
+      ? checkKeys(receiver, frame.pairs, stream.lastKey)
       : `chunk ${frame.sequence} of the Raft snapshot arrived where ${stream.nextSequence} was expected`
   if (problem !== undefined) return reject(receiver, from, frame.stream, failure('protocol-error', problem))
   stream.timer.cancel()
@@ -212,13 +212,16 @@ function progressed(receiver: SnapshotReceiver, stream: Incoming): void {
   sendProgress(receiver, stream)
 }
 
-function sendProgress({ options, environment }: SnapshotReceiver, { from, start, ackedChunks: told }: Incoming): void {
-  const progress = { group: options.group, stream: start.stream, received: told }
+function sendProgress(
+  { options, environment }: SnapshotReceiver,
+  { from, start, ackedChunks: received }: Incoming,
+): void {
+  const progress = { group: options.group, stream: start.stream, received }
   environment.transport.sendControl(from, { type: 'snapshotProgress', ...progress })
 }
 
 /** Validates snapshot keys, since bad ones would violate an engine invariant and crash the server. */
-function problemOf(
+function checkKeys(
   { options, environment }: SnapshotReceiver,
   pairs: readonly SnapshotPair[],
   last: Uint8Array | undefined,
@@ -237,22 +240,22 @@ function problemOf(
 }
 
 function end(receiver: SnapshotReceiver, from: MemberId, frame: End): void {
-  const whole = receiver.incoming
-  if (whole === undefined || whole.from !== from || whole.start.stream !== frame.stream) return
-  if (frame.pairs !== whole.pairs) {
+  const stream = receiver.incoming
+  if (stream === undefined || stream.from !== from || stream.start.stream !== frame.stream) return
+  if (frame.pairs !== stream.pairs) {
     const why = failure(
       'protocol-error',
-      `the Raft snapshot is incomplete: ${whole.pairs} of its ${frame.pairs} records arrived`,
+      `the Raft snapshot is incomplete: ${stream.pairs} of its ${frame.pairs} records arrived`,
     )
     return reject(receiver, from, frame.stream, why)
   }
-  whole.timer.cancel()
+  stream.timer.cancel()
   receiver.incoming = undefined
   receiver.world.probe?.('snapshot-received')
-  receiver.staged = [...receiver.staged, whole]
-  const { start, meta } = whole
+  receiver.staged = [...receiver.staged, stream]
+  const { start, meta } = stream
   receiver.offer({ type: 'snapshot', from: start.from, to: start.to, term: start.term, meta })
-  answer(receiver, from, frame.stream)
+  acknowledge(receiver, from, frame.stream)
   // The Raft core accepts the snapshot by the end of this turn, unless its log has overtaken it; then the snapshot is
   // dropped.
   receiver.world.endOfTurn(() => dropStaged(receiver))

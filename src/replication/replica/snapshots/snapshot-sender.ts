@@ -36,7 +36,7 @@ type Stream = {
   received: number
   pairs: number
   /** A frame that did not fit in the connection's buffer; sent first once it drains. */
-  held: PeerFrame | undefined
+  unsentFrame: PeerFrame | undefined
   isSent: boolean
   isPumping: boolean
   timer: Timer
@@ -160,7 +160,7 @@ function streamOf(sender: SnapshotSender, message: SnapshotMessage, snapshot: En
     nextSequence: 0,
     received: 0,
     pairs: 0,
-    held: {
+    unsentFrame: {
       type: 'snapshotStart',
       group: options.group,
       stream: id,
@@ -229,10 +229,10 @@ function pump(sender: SnapshotSender, stream: Stream): void {
 
 /** Sends a snapshot transfer's next frame. Returns true if it can send no more now: it is blocked or has ended. */
 function sendOne(sender: SnapshotSender, stream: Stream): boolean {
-  if (stream.held === undefined && stream.nextSequence - stream.received >= WINDOW_CHUNKS) return true
-  const frame = stream.held ?? nextFrame(sender.options, stream)
+  if (stream.unsentFrame === undefined && stream.nextSequence - stream.received >= WINDOW_CHUNKS) return true
+  const frame = stream.unsentFrame ?? nextFrame(sender.options, stream)
   const outcome = sender.environment.transport.sendBulk(stream.to, frame)
-  stream.held = outcome === 'full' ? frame : undefined
+  stream.unsentFrame = outcome === 'full' ? frame : undefined
   if (outcome === 'down') finish(sender, stream, 'no connection')
   if (outcome === 'sent' && frame.type === 'snapshotEnd') stream.isSent = true
   return outcome !== 'sent' || stream.isSent

@@ -34,8 +34,8 @@ export function openEtcdSnapshot(world: World, whole: WholeState, space: SpaceId
   const pairs: Readonly<Record<EtcdBucket, () => Iterable<BackupPair>>> = {
     alarm: () => [],
     auth: () => authOf(reader, space),
-    authRoles: () => named(reader, space, 'authRole', (record) => record),
-    authUsers: () => named(reader, space, 'authUser', userOf),
+    authRoles: () => recordsByName(reader, space, 'authRole', (record) => record),
+    authUsers: () => recordsByName(reader, space, 'authUser', userOf),
     cluster: () => [],
     key: () => exportedChanges(reader, space),
     lease: () => exportedLeases(reader, space),
@@ -43,20 +43,20 @@ export function openEtcdSnapshot(world: World, whole: WholeState, space: SpaceId
     members_removed: () => [],
     meta: () => metaOf(reader, space, self),
   }
-  const parts = writeBolt(
+  const chunks = writeBolt(
     world,
     ETCD_BUCKETS.map((name) => ({ name, pairs: pairs[name] })),
   )
-  let next = parts.next()
+  let next = chunks.next()
   return ok({
     next() {
       if (next.done === true) return undefined
       const bytes = next.value
-      next = parts.next()
+      next = chunks.next()
       return { bytes, isLast: next.done === true }
     },
     close() {
-      parts.return()
+      chunks.return()
       snapshot.close()
     },
   })
@@ -69,9 +69,9 @@ export function openEtcdSnapshot(world: World, whole: WholeState, space: SpaceId
 function metaOf(reader: EngineReader, space: SpaceId, self: MemberId): readonly BackupPair[] {
   return [
     { key: utf8('confState'), value: utf8(`{"voters":[${self}],"auto_leave":false}`) },
-    { key: utf8('consistent_index'), value: number(1) },
+    { key: utf8('consistent_index'), value: encodeNumber(1) },
     ...compactionOf(reader, space),
-    { key: utf8('term'), value: number(1) },
+    { key: utf8('term'), value: encodeNumber(1) },
   ]
 }
 
@@ -93,7 +93,7 @@ function authOf(reader: EngineReader, space: SpaceId): readonly BackupPair[] {
   if (auth?.ok !== true) return []
   return [
     { key: utf8('authEnabled'), value: Uint8Array.of(auth.value.isEnabled ? 1 : 0) },
-    { key: utf8('authRevision'), value: number(auth.value.revision) },
+    { key: utf8('authRevision'), value: encodeNumber(auth.value.revision) },
   ]
 }
 
@@ -105,7 +105,7 @@ function userOf(record: Uint8Array): Uint8Array {
 }
 
 /** Reads all user or all role records, keyed by name. */
-function named(
+function recordsByName(
   reader: EngineReader,
   space: SpaceId,
   kind: RecordKind,
@@ -119,7 +119,7 @@ function named(
   return pairs
 }
 
-function number(value: number): Uint8Array {
+function encodeNumber(value: number): Uint8Array {
   const bytes = new Uint8Array(8)
   writeU53(bytes, 0, value)
   return bytes

@@ -31,14 +31,14 @@ export function applySplitChange(
   writer: EngineWriter,
 ): Result<Uint8Array> {
   const { spaces, last } = records
-  const found = spaces.find(({ number }) => number === change.number)
-  if (change.type === 'settle') return ok(settle(records, found, change.isOpen, writer))
-  if (found === undefined) return err(failure('space-unknown', `there is no shard with the number ${change.number}`))
-  const rejection = checkSplit(records, found, change)
+  const record = spaces.find(({ number }) => number === change.number)
+  if (change.type === 'settle') return ok(settle(records, record, change.isOpen, writer))
+  if (record === undefined) return err(failure('space-unknown', `there is no shard with the number ${change.number}`))
+  const rejection = checkSplit(records, record, change)
   if (rejection !== undefined) return err(rejection)
   // Bump the parent shard's record version, so that a duplicate split request is rejected.
-  records.replace(found, { ...found, version: found.version + 1 }, writer)
-  return ok(records.add(childRecordOf(spaces, found, change, groupId(last + 1)), writer))
+  records.replace(record, { ...record, version: record.version + 1 }, writer)
+  return ok(records.add(childRecordOf(spaces, record, change, groupId(last + 1)), writer))
 }
 
 /**
@@ -82,20 +82,26 @@ function checkSplit(
   )
 }
 
-function checkSplitKey(at: Uint8Array, keys: ReturnType<typeof keysOfShard>, name: string): Failure | undefined {
-  const named = JSON.stringify(text(at))
-  if (!isValidSplitKey(at)) {
-    const folder = JSON.stringify(text(partitionKeyOf(at)))
-    return failure('invalid-request', `${named} is inside the partition key ${folder}, which must stay in one shard`)
+function checkSplitKey(splitKey: Uint8Array, keys: ReturnType<typeof keysOfShard>, name: string): Failure | undefined {
+  const quotedKey = JSON.stringify(text(splitKey))
+  if (!isValidSplitKey(splitKey)) {
+    const partitionKey = JSON.stringify(text(partitionKeyOf(splitKey)))
+    return failure(
+      'invalid-request',
+      `${quotedKey} is inside the partition key ${partitionKey}, which must stay in one shard`,
+    )
   }
-  if (compareBytes(at, keys.start) === 0) return failure('invalid-request', `a shard begins at ${named} already`)
-  return covers(keys, at, EMPTY)
+  if (compareBytes(splitKey, keys.start) === 0)
+    return failure('invalid-request', `a shard begins at ${quotedKey} already`)
+  return covers(keys, splitKey, EMPTY)
     ? undefined
-    : failure('part-moved', `cannot split the shard ${name} at ${named}: that key is outside its range`)
+    : failure('part-moved', `cannot split the shard ${name} at ${quotedKey}: that key is outside its range`)
 }
 
 function isOnSameServers({ copies }: SpaceRecord, others: SpaceRecord['copies']): boolean {
-  return copies.length === others.length && copies.every(({ server }) => others.some((one) => one.server === server))
+  return (
+    copies.length === others.length && copies.every(({ server }) => others.some((other) => other.server === server))
+  )
 }
 
 /** Builds the child shard's record, covering the parent's keys from `at` on. */

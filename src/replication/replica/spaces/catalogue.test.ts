@@ -168,7 +168,7 @@ test('permissions on an available space survive a restart until the space or use
   const allow = (number: number, user: string, right: SpacePermission | undefined): number | string =>
     change(engine, catalogue, { type: 'allow', number: groupId(number), user, right }, users)
   const found = (number: number): string =>
-    Array.from(catalogue.rightsIn(groupId(number)), ([name, right]) => `${name} ${right}`).join(', ')
+    Array.from(catalogue.permissionsIn(groupId(number)), ([name, right]) => `${name} ${right}`).join(', ')
   change(engine, catalogue, create('orders'))
   change(engine, catalogue, { ...create('carts'), kind: 'available' })
   change(engine, catalogue, { ...create('likes'), kind: 'available' })

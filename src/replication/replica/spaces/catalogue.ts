@@ -22,7 +22,7 @@ import { splittingShards, recordsOf, newShardRecords, checkNewSpace, checkShardL
 import { openScalingStore, type KnownSlots, type ScalingStore } from './scaling-store.ts'
 import { applySplitChange } from './catalogue-splits.ts'
 import { applyMarks, loadMarks, type ServerMarks } from './server-marks.ts'
-import { preferring, withPreferredLeader } from './preferred-leader.ts'
+import { checkPreferredLeader, withPreferredLeader } from './preferred-leader.ts'
 import { openSpacePermissions, type SpacePermissions, type UserPermissions } from './space-permissions.ts'
 import { openUserNumbers, type UserNumbers, type WritableUserNumbers } from './user-numbers.ts'
 
@@ -54,13 +54,13 @@ export interface Catalogue {
     members?: KnownSlots,
   ): Result<Uint8Array>
   /** Per-user permissions on an available (CRDT) space. Root needs none. */
-  rightsIn(space: GroupId): UserPermissions
+  permissionsIn(space: GroupId): UserPermissions
   /** Numeric ids that have been assigned to users of the `default` space. */
   readonly userNumbers: UserNumbers
   /** Removes a deleted user's permissions and numeric id. Call inside the engine's `applyBatch`. */
   forgetUser(user: string, writer: EngineWriter): void
   /** The initial password hash of the space's root user. Undefined if the space starts without authentication. */
-  rootOf(space: GroupId): string | undefined
+  rootPasswordHashOf(space: GroupId): string | undefined
   /**
    * Whether the space was created for a restore from backup. Only its own Raft log says whether the restore has
    * finished.
@@ -123,15 +123,15 @@ export function openCatalogue(
   }
 
   const removeRecord = (record: SpaceRecord, writer: EngineWriter): void => {
-    spaces = spaces.filter((one) => one !== record)
+    spaces = spaces.filter((space) => space !== record)
     writer.remove(numberKey(space, 'space', record.number))
   }
 
   const remove = ({ name, number }: ChangeOf<'delete'>, writer: EngineWriter): Result<Uint8Array> => {
-    const gone = recordsOf(spaces, name, number)
-    const [found] = gone
+    const deleted = recordsOf(spaces, name, number)
+    const [found] = deleted
     if (found === undefined) return err(failure('space-unknown', `there is no space ${JSON.stringify(name)}`))
-    for (const one of gone) removeRecord(one, writer)
+    for (const candidate of deleted) removeRecord(candidate, writer)
     removeCreationRecords(engine, space, found.number, writer)
     permissions.forgetSpace(found.number, writer)
     return ok(encodeSpaceRecord(found))
@@ -139,7 +139,7 @@ export function openCatalogue(
 
   const replace = (found: SpaceRecord, record: SpaceRecord, writer: EngineWriter): Uint8Array => {
     const bytes = encodeSpaceRecord(record)
-    spaces = spaces.map((one) => (one === found ? record : one))
+    spaces = spaces.map((space) => (space === found ? record : space))
     writer.put(numberKey(space, 'space', found.number), bytes)
     return bytes
   }
@@ -156,7 +156,7 @@ export function openCatalogue(
 
   const drain = ({ server, isDrained }: ChangeOf<'drain'>, writer: EngineWriter): void => {
     const key = recordKey(space, 'drained', u64(server))
-    const others = Array.from(drained).filter((one) => one !== server)
+    const others = Array.from(drained).filter((candidate) => candidate !== server)
     if (isDrained) writer.put(key, PRESENT)
     else writer.remove(key)
     drained = new Set(isDrained ? [...others, server] : others)
@@ -183,9 +183,9 @@ export function openCatalogue(
     get identity() {
       return identity
     },
-    rootOf: (number) => loadRoot(engine, space, number),
+    rootPasswordHashOf: (number) => loadRoot(engine, space, number),
     isReserved: (number) => engine.get(numberKey(space, 'spaceReserved', number)) !== undefined,
-    rightsIn: (number) => permissions.of(number),
+    permissionsIn: (number) => permissions.of(number),
     userNumbers,
     forgetUser(user, writer) {
       permissions.forgetUser(user, writer)
@@ -221,7 +221,7 @@ export function openCatalogue(
         case 'allow':
           return allow(change, writer, users)
         case 'createWide':
-          return createWide({ spaces, last, level }, change, (record) => add(record, writer))
+          return createSharded({ spaces, last, level }, change, (record) => add(record, writer))
         case 'numberUser':
           if (users.user(change.user) === undefined) return unknownUser(change.user)
           userNumbers.add(change.user, writer)
@@ -240,15 +240,15 @@ export function openCatalogue(
  * Creates a sharded space. Its shards get consecutive group numbers and share the users of `default`, so none has its own
  * root user.
  */
-function createWide(
+function createSharded(
   { spaces, last, level }: Pick<Catalogue, 'spaces'> & { readonly last: number; readonly level: number | undefined },
   { name, parts }: ChangeOf<'createWide'>,
   add: (record: SpaceRecord) => Uint8Array,
 ): Result<Uint8Array> {
   const rejection = checkNewSpace(spaces, name, last + parts.length) ?? checkShardLimit(spaces, parts.length, level)
   if (rejection !== undefined) return err(rejection)
-  const [made = EMPTY] = newShardRecords(name, groupId(last + 1), parts).map(add)
-  return ok(made)
+  const [firstRecord = EMPTY] = newShardRecords(name, groupId(last + 1), parts).map(add)
+  return ok(firstRecord)
 }
 
 /** Validates a change of one space's replicas or leader, and returns its record before and after. */
@@ -257,7 +257,7 @@ function updateRecord(
   change: ChangeOf<'place' | 'lead' | 'prefer'>,
 ): Result<{ readonly found: SpaceRecord; readonly record: SpaceRecord }> {
   if (change.type === 'prefer') {
-    const found = preferring(spaces, change.number, change.server)
+    const found = checkPreferredLeader(spaces, change.number, change.server)
     return found.ok ? ok({ found: found.value, record: withPreferredLeader(found.value, change.server) }) : found
   }
   const found = spaces.find(({ number }) => number === change.number)
@@ -307,7 +307,7 @@ function spaceFor(
   { number, user, right }: ChangeOf<'allow'>,
   { users, permissions }: { readonly users: HomeUsers; readonly permissions: UserPermissions },
 ): Result<SpaceRecord> {
-  const found = spaces.find((one) => one.number === number)
+  const found = spaces.find((space) => space.number === number)
   if (found === undefined) return err(failure('space-unknown', `there is no space with the number ${number}`))
   if (found.kind !== 'available' && found.part === undefined)
     return err(failure('space-kind', `the space ${found.name} is strong, and has users and roles of its own`))
@@ -325,8 +325,8 @@ function spaceFor(
  */
 function isValidTransition(before: readonly SpaceReplica[], after: readonly SpaceReplica[]): boolean {
   return before.every(({ id, state }) => {
-    const now = after.find((one) => one.id === id)
-    return state === 'leaving' ? now === undefined || now.state === 'leaving' : now !== undefined
+    const next = after.find((candidate) => candidate.id === id)
+    return state === 'leaving' ? next === undefined || next.state === 'leaving' : next !== undefined
   })
 }
 

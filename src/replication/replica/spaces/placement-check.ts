@@ -17,10 +17,13 @@ export function checkPlacement(
   if (!('copies' in change || 'parts' in change)) return undefined
   const before = change.type === 'place' ? spaces.find(({ number }) => number === change.number)?.copies : undefined
   const isNew = ({ id }: SpaceReplica): boolean => before === undefined || before.every((replica) => replica.id !== id)
-  const replicas = 'parts' in change ? change.parts.flatMap((part) => part.copies) : change.copies
-  const gone = replicas.find(
+  const replicas = 'parts' in change ? change.parts.flatMap((shard) => shard.copies) : change.copies
+  const misplaced = replicas.find(
     (replica) => isNew(replica) && (drained.has(replica.server) || !records.has(replica.server)),
   )
-  if (gone === undefined) return undefined
-  return failure('config-change-refused', `a server that is to host a replica is leaving: ${gone.server.toString(16)}`)
+  if (misplaced === undefined) return undefined
+  return failure(
+    'config-change-refused',
+    `a server that is to host a replica is leaving: ${misplaced.server.toString(16)}`,
+  )
 }

@@ -4,16 +4,20 @@ import type { SpaceRecord } from '../../../protocol/wire/index.ts'
 import { spaceNumbered } from './space-records.ts'
 
 const keepsReplica = ({ copies }: SpaceRecord, server: MemberId): boolean =>
-  copies.some((copy) => copy.server === server && copy.state !== 'leaving')
+  copies.some((replica) => replica.server === server && replica.state !== 'leaving')
 
 /** Returns the record of the space, if the server may be its preferred leader. */
-export function preferring(spaces: readonly SpaceRecord[], number: GroupId, server: MemberId): Result<SpaceRecord> {
-  const found = spaceNumbered(spaces, number)
-  if (found === undefined) return err(failure('space-unknown', `there is no space with the number ${number}`))
-  if (found.kind === 'available')
-    return err(failure('space-kind', `the space ${found.name} is available, and has no leader`))
-  if (keepsReplica(found, server)) return ok(found)
-  return err(failure('config-change-refused', `the replicas of space ${found.name} have changed meanwhile`))
+export function checkPreferredLeader(
+  spaces: readonly SpaceRecord[],
+  number: GroupId,
+  server: MemberId,
+): Result<SpaceRecord> {
+  const record = spaceNumbered(spaces, number)
+  if (record === undefined) return err(failure('space-unknown', `there is no space with the number ${number}`))
+  if (record.kind === 'available')
+    return err(failure('space-kind', `the space ${record.name} is available, and has no leader`))
+  if (keepsReplica(record, server)) return ok(record)
+  return err(failure('config-change-refused', `the replicas of space ${record.name} have changed meanwhile`))
 }
 
 /** Sets the preferred leader, or clears it if that server keeps no replica. */

@@ -99,11 +99,11 @@ export function refusalWhileRestoring(record: RestoreRecord | undefined, operati
  */
 export function recordToRestore(space: SpaceId, pair: BackupPair, isHome = false): BackupPair | undefined {
   const { key } = laterRecord(space, pair) ?? pair
-  if (!isLoadedRecord(key) && !isOfAuth(key) && !(isHome && isUserNumber(key))) return undefined
+  if (!isLoadedRecord(key) && !isAuthKey(key) && !(isHome && isUserNumber(key))) return undefined
   return { key: pair.key.subarray(SPACE_BYTES), value: pair.value }
 }
 
-function isOfAuth(key: Uint8Array): boolean {
+function isAuthKey(key: Uint8Array): boolean {
   const kind = kindOfRecord(key)
   return kind === 'auth' || kind === 'authUser' || kind === 'authRole'
 }
@@ -214,8 +214,8 @@ function endSteps(state: RestoreState, entry: EntryOf<'step' | 'abandon'>, write
   const { cluster } = restore
   const { done, steps, failed } = cluster
   if (entry.type === 'abandon') {
-    const rest = Array.from({ length: steps - done }, (_, i) => done + i).filter((step) => step > 0)
-    save(state, { ...restore, cluster: { ...cluster, done: steps, failed: [...failed, ...rest] } }, writer)
+    const remainder = Array.from({ length: steps - done }, (_, i) => done + i).filter((step) => step > 0)
+    save(state, { ...restore, cluster: { ...cluster, done: steps, failed: [...failed, ...remainder] } }, writer)
     return ok('restored')
   }
   if (!equalBytes(restore.backup, entry.backup)) return err(OTHER_BACKUP)
@@ -234,10 +234,10 @@ function add(
 ): Result<'restoring'> {
   const { options, environment, store } = state
   const { writer } = slice
-  const fresh = entry.records.filter(({ key }) => compareBytes(key, restore.last) > 0)
-  const records = validated(state, restore, fresh)
+  const newRecords = entry.records.filter(({ key }) => compareBytes(key, restore.last) > 0)
+  const records = validated(state, restore, newRecords)
   if (!records.ok) return records
-  const next = { ...restore, last: fresh.at(-1)?.key.slice() ?? restore.last }
+  const next = { ...restore, last: newRecords.at(-1)?.key.slice() ?? restore.last }
   let hasUsers = false
   for (const record of records.value) {
     const kind = kindOfRecord(record.key)
@@ -262,7 +262,7 @@ function add(
   // Reload users and roles now: a restarting replica would load the restored ones, and all replicas must agree.
   if (hasUsers) state.auth = openAuth(environment.engine, options.space)
   if (hasUsers && isHome(state)) state.catalogue = openCatalogue(environment.engine, options.space)
-  slice.left -= fresh.length * STEPS_PER_RECORD
+  slice.left -= newRecords.length * STEPS_PER_RECORD
   save(state, next, writer)
   return ok('restoring')
 }
@@ -277,10 +277,10 @@ function validated(
   const firstLater = kindInterval(space, 'time', 'holder').start
   const valid: BackupPair[] = []
   let previous = concatBytes([prefix, last])
-  for (const { key: rest, value } of records) {
-    const key = concatBytes([prefix, rest])
+  for (const { key: remainder, value } of records) {
+    const key = concatBytes([prefix, remainder])
     const record = laterRecord(space, { key, value }) ?? { key, value }
-    const isAuth = isOfAuth(key) || (cluster !== undefined && isUserNumber(key))
+    const isAuth = isAuthKey(key) || (cluster !== undefined && isUserNumber(key))
     const isValid = isAuth ? isValidAuth(space, record) : store.loading.isValid(record, previous, revision)
     const isMisplaced = record.key !== key && compareBytes(record.key, firstLater) < 0
     if (!isValid || isMisplaced || compareBytes(key, previous) <= 0)
@@ -296,8 +296,8 @@ function isValidAuth(space: SpaceId, { key, value }: BackupPair): boolean {
   if (kind === 'auth') return equalBytes(key, recordKey(space, kind, EMPTY)) && AUTH_RECORD.decode(value).ok
   if (kind === undefined || key.length > MAX_KEY_BYTES) return false
   if (isUserNumber(key)) return value.length === 8 && Number.isSafeInteger(Number(readU64(value, 0)))
-  const named = kind === 'authUser' ? USER_RECORD.decode(value) : ROLE_RECORD.decode(value)
-  return named.ok && equalBytes(key, recordKey(space, kind, utf8(named.value.name)))
+  const decoded = kind === 'authUser' ? USER_RECORD.decode(value) : ROLE_RECORD.decode(value)
+  return decoded.ok && equalBytes(key, recordKey(space, kind, utf8(decoded.value.name)))
 }
 
 function finish(

@@ -34,14 +34,14 @@ export function writeBounds(writer: EngineWriter, space: SpaceId, bounds: ShardB
 }
 
 /** The error if this shard cannot accept the write, otherwise undefined. */
-export function checkWriteInShard(part: ShardKeys, operation: Operation): Failure | undefined {
+export function checkWriteInShard(shard: ShardKeys, operation: Operation): Failure | undefined {
   const { type } = operation
-  const rejection = CLIENT_OPERATIONS.has(type) ? checkShardOpen(part.splits) : undefined
+  const rejection = CLIENT_OPERATIONS.has(type) ? checkShardOpen(shard.splits) : undefined
   if (rejection !== undefined) return rejection
-  if (type === 'put') return checkKeysInShard(part, [{ key: operation.request.key, rangeEnd: EMPTY }])
-  if (type === 'deleteRange') return checkKeysInShard(part, [operation.request])
+  if (type === 'put') return checkKeysInShard(shard, [{ key: operation.request.key, rangeEnd: EMPTY }])
+  if (type === 'deleteRange') return checkKeysInShard(shard, [operation.request])
   // Besides puts and deletes, only transactions name keys that could lie outside the shard.
-  return type === 'txn' || type === 'do' ? checkKeysInShard(part, keysOfTransaction(operation.request)) : undefined
+  return type === 'txn' || type === 'do' ? checkKeysInShard(shard, keysOfTransaction(operation.request)) : undefined
 }
 
 /** Whether this shard would reject a write not yet proposed, as far as this server knows. */
@@ -71,24 +71,24 @@ export function checkShardOpen(splits: ShardSplits | undefined): Failure | undef
 }
 
 /** The error if this shard cannot serve the read. A range may span partition keys; a transaction may not. */
-export function checkReadInShard(part: ShardKeys, request: ReadRequest): Failure | undefined {
-  const rejection = checkShardOpen(part.splits)
+export function checkReadInShard(shard: ShardKeys, request: ReadRequest): Failure | undefined {
+  const rejection = checkShardOpen(shard.splits)
   if (rejection !== undefined) return rejection
-  if ('compare' in request) return checkKeysInShard(part, keysOfTransaction(request))
-  return covers(part.bounds, request.key, request.rangeEnd) ? undefined : shardMovedError(part, request)
+  if ('compare' in request) return checkKeysInShard(shard, keysOfTransaction(request))
+  return covers(shard.bounds, request.key, request.rangeEnd) ? undefined : shardMovedError(shard, request)
 }
 
-function checkKeysInShard(part: ShardKeys, keys: readonly KeyInterval[]): Failure | undefined {
+function checkKeysInShard(shard: ShardKeys, keys: readonly KeyInterval[]): Failure | undefined {
   const [first] = keys
   if (first === undefined) return undefined
   return (
-    rejectCrossPartition(keys) ?? (covers(part.bounds, first.key, EMPTY) ? undefined : shardMovedError(part, first))
+    rejectCrossPartition(keys) ?? (covers(shard.bounds, first.key, EMPTY) ? undefined : shardMovedError(shard, first))
   )
 }
 
 /** Builds a `part-moved` error. Its details name the child shard that took the keys, if any. */
 function shardMovedError({ splits }: ShardKeys, keys: KeyInterval): Failure {
   const message = `the requested shard does not have the key ${JSON.stringify(text(keys.key))}`
-  const handoff = splits.handoffs.find((one) => intersectBounds(one, keys) !== undefined)
+  const handoff = splits.handoffs.find((handoff) => intersectBounds(handoff, keys) !== undefined)
   return failure('part-moved', message, handoff && { child: handoff.child, revision: handoff.revision })
 }

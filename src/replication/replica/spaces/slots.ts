@@ -108,12 +108,12 @@ function slotsFor(policy: ScalingPolicy, before: Slots | undefined, members: rea
 function slotNamesOf(members: readonly SlotMember[]): Result<SlotNames> {
   const splits = members.map(({ name }) => splitSlotName(name))
   const prefix = splits[0]?.prefix ?? ''
-  const odd = members.find((_, at) => splits[at]?.prefix !== prefix)
-  if (odd?.name === '')
-    return err(failure('not-enough-started', `member ${odd.id.toString(16)} has not started yet, so it has no name`))
+  const misfit = members.find((_, index) => splits[index]?.prefix !== prefix)
+  if (misfit?.name === '')
+    return err(failure('not-enough-started', `member ${misfit.id.toString(16)} has not started yet, so it has no name`))
   const first = splits.reduce((lowest, split) => Math.min(lowest, split?.number ?? lowest), Infinity)
-  if (odd === undefined && first <= 1) return ok({ prefix, first })
+  if (misfit === undefined && first <= 1) return ok({ prefix, first })
   const rule = 'a scaling policy needs servers that are numbered from 0 or 1, such as db-0, db-1, db-2'
-  const fault = odd === undefined ? `the lowest is ${prefix}${first}` : `${JSON.stringify(odd.name)} does not fit`
+  const fault = misfit === undefined ? `the lowest is ${prefix}${first}` : `${JSON.stringify(misfit.name)} does not fit`
   return err(failure('invalid-request', `${rule}: ${fault}`))
 }

@@ -20,7 +20,7 @@ export interface SpacePermissions {
   /**
    * Sets a user's permission on a space, or revokes it if `right` is undefined. Call all mutators inside `applyBatch`.
    */
-  set(number: GroupId, user: string, right: SpacePermission | undefined, writer: EngineWriter): Result<void>
+  set(number: GroupId, user: string, permission: SpacePermission | undefined, writer: EngineWriter): Result<void>
   forgetSpace(number: GroupId, writer: EngineWriter): void
   forgetUser(user: string, writer: EngineWriter): void
 }
@@ -28,7 +28,7 @@ export interface SpacePermissions {
 export function openSpacePermissions(engine: EngineReader, home: SpaceId): SpacePermissions {
   const permissions = load(engine, home)
   const count = (): number => Array.from(permissions.values()).reduce((sum, users) => sum + users.size, 0)
-  const take = (number: GroupId, user: string, writer: EngineWriter): void => {
+  const revoke = (number: GroupId, user: string, writer: EngineWriter): void => {
     const users = permissions.get(number)
     if (users?.delete(user) !== true) return
     writer.remove(keyOf(home, number, user))
@@ -36,22 +36,22 @@ export function openSpacePermissions(engine: EngineReader, home: SpaceId): Space
   }
   return {
     of: (number) => permissions.get(number) ?? new Map<string, SpacePermission>(),
-    set(number, user, right, writer) {
-      if (right === undefined) return ok(take(number, user, writer))
+    set(number, user, permission, writer) {
+      if (permission === undefined) return ok(revoke(number, user, writer))
       const users = permissions.get(number) ?? new Map<string, SpacePermission>()
       if (!users.has(user) && count() >= MAX_PERMISSIONS)
         return err(
           failure('invalid-request', `the available spaces of a cluster have at most ${MAX_PERMISSIONS} users`),
         )
-      permissions.set(number, users.set(user, right))
-      writer.put(keyOf(home, number, user), Uint8Array.of(permissionToNumber(right)))
+      permissions.set(number, users.set(user, permission))
+      writer.put(keyOf(home, number, user), Uint8Array.of(permissionToNumber(permission)))
       return ok()
     },
     forgetSpace(number, writer) {
-      for (const user of Array.from(permissions.get(number)?.keys() ?? [])) take(number, user, writer)
+      for (const user of Array.from(permissions.get(number)?.keys() ?? [])) revoke(number, user, writer)
     },
     forgetUser(user, writer) {
-      for (const number of Array.from(permissions.keys())) take(number, user, writer)
+      for (const number of Array.from(permissions.keys())) revoke(number, user, writer)
     },
   }
 }
@@ -67,9 +67,13 @@ function load(engine: EngineReader, home: SpaceId): Map<GroupId, Map<string, Spa
   while (cursor.next()) {
     const number = groupId(Number(readU64(cursor.key, prefix.length)))
     const user = text(cursor.key.subarray(prefix.length + NUMBER_BYTES))
-    const right = permissionFromNumber(cursor.value[0] ?? 0)
-    invariant(right !== undefined && right !== 'unknown', 'space-right-record', `the right ${cursor.value[0]}`)
-    permissions.set(number, (permissions.get(number) ?? new Map<string, SpacePermission>()).set(user, right))
+    const permission = permissionFromNumber(cursor.value[0] ?? 0)
+    invariant(
+      permission !== undefined && permission !== 'unknown',
+      'space-right-record',
+      `the right ${cursor.value[0]}`,
+    )
+    permissions.set(number, (permissions.get(number) ?? new Map<string, SpacePermission>()).set(user, permission))
   }
   cursor.close()
   return permissions

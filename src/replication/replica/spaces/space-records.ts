@@ -22,7 +22,7 @@ export function spaceNameOf({ name, part }: Pick<SpaceRecord, 'name' | 'part'>):
 
 /** The error if a space with this name cannot be created. `highest` is the highest group number that it needs. */
 export function checkNewSpace(spaces: readonly SpaceRecord[], name: string, highest: number): Failure | undefined {
-  if (name === 'default' || spaces.some((one) => spaceNameOf(one) === name))
+  if (name === 'default' || spaces.some((space) => spaceNameOf(space) === name))
     return failure('space-exists', `there is a space ${JSON.stringify(name)} already`)
   const count = spaces.filter(({ number, part }) => part === undefined || part.first === number).length
   if (count >= MAX_SPACES) return failure('too-many-spaces', `the cluster has ${count} spaces, which is the limit`)
@@ -37,13 +37,13 @@ export function checkSpaceNumber(highest: number): Failure | undefined {
   )
 }
 
-export function checkShardLimit(spaces: readonly SpaceRecord[], more: number, level = 0): Failure | undefined {
+export function checkShardLimit(spaces: readonly SpaceRecord[], added: number, level = 0): Failure | undefined {
   const limit = level >= LEVELS.dataServers ? MAX_SHARDS : OLDER_SHARD_LIMIT
   const count = spaces.filter(({ part }) => part !== undefined).length
-  if (count + more <= limit) return undefined
+  if (count + added <= limit) return undefined
   return failure(
     'too-many-spaces',
-    `the sharded spaces have ${count} shards, and ${more} more would exceed the limit of ${limit}`,
+    `the sharded spaces have ${count} shards, and ${added} more would exceed the limit of ${limit}`,
   )
 }
 
@@ -52,13 +52,13 @@ export function checkShardLimit(spaces: readonly SpaceRecord[], more: number, le
  * space of the same name.
  */
 export function recordsOf(spaces: readonly SpaceRecord[], name: string, number: GroupId): readonly SpaceRecord[] {
-  return spaces.filter((one) => spaceNameOf(one) === name && (one.part?.first ?? one.number) === number)
+  return spaces.filter((space) => spaceNameOf(space) === name && (space.part?.first ?? space.number) === number)
 }
 
 /** Builds the catalogue records of a new sharded space's shards, with consecutive group numbers. */
-export function newShardRecords(name: string, first: GroupId, parts: readonly NewShard[]): readonly SpaceRecord[] {
-  return parts.map(({ start, end, wanted, copies }, at) => {
-    const number = groupId(first + at)
+export function newShardRecords(name: string, first: GroupId, shards: readonly NewShard[]): readonly SpaceRecord[] {
+  return shards.map(({ start, end, wanted, copies }, index) => {
+    const number = groupId(first + index)
     const founders = copies.map(({ id }) => id)
     return {
       number,
@@ -84,16 +84,16 @@ export const isOpenShard = ({ part }: Pick<SpaceRecord, 'part'>): boolean =>
 type Spaces = readonly SpaceRecord[]
 type Shard = NonNullable<SpaceRecord['part']>
 
-const byName = memoize((spaces: Spaces) => new Map(spaces.map((one) => [one.name, one])))
-const byNumber = memoize((spaces: Spaces) => new Map(spaces.map((one) => [one.number, one])))
+const byName = memoize((spaces: Spaces) => new Map(spaces.map((space) => [space.name, space])))
+const byNumber = memoize((spaces: Spaces) => new Map(spaces.map((space) => [space.number, space])))
 const byServer = memoize<Spaces, Map<MemberId, Spaces>>(() => new Map())
 const shardsBySpace = memoize((spaces: Spaces) => {
   const found = new Map<GroupId, SpaceRecord[]>()
-  for (const one of spaces) {
-    if (one.part === undefined) continue
-    const shards = found.get(one.part.first)
-    if (shards === undefined) found.set(one.part.first, [one])
-    else shards.push(one)
+  for (const record of spaces) {
+    if (record.part === undefined) continue
+    const shards = found.get(record.part.first)
+    if (shards === undefined) found.set(record.part.first, [record])
+    else shards.push(record)
   }
   return found
 })
@@ -102,7 +102,9 @@ const shardsByName = memoize(
     new Map(Array.from(shardsBySpace(spaces).values(), (all) => [spaceNameOf(all[0] as SpaceRecord), all])),
 )
 const openStartsOf = memoize((shards: Spaces) =>
-  shards.flatMap((one) => (one.part !== undefined && isOpenShard(one) ? [one.part.start] : [])).sort(compareBytes),
+  shards
+    .flatMap((record) => (record.part !== undefined && isOpenShard(record) ? [record.part.start] : []))
+    .sort(compareBytes),
 )
 const NONE: readonly SpaceRecord[] = []
 

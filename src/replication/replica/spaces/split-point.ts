@@ -32,7 +32,7 @@ export const bytesOf = (keys: readonly SampledKey[]): number => keys.reduce((sum
  * check (`isGrowing`).
  */
 export function chooseSplitPoint(keys: readonly SampledKey[], isGrowing: boolean = true): SplitChoice {
-  const whole = bytesOf(keys)
+  const totalBytes = bytesOf(keys)
   const sorted = [...keys].sort((a, b) => compareBytes(a.key, b.key))
   /** Each sampled partition key, with the fraction of the shard's bytes that sort before it. */
   const partitionKeys: { readonly at: Uint8Array; readonly share: number }[] = []
@@ -40,10 +40,10 @@ export function chooseSplitPoint(keys: readonly SampledKey[], isGrowing: boolean
   for (const { key, bytes } of sorted) {
     const at = partitionKeyOf(key)
     const last = partitionKeys.at(-1)
-    if (last === undefined || !equalBytes(last.at, at)) partitionKeys.push({ at, share: before / whole })
+    if (last === undefined || !equalBytes(last.at, at)) partitionKeys.push({ at, share: before / totalBytes })
     before += bytes
   }
-  const added = isGrowing ? newKeys(keys, whole) : []
+  const added = isGrowing ? newKeys(keys, totalBytes) : []
   const middle = added.length < MIN_NEW_KEYS ? undefined : added[Math.floor(added.length / 2)]
   const end = middle && partitionKeys.find(({ at }) => equalBytes(at, partitionKeyOf(middle)))
   if (end !== undefined && end.share >= TAIL_FRACTION) return { at: end.at, why: 'end' }
@@ -66,27 +66,29 @@ export function chooseLoadSplitPoint(writes: readonly Uint8Array[]): Uint8Array 
   const partitionKeys = writes.map(partitionKeyOf)
   const at = [...partitionKeys].sort(compareBytes)[Math.floor(partitionKeys.length / 2)] as Uint8Array
   const half = Math.floor(partitionKeys.length / 2)
-  const isShared = (part: readonly Uint8Array[], from: Uint8Array): boolean => {
-    const share = part.filter((folder) => compareBytes(folder, from) >= 0).length / part.length
+  const dividesLoad = (sample: readonly Uint8Array[], from: Uint8Array): boolean => {
+    const share = sample.filter((partitionKey) => compareBytes(partitionKey, from) >= 0).length / sample.length
     return share >= MIN_WRITE_FRACTION && share <= 1 - MIN_WRITE_FRACTION
   }
   // The median may fall in a hot partition key, so also try splitting just after it.
-  const next = [...partitionKeys].sort(compareBytes).find((folder) => compareBytes(folder, at) > 0)
+  const next = [...partitionKeys].sort(compareBytes).find((partitionKey) => compareBytes(partitionKey, at) > 0)
   return [at, next].find(
-    (one) =>
-      one !== undefined && isShared(partitionKeys.slice(0, half), one) && isShared(partitionKeys.slice(half), one),
+    (candidate) =>
+      candidate !== undefined &&
+      dividesLoad(partitionKeys.slice(0, half), candidate) &&
+      dividesLoad(partitionKeys.slice(half), candidate),
   )
 }
 
 /** The most recently created keys of the sample, in key order. */
-function newKeys(keys: readonly SampledKey[], whole: number): readonly Uint8Array[] {
-  let left = whole * RECENT_FRACTION
+function newKeys(keys: readonly SampledKey[], totalBytes: number): readonly Uint8Array[] {
+  let remainingBytes = totalBytes * RECENT_FRACTION
   return [...keys]
     .sort((a, b) => b.revision - a.revision)
     .filter(({ bytes }) => {
-      const isLate = left > 0
-      left -= bytes
-      return isLate
+      const isRecent = remainingBytes > 0
+      remainingBytes -= bytes
+      return isRecent
     })
     .flatMap(({ key, isNew }) => (isNew ? [key] : []))
     .sort(compareBytes)

@@ -38,14 +38,14 @@ const MAX_PIPELINED_ENTRIES = 16
  * After cutover, clients wait until the child opens, so the remaining data and the `open` entry are pipelined. If one
  * entry is lost, those after it have no effect.
  */
-export function nextSplitSteps(parts: SplitShards): readonly SplitStep[] {
+export function nextSplitSteps(shards: SplitShards): readonly SplitStep[] {
   const steps: SplitStep[] = []
-  const isGiven = parts.parent.splits.handoffs.some(({ child }) => child === parts.wanted.child)
-  let { child } = parts
+  const isHandedOff = shards.parent.splits.handoffs.some(({ child }) => child === shards.wanted.child)
+  let { child } = shards
   for (;;) {
-    const step = nextSplitStep({ ...parts, child })
+    const step = nextSplitStep({ ...shards, child })
     if (step !== undefined) steps.push(step)
-    if (!isGiven || steps.length === MAX_PIPELINED_ENTRIES || step?.to !== 'child' || step.entry.type !== 'take')
+    if (!isHandedOff || steps.length === MAX_PIPELINED_ENTRIES || step?.to !== 'child' || step.entry.type !== 'take')
       return steps
     child = { highest: 0, handoffs: [], receiving: step.entry.to }
   }
@@ -54,7 +54,7 @@ export function nextSplitSteps(parts: SplitShards): readonly SplitStep[] {
 function nextSplitStep({ parent, child, wanted, isStuck, isSlow }: SplitShards): SplitStep | undefined {
   const { splits, store } = parent
   const number = wanted.child
-  const handoff = splits.handoffs.find((one) => one.child === number)
+  const handoff = splits.handoffs.find((handoff) => handoff.child === number)
   if (handoff !== undefined && handoff.phase !== 'closed') return { to: 'catalogue', isOpen: true }
   if (handoff !== undefined) {
     if (child === undefined) return undefined
@@ -76,8 +76,9 @@ function nextSplitStep({ parent, child, wanted, isStuck, isSlow }: SplitShards):
   if (receiving === undefined) return drop
   const take = nextTake(parent, receiving, { start: wanted.at, end: parent.bounds?.end ?? wanted.at })
   // Cut over when one log entry can bring the child shard up to date, so that clients barely wait.
-  const isNear = receiving.type === 'change' && take.to.type === 'change' && take.to.main > store.revision
-  if (isNear || (isSlow && receiving.type === 'change')) return { to: 'parent', entry: { type: 'give', child: number } }
+  const isNearlyCaughtUp = receiving.type === 'change' && take.to.type === 'change' && take.to.main > store.revision
+  if (isNearlyCaughtUp || (isSlow && receiving.type === 'change'))
+    return { to: 'parent', entry: { type: 'give', child: number } }
   return { to: 'child', entry: take }
 }
 

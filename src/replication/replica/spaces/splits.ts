@@ -20,7 +20,7 @@ export function loadSplits(
   { space, bounds, isChild = false }: Pick<ReplicaOptions, 'space' | 'bounds' | 'isChild'>,
 ): ShardSplits {
   const stored = engine.get(recordKey(space, 'cuts', EMPTY))
-  if (stored === undefined) return isChild && bounds !== undefined ? begun(NO_SPLITS, bounds) : NO_SPLITS
+  if (stored === undefined) return isChild && bounds !== undefined ? startReceiving(NO_SPLITS, bounds) : NO_SPLITS
   const splits = decodeShardSplits(stored)
   invariant(splits.ok, 'splits-record', () => (splits.ok ? '' : splits.error.message))
   return splits.value
@@ -114,9 +114,11 @@ function nextSplits(
     case 'discard':
       return withPhase(splits, entry, 'given', 'discarded')
     case 'receive':
-      return begun(splits, bounds)
+      return startReceiving(splits, bounds)
     case 'take':
-      return receiving !== undefined && isSame(receiving, entry.from) ? { ...splits, receiving: entry.to } : undefined
+      return receiving !== undefined && isSamePosition(receiving, entry.from)
+        ? { ...splits, receiving: entry.to }
+        : undefined
     case 'open':
       return receiving?.type === 'change' && receiving.main > entry.revision ? { highest, handoffs } : undefined
     default:
@@ -124,7 +126,7 @@ function nextSplits(
   }
 }
 
-function begun({ highest, handoffs }: ShardSplits, { start }: ShardBounds): ShardSplits {
+function startReceiving({ highest, handoffs }: ShardSplits, { start }: ShardBounds): ShardSplits {
   return { highest, handoffs, receiving: { type: 'key', key: start } }
 }
 
@@ -134,12 +136,12 @@ function withPhase(
   from: Handoff['phase'],
   to: Handoff['phase'],
 ): ShardSplits | undefined {
-  const handoff = splits.handoffs.find((one) => one.child === child && one.phase === from)
+  const handoff = splits.handoffs.find((handoff) => handoff.child === child && handoff.phase === from)
   if (handoff === undefined) return undefined
   return { ...splits, handoffs: splits.handoffs.map((one) => (one === handoff ? { ...one, phase: to } : one)) }
 }
 
-function isSame(a: SplitPosition, b: SplitPosition): boolean {
+function isSamePosition(a: SplitPosition, b: SplitPosition): boolean {
   if (a.type === 'key') return b.type === 'key' && compareBytes(a.key, b.key) === 0
   return b.type === 'change' && a.main === b.main && a.sub === b.sub
 }
