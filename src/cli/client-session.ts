@@ -280,7 +280,7 @@ function clientTls(parsed: Parsed, { from }: Endpoints): { tls?: TlsOptions } {
     return defaultPath === undefined ? undefined : load(part, defaultPath, 'SKEIN_TLS_CA')
   }
   const [ca, cert, key] = [read('ca'), read('cert'), read('key')]
-  if ((cert === undefined) !== (key === undefined)) usage('--tls-cert and --tls-key go together')
+  if ((cert === undefined) !== (key === undefined)) usage('--tls-cert and --tls-key must be given together')
   if (ca === undefined && cert === undefined) return {}
   return {
     tls: {

@@ -49,8 +49,7 @@ const TABLE: readonly Command[] = [
     options: {},
     loadSubcommands: labCommands,
     examples: ['lab run --seeds 50', 'lab replay skein-failures/kv-17.json', 'lab check history.edn'],
-    run: async () =>
-      usage(`skein lab needs one of these words: ${(await labCommands()).map(({ name }) => name).join(', ')}`),
+    run: async () => usage(`skein lab needs a subcommand: ${(await labCommands()).map(({ name }) => name).join(', ')}`),
   },
   {
     name: 'completion',

@@ -104,7 +104,7 @@ test('an unknown command is rejected, with a suggestion if one is close', async 
   assert.match((await run('frobnicate')).stderr, /there is no command "frobnicate"\n/)
   assert.match((await run('--endpoints', 'x')).stderr, /the command comes first/)
   assert.match((await run('lab', 'replya')).stderr, /there is no command "lab replya"; did you mean lab replay\?/)
-  assert.match((await run('lab')).stderr, /skein lab needs one of these words: run, replay/)
+  assert.match((await run('lab')).stderr, /skein lab needs a subcommand: run, replay/)
   assert.match(
     (await run('lab', 'replay', 'x', '--seeds', '3')).stderr,
     /skein lab replay has no option --seeds\n {2}See: skein help lab replay\n/,

@@ -46,7 +46,11 @@ export function levelGuard({ feature, isUncertain }: LevelNeed, output: Output, 
       `skein: this command ${isUncertain ? 'may need up to' : 'needs'} cluster feature ${describeLevel(needed)}, and the cluster has level ${level}. Raising it prevents a rollback to ${releases}.`,
     )
     if (confirm !== undefined && !(await confirm()))
-      refuse('cancelled', 'nothing was changed', 'To continue, add --yes.')
+      refuse(
+        'cancelled',
+        'raising the cluster feature level was not confirmed, so nothing was changed',
+        'To continue, add --yes.',
+      )
   }
   return async (session, run) => {
     const before = await Promise.any(levelsOf(session)).catch(() => undefined)

@@ -14,7 +14,10 @@ export async function readInput(prompt: string): Promise<Uint8Array> {
   for await (const chunk of stdin as AsyncIterable<Uint8Array>) {
     sizeBytes += chunk.length
     if (sizeBytes > MAX_INPUT_BYTES) {
-      refuse('request-too-large', `standard input has more than ${MAX_INPUT_BYTES} bytes, which no request may have`)
+      refuse(
+        'request-too-large',
+        `standard input has more than ${MAX_INPUT_BYTES} bytes, which exceeds the request size limit`,
+      )
     }
     chunks.push(chunk)
   }

@@ -119,9 +119,9 @@ test('a forbidden write is rejected with a reason, and blocks no other', async (
 
 test('a device without a valid token gets no data, and reports why', async () => {
   const wanted: readonly [Partial<EdgeOptions>, RegExp][] = [
-    [{ token: () => 'nonsense' }, /no token for devices/],
+    [{ token: () => 'nonsense' }, /no offline client token/],
     [{ token: () => ({ token: 'in an object' }) as never }, /gave no token: it returned another object/],
-    [{ keep: ['bob/'] }, /may not read everything/],
+    [{ keep: ['bob/'] }, /does not allow reading the prefix "bob\/"/],
     [{ url: `http://${cluster.servers[0]?.address}/skein/missing` }, /no space/],
   ]
   for (const [place, [options, why]] of wanted.entries()) {
@@ -130,7 +130,7 @@ test('a device without a valid token gets no data, and reports why', async () =>
     assert.match(phone.state.trouble ?? '', why)
     await phone.close()
   }
-  await assert.rejects(space.deviceToken({ person: '', read: ['a'] }), /name of a person/)
+  await assert.rejects(space.deviceToken({ person: '', read: ['a'] }), /user name of an offline client/)
   await assert.rejects(space.deviceToken({ person: 'ann' }), /name `read` or `write`/)
   await assert.rejects(space.deviceToken({ person: 'ann', read: 'news/' as never }), /arrays of prefixes/)
   await assert.rejects(
@@ -201,7 +201,7 @@ test('writes are never sent under another user’s token', async () => {
   await offline.close()
   const lent = await open('lent', { token: async () => space.deviceToken({ person: 'bob', write: ['ann/'] }) })
   await shown(lent, () => lent.state.trouble !== undefined)
-  assert.match(lent.state.trouble ?? '', /the token is for bob/)
+  assert.match(lent.state.trouble ?? '', /the token is for the user bob/)
   assert.equal(lent.state.unsent, 1)
   await lent.close()
   const back = await open('lent')

@@ -110,7 +110,7 @@ for (const [name, start] of Object.entries(APPLICATIONS))
       })
       assert.equal(stranger.status, 401, call)
       // The server's address must not leak to unauthenticated callers.
-      assert.match(await stranger.text(), /"message":"the call has no token for devices"/)
+      assert.match(await stranger.text(), /"message":"the call has no offline client token"/)
     }
     const other = await fetch(`${url}/other`)
     assert.deepEqual(

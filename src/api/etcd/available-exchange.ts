@@ -53,14 +53,25 @@ export function createAvailableExchanges(world: Pick<World, 'endOfTurn'>): Avail
       if (!open.has(end)) return
       const reason = refusal()
       if (reason !== undefined) return end(reason)
-      if (peer === undefined) return end(failure('invalid-request', 'the server sends the first frame'))
+      if (peer === undefined)
+        return end(
+          failure(
+            'invalid-request',
+            'the replica exchange received a frame from the client before the server had sent its first',
+          ),
+        )
       const assembled = reassemble(frame)
       if (!assembled.ok) return end(assembled.error)
       if (assembled.value === undefined) return
       const message = decodeCrdtMessage(assembled.value)
       if (!message.ok) return end(failure('invalid-request', message.error.message))
       if (message.value.type === 'changes' && assembled.value.length > MAX_CHANGES_BYTES)
-        return end(failure('invalid-request', `the changes have more than ${MAX_CHANGES_BYTES} bytes`))
+        return end(
+          failure(
+            'invalid-request',
+            `a message of changes has ${assembled.value.length} bytes, the limit is ${MAX_CHANGES_BYTES}`,
+          ),
+        )
       return peer.onMessage(message.value)
     }
     const receiveDeferred = (): void => {

@@ -91,7 +91,8 @@ function specOf(message: Uint8Array): Result<WatchSpec & { readonly own: readonl
   const { token, existing, own = [] }: AvailableWatchRequest = request.value
   if (own.length > MAX_OWN_WRITES) return err(tooManyOwnWrites(own))
   const after = token.length === 0 ? undefined : decodeVector(token)
-  if (after?.ok === false) return err(failure('invalid-request', 'the token is not a resume token of a watch'))
+  if (after?.ok === false)
+    return err(failure('invalid-request', 'the watch cannot resume: its resume token is malformed'))
   const prefixes = prefixesOf(request.value)
   // A watched prefix longer than the key size limit matches nothing, yet would stay in memory while the watch is open.
   const sizeBytes = Math.max(...prefixes.map(({ length }) => length))

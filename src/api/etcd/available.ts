@@ -101,7 +101,10 @@ function afterOwnWrites(
 }
 
 export function tooManyOwnWrites({ length }: readonly Dot[]): Failure {
-  return failure('invalid-request', `${length} writes to wait for, the limit is ${MAX_OWN_WRITES}`)
+  return failure(
+    'invalid-request',
+    `the read asks to wait for ${length} of the client's own writes, the limit is ${MAX_OWN_WRITES}`,
+  )
 }
 
 function find(
@@ -171,8 +174,10 @@ export function operationOf(wireOperation: AvailableOperation, timeMs: number): 
   const entryKey = encodeEntryKey(valueName.value, type === 'set' ? value : undefined)
   if (entryKey.length > MAX_ENTRY_KEY_BYTES) return err(tooLong(entryKey))
   if (action === WRITE_ACTION.remove) return ok({ type: 'remove', cell: entryKey })
-  if (action !== WRITE_ACTION.put) return err(failure('invalid-request', `there is no action ${action}`))
-  if (ttlMs > MAX_TTL_MS) return err(failure('invalid-request', `a time to live of ${ttlMs} ms is too long`))
+  if (action !== WRITE_ACTION.put)
+    return err(failure('invalid-request', `the write to an available space has the unknown action ${action}`))
+  if (ttlMs > MAX_TTL_MS)
+    return err(failure('invalid-request', `a time to live of ${ttlMs} ms is too long, the limit is ${MAX_TTL_MS} ms`))
   const ends = ttlMs === 0 ? {} : { ttlMs }
   if (type === 'counter') return ok({ type: 'add', cell: entryKey, amount, ...ends })
   return ok({
@@ -192,7 +197,7 @@ const TYPES: ReadonlyMap<number, CrdtType> = new Map([
 
 function valueNameOf({ type, name, map }: Pick<AvailableOperation, 'type' | 'name' | 'map'>): Result<ValueName> {
   const valueType = TYPES.get(type)
-  if (valueType === undefined) return err(failure('invalid-request', `there is no type ${type}`))
+  if (valueType === undefined) return err(failure('invalid-request', `the request names the unknown CRDT type ${type}`))
   if (name.length === 0) return err(failure('invalid-request', 'the name of a value must not be empty'))
   return ok({ type: valueType, name, map })
 }

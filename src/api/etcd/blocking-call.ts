@@ -54,7 +54,14 @@ export function createWaitingService(): WaitingService {
         const request = decode(message)
         if (!request.ok) return fail(toStatus(request.error))
         if (open.size >= MAX_WAITING)
-          return fail(toStatus(failure('too-many-requests', `${MAX_WAITING} calls wait for locks, elections and jobs`)))
+          return fail(
+            toStatus(
+              failure(
+                'too-many-requests',
+                `${MAX_WAITING} calls already wait for locks, elections and jobs on this server, which is the limit`,
+              ),
+            ),
+          )
         open.add(stop)
         leave = begin({
           request: request.value,
@@ -69,7 +76,8 @@ export function createWaitingService(): WaitingService {
         return undefined
       },
       onHalfClose() {
-        if (!isBegun) fail({ code: GRPC_STATUS.internal, message: 'the call ended without its message' })
+        if (!isBegun)
+          fail({ code: GRPC_STATUS.internal, message: 'the client closed the call without sending a request message' })
       },
       onWritable() {},
       onCancel() {

@@ -2,7 +2,7 @@
  * etcdserverpb.Cluster: MemberList, MemberAdd, MemberRemove, MemberUpdate and MemberPromote. Any member accepts them,
  * and forwards changes to the leader.
  */
-import { err, failure, memberId, ok, utf8, type Result } from '../../platform/base/index.ts'
+import { err, excerpt, failure, memberId, ok, utf8, type Result } from '../../platform/base/index.ts'
 import type { Call, UnaryHandler } from '../listener/index.ts'
 import type { MemberChangeRequest, Requests } from '../../cluster/member/index.ts'
 import {
@@ -61,7 +61,12 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
         if (isLearner && replaces !== 0n)
           return err(failure('invalid-request', 'a permanent learner cannot replace a member'))
         if (utf8(name).length > MAX_MEMBER_NAME_BYTES)
-          return err(failure('invalid-request', `a member's name has at most ${MAX_MEMBER_NAME_BYTES} bytes`))
+          return err(
+            failure(
+              'invalid-request',
+              `the member name ${excerpt(name)} is longer than ${MAX_MEMBER_NAME_BYTES} bytes`,
+            ),
+          )
         const replaced = replaces === 0n ? undefined : memberId(replaces)
         return ok({ type: 'add', peerUrls: urls.value, isLearner, replaces: replaced, isJoin, name })
       }),
@@ -80,7 +85,7 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
   ])
 }
 
-const NO_MEMBER_ZERO = failure('member-not-found', 'no member has the id 0')
+const NO_MEMBER_ZERO = failure('member-not-found', 'the request needs a member id, and 0 is not a valid one')
 
 function byId(type: 'remove' | 'promote', id: bigint): Result<MemberChangeRequest> {
   return id === 0n ? err(NO_MEMBER_ZERO) : ok({ type, id: memberId(id) })
@@ -92,8 +97,12 @@ function validateUrls(urls: readonly string[]): Result<readonly string[]> {
     utf8(url).length <= MAX_MEMBER_URL_BYTES && /^https?:\/\/(?:\[[0-9a-fA-F:.]+\]|[^:[\]/?#@\s]+):\d{1,5}$/.test(url)
   if (urls.length > 0 && urls.length <= MAX_MEMBER_URLS && urls.every(isValid)) return ok([...urls].sort())
   return err(
-    failure('invalid-request', `a member needs one to ${MAX_MEMBER_URLS} URLs of the form http://HOST:PORT`, {
-      etcd: 'ErrMemberBadURLs',
-    }),
+    failure(
+      'invalid-request',
+      `a member needs one to ${MAX_MEMBER_URLS} URLs of the form http://HOST:PORT, not ${excerpt(urls.join(','))}`,
+      {
+        etcd: 'ErrMemberBadURLs',
+      },
+    ),
   )
 }

@@ -19,7 +19,7 @@ export function downgradeHandler(requests: Requests): UnaryHandler {
     if (!request.ok) return rejectCall(call, request.error)
     const { action, version } = request.value
     if (action < DOWNGRADE_ACTION.validate || action > DOWNGRADE_ACTION.cancel)
-      return rejectCall(call, named('ErrUnknownMethod', `there is no action ${action} for downgrades`))
+      return rejectCall(call, named('ErrUnknownMethod', `the downgrade request has the unknown action ${action}`))
     const isCancel = action === DOWNGRADE_ACTION.cancel
     const target = minorOf(version)
     if (!isCancel && target === undefined)

@@ -116,7 +116,7 @@ export function deviceRoute(path: string): GatewayRoute | undefined {
   }
 }
 
-const NOT_JSON = failure('invalid-request', 'the body is not JSON, or is truncated')
+const NOT_JSON = failure('invalid-request', 'the request body is not JSON, or is truncated')
 
 /** Whether the URL path starts with a JSON gateway prefix such as `/v3/`, even if no method matches. */
 export function isGatewayPath(path: string): boolean {

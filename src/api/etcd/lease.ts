@@ -61,7 +61,10 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
     if (name.length > MAX_NAME_LENGTH)
       return rejectCall(
         call,
-        failure('invalid-request', `the name of a client has at most ${MAX_NAME_LENGTH} characters`),
+        failure(
+          'invalid-request',
+          `the lease cannot be granted: the client name is longer than ${MAX_NAME_LENGTH} characters`,
+        ),
       )
     // Store the lease holder's name only if all members support it: an older one would ignore it at apply time and
     // diverge.

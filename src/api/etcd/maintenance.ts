@@ -81,7 +81,12 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     const request = MOVE_LEADER_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     if (request.value.targetId <= 0n) {
-      return rejectCall(call, failure('invalid-request', 'targetID is 0', { etcd: 'ErrBadLeaderTransferee' }))
+      return rejectCall(
+        call,
+        failure('invalid-request', 'leader transfer needs the id of the new leader, but targetID is 0', {
+          etcd: 'ErrBadLeaderTransferee',
+        }),
+      )
     }
     requests.moveLeader(memberId(request.value.targetId), call.deadlineMs, (result) => {
       if (!result.ok) return rejectCall(call, result.error)

@@ -1,5 +1,15 @@
 /** skein.v1.Devices/Pull: streams changes under an offline client's permitted prefixes from the local replica. */
-import { EMPTY, err, failure, ok, startsWith, type Failure, type Result } from '../../platform/base/index.ts'
+import {
+  EMPTY,
+  err,
+  excerpt,
+  failure,
+  ok,
+  startsWith,
+  text,
+  type Failure,
+  type Result,
+} from '../../platform/base/index.ts'
 import type { Watching, WatchUpdate, WatchSpec } from '../../replication/crdt/index.ts'
 import { MAX_ENTRY_KEY_BYTES, decodeEntryKey, prefixesOf, latestFirst } from '../../replication/crdt/index.ts'
 import type { StreamHandler } from '../listener/index.ts'
@@ -44,7 +54,10 @@ export function createDevicePulls({ clock }: Pick<World, 'clock'>, tokenClock: T
       const begin = (message: Uint8Array): void => {
         const token = verifyOfflineToken(replica, users, call.metadata, tokenClock)
         const spec = token.ok ? specOf(message, token.value) : token
-        if (!token.ok || !spec.ok) return end(spec.ok ? failure('internal', 'no token') : spec.error)
+        if (!token.ok || !spec.ok)
+          return end(
+            spec.ok ? failure('internal', 'the offline client’s token was rejected without a reason') : spec.error,
+          )
         const buildResponse = createResponseBuilder(replica, spec.value.after)
         const send = (response: DevicePullResponse): boolean => {
           const refusal = refusalOfToken(replica, users, token.value, tokenClock)
@@ -88,12 +101,19 @@ function specOf(message: Uint8Array, token: DeviceToken): Result<WatchSpec> {
   const refusal = refusalOfPerson(token, request.value.person)
   if (refusal !== undefined) return err(refusal)
   if (prefixes.length === 0 || prefixes.length > MAX_PREFIXES)
-    return err(failure('invalid-request', `a device must request 1 to ${MAX_PREFIXES} prefixes`))
+    return err(
+      failure('invalid-request', `an offline client must sync 1 to ${MAX_PREFIXES} prefixes, not ${prefixes.length}`),
+    )
   const forbidden = prefixes.find((prefix) => ![...read, ...write].some((allowed) => startsWith(prefix, allowed)))
   if (forbidden !== undefined)
-    return err(failure('permission-denied', `${person} may not read everything that is asked for`))
+    return err(
+      failure(
+        'permission-denied',
+        `the token of ${person} does not allow reading the prefix ${excerpt(text(forbidden))}`,
+      ),
+    )
   if (prefixes.some(({ length }) => length > MAX_ENTRY_KEY_BYTES))
-    return err(failure('invalid-request', `a name has at most ${MAX_ENTRY_KEY_BYTES} bytes`))
+    return err(failure('invalid-request', `a prefix to sync is longer than ${MAX_ENTRY_KEY_BYTES} bytes`))
   const widest = prefixes.filter(
     (prefix, valueName) =>
       !prefixes.some((other, at) => startsWith(prefix, other) && (other.length < prefix.length || at < valueName)),

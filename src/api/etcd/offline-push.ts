@@ -64,7 +64,11 @@ export function offlineHandlers(
     const refusal = verified.ok
       ? (refusalOfPerson(verified.value, request.value.person) ?? rejectionOf(request.value, bytes.length))
       : verified.error
-    if (!verified.ok || refusal !== undefined) return rejectCall(call, refusal ?? failure('internal', 'no token'))
+    if (!verified.ok || refusal !== undefined)
+      return rejectCall(
+        call,
+        refusal ?? failure('internal', 'the offline client’s token was rejected without a reason'),
+      )
     return applyBatch(replica, verified.value, request.value, clock.wallMs(), call)
   }
   return new Map([
@@ -82,7 +86,7 @@ export function verifyOfflineToken(
 ): Result<DeviceToken> {
   const text = (metadata.get('authorization') ?? '').replace(/^bearer /i, '')
   const token = text === '' ? undefined : replica.deviceTokens.open(text)
-  if (token === undefined) return err(failure('authentication-failed', 'the call has no token for devices'))
+  if (token === undefined) return err(failure('authentication-failed', 'the call has no offline client token'))
   const refusal = refusalOfToken(replica, users, token, clock)
   return refusal === undefined ? ok(token) : err(refusal)
 }
@@ -93,9 +97,10 @@ export function refusalOfToken(
   { life, issuedMs, endsMs, user, passwordRevision, write }: DeviceToken,
   clock: TokenClock,
 ): Failure | undefined {
-  if (life !== replica.clusterId) return failure('authentication-failed', 'the token is for another space')
+  if (life !== replica.clusterId)
+    return failure('authentication-failed', 'the offline client’s token is for another space')
   if (hasExpired({ issuedMs, expiresMs: endsMs }, clock.readings()))
-    return failure('authentication-failed', 'the token has expired')
+    return failure('authentication-failed', 'the offline client’s token has expired')
   const caller = user === '' ? undefined : { name: user, passwordRevision, revision: passwordRevision }
   return users.recheck('read', caller) ?? (write.length > 0 ? users.recheck('write', caller) : undefined)
 }
@@ -104,12 +109,15 @@ export function refusalOfToken(
 export function refusalOfPerson({ person }: DeviceToken, claimedUser: string): Failure | undefined {
   return claimedUser === '' || claimedUser === person
     ? undefined
-    : failure('authentication-failed', `the token is for ${person}, and the device for ${claimedUser}`)
+    : failure(
+        'authentication-failed',
+        `the token is for the user ${person}, but the offline client belongs to ${claimedUser}`,
+      )
 }
 
 function validateTokenRequest({ person, read, write, ttlSeconds }: DeviceTokenRequest): string | undefined {
   if (person === '' || utf8(person).length > MAX_PERSON_BYTES)
-    return `the name of a person has 1 to ${MAX_PERSON_BYTES} bytes`
+    return `the user name of an offline client must have 1 to ${MAX_PERSON_BYTES} bytes`
   if (read.length + write.length === 0) return 'a token needs at least one prefix: name `read` or `write`'
   if (read.length + write.length > MAX_PREFIXES) return `a token has at most ${MAX_PREFIXES} prefixes`
   if (ttlSeconds < 1 || ttlSeconds > MAX_TTL_SECONDS) return `ttlSeconds is from 1 to ${MAX_TTL_SECONDS}`
@@ -122,7 +130,10 @@ function rejectionOf({ device, number, attempt, writes }: DevicePushRequest, siz
   if (writes.length > MAX_WRITES)
     return failure('invalid-request', `${writes.length} writes in one request, the limit is ${MAX_WRITES}`)
   if (device.length !== DEVICE_BYTES || number < 1 || attempt < 1)
-    return failure('invalid-request', `a batch names its device with ${DEVICE_BYTES} bytes, and counts from 1`)
+    return failure(
+      'invalid-request',
+      `a batch of offline writes needs a device id of ${DEVICE_BYTES} bytes, and a number and attempt of at least 1; got ${device.length} bytes, ${number} and ${attempt}`,
+    )
   return undefined
 }
 
@@ -151,7 +162,13 @@ function applyBatch(
   // While the server that first received this batch still has a replica, only that server can know whether the batch
   // was accepted.
   if (!isHere && server !== 0n && replica.hasReplicaOn(memberId(server)))
-    return rejectCall(call, failure('space-elsewhere', 'another server was asked to take this batch'))
+    return rejectCall(
+      call,
+      failure(
+        'space-elsewhere',
+        'this batch of offline writes was first sent to another server, and must be retried there',
+      ),
+    )
   const operations = writes.map((write) => allowed(replica, token, write, nowMs))
   const digest = sha256(concatBytes(writes.map((write) => DEVICE_WRITE.encode(write)))).subarray(0, DIGEST_BYTES)
   const { person } = token

@@ -52,7 +52,7 @@ export function rangeStreamHandler(requests: Requests): StreamHandler {
     }
     return {
       onMessage(message) {
-        if (hasRequest) return refuse('RangeStream takes one request')
+        if (hasRequest) return refuse('RangeStream takes one request message, but the client sent a second')
         hasRequest = true
         const request = RANGE_REQUEST.decode(message)
         if (!request.ok) return sink.end(request)
@@ -62,7 +62,7 @@ export function rangeStreamHandler(requests: Requests): StreamHandler {
         return requests.read(read, (result) => sink.end(result))
       },
       onHalfClose() {
-        if (!hasRequest) refuse('the call ended without its message')
+        if (!hasRequest) refuse('the client closed the call without sending a request message')
       },
       onWritable: () => sink.resume(),
       onCancel: () => sink.resume(),

@@ -51,7 +51,13 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
     if (!request.ok) return rejectCall(call, request.error)
     const { nonce } = request.value
     if (nonce.length !== KEY_NONCE_BYTES)
-      return rejectCall(call, failure('invalid-request', `the nonce has ${KEY_NONCE_BYTES} bytes, not ${nonce.length}`))
+      return rejectCall(
+        call,
+        failure(
+          'invalid-request',
+          `the nonce of a request for the cluster key must have ${KEY_NONCE_BYTES} bytes, not ${nonce.length}`,
+        ),
+      )
     call.respond([PROVE_KEY_RESPONSE.encode({ proof: requests.proveKey(nonce) })])
   }
   const finishUpgrade: UnaryHandler = (_bytes, call) =>
@@ -89,7 +95,11 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
     const entry = decodeRestoreEntry(bytes)
     if (!entry.ok) return rejectCall(call, entry.error)
     const { type } = entry.value
-    if (type === 'reserve') return rejectCall(call, failure('invalid-request', 'only a new space can be reserved'))
+    if (type === 'reserve')
+      return rejectCall(
+        call,
+        failure('invalid-request', 'a restore cannot reserve an existing space: only a new space can be reserved'),
+      )
     const unsupported = requests.checkFeature('restores')
     if (unsupported !== undefined) return rejectCall(call, unsupported)
     const { deadlineMs } = call

@@ -90,7 +90,7 @@ export function createGatewayResponse(
       const first = json.next(PART_CHARACTERS)
       const second = first.ok ? json.next(PART_CHARACTERS) : first
       if (!first.ok || !second.ok)
-        return response.fail({ code: GRPC_STATUS.internal, message: 'the answer cannot be written as JSON' })
+        return response.fail({ code: GRPC_STATUS.internal, message: 'the response cannot be encoded as JSON' })
       if (second.value === undefined) return reply(200, first.value ?? '')
       begin(200)
       out.write(utf8(first.value ?? ''))

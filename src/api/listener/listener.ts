@@ -146,7 +146,8 @@ function accept(port: PortState, connection: Connection): ConnectionHandlers {
   evictOldestUndetected(port)
   undetected.add(connection)
   const timer = world.clock.setTimer(options.recogniseTimeoutMs, () => {
-    if (undetected.delete(connection)) handlers = reject(port, connection, 'it did not identify its protocol in time')
+    if (undetected.delete(connection))
+      handlers = reject(port, connection, 'the client did not identify its protocol in time')
   })
   return {
     onData(bytes) {
@@ -181,7 +182,7 @@ function evictOldestUndetected(port: PortState): void {
   const [oldest] = undetected
   if (oldest === undefined) return
   undetected.delete(oldest)
-  reject(port, oldest, 'it has not identified its protocol, and other connections are waiting')
+  reject(port, oldest, 'the client has not identified its protocol, and other connections are waiting')
 }
 
 function reject(port: PortState, connection: Connection, reason: string): ConnectionHandlers {
@@ -217,10 +218,13 @@ function dispatchByProtocol(
   if (summed === 'yes') return beginChecksummed(port, connection, bytes)
   const protocol = detectProtocol(bytes)
   if (peer === 'need-more' || summed === 'need-more' || protocol === 'need-more') {
-    return bytes.length < MAX_PREFIX_BYTES ? undefined : reject(port, connection, 'it speaks no protocol of this port')
+    return bytes.length < MAX_PREFIX_BYTES
+      ? undefined
+      : reject(port, connection, 'the client uses a protocol that this port does not serve')
   }
   if (protocol === 'tls') return rejectTls(port, connection)
-  if (protocol === 'unknown') return reject(port, connection, 'it speaks no protocol of this port')
+  if (protocol === 'unknown')
+    return reject(port, connection, 'the client uses a protocol that this port does not serve')
   const problem = options.tls === undefined ? undefined : connection.certificateProblem(options.tls)
   if (problem !== undefined) {
     const [oldest] = untrustedSessions
@@ -235,7 +239,8 @@ function dispatchByProtocol(
 /** Starts an HTTP/2 session inside the checksummed stream that servers use without TLS. */
 function beginChecksummed(port: PortState, connection: Connection, bytes: Uint8Array): ConnectionHandlers {
   const { world, options, services, sessions } = port
-  if (options.tls !== undefined) return reject(port, connection, 'it sends checksums, and this port speaks TLS')
+  if (options.tls !== undefined)
+    return reject(port, connection, 'the peer connected without TLS, which this port requires')
   if (sessions.size >= options.maxConnections) return reject(port, connection, 'there are too many connections')
   const kind = { served: services, among: sessions }
   const handlers =

@@ -169,7 +169,7 @@ export class OpenUnary extends CallBase implements Call, OpenCall {
   onHalfClose(): void {
     const { message } = this
     if (message === undefined) {
-      this.fail({ code: GRPC_STATUS.internal, message: 'the call ended without its message' })
+      this.fail({ code: GRPC_STATUS.internal, message: 'the client closed the call without sending a request message' })
       return
     }
     this.message = EMPTY

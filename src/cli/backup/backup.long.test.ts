@@ -218,7 +218,10 @@ test('a damaged backup is rejected with the position of the damage', async (t) =
     assert.ok(!existsSync(join(data, 'cluster.json')) && !existsSync(join(data, 'S1')))
     return stderr
   }
-  assert.match(await tried(bytes.subarray(0, bytes.length - 60)), /byte \d+: it ends here.*\n.*\n.*backup-damaged/)
+  assert.match(
+    await tried(bytes.subarray(0, bytes.length - 60)),
+    /byte \d+: it is truncated here.*\n.*\n.*backup-damaged/,
+  )
   const flipped = Buffer.from(bytes)
   flipped[500] = (flipped[500] as number) ^ 1
   assert.match(await tried(flipped), /damaged at byte 70: a block's checksum is wrong/)

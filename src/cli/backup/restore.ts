@@ -71,7 +71,8 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
     if (parsed.flag('dry-run')) usage('--abandon has no --dry-run')
     return restoreCluster()
   }
-  if (file === undefined || extra.length > 0) usage('skein restore takes one backup file')
+  if (file === undefined || extra.length > 0)
+    usage(`skein restore takes one backup file, but got ${parsed.positionals.length} arguments`)
   checkSelection(parsed, file)
   if (parsed.flag('whole-cluster')) return restoreCluster()
   const isIntoSpaces = parsed.flag('all-spaces') || parsed.text('space') !== undefined

@@ -8,7 +8,7 @@ import type { Parsed } from '../options.ts'
 
 export function isForEtcd(parsed: Parsed): boolean {
   const format = parsed.text('as')
-  if (format !== undefined && format !== 'etcd') usage(`--as takes etcd, not ${JSON.stringify(format)}`)
+  if (format !== undefined && format !== 'etcd') usage(`--as must be etcd, not ${JSON.stringify(format)}`)
   return format !== undefined
 }
 

@@ -9,7 +9,9 @@ export async function compact(client: Client, parsed: Parsed, output: Output): P
   const [text, ...extra] = parsed.positionals
   const revision = Number(text)
   if (text === undefined || extra.length > 0 || !/^\d+$/.test(text) || !Number.isSafeInteger(revision))
-    usage('skein compact takes a revision; the history before it can then no longer be read')
+    usage(
+      `skein compact takes a revision, not ${JSON.stringify(parsed.positionals.join(' '))}; the history before it can then no longer be read`,
+    )
   try {
     await client.compact(revision, { physical: parsed.flag('physical') })
   } catch (error) {

@@ -146,7 +146,7 @@ async function add(
     ...(replaces !== undefined && { replaces: replaces.id }),
   })
   const added = response.member
-  if (added === undefined) refuse('protocol-error', 'the server did not say which member it has added')
+  if (added === undefined) refuse('protocol-error', 'the response to member add lacks the new member')
   const memberName = name === undefined || name === '' ? 'NAME' : name
   // A replacement with the old member's name gets a new data directory: on the old one it would start as the old
   // member.
@@ -224,7 +224,10 @@ export async function findMember(client: Client, word: string): Promise<Member> 
   const found = notLeaving.length > 0 ? notLeaving : matches
   const [only] = found
   if (only === undefined)
-    refuse('member-not-found', `there is no member ${JSON.stringify(word)}: ${members.map(memberName).join(', ')}`)
+    refuse(
+      'member-not-found',
+      `there is no member ${JSON.stringify(word)}; the members are ${members.map(memberName).join(', ')}`,
+    )
   if (found.length > 1)
     usage(
       `several members are called ${word}: use one of their ids, ${found.map((member) => member.id.toString(16)).join(', ')}`,

@@ -140,7 +140,8 @@ async function confirm(name: string): Promise<void> {
   const asking = createInterface({ input: stdin, output: stderr })
   const typed = await asking.question(`This deletes everything in the space ${name}. Type its name to confirm: `)
   asking.close()
-  if (typed.trim() !== name) refuse('cancelled', 'nothing was deleted', `Type ${name}, or add --yes.`)
+  if (typed.trim() !== name)
+    refuse('cancelled', `the space ${name} was not confirmed, so nothing was deleted`, `Type ${name}, or add --yes.`)
 }
 
 async function create(

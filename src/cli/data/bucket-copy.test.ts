@@ -120,7 +120,10 @@ test('reports a source that is a file or does not exist', async (t) => {
   const folder = folderFor(t)
   writeFileSync(join(folder, 'a'), 'a')
   const { target } = await bucketFor(t)
-  await assert.rejects(copyFiles(join(folder, 'a'), target), { code: 'invalid-request', message: /a is not a folder$/ })
+  await assert.rejects(copyFiles(join(folder, 'a'), target), {
+    code: 'invalid-request',
+    message: /a is not a directory$/,
+  })
   await assert.rejects(copyFiles(join(folder, 'b'), target), { code: 'not-found' })
 })
 

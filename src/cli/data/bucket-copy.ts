@@ -25,7 +25,7 @@ export type CopyReport = {
 export async function copyFiles(directory: string, target: Target): Promise<CopyReport> {
   const listed = await filesBelow(directory).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOTDIR')
-      refuse('invalid-request', `${directory} is not a folder`, 'Name the folder that contains the file.')
+      refuse('invalid-request', `${directory} is not a directory`, 'Name the directory that contains the file.')
     const code = error.code === 'EACCES' ? 'permission-denied' : 'not-found'
     return refuse(code, `${directory} cannot be read: ${error.message}`)
   })

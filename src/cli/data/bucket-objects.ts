@@ -184,7 +184,7 @@ async function receive(
     const { statusCode, headers } = response
     if (statusCode === 412)
       refuse('invalid-request', `${inOneLine(location)} was changed while it was read`, 'Read it again.')
-    if (statusCode === 404) throw new ObjectNotFound(failure('not-found', `there is no ${inOneLine(location)}`))
+    if (statusCode === 404) throw new ObjectNotFound(failure('not-found', `there is no object ${inOneLine(location)}`))
     if (statusCode !== (offset === 0 ? 200 : 206)) throw await errorOfResponse(response)
     etag = headers.etag ?? ''
     const end = offset + Number(headers['content-length'])
@@ -270,7 +270,7 @@ export async function removeObjects(
     throw error
   }
   if (removal.removed + removal.failed.length === 0)
-    refuse('not-found', `there is no ${inOneLine(text)}`, listHint(location))
+    refuse('not-found', `there is no object ${inOneLine(text)}`, listHint(location))
   reportRemoval(text, isRecursive, removal, output)
   return removal.failed.length === 0 ? EXIT.ok : EXIT.refused
 }

@@ -47,7 +47,7 @@ function keyOf(command: string, parsed: Parsed): string {
     ONLY_STRONG.flags.find((name) => parsed.flag(name)) ??
     ONLY_STRONG.texts.find((name) => parsed.text(name) !== undefined)
   if (unsupported !== undefined)
-    usage(`--${unsupported} is for strong spaces, and ${parsed.text('space')} is available`)
+    usage(`--${unsupported} is for strong spaces, but ${parsed.text('space')} is an available space`)
   const [key = '', ...rest] = parsed.positionals
   if (key === '' || rest.length > (command === 'put' ? 1 : 0)) {
     usage(`usage in an available space: ${commandName()} ${command} KEY${command === 'put' ? ' [VALUE]' : ''}`)

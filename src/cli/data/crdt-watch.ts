@@ -17,7 +17,7 @@ export async function watchValues(space: AvailableSpace, parsed: Parsed, output:
   const unsupported =
     ONLY_STRONG.flags.find((name) => parsed.flag(name)) ??
     ONLY_STRONG.texts.find((name) => parsed.text(name) !== undefined)
-  if (unsupported !== undefined) usage(`--${unsupported} is for strong spaces, and this one is available`)
+  if (unsupported !== undefined) usage(`--${unsupported} is for strong spaces, but this is an available space`)
   const [name, ...rest] = parsed.positionals
   const isPrefix = parsed.flag('prefix')
   if (name === undefined || rest.length > 0 || (name === '' && !isPrefix))

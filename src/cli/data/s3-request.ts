@@ -95,7 +95,7 @@ function sendOnce(
       const { statusCode = 0 } = response
       if (statusCode < 500 || statusCode === 501) return resolve(response)
       response.resume()
-      return reject(new TransientError(`${address} has answered ${statusCode}`))
+      return reject(new TransientError(`${address} responded with HTTP status ${statusCode}`))
     })
     request.on('error', (error) => reject(new TransientError(`the request to ${address} failed: ${error.message}`)))
     request.end(body)
@@ -121,5 +121,5 @@ export async function errorOfResponse(response: IncomingMessage): Promise<SkeinE
   const read = readXml(await bytesOf(response))
   const message = read.ok ? read.value.children.find((candidate) => candidate.name === 'Message')?.text : undefined
   const code = KINDS[status as keyof typeof KINDS] ?? 'invalid-request'
-  return new SkeinError(failure(code, message ?? `the server has answered ${status}`))
+  return new SkeinError(failure(code, message ?? `the S3 request failed with HTTP status ${status}`))
 }

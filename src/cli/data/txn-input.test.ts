@@ -45,9 +45,9 @@ test('each of the three sections may be empty, and quoted words may contain spac
 })
 
 test('malformed input is rejected with the offending line', () => {
-  assert.match(refusal('balance = 5'), /"balance = 5" is not a condition; one is like value/)
+  assert.match(refusal('balance = 5'), /"balance = 5" is not a condition such as value/)
   assert.match(refusal('size("a") = "5"'), /size cannot be compared; value, version, create, mod and lease can/)
-  assert.match(refusal('mod("a") = "x"'), /mod is compared with a number, not "x"/)
+  assert.match(refusal('mod("a") = "x"'), /mod must be compared with a number, not "x"/)
   assert.match(refusal('\nput a'), /"put a" has no value/)
   assert.match(refusal('\nfetch a'), /"fetch a" is not an operation/)
   assert.match(refusal('\nget a b c'), /"get a b c" is not an operation/)

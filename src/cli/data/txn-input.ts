@@ -46,7 +46,7 @@ export function parseTxn(input: string): TxnRequest {
 
 function parseCompare(line: string): Compare {
   const match = CONDITION.exec(line)
-  if (match === null) usage(`${JSON.stringify(line)} is not a condition; one is like value("key") = "text"`)
+  if (match === null) usage(`${JSON.stringify(line)} is not a condition such as value("key") = "text"`)
   const [, target = '', key = '', sign = '', operand = ''] = match
   const base = { key: unquoteOperand(key), rangeEnd: EMPTY, result: RESULTS[sign] as number }
   if (base.key.length === 0) usage(`${JSON.stringify(line)} is not a condition: the key must not be empty`)
@@ -54,7 +54,7 @@ function parseCompare(line: string): Compare {
   const number = (): number =>
     /^[+-]?\d+$/.test(text(value)) && Number.isSafeInteger(Number(text(value)))
       ? Number(text(value))
-      : usage(`${target} is compared with a number, not ${operand}`)
+      : usage(`${target} must be compared with a number, not ${operand}`)
   switch (target) {
     case 'value':
     case 'val':

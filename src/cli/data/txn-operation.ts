@@ -115,7 +115,7 @@ function choice<T>(
   if (value === undefined) return undefined
   return Object.hasOwn(choices, value)
     ? choices[value]
-    : reject(`--${name} is one of ${Object.keys(choices).join(', ')}`)
+    : reject(`--${name} must be one of ${Object.keys(choices).join(', ')}`)
 }
 
 /** Parses a numeric flag's value. Rejects leading zeros, which etcdctl (Go) would read as octal. */

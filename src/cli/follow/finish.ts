@@ -112,5 +112,5 @@ async function confirm(parsed: Parsed, output: Output): Promise<void> {
   const lines = createInterface({ input: process.stdin, output: process.stderr })
   const response = await lines.question('Go on? (yes) ')
   lines.close()
-  if (response.trim() !== 'yes') usage('nothing was changed')
+  if (response.trim() !== 'yes') usage('the cutover was not confirmed, so nothing was changed')
 }

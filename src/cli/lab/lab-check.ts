@@ -75,7 +75,7 @@ export function modelOption(parsed: Parsed): ModelName | undefined {
 /** Validates the value of the option `--name`. Throws a usage error if it is not in `allowed`. */
 export function oneOf<Name extends string>(name: string, value: string, allowed: readonly Name[]): Name {
   const found = allowed.find((candidate) => candidate === value)
-  return found ?? usage(`--${name} is one of ${allowed.join(', ')}, not ${JSON.stringify(value)}`)
+  return found ?? usage(`--${name} must be one of ${allowed.join(', ')}, not ${JSON.stringify(value)}`)
 }
 
 function check(

@@ -19,7 +19,10 @@ const SHOWN_PROBLEMS = 5
 export async function labOutage(parsed: Parsed, output: Output): Promise<number> {
   const [, name, ...rest] = parsed.positionals
   const outage = OUTAGES.find((candidate) => candidate.name === name)
-  if (outage === undefined || rest.length > 0) return usage(`name one outage: ${OUTAGE_NAMES}`)
+  if (outage === undefined || rest.length > 0)
+    return usage(
+      `${name === undefined || outage !== undefined ? '' : `there is no outage ${JSON.stringify(name)}; `}name one outage: ${OUTAGE_NAMES}`,
+    )
   const seed = parsed.number('seed', 0, Number.MAX_SAFE_INTEGER) ?? 1
   const { plan, workload, ...description } = outage
   if (!output.json) printOutage(outage, output)

@@ -70,7 +70,7 @@ async function run(job: SimulationJob): Promise<Outcome> {
   const startedMs = performance.now()
   const reached = new Set<ProbeName>()
   const scenario = scenarioOf(name)
-  if (scenario === undefined) throw new Error(`no scenario ${name}`)
+  if (scenario === undefined) throw new Error(`there is no scenario ${JSON.stringify(name)}`)
   const given = job.given ?? scenario.draw(seed)
   const film = job.traceFormat && createFilm()
   const onProbe = (name: ProbeName): void => void reached.add(name)

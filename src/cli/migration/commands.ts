@@ -89,7 +89,7 @@ export const MIGRATION_COMMANDS: readonly Command[] = [
     options: {},
     subcommands: IMPORTS,
     examples: ['import bullmq mails --dry-run', 'import redis settings:'],
-    run: () => usage('skein import needs one of these words: bullmq, redis'),
+    run: () => usage('skein import needs a source: bullmq, redis'),
   },
   {
     name: 'export',
@@ -99,6 +99,6 @@ export const MIGRATION_COMMANDS: readonly Command[] = [
     options: {},
     subcommands: EXPORTS,
     examples: ['export postgresql orders/ --table orders'],
-    run: () => usage('skein export needs this word: postgresql'),
+    run: () => usage('skein export needs a destination: postgresql'),
   },
 ]

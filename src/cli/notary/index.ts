@@ -40,7 +40,7 @@ export async function notary(parsed: Parsed, output: Output): Promise<number> {
       return EXIT.ok
     }
     default:
-      return usage(`skein notary has check, prove and verify, and not ${JSON.stringify(subcommand)}`)
+      return usage(`the subcommand of skein notary must be check, prove or verify, not ${JSON.stringify(subcommand)}`)
   }
 }
 

@@ -67,7 +67,8 @@ const OTHER_SPACE = 'Give --space its name, or choose another directory.'
 /** Starts a new Merkle tree, with a new signing key, at `--rev` or at the space's oldest uncompacted revision. */
 async function begin({ disk }: World, directory: string, parsed: Parsed): Promise<TreeMetadata> {
   const name = parsed.text('name') ?? hostname()
-  if (!/^[^\s+\p{Cc}]{1,200}$/u.test(name)) usage('--name must have 1 to 200 characters, without spaces and plus signs')
+  if (!/^[^\s+\p{Cc}]{1,200}$/u.test(name))
+    usage(`--name must have 1 to 200 characters, without spaces and plus signs, not ${JSON.stringify(name)}`)
   const space = spaceName(parsed) ?? 'default'
   let firstRevision = parsed.number('rev', 1, Number.MAX_SAFE_INTEGER)
   await withSpace(

@@ -140,9 +140,9 @@ function othersOf(
 function peerTlsOf(values: Values): PeerListener['tls'] {
   const cert = textOf(values, PEER_TLS.cert)
   if (cert === undefined && values.get('peer-auto-tls') === 'true')
-    usage('skein etcd cannot do what --peer-auto-tls asks for: give --peer-cert-file and --peer-key-file')
+    usage('skein etcd does not support --peer-auto-tls: give --peer-cert-file and --peer-key-file')
   if ((textOf(values, 'peer-client-cert-file') ?? cert) !== cert)
-    usage('skein etcd cannot do what --peer-client-cert-file asks for: members show --peer-cert-file also as clients')
+    usage('skein etcd does not support --peer-client-cert-file: members also present --peer-cert-file as clients')
   const words = tlsWords(values, PEER_TLS)
   if (cert === undefined) return undefined
   try {

@@ -155,8 +155,7 @@ export function readSettings(words: readonly string[], variables: EtcdVariables)
   const values = new Map([...known, ...flags])
   for (const [name, { harmless, why: reason }] of Object.entries(REFUSED)) {
     const value = values.get(name)
-    if (value !== undefined && !harmless.includes(value))
-      usage(`skein etcd cannot do what --${name} asks for: ${reason}`)
+    if (value !== undefined && !harmless.includes(value)) usage(`skein etcd does not support --${name}: ${reason}`)
   }
   const ignored = [...values.keys()].filter(isIgnored).map((name) => `--${name}`)
   return {
@@ -194,7 +193,7 @@ function readFlags(words: readonly string[]): ReadonlyMap<string, string> {
   for (let i = 0; i < words.length; i++) {
     const [, name, inline] = /^--?([a-z][a-z0-9-]*)(?:=([^]*))?$/.exec(words[i] as string) ?? []
     if (name === undefined) usage(`skein etcd takes the flags of etcd, not ${JSON.stringify(words[i])}`)
-    if (!isKnown(name)) usage(`etcd has no flag --${name} that skein etcd knows`)
+    if (!isKnown(name)) usage(`skein etcd does not know the flag --${name}`)
     const value = inline ?? (takesWord(name, words[i + 1]) ? words[++i] : 'true')
     if (value === undefined) usage(`--${name} needs a value`)
     flags.set(name, checked(name, value, `--${name}`))

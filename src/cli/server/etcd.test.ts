@@ -65,7 +65,7 @@ test('a flag that controls neither access nor data overrides its variable, and b
 
 test('rejects flags that would be harmful to ignore', () => {
   const cases: [words: string[], message: RegExp][] = [
-    [['--nonsense=1'], /etcd has no flag --nonsense/],
+    [['--nonsense=1'], /does not know the flag --nonsense/],
     [['data'], /takes the flags of etcd, not "data"/],
     [['--data-dir'], /--data-dir needs a value/],
     [['--listen-client-urls=http://10.0.0.1:2379'], /needs --advertise-client-urls/],
@@ -112,12 +112,12 @@ test('values have Go’s syntax', () => {
     ['--cors=http://a:1,*', /or \* alone/],
     ['--data-dir=', '--data=default.etcd'],
     ['--client-cert-auth=', /must be true or false/],
-    ['--force-new-cluster=T', /cannot do what --force-new-cluster/],
+    ['--force-new-cluster=T', /does not support --force-new-cluster/],
     ['--force-new-cluster=F', '--name=default'],
     ['--listen-client-urls=', /must be like http:/],
     ['--host-whitelist=a:2379', /without scheme and port/],
     ['--initial-cluster=a=http://a:1,a=http://b:1', '--name=default'],
-    ['--constructor=1', /has no flag/],
+    ['--constructor=1', /does not know the flag/],
   ]
   for (const [flag, expected] of cases) {
     if (typeof expected === 'string') assert.ok(translate([flag], {}).words.includes(expected), flag)
@@ -140,7 +140,7 @@ test('no spelling of the flags weakens client authentication', () => {
     [['--trusted-ca-file='], { ETCD_TRUSTED_CA_FILE: 'ca' }, /and ETCD_TRUSTED_CA_FILE differ/],
     [['--data-dir=a'], { ETCD_DATA_DIR: 'b' }, /and ETCD_DATA_DIR differ/],
     [[], { ETCD_client_cert_auth: 'false' }, /write ETCD_CLIENT_CERT_AUTH/],
-    [[], { ETCD_TLS_MAX_VERSION: 'TLS1.2' }, /cannot do what --tls-max-version/],
+    [[], { ETCD_TLS_MAX_VERSION: 'TLS1.2' }, /does not support --tls-max-version/],
     [[], { ETCD_ROOT_PASSWORD_FILE: 'secret' }, /skein auth enable/],
     [['--trusted-ca-file=ca', '--client-cert-allowed-hostname=.example.com'], {}, /whole names/],
     [['--trusted-ca-file=ca', '--client-cert-allowed-hostname=a', '--client-cert-allowed-cn=b'], {}, /not both/],

@@ -87,7 +87,7 @@ function filesOf(parsed: Parsed): TlsOptions['files'] {
     return resolve(option)
   }
   if ((parsed.text('tls-cert') === undefined) !== (parsed.text('tls-key') === undefined))
-    usage('--tls-cert and --tls-key go together')
+    usage('--tls-cert and --tls-key must be given together')
   const [cert, key, ca, crl] = [path('cert'), path('key'), path('ca'), path('crl')]
   if (cert === undefined || key === undefined) return undefined
   return { cert, key, ...(ca !== undefined && { ca }), ...(crl !== undefined && { crl }) }

@@ -80,7 +80,7 @@ test('missing or malformed options are reported with an example', async () => {
     [server({ dial: 'b=127.0.0.1:1' }), 3, /--dial names b, which --cluster does not/],
     [server({ engine: 'paper' }), 3, /--engine must be lmdb or memory, not "paper"/],
     [server({ 'log-level': 'loud' }), 3, /--log-level must be one of/],
-    [server({ 'tls-cert': file('key') }), 3, /--tls-cert and --tls-key go together/],
+    [server({ 'tls-cert': file('key') }), 3, /--tls-cert and --tls-key must be given together/],
     [
       server({ 'tls-cert': file('bad-key'), 'tls-key': file('bad-key') }),
       1,

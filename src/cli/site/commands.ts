@@ -74,5 +74,5 @@ export const SITE_COMMAND: Command = {
   options: {},
   subcommands: SUBCOMMANDS,
   examples: ['site invite mars --as earth --space crew --dir link --out mars.key', 'site status --dir link'],
-  run: () => usage('skein site needs one of these words: invite, join, sync, status'),
+  run: () => usage('skein site needs a subcommand: invite, join, sync, status'),
 }

@@ -29,7 +29,7 @@ export async function invite(parsed: Parsed, output: Output): Promise<number> {
   const out = required(parsed, 'out', 'FILE')
   const space = spaceName(parsed) ?? usage('skein site invite needs --space NAME')
   for (const name of [peer, self])
-    if (!isSiteName(name)) usage(`a site's name has up to 32 of a-z, 0-9, - and _, unlike ${JSON.stringify(name)}`)
+    if (!isSiteName(name)) usage(`a site's name must have 1 to 32 of a-z, 0-9, - and _, not ${JSON.stringify(name)}`)
   if (peer === self) usage('the two sites need different names')
   const linkFile = pathIn(directory, LINK_FILE)
   if (existsSync(linkFile)) rejectOtherLink(directory)

@@ -84,7 +84,7 @@ async function bodyOf(request: IncomingMessage): Promise<string> {
   for await (const chunk of request as AsyncIterable<Buffer>) {
     chunks.push(chunk)
     bytes += chunk.length
-    if (bytes > MAX_BODY_BYTES) throw new Error('the body is too long')
+    if (bytes > MAX_BODY_BYTES) throw new Error(`the request body exceeds ${MAX_BODY_BYTES} bytes`)
   }
   return Buffer.concat(chunks).toString('utf8')
 }
@@ -122,7 +122,7 @@ function commandIn({ do: action, server, servers, link }: Readonly<Record<string
     const [a, b] = link
     if (a !== undefined && b !== undefined) return { do: action, link: [a, b] }
   }
-  return refuse('invalid-request', 'the page and this command do not understand each other: load the page again')
+  return refuse('invalid-request', 'the page sent a command that this version does not recognise: load the page again')
 }
 
 /** Compares a request's secret with the expected one in constant time. */

@@ -351,7 +351,7 @@ async function handleControlRequest(supervisor: Supervisor, request: ControlRequ
       break
     default:
       request.command satisfies never
-      refuse('unimplemented', `this supervisor does not know ${JSON.stringify(request.command)}`)
+      refuse('unimplemented', `this supervisor does not know the command ${JSON.stringify(request.command)}`)
   }
   return { servers: supervisor.servers }
 }

@@ -67,7 +67,10 @@ clusterTest('an oversized message, or a move of the replica, closes the stream',
   await client.spaces.create('crew', { kind: 'available', copies: 1 })
   assert.equal(await codeOf(request(await exchangeOf(client), importOf(1n, 2 ** 24))), 'request-too-large')
   // This fits the stream, but its log entry would not fit a frame to the other replicas.
-  await assert.rejects(request(await exchangeOf(client), importOf(1n, 2 ** 24 - 100)), /the changes have more than/)
+  await assert.rejects(
+    request(await exchangeOf(client), importOf(1n, 2 ** 24 - 100)),
+    /a message of changes has \d+ bytes, the limit is/,
+  )
 
   const exchange = await exchangeOf(client)
   const from = (await client.spaces.list()).find(({ name }) => name === 'crew')?.copies[0]?.memberId ?? 0n

@@ -69,7 +69,14 @@ export function readGroup(context: GroupScanContext, number: number, done: Done<
       const group = groupIn(first)
       // Without the placement group's record its replica set is unknown: fail, so that anti-entropy deletes no chunks.
       if (group === undefined)
-        return done(err(failure('not-found', `nothing is known of the placement group ${number}`)))
+        return done(
+          err(
+            failure(
+              'not-found',
+              `the record of the placement group ${number} was not found, so its replicas are unknown`,
+            ),
+          ),
+        )
       // The placement group's replica set changed between pages, so restart the scan.
       if (revision !== 0 && revision !== group.revision) return readGroup(context, number, done)
       const left = open.flatMap(({ kind, from }, at): readonly PageStart[] => {

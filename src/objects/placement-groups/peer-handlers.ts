@@ -1,5 +1,5 @@
 /** The server side of blob transfers: handles chunk reads and writes from peers. */
-import { EMPTY, err, failure, type Failure, type Result } from '../../platform/base/index.ts'
+import { EMPTY, err, excerpt, failure, type Failure, type Result } from '../../platform/base/index.ts'
 import { PLACEMENT_GROUPS, type ChunkStore, type BlobName, type BlobWriter } from '../../storage/blobs/index.ts'
 import { toStatus } from '../../api/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
@@ -31,13 +31,18 @@ export type ServingContext = {
 const NOT_A_PEER = failure('permission-denied', 'only servers of this cluster may request blobs')
 /** The last message of a blob write stream, sent once the blob is on disk. Earlier, empty messages are acks. */
 const DONE: Readonly<Uint8Array> = Uint8Array.of(1)
-const CLOSED = failure('no-leader', 'this server does not know yet which blobs it has')
+const CLOSED = failure('no-leader', 'this server is still listing the blobs on its disk')
 
 /** Validates the blob name strictly, because it becomes a file path. */
 function rangeIn(message: Uint8Array): Result<BlobRange> {
   const range = BLOB_RANGE.decode(message)
   if (!range.ok || (range.value.group < PLACEMENT_GROUPS && /^[0-9a-f]{32}$/.test(range.value.id))) return range
-  return err(failure('invalid-request', 'there is no such blob'))
+  return err(
+    failure(
+      'invalid-request',
+      `the blob id ${excerpt(range.value.id)} or its placement group ${range.value.group} is invalid`,
+    ),
+  )
 }
 
 export function chunkServices({ world, isServer, open, localStats, ...found }: ServingContext): ChunkServices {

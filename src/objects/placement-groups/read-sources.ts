@@ -98,7 +98,7 @@ function unreachableReader({ endOfTurn }: Pick<World, 'endOfTurn'>, server: Memb
   return {
     next: (done) =>
       endOfTurn(() => {
-        if (!isClosed) done(err(failure('connection-lost', `the server ${server.toString(16)} is away`)))
+        if (!isClosed) done(err(failure('connection-lost', `the server ${server.toString(16)} is unreachable`)))
       }),
     close: () => void (isClosed = true),
   }

@@ -181,7 +181,7 @@ const allow: AdminOperation = (
 ) => {
   const grant = permissionFromNumber(right)
   if (grant === 'unknown' || grant === 'write')
-    return done(err(failure('invalid-request', 'the permission on a bucket is read or readwrite')))
+    return done(err(failure('invalid-request', `a permission on a bucket must be read or readwrite, not ${grant}`)))
   if (grant === undefined) {
     const user = users.numberOf(name)
     const missing = failure(

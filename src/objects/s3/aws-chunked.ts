@@ -94,7 +94,7 @@ class ChunkedDecoder implements BodyDecoder {
         this.#next = 'line end'
         continue
       }
-      if (this.#next === 'nothing') return malformed('something follows its end')
+      if (this.#next === 'nothing') return malformed('data follows the last chunk and its trailer')
       const end = bytes.indexOf(LF, at)
       this.#line += latin1(bytes, end === -1 ? bytes.length : end, at)
       if (this.#line.length > MAX_LINE_BYTES) return malformed('a line is too long')

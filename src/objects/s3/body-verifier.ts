@@ -78,7 +78,7 @@ export function createBodyVerifier(
       if (isAwsChunked(payload) && length !== undefined && Number(length) !== sizeBytes)
         return s3Error('IncompleteBody', `The body has ${sizeBytes} bytes instead of ${length}.`)
       if (payloadHash !== undefined && toHex(payloadHash.digest()) !== payload.toLowerCase())
-        return s3Error('XAmzContentSHA256Mismatch', 'The body has another SHA-256 than x-amz-content-sha256 says.')
+        return s3Error('XAmzContentSHA256Mismatch', 'The SHA-256 of the body does not match x-amz-content-sha256.')
       const etag = compareMd5(md5, fields.get('content-md5'))
       if (!etag.ok) return etag
       const verified: StoredHeader[] = []
@@ -88,7 +88,7 @@ export function createBodyVerifier(
         if (declared === undefined && announced.includes(name))
           return s3Error('InvalidRequest', `x-amz-trailer announces ${name}, which does not follow the body.`)
         if (declared !== undefined && declared !== value)
-          return s3Error('BadDigest', `The body has another checksum than ${name} says.`)
+          return s3Error('BadDigest', `The checksum of the body does not match ${name}.`)
         verified.push({ name, value })
       }
       const unknown = Array.from(trailers.value.keys()).find(
@@ -117,5 +117,5 @@ function compareMd5(hasher: Hasher, declared: string | undefined): Result<string
   if (digest?.length !== md5.length) return s3Error('InvalidDigest', 'Content-MD5 is not 16 bytes in base64.')
   return equalBytes(digest, md5)
     ? ok(toHex(md5))
-    : s3Error('BadDigest', 'The body has another MD5 than Content-MD5 says.')
+    : s3Error('BadDigest', 'The MD5 of the body does not match Content-MD5.')
 }

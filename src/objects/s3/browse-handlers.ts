@@ -217,10 +217,13 @@ function downloadParameters({ key, version, isInline }: PresignRequest): Readonl
 }
 
 const SLASH = 0x2f
-const NO_OBJECT_NAMED: Failure = failure('invalid-request', 'this needs the valid name of a bucket and of an object')
+const NO_OBJECT_NAMED: Failure = failure('invalid-request', 'the request needs a valid bucket name and object key')
 const NO_PERMISSION: Failure = failure('permission-denied', 'browsing a bucket needs read permission')
 const NO_DELETING: Failure = failure('permission-denied', 'deleting an object needs write permission on the bucket')
-const REPLACED: Failure = failure('invalid-request', 'the object has been overwritten meanwhile, so it was kept')
+const REPLACED: Failure = failure(
+  'invalid-request',
+  'the object was not deleted, because it has been overwritten since it was listed',
+)
 const BAD_TOKEN: Failure = failure('invalid-request', 'the pagination token was not issued by a server')
 const BAD_VALIDITY: Failure = failure(
   'invalid-request',

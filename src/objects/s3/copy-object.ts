@@ -1,5 +1,5 @@
 /** CopyObject, and the source lookup that it shares with UploadPartCopy. */
-import { ok, toBase64, toHex, type Result } from '../../platform/base/index.ts'
+import { excerpt, ok, toBase64, toHex, type Result } from '../../platform/base/index.ts'
 import { headersToStore, xmlResponse, type S3Response, type HeaderList } from './response.ts'
 import { withFreshDeadline, type S3Request } from './request.ts'
 import { writeObject } from './write-object.ts'
@@ -61,7 +61,9 @@ export const copyObject: Operation = (context, req, reply) =>
     const { from, head: old, seen, bytes, version, isNamed } = source.value
     const directive = req.fields.get('x-amz-metadata-directive')?.toUpperCase() || 'COPY'
     if (directive !== 'COPY' && directive !== 'REPLACE')
-      return reply(s3Error('InvalidArgument', 'x-amz-metadata-directive must be COPY or REPLACE.'))
+      return reply(
+        s3Error('InvalidArgument', `x-amz-metadata-directive must be COPY or REPLACE, not ${excerpt(directive)}.`),
+      )
     const replaces = directive === 'REPLACE'
     const declared = parseDeclaredChecksum(req)
     if (!declared.ok) return reply(declared)
@@ -71,7 +73,8 @@ export const copyObject: Operation = (context, req, reply) =>
     if (isSelf && !replaces && !isNamed && algorithm === undefined)
       return reply(s3Error('InvalidRequest', 'A copy of an object onto itself must replace its metadata or checksum.'))
     const headers = headersToStore(req)
-    if (headers === undefined) return reply(s3Error('MetadataTooLarge', 'The metadata of an object has at most 8 KiB.'))
+    if (headers === undefined)
+      return reply(s3Error('MetadataTooLarge', 'The metadata of the object exceeds the limit of 8 KiB.'))
     const metadata = replaces ? headers : old.fields.filter(({ name }) => !name.startsWith(CHECKSUM_PREFIX))
     // Only an unversioned self-copy reuses the stored content. Versions never share content, because each can be
     // deleted independently.

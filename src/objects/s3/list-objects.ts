@@ -1,5 +1,5 @@
 /** ListObjects and ListObjectsV2: one listing, two response formats. */
-import { fromBase64, fromLatin1, latin1, ok, toBase64, utf8, type Result } from '../../platform/base/index.ts'
+import { excerpt, fromBase64, fromLatin1, latin1, ok, toBase64, utf8, type Result } from '../../platform/base/index.ts'
 import { xmlResponse } from './response.ts'
 import { MAX_KEY_BYTES, decodeKey, type S3Request } from './request.ts'
 import { CHECKSUM_PREFIX } from './checksum-headers.ts'
@@ -47,7 +47,7 @@ export const listAll: Operation = (context, req, reply) => {
 export function parseMaxKeys({ parameters }: S3Request): Result<number, S3Error> {
   const parameter = parameters.get('max-keys') ?? String(MAX_KEYS)
   if (/^\d{1,9}$/.test(parameter)) return ok(Math.min(MAX_KEYS, Number(parameter)))
-  return s3Error('InvalidArgument', 'max-keys must be a number.')
+  return s3Error('InvalidArgument', `max-keys must be a number, not ${excerpt(parameter)}.`)
 }
 
 function v2Elements(req: S3Request, { entries, next = '' }: Page, isTruncated: boolean): Tree {

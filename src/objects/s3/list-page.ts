@@ -37,6 +37,7 @@ export function readListPage(body: Uint8Array): Result<ListPage> {
   const next = textOf(list, 'NextContinuationToken')
   // Reject a truncated listing without a continuation token: a caller that took it as complete would delete data that
   // it needs.
-  if (next === '') return err(failure('protocol-error', 'the server lists only some names, and not the rest'))
+  if (next === '')
+    return err(failure('protocol-error', 'the S3 server truncated its listing without a continuation token'))
   return ok({ files: objects, folders, next })
 }

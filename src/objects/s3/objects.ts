@@ -18,7 +18,7 @@ import type { ObjectHead, UnversionedHead } from '../metadata/index.ts'
 
 export const METADATA_TOO_LARGE: Result<never, S3Error> = s3Error(
   'MetadataTooLarge',
-  'The metadata of an object has at most 8 KiB.',
+  'The metadata of the object exceeds the limit of 8 KiB.',
 )
 
 export const putObject: BodyOperation = (context, req, content, reply) => {
@@ -69,7 +69,7 @@ function respondWithObject(context: OperationContext, req: S3Request, found: Fou
   const isInBlobs = seen.blobs.length > 0
   const storedBytes = isInBlobs ? seen.blobs.reduce((sum, blob) => sum + blob.sizeBytes, 0) : bytes.length
   if (req.method !== 'HEAD' && storedBytes !== sizeBytes)
-    return reply(s3Error('InternalError', 'The content of the object has another length than its metadata says.'))
+    return reply(s3Error('InternalError', 'The length of the object’s content does not match its metadata.'))
   const requested = requestedPart(req, head, seen)
   if (!requested.ok) return reply(requested)
   const rangeHeader = wantsRange(req, head) ? req.fields.get('range') : undefined

@@ -168,13 +168,16 @@ export const MAX_PART_BYTES = 5_368_709_120
 
 export function tooLarge(limitBytes: number): Result<never, S3Error> {
   const limitText = limitBytes >= MAX_PART_BYTES ? '5 GiB' : `${limitBytes / 1_048_576} MiB`
-  return s3Error('EntityTooLarge', `The body of such a request has at most ${limitText} (${limitBytes} bytes) here.`)
+  return s3Error(
+    'EntityTooLarge',
+    `The request body exceeds this operation’s limit of ${limitText} (${limitBytes} bytes).`,
+  )
 }
 
 const TOO_SLOW = s3Error(
   'RequestTimeout',
   `A client must send at least ${PACE_BYTES} bytes in ${PACE_MS / 1000} seconds.`,
 )
-export const SLOW_DOWN: Result<never, S3Error> = s3Error('SlowDown', 'Too many objects are sent at once: try again.')
+export const SLOW_DOWN: Result<never, S3Error> = s3Error('SlowDown', 'Too many uploads are in progress: try again.')
 const FULL = s3Error('InsufficientStorage', 'The disk has no space for this: delete objects, or add a disk.')
 const UNSAVED = 'The content could not be stored on enough disks: try again.'

@@ -61,7 +61,10 @@ export function withFreshDeadline(
   return { ...req, untilMs: clock.monotonicMs() + OPERATION_TIMEOUT_MS }
 }
 
-const BAD_HEADER = s3Error('InvalidArgument', 'A parameter has characters that no header can have.')
+const BAD_HEADER = s3Error(
+  'InvalidArgument',
+  'A query parameter has characters that are not allowed in an HTTP header.',
+)
 /** A valid lower-case HTTP header name (RFC 9110 section 5.6.2). */
 const HEADER_NAME = /^[!#$%&'*+.^_`|~0-9a-z-]+$/
 const NOT_IN_HEADER_VALUE = /[^\t -~\u0080-\u00ff]/
@@ -139,9 +142,9 @@ export function parseObjectPath(path: string): Result<Pick<S3Request, 'bucket' |
 export function keyOf(encoded: string): Result<string, S3Error> {
   const bytes = percentDecoded(encoded)
   const key = latin1(bytes)
-  if (strictText(bytes) === undefined) return s3Error('InvalidArgument', 'The name of an object must be UTF-8.')
+  if (strictText(bytes) === undefined) return s3Error('InvalidArgument', 'The object key is not valid UTF-8.')
   if (bytes.length > MAX_KEY_BYTES || key.split('\0').length > MAX_ZEROS)
-    return s3Error('KeyTooLongError', `The name of an object has at most ${MAX_KEY_BYTES} bytes.`)
+    return s3Error('KeyTooLongError', `The object key is longer than ${MAX_KEY_BYTES} bytes.`)
   return ok(key)
 }
 

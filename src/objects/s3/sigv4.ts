@@ -163,7 +163,7 @@ function withScope(
     /^(.+?)\/((\d{8})\/[^/]*\/([^/]*)\/aws4_request)$/.exec(credential) ?? []
   if (keyId === '') return malformed('The credential must be KEY/DATE/REGION/s3/aws4_request.')
   if (service !== 's3') return malformed(`The credential is for the service ${service} instead of s3.`)
-  if (day !== rest.time.slice(0, 8)) return malformed('The credential is for another day than the request.')
+  if (day !== rest.time.slice(0, 8)) return malformed('The date in the credential scope does not match x-amz-date.')
   return ok({ keyId, scope, ...rest })
 }
 

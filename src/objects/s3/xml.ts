@@ -73,7 +73,7 @@ export function readXml(bytes: Uint8Array): Result<Element, S3Error> {
     } else if (literal !== undefined) inner.text += literal.replaceAll('\r\n', '\n')
     else if (name === undefined) continue
     else if (closes === '/') {
-      if (inner === root || inner.name !== localName(name)) return malformed(`</${name}> closes nothing`)
+      if (inner === root || inner.name !== localName(name)) return malformed(`</${name}> has no opening tag`)
       open.pop()
     } else {
       const element: Open = { name: localName(name), text: '', children: [] }
@@ -84,7 +84,7 @@ export function readXml(bytes: Uint8Array): Result<Element, S3Error> {
   }
   const [only] = root.children
   if (open.length > 1 || only === undefined || root.children.length > 1 || root.text.trim() !== '')
-    return malformed('it is not one whole element')
+    return malformed('it must have exactly one root element, with all tags closed')
   return ok(only)
 }
 

@@ -33,6 +33,9 @@ export async function emulateCreateIfAbsent(
 }
 
 const SLOW: ConstructorParameters<typeof SkeinError>[0] = {
-  ...failure('timed-out', 'the server is too slow to detect a concurrent writer'),
+  ...failure(
+    'timed-out',
+    'the S3 server lacks conditional writes, and responds too slowly to detect a concurrent backup without them',
+  ),
   hint: 'Retry. A server that supports If-None-Match does not have this problem.',
 }

@@ -88,7 +88,9 @@ export async function takeLock(
     const sinceRequest = stopwatch(world)
     const isLate = sinceRenewal() > VALID_MS
     if (isOver || isLate || (await newest()) !== number)
-      throw inUse('another command has taken over, because this one did not renew its lock for minutes')
+      throw inUse(
+        'another command has taken over the backup target, because this one did not renew its lock for minutes',
+      )
     sinceCheck = sinceRequest
   }
   const renewLater = (): void => {

@@ -100,6 +100,9 @@ export async function pinBlobs(
 
 const PIN_EXPIRED = (): SkeinError =>
   new SkeinError({
-    ...failure('lease-lost', 'the cluster no longer keeps the objects that were deleted meanwhile'),
+    ...failure(
+      'lease-lost',
+      'the backup pin has expired, so the cluster no longer keeps the objects that were deleted meanwhile',
+    ),
     hint: 'Its disks are nearly full, or this command did not renew its pin for minutes. Retry: what was sent is not sent again.',
   })

@@ -74,7 +74,7 @@ async function choose(
     throw new SkeinError({
       ...failure(
         'invalid-request',
-        `${snapshot} stays: it is the newest intact backup, or the last one that can be restored`,
+        `the snapshot ${snapshot} cannot be deleted: it is the newest intact backup, or the last one that can be restored`,
       ),
       hint: 'Make a new backup first.',
     })

@@ -325,7 +325,9 @@ async function restoreBlob(context: BackupContext, pin: Pin, file: string, blob:
       const written = decodeBlobList(await pin.calls.writeBlob({ hold: pin.id, file }, content()))
       const [restoredBlob] = written.ok ? written.value.blobs : []
       if (restoredBlob?.sizeBytes === blob.sizeBytes) return restoredBlob
-      throw new SkeinError(failure('outcome-unknown', 'a server has not stored all of the content'))
+      throw new SkeinError(
+        failure('outcome-unknown', `cannot restore the object ${file}: a server has not stored all of its content`),
+      )
     } catch (error) {
       if (!isTransient(error) || attempt >= ATTEMPTS) throw error
       await sleep(context.world, PAUSE_MS)

@@ -141,7 +141,7 @@ test(
   withBucket({}, async ({ s3, open }) => {
     const page = '<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>'
     s3.quirks = { before: () => ({ status: 200, body: utf8(page) }) }
-    await assert.rejects(open().list(''), { code: 'protocol-error', message: /lists only some names/ })
+    await assert.rejects(open().list(''), { code: 'protocol-error', message: /truncated its listing/ })
     s3.quirks = { before: () => ({ status: 200, body: utf8('<html>hello</html>') }) }
     await assert.rejects(open().list(''), { code: 'protocol-error', message: /is this an S3 server/ })
   }),

@@ -131,7 +131,7 @@ export async function adoptTarget(context: BackupContext, adopter: Adopter): Pro
 export async function requireTarget(context: BackupContext): Promise<void> {
   if ((await context.target.get(OWNER_FILE)) !== undefined || (await listSnapshots(context)).length > 0) return
   throw new SkeinError({
-    ...failure('not-found', 'there are no backups of this kind'),
+    ...failure('not-found', 'the target has no backups with objects'),
     hint: 'skein backup TARGET --all-spaces --files creates them.',
   })
 }

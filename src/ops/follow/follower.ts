@@ -90,7 +90,8 @@ export async function follow(follower: Follower, isEnough: (progress: Progress) 
   try {
     for (;;) {
       const { header } = await withRetry(async () => etcd.range({ key: 'x', countOnly: true }))
-      if (header?.clusterId !== state.etcd) refuse('a different etcd answers than before')
+      if (header?.clusterId !== state.etcd)
+        refuse('the etcd’s cluster id has changed: a different etcd now responds at its address')
       const etcdRevision = header.revision
       // An etcd that was restored, or started on empty disks, keeps its cluster id.
       if (etcdRevision < seen)

@@ -81,7 +81,10 @@ export async function blockWrites(
   const activeAlarms = await retry(clusters, async () => etcd.maintenance.alarms())
   if (activeAlarms.length > 0) {
     const hint = 'See what is wrong there: etcdctl alarm list. If nothing is: etcdctl alarm disarm'
-    throw new SkeinError({ ...failure('invalid-request', 'the etcd already has an alarm'), hint })
+    throw new SkeinError({
+      ...failure('invalid-request', 'cannot block the etcd’s writes for the cutover: it already has an alarm'),
+      hint,
+    })
   }
   const next = await transition(clusters, state, { alarm: memberId })
   await retry(clusters, async () => etcd.maintenance.raise({ memberId, alarm: ALARM_TYPE.corrupt }))

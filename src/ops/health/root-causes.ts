@@ -69,7 +69,7 @@ export function rootCausesOf(findings: readonly Finding[], cluster?: ClusterStat
 function mergeRejections(refusals: readonly Finding[]): Finding {
   const withPeer = refusals.filter(({ peer }) => peer !== undefined)
   const [first] = withPeer.length > 0 ? withPeer : refusals
-  if (first === undefined) throw new Error('there is no refusal')
+  if (first === undefined) throw new Error('there is no peer rejection to merge')
   if (withPeer.length === 0) return first
   const servers = [...new Set(withPeer.flatMap(({ server, peer }) => [server ?? '', peer ?? '']))].sort()
   const commonServers = servers.filter((name) => withPeer.every(({ server, peer }) => server === name || peer === name))

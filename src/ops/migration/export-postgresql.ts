@@ -112,7 +112,9 @@ async function synchronize(
   const rowsBefore = isForeign && !state.overwrite ? (await target.fingerprint()).rows : 0
   const result = await compare(state, origin)
   if ((await client.maintenance.identity()) !== identity && identity !== undefined)
-    throw new SkeinError(failure('wrong-cluster', 'another cluster has answered during the comparison'))
+    throw new SkeinError(
+      failure('wrong-cluster', 'the cluster’s identity changed during the comparison with the table'),
+    )
   if (rowsBefore > 0) await refuseLoss(state, rowsBefore, result)
   await target.saveIdentity(origin, identity)
   return { origin, synced: result }

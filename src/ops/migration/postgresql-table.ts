@@ -41,7 +41,7 @@ export class PostgresqlTable {
 
   constructor(sql: SqlConnection, schema: string | undefined, name: string) {
     if (name === CHECKPOINTS || RESERVED.includes(name))
-      throw new SkeinError(failure('usage', `the export needs the table name ${name} for itself`))
+      throw new SkeinError(failure('usage', `the table name ${name} is reserved for the export’s own bookkeeping`))
     const qualifier = schema === undefined ? '' : `${identifier(schema)}.`
     this.#sql = sql
     this.#name = name
@@ -257,7 +257,10 @@ function* batchesOf<T>(items: readonly T[], charsOf: (item: T) => number): Gener
 function identifier(name: string): string {
   if (name === '' || name.includes('\0') || utf8(name).length > MAX_IDENTIFIER_BYTES)
     throw new SkeinError(
-      failure('usage', `a name in PostgreSQL has 1 to ${MAX_IDENTIFIER_BYTES} bytes: ${JSON.stringify(name)}`),
+      failure(
+        'usage',
+        `a PostgreSQL table or schema name must have 1 to ${MAX_IDENTIFIER_BYTES} bytes, not ${JSON.stringify(name)}`,
+      ),
     )
   return `"${name.replaceAll('"', '""')}"`
 }

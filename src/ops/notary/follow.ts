@@ -145,7 +145,9 @@ function createWriter(
   /** Appends leaves to the Merkle tree and signs it, retrying while the disk is full. */
   const addAll = async (leaves: readonly Leaf[]): Promise<void> => {
     for (let isFull = false; ;) {
-      const error = await journal.add(leaves).catch((thrown: unknown) => thrown ?? new Error('the disk failed'))
+      const error = await journal
+        .add(leaves)
+        .catch((thrown: unknown) => thrown ?? new Error('the notary could not write its tree to disk'))
       if (isFull !== isDiskFull(error)) onDiskFull((isFull = !isFull))
       if (error === undefined) return
       if (!isFull) throw error

@@ -232,7 +232,7 @@ test('a wrong key and tampered leaves are rejected', async () => {
       >
       await assert.rejects(openJournal(world.disk, 'tree', note, signatures.get('n2')), /not signed with the key/)
       await new Promise<void>((resolve) => world.disk.replace('tree/leaves', [utf8('x'.repeat(80))], () => resolve()))
-      await assert.rejects(openJournal(world.disk, 'tree', note), /is not what was signed/)
+      await assert.rejects(openJournal(world.disk, 'tree', note), /does not match the signed checkpoint/)
       await new Promise<void>((resolve) => world.disk.replace('tree/leaves', [utf8('x'.repeat(60))], () => resolve()))
       await assert.rejects(openJournal(world.disk, 'tree', note), /has only 1 of 2/)
     },

@@ -139,7 +139,7 @@ export async function openJournal(
     if (block.length === 0) return damaged(`${directory}/leaves has only ${tree.size} of ${size} signed changes`)
     for (const leaf of block.slice(0, size - tree.size)) grow(leaf)
   }
-  if (!equalBytes(tree.root(), head.root)) return damaged(`${directory}/leaves is not what was signed`)
+  if (!equalBytes(tree.root(), head.root)) return damaged(`${directory}/leaves does not match the signed checkpoint`)
   let revision = last
   let failed = false
 
@@ -161,7 +161,9 @@ export async function openJournal(
     },
     async add(added) {
       if (signer === undefined || failed || note.ended !== undefined)
-        throw new Error(`the tree ${note.origin} cannot grow`)
+        throw new Error(
+          `the tree ${note.origin} accepts no more changes: it has ended, has failed, or was opened without its key`,
+        )
       try {
         // On a retry after a failed checkpoint write, the tree already has these leaves: do not append them twice.
         if (tree.size === size) {
@@ -236,7 +238,7 @@ async function leafReader(leaves: Leaves, indexes: readonly number[]): Promise<L
   }
   return (index) => {
     const leaf = blocks.get(Math.floor(index / BLOCK_LEAVES))?.[index % BLOCK_LEAVES]
-    if (leaf === undefined) throw new Error(`leaf ${index} was not read`)
+    if (leaf === undefined) throw new Error(`leaf ${index} of the Merkle tree was needed for a proof, but not loaded`)
     return leaf.hash
   }
 }

@@ -23,7 +23,7 @@ export function checkpointText({ origin, size, root }: Checkpoint): string {
 export async function readCheckpoint(note: string, keys: readonly NoteKey[]): Promise<Checkpoint> {
   const { text, key } = await readNote(note, keys)
   const head = headOf(text) ?? invalid('the signed text is not a checkpoint')
-  return head.origin === key.name ? head : invalid(`the key of ${key.name} has signed a tree of another name`)
+  return head.origin === key.name ? head : invalid(`the key of ${key.name} has signed a checkpoint with another origin`)
 }
 
 /** Parses a checkpoint without verifying its signature. Undefined if it is malformed. */

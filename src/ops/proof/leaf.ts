@@ -24,7 +24,9 @@ const DELETE = 2
 /** Returns the hash of a change's leaf in the Merkle tree. */
 export function hashOfChange({ key, value, revision }: Change): Uint8Array {
   if (!Number.isSafeInteger(revision) || revision < 1)
-    throw new SkeinError(failure('invalid-request', `a revision is a whole number from 1, not ${String(revision)}`))
+    throw new SkeinError(
+      failure('invalid-request', `a revision must be a whole number from 1, not ${String(revision)}`),
+    )
   const head = new DataView(new ArrayBuffer(10))
   head.setUint8(0, FORMAT)
   head.setUint8(1, value === undefined ? DELETE : PUT)

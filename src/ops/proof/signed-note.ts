@@ -39,10 +39,10 @@ export function keyText({ name, id, publicKey }: NoteKey): string {
 export function readKey(text: string): NoteKey {
   const [, name = '', id = '', encoded = ''] = /^([^\s+]+)\+([0-9a-f]{8})\+([A-Za-z0-9+/=]+)$/.exec(text.trim()) ?? []
   const bytes = decodeCanonicalBase64(encoded)
-  if (name === '' || bytes === undefined) return invalid('a notary’s key is written as NAME+ID+KEY')
+  if (name === '' || bytes === undefined) return invalid('a notary’s key must be written as NAME+ID+KEY')
   if (bytes.length !== KEY_BYTES + 1 || bytes[0] !== ED25519) return invalid('the key is not an Ed25519 key')
   const key = noteKey(name, bytes.subarray(1))
-  return toHex(key.id) === id ? key : invalid(`the key of ${name} is damaged: its id does not belong to it`)
+  return toHex(key.id) === id ? key : invalid(`the key of ${name} is damaged: its id does not match its public key`)
 }
 
 /** Appends a signature to a note's text. */
@@ -58,7 +58,8 @@ export async function readNote(
   note: string,
   keys: readonly NoteKey[],
 ): Promise<{ readonly text: string; readonly key: NoteKey }> {
-  if (note.length > MAX_NOTE_CHARACTERS) return invalid(`a signed note has at most ${MAX_NOTE_CHARACTERS} characters`)
+  if (note.length > MAX_NOTE_CHARACTERS)
+    return invalid(`the signed note is longer than ${MAX_NOTE_CHARACTERS} characters`)
   const end = note.lastIndexOf('\n\n')
   if (end === -1 || !note.endsWith('\n')) return invalid('it has no signed note')
   const text = note.slice(0, end + 1)

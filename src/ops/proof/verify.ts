@@ -18,7 +18,7 @@ import { readExtension, readInclusion } from './proof-format.ts'
 export async function verifyProof(proof: string, change: Change, keys: readonly string[]): Promise<Checkpoint> {
   const { number: index, path, checkpoint } = readInclusion(proof)
   const head = await readCheckpoint(checkpoint, keys.map(readKey))
-  if (index >= head.size) return invalid(`it is about change ${index} of a tree with ${head.size}`)
+  if (index >= head.size) return invalid(`it is for leaf ${index}, but the tree has only ${head.size} leaves`)
   const root = rootByInclusion(hashOfChange(change), index, head.size, path)
   if (root === undefined) return invalid('it has too few or too many hashes')
   return equalBytes(root, head.root) ? head : invalid('the notary has signed another change')

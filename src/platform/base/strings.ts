@@ -1,4 +1,4 @@
-/** Shell quoting, and "did you mean" suggestions for mistyped words. */
+/** Quoting for shells and error messages, and "did you mean" suggestions for mistyped words. */
 
 /** Quotes `word` as one shell argument. */
 export function quote(word: string): string {
@@ -27,4 +27,11 @@ function editDistance(a: string, b: string): number {
     row = next
   }
   return row[b.length] as number
+}
+
+const MAX_EXCERPT_LENGTH = 80
+
+/** Quotes a rejected value for an error message. A long one is truncated, because its sender chooses its length. */
+export function excerpt(value: string): string {
+  return JSON.stringify(value.length > MAX_EXCERPT_LENGTH ? `${value.slice(0, MAX_EXCERPT_LENGTH)}…` : value)
 }

@@ -191,7 +191,7 @@ export class ProtobufReader {
   }
 
   #advance(count: number, where: string): void {
-    if (count > this.#end - this.#at) this.refuse('protocol-error', where, 'cut off')
+    if (count > this.#end - this.#at) this.refuse('protocol-error', where, 'the message is truncated')
     else this.#at += count
   }
 
@@ -202,7 +202,7 @@ export class ProtobufReader {
     let high = 0
     for (let i = 0; i < 10; i++) {
       if (this.#at >= this.#end) {
-        this.refuse('protocol-error', where, 'cut off')
+        this.refuse('protocol-error', where, 'the message is truncated')
         return false
       }
       const byte = bytes[this.#at++] as number

@@ -32,7 +32,7 @@ export function readHead(text: string): Head {
   const match = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+) ([\x21-\x7e]+) HTTP\/(\d)\.(\d)$/.exec(first)
   if (match === null) return rejected(400, 'the request line is malformed')
   const [, method = '', target = '', major, minor] = match
-  if (major !== '1') return rejected(505, 'HTTP/1.1 and HTTP/2 are spoken here')
+  if (major !== '1') return rejected(505, 'this server supports only HTTP/1.1 and HTTP/2')
   if (target.length > MAX_TARGET_CHARS) return rejected(414, 'the request target is too long')
   const fields = new Map<string, string>()
   for (const line of lines) {
@@ -44,10 +44,10 @@ export function readHead(text: string): Head {
     const value = trimWhitespace(parts[2] as string)
     const known = fields.get(name)
     if (known !== undefined && (name === 'host' || name === 'content-length'))
-      return rejected(400, `${name} is given twice`)
+      return rejected(400, `the header ${name} is given twice`)
     fields.set(name, known === undefined ? value : `${known},${value}`)
   }
-  if (minor !== '0' && !fields.has('host')) return rejected(400, 'the host is missing')
+  if (minor !== '0' && !fields.has('host')) return rejected(400, 'the request has no Host header')
   if (!/^(?:\/|https?:\/\/)/i.test(target) && target !== '*') return rejected(400, 'the request target is malformed')
   const { authority, path } = splitTarget(target)
   if (authority !== undefined) fields.set('host', authority)

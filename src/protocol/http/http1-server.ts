@@ -198,11 +198,11 @@ export class Http1Server {
     if (exchange !== undefined) return this.accept(head, body, exchange)
     if (typeof body === 'number' && body > 0 && body <= MAX_IGNORED_BYTES && /^(?:GET|HEAD)$/.test(request.method))
       return this.accept(head, body, this.ignoringBody(request))
-    if (body !== 0) return this.refuse(413, 'no body is taken here. S3 takes files in signed requests only')
-    if (request.fields.has('expect')) return this.refuse(417, 'no expectations are met here')
+    if (body !== 0) return this.refuse(413, 'this path accepts no request body. S3 uploads must be signed requests')
+    if (request.fields.has('expect')) return this.refuse(417, 'this path does not support the Expect header')
     this.respond(this.answer(request), request.method === 'HEAD', close)
     if (this.outputBytes <= MAX_OUTPUT_BYTES || this.finished) return undefined
-    this.failed = failure('protocol-error', 'HTTP/1.1: the client sends requests and does not read the answers')
+    this.failed = failure('protocol-error', 'HTTP/1.1: the client sends requests and does not read the responses')
     this.finished = true
     return undefined
   }

@@ -53,7 +53,7 @@ export function acceptWebSocket({ method, fields }: HttpRequest): HttpReply {
   if (method !== 'GET' || !/^[A-Za-z\d+/]{21}[AQgw]==$/.test(key))
     return refuse(400, 'The request for a WebSocket is malformed.')
   if (fields.get('sec-websocket-version') !== '13')
-    return refuse(426, 'Version 13 of WebSockets is spoken here.', [['sec-websocket-version', '13']])
+    return refuse(426, 'This server supports only WebSocket version 13.', [['sec-websocket-version', '13']])
   return {
     status: 101,
     contentType: '',

@@ -67,7 +67,8 @@ export function decodeAuthChange(bytes: Uint8Array): Result<AuthChange> {
   const decoded = CHANGE.decode(bytes)
   if (!decoded.ok) return decoded
   const type = TYPES.get(decoded.value.type)
-  if (type === undefined) return err(failure('protocol-error', `there is no change ${decoded.value.type} of users`))
+  if (type === undefined)
+    return err(failure('protocol-error', `the change of users and roles has the unknown type ${decoded.value.type}`))
   return ok({ ...decoded.value, type })
 }
 

@@ -230,12 +230,12 @@ export function createBackupDecoder(sums: HashFunctions, handlers: BackupHandler
     if (rest.length < BLOCK_HEAD_BYTES) return false
     const length = viewOf(rest).getUint32(0)
     if (length === 0) return end()
-    if (length > MAX_BLOCK_BYTES) return damaged(`a block of ${length} bytes`)
+    if (length > MAX_BLOCK_BYTES) return damaged(`a block claims ${length} bytes, the limit is ${MAX_BLOCK_BYTES}`)
     if (rest.length < BLOCK_HEAD_BYTES + length) return false
     const payload = rest.subarray(BLOCK_HEAD_BYTES, BLOCK_HEAD_BYTES + length)
     if (viewOf(rest).getUint32(4) !== checksum(payload)) return damaged("a block's checksum is wrong")
     const pairs = pairsOf(payload)
-    if (pairs === undefined) return damaged('a block holds something else than pairs')
+    if (pairs === undefined) return damaged('a block does not consist of key-value pairs')
     for (const { key } of pairs) {
       if (compareBytes(key, lastKey) <= 0) return damaged('its keys are not in order')
       lastKey = key
@@ -251,7 +251,7 @@ export function createBackupDecoder(sums: HashFunctions, handlers: BackupHandler
     if (rest.length < headBytes + DIGEST_BYTES) return false
     const view = viewOf(rest)
     if (view.getBigUint64(4) !== BigInt(pairCount) || view.getBigUint64(12) !== BigInt(sizeBytes))
-      return damaged(`it says that it has ${view.getBigUint64(4)} records, and has ${pairCount}`)
+      return damaged(`its trailer counts ${view.getBigUint64(4)} records, but it has ${pairCount}`)
     digest.update(rest.subarray(0, headBytes))
     const sum = digest.digest()
     if (!equalBytes(rest.subarray(headBytes, headBytes + DIGEST_BYTES), sum)) return damaged('its SHA-256 is wrong')
@@ -259,7 +259,7 @@ export function createBackupDecoder(sums: HashFunctions, handlers: BackupHandler
     offset += headBytes + DIGEST_BYTES
     section = 'over'
     ended = { pairs: pairCount, sizeBytes: offset, sha256: sum }
-    return rest.length === 0 || damaged('something follows its end')
+    return rest.length === 0 || damaged('data follows its trailer')
   }
 
   const step = (): boolean => {
@@ -269,7 +269,7 @@ export function createBackupDecoder(sums: HashFunctions, handlers: BackupHandler
       case 'blocks':
         return block()
       case 'over':
-        return rest.length > 0 && damaged('something follows its end')
+        return rest.length > 0 && damaged('data follows its trailer')
       default:
         return section satisfies never
     }
@@ -287,7 +287,7 @@ export function createBackupDecoder(sums: HashFunctions, handlers: BackupHandler
       if (problem !== undefined) return err(problem)
       if (ended !== undefined) return ok(ended)
       offset += rest.length
-      damaged('it ends here, and lacks its end')
+      damaged('it is truncated here')
       return err(problem as unknown as Failure)
     },
   }

@@ -44,13 +44,13 @@ export function openBolt(source: BoltSource): BoltFile {
     return decodeMeta(source.read(at + PAGE_HEAD, META_BYTES)) ?? []
   })
   const [meta] = metas.sort((a, b) => b.transaction - a.transaction)
-  if (meta === undefined) throw damaged('neither of its first two pages is whole')
+  if (meta === undefined) throw damaged('neither of its two meta pages is valid')
   const { pageBytes, pages } = meta
   if (meta.version !== BOLT_VERSION)
     throw new SkeinError(
       failure('data-newer', `it has version ${meta.version} of bbolt's format, and not ${BOLT_VERSION}`),
     )
-  if (pageBytes < 512 || pageBytes > MAX_PAGE_BYTES) throw damaged(`it says that its pages have ${pageBytes} bytes`)
+  if (pageBytes < 512 || pageBytes > MAX_PAGE_BYTES) throw damaged(`its page size of ${pageBytes} bytes is invalid`)
   if (pages * pageBytes > source.sizeBytes)
     throw damaged(`it is cut off: it has ${source.sizeBytes} of ${pages * pageBytes} bytes`)
 
@@ -59,10 +59,10 @@ export function openBolt(source: BoltSource): BoltFile {
     const first = source.read(id * pageBytes, pageBytes)
     const view = viewOf(first)
     const found = view.getBigUint64(0, true)
-    if (found !== BigInt(id)) throw damaged(`in the place of page ${id} is page ${found}`)
+    if (found !== BigInt(id)) throw damaged(`the header of page ${id} has the id ${found}`)
     const more = view.getUint32(12, true)
     if (more === 0) return first
-    if (id + more >= pages) throw damaged(`page ${id} ends behind the file`)
+    if (id + more >= pages) throw damaged(`page ${id} extends past the end of the file`)
     return source.read(id * pageBytes, (more + 1) * pageBytes)
   }
 
@@ -71,12 +71,13 @@ export function openBolt(source: BoltSource): BoltFile {
     let visited = 0
     let last: Uint8Array | undefined
     const below = function* (bytes: Uint8Array): Generator<Element> {
-      if (++visited > pages) throw damaged('one of its trees leads back to itself')
+      if (++visited > pages) throw damaged('one of its B+trees has a cycle')
       const view = viewOf(bytes)
       const kind = view.getUint16(8, true)
-      if (kind !== PAGE_KIND.branch && kind !== PAGE_KIND.leaf) throw damaged(`a page of kind ${kind} is in a tree`)
+      if (kind !== PAGE_KIND.branch && kind !== PAGE_KIND.leaf)
+        throw damaged(`a B+tree has a page of kind ${kind}, which is neither a branch nor a leaf`)
       const count = view.getUint16(10, true)
-      if (PAGE_HEAD + count * ELEMENT > bytes.length) throw damaged(`a page has ${count} elements`)
+      if (PAGE_HEAD + count * ELEMENT > bytes.length) throw damaged(`a page has an invalid element count of ${count}`)
       for (let at = PAGE_HEAD; at < PAGE_HEAD + count * ELEMENT; at += ELEMENT) {
         if (kind === PAGE_KIND.branch) {
           yield* below(page(Number(view.getBigUint64(at + 8, true))))
@@ -85,7 +86,7 @@ export function openBolt(source: BoltSource): BoltFile {
         const from = at + view.getUint32(at + 4, true)
         const middle = from + view.getUint32(at + 8, true)
         const end = middle + view.getUint32(at + 12, true)
-        if (end > bytes.length) throw damaged('an element ends behind its page')
+        if (end > bytes.length) throw damaged('an element extends past the end of its page')
         const key = bytes.subarray(from, middle)
         if (last !== undefined && compareBytes(key, last) <= 0) throw damaged('its keys are not in order')
         last = key

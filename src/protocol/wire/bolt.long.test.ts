@@ -102,5 +102,5 @@ test('a cyclic tree is rejected', () => {
   view.setUint16(at + 8, 1, true)
   view.setUint16(at + 10, 1, true)
   view.setBigUint64(at + 16 + 8, 3n, true)
-  assert.throws(() => read(file), /leads back to itself/)
+  assert.throws(() => read(file), /has a cycle/)
 })

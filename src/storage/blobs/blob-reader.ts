@@ -39,7 +39,7 @@ export function readBlob(context: ChunkContext, blob: BlobName, from: number, to
         const skip = within - first * sizes.blockBytes
         const count = Math.min(lengthBytes, blocks * sizes.blockBytes - skip)
         const bytes = content.value.subarray(skip, skip + count)
-        if (bytes.length < count) return end(done, damaged(name, 'its end is missing'))
+        if (bytes.length < count) return end(done, damaged(name, 'the file is truncated'))
         at += count
         return end(done, ok(bytes))
       },

@@ -15,7 +15,10 @@ export interface ChunkFile {
 }
 
 const NO_SPACE: Result<never> = err(
-  failure('disk-full', 'the rest of the disk is reserved for the log and the database'),
+  failure(
+    'disk-full',
+    'object content cannot be stored: the rest of the disk is reserved for the log and the database',
+  ),
 )
 
 export function openChunkFile(context: ChunkContext, name: ChunkName, done: Done<ChunkFile>): void {

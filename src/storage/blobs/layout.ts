@@ -95,7 +95,7 @@ export function verifyBlocks(
     const content = bytes.subarray(at + BLOCK_CHECKSUM_BYTES, at + step)
     const number = block + at / step
     if (content.length === 0 || readU32(bytes, at) !== context.checksum(content, seedOf(context, name, number)))
-      return damaged(name, `block ${number} has another checksum`)
+      return damaged(name, `block ${number} fails its checksum`)
     if (at > 0) bytes.set(content, end)
     end += content.length
   }

@@ -84,7 +84,7 @@ function reading(plan: Plan, page: number, pages: number, taken: (pages: Pages) 
     take(bytes) {
       plan.inFlight--
       if (check.problem !== undefined) return
-      if (bytes.length < pages * PAGE_BYTES) return reportProblem(check, page, 'a page, and the file ends')
+      if (bytes.length < pages * PAGE_BYTES) return reportProblem(check, page, 'a page, but the file is too short')
       taken({ bytes, view: new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength) })
       return undefined
     },

@@ -32,7 +32,9 @@ export function currentFile(
     if (!read.ok) return done(read)
     const name = text(read.value).trim()
     if (name === FILE || COMPACTED.test(name)) return done(ok(name))
-    return done(err(failure('engine-damaged', `${path} names no file of this engine`, { file: path })))
+    return done(
+      err(failure('engine-damaged', `${path} does not name an LMDB data file of this engine`, { file: path })),
+    )
   })
 }
 
@@ -109,7 +111,7 @@ export function checkFile(
 
 /** Picks the newest meta page as LMDB does. Failures: engine-damaged, data-newer. */
 function newestMeta(head: Uint8Array, filePages: number, path: string): Result<Meta> {
-  if (filePages < 2) return damaged(path, { page: 0, expected: 'two meta pages, and the file ends' })
+  if (filePages < 2) return damaged(path, { page: 0, expected: 'two meta pages, but the file is too short' })
   const view = new DataView(head.buffer, head.byteOffset, head.byteLength)
   const metas: Meta[] = []
   for (const page of [0, 1]) {
@@ -127,10 +129,10 @@ function newestMeta(head: Uint8Array, filePages: number, path: string): Result<M
   // A new or freshly compacted LMDB file has written only one of its two meta pages so far.
   const isOther = newest === odd ? isUnwritten(even) : isUnwritten(odd)
   if ((!isOther && Math.abs(even.transaction - odd.transaction) !== 1) || newest.transaction % 2 !== page)
-    return damaged(path, { page, expected: 'two transactions that follow each other' })
+    return damaged(path, { page, expected: 'consecutive transaction ids in the two meta pages' })
   const { lastPage } = newest
   if (lastPage < 1 || lastPage >= filePages + MAX_UNWRITTEN_PAGES)
-    return damaged(path, { page, expected: `a last page within the file, and says ${lastPage}` })
+    return damaged(path, { page, expected: `a last page number within the file, not ${lastPage}` })
   return ok(newest)
 }
 

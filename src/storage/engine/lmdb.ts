@@ -180,7 +180,14 @@ function storeOver(world: World, directory: string, databases: Databases): Store
       return pauseCommits(commits, () => {
         // On a full disk there is no space for a defragmented copy, and pending commits take priority.
         if (commits.wasFull)
-          return end(err(failure('disk-full', 'the disk is full: the engine cannot make a copy of itself')))
+          return end(
+            err(
+              failure(
+                'disk-full',
+                'the disk is full: the database cannot be defragmented, which needs room for a copy',
+              ),
+            ),
+          )
         return copyFile(world, directory, commits.live, (copied) => {
           if (!copied.ok) return end(copied)
           replaced.add(commits.live)

@@ -39,8 +39,8 @@ test('metadata records round-trip, and each corrupt one is named', () => {
   const number = (value: number): Uint8Array => new Uint8Array(new Float64Array([value]).buffer).reverse()
   const cases: readonly (readonly [key: readonly number[], value: Uint8Array, expected: RegExp])[] = [
     [[1], Uint8Array.of(2), /^data-newer: data has format 2/],
-    [[2], utf8('?'), /^engine-damaged: data: its record of routes cannot be read$/],
-    [[2], encodeRoutes({ routes: [], garbage: [] }), /its record of routes cannot be read$/],
+    [[2], utf8('?'), /^engine-damaged: data: its table of storage slots cannot be decoded$/],
+    [[2], encodeRoutes({ routes: [], garbage: [] }), /its table of storage slots cannot be decoded$/],
     [[2], encodeRoutes({ ...ROUTES, routes: [{ slot: 8, start: EMPTY }] }), /names a slot that does not exist$/],
     [
       [2],

@@ -23,9 +23,9 @@ export function readRecords(store: Store, path: string): Result<Records> {
     return err(failure('data-newer', `${path} has format ${format[0]}; this version knows up to ${FORMAT}`))
   const record = store.get(META_SLOT, ROUTES_KEY)
   const routes = record === undefined ? wholeRoute(FIRST_DATA_SLOT) : decodeRoutes(record)
-  if (routes === undefined) return damaged('its record of routes cannot be read')
+  if (routes === undefined) return damaged('its table of storage slots cannot be decoded')
   const beyond = [...routes.routes, ...routes.garbage].some(({ slot }) => slot < FIRST_DATA_SLOT || slot >= store.slots)
-  if (beyond) return damaged('its record of routes names a slot that does not exist')
+  if (beyond) return damaged('its table of storage slots names a slot that does not exist')
   const applied = new Map<GroupId, LogIndex>()
   const options = { reverse: false, exclusive: false, limit: MAX_GROUPS }
   for (const { key, value } of store.read(META_SLOT, Uint8Array.of(INDEX_KIND), options)) {

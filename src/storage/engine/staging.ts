@@ -47,7 +47,7 @@ export function beginStaging(
       part === undefined
         ? failure(
             'too-many-requests',
-            `all ${store.slots - FIRST_DATA_SLOT} slots of the store have pairs of this interval`,
+            `all ${store.slots - FIRST_DATA_SLOT} storage slots hold keys of this range, so none is free to stage its replacement`,
           )
         : undefined,
     commit: (pairs, done) =>

@@ -195,5 +195,5 @@ function withoutValue(stored: Uint8Array): Uint8Array {
 }
 
 function tooLarge(what: string, limit: number): Failure {
-  return failure('request-too-large', `the range has ${what}: ask for less, with a limit or in pages`, { limit })
+  return failure('request-too-large', `the range has ${what}: set a limit, or read it in pages`, { limit })
 }

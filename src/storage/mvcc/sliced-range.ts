@@ -99,7 +99,7 @@ export class SlicedRangeCursor implements SlicedRange {
     }
     if (this.#phase !== 'measuring') return isDone
     if (this.#body.skippedBytes > MAX_RANGE_BYTES - HEADER_BYTES) {
-      const text = `the range has more than ${MAX_RANGE_BYTES} bytes: ask for less, with a limit or in pages`
+      const text = `the range has more than ${MAX_RANGE_BYTES} bytes: set a limit, or read it in pages`
       this.#problem = failure('request-too-large', text, { limit: MAX_RANGE_BYTES })
       return true
     }

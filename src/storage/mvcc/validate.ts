@@ -3,7 +3,7 @@
  * etcd's error. Two limits are stricter: `MAX_KEY_BYTES` for a put, and `MAX_TOTAL_TXN_OPS` for a transaction with its
  * nested ones. Source: etcd 3.4 `etcdserver/api/v3rpc/key.go`.
  */
-import { concatBytes, err, failure, ok, utf8, type Failure, type Result } from '../../platform/base/index.ts'
+import { concatBytes, err, excerpt, failure, ok, utf8, type Failure, type Result } from '../../platform/base/index.ts'
 import type {
   CompactionRequest,
   DeleteRangeRequest,
@@ -114,16 +114,20 @@ function checkTxn(request: TxnRequest, maxOps: number, budget: { left: number })
 }
 
 function checkTake({ queue, lease, mark, most, spare, ttl, packs }: TakeRequest): Failure | undefined {
-  if (lease === 0n) return failure('invalid-request', 'jobs are taken for a lease, and none is given')
+  if (lease === 0n) return failure('invalid-request', 'taking jobs from a queue needs a lease, but none is given')
   const limit = packs === true ? MAX_BATCH_JOBS : MAX_TAKEN
   if (!(most >= 0 && spare >= 0 && most + spare <= limit))
     return failure('invalid-request', `at most ${limit} jobs can be taken at once, not ${most + spare}`)
-  if (!(ttl >= 0 && ttl <= MAX_LEASE_TTL)) return failure('invalid-request', `a lease cannot last ${ttl} seconds`)
+  if (!(ttl >= 0 && ttl <= MAX_LEASE_TTL))
+    return failure('invalid-request', `the TTL of a worker’s lease must be 0 to ${MAX_LEASE_TTL} seconds, not ${ttl}`)
   // Other leases in that range could hide a pin or take its id.
   if (ttl > 0 && isPinLeaseId(lease))
     return failure('invalid-request', `the lease id ${lease.toString(16)} is reserved for history pins`)
   if (!/^[^\s]{1,256}$/u.test(mark))
-    return failure('invalid-request', 'the mark of a claim has 1 to 256 characters, and no spaces')
+    return failure(
+      'invalid-request',
+      `the mark that identifies a job claim must have 1 to 256 characters and no spaces, not ${excerpt(mark)}`,
+    )
   return checkKeyLength(concatBytes([queue, utf8('/claims/')]))
 }
 
@@ -145,10 +149,14 @@ function checkPacked({ queue, action, batch, ids }: PackedRequest): Failure | un
   if (action < count || action > groups)
     return failure('invalid-request', `there is no action ${action} on packed jobs`)
   if ((action === complete || action === unpack || action === release) && parseBatchName(batch) === undefined)
-    return failure('invalid-request', 'the name of a batch is LEASE/MARK')
+    return failure('invalid-request', `the name of a job batch must be LEASE/MARK, not ${excerpt(batch)}`)
   if (ids.length > MAX_SEGMENT_JOBS || (action === cancel && ids.length !== 1))
-    return failure('invalid-request', `this action cannot take ${ids.length} job ids`)
-  if (ids.some((id) => locateJob(id) === undefined)) return failure('invalid-request', 'no packed job has such an id')
+    return failure(
+      'invalid-request',
+      `an operation on batched jobs takes at most ${MAX_SEGMENT_JOBS} job ids, and a cancellation exactly one, not ${ids.length}`,
+    )
+  if (ids.some((id) => locateJob(id) === undefined))
+    return failure('invalid-request', 'an operation on batched jobs has a malformed job id')
   return checkKeyLength(concatBytes([queue, JOB_KEY_ROOM]))
 }
 
@@ -170,7 +178,11 @@ function checkOp(op: RequestOp, maxOps: number, budget: { left: number }): Failu
       return checkPacked(op.packed)
     case 'none':
       // etcd rejects an empty transaction operation with ErrKeyNotFound.
-      return failure('invalid-request', 'an operation holds no request', { etcd: 'ErrKeyNotFound' })
+      return failure(
+        'invalid-request',
+        'an operation of the transaction is empty: it has no range, put, delete or txn',
+        { etcd: 'ErrKeyNotFound' },
+      )
     default:
       return op satisfies never
   }

@@ -139,7 +139,15 @@ export function readEntries(
       }
       if (next <= last) {
         const where = segments.path(extent.segment.number)
-        return done(err(damaged(where, extent.offset, `entry ${next} of group ${group} is not where it should be`)))
+        return done(
+          err(
+            damaged(
+              where,
+              extent.offset,
+              `entry ${next} of group ${group} is not at its indexed position in the write-ahead log`,
+            ),
+          ),
+        )
       }
       if (cache.place === extent && next > extent.last) clearExtentCache(cache)
       if (next > through) return done(ok(found))

@@ -178,7 +178,7 @@ class Recovery {
       if (end.numberThere !== undefined && end.numberThere <= chained)
         return this.refuse(end.number, end.offset, `it begins with batch ${end.numberThere}, after batch ${chained}`)
       if (!mayBeUnfinished)
-        return this.refuse(end.number, hasHeader ? end.offset : 0, 'the segment has no valid beginning')
+        return this.refuse(end.number, hasHeader ? end.offset : 0, 'the first batch of the segment is invalid')
       return this.finish(end.number)
     }
     if (end.witnessed > chained) return this.refuse(end.number, end.offset, lost(end.witnessed))
@@ -201,7 +201,11 @@ class Recovery {
     for (const group of this.groups.values()) {
       const missing = group.firstMissing()
       if (missing !== undefined)
-        return this.refuse(first, 0, `entry ${missing} of group ${group.group} is nowhere in the log from here on`)
+        return this.refuse(
+          first,
+          0,
+          `entry ${missing} of group ${group.group} is missing from this and all later segments`,
+        )
     }
     const { groups, segments, lastSpot } = this
     const isFirst = lastSpot?.offset === SECTOR_BYTES

@@ -122,4 +122,4 @@ export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, U
   ])
 }
 
-const NO_SUCH_BLOB = failure('invalid-request', 'there is no such blob')
+const NO_SUCH_BLOB = failure('invalid-request', 'the blob to read has an invalid id or placement group')

@@ -3,7 +3,7 @@
  * backup renews its pin, and stale pins are expired (`placement-groups/pin-expiry.ts`). So a crashed backup pins
  * nothing for long, and a paused one learns that it lost its pin.
  */
-import { EMPTY, err, failure, ok, type Done, type Failure } from '../../../platform/base/index.ts'
+import { EMPTY, err, excerpt, failure, ok, type Done, type Failure } from '../../../platform/base/index.ts'
 import { deleteOp, exists, pinKey, putOp, range, rangesOf, rangeOp, unchanged } from '../../metadata/index.ts'
 import type { PinResponse } from '../../../protocol/wire/index.ts'
 import { failureOf } from '../admin-handlers.ts'
@@ -21,7 +21,8 @@ export function changePin(
   done: Done<PinResponse>,
 ): void {
   const key = pinKey(id)
-  if (!isRandomId(id)) return done(err(failure('invalid-request', 'the id of a pin has 32 hex digits')))
+  if (!isRandomId(id))
+    return done(err(failure('invalid-request', `the id of a backup pin must be 32 hex digits, not ${excerpt(id)}`)))
   if (act === 'begin') {
     // Idempotent: a retry finds the pin created by the first attempt.
     const request = { compare: [unchanged(key, 0)], success: [putOp(key, EMPTY)], failure: [rangeOp(range(key))] }
@@ -36,7 +37,9 @@ export function changePin(
   }
   const isEnd = act === 'end'
   if (!isEnd && act !== 'renew')
-    return done(err(failure('invalid-request', 'a pin can be created, renewed or released')))
+    return done(
+      err(failure('invalid-request', `the action on a backup pin must be begin, renew or end, not ${excerpt(act)}`)),
+    )
   const success = [isEnd ? deleteOp(key) : putOp(key, EMPTY)]
   return store.commit({ compare: [exists(key)], success, failure: [] }, { untilMs, frees: true }, (changed) => {
     if (!changed.ok) return done(err(failureOf(changed.error)))
@@ -47,5 +50,5 @@ export function changePin(
 
 export const PIN_EXPIRED: Failure = failure(
   'lease-lost',
-  'the pin has expired, so the content may be gone: start again',
+  'the backup pin has expired, so object content may have been garbage-collected: start again',
 )

@@ -87,4 +87,4 @@ export const restoreBlobHandler =
     }
   }
 
-const UNNAMED = failure('invalid-request', 'the first message must name a pin and a blob')
+const UNNAMED = failure('invalid-request', 'the first message of a blob restore must name a backup pin and a blob')

@@ -1,5 +1,5 @@
 /** Restores buckets, with their grants, policies and lifecycle rules, and access keys. */
-import { EMPTY, equalBytes, err, failure, ok, type Done } from '../../../platform/base/index.ts'
+import { EMPTY, equalBytes, err, excerpt, failure, ok, type Done } from '../../../platform/base/index.ts'
 import {
   accessKeyKey,
   bucketIsMissing,
@@ -48,7 +48,8 @@ export function restoreBucket(
   if (opens) return openBucket(store, bucket, { nowMs: world.clock.wallMs(), dayMs }, untilMs, done)
   const decoded = decodeBucket(record)
   if (!decoded.ok) return done(decoded)
-  if (!isBucketName(bucket)) return done(err(failure('invalid-request', 'no bucket has such a name')))
+  if (!isBucketName(bucket))
+    return done(err(failure('invalid-request', `cannot restore the bucket ${excerpt(bucket)}: the name is invalid`)))
   const missingUsers: string[] = []
   const names: (readonly [string, Grant])[] = [
     ...readers.map((name) => [name, 'read'] as const),
@@ -122,7 +123,8 @@ export function restoreKey(
 ): void {
   const decoded = decodeCreation(record)
   if (!decoded.ok) return done(decoded)
-  if (!isKeyId(id)) return done(err(failure('invalid-request', 'no access key has such an id')))
+  if (!isKeyId(id))
+    return done(err(failure('invalid-request', `cannot restore the access key ${excerpt(id)}: the id is invalid`)))
   const owner = ownerOf(id)
   if (typeof owner === 'number' && users.nameOf(owner) !== user) return done(ok({ isNew: false, missingUsers: [user] }))
   const key = accessKeyKey(id)

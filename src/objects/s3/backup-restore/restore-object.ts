@@ -53,7 +53,7 @@ export function restoreObject(
   if (!head.ok) return done(head)
   if (list?.ok === false) return done(list)
   if (!isRandomId(restored.hold) || !isRandomId(restored.file))
-    return done(err(failure('invalid-request', 'no pin was named')))
+    return done(err(failure('invalid-request', 'the request to restore an object names no valid backup pin')))
   const content = list === undefined ? { bytes: restored.content } : list.value
   const version = { ...restored, head: head.value, content, writtenUnder: writtenPrefix(restored) }
   const plan = planRestore(world.random, version)

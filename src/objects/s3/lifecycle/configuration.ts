@@ -41,8 +41,8 @@ export function readRules(bytes: Uint8Array, random: () => string): Result<Uint8
   const named = rules.map((rule) => (textOf(rule, 'ID') ? rule : withId(rule, random())))
   const ids = named.map((rule) => textOf(rule, 'ID') ?? '')
   if (ids.some((id) => id.length > MAX_ID_LENGTH))
-    return invalid(`The id of a rule has at most ${MAX_ID_LENGTH} characters.`)
-  if (new Set(ids).size < ids.length) return invalid('Two rules have the same id.')
+    return invalid(`The id of a lifecycle rule is longer than ${MAX_ID_LENGTH} characters.`)
+  if (new Set(ids).size < ids.length) return invalid('Two lifecycle rules have the same id.')
   for (const rule of named) {
     const checked = validate(rule)
     if (!checked.ok) return checked

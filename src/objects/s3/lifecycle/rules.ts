@@ -2,7 +2,7 @@
  * Reads the stored lifecycle rules of a bucket, and says when an object expires by them. `configuration.ts` validates new rules.
  * Source: AWS, "Elements to describe lifecycle actions".
  */
-import { latin1, ok, utf8, type Result } from '../../../platform/base/index.ts'
+import { excerpt, latin1, ok, utf8, type Result } from '../../../platform/base/index.ts'
 import type { ObjectHead } from '../../metadata/index.ts'
 import { s3Error, type S3Error } from '../errors.ts'
 import { parseBasicDate } from '../dates.ts'
@@ -49,7 +49,8 @@ export function storedRules(bytes: Uint8Array): readonly LifecycleRule[] {
 
 export function ruleOf(element: Element): Result<LifecycleRule, S3Error> {
   const status = textOf(element, 'Status')
-  if (status !== 'Enabled' && status !== 'Disabled') return malformed('The status of a rule is Enabled or Disabled.')
+  if (status !== 'Enabled' && status !== 'Disabled')
+    return malformed(`The Status of a lifecycle rule must be Enabled or Disabled, not ${excerpt(status ?? '')}.`)
   const above = conditionsOf(element, 'ObjectSizeGreaterThan').map(({ text }) => text.trim())
   const below = conditionsOf(element, 'ObjectSizeLessThan').map(({ text }) => text.trim())
   const expiration = childOf(element, 'Expiration')
@@ -57,7 +58,7 @@ export function ruleOf(element: Element): Result<LifecycleRule, S3Error> {
   const [days, date] = [textOf(expiration, 'Days'), textOf(expiration, 'Date')]
   const expiresMarkers = textOf(expiration, 'ExpiredObjectDeleteMarker') === 'true'
   if ([days, date, expiresMarkers || undefined].filter((value) => value !== undefined).length > 1)
-    return malformed('An Expiration has either Days, a Date, or ExpiredObjectDeleteMarker.')
+    return malformed('An Expiration must have exactly one of Days, a Date, or ExpiredObjectDeleteMarker.')
   const [noncurrentDays, newerNoncurrentVersions] = [
     textOf(old, 'NoncurrentDays'),
     textOf(old, 'NewerNoncurrentVersions'),
@@ -67,14 +68,14 @@ export function ruleOf(element: Element): Result<LifecycleRule, S3Error> {
   if (numbers.some((value) => value !== undefined && !/^\d{1,12}$/.test(value)))
     return malformed('Days and sizes must be whole numbers.')
   if ([days, noncurrentDays, uploadDays].some((value) => value !== undefined && Number(value) === 0))
-    return invalid('Rules count at least one day.')
+    return invalid('Days, NoncurrentDays and DaysAfterInitiation must be at least 1, not 0.')
   if (
     newerNoncurrentVersions !== undefined &&
     (Number(newerNoncurrentVersions) < 1 || Number(newerNoncurrentVersions) > MAX_NEWER_NONCURRENT)
   )
-    return invalid(`NewerNoncurrentVersions is a number from 1 to ${MAX_NEWER_NONCURRENT}.`)
+    return invalid(`NewerNoncurrentVersions must be a number from 1 to ${MAX_NEWER_NONCURRENT}.`)
   const dateMs = date === undefined ? undefined : dateOf(date)
-  if (date !== undefined && dateMs === undefined) return invalid('The date must be midnight in UTC.')
+  if (date !== undefined && dateMs === undefined) return invalid('The Date of an Expiration must be midnight in UTC.')
   const numberOf = (value: string | undefined): number | undefined => (value === undefined ? undefined : Number(value))
   return ok({
     id: textOf(element, 'ID') ?? '',

@@ -23,7 +23,10 @@ export function parseDeclaredChecksum({ fields }: Pick<S3Request, 'fields'>): Re
   const checksumType = (fields.get('x-amz-checksum-type') ?? '').toUpperCase()
   const name = CHECKSUMS.find((candidate) => candidate === algorithm)
   if (algorithm !== '' && name === undefined)
-    return s3Error('InvalidRequest', `There is no checksum ${algorithm}: use one of ${CHECKSUMS.join(', ')}.`)
+    return s3Error(
+      'InvalidRequest',
+      `The checksum algorithm ${algorithm} is unknown: use one of ${CHECKSUMS.join(', ')}.`,
+    )
   const type = TYPES.find((candidate) => candidate === checksumType)
   // Some clients declare only the checksum type, and send the algorithm with the parts or on completion.
   const isPossible = type !== undefined && (name === undefined ? type === 'FULL_OBJECT' : typesOf(name).includes(type))
@@ -74,7 +77,7 @@ export function checksumsOf(
     const candidates = types.map((type) => ({ type, value: combinedChecksum(digests, { name, type }, values, parts) }))
     const right = candidates.find(({ value }) => stated === undefined || isSame(stated, value))
     if (right === undefined)
-      return s3Error('BadDigest', `The object has another checksum than ${CHECKSUM_PREFIX}${name} says.`)
+      return s3Error('BadDigest', `The checksum of the object does not match ${CHECKSUM_PREFIX}${name}.`)
     found.push({ name: CHECKSUM_PREFIX + name, value: right.value }, { name: CHECKSUM_TYPE, value: right.type })
   }
   return ok(found)

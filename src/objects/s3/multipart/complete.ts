@@ -48,7 +48,7 @@ function parsePartList({ name, children }: Element): Result<readonly ListedPart[
   if (name !== 'CompleteMultipartUpload' || named.length === 0 || named.length > MAX_PARTS || !isAscending)
     return s3Error('MalformedXML', `The body must be a CompleteMultipartUpload with 1 to ${MAX_PARTS} parts.`)
   if (named.some(({ number }, at) => at > 0 && number <= (named[at - 1]?.number ?? 0)))
-    return s3Error('InvalidPartOrder', 'The parts must be named in the order of their numbers.')
+    return s3Error('InvalidPartOrder', 'The parts must be listed in ascending order of their part numbers.')
   return ok(named)
 }
 

@@ -16,7 +16,8 @@ const ID_BYTES = 16
 export const createUpload: Operation = ({ store, clock, random }, req, reply) => {
   const { bucket, key } = req
   const fields = headersToStore(req)
-  if (fields === undefined) return reply(s3Error('MetadataTooLarge', 'The metadata of an object has at most 8 KiB.'))
+  if (fields === undefined)
+    return reply(s3Error('MetadataTooLarge', 'The metadata of the object exceeds the limit of 8 KiB.'))
   const declared = parseDeclaredChecksum(req)
   if (!declared.ok) return reply(declared)
   const id = uploadId(toHex(random.bytes(ID_BYTES)), declared.value.algorithm)

@@ -1,5 +1,5 @@
 /** Validates multipart part numbers. */
-import { ok, type Result } from '../../../platform/base/index.ts'
+import { excerpt, ok, type Result } from '../../../platform/base/index.ts'
 import type { S3Request } from '../request.ts'
 import { s3Error, type S3Error } from '../errors.ts'
 
@@ -9,5 +9,5 @@ export function partNumberOf({ parameters }: Pick<S3Request, 'parameters'>): Res
   const parameter = parameters.get('partNumber') ?? ''
   const number = /^\d{1,5}$/.test(parameter) ? Number(parameter) : 0
   if (number >= 1 && number <= MAX_PARTS) return ok(number)
-  return s3Error('InvalidArgument', `The number of a part must be from 1 to ${MAX_PARTS}.`)
+  return s3Error('InvalidArgument', `The part number must be from 1 to ${MAX_PARTS}, not ${excerpt(parameter)}.`)
 }

@@ -1,5 +1,5 @@
 /** UploadPart, UploadPartCopy and ListParts. */
-import { ok, toBase64, toHex, type Result } from '../../../platform/base/index.ts'
+import { excerpt, ok, toBase64, toHex, type Result } from '../../../platform/base/index.ts'
 import type { WrittenBlob } from '../../../storage/blobs/index.ts'
 import { emptyResponse, type HeaderList, type Reply, xmlResponse } from '../response.ts'
 import { type S3Request, withFreshDeadline } from '../request.ts'
@@ -106,7 +106,9 @@ export const copyPart: Operation = (context, req, reply) => {
     const slice = parseRange(range, head.sizeBytes)
     if (!slice.ok) return reply(slice)
     if (range !== undefined && slice.value === undefined)
-      return reply(s3Error('InvalidArgument', 'x-amz-copy-source-range must be bytes=FIRST-LAST.'))
+      return reply(
+        s3Error('InvalidArgument', `x-amz-copy-source-range must be bytes=FIRST-LAST, not ${excerpt(range)}.`),
+      )
     if (range !== undefined && Number(range.split('-')[1]) >= head.sizeBytes)
       return reply(
         s3Error('InvalidRange', `The range ${range} does not lie within the ${head.sizeBytes} bytes of the source.`),

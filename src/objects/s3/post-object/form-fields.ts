@@ -13,13 +13,13 @@ export type FormFields = Form['fields']
 /** Returns the fields that the policy applies to: with `${filename}` replaced, and with the bucket of the URL. */
 export function effectiveFields({ fields, filename }: Form, bucket: string): Result<FormFields, S3Error> {
   if ((fields.get('bucket') ?? bucket) !== bucket)
-    return s3Error('AccessDenied', 'The field bucket names another bucket than the URL.')
+    return s3Error('AccessDenied', `The form field bucket does not match the bucket in the URL, ${bucket}.`)
   // Some browsers send the file's whole path.
   const name = filename.slice(Math.max(filename.lastIndexOf('/'), filename.lastIndexOf('\\')) + 1)
   const pieces = Array.from(fields, ([field, value]) => [field, value.split(/\$\{filename\}/)] as const)
   const addedBytes = pieces.reduce((sum, [, around]) => sum + (around.length - 1) * name.length, 0)
   if (addedBytes > MAX_FORM_BYTES)
-    return s3Error('InvalidArgument', 'The fields are too large with the file name in them.')
+    return s3Error('InvalidArgument', 'The form fields are too large once the file name is substituted into them.')
   const replaced = pieces.map(([field, around]) => [field, around.join(name)] as const)
   return ok(new Map([...replaced, ['bucket', bucket]]))
 }
@@ -36,7 +36,8 @@ export function asPutObject(req: S3Request, form: FormFields): Result<S3Request,
   for (const [field, value] of form) {
     const name = field === 'acl' || field === 'tagging' ? `x-amz-${field}` : field
     if (!HEADER_FIELDS.test(name)) continue
-    if (!isHeader(name, value)) return s3Error('InvalidArgument', 'A field has characters that no header can have.')
+    if (!isHeader(name, value))
+      return s3Error('InvalidArgument', 'A form field has characters that are not allowed in an HTTP header.')
     // `trim` would also remove the byte 0xa0, which may be the end of a UTF-8 character.
     fields.set(name, /[^ \t](?:.*[^ \t])?/.exec(value)?.[0] ?? '')
   }

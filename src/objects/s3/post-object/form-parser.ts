@@ -6,7 +6,7 @@
  * arrives, and everything else fits one buffer of `MAX_FORM_BYTES`; (3) time is linear; (4) a truncated body is an
  * error. Source: RFC 7578; RFC 2046 section 5.1.1.
  */
-import { fromLatin1, latin1, ok, type Result } from '../../../platform/base/index.ts'
+import { excerpt, fromLatin1, latin1, ok, type Result } from '../../../platform/base/index.ts'
 import { s3Error, type S3Error } from '../errors.ts'
 
 /** The limit on a form without its file's content, including boundaries and part headers. */
@@ -29,7 +29,7 @@ const malformed = (reason: string): Result<never, S3Error> =>
   s3Error('MalformedPOSTRequest', `The body is not well-formed multipart/form-data: ${reason}.`)
 const TOO_LARGE = s3Error(
   'MaxPostPreDataLengthExceededError',
-  `A form has at most ${MAX_FORM_BYTES} bytes besides its file.`,
+  `The fields of the form, without its file, exceed ${MAX_FORM_BYTES} bytes.`,
 )
 const ONE_FILE = s3Error('InvalidArgument', 'A form must have exactly one field named file, after the others.')
 
@@ -174,7 +174,7 @@ export class FormParser {
     const name = parameters.get('name')?.replaceAll(/[A-Z]/g, (letter) => letter.toLowerCase())
     if (name === undefined) return malformed('a part has no Content-Disposition with a name')
     if (this.#hasFile) return name === 'file' ? ONE_FILE : this.#enter({ type: 'ignored' })
-    if (this.#fields.has(name)) return s3Error('InvalidArgument', 'The form has two fields of the same name.')
+    if (this.#fields.has(name)) return s3Error('InvalidArgument', `The form has two fields named ${excerpt(name)}.`)
     if (name !== 'file') return this.#enter({ type: 'field', name })
     this.#hasFile = true
     this.#enter({ type: 'file' })

@@ -11,7 +11,7 @@ import { MAX_KEY_BYTES } from '../request.ts'
 
 /** The size limit of a bucket policy, as in S3. */
 const MAX_POLICY_BYTES = 20_480
-const TOO_LARGE = s3Error('MalformedPolicy', `A bucket policy has at most ${MAX_POLICY_BYTES} bytes.`)
+const TOO_LARGE = s3Error('MalformedPolicy', `The bucket policy exceeds the limit of ${MAX_POLICY_BYTES} bytes.`)
 const VERSIONS: readonly unknown[] = ['2012-10-17', '2008-10-17', undefined]
 
 const arnOf = (bucket: string): string => `arn:aws:s3:::${bucket}`
@@ -75,7 +75,7 @@ function isAnonymousPrincipal(principal: unknown): boolean {
 /** Rejects a prefix that no key can have, or that a policy would read as a wildcard or a policy variable. */
 export function checkPrefix(prefix: string): Result<void, S3Error> {
   if (!isWellFormedText(prefix) || utf8(prefix).length > MAX_KEY_BYTES)
-    return s3Error('MalformedPolicy', `A prefix is UTF-8 of at most ${MAX_KEY_BYTES} bytes.`)
+    return s3Error('MalformedPolicy', `A prefix must be UTF-8 of at most ${MAX_KEY_BYTES} bytes.`)
   if (!/[*?]|\$\{/.test(prefix)) return ok()
   return s3Error('MalformedPolicy', `The prefix ${JSON.stringify(prefix)} has a wildcard (* or ?) or a variable.`)
 }

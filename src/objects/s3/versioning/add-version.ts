@@ -26,7 +26,7 @@ export const UNVERSIONED: Result<never, S3Error> = s3Error(
 const RANDOM_BYTES = 8
 /** The limit on zero bytes in a versioned object key: each is escaped as two bytes, and the version id adds more. */
 const MAX_ZEROS = 391
-const TOO_LONG = s3Error('KeyTooLongError', 'The name has too many zero bytes for a bucket that keeps versions.')
+const TOO_LONG = s3Error('KeyTooLongError', 'The object key has too many zero bytes for a versioned bucket.')
 
 export function addVersion(context: OperationContext, change: ObjectWrite, done: Done<WriteResult, S3Error>): void {
   const { request: req } = change

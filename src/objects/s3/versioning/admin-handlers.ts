@@ -111,5 +111,8 @@ export function versioningHandlers(context: OperationContext, users: S3Users): R
 
 const MISSING: Failure = failure('invalid-request', 'there is no such bucket')
 const MAX_DAYS = 36_500
-const NO_DAYS: Failure = failure('invalid-request', `versions are kept for 1 to ${MAX_DAYS} days`)
+const NO_DAYS: Failure = failure(
+  'invalid-request',
+  `the retention of noncurrent versions must be 1 to ${MAX_DAYS} days`,
+)
 const NO_PERMISSION: Failure = failure('permission-denied', 'undeleting objects needs write permission on the bucket')

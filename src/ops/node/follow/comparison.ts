@@ -34,7 +34,7 @@ export async function compareKeys(
   const ours = await hashAt(skein, revision)
   if (ours === undefined) return undefined
   if (ours.hash === theirs.hash && ours.compactRevision === theirs.compactRevision) return ours.hash
-  const numbers = `${theirs.hash} there and ${ours.hash} here at revision ${revision}`
+  const numbers = `${theirs.hash} in the etcd and ${ours.hash} in Skein at revision ${revision}`
   return refuse('data-corrupt', `the keys are not equal: their checksum is ${numbers}`, SNAPSHOT_HINT)
 }
 

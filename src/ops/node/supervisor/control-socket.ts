@@ -119,7 +119,7 @@ function exchange(path: string, line: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = createConnection(path)
     const timer = setTimeout(
-      () => socket.destroy(new Error(`none within ${RESPONSE_TIMEOUT_MS} ms`)),
+      () => socket.destroy(new Error(`timed out after ${RESPONSE_TIMEOUT_MS} ms`)),
       RESPONSE_TIMEOUT_MS,
     )
     socket.on('error', reject)
