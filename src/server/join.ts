@@ -3,7 +3,7 @@
  * that cannot connect. Then it claims the member with its own address, or adds one, which is promoted to voter once
  * caught up, or is a data server if the cluster has enough voters. It retries while servers are down or there is no leader.
  */
-import type { Failure, FailureCode, Result } from '../platform/base/index.ts'
+import type { Failure, FailureCode, MemberId, Result } from '../platform/base/index.ts'
 import { clusterId, EMPTY, err, failure, memberId, ok, utf8 } from '../platform/base/index.ts'
 import {
   createServerConnection,
@@ -12,7 +12,7 @@ import {
   type ServerIdentity,
   type ServerConnection,
 } from '../client/rpc/index.ts'
-import { equalProofs, proveKey } from '../replication/transport/index.ts'
+import { equalProofs, INSTANCE_BYTES, proveKey } from '../replication/transport/index.ts'
 import { rootToken, type JoinCluster, type BootstrapInfo } from '../cluster/member/index.ts'
 import type { Member } from '../protocol/etcd/index.ts'
 import {
@@ -130,6 +130,7 @@ function joinVia(
   let authMetadata: ReadonlyMap<string, string> = NO_METADATA
   /** The root token by the endpoint's clock. Of that and the own one, at most one is wrong. */
   let fallbackToken: string | undefined
+  let peers: ReadonlyMap<MemberId, Uint8Array> = new Map()
   const call = (path: string, message: Uint8Array, isWrite: boolean, onResponse: (bytes: Uint8Array) => void): void => {
     const metadata = (identity: ServerIdentity): ReadonlyMap<string, string> => {
       server = identity
@@ -163,6 +164,7 @@ function joinVia(
       member: memberId(own.id),
       token: undefined,
       joined: true,
+      peers,
       ...(own.isData === true && { isData: true }),
       members: members
         .filter(({ isData }) => isData !== true)
@@ -201,6 +203,7 @@ function joinVia(
     const decoded = MEMBER_LIST_RESPONSE.decode(bytes)
     if (!decoded.ok) return done(decoded)
     const { members } = decoded.value
+    peers = instancesOf(members)
     // A member being replaced may have the same address and look unstarted, but it is not this server.
     const isReplaced = ({ id, leaves }: Member): boolean =>
       leaves === true || members.some(({ replaces }) => replaces === id)
@@ -239,8 +242,8 @@ function joinVia(
   // The endpoint's member list may be stale, so a linearizable read comes first. Otherwise a replacement server could
   // be mistaken for the lost member.
   const barrierRead = RANGE_REQUEST.encode({ ...RANGE_DEFAULTS, key: utf8('/'), countOnly: true })
-  // A data server forwards that read, so only a linearizable list catches it up. Older versions ignore both fields.
-  const listRequest = MEMBER_LIST_REQUEST.encode({ linearizable: true, all: true })
+  // A data server forwards that read, so only a linearizable list catches it up. Older versions ignore these fields.
+  const listRequest = MEMBER_LIST_REQUEST.encode({ linearizable: true, all: true, withInstances: true })
   const listMembers = (cluster: bigint): void =>
     call('/etcdserverpb.KV/Range', barrierRead, false, () =>
       call('/etcdserverpb.Cluster/MemberList', listRequest, false, (bytes) => onMemberList(cluster, bytes)),
@@ -260,6 +263,17 @@ function joinVia(
     }
     return done(err(failure('authentication-failed', `${endpoint} has another cluster key than this server`)))
   })
+}
+
+/**
+ * The instance ids to pin before the first handshake. Trust on first use would accept a voter that has already lost its
+ * disk, and count its vote.
+ */
+function instancesOf(members: readonly Member[]): ReadonlyMap<MemberId, Uint8Array> {
+  const instances = new Map<MemberId, Uint8Array>()
+  for (const { id, instance, isData } of members)
+    if (instance?.length === INSTANCE_BYTES && isData !== true) instances.set(memberId(id), Uint8Array.from(instance))
+  return instances
 }
 
 /**

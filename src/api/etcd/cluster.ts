@@ -23,7 +23,8 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
     // without a leader.
     return requests.members(request.value.linearizable === true, call.deadlineMs, (result) => {
       if (!result.ok) return respondWith(requests, call, result)
-      const members = result.value.members.filter(({ isData }) => isData !== true || request.value.all === true)
+      const listed = result.value.members.filter(({ isData }) => isData !== true || request.value.all === true)
+      const members = request.value.withInstances === true ? listed.map(result.value.withInstance) : listed
       // As in etcd, the MemberList response header has revision 0, because the membership is not part of the key-value
       // store.
       respondWith(requests, call, { ok: true, value: { body: MEMBER_LIST_RESPONSE.encode({ members }), revision: 0 } })

@@ -20,7 +20,7 @@ import { BCRYPT_COST, createPasswords } from './users/passwords.ts'
 import { openStorage, type Storage } from './storage/storage.ts'
 import { findClusterKey, saveClusterKey, keyMissing, type ClusterKey, type FetchKey } from './storage/cluster-key.ts'
 import type { MemberOptions, ServerEvent, ServerOptions } from './types.ts'
-import { forgetFormerPeers } from './members/known-peers.ts'
+import { forgetFormerPeers, pinPublishedInstances } from './members/known-peers.ts'
 import { checkStoredState } from './storage/startup-check.ts'
 
 /** Asks a running cluster to add this server, and calls back with its bootstrap information. */
@@ -242,6 +242,7 @@ function onFirstMembership(member: MemberState, home: Metadata): void {
   member.guardAgainstEtcd?.(membership.level)
   member.directory.changed(membership)
   forgetFormerPeers(member.identity, membership)
+  pinPublishedInstances(member.identity, membership)
   const difference = memberListMismatch(member.options.cluster ?? [], membership)
   if (difference !== undefined) {
     member.world.diagnostics.log('warn', 'cluster-list-differs', { message: difference })

@@ -86,6 +86,13 @@ export type WatchCallbacks = WatchSink & {
   onMoved?(watchId: number, reason: string): void
 }
 
+type ListedMembers = {
+  readonly members: readonly Member[]
+  readonly revision: number
+  /** Adds the member's instance id, if it has published one. */
+  readonly withInstance: (member: Member) => Member
+}
+
 /** A request to change the cluster membership. Peer URLs are `http://HOST:PORT` or `https://HOST:PORT`. */
 export type MemberChangeRequest =
   /**
@@ -127,11 +134,7 @@ export interface Requests {
   /** Calls `lost` whenever the leader has been unknown long enough that clients should fail over. */
   onLeaderless(onLost: () => void): () => void
   /** Lists the members. With `linearizable`, a leader confirms first that the list is the newest. */
-  members(
-    linearizable: boolean,
-    deadlineMs: number,
-    done: (result: Result<{ readonly members: readonly Member[]; readonly revision: number }>) => void,
-  ): void
+  members(linearizable: boolean, deadlineMs: number, done: (result: Result<ListedMembers>) => void): void
   /**
    * Changes the cluster membership; any server accepts the request. Errors: those of membership changes (such as
    * `member-not-found`) and of any write.

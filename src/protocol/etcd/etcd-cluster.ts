@@ -19,6 +19,7 @@ import type { MessageCodec } from './protobuf-message.ts'
 import {
   bigUint64Field,
   boolField,
+  bytesField,
   int64Field,
   message,
   optional,
@@ -41,6 +42,7 @@ const MEMBER: MessageCodec<Member> = message('Member', {
   unstarted: optional(boolField(1002)),
   leaves: optional(boolField(1003)),
   isData: optional(boolField(1004)),
+  instance: optional(bytesField(1005)),
 })
 
 export const MEMBER_ADD_REQUEST: MessageCodec<MemberAddRequest> = message('MemberAddRequest', {
@@ -68,6 +70,7 @@ export const MEMBER_UPDATE_REQUEST: MessageCodec<MemberUpdateRequest> = message(
 export const MEMBER_LIST_REQUEST: MessageCodec<MemberListRequest> = message('MemberListRequest', {
   linearizable: optional(boolField(1)),
   all: optional(boolField(1000)),
+  withInstances: optional(boolField(1001)),
 })
 
 /** The codec of requests without fields, such as StatusRequest. */

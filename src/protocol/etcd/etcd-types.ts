@@ -285,6 +285,8 @@ export type Member = {
   readonly leaves?: boolean
   /** Skein extension: the member is a data server, without a replica of the space `default`. */
   readonly isData?: boolean
+  /** @internal The published instance id, if the request had `withInstances`. */
+  readonly instance?: Uint8Array
 }
 /** `replaces` is a Skein extension: the id of the member to replace once the new one has caught up. */
 export type MemberAddRequest = {
@@ -321,7 +323,12 @@ export type MemberUpdateRequest = {
   readonly peerUrls: readonly string[]
 }
 /** `linearizable` (since etcd 3.5) requests a linearizable read of the member list. The Skein extension `all` includes data servers, which etcd's clients would take for endpoints. */
-export type MemberListRequest = { readonly linearizable?: boolean; readonly all?: boolean }
+export type MemberListRequest = {
+  readonly linearizable?: boolean
+  readonly all?: boolean
+  /** Skein extension for a joining server, which pins the members' instance ids. */
+  readonly withInstances?: boolean
+}
 /** The members of the cluster. */
 export type MemberListResponse = {
   /** The responding server and its revision. */

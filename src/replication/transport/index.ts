@@ -15,6 +15,7 @@
  * collisions).
  */
 export { createLinks } from './links.ts'
+export { INSTANCE_BYTES } from './handshake-messages.ts'
 export { createPassiveDecoder } from './passive-decoder.ts'
 export { detectPeer } from './detect-peer.ts'
 export { accessKeySecret, equalProofs, memberToken, proveKey, signOfflineToken, signToken } from './secrets.ts'

@@ -19,3 +19,13 @@ test('a failed persist of the instance id is retried even while earlier handshak
   asked[1]?.(true)
   assert.deepEqual(admitted, ['one', 'other', 'third'])
 })
+
+test('an instance id that is learned before the first contact rejects any other', () => {
+  const [published, other] = [new Uint8Array(16).fill(1), new Uint8Array(16).fill(2)]
+  const admission = createAdmission(memberId(1n), undefined, (_peer, _instance, done) => done(true))
+  assert.equal(admission.expect(published), true)
+  const admitted: boolean[] = []
+  for (const instance of [other, published]) admission.ask(instance, (isAdmitted) => admitted.push(isAdmitted))
+  assert.deepEqual(admitted, [false, true])
+  assert.equal(admission.expect(other), false)
+})

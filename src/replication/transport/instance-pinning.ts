@@ -8,7 +8,8 @@ import type { Admission } from './context.ts'
 import type { LinksHandlers } from './types.ts'
 
 export interface PeerAdmission extends Admission {
-  readonly instance: Uint8Array | undefined
+  /** Admits only this instance id from now on. Returns false if another one is pinned, or is being pinned. */
+  expect(instance: Uint8Array): boolean
 }
 
 export function createAdmission(
@@ -22,8 +23,9 @@ export function createAdmission(
   let hasFailed = false
 
   return {
-    get instance() {
-      return persisted
+    expect(instance) {
+      candidate ??= instance
+      return equalBytes(candidate, instance)
     },
     ask(instance, decide) {
       candidate ??= instance

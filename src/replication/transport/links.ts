@@ -1,5 +1,5 @@
 /** Manages all peer connections of one member: two lanes per peer, and their shared state. */
-import { equalBytes, invariant, type MemberId, type Writable } from '../../platform/base/index.ts'
+import { invariant, type MemberId, type Writable } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import { createAdmission, type PeerAdmission } from './instance-pinning.ts'
 import type { Context } from './context.ts'
@@ -92,11 +92,6 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
     for (const link of lanesOf(peerState)) stopLink(link, false)
   }
 
-  const isOtherInstance = (peerState: PeerState, peer: Peer): boolean => {
-    const { instance } = peerState.admission
-    return peer.instance !== undefined && instance !== undefined && !equalBytes(instance, peer.instance)
-  }
-
   const tickFrom = (lastMs: number): void => {
     ticker = world.clock.setTimer(TICK_MS, () => {
       const nowMs = world.clock.monotonicMs()
@@ -121,7 +116,8 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
       for (const peer of peers) {
         invariant(peer.id !== options.self, 'peer-is-another', `member ${peer.id}`)
         const known = peerStates.get(peer.id)
-        if (known === undefined || isOtherInstance(known, peer)) {
+        const isOtherInstance = peer.instance !== undefined && known?.admission.expect(peer.instance) === false
+        if (known === undefined || isOtherInstance) {
           if (known !== undefined) remove(known)
           addPeer(peer)
         } else if (known.addresses.join() !== addressesOf(peer).join()) {

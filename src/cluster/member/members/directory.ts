@@ -93,7 +93,8 @@ export function createDirectory(context: DirectoryContext): Directory {
 
   const peerOf = (id: MemberId, addresses: readonly Address[], publishedInstance?: Uint8Array): Peer => {
     const [address, ...alternatives] = addresses
-    return { id, address, alternatives, instance: identity().peers.get(id) ?? publishedInstance }
+    // The published instance id wins: the pinned one may be from a first contact after the peer had lost its disk.
+    return { id, address, alternatives, instance: publishedInstance ?? identity().peers.get(id) }
   }
 
   /** A replacement may reuse a leaving member's name and address, which then refer to the replacement. */

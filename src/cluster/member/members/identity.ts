@@ -43,9 +43,11 @@ export type BootstrapInfo = {
   /** True for a data server, until a replica of the home group has replaced its metadata feed. */
   readonly isData?: boolean
   readonly members: readonly InitialMember[]
+  /** The members' instance ids, as the cluster reported them to a joining server. */
+  readonly peers?: ReadonlyMap<MemberId, Uint8Array>
 }
 
-export type Identity = Omit<BootstrapInfo, 'members'> & {
+export type Identity = Omit<BootstrapInfo, 'members' | 'peers'> & {
   readonly name: string
   /** The instance id: 16 random bytes that identify this data directory. */
   readonly instance: Uint8Array
@@ -151,10 +153,10 @@ export function openIdentity(
     if (stored === undefined) {
       bootstrap((info) => {
         if (!info.ok) return done(info)
-        const { members, ...rest } = info.value
+        const { members, peers = new Map<MemberId, Uint8Array>(), ...rest } = info.value
         const { name, address } = expected
         const instance = world.random.bytes(16)
-        const initial = { name, address, instance, incarnation: 1n, peers: new Map(), peerLevels: new Map() }
+        const initial = { name, address, instance, incarnation: 1n, peers, peerLevels: new Map() }
         const flags = { founded: false, hasMoved: false, removed: false, lostDisk: false, level: 0 }
         save({ ...rest, ...initial, ...flags, bootstrap: members })
       })

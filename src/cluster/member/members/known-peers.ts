@@ -1,5 +1,5 @@
-/** Keeps the peers in the identity file in step with the membership, so that the file does not grow with its history. */
-import type { MemberId } from '../../../platform/base/index.ts'
+/** Keeps the peers in the identity file in step with the membership. */
+import { equalBytes, type MemberId } from '../../../platform/base/index.ts'
 import { MAX_SERVERS, memberWithId, type Membership } from '../../../replication/replica/index.ts'
 import type { IdentityStore } from './identity-store.ts'
 
@@ -20,4 +20,23 @@ export function forgetFormerPeers(identity: Pick<IdentityStore, 'current' | 'cha
   // A failed save is logged, and the next one has the same effect.
   if (peers !== before.peers || peerLevels !== before.peerLevels)
     identity.change({ peers, peerLevels }, () => undefined)
+}
+
+/**
+ * Pins the instance ids that members have published, because a restarted server answers peers before it has applied its
+ * log. Data servers are many and have no vote in the home group, so only wrong pins of theirs are corrected.
+ */
+export function pinPublishedInstances(
+  identity: Pick<IdentityStore, 'current' | 'change'>,
+  { members }: Membership,
+): void {
+  const { peers, member: self } = identity.current
+  const changes: [MemberId, Uint8Array][] = []
+  for (const { id, instance, role } of members) {
+    if (id === self || instance === undefined) continue
+    const pinned = peers.get(id)
+    const needsPin = pinned === undefined ? role !== 'data' : !equalBytes(pinned, instance)
+    if (needsPin) changes.push([id, instance])
+  }
+  if (changes.length > 0) identity.change({ peers: new Map([...peers, ...changes]) }, () => undefined)
 }

@@ -1,7 +1,7 @@
 /** Membership requests: list, change, and leader transfer. */
 import type { FailureCode, GroupId, MemberId, Result } from '../../../platform/base/index.ts'
 import { err, failure, LEVELS, memberId, NEWEST_FEATURE, ok } from '../../../platform/base/index.ts'
-import { MEMBER_LIST_RESPONSE } from '../../../protocol/etcd/index.ts'
+import { MEMBER_LIST_RESPONSE, type Member } from '../../../protocol/etcd/index.ts'
 import { encodeMemberChange, encodeSpaceChange, type MemberChange } from '../../../protocol/wire/index.ts'
 import { spaceNumbered } from '../../../replication/replica/index.ts'
 import { drainMember } from './drain.ts'
@@ -24,7 +24,11 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
   const checkSession = createSessionCheck(() => home.status().appliedIndex, home, member.identity.current.cluster)
   return {
     members(isLinearizable, deadlineMs, done) {
-      const respond = (): void => done(ok({ members: directory.list(), revision: home.status().revision }))
+      const withInstance = (one: Member): Member => {
+        const instance = directory.viewOf(memberId(one.id))?.instance
+        return instance === undefined ? one : { ...one, instance }
+      }
+      const respond = (): void => done(ok({ members: directory.list(), revision: home.status().revision, withInstance }))
       if (!isLinearizable) return respond()
       home.linearizable(deadlineMs, (confirmed) => (confirmed.ok ? respond() : done(confirmed)))
     },

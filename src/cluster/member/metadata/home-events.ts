@@ -8,7 +8,7 @@ import { recordOlderLeader } from '../history/older-leader.ts'
 import type { MemberState } from '../member.ts'
 import { raiseInitialLevel } from '../members/initial-feature-level.ts'
 import { stopPermanently } from '../members/removal.ts'
-import { forgetFormerPeers } from '../members/known-peers.ts'
+import { forgetFormerPeers, pinPublishedInstances } from '../members/known-peers.ts'
 
 export type HomeEvents = Required<Pick<GroupEnvironment, 'onChange' | 'onSpaces' | 'onMembers'>>
 
@@ -32,6 +32,7 @@ export function homeEventsOf(member: MemberState): HomeEvents {
       member.guardAgainstEtcd?.(membership.level)
       directory.changed(membership)
       forgetFormerPeers(member.identity, membership)
+      pinPublishedInstances(member.identity, membership)
       listener().onMembers()
       if (membership.removed.has(self)) stopPermanently(member, 'removed')
       else if (isServing()) publishing.wake()
