@@ -1,10 +1,12 @@
 /** The RPC handlers of an available space's replica, for regular and offline clients. */
+import type { Users } from '../cluster/member/index.ts'
 import {
   availableHandlers,
   createAvailableExchanges,
   createAvailableWatches,
   createDevicePulls,
   offlineHandlers,
+  afterCatchUp,
   guardedValues,
 } from '../api/etcd/index.ts'
 import { AUTHENTICATE_PATH } from '../protocol/etcd/index.ts'
@@ -39,9 +41,15 @@ export function createAvailableServices(world: World, { tokenClock }: Pick<Serve
         refusalOf: replica.refusalOf,
         isLeaderless: () => requests.status().leader === undefined,
       })
+      // Without a leader there is nothing to catch up with, and `users` asks the client to try another server.
+      const lagging: Pick<Users, 'isBehind' | 'look'> = {
+        isBehind: (by) => requests.users.isBehind(by) && requests.status().leader !== undefined,
+        look: requests.users.look,
+      }
+      const values = guardedValues(users, availableHandlers(replica, wallMs))
       return {
         unary: new Map([
-          ...guardedValues(users, availableHandlers(replica, wallMs)),
+          ...Array.from(values, ([path, handler]) => [path, afterCatchUp(lagging, handler)] as const),
           ...offlineHandlers(replica, users, tokenClock),
           ...(authenticate === undefined ? [] : [[AUTHENTICATE_PATH, authenticate] as const]),
         ]),

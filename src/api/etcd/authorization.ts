@@ -6,7 +6,7 @@
  */
 import type { Failure } from '../../platform/base/index.ts'
 import type { StreamHandler, StreamHandlers, UnaryHandler } from '../listener/index.ts'
-import type { Credentials, Requests } from '../../cluster/member/index.ts'
+import type { Credentials, Requests, Users } from '../../cluster/member/index.ts'
 import type { ValueAccess, ValueUsers } from '../../cluster/spaces/index.ts'
 import { ALARM_ACTION, ALARM_REQUEST, HEALTH_CHECK_PATH } from '../../protocol/etcd/index.ts'
 import {
@@ -91,11 +91,22 @@ const ANONYMOUS: Credentials = { metadata: new Map() }
 /** Wraps a unary handler in its authorization check. */
 export function guarded(path: string, requests: Requests, handler: UnaryHandler): UnaryHandler {
   const need = REQUIRED_ACCESS.get(path) ?? 'root'
-  if (need === 'anybody' || need === 'keys') return handler
-  return (message, call) => {
+  if (need === 'anybody') return handler
+  if (need === 'keys') return afterCatchUp(requests.users, handler)
+  return afterCatchUp(need === 'cluster' ? requests.clusterUsers : requests.users, (message, call) => {
     const refusal = rejectionOf(path === ALARM && isAlarmList(message) ? 'user' : need, requests, call)
     if (refusal === undefined) handler(message, call)
     else call.fail(statusFor(path, refusal))
+  })
+}
+
+/** Delays a call whose token is newer than this replica's users, as etcd does, instead of rejecting a valid token. */
+export function afterCatchUp(users: Pick<Users, 'isBehind' | 'look'>, handler: UnaryHandler): UnaryHandler {
+  return (message, call) => {
+    if (!users.isBehind(call)) return handler(message, call)
+    return users.look(call, call.deadlineMs, (current) =>
+      current.ok ? handler(message, call) : call.fail(toStatus(current.error)),
+    )
   }
 }
 

@@ -42,7 +42,7 @@ export { createDevicePulls } from './offline-pull.ts'
 export { offlineHandlers } from './offline-push.ts'
 export { scalePage, scalingHandlers } from './scaling.ts'
 export { spaceHandlers } from './spaces.ts'
-export { guardedSpaces, guardedStream, guardedValues } from './authorization.ts'
+export { guardedSpaces, guardedStream, afterCatchUp, guardedValues } from './authorization.ts'
 export { shardServices } from './shard-services.ts'
 
 const ANONYMOUS: Credentials = { metadata: new Map() }

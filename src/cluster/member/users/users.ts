@@ -43,6 +43,11 @@ export interface Users {
    * token.
    */
   callerOf(credentials: Credentials): Result<Caller | undefined>
+  /**
+   * Whether the call's token is for a password that this replica has not applied yet. Until `look` has caught up, that
+   * token cannot be told from a revoked one.
+   */
+  isBehind(by: Credentials): boolean
   /** Returns an error unless the caller is an authenticated user or root, as `access` requires. */
   refusal(access: Access, credentials: Credentials): Failure | undefined
   refusalOfRead(credentials: Credentials, request: Keys | TxnRequest): Failure | undefined
@@ -90,6 +95,9 @@ const PASSWORD_TOO_LONG = failure('invalid-request', `a password has at most ${M
   etcd: 'ErrPasswordTooLong',
 })
 
+const tokenIn = (metadata: Credentials['metadata']): string | undefined =>
+  metadata.get('token') ?? metadata.get('authorization')
+
 export function createUsers({ replica, tokens, passwords, levels, limit }: UsersContext): Users {
   const isCurrent = ({ name, passwordRevision }: Holder): boolean =>
     passwordRevision === undefined || replica.auth.user(name)?.passwordRevision === passwordRevision
@@ -114,7 +122,7 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
   const callerOf: Users['callerOf'] = ({ metadata, commonName }) => {
     const { isEnabled, revision } = replica.auth
     if (!isEnabled) return ANONYMOUS
-    const token = metadata.get('token') ?? metadata.get('authorization')
+    const token = tokenIn(metadata)
     if (token === undefined) {
       // On a forwarded call the certificate is the forwarding server's, not the client's.
       if (commonName === undefined || commonName === '' || metadata.has(FORWARDED_METADATA)) return ANONYMOUS
@@ -179,6 +187,11 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
 
   return {
     callerOf,
+    isBehind({ metadata }) {
+      const token = replica.auth.isEnabled ? tokenIn(metadata) : undefined
+      if (token === undefined) return false
+      return (holderOf(metadata, token)?.passwordRevision ?? 0) > replica.auth.revision
+    },
     refusal: (access, credentials) => refusalOf(credentials, access),
     refusalOfRead: withCaller((caller, request: Keys | TxnRequest) => authorizeRead(state(), caller, request)),
     refusalOfLease: withCaller((caller, lease: bigint, permission: 'read' | 'write') =>
