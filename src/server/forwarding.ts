@@ -60,9 +60,14 @@ export interface Forwarder extends Pick<UnresponsiveServers, 'rank'> {
   close(): void
 }
 
-export function createForwarder(clock: Clock, pool: Pool, traffic: Pick<Traffic, 'relay' | 'send'>): Forwarder {
+export function createForwarder(
+  clock: Clock,
+  pool: Pool,
+  traffic: Pick<Traffic, 'relay' | 'send'>,
+  isDown: (server: Address) => boolean,
+): Forwarder {
   const markForwarded = (metadata: Metadata): Metadata => new Map([...metadata, [FORWARDED_METADATA, '1']])
-  const unresponsive = trackUnresponsiveServers(clock, pool)
+  const unresponsive = trackUnresponsiveServers(clock, pool, isDown)
 
   const forwarder: Forwarder = {
     rank: (servers) => unresponsive.rank(servers),

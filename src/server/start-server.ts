@@ -83,7 +83,7 @@ export function startServer(
     // read-only calls never raise it.
     const supportsChecksums = (): boolean => server.requests.status().level >= LEVELS.checksums
     const pool = createPool(world, options, server.clusterKey, supportsChecksums)
-    const forwarder = createForwarder(world.clock, pool, server.relayed)
+    const forwarder = createForwarder(world.clock, pool, server.relayed, (address) => server.spaces.isDown(address))
     const home = routeDefault({ world, server, forwarder }, local)
     const services = routeSpaces({
       world,

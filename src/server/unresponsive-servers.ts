@@ -12,13 +12,20 @@ const FORGET_MS = 60_000
 export interface UnresponsiveServers {
   /** Records whether a server answered a call. */
   observe(server: Address, hasResponded: boolean): void
-  /** Moves ejected servers to the end, as a last resort, and probes them. The others keep their order. */
+  /**
+   * Moves ejected servers behind the others, and probes them. They stay ahead of servers that are known to be down,
+   * because an ejection may be from a failure that ended long ago.
+   */
   rank(servers: readonly Address[]): readonly Address[]
 }
 
 type Ejection = { wantedMs: number; probedMs: number }
 
-export function trackUnresponsiveServers(clock: Clock, pool: Pick<Pool, 'borrow'>): UnresponsiveServers {
+export function trackUnresponsiveServers(
+  clock: Clock,
+  pool: Pick<Pool, 'borrow'>,
+  isDown: (server: Address) => boolean,
+): UnresponsiveServers {
   const ejected = new Map<Address, Ejection>()
 
   const probe = (server: Address, ejection: Ejection, nowMs: number): void => {
@@ -42,10 +49,9 @@ export function trackUnresponsiveServers(clock: Clock, pool: Pick<Pool, 'borrow'
     rank(servers) {
       if (ejected.size === 0) return servers
       const nowMs = clock.monotonicMs()
-      const ranked = [
-        ...servers.filter((address) => !ejected.has(address)),
-        ...servers.filter((address) => ejected.has(address)),
-      ]
+      const rankOf = (server: Address): number => (isDown(server) ? 2 : 0) + (ejected.has(server) ? 1 : 0)
+      const hasEjected = servers.some((one) => ejected.has(one))
+      const ranked = hasEjected ? servers.toSorted((one, other) => rankOf(one) - rankOf(other)) : servers
       for (const [server, ejection] of ejected) {
         if (servers.includes(server)) probe(server, ejection, nowMs)
         else if (nowMs - ejection.wantedMs > FORGET_MS) ejected.delete(server)

@@ -78,6 +78,8 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
   locate(name: string, isHomeLeaderless?: boolean): Location
   /** The other servers with a serving replica. */
   othersWith(name: string): readonly Address[]
+  /** Whether the address is that of a peer whose link is down. */
+  isDown(address: string): boolean
   /** The space's record in this server's catalogue, which may be stale. */
   recordOf(name: string): SpaceRecord | undefined
   /** Each space's failure margin (how many more servers it can lose), as this server sees it. */
@@ -255,6 +257,7 @@ export function createSpaces(
       locate(context, copies, name, isHomeLeaderless),
     othersWith: (name) =>
       served.holdersOf(name).flatMap((server) => (server === self ? [] : (directory.addressOf(server) ?? []))),
+    isDown: (address) => directory.peers.some((id) => !isConnected(member, id) && directory.addressOf(id) === address),
     recordOf: spaceOf,
     margins: () => spaceMargins(context),
     membersWith: (name) => (spaceOf(name)?.copies ?? []).map(serverOf),
