@@ -17,10 +17,16 @@ const copy = (server: MemberId, state: SpaceReplica['state']): SpaceReplica => (
 test('a leaving replica is removed only once the remaining ones have all its data', () => {
   const copies = [copy(ONE, 'leaving'), copy(TWO, 'stays'), copy(THREE, 'joining')]
   const next = (...holders: readonly MemberId[]): readonly SpaceReplica[] | undefined =>
-    nextReplicas({ copies }, ONE, {
-      hasAllOf: () => true,
-      canBeDeleted: (servers) => holders.some((holder) => servers.includes(holder)),
-    })
+    nextReplicas(
+      { copies },
+      ONE,
+      {
+        vector: new Map(),
+        hasAllOf: () => true,
+        canBeDeleted: (servers) => holders.some((holder) => servers.includes(holder)),
+      },
+      () => true,
+    )
   assert.equal(next(), undefined)
   assert.equal(next(THREE), undefined)
   assert.deepEqual(next(TWO), copies.slice(1))
@@ -28,7 +34,10 @@ test('a leaving replica is removed only once the remaining ones have all its dat
 
 test('the only replica of an empty space stays until its successor has joined', () => {
   const copies = [copy(ONE, 'leaving'), copy(TWO, 'joining')]
-  assert.equal(nextReplicas({ copies }, ONE, { hasAllOf: () => true, canBeDeleted: () => true }), undefined)
+  assert.equal(
+    nextReplicas({ copies }, ONE, { vector: new Map(), hasAllOf: () => true, canBeDeleted: () => true }, () => true),
+    undefined,
+  )
 })
 
 test('an unlisted replica is kept, and prompts its peers, until they have all its data', () => {
@@ -38,6 +47,7 @@ test('an unlisted replica is kept, and prompts its peers, until they have all it
     isHandedOver(
       { copies },
       {
+        vector: new Map(),
         hasAllOf: () => true,
         canBeDeleted: (servers) => holders.some((holder) => servers.includes(holder)),
         requestFromAll: () => void asked++,
@@ -61,4 +71,21 @@ test('joining replicas become permanent if all complete ones are lost', () => {
   // A replica is marked leaving before it is unlisted.
   const states = withoutLost({ copies: [copy(ONE, 'stays'), next] }, isLost)?.map(({ state }) => state)
   assert.deepEqual(states, ['leaving', 'leaving'])
+})
+
+test('a joining replica is not complete by catching up with an empty leaving one', () => {
+  for (const state of ['stays', 'leaving'] as const) {
+    const copies = [copy(ONE, state), copy(TWO, 'leaving'), copy(THREE, 'joining')]
+    const completes = (covered: readonly MemberId[], writes: number, isReachable: boolean): boolean => {
+      const vector = new Map(writes === 0 ? [] : [[1n, writes]])
+      const here = { vector, hasAllOf: (server: MemberId) => covered.includes(server), canBeDeleted: () => false }
+      return nextReplicas({ copies }, THREE, here, () => isReachable) !== undefined
+    }
+    assert.equal(completes([], 5, false), false)
+    assert.equal(completes([TWO], 0, false), false)
+    assert.equal(completes([TWO], 5, true), false)
+    assert.equal(completes([TWO], 5, false), true)
+    assert.equal(completes([ONE, TWO], 0, true), true)
+    assert.equal(completes([ONE], 0, true), state === 'stays')
+  }
 })

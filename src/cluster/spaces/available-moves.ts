@@ -21,18 +21,35 @@ export function nextReplicas(
   { copies }: Pick<SpaceRecord, 'copies'>,
   self: MemberId,
   localState: Omit<ReplicationState, 'requestFromAll'> | undefined,
+  isReachable: (server: MemberId) => boolean,
 ): readonly SpaceReplica[] | undefined {
   const own = copies.findLast(({ server }) => server === self)
   const others = copies.filter((replica) => replica !== own)
-  if (
-    own?.state === 'joining' &&
-    others.some(({ server, state }) => state !== 'joining' && localState?.hasAllOf(server))
-  )
+  if (own?.state === 'joining' && localState !== undefined && hasCaughtUp(others, localState, isReachable))
     return markCaughtUp(copies, own)
   // An empty replica has nothing to hand over, but the joining ones complete only by catching up with it.
   if (others.every(({ state }) => state === 'joining')) return undefined
   if (own?.state === 'leaving' && localState?.canBeDeleted(staying(others))) return others
   return undefined
+}
+
+/**
+ * Whether a joining replica is complete. Catching up with a leaving one does not prove it: that one may have been
+ * joining itself, and be empty.
+ */
+function hasCaughtUp(
+  others: readonly SpaceReplica[],
+  localState: Pick<ReplicationState, 'hasAllOf' | 'vector'>,
+  isReachable: (server: MemberId) => boolean,
+): boolean {
+  if (staying(others).some((server) => localState.hasAllOf(server))) return true
+  const sources = others.filter(({ state }) => state !== 'joining')
+  const missing = sources.filter(({ server }) => !localState.hasAllOf(server))
+  if (missing.length === sources.length) return false
+  if (missing.length === 0) return true
+  // Waiting for an unreachable replica would leave the space unavailable, so data from a leaving one must do.
+  const hasData = localState.vector.size > 0
+  return hasData && !missing.some(({ server }) => isReachable(server))
 }
 
 const staying = (copies: readonly SpaceReplica[]): readonly MemberId[] =>
@@ -61,6 +78,8 @@ export function moveAvailableReplicas({ member, home, available }: SpacesContext
   const isGone = ({ server }: SpaceReplica): boolean =>
     !home.status().membership.members.some(({ id }) => id === server)
 
+  const isReachable = (server: MemberId): boolean => member.links.isUp(server, 'bulk')
+
   const step = (ended: StepDone): void => {
     const moving = home
       .spaces()
@@ -68,7 +87,7 @@ export function moveAvailableReplicas({ member, home, available }: SpacesContext
     if (moving.length === 0) return ended(ok(), UNTIL_WOKEN)
     for (const space of moving) {
       const next =
-        nextReplicas(space, self, available.replicationStateOf(space.number)) ??
+        nextReplicas(space, self, available.replicationStateOf(space.number), isReachable) ??
         (home.status().role === 'leader' ? withoutLost(space, isGone) : undefined)
       if (next !== undefined) return propose(space, next, ended)
     }

@@ -52,7 +52,7 @@ export type AvailableReplica = Pick<CrdtReplica, 'write' | 'watch' | 'confirm' |
   }
 
 /** The replication state that replica moves depend on. */
-export type ReplicationState = Pick<CrdtReplica, 'hasAllOf' | 'canBeDeleted' | 'requestFromAll'>
+export type ReplicationState = Pick<CrdtReplica, 'vector' | 'hasAllOf' | 'canBeDeleted' | 'requestFromAll'>
 
 export interface AvailableReplicas {
   /**
@@ -285,7 +285,7 @@ const withTrafficCounting = ({ read, list }: ValueReads, traffic: Traffic): Valu
   },
 })
 
-const EMPTY_REPLICA: ReplicationState = { hasAllOf: () => false, canBeDeleted: () => true, requestFromAll() {} }
+const EMPTY_REPLICA: ReplicationState = { vector: new Map(), hasAllOf: () => false, canBeDeleted: () => true, requestFromAll() {} }
 
 function recordStall(
   eventHistory: AvailableReplicasContext['eventHistory'],

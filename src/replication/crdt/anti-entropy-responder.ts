@@ -36,6 +36,12 @@ export interface SyncResponder {
   onFullSyncMerged(): void
   onDown(peer: MemberId): void
   onDrain(peer: MemberId): void
+  /**
+   * Withholds the full state from a peer that the catalogue has dropped, until it asks or is listed again. A deleted
+   * replica never acknowledges a transfer, which would keep one of the few snapshots from the other peers.
+   */
+  suspend(peer: MemberId, vector: VersionVector): void
+  resume(peer: MemberId): void
   /** Drops a deleted replica, so that it no longer holds back log compaction. */
   forget(peer: MemberId): void
 }
@@ -51,6 +57,7 @@ export function createSyncResponder(
   const waiting = new Map<MemberId, VersionVector>()
   /** Peers for which deltas are being read from the local log. */
   const reading = new Set<MemberId>()
+  const suspended = new Set<MemberId>()
   /** Version vector of the changes whose relay delay has elapsed. */
   let relayable = state.vector
 
@@ -84,6 +91,7 @@ export function createSyncResponder(
   }
 
   const startFullSync = (peer: MemberId): void => {
+    if (suspended.has(peer)) return
     if (fullSyncSender.start(peer)) waiting.delete(peer)
     else scheduleOnce(state, 'answer again', RETRY_MS, respondToAll)
   }
@@ -116,6 +124,7 @@ export function createSyncResponder(
 
   return {
     onSyncRequest(from, vector) {
+      suspended.delete(from)
       waiting.set(from, vector)
       const wasSending = fullSyncSender.end(from)
       // The sync request may have been sent before the cancelled full-state transfer arrived, so restart that transfer.
@@ -143,7 +152,16 @@ export function createSyncResponder(
       respondToAll()
     },
     onDrain: respond,
+    suspend(peer, vector) {
+      suspended.add(peer)
+      // The transfer may be to a new replica on that server, which the local catalogue lists only later.
+      if (fullSyncSender.end(peer)) waiting.set(peer, vector)
+    },
+    resume(peer) {
+      if (suspended.delete(peer)) respond(peer)
+    },
     forget(peer) {
+      suspended.delete(peer)
       waiting.delete(peer)
       fullSyncSender.end(peer)
     },

@@ -67,6 +67,8 @@ export function createAntiEntropy(context: AntiEntropyContext): AntiEntropy {
   /** Peers whose deltas are being written to the local log. */
   const storing = new Set<MemberId>()
   const removedPeers = new Set<MemberId>()
+  /** The peers at the last `updatePeers`. */
+  let listedPeers = new Set<MemberId>()
 
   const requestFrom = (peer: MemberId): void => {
     // A new sync request would restart the peer's response, so a long full-state transfer would never complete.
@@ -96,6 +98,13 @@ export function createAntiEntropy(context: AntiEntropyContext): AntiEntropy {
   const antiEntropy: AntiEntropy = {
     updatePeers() {
       const currentPeers = new Set(peers())
+      for (const peer of listedPeers) {
+        if (currentPeers.has(peer)) continue
+        .suspend(peer, peerVectors.get(peer) ?? EMPTY_VECTOR)
+        removedPeers.add(peer)
+      }
+      listedPeers = currentPeers
+      for (const peer of currentPeers) .resume(peer)
       for (const peer of requested) {
         if (currentPeers.has(peer)) continue
         requested.delete(peer)

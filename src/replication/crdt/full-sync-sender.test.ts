@@ -168,3 +168,35 @@ test('a transfer restarts at once for a peer that aborted, reconnected or was re
     assert.notEqual(again[0]?.stream, stream)
   }
 })
+
+test('a transfer to a deleted replica gives its snapshot to a waiting peer', () => {
+  const scene = filled(3, 10)
+  const { say, copy, machine, idOf, run } = scene
+  copy.updatePeers()
+  for (const place of [1, 2, 3]) say(place, NOTHING)
+  assert.deepEqual([sequences(scene, 1).length, sequences(scene, 3).length], [4, 0])
+  machine.unlisted = idOf(1)
+  copy.updatePeers()
+  run(1_100)
+  assert.deepEqual([sequences(scene, 1).length, sequences(scene, 3).length], [0, 4])
+})
+
+test('the request of an unlisted peer is answered once it is listed again, or asks again', () => {
+  for (const isListed of [true, false]) {
+    const scene = filled(1, 10)
+    const { say, got, copy, machine, idOf, run } = scene
+    copy.updatePeers()
+    say(1, NOTHING)
+    say(1, { type: 'more', stream: got(1, 'cells')[0]?.stream ?? 0, taken: 0 })
+    machine.unlisted = idOf(1)
+    copy.updatePeers()
+    scene.write(putOf('later'))
+    run(1_100)
+    assert.deepEqual([sequences(scene), machine.strain.open.size], [[], 0])
+    if (isListed) {
+      machine.unlisted = undefined
+      copy.updatePeers()
+    } else say(1, NOTHING)
+    assert.deepEqual(sequences(scene), [0, 1, 2, 3])
+  }
+})
