@@ -69,6 +69,8 @@ export interface SimCluster {
   catalogue(): readonly SpaceRecord[]
   /** Reports spaces whose Raft voters differ from the catalogue although no replica is moving. */
   misplacedCopies(): readonly string[]
+  /** @internal Whether the catalogue lists a child shard whose group has not started yet. */
+  isFoundingShard(): boolean
   /** Reports spaces that lost their quorum through member removal. */
   strandedSpaces(): readonly string[]
   /** Number of servers eligible to host replicas: neither drained nor being replaced. */
@@ -212,6 +214,7 @@ export function createSimCluster(
     facts: raftInvariants,
     feed,
     misplacedCopies: () => spaceInvariants.differences(),
+    isFoundingShard: () => spaceInvariants.isFoundingShard(),
     strandedSpaces: () => spaceInvariants.stranded(moves.removed, lost),
     catalogue: () => moves.spaces,
     ableServers: () => moves.able,

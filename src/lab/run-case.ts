@@ -78,6 +78,9 @@ export type ScenarioHooks = {
 /** Simulated time allowed after the workload before a run counts as hung. */
 const MAX_SETTLE_MS = 300_000
 const MAX_EVENTS = 20_000_000
+/** Time limit for a new shard's group to start, with no fault active. */
+const CHILD_SHARD_START_MS = 10_000
+const CHILD_SHARD_POLL_MS = 50
 /**
  * Candidate delays for replication to followers outside the quorum, one drawn per seed. The longest makes faults likely
  * to hit while entries are held back.
@@ -156,6 +159,7 @@ export async function runCase(
     stage.problems.push(...cluster.strandedSpaces())
     const staying = settled?.servers ?? cluster.servers
     await play.settle?.(staying)
+    await awaitChildShards(stage)
     stage.problems.push(...cluster.misplacedCopies())
     stage.problems.push(...((await reporter?.awaitHealthy(staying)) ?? []))
   }
@@ -237,4 +241,10 @@ export function several(
   return Object.fromEntries(
     Array.from({ length: count }, (_, i) => [`${kind}${i}`, async () => act(`${kind}${i}`, i)] as const),
   )
+}
+
+/** A shard can split at any time, and the catalogue lists the child before its replicas start. */
+async function awaitChildShards({ simulation, cluster }: Stage): Promise<void> {
+  const endMs = simulation.nowMs + CHILD_SHARD_START_MS
+  while (cluster.isFoundingShard() && simulation.nowMs < endMs) await simulation.sleep(CHILD_SHARD_POLL_MS)
 }

@@ -20,6 +20,8 @@ export interface SpaceInvariants {
   configs(): Iterable<Config>
   /** Reports spaces whose Raft voters differ from the catalogue. Call only while no replica is moving. */
   differences(): readonly string[]
+  /** Whether the catalogue lists a child shard whose group has not started yet. */
+  isFoundingShard(): boolean
   /**
    * Reports spaces that lost their quorum through member removal. Servers in `lost` lost their disks, which is not
    * blamed on a removal.
@@ -141,6 +143,8 @@ export function createSpaceInvariants(
         }
         return []
       }),
+    isFoundingShard: () =>
+      spaces().some(({ number, part }) => part?.cutFrom !== undefined && groups.get(number)?.agreed === undefined),
     differences: () =>
       spaces().flatMap(({ name, number, kind, copies }) => {
         // An available space has no Raft group.

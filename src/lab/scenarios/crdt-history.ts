@@ -106,7 +106,7 @@ export function createLedger({ simulation, cluster }: Pick<Stage, 'simulation' |
 
   return {
     async write(line, value, effect) {
-      const { server, process, part } = line
+      const { server, process } = line
       const cell = entryNameOf(value)
       values.set(cell, value)
       const before = copyAt(server, value.space)
@@ -115,6 +115,8 @@ export function createLedger({ simulation, cluster }: Pick<Stage, 'simulation' |
         const lost = losses()
         const isKept = (): boolean => losses() === lost || (copy !== undefined && copyAt(server, value.space) === copy)
         const { space } = value
+        // A write without a response may take effect after the partition has healed.
+        const part = completed === Number.POSITIVE_INFINITY ? undefined : line.part
         writes.push({
           space,
           cell,

@@ -63,21 +63,18 @@ async function moveOne(trial: Trial): Promise<readonly string[]> {
   // Skip the check if the cluster is too small to move a replica.
   if (from === undefined || to === undefined || old === undefined || member === undefined || having.length < 2)
     return []
+  const isolation = servers.filter((server) => server !== from).map((other): Pair => [from, other])
+  const separation = having.map((server): Pair => [server, to])
+  // The move is a write to the catalogue.
+  if (!keepsQuorum(servers, [...isolation, ...separation])) return []
   const problems = await writeKnown(trial, from)
   if (problems.length > 0) return problems
 
   const endWrites = writeContinuously(trial, 'come')
   const endLooks = readContinuously(trial, to)
   const hurry = slow(trial, to)
-  const others = servers.filter((server) => server !== from)
-  const comeBack = partition(
-    trial,
-    others.map((other): Pair => [from, other]),
-  )
-  const heal = partition(
-    trial,
-    having.map((server): Pair => [server, to]),
-  )
+  const comeBack = partition(trial, isolation)
+  const heal = partition(trial, separation)
   await simulation.sleep(POLL_MS)
   await client.spaces.move(space, old, member)
   await simulation.sleep(APART_MS)
@@ -98,8 +95,7 @@ async function moveOne(trial: Trial): Promise<readonly string[]> {
 async function shrinkToOne(trial: Trial): Promise<readonly string[]> {
   const { stage, client, space, servers } = trial
   const having = await letOthersLead(trial)
-  // The home group needs a voter outside the partitioned replicas for its quorum.
-  if (having.length < 3 || servers.every((server) => having.includes(server) || isDataServer(server))) return []
+  if (having.length < 3 || !keepsQuorum(servers, pairsOf(having))) return []
   const endWrites = writeContinuously(trial, 'go')
   const heals = new Map(pairsOf(having).map((pair) => [pair, partition(trial, [pair])]))
   await stage.simulation.sleep(POLL_MS)
@@ -119,6 +115,14 @@ async function shrinkToOne(trial: Trial): Promise<readonly string[]> {
   return awaitConvergence(trial, 'the removal of all replicas but one')
 }
 
+/** Whether a voter of the home group still reaches a quorum while these pairs are partitioned. */
+function keepsQuorum(servers: readonly SimServer[], partitioned: readonly Pair[]): boolean {
+  const voters = servers.filter((server) => !isDataServer(server) && server.running?.status().isLearner !== true)
+  const reaches = (one: SimServer, other: SimServer): boolean =>
+    one === other || !partitioned.some((pair) => pair.includes(one) && pair.includes(other))
+  return voters.some((one) => voters.filter((other) => reaches(one, other)).length > voters.length / 2)
+}
+
 const pairsOf = (servers: readonly SimServer[]): readonly Pair[] =>
   servers.flatMap((one, place) => servers.slice(place + 1).map((other): Pair => [one, other]))
 
@@ -132,12 +136,11 @@ async function addSeveral(trial: Trial): Promise<readonly string[]> {
   const [from] = having
   const others = servers.filter((server) => server !== from)
   if (from === undefined || having.length > 1 || others.length < NEW_REPLICAS) return []
+  const isolation = others.map((other): Pair => [from, other])
+  if (!keepsQuorum(servers, isolation)) return []
   const problems = await writeKnown(trial, from)
   if (problems.length > 0) return problems
-  const comeBack = partition(
-    trial,
-    others.map((other): Pair => [from, other]),
-  )
+  const comeBack = partition(trial, isolation)
   const looks = others.map((server) => readContinuously(trial, server))
   await stage.simulation.sleep(POLL_MS)
   await client.spaces.resize(space, 1 + NEW_REPLICAS)
