@@ -9,6 +9,7 @@ import { ENGINE_MUTANTS } from './mutants/engine.ts'
 import { FAILOVER_MUTANTS } from './mutants/failover.ts'
 import { LEASE_READ_MUTANTS } from './mutants/lease-reads.ts'
 import { CRDT_REPLICA_MUTANTS } from './mutants/crdt-replicas.ts'
+import { STALE_STATE_MUTANTS } from './mutants/stale-state.ts'
 import { SPARSE_LINK_MUTANTS } from './mutants/sparse-links.ts'
 import { DATA_SERVER_MUTANTS } from './mutants/data-servers.ts'
 import { DEVICE_MUTANTS } from './mutants/devices.ts'
@@ -61,6 +62,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SPACES_MUTANTS,
   ...DATA_SERVER_MUTANTS,
   ...SPARSE_LINK_MUTANTS,
+  ...STALE_STATE_MUTANTS,
   ...SCALING_MUTANTS,
   ...CHURN_MUTANTS,
   ...SHARDING_MUTANTS,

@@ -1,0 +1,98 @@
+/** Mutants in which a server acts on outdated knowledge of its peers or users. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+export const STALE_STATE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'joiner-trusts-first-contact',
+    bug: 'a joining server pins the new instance id of a voter that has lost its disk',
+    edits: [{ file: 'src/server/join.ts', text: '    peers = instancesOf(members)\n', replacement: '' }],
+    test: {
+      file: 'src/cluster/member/members/lost-disk.test.ts',
+      name: 'a joining server never connects to a voter that has lost its disk',
+    },
+  },
+  {
+    name: 'wrong-pin-kept',
+    bug: 'a pin from a first contact outlasts the published instance id',
+    edits: [
+      {
+        file: 'src/cluster/member/members/known-peers.ts',
+        text: ': !equalBytes(pinned, instance)',
+        replacement: ': false',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/lost-disk.test.ts',
+      name: 'the published instance id replaces a pin from a first contact',
+    },
+  },
+  {
+    name: 'published-instance-ignored',
+    bug: 'a peer that has not connected yet is admitted with any instance id',
+    edits: [
+      {
+        file: 'src/replication/transport/instance-pinning.ts',
+        text: '      candidate ??= instance\n      return equalBytes(candidate, instance)',
+        replacement: '      return equalBytes(candidate ?? instance, instance)',
+      },
+    ],
+    test: {
+      file: 'src/replication/transport/instance-pinning.test.ts',
+      name: 'an instance id that is learned before the first contact rejects any other',
+    },
+  },
+  {
+    name: 'old-ejection-ranks-last',
+    bug: 'a call is forwarded to a server that is down, because the reachable one once failed a call',
+    edits: [{ file: 'src/server/unresponsive-servers.ts', text: '(isDown(server) ? 2 : 0) + ', replacement: '' }],
+    test: {
+      file: 'src/server/unresponsive-servers.test.ts',
+      name: 'a server that failed a call long ago is tried before one that is down now',
+    },
+  },
+  {
+    name: 'deleted-replica-keeps-snapshot',
+    bug: 'full-state transfers to deleted replicas block those to new ones',
+    edits: [
+      {
+        file: 'src/replication/crdt/anti-entropy.ts',
+        text: '        answers.suspend(peer, known.get(peer) ?? EMPTY_VECTOR)\n',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/replication/crdt/full-sync-sender.test.ts',
+      name: 'a transfer to a deleted replica gives its snapshot to a waiting peer',
+    },
+  },
+  {
+    name: 'caught-up-with-empty-replica',
+    bug: 'a new replica serves once it has caught up with one that left before it had any data',
+    edits: [
+      {
+        file: 'src/cluster/spaces/available-moves.ts',
+        text: '  if (missing.length === 0) return true',
+        replacement: '  if (missing.length >= 0) return true',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/available-moves.test.ts',
+      name: 'a joining replica is not complete by catching up with an empty leaving one',
+    },
+  },
+  {
+    name: 'new-token-rejected',
+    bug: 'a lagging server takes the token of a new user for expired',
+    edits: [
+      {
+        file: 'src/api/etcd/authorization.ts',
+        text: 'if (!users.isBehind(call)) return',
+        replacement: 'if (true) return',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/users/new-tokens.test.ts',
+      name: 'a lagging server accepts the token of a new user',
+    },
+  },
+]
