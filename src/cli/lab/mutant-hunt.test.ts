@@ -1,15 +1,20 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Case } from '../../lab/index.ts'
 import { hunt } from './mutant-hunt.ts'
 
 /** Hunts a mutant that seed 3 kills, and in which seed 2 fails another check. */
-async function huntWith(recorded: number | undefined, leftMs: number, maxSeed = 4) {
+async function huntWith(recorded: number | undefined, leftMs: number, maxSeed = 4, needs = (_drawn: Case) => true) {
   const tried: number[] = []
   const run = async (seed: number) => {
     tried.push(seed)
     return { 2: ['alive: no answer'], 3: ['alive: no answer', 'lost: a write'] }[seed] ?? []
   }
-  const { seed, check, isUnchecked } = await hunt(run, { check: 'lost' }, { recorded, maxSeed, budget: { leftMs } })
+  const { seed, check, isUnchecked } = await hunt(
+    run,
+    { scenario: 'mixed', check: 'lost', needs },
+    { recorded, maxSeed, budget: { leftMs } },
+  )
   return { tried, seed, check, isUnchecked }
 }
 
@@ -29,4 +34,8 @@ test('a search with a time limit declares no survivor, even if it tries every se
 test('a mutant that fails only another check survives', async () => {
   const hunted = await huntWith(undefined, Infinity, 2)
   assert.deepEqual(hunted, { tried: [1, 2], seed: undefined, check: 'alive', isUnchecked: undefined })
+})
+
+test('a search skips the seeds whose case cannot reach the bug, but not the recorded one', async () => {
+  assert.deepEqual((await huntWith(2, Infinity, 4, ({ seed }) => seed > 2)).tried, [2, 3])
 })

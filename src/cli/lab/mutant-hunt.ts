@@ -1,5 +1,5 @@
 /** Runs the scenario or the test that must kill a mutant. */
-import { checkOf } from '../../lab/index.ts'
+import { checkOf, scenarioOf } from '../../lab/index.ts'
 import { openLabThread } from './lab-thread.ts'
 import { type NamedTest, runNamedTest, type Verdict } from './mutant-tests.ts'
 import type { CaughtBySeeds, Mutant, MutableBuild } from './mutants.ts'
@@ -31,14 +31,19 @@ export type SeedSearch = {
 /** Runs seeds until the mutant violates its expected invariant. If it never does, returns the first other violation. */
 export async function hunt(
   run: (seed: number) => Promise<readonly string[]>,
-  { check }: Pick<CaughtBySeeds, 'check'>,
+  { scenario, check, needs }: Pick<CaughtBySeeds, 'scenario' | 'check' | 'needs'>,
   { recorded, maxSeed, budget }: SeedSearch,
 ): Promise<Hunted> {
   const searched = Array.from({ length: maxSeed }, (_, i) => i + 1).filter((seed) => seed !== recorded)
+  const mayReach = (seed: number): boolean => {
+    const drawn = needs && scenarioOf(scenario)?.draw(seed)
+    return drawn === undefined || needs?.(drawn) === true
+  }
   let other: Hunted | undefined
   let seeds = 0
   for (const seed of recorded === undefined ? searched : [recorded, ...searched]) {
     const isSearch = seed !== recorded
+    if (isSearch && !mayReach(seed)) continue
     if (isSearch && budget.leftMs <= 0) return { seeds, check: undefined, problem: '', isUnchecked: true }
     const beganMs = performance.now()
     const problems = await run(seed)

@@ -9,6 +9,7 @@ import { spawnSync } from 'node:child_process'
 import { copyFileSync, cpSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import type { Case } from '../../lab/index.ts'
 import { temporaryDirectory } from '../../ops/node/index.ts'
 import type { NamedTest } from './mutant-tests.ts'
 
@@ -28,6 +29,8 @@ export type CaughtBySeeds = {
   readonly check: string
   /** The bug must be caught by one of the seeds from 1 to this number. */
   readonly seeds: number
+  /** What a case must have to reach the bug, such as an operator. A search skips the other seeds. */
+  readonly needs?: (drawn: Case) => boolean
   readonly test?: undefined
 }
 
