@@ -71,20 +71,25 @@ export function createHistory(call: Call, options: HistoryOptions): History {
   }
 }
 
-/** Yields the key of each change after one revision, at least through another. Rejects if they are compacted. */
-export async function* changedKeys(
+/**
+ * Visits each change after one revision, at least through another or else through the newest. Resolves with a revision
+ * through which all changes were visited. Rejects if they are compacted.
+ */
+export async function visitChanges(
   call: Call,
   keys: Interval,
-  { after, through }: { readonly after: number; readonly through: number },
+  { after, through = Number.POSITIVE_INFINITY }: { readonly after: number; readonly through?: number },
   options: CallOptions,
-): AsyncGenerator<Uint8Array, void, undefined> {
+  visit: (change: HistoryChange) => void,
+): Promise<number> {
   const first = firstRequest(keys)
-  let position = { revision: after + 1, sub: 0 }
-  while (position.revision > 0 && position.revision <= through) {
+  for (let position = { revision: after + 1, sub: 0 }; position.revision <= through;) {
     const page = await readPage(call, { ...first, ...position }, options)
-    yield* page.changes.map(({ kv }) => kv.key)
+    for (const change of page.changes) visit(change)
+    if (page.nextRevision === 0) return page.newestRevision
     position = { revision: page.nextRevision, sub: page.nextSub }
   }
+  return through
 }
 
 /** Also finds the last revision made by the time in `options`, from the index of timestamps. 0 means too long ago. */

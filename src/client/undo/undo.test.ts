@@ -234,3 +234,32 @@ clusterTest('undo leaves alone a key that was created and deleted again after it
   assert.deepEqual([again.reverted, again.conflicts.map((key) => text(key))], [0, ['k/a', 'k/b', 'k/d']])
   assert.deepEqual(await contents(client, 'k/'), { 'k/c': 'old' })
 })
+
+for (const [title, isCompacted] of [
+  ['undo leaves alone a key that is created and deleted again while it runs', false],
+  ['undo follows the deletions of other clients even after a compaction', true],
+] as const) {
+  clusterTest(title, async ({ clients, simulation }) => {
+    const [client, writer] = clients
+    const keys = Array.from({ length: 250 }, (_, i) => `k/${String(i).padStart(3, '0')}`)
+    await Promise.all(keys.map(async (key) => client.put(key, 'old')))
+    const { revision } = await client.put('other', '')
+    await client.deleteRange({ prefix: 'k/' })
+
+    // The undo is held up after the first of its three transactions.
+    const interfere = async (): Promise<void> => {
+      simulation.partition('ann', 'S1')
+      await writer.put('other', '')
+      const recreated = await writer.put('k/240', 'new')
+      if (isCompacted) await writer.compact(recreated.revision)
+      await writer.delete('k/240')
+      simulation.heal('ann', 'S1')
+    }
+    let interference: Promise<void> | undefined
+    const onKey = (): void => void (interference ??= interfere())
+    const { reverted, conflicts } = await client.undo({ prefix: 'k/', revision, onKey })
+    await interference
+    assert.deepEqual([reverted, conflicts.map((key) => text(key))], [249, ['k/240']])
+    assert.equal(await client.get('k/240'), undefined)
+  })
+}

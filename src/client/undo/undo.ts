@@ -3,8 +3,9 @@
  * (`plan.ts`), and applies these with compare-and-swap (`writer.ts`).
  *
  * Guarantees: (1) it overwrites nothing that changed after `untilRevision`, but does not notice a missing key that is
- * created and deleted again while it runs; (2) it can be interrupted anywhere and run again, because each step is atomic
- * and the history stays pinned, or else it warns; (3) memory grows only with the keys that it lists in its result.
+ * created and deleted again while the transaction for it is under way; (2) it can be interrupted anywhere and run again,
+ * because each step is atomic and the history stays pinned, or else it warns; (3) memory grows only with the keys that
+ * it lists in its result, and those in its range that other clients delete meanwhile.
  */
 import type { Warn } from '../../platform/base/index.ts'
 import { concatBytes, crc32, failure, latin1, messageOf, SkeinError, utf8 } from '../../platform/base/index.ts'
@@ -16,7 +17,7 @@ import type { Call, CallOptions } from '../rpc/index.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import { checkOptions, revisionsOf } from './options.ts'
 import { plan } from './plan.ts'
-import { guardRecreatedKeys } from './recreated-keys.ts'
+import { followDeletions, guardRecreatedKeys } from './recreated-keys.ts'
 import { createSnapshots, hasCode } from './snapshots.ts'
 import { MAX_KEPT_PLAN_BYTES, memoryOf, type UndoStep } from './step.ts'
 import type { UndoneKey, UndoOptions, UndoResult } from './types.ts'
@@ -100,7 +101,8 @@ async function revert(
     result.hasJobs ||= outcome === 'reverted' && OF_QUEUE.test(latin1(key))
     onKey?.(undone)
   }
-  const writer = createWriter({ client, options: each, isDryRun: dryRun, report })
+  const deletions = followDeletions(call, keysOf(options), target, each)
+  const writer = createWriter({ client, options: each, isDryRun: dryRun, deletions, report })
   try {
     const planned = steps ?? plan(snapshots, includeLeased)
     for await (const step of guardRecreatedKeys(call, planned, target, each)) await writer.add(step)

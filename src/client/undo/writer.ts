@@ -5,6 +5,7 @@ import { codecs } from '../codec.ts'
 import { expected, when } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
+import type { LiveDeletions } from './recreated-keys.ts'
 import { differs, hasCode, hasLease, readOperation } from './snapshots.ts'
 import { actionOf, type KeyChange, type UndoStep, type Write } from './step.ts'
 import type { UndoneKey } from './types.ts'
@@ -22,6 +23,7 @@ export type WriterHost = {
   readonly client: StoreCalls
   readonly options: CallOptions
   readonly isDryRun: boolean
+  readonly deletions: LiveDeletions
   readonly report: (key: UndoneKey) => void
 }
 
@@ -37,7 +39,7 @@ export interface Writer {
 /** A step as it is sent. `withoutLease`: its one key had a lease that no longer exists. */
 type Sent = { readonly step: Write; readonly changes: readonly KeyChange[]; readonly withoutLease: boolean }
 
-export function createWriter({ client, options, isDryRun, report }: WriterHost): Writer {
+export function createWriter({ client, options, isDryRun, deletions, report }: WriterHost): Writer {
   const leases = new Map<bigint, boolean>()
   let batch: Write[] = []
   let [batchKeys, batchBytes, inFlight] = [0, 0, 0]
@@ -76,15 +78,16 @@ export function createWriter({ client, options, isDryRun, report }: WriterHost):
 
   const send = async (steps: readonly Write[]): Promise<void> => {
     const all: Sent[] = []
-    for (const step of steps) {
+    for (const step of await deletions.guard(steps)) {
       const sent = await prepare(step)
       if (sent !== undefined) all.push(sent)
     }
     if (all.length === 0) return
     inFlight = all.reduce((sum, { changes }) => sum + changes.length, 0)
     const success = all.map((sent) => compareAndSwap(sent, isDryRun))
-    const { responses } = await client.txn({ compare: [], success, failure: [] }, options)
+    const { header, responses } = await client.txn({ compare: [], success, failure: [] }, options)
     inFlight = 0
+    if (header !== undefined && hasWritten(responses)) deletions.ignore(header.revision)
     for (const [i, sent] of all.entries()) tell(sent, responses[i])
   }
 
@@ -131,6 +134,13 @@ export function createWriter({ client, options, isDryRun, report }: WriterHost):
     refusal: () => refusal,
   }
 }
+
+/** Whether a transaction has made a revision. Otherwise its header has that of another client's write. */
+const hasWritten = (responses: readonly ResponseOp[]): boolean =>
+  responses.some((response) => {
+    if (response.type === 'txn') return hasWritten(response.txn.responses)
+    return response.type === 'put' || (response.type === 'deleteRange' && response.deleteRange.deleted > 0)
+  })
 
 function requestBytesOf({ changes, guards = [] }: Write): number {
   const sizes = [

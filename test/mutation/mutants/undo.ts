@@ -94,6 +94,12 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
     test: { file: UNDO, name: 'undo leaves alone a key that was created and deleted again after its last revision' },
   },
   {
+    name: 'undo-misses-live-deletion',
+    bug: 'an undo recreates a key that another client created and deleted while it ran',
+    edits: [{ file: 'src/client/undo/writer.ts', text: 'await deletions.guard(steps)', replacement: 'steps' }],
+    test: { file: UNDO, name: 'undo leaves alone a key that is created and deleted again while it runs' },
+  },
+  {
     name: 'undo-deletes-held-lock',
     bug: 'an undo deletes the key of a lock that is held',
     edits: [

@@ -75,7 +75,7 @@ async function read(client: Client, key: string, state: State): Promise<number |
   const found = entry?.value.trimEnd()
   if (last === undefined || state.inDoubt.has(key) || last.revision <= state.untilRevision) return entry?.createRevision
   const isDeletion = last.createRevision !== undefined
-  // An undo does not notice a missing key that is created and deleted again while it runs.
+  // An undo does not notice a missing key that is created and deleted again while its transaction is under way.
   const mayReturn = state.untilRevision > 0 && (last.createRevision ?? 0) > state.untilRevision
   if (found !== (isDeletion ? undefined : last.id) && !mayReturn)
     state.stage.problems.push(
