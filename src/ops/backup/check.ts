@@ -4,6 +4,7 @@
  */
 import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
 import { chunksOf, getChunk, type SavedChunk } from './chunks.ts'
+import { shownName } from './restore.ts'
 import { mergeObjects, blobsOf, LOST_CONTENT } from './saved-objects.ts'
 import { forEach, isDamage, type BackupContext } from './context.ts'
 import { DAMAGED } from './inventory.ts'
@@ -72,11 +73,11 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
         mergeObjects(context, listings, '', () => {}),
         MAX_CONCURRENT,
         async ({ name, content }) => {
-          if (content === undefined) damage.push({ moment: snapshot, what: name, reason: LOST_CONTENT })
+          if (content === undefined) damage.push({ moment: snapshot, what: shownName(name), reason: LOST_CONTENT })
           if (content === undefined || !('list' in content)) return
           for (const chunk of blobsOf(content.list).flatMap(chunksOf)) {
             const reason = await verifyChunk(chunk)
-            if (reason !== undefined) damage.push({ moment: snapshot, what: name, reason })
+            if (reason !== undefined) damage.push({ moment: snapshot, what: shownName(name), reason })
           }
         },
       )

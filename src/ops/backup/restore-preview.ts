@@ -4,7 +4,7 @@ import { decodeBucket, POLICIES, publicPrefixesIn, VERSIONING } from '../../obje
 import { EMPTY, fromLatin1 } from '../../platform/base/index.ts'
 import { forEach, type BackupContext } from './context.ts'
 import type { SavedObjects } from './manifest.ts'
-import { requireInBackup, savedValue, type RestoreOptions, type RestoreReport } from './restore.ts'
+import { requireInBackup, savedValue, shownName, type RestoreOptions, type RestoreReport } from './restore.ts'
 import { LOST_CONTENT, mergeBuckets, mergeObjects, type SavedObject } from './saved-objects.ts'
 
 export type ObjectCounts = Pick<RestoreReport, 'files' | 'kept' | 'damaged' | 'wasDeleted'>
@@ -61,8 +61,13 @@ export async function countObjects(
     wasDeleted ||= isExactName && object.isMarker && !object.isOld
     if (object.content === undefined) damaged.set(object.name, LOST_CONTENT)
     else if (object.isOld || object.isMarker) return
-    else if (!replaces && (await exists(object))) kept.push(object.name)
+    else if (!replaces && (await exists(object))) kept.push(shownName(object.name))
     else objectCount++
   })
-  return { files: objectCount, kept, damaged: Array.from(damaged, ([name, reason]) => ({ name, reason })), wasDeleted }
+  return {
+    files: objectCount,
+    kept,
+    damaged: Array.from(damaged, ([name, reason]) => ({ name: shownName(name), reason })),
+    wasDeleted,
+  }
 }

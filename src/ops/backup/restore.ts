@@ -78,7 +78,7 @@ export async function restoreObjects(
    * Damaged parts of the backup's metadata listing, by key range. A map, because several passes report the same part.
    */
   const damagedObjects = new Map<string, string>()
-  const onDamage = (names: string, reason: string): void => void damagedObjects.set(names, reason)
+  const onDamage = (names: string, reason: string): void => void damagedObjects.set(shownName(names), reason)
   const [selectedBucket = ''] = options.start.split('/', 1)
   await requireInBackup(context, saved, options)
   const buckets: string[] = []
@@ -152,9 +152,9 @@ export async function restoreObjects(
     const restoreOne = sequentialByName<SavedObject>(async (object) => {
       try {
         const outcome = await restoreObject(context, pin, object, options)
-        if (outcome.isLeftOut === true && !object.isMarker) lackingVersions.add(object.name)
+        if (outcome.isLeftOut === true && !object.isMarker) lackingVersions.add(shownName(object.name))
         if (!outcome.isNew) {
-          if (!object.isOld && !object.isMarker) report.kept.push(object.name)
+          if (!object.isOld && !object.isMarker) report.kept.push(shownName(object.name))
         } else {
           if (!object.isOld && !object.isMarker) report.files++
           report.bytes += outcome.bytes
@@ -172,7 +172,7 @@ export async function restoreObjects(
         const isLeftOut = (code: string): boolean =>
           code === 'backup-damaged' || (code === 'not-found' && options.to === undefined && damagedObjects.size > 0)
         if (!(error instanceof SkeinError) || !isLeftOut(error.code)) throw error
-        report.damaged.push({ name: object.name, reason: error.message })
+        report.damaged.push({ name: shownName(object.name), reason: error.message })
       }
       if (!object.isOld && !object.isMarker) options.onObject?.()
       await opener.end(object)
@@ -338,4 +338,5 @@ const PAUSE_MS = 500
 
 /** Converts a `BUCKET/KEY` name to the form used in backup listings: its UTF-8 bytes as Latin-1 characters. */
 export const storedName = (name: string): string => latin1(utf8(name))
-const shownName = (stored: string): string => text(fromLatin1(stored))
+/** The inverse of `storedName`, for reports. */
+export const shownName = (stored: string): string => text(fromLatin1(stored))

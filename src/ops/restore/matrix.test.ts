@@ -16,6 +16,7 @@ const TARGETS = ['missing', 'empty', 'emptied', 'filled', 'other-kind', 'interru
 type Target = (typeof TARGETS)[number]
 
 const KEY = 'ann/name'
+const NON_ASCII = '-größe'
 
 const create = async ({ spaces }: Client, name: string, format: Format): Promise<unknown> =>
   format === 'sharded' ? spaces.createSharded(name) : spaces.create(name, { kind: format })
@@ -57,7 +58,8 @@ async function prepare(it: ClusterTest, feature: GatedFeature): Promise<Bench> {
   const context = new BackupDirectory().open('operator', source)
   const snapshot = async (value: string): Promise<Restore> => {
     for (const format of FORMATS) await valueIn(source.client, format, format).put(value)
-    await askS3(process, origin.endpoints[0] ?? '', key, { method: 'PUT', path: `/photos/${value}`, body: utf8(value) })
+    const path = `/photos/${value}${encodeURIComponent(NON_ASCII)}`
+    await askS3(process, origin.endpoints[0] ?? '', key, { method: 'PUT', path, body: utf8(value) })
     return openRestore(destination, context, (await backUp(source, context)).name)
   }
   const bench = { client: destination.client, old: await snapshot('old'), new: await snapshot('new') }
@@ -150,7 +152,7 @@ async function checkObjects({ client, old, new: newer }: Bench, level: number): 
   const options = { start: 'photos/' }
   for (const [restore, files, kept] of [
     [old, 1, []],
-    [newer, 1, ['photos/old']],
+    [newer, 1, [`photos/old${NON_ASCII}`]],
   ] as const) {
     const objects = restore.objects ?? assert.fail('the snapshot has no objects')
     const plan = await previewObjects(restore, objects, options)
@@ -258,6 +260,22 @@ clusterTest('dry runs between the calls of a running restore do not disturb it',
   assert.deepEqual(calls.slice(-3), ['finish', 'records', 'finish'])
   assert.equal((await client.space('strong').get(KEY))?.version, 2)
 })
+
+clusterTest(
+  'a cluster with a server that cannot finish the upgrade is refused before any plan',
+  ONE_SERVER,
+  async (it) => {
+    const { client, new: restore } = await prepare(it, NEWEST_FEATURE)
+    const status: Client['status'] = async (address) => ({
+      ...(await client.status(address)),
+      knownLevel: LEVELS.restores - 1,
+    })
+    await assert.rejects(inspectCluster({ ...restore, client: { ...client, status } }), {
+      code: 'unimplemented',
+      message: /has 1 older server$/,
+    })
+  },
+)
 
 const FAST_LOGINS = { servers: 1, server: { ...ONE_SERVER.server, bcryptCost: 4 } }
 

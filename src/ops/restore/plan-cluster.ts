@@ -1,5 +1,5 @@
 /** The restore planner for a whole cluster: pure functions that say why it cannot take a backup, if there is a reason. */
-import type { Failure } from '../../platform/base/index.ts'
+import { LEVELS, type Failure } from '../../platform/base/index.ts'
 import type { ClusterRestoreStatus, StatusResponse } from '../../protocol/etcd/index.ts'
 import { count } from '../health/index.ts'
 import { refusal } from './plan.ts'
@@ -23,6 +23,17 @@ export function refusalOfContents({ status, hasScalingPolicy, counts }: ClusterC
   }
   const found = Object.entries(counts).flatMap(([what, number]) => (number === 0 ? [] : [count(number, what)]))
   return found.length === 0 ? undefined : notEmpty(`it has ${found.join(', ')}`)
+}
+
+/** A restore first raises the feature level, which every server must support. `statuses` are of those that answer. */
+export function refusalOfVersions(statuses: readonly StatusResponse[]): Failure | undefined {
+  const older = statuses.filter(({ knownLevel = 0 }) => knownLevel < LEVELS.restores).length
+  if (older === 0) return undefined
+  return refusal(
+    'unimplemented',
+    `a whole cluster can be restored only into servers of 0.5.0 or newer, and this one has ${count(older, 'older server')}`,
+    'Nothing was changed. Start the new cluster with the current version.',
+  )
 }
 
 export const notEmpty = (reason: string): Failure =>

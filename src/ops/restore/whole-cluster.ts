@@ -19,6 +19,7 @@ import {
   refusalOfCluster,
   refusalOfContents,
   refusalOfOtherBump,
+  refusalOfVersions,
   RESTORED_BEFORE,
 } from './plan-cluster.ts'
 import { planSpace, type SpacePlan } from './plan.ts'
@@ -52,7 +53,9 @@ export async function inspectCluster({ client, addresses }: Omit<Cluster, 'world
   const isWritten = status.following !== undefined || (status.header?.revision ?? 1) > 1
   const scaling = isWritten ? await client.scaling.status().catch(() => undefined) : undefined
   const counts = isWritten ? {} : await countAll()
-  const refusal = refusalOfContents({ status, hasScalingPolicy: scaling?.policy !== undefined, counts })
+  const refusal =
+    refusalOfContents({ status, hasScalingPolicy: scaling?.policy !== undefined, counts }) ??
+    refusalOfVersions(statuses)
   if (refusal !== undefined) throw new SkeinError(refusal)
   return status
 }
