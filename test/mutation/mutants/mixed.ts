@@ -1,8 +1,16 @@
 /** Bugs between features that were once released, and that the scenario `mixed` finds by its general checks. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+import type { Case } from '../../../src/lab/index.ts'
 
 const scenario = 'mixed'
 const seeds = 200
+
+/** Whether a case has all these workloads and operators. */
+const has = ({ workload: { mix } }: Case, ...parts: readonly string[]): boolean =>
+  parts.every((part) => mix?.workloads.includes(part) === true || mix?.operators.includes(part) === true)
+
+const hasOutage = ({ plan, workload }: Case): boolean =>
+  plan.some((fault) => fault.kind === 'crash' && fault.params.targets.length === workload.servers)
 
 export const MIXED_MUTANTS: readonly Mutant[] = [
   {
@@ -18,6 +26,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     scenario,
     check: 'no-harm',
     seeds,
+    needs: (drawn) => has(drawn, 'undo') && (drawn.workload.mix?.retentionMs !== undefined || has(drawn, 'quota')),
   },
   {
     name: 'mixed-write-dated-after-outage',
@@ -32,6 +41,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     scenario,
     check: 'timestamps',
     seeds,
+    needs: (drawn) => has(drawn, 'config') && hasOutage(drawn),
   },
   {
     name: 'mixed-undo-drops-lease',
@@ -40,6 +50,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     scenario,
     check: 'outcome',
     seeds,
+    needs: (drawn) => has(drawn, 'undo'),
   },
   {
     name: 'mixed-undo-keeps-added-ttl',
@@ -48,6 +59,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     scenario,
     check: 'outcome',
     seeds,
+    needs: (drawn) => has(drawn, 'undo'),
   },
   {
     name: 'mixed-undo-reverts-queue-by-key',
@@ -62,5 +74,96 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     scenario,
     check: 'queue-undone',
     seeds,
+    needs: (drawn) => has(drawn, 'undo', 'queue'),
+  },
+  {
+    name: 'mixed-restore-overwrites-live-values',
+    bug: 'a restore writes the values of an available space unconditionally, over those of live writers',
+    edits: [
+      {
+        file: 'src/ops/restore/space.ts',
+        text: 'await mergeValues({ world, space, generation: plan.generation, saved }, plan.round, load)',
+        replacement: `const marker = restoreMarker(client, name, file.kind, saved.backup)
+    await marker.put()
+    await load(async (record) => space.backup.load(record))
+    await marker.delete()`,
+      },
+    ],
+    scenario,
+    check: 'outcome',
+    seeds,
+    needs: (drawn) => has(drawn, 'restore'),
+  },
+  {
+    name: 'mixed-restore-doubles-counters',
+    bug: 'a repeated restore does not recognise the increments of the interrupted one',
+    edits: [
+      {
+        file: 'src/ops/backup/merge-values.ts',
+        text: 'const actor = actorOf(merge, round)',
+        replacement: 'const actor = actorOf(merge, merge.world.clock.wallMs())',
+      },
+    ],
+    scenario,
+    check: 'outcome',
+    seeds,
+    needs: (drawn) => has(drawn, 'restore'),
+  },
+  {
+    name: 'mixed-hook-blocks-restore',
+    bug: 'the lock of a scaling hook is a write to an empty cluster, which then takes no backup',
+    edits: [
+      { file: 'src/ops/scale/hook-lock.ts', text: 'if (await isUnused()) {', replacement: 'if (ttlSeconds < 0) {' },
+    ],
+    scenario,
+    check: 'outcome',
+    seeds,
+    needs: (drawn) => has(drawn, 'restore-cluster'),
+  },
+  {
+    name: 'mixed-offline-token-by-own-clock',
+    bug: 'the tokens of offline clients expire by each server’s own clock',
+    edits: [
+      {
+        file: 'src/server/available-services.ts',
+        text: 'offlineHandlers(copy, users, tokenClock)',
+        replacement:
+          'offlineHandlers(copy, users, { wallMs: () => world.clock.wallMs(), readings: () => [world.clock.wallMs()] })',
+      },
+    ],
+    scenario,
+    check: 'unsent',
+    seeds,
+    needs: (drawn) => has(drawn, 'devices') && drawn.plan.some(({ kind }) => kind === 'wall-jump'),
+  },
+  {
+    name: 'mixed-successor-removed-first',
+    bug: 'the sizer removes a server whose lost predecessor keeps the slot, so that it joins again for ever',
+    edits: [
+      {
+        file: 'src/cluster/placement/slot-plan.ts',
+        text: 'inHighest.find(({ leaves }) => leaves === true) ?? ',
+        replacement: '',
+      },
+    ],
+    scenario,
+    check: 'scaling',
+    seeds,
+    needs: (drawn) => has(drawn, 'scaling', 'available') || has(drawn, 'scaling', 'devices'),
+  },
+  {
+    name: 'mixed-doctor-blames-the-witness',
+    bug: 'doctor says that the server with the data has lost its disk',
+    edits: [
+      {
+        file: 'src/ops/health/lost-disks.ts',
+        text: 'formatList(lost)} ${disks}',
+        replacement: 'formatList(witnesses)} ${disks}',
+      },
+    ],
+    scenario,
+    check: 'doctor-blames',
+    seeds,
+    needs: (drawn) => has(drawn, 'doctor'),
   },
 ]

@@ -64,7 +64,7 @@ const MAX_KILLS = 3
 const DEFAULT_STEPS = 3
 /** An operator mostly repeats a command at once, but may also return after the history's retention has passed. */
 const PAUSES_MS = { short: [100, 600], long: [4_000, 6_000] } as const
-const LONG_PAUSE_CHANCE = 0.25
+const LONG_PAUSE_CHANCE = 0.4
 /** Time limit after the end of all faults. Longer than any command's own. */
 const TERMINATION_MS = 300_000
 
