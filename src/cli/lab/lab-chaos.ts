@@ -1,11 +1,11 @@
 /** `skein lab chaos`: injects faults into real processes and checks the client history for linearizability. */
 import { resolve } from 'node:path'
 import { quote } from '../../platform/base/index.ts'
-import { startChaos, TARGETS, type ChaosResult } from '../../lab/real/index.ts'
+import { CLI, isIsolated, runIsolated, startChaos, TARGETS, type ChaosResult } from '../../lab/real/index.ts'
 import { usage } from '../exit.ts'
 import { limitOf } from './time-limit.ts'
 import { commandName } from '../command-name.ts'
-import { option, type OptionSpecs, type Parsed } from '../options.ts'
+import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import { makeDirectoryFor, STOP_SIGNALS } from '../../ops/node/index.ts'
 import { paint, type Output } from '../output.ts'
 
@@ -13,14 +13,15 @@ export const LAB_CHAOS_OPTIONS: OptionSpecs = {
   target: option('NAME', `system under test: ${TARGETS.join(', ')} (default skein)`),
   servers: option('N', 'number of servers, 3 or 5; redis-lock always has one (default 3)'),
   clients: option('N', 'number of concurrent clients (default 10)'),
+  netns: flag('put each server on a host of its own, in network namespaces whose packets the kernel drops and delays'),
 }
 
 const EXITS = { yes: 0, no: 1, unknown: 2 } as const
 const DEFAULT_MS = 60_000
 
 /**
- * Exits with 0 if the history is linearizable, 1 if not, 2 if unknown. Ctrl-C stops early and checks the history so
- * far.
+ * Exits with 0 if the history is linearizable, 1 if not or if a server crashed or did not recover, 2 if unknown. Ctrl-C
+ * stops early and checks the history so far.
  */
 export async function labChaos(parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 1)
@@ -32,13 +33,23 @@ export async function labChaos(parsed: Parsed, output: Output): Promise<number> 
   const servers = parsed.number('servers', 3, 5) ?? 3
   if (servers === 4) usage('--servers must be 3 or 5, because 4 servers survive no more failures than 3')
   const directory = resolve(parsed.text('out') ?? './skein-chaos')
+  const clients = parsed.number('clients', 1, 100) ?? 10
+  const durationMs = limitOf(parsed) ?? DEFAULT_MS
+  const seed = parsed.number('seed', 0, Number.MAX_SAFE_INTEGER) ?? 1
+  const usesHosts = parsed.flag('netns')
+  if (usesHosts && !isIsolated()) {
+    const values = { target, servers, clients, seconds: durationMs / 1_000, seed, out: directory }
+    const flags = Object.entries(values).flatMap(([name, value]) => [`--${name}`, String(value)])
+    return runIsolated([CLI, 'lab', 'chaos', '--netns', ...flags, ...(output.json ? ['--json'] : [])])
+  }
   makeDirectoryFor(directory)
   const { stop, done } = startChaos({
     target,
     servers: target === 'redis-lock' ? 1 : servers,
-    clients: parsed.number('clients', 1, 100) ?? 10,
-    durationMs: limitOf(parsed) ?? DEFAULT_MS,
-    seed: parsed.number('seed', 0, Number.MAX_SAFE_INTEGER) ?? 1,
+    clients,
+    durationMs,
+    seed,
+    usesHosts,
     directory,
     onProgress: (line) => output.progress(line),
   })
@@ -47,14 +58,14 @@ export async function labChaos(parsed: Parsed, output: Output): Promise<number> 
     const result = await done
     if (output.json) output.object(result)
     else print(result, output)
-    return EXITS[result.verdict]
+    return result.failures.length > 0 ? EXITS.no : EXITS[result.verdict]
   } finally {
     for (const signal of STOP_SIGNALS) process.off(signal, stop)
   }
 }
 
 function print(result: ChaosResult, output: Output): void {
-  const { verdict, target, seed, seconds, answered, refused, unknown, faults, recoveredMs, deaths } = result
+  const { verdict, target, seed, seconds, answered, refused, unknown, faults, recoveredMs, failures } = result
   const [colour, word] = (
     { yes: ['green', 'linearizable'], no: ['red', 'not linearizable'], unknown: ['yellow', 'unknown'] } as const
   )[verdict]
@@ -68,7 +79,7 @@ function print(result: ChaosResult, output: Output): void {
       ? `  recovery  no client got an answer after the faults had ended`
       : `  recovery  clients got answers ${recoveredMs} ms after the faults had ended`,
   )
-  if (deaths > 0) output.print(`  servers   ${deaths} exited unexpectedly`)
+  for (const line of failures) output.print(`  ${paint(output, 'red', 'failed')}    ${line}`)
   output.print(`  report    ${result.report}`)
   output.print(`  history   ${commandName()} lab check ${quote(result.history)}`)
 }

@@ -130,7 +130,7 @@ const COMMANDS: readonly Subcommand[] = [
   {
     name: 'chaos',
     summary: 'kill, pause and partition real processes, and check the client history',
-    usage: '[--target NAME] [--minutes MINUTES]',
+    usage: '[--target NAME] [--netns] [--minutes MINUTES]',
     options: {
       ...LAB_CHAOS_OPTIONS,
       seed: option('SEED', 'seed for the fault schedule (default 1)'),
@@ -138,9 +138,10 @@ const COMMANDS: readonly Subcommand[] = [
       out: option('DIR', 'directory for history.jsonl and report.html (default ./skein-chaos)'),
     },
     details: [
-      'Starts Skein, etcd or a naive Redis lock on this machine. Exit codes are those of skein lab check. Ctrl-C stops the run early and checks the history so far.',
+      'Starts Skein, etcd or a naive Redis lock on this machine. Exit codes are those of skein lab check, and 1 also if a server exits by itself or does not recover within a minute after the faults. Ctrl-C stops the run early and checks the history so far.',
+      'By default the servers are on loopback, behind proxies. --netns needs Linux, root or user namespaces, iproute2, nftables, and netem or vde-wirefilter with vdeplug. It leaves this machine’s own network alone.',
     ],
-    examples: ['chaos --target etcd --minutes 5'],
+    examples: ['chaos --target etcd --minutes 5', 'chaos --netns --servers 5'],
     run: withCheckerExitCodes('chaos', labChaos),
   },
   {

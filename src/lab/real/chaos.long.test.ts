@@ -5,8 +5,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { checkHistory } from '../checkers/index.ts'
-import { type ChaosResult, drawPlan, startChaos, type TargetName } from './index.ts'
+import { listening, runOn } from './chaos.ts'
+import { type ChaosResult, CLI, drawPlan, runIsolated, startChaos, type TargetName } from './index.ts'
+import { whyNoHosts } from './isolation.ts'
 import { readReply } from './resp.ts'
+import { openLoopbackTestbed } from './testbed.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'skein-chaos-test-'))
 after(() => rmSync(directory, { recursive: true, force: true }))
@@ -37,7 +40,7 @@ async function chaos(target: TargetName, durationMs: number): Promise<ChaosResul
   })
   const result = await done
   assert.ok(result.answered > 0, `nobody was answered: ${said.join('; ')}`)
-  assert.equal(result.deaths, 0)
+  assert.deepEqual([result.deaths, result.failures], [0, []])
   const again = checkHistory(readFileSync(result.history, 'utf8'), { format: 'skein', model: 'cas-register' })
   assert.equal(again.ok && again.value.verdict, result.verdict, 'lab check says of the file what the run said')
   const page = readFileSync(result.report, 'utf8')
@@ -67,6 +70,32 @@ test(
     assert.ok(lines.length > 0 && explanation.length > 1)
   },
 )
+
+test('Skein on hosts of its own is linearizable', { skip: whyNoHosts()?.message ?? false }, async () => {
+  const flags = ['--netns', '--seconds', '6', '--clients', '4', '--out', join(directory, 'hosts')]
+  assert.equal(await runIsolated([CLI, 'lab', 'chaos', ...flags]), 0)
+})
+
+test('a server that crashes or never recovers fails the run, although its history is linearizable', async (t) => {
+  const base = { target: 'skein', servers: 1, clients: 1, directory: join(directory, 'broken') } as const
+  const testbed = await openLoopbackTestbed(base)
+  t.after(async () => testbed.close())
+  const [server] = testbed.processes
+  assert.ok(server !== undefined)
+  server.start()
+  await listening('skein', testbed)
+  process.kill(server.pid as number, 'SIGKILL')
+  while (server.isUp) await new Promise(setImmediate)
+  server.start([process.execPath, '-e', 'setInterval(() => {}, 1000)'])
+  const options = { ...base, seed: 1, durationMs: 100, recoveryLimitMs: 500, onProgress() {} }
+  const { verdict, failures } = await runOn(testbed, options, new AbortController().signal)
+  assert.notEqual(verdict, 'no')
+  assert.deepEqual(failures.toSorted(), [
+    'S1 did not recover within 0.5 s after all faults were healed',
+    'S1 exited unexpectedly with SIGKILL',
+    'no request succeeded within 0.5 s after all faults were healed',
+  ])
+})
 
 test('a run stopped early checks its partial history and leaves no process', async () => {
   let stop = (): void => undefined

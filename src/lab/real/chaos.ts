@@ -1,14 +1,16 @@
 /** One chaos run: starts a real cluster and clients, injects a fault plan, heals it, and checks the history. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { checkHistory } from '../checkers/index.ts'
-import { describeFault, drawPlan, type RealFault, type RealLinkEffect, type PlannedFault } from './plan.ts'
-import type { Effect } from './proxy.ts'
+import { describeFault, drawPlan, type PlannedFault } from './plan.ts'
 import { createRecorder, type Recorder } from './recorder.ts'
 import { type ChaosResult, type InjectedFault, type ChaosVerdict, renderReport } from './report.ts'
-import { type Deployment, deploy, type LinkProxy, type TargetName } from './targets.ts'
+import { createRedis } from './resp.ts'
+import type { TargetName } from './targets.ts'
+import { inflict, openHostsTestbed, openLoopbackTestbed, type Testbed } from './testbed.ts'
 import { runLock, runRegisters } from './workloads.ts'
 
 export type ChaosOptions = {
@@ -19,12 +21,16 @@ export type ChaosOptions = {
   readonly seed: number
   /** The output directory for history.jsonl and report.html. It is created if missing. */
   readonly directory: string
+  /** Puts each server on a host of its own. The process must have been started by `runIsolated`. */
+  readonly usesHosts?: boolean
+  /** How long servers and clients may take to recover once all faults are healed. Default: a minute. */
+  readonly recoveryLimitMs?: number
   readonly onProgress: (line: string) => void
 }
 
-const START_LIMIT_MS = 30_000
-/** How long a run that was stopped early waits for the cluster to recover. */
-const RECOVERY_LIMIT_MS = 5_000
+const START_LIMIT_MS = 60_000
+const RECOVERY_LIMIT_MS = 60_000
+const PROBE_TIMEOUT_MS = 2_000
 
 /**
  * Starts a chaos run. `stop` heals all faults and checks the history so far. `done` rejects with a `SkeinError` if the
@@ -36,74 +42,114 @@ export function startChaos(options: ChaosOptions): { readonly stop: () => void; 
 }
 
 async function run(options: ChaosOptions, signal: AbortSignal): Promise<ChaosResult> {
-  const { target, servers, clients, durationMs, seed, directory, onProgress } = options
+  const { directory, usesHosts = false } = options
   mkdirSync(directory, { recursive: true })
   const data = mkdtempSync(join(tmpdir(), 'skein-chaos-'))
-  const history = join(directory, 'history.jsonl')
-  const report = join(directory, 'report.html')
-  let deployment: Deployment | undefined
-  let recorder: Recorder | undefined
+  let testbed: Testbed | undefined
   try {
-    deployment = await deploy(target, servers, clients, data)
-    for (const one of deployment.processes) one.start()
-    await listening(target, deployment, signal)
-    const live = (recorder = createRecorder(history, durationMs, clients))
-    const closed = Array.from({ length: clients }, () => ({ until: 0 }))
-    const state = { isOver: false }
-    const gate = async (client: number): Promise<void> => {
-      for (;;) {
-        const left = (closed[client] as { until: number }).until - performance.now()
-        if (left <= 0 || state.isOver) return
-        await pause(Math.min(left, 50))
+    testbed = await (usesHosts ? openHostsTestbed : openLoopbackTestbed)({ ...options, directory: data })
+    for (const server of testbed.processes) server.start()
+    await listening(options.target, testbed, signal)
+    const result = await runOn(testbed, options, signal)
+    if (result.verdict === 'no' || result.failures.length > 0)
+      for (const name of testbed.shape.servers) {
+        const log = join(data, name, 'server.log')
+        if (existsSync(log)) copyFileSync(log, join(directory, `${name}.log`))
       }
-    }
-    const isOver = (): boolean => state.isOver || live.isFull
-    const context = { recorder: live, seed, ports: deployment.clientPorts, clients, isOver, gate }
-    const working = target === 'redis-lock' ? runLock(context) : runRegisters(context)
-    // If the workload throws, the run ends. `await working` throws the error again below.
-    working.catch(() => (state.isOver = true))
-    const plan = drawPlan(seed, deployment.shape, durationMs)
-    const isEnded = (): boolean => signal.aborted || isOver()
-    const happened = await executePlan({ deployment, recorder: live, closed, isEnded, onProgress }, plan)
-    const healedMs = live.nowMs()
-    const okBefore = live.counts.ok
-    let recoveredMs: number | undefined
-    const isAwaited = (): boolean =>
-      signal.aborted
-        ? recoveredMs === undefined && live.nowMs() - healedMs < RECOVERY_LIMIT_MS
-        : live.nowMs() < durationMs
-    while (!isOver() && isAwaited()) {
-      await pause(10)
-      if (recoveredMs === undefined && live.counts.ok > okBefore) recoveredMs = Math.round(live.nowMs() - healedMs)
-    }
-    state.isOver = true
-    await working
-    live.close()
-    const seconds = Math.round(live.nowMs()) / 1_000
-    const verdict = checkRecorded(readFileSync(history, 'utf8'))
-    const result: ChaosResult = {
-      ...verdict,
-      target,
-      seed,
-      seconds,
-      answered: live.counts.ok,
-      refused: live.counts.fail,
-      unknown: live.counts.info,
-      faults: happened,
-      recoveredMs,
-      deaths: deployment.processes.reduce((sum, { deaths }) => sum + deaths, 0),
-      history,
-      report,
-    }
-    writeFileSync(report, renderReport(result, live))
     return result
-  } catch (error) {
-    recorder?.close()
-    throw error
   } finally {
-    await deployment?.close()
+    await testbed?.close()
     rmSync(data, { recursive: true, force: true })
   }
+}
+
+/** Runs the clients and the fault plan on servers that have started, and writes the history and the report. */
+export async function runOn(testbed: Testbed, options: ChaosOptions, signal: AbortSignal): Promise<ChaosResult> {
+  const { target, clients, durationMs, seed, directory, onProgress } = options
+  const history = join(directory, 'history.jsonl')
+  const report = join(directory, 'report.html')
+  const recorder = createRecorder(history, durationMs, clients)
+  const closed = Array.from({ length: clients }, () => ({ until: 0 }))
+  const state = { isOver: false }
+  const gate = async (client: number): Promise<void> => {
+    for (;;) {
+      const left = (closed[client] as { until: number }).until - performance.now()
+      if (left <= 0 || state.isOver) return
+      await pause(Math.min(left, 50))
+    }
+  }
+  const isOver = (): boolean => state.isOver || recorder.isFull
+  const isEnded = (): boolean => signal.aborted || isOver()
+  const context = { recorder, seed, endpoints: testbed.endpoints, clients, isOver, gate }
+  const working = target === 'redis-lock' ? runLock(context) : runRegisters(context)
+  // If the workload throws, the run ends. `await working` throws the error again below.
+  working.catch(() => (state.isOver = true))
+  let faults: readonly InjectedFault[]
+  let recovery: Recovery
+  try {
+    const plan = drawPlan(seed, testbed.shape, durationMs)
+    faults = await executePlan({ testbed, recorder, closed, isEnded, onProgress }, plan)
+    recovery = await awaitRecovery(testbed, options, recorder, isOver)
+    while (!isEnded() && recorder.nowMs() < durationMs) await pause(10)
+  } finally {
+    state.isOver = true
+    await working.finally(() => recorder.close())
+  }
+  const crashes = testbed.processes.flatMap((server, i) =>
+    server.crashes.map((cause) => `${testbed.shape.servers[i]} exited unexpectedly with ${cause}`),
+  )
+  const seconds = Math.round(recorder.nowMs()) / 1_000
+  const result: ChaosResult = {
+    ...checkRecorded(readFileSync(history, 'utf8')),
+    target,
+    seed,
+    seconds,
+    answered: recorder.counts.ok,
+    refused: recorder.counts.fail,
+    unknown: recorder.counts.info,
+    faults,
+    recoveredMs: recovery.recoveredMs,
+    deaths: crashes.length,
+    failures: [...crashes, ...recovery.failures],
+    history,
+    report,
+  }
+  writeFileSync(report, renderReport(result, recorder))
+  return result
+}
+
+type Recovery = { readonly recoveredMs: number | undefined; readonly failures: readonly string[] }
+
+/** Waits until a client has succeeded and every server is healthy, even beyond the run's duration. */
+async function awaitRecovery(
+  { endpoints, processes, shape }: Testbed,
+  { target, recoveryLimitMs = RECOVERY_LIMIT_MS }: ChaosOptions,
+  recorder: Recorder,
+  haveClientsStopped: () => boolean,
+): Promise<Recovery> {
+  const healedMs = recorder.nowMs()
+  const elapsedMs = (): number => Math.round(recorder.nowMs() - healedMs)
+  const within = `within ${recoveryLimitMs / 1_000} s after all faults were healed`
+  const failures: string[] = []
+  const awaitServer = async (endpoint: string, server: number): Promise<void> => {
+    while (!(await isHealthy(target, endpoint))) {
+      // A server that has exited is reported as a crash.
+      if (processes[server]?.isUp !== true) return
+      if (elapsedMs() > recoveryLimitMs) return void failures.push(`${shape.servers[server]} did not recover ${within}`)
+      await pause(50)
+    }
+  }
+  const awaitClients = async (): Promise<number | undefined> => {
+    const okBefore = recorder.counts.ok
+    while (recorder.counts.ok === okBefore) {
+      if (haveClientsStopped()) return undefined
+      if (elapsedMs() > recoveryLimitMs) return void failures.push(`no request succeeded ${within}`)
+      await pause(10)
+    }
+    return elapsedMs()
+  }
+  const [recoveredMs] = await Promise.all([awaitClients(), Promise.all(endpoints.map(awaitServer))])
+  return { recoveredMs, failures }
 }
 
 function checkRecorded(text: string): ChaosVerdict {
@@ -116,37 +162,34 @@ function checkRecorded(text: string): ChaosVerdict {
   return { verdict, operations, objects, explanation, lines }
 }
 
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
+async function isHealthy(target: TargetName, endpoint: string): Promise<boolean> {
+  if (target === 'redis-lock') {
+    const redis = createRedis(endpoint)
+    const reply = await redis.ask(['PING'], PROBE_TIMEOUT_MS).catch(() => undefined)
+    redis.close()
+    return reply === 'PONG'
+  }
+  return fetch(`http://${endpoint}/health`, { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }).then(
+    ({ ok }) => ok,
+    () => false,
+  )
+}
 
-/** Waits until every server accepts connections, before any fault. There may be no leader yet. */
-async function listening(
+/** Waits until every server is healthy. Rejects with a `SkeinError` if one exits or takes too long. */
+export async function listening(
   target: TargetName,
-  { processes, clientPorts }: Deployment,
-  signal: AbortSignal,
+  { processes, endpoints }: Pick<Testbed, 'processes' | 'endpoints'>,
+  signal?: AbortSignal,
 ): Promise<void> {
   const end = performance.now() + START_LIMIT_MS
-  const answers = async (port: number): Promise<boolean> => {
-    if (target === 'redis-lock') {
-      const { createRedis } = await import('./resp.ts')
-      const redis = createRedis(port)
-      const said = await redis.ask(['PING'], 500).catch(() => undefined)
-      redis.close()
-      return said === 'PONG'
-    }
-    const asked = fetch(`http://127.0.0.1:${port}/health`, { signal: AbortSignal.timeout(500) })
-    return asked.then(
-      ({ ok }) => ok,
-      () => false,
-    )
-  }
   for (;;) {
-    const up = await Promise.all(clientPorts.map(answers))
-    if (up.every(Boolean) || signal.aborted) return
+    const up = await Promise.all(endpoints.map(async (endpoint) => isHealthy(target, endpoint)))
+    if (up.every(Boolean) || signal?.aborted === true) return
     const gone = processes.find(({ isUp }) => !isUp)
     if (gone !== undefined || performance.now() > end) {
-      const said = (gone ?? processes[up.indexOf(false)])?.stderrTail.trim().split('\n').at(-1) ?? ''
+      const reason = (gone ?? processes[up.indexOf(false)])?.stderrTail.trim().split('\n').at(-1) ?? ''
       throw new SkeinError({
-        ...failure('unreachable', `${target} does not start${said === '' ? '' : `: ${said}`}`),
+        ...failure('unreachable', `${target} does not start${reason === '' ? '' : `: ${reason}`}`),
         hint: 'Check that its program is installed: Debian’s packages are etcd-server and redis-server.',
       })
     }
@@ -155,7 +198,7 @@ async function listening(
 }
 
 type Breaking = {
-  readonly deployment: Deployment
+  readonly testbed: Testbed
   readonly recorder: Recorder
   /** Per client, the time until which a `client-pause` fault stops it from sending. */
   readonly closed: readonly { until: number }[]
@@ -166,7 +209,7 @@ type Breaking = {
 
 /** Injects the planned faults, and heals them all when the plan ends or the run is stopped. */
 async function executePlan(
-  { deployment, recorder, closed, isEnded, onProgress }: Breaking,
+  { testbed, recorder, closed, isEnded, onProgress }: Breaking,
   plan: readonly PlannedFault[],
 ): Promise<readonly InjectedFault[]> {
   const happened: InjectedFault[] = []
@@ -177,68 +220,17 @@ async function executePlan(
     await until(atMs)
     if (isEnded()) return
     const fromMs = recorder.nowMs()
-    const what = describeFault(fault, deployment.shape)
+    const what = describeFault(fault, testbed.shape)
     onProgress(`${(fromMs / 1_000).toFixed(1)} s: ${what}`)
     if (fault.type === 'client-pause') (closed[fault.client] as { until: number }).until = performance.now() + forMs
-    const heal = await inflict(deployment, fault)
+    const heal = fault.type === 'client-pause' ? undefined : await inflict(testbed, fault)
     await until(fromMs + forMs)
-    await heal()
+    await heal?.()
     happened.push({ fromMs, toMs: recorder.nowMs(), what, kind: fault.type })
   }
   await Promise.all(plan.map(one))
   for (const gate of closed) gate.until = 0
-  // Overlapping faults may leave a proxy impaired or a process down, so heal everything again.
-  for (const proxy of deployment.clientProxies) proxy.set(undefined)
-  for (const [i, process] of deployment.processes.entries()) {
-    for (const { proxy } of deployment.member(i)) proxy.set(undefined)
-    process.resume()
-    if (!process.isUp) process.start()
-  }
+  // Restart the servers that have crashed, to see whether they recover.
+  for (const server of testbed.processes) if (!server.isUp) server.start()
   return happened.sort((a, b) => a.fromMs - b.fromMs)
-}
-
-/** Injects a fault. Returns a function that heals it. */
-async function inflict(deployment: Deployment, fault: RealFault): Promise<() => Promise<void>> {
-  const { processes, clientProxies } = deployment
-  switch (fault.type) {
-    case 'kill': {
-      const victims = fault.servers.map((i) => processes[i]).filter((one) => one !== undefined)
-      await Promise.all(victims.map(async (one) => one.kill()))
-      return async () => {
-        for (const one of victims) if (!one.isUp) one.start()
-      }
-    }
-    case 'pause': {
-      for (const i of fault.servers) processes[i]?.pause()
-      return async () => {
-        for (const i of fault.servers) processes[i]?.resume()
-      }
-    }
-    case 'link':
-      return affect(deployment.link(fault.from, fault.to), fault.effect)
-    case 'member':
-      return affect(deployment.member(fault.server), fault.effect)
-    case 'clients':
-      return affect([{ proxy: clientProxies[fault.server] as LinkProxy['proxy'], forward: 'up' }], fault.effect)
-    case 'client-pause':
-      return async () => undefined
-    default:
-      return fault satisfies never
-  }
-}
-
-function affect(links: readonly LinkProxy[], effect: RealLinkEffect): () => Promise<void> {
-  for (const { proxy, forward } of links) {
-    if (effect.type === 'reset') proxy.reset()
-    else proxy.set(effectOf(effect, forward))
-  }
-  return async () => {
-    if (effect.type !== 'reset') for (const { proxy } of links) proxy.set(undefined)
-  }
-}
-
-function effectOf(effect: Exclude<RealLinkEffect, { type: 'reset' }>, forward: 'up' | 'down'): Effect {
-  if (effect.type !== 'one-way') return effect
-  const backward = forward === 'up' ? 'down' : 'up'
-  return { type: 'cut', direction: effect.direction === 'up' ? forward : backward }
 }

@@ -9,7 +9,13 @@ import type { Direction } from './proxy.ts'
  * The cluster's shape. `singleLinks` is true if a fault can hit the link between just two members; otherwise it hits
  * all of a server's inbound peer traffic.
  */
-export type Shape = { readonly servers: readonly string[]; readonly singleLinks: boolean; readonly clients: number }
+export type Shape = {
+  readonly servers: readonly string[]
+  readonly singleLinks: boolean
+  readonly clients: number
+  /** Whether the network can lose single packets, which a proxy cannot. */
+  readonly losesPackets?: boolean
+}
 
 export type RealLinkEffect =
   | { readonly type: 'cut' }
@@ -17,6 +23,7 @@ export type RealLinkEffect =
   | { readonly type: 'delay'; readonly ms: number }
   | { readonly type: 'throttle'; readonly bytesPerSecond: number }
   | { readonly type: 'reset' }
+  | { readonly type: 'loss'; readonly percent: number }
 
 export type RealFault =
   | { readonly type: 'kill' | 'pause'; readonly servers: readonly number[] }
@@ -28,6 +35,8 @@ export type RealFault =
   | { readonly type: 'clients'; readonly server: number; readonly effect: RealLinkEffect }
   /** Pauses one client. */
   | { readonly type: 'client-pause'; readonly client: number }
+
+export type NetworkFault = Extract<RealFault, { readonly effect: RealLinkEffect }>
 
 export type PlannedFault = { readonly atMs: number; readonly forMs: number; readonly fault: RealFault }
 
@@ -70,7 +79,8 @@ function faultOf(
 ): RealFault {
   const members = shape.servers.length
   const server = draw(4, members)
-  const effect = effectOf(draw)
+  const isLoss = shape.losesPackets === true && draw(13, 5) === 0
+  const effect: RealLinkEffect = isLoss ? { type: 'loss', percent: 5 + draw(14, 46) } : effectOf(draw)
   switch (kind) {
     case 'kill':
     case 'pause': {
@@ -108,7 +118,7 @@ function effectOf(draw: (place: number, below: number) => number): RealLinkEffec
 }
 
 /** Describes a fault for people, as in `cut between S1 and S2`. */
-export function describeFault(fault: RealFault, { servers }: Shape): string {
+export function describeFault(fault: RealFault, { servers }: Pick<Shape, 'servers'>): string {
   const name = (at: number): string => servers[at] ?? String(at)
   switch (fault.type) {
     case 'kill':
@@ -136,6 +146,8 @@ function describeEffect(effect: RealLinkEffect): string {
       return `cut ${effect.direction === 'up' ? 'to' : 'from'} it`
     case 'delay':
       return `delay ${effect.ms} ms`
+    case 'loss':
+      return `lose ${effect.percent}% of the packets`
     case 'throttle':
       return `throttle ${effect.bytesPerSecond} bytes/s`
     default:

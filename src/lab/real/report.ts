@@ -25,6 +25,8 @@ export type ChaosResult = ChaosVerdict & {
   readonly recoveredMs: number | undefined
   /** The number of unexpected server exits. */
   readonly deaths: number
+  /** What fails the run whatever its history: servers that exited unexpectedly, or did not recover. */
+  readonly failures: readonly string[]
   readonly history: string
   readonly report: string
 }
@@ -71,6 +73,7 @@ pre { background: #f4f4f4; padding: 1em; overflow-x: auto; white-space: pre-wrap
 </style>
 <h1>Chaos on ${target}, seed ${seed}: <span class="${verdict}">${word}</span></h1>
 <p>${seconds.toFixed(1)} s, ${answered} answers, ${refused} certain refusals, ${unknown} unknown outcomes; ${faults.length} faults; ${recovered}.</p>
+${result.failures.map((line) => `<p class="no">${escape(line)}</p>`).join('\n')}
 ${explanation.length === 0 ? '' : `<pre>${explanation.map(escape).join('\n')}</pre>`}
 ${chart(recorder.buckets, recorder.bucketMs, faults, seconds * 1_000)}
 <h2>Faults</h2>

@@ -52,7 +52,8 @@ export interface Redis {
 export class NotSent extends Error {}
 
 /** Creates a Redis client that connects on the first command, and reconnects after a failure. */
-export function createRedis(port: number): Redis {
+export function createRedis(endpoint: string): Redis {
+  const { hostname, port } = new URL(`redis://${endpoint}`)
   let socket: Socket | undefined
   const drop = (): void => {
     socket?.destroy()
@@ -61,7 +62,7 @@ export function createRedis(port: number): Redis {
   return {
     ask: (args, timeoutMs) =>
       new Promise((resolve, reject) => {
-        socket ??= connect(port, '127.0.0.1')
+        socket ??= connect(Number(port), hostname)
         const mine = socket
         let pending: Buffer = Buffer.alloc(0)
         let isSent = false

@@ -2,9 +2,8 @@
  * Deploys the system under test on loopback, behind proxies. Skein's `--dial` gives each link its own proxy. etcd
  * members all dial the advertised URL, so a fault there hits all of a member's inbound traffic.
  */
-import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { etcdCommand, redisCommand, serverName, skeinCommand, writeClusterKey } from './command-lines.ts'
 import type { Shape } from './plan.ts'
 import { createProcess, type RealProcess } from './process.ts'
 import { type Direction, openProxy, type Proxy } from './proxy.ts'
@@ -29,18 +28,18 @@ export interface Deployment {
   close(): Promise<void>
 }
 
-const CLI = fileURLToPath(new URL('../../cli/main.js', import.meta.url))
-
 export async function deploy(
   target: TargetName,
   count: number,
   clients: number,
   directory: string,
 ): Promise<Deployment> {
-  const servers = Array.from({ length: count }, (_, i) => `S${i + 1}`)
+  const servers = Array.from({ length: count }, (_, i) => serverName(i))
   const shape: Shape = { servers, singleLinks: target === 'skein', clients }
   const all = await freePorts(count * 2)
   const [ports, peerPorts] = [all.slice(0, count), all.slice(count)]
+  const loopback = (port: number): string => `127.0.0.1:${port}`
+  const endpoints = ports.map(loopback)
   const proxies: Proxy[] = []
   const open = async (port: number): Promise<Proxy> => {
     const proxy = await openProxy(port)
@@ -60,16 +59,10 @@ export async function deploy(
   switch (target) {
     case 'skein': {
       const between = await Promise.all(ports.map(async () => Promise.all(ports.map(open))))
-      const keyFile = join(directory, 'cluster-key')
-      mkdirSync(directory, { recursive: true })
-      writeFileSync(keyFile, `${'c4'.repeat(32)}\n`, { mode: 0o600 })
-      const cluster = servers.map((name, i) => `${name}=127.0.0.1:${ports[i]}`).join(',')
-      const processes = servers.map((name, i) => {
+      writeClusterKey(directory)
+      const processes = servers.map((_, i) => {
         const dial = servers.flatMap((other, j) => (j === i ? [] : [`${other}=127.0.0.1:${between[i]?.[j]?.port}`]))
-        const args = ['server', '--name', name, '--cluster', cluster, '--cluster-key-file', keyFile]
-        args.push('--data', join(directory, name), '--listen', `127.0.0.1:${ports[i]}`)
-        if (dial.length > 0) args.push('--dial', dial.join(','))
-        return createProcess(process.execPath, [CLI, ...args])
+        return createProcess(skeinCommand({ directory, endpoints }, i, dial.length > 0 ? ['--dial', dial.join()] : []))
       })
       const link = (from: number, to: number): readonly LinkProxy[] => [
         { proxy: between[from]?.[to] as Proxy, forward: 'up' },
@@ -81,31 +74,16 @@ export async function deploy(
     }
     case 'etcd': {
       const peers = await Promise.all(peerPorts.map(open))
-      const cluster = servers.map((name, i) => `${name}=http://127.0.0.1:${peers[i]?.port}`).join(',')
-      const processes = servers.map((name, i) => {
-        const client = `http://127.0.0.1:${ports[i]}`
-        const args = [
-          `--name=${name}`,
-          `--data-dir=${join(directory, name)}`,
-          `--log-level=error`,
-          `--listen-client-urls=${client}`,
-          `--advertise-client-urls=${client}`,
-          `--listen-peer-urls=http://127.0.0.1:${peerPorts[i]}`,
-          `--initial-advertise-peer-urls=http://127.0.0.1:${peers[i]?.port}`,
-          `--initial-cluster=${cluster}`,
-        ]
-        return createProcess('etcd', args)
-      })
+      const advertisedPeers = peers.map(({ port }) => loopback(port))
+      const layout = { directory, endpoints, peers: peerPorts.map(loopback), advertisedPeers }
+      const processes = servers.map((_, i) => createProcess(etcdCommand(layout, i)))
       const member = (server: number): readonly LinkProxy[] => [{ proxy: peers[server] as Proxy, forward: 'up' }]
       return { ...base, processes, link: (_, to) => member(to), member, close: closing(processes) }
     }
     case 'redis-lock': {
-      const processes = ports.map((port, i) => {
-        const data = join(directory, servers[i] as string)
-        mkdirSync(data, { recursive: true })
-        const files = ['--dir', data, '--appendonly', 'yes', '--appendfsync', 'always', '--save', '']
-        return createProcess('redis-server', ['--port', String(port), '--bind', '127.0.0.1', ...files])
-      })
+      const processes = endpoints.map((endpoint, i) =>
+        createProcess(redisCommand(join(directory, serverName(i)), endpoint)),
+      )
       return { ...base, processes, link: () => [], member: () => [], close: closing(processes) }
     }
     default:

@@ -17,7 +17,7 @@ import type { Recorder } from './recorder.ts'
 export type WorkloadContext = {
   readonly recorder: Recorder
   readonly seed: number
-  readonly ports: readonly number[]
+  readonly endpoints: readonly string[]
   readonly clients: number
   isOver(): boolean
   /** Resolves when the client is not paused by a fault. */
@@ -41,7 +41,7 @@ export async function runRegisters(context: WorkloadContext): Promise<void> {
       throw violation
     },
   })
-  const endpoints = context.ports.map((port) => `127.0.0.1:${port}`)
+  const { endpoints } = context
   const clients = Array.from({ length: context.clients }, (_, i) =>
     // Every other client is pinned to one server, so failover cannot mask that server's wrong responses.
     connectClient(world, {
@@ -125,7 +125,7 @@ const RELEASE = 'if redis.call("get",KEYS[1])==ARGV[1] then return redis.call("d
 export async function runLock(context: WorkloadContext): Promise<void> {
   await Promise.all(
     Array.from({ length: context.clients }, async (_, id) => {
-      const redis = createRedis(context.ports[0] as number)
+      const redis = createRedis(context.endpoints[0] as string)
       try {
         await lockClient(context, redis, id)
       } finally {
