@@ -132,7 +132,9 @@ export function createCheckpoints(world: World, store: Store, hooks: CheckpointH
     },
     startLater() {
       if (timer !== undefined || checkpoints.frozen !== undefined || isClosed) return
-      timer = world.clock.setTimer(hooks.delayMs, () => {
+      // Replicas apply the same writes at the same time. Without jitter a whole quorum would checkpoint at once.
+      const delayMs = hooks.delayMs * (0.5 + world.random.fraction())
+      timer = world.clock.setTimer(delayMs, () => {
         timer = undefined
         checkpoints.start()
       })
