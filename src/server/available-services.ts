@@ -42,9 +42,9 @@ export function createAvailableServices(world: World, { tokenClock }: Pick<Serve
         isLeaderless: () => requests.status().leader === undefined,
       })
       // Without a leader there is nothing to catch up with, and `users` asks the client to try another server.
-      const lagging: Pick<Users, 'isBehind' | 'look'> = {
+      const lagging: Pick<Users, 'isBehind' | 'readAuth'> = {
         isBehind: (by) => requests.users.isBehind(by) && requests.status().leader !== undefined,
-        look: requests.users.look,
+        readAuth: requests.users.readAuth,
       }
       const values = guardedValues(users, availableHandlers(replica, wallMs))
       return {

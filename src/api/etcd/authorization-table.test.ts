@@ -73,9 +73,9 @@ function requestsOf(told: {
     refusal: (access: 'user' | 'root', { commonName }: Credentials) =>
       commonName === root || (access === 'user' && commonName === user) ? undefined : DENIED,
   })
-  const look = (_by: Credentials, _deadlineMs: number, done: (looked: unknown) => void): void => done(ok({}))
+  const readAuth = (_by: Credentials, _deadlineMs: number, done: (looked: unknown) => void): void => done(ok({}))
   const clusterUsers = told.hasClusterUsers
-    ? { ...usersOf('user of default', 'root of default'), look }
+    ? { ...usersOf('user of default', 'root of default'), readAuth }
     : { refusal: () => undefined }
   return only({
     users: only(usersOf('user', 'root')),

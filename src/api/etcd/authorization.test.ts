@@ -29,7 +29,7 @@ test('space changes are authorized against linearizably read users', () => {
   const clusterUsers = {
     refusal: () => (isRoot ? undefined : DENIED),
     // The revocation reaches this server only with the linearizable read.
-    look(_by: unknown, _deadlineMs: number, done: (looked: unknown) => void) {
+    readAuth(_by: unknown, _deadlineMs: number, done: (looked: unknown) => void) {
       isRoot = false
       done(ok({}))
     },
@@ -46,8 +46,8 @@ test('the cluster’s root may change members, a space’s root may not', () => 
   const clusterRoot = { refusal: (need: string) => (need === 'user' ? DENIED : undefined) }
   const outcome = (call: string, users: object, clusterUsers: object): string => {
     let seen = 'nothing'
-    const look = (_by: unknown, _deadlineMs: number, done: (looked: unknown) => void): void => done(ok({}))
-    const requests = { users: { ...users, look }, clusterUsers: { ...clusterUsers, look } }
+    const readAuth = (_by: unknown, _deadlineMs: number, done: (looked: unknown) => void): void => done(ok({}))
+    const requests = { users: { ...users, readAuth }, clusterUsers: { ...clusterUsers, readAuth } }
     const handler = guarded(`/etcdserverpb.Cluster/Member${call}`, requests as never, () => void (seen = 'done'))
     handler(new Uint8Array(), { fail: () => void (seen = 'refused') } as never)
     return seen

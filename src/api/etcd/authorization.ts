@@ -101,10 +101,10 @@ export function guarded(path: string, requests: Requests, handler: UnaryHandler)
 }
 
 /** Delays a call whose token is newer than this replica's users, as etcd does, instead of rejecting a valid token. */
-export function afterCatchUp(users: Pick<Users, 'isBehind' | 'look'>, handler: UnaryHandler): UnaryHandler {
+export function afterCatchUp(users: Pick<Users, 'isBehind' | 'readAuth'>, handler: UnaryHandler): UnaryHandler {
   return (message, call) => {
     if (!users.isBehind(call)) return handler(message, call)
-    return users.look(call, call.deadlineMs, (current) =>
+    return users.readAuth(call, call.deadlineMs, (current) =>
       current.ok ? handler(message, call) : call.fail(toStatus(current.error)),
     )
   }

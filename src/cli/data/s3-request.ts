@@ -59,7 +59,7 @@ type SignedRequest = {
 
 /** Opens a SigV4-signed S3 request to one server. The caller sends the body and listens for errors. */
 export function openRequest(
-  { tls, signer, socketTimeoutMs: socketTimeoutMs = SOCKET_TIMEOUT_MS }: Servers,
+  { tls, signer, socketTimeoutMs = SOCKET_TIMEOUT_MS }: Servers,
   address: string,
   { method, path, fields }: SignedRequest,
   onResponse: (response: IncomingMessage) => void,

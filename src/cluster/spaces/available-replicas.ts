@@ -285,7 +285,12 @@ const withTrafficCounting = ({ read, list }: ValueReads, traffic: Traffic): Valu
   },
 })
 
-const EMPTY_REPLICA: ReplicationState = { vector: new Map(), hasAllOf: () => false, canBeDeleted: () => true, requestFromAll() {} }
+const EMPTY_REPLICA: ReplicationState = {
+  vector: new Map(),
+  hasAllOf: () => false,
+  canBeDeleted: () => true,
+  requestFromAll() {},
+}
 
 function recordStall(
   eventHistory: AvailableReplicasContext['eventHistory'],

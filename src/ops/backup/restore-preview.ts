@@ -42,7 +42,7 @@ export async function countObjects(
   context: BackupContext,
   calls: ObjectBackupCalls | undefined,
   { listings }: SavedObjects,
-  { start, isExactName: isExactName = false, replaces = false, to }: RestoreOptions,
+  { start, isExactName = false, replaces = false, to }: RestoreOptions,
 ): Promise<ObjectCounts> {
   const kept: string[] = []
   const damaged = new Map<string, string>()

@@ -100,11 +100,11 @@ export function createAntiEntropy(context: AntiEntropyContext): AntiEntropy {
       const currentPeers = new Set(peers())
       for (const peer of listedPeers) {
         if (currentPeers.has(peer)) continue
-        .suspend(peer, peerVectors.get(peer) ?? EMPTY_VECTOR)
+        responder.suspend(peer, peerVectors.get(peer) ?? EMPTY_VECTOR)
         removedPeers.add(peer)
       }
       listedPeers = currentPeers
-      for (const peer of currentPeers) .resume(peer)
+      for (const peer of currentPeers) responder.resume(peer)
       for (const peer of requested) {
         if (currentPeers.has(peer)) continue
         requested.delete(peer)

@@ -22,8 +22,8 @@ export const CRDT_REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/available-moves.ts',
-        text: 'localState?.hasAllOf(server)',
-        replacement: 'localState?.hasAllOf(server) !== undefined',
+        text: ' && hasCaughtUp(others, localState, isReachable)',
+        replacement: '',
       },
     ],
     scenario: 'crdt-replica-changes',
@@ -36,8 +36,8 @@ export const CRDT_REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/available-moves.ts',
-        text: "state !== 'joining' && localState?.hasAllOf(server)",
-        replacement: 'state !== undefined && localState?.hasAllOf(server)',
+        text: 'if (staying(others).some((server) => localState.hasAllOf(server)))',
+        replacement: 'if (others.some(({ server }) => localState.hasAllOf(server)))',
       },
     ],
     scenario: 'crdt-replica-changes',
@@ -50,9 +50,8 @@ export const CRDT_REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/available-moves.ts',
-        text: "others.some(({ server, state }) => state !== 'joining' && localState?.hasAllOf(server))",
-        replacement:
-          "others.every(({ server, state }) => state === 'joining' || localState?.hasAllOf(server) === true)",
+        text: 'hasCaughtUp(others, localState, isReachable)',
+        replacement: "others.every(({ server, state }) => state === 'joining' || localState.hasAllOf(server))",
       },
     ],
     scenario: 'crdt-replica-changes',

@@ -126,9 +126,9 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/available-services.ts',
-        text: 'offlineHandlers(copy, users, tokenClock)',
+        text: 'offlineHandlers(replica, users, tokenClock)',
         replacement:
-          'offlineHandlers(copy, users, { wallMs: () => world.clock.wallMs(), readings: () => [world.clock.wallMs()] })',
+          'offlineHandlers(replica, users, { wallMs: () => world.clock.wallMs(), readings: () => [world.clock.wallMs()] })',
       },
     ],
     scenario,

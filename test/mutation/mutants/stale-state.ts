@@ -56,7 +56,7 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
-        text: '        answers.suspend(peer, known.get(peer) ?? EMPTY_VECTOR)\n',
+        text: '        responder.suspend(peer, peerVectors.get(peer) ?? EMPTY_VECTOR)\n',
         replacement: '',
       },
     ],

@@ -28,7 +28,8 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
         const instance = directory.viewOf(memberId(one.id))?.instance
         return instance === undefined ? one : { ...one, instance }
       }
-      const respond = (): void => done(ok({ members: directory.list(), revision: home.status().revision, withInstance }))
+      const respond = (): void =>
+        done(ok({ members: directory.list(), revision: home.status().revision, withInstance }))
       if (!isLinearizable) return respond()
       home.linearizable(deadlineMs, (confirmed) => (confirmed.ok ? respond() : done(confirmed)))
     },

@@ -44,7 +44,7 @@ export interface Users {
    */
   callerOf(credentials: Credentials): Result<Caller | undefined>
   /**
-   * Whether the call's token is for a password that this replica has not applied yet. Until `look` has caught up, that
+   * Whether the call's token is for a password that this replica has not applied yet. Until `readAuth` has caught up, that
    * token cannot be told from a revoked one.
    */
   isBehind(by: Credentials): boolean
