@@ -101,7 +101,6 @@ export function createSimCluster(
 ): SimCluster {
   const members = Array.from({ length: count }, (_, i) => memberNamed(`S${first + i}`))
   const founders = members.slice(0, options.voterCount)
-  const { onlooker } = simulation
   const servers: SimServer[] = []
   const problems: string[] = []
   const leaders = new Map<number, string>()
@@ -146,15 +145,13 @@ export function createSimCluster(
   }
 
   const endpoints = [...members.map((member) => member.address), ...joining]
-  /** The founding servers with their current addresses. */
-  const listNow = (): NonNullable<ServerOptions['cluster']> =>
-    founders.map(({ name }) => ({ name, address: servers.find((one) => one.name === name)?.address ?? '' }))
   const shared: SharedCluster = {
     simulation,
     options: { ...options, engine },
     servers,
     endpoints,
-    listNow,
+    listNow: () =>
+      founders.map(({ name }) => ({ name, address: servers.find((one) => one.name === name)?.address ?? '' })),
     report,
     onServerEvent,
     hasChanged(name) {
@@ -175,7 +172,7 @@ export function createSimCluster(
           moves.observer(),
           holder,
           feed?.observer,
-          onlooker?.observer(name),
+          simulation.onlooker?.observer(name),
         ]),
         witnessOf: (space, self) => allObservers([spaceInvariants.observer(name, space, self), moments.observer(name)]),
         ...(witness && {

@@ -37,37 +37,16 @@ import { createEtcdGuard } from './storage/etcd-guard.ts'
  */
 export function createMember(context: MemberContext, initialIdentity: Identity): MemberState {
   const { world, options, settings, storage } = context
-  const { member: self, cluster } = initialIdentity
+  const self = initialIdentity.member
   const { requestTimeoutMs, electionTimeoutMs } = settings
   const identity = createIdentityStore(world, options.dataDirectory, initialIdentity)
-  const { links, accept } = (options.createLinks ?? createLinks)(
-    world,
-    {
-      cluster,
-      self,
-      instance: initialIdentity.instance,
-      clusterKey: options.clusterKey,
-      tls: settings.peerTls,
-      ...LIMITS.links,
-      ...protocols(initialIdentity.level),
-    },
-    linksHandlers(() => member),
-  )
+  const { links, accept } = openLinks(context, initialIdentity, () => member)
   const directory = createDirectory({ world, self, links, identity: () => identity.current, ...dialOptions(context) })
   const transport = createTransport(world, links, () => directory.peers)
   const home = (): Metadata | undefined => metadataOf(member)
   const nowMs = (): number => world.clock.monotonicMs()
-  const isBootstrapping = isFounder({ options, identity })
-  const levels = createLevels({
-    self,
-    isFounder: isBootstrapping,
-    links,
-    identity,
-    home,
-    directory,
-    requestTimeoutMs,
-    nowMs,
-  })
+  const peers = { self, links, identity, directory }
+  const levels = createLevels({ ...peers, isFounder: isFounder({ options, identity }), home, requestTimeoutMs, nowMs })
   const tasks = createTasks(world)
   const clocks = createMemberClocks({ world, tasks, self, home, directory, levels, transport })
   const histories = openHistory(context, initialIdentity, { tasks, transport, clocks, directory })
@@ -119,6 +98,16 @@ export function createMember(context: MemberContext, initialIdentity: Identity):
   }
   if (initialIdentity.isData === true) member.dataServer = createDataServer(member)
   return member
+}
+
+function openLinks(
+  { world, options, settings }: MemberContext,
+  { cluster, member: self, instance, level }: Identity,
+  member: () => MemberState,
+): ReturnType<typeof createLinks> {
+  const credentials = { cluster, self, instance, clusterKey: options.clusterKey, tls: settings.peerTls }
+  const open = options.createLinks ?? createLinks
+  return open(world, { ...credentials, ...LIMITS.links, ...protocols(level) }, linksHandlers(member))
 }
 
 type InitialState = Pick<

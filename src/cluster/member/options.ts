@@ -140,6 +140,18 @@ function checkAuthOptions({ bcryptCost = BCRYPT_COST.usual, authTokenTtlMs = 1 }
   return failure('invalid-request', `an auth token must last for more than 0 ms, not ${authTokenTtlMs}`)
 }
 
+function timingProblem(options: ServerOptions): string | undefined {
+  const electionTimeoutMs = options.electionTimeoutMs ?? 1000
+  if (!(electionTimeoutMs >= MIN_ELECTION_TIMEOUT_MS))
+    return `the election timeout must be at least ${MIN_ELECTION_TIMEOUT_MS} ms, not ${electionTimeoutMs}`
+  const heartbeatIntervalMs = options.heartbeatIntervalMs ?? Math.min(100, electionTimeoutMs / 5)
+  if (!(heartbeatIntervalMs > 0 && heartbeatIntervalMs <= electionTimeoutMs / 5))
+    return `the heartbeat interval must be above 0 and at most a fifth of the election timeout (${electionTimeoutMs / 5} ms), not ${heartbeatIntervalMs}`
+  if (options.corruptCheckMs !== undefined && !(options.corruptCheckMs >= 1))
+    return `the interval of the corruption check (corruptCheckMs) must be at least 1 ms, not ${options.corruptCheckMs}`
+  return undefined
+}
+
 function checkOptions(options: ServerOptions): Failure | undefined {
   const invalidOption = (message: string): Failure => failure('invalid-request', message)
   // Check option types at run time, because plain JavaScript callers may pass anything.
@@ -187,23 +199,8 @@ function checkOptions(options: ServerOptions): Failure | undefined {
       `the cluster key must have ${CLUSTER_KEY_BYTES} bytes, this one has ${options.clusterKey.length}`,
     )
   }
-  const electionTimeoutMs = options.electionTimeoutMs ?? 1000
-  if (!(electionTimeoutMs >= MIN_ELECTION_TIMEOUT_MS))
-    return invalidOption(
-      `the election timeout must be at least ${MIN_ELECTION_TIMEOUT_MS} ms, not ${electionTimeoutMs}`,
-    )
-  const heartbeatIntervalMs = options.heartbeatIntervalMs ?? Math.min(100, electionTimeoutMs / 5)
-  if (!(heartbeatIntervalMs > 0 && heartbeatIntervalMs <= electionTimeoutMs / 5)) {
-    return invalidOption(
-      `the heartbeat interval must be above 0 and at most a fifth of the election timeout (${electionTimeoutMs / 5} ms), not ${heartbeatIntervalMs}`,
-    )
-  }
-  if (options.corruptCheckMs !== undefined && !(options.corruptCheckMs >= 1))
-    return invalidOption(
-      `the interval of the corruption check (corruptCheckMs) must be at least 1 ms, not ${options.corruptCheckMs}`,
-    )
-  const placementProblem = replicationProblem(options) ?? hostsProblem(options)
-  if (placementProblem !== undefined) return invalidOption(placementProblem)
+  const problem = timingProblem(options) ?? replicationProblem(options) ?? hostsProblem(options)
+  if (problem !== undefined) return invalidOption(problem)
   const compaction = options.autoCompaction
   if (compaction !== undefined) {
     const retention = compaction.mode === 'periodic' ? compaction.retentionMs : compaction.revisions
@@ -211,7 +208,7 @@ function checkOptions(options: ServerOptions): Failure | undefined {
       return invalidOption(`the retention of automatic compaction must be 0 or more, not ${retention}`)
   }
   const allowed = [options.tls, options.peerTls].flatMap((tls) => [tls?.allowedCommonNames, tls?.allowedHostNames])
-  if (allowed.some((founders) => founders !== undefined) && options.tls?.requestClientCert !== true)
+  if (allowed.some((list) => list !== undefined) && options.tls?.requestClientCert !== true)
     return invalidOption('allowed names of certificates need the option tls with requestClientCert: true')
   const exposed = listenAddresses.find((address) => !isLoopback(address))
   if (options.insecure !== true && options.tls === undefined && exposed !== undefined) {

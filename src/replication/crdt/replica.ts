@@ -1,23 +1,23 @@
 /** Assembles the CRDT replica of an available space. */
-import { err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
-import type { Dot } from '../../protocol/wire/index.ts'
+import { err, failure, ok, type Failure, type MemberId, type Result } from '../../platform/base/index.ts'
+import type { CrdtMessage, Dot } from '../../protocol/wire/index.ts'
 import { createFullSyncReceiver, type FullSyncReceiver } from './full-sync-receiver.ts'
 import { createSyncResponder } from './anti-entropy-responder.ts'
 import { createReadYourWrites } from './read-your-writes.ts'
-import { createFullSyncSender } from './full-sync-sender.ts'
+import { createFullSyncSender, type FullSyncSender } from './full-sync-sender.ts'
 import type { Operation } from './draft.ts'
-import { createWriteAcks } from './write-acks.ts'
+import { createWriteAcks, type WriteAcks } from './write-acks.ts'
 import { createOfflineClients } from './offline-clients.ts'
-import { createLagTracker } from './replication-lag.ts'
+import { createLagTracker, type LagTracker } from './replication-lag.ts'
 import { toLocalExpiryTimes } from './ttl.ts'
-import { createAntiEntropy } from './anti-entropy.ts'
+import { createAntiEntropy, type AntiEntropy } from './anti-entropy.ts'
 import { createExpiry } from './expiry.ts'
 import { createExternalPeers, isExternal, type ExternalPeers } from './external-peers.ts'
-import { createFreshness } from './bounded-staleness.ts'
+import { createFreshness, type Freshness } from './bounded-staleness.ts'
 import { growthOf } from './size-estimate.ts'
 import { compactLog } from './log-compaction.ts'
 import { recoverReplica } from './recovery.ts'
-import { createRoundTrips } from './round-trips.ts'
+import { createRoundTrips, type RoundTrips } from './round-trips.ts'
 import { entryPrefixBytes, readEntry, recordKey, type CrdtState } from './state.ts'
 import type { CrdtReplica, CrdtEnvironment, CrdtReplicaOptions, ListRequest, ListResult } from './types.ts'
 import { whyInvalid } from './validation.ts'
@@ -100,14 +100,12 @@ function assembleReplica(state: CrdtState, routeTo: (external: ExternalPeers) =>
     }
     writes.add({ ...write, done })
   }
-  const devices = createOfflineClients(
-    state,
-    { add },
-    { freshness, arrivals: readYourWrites, confirmations: writeAcks },
-  )
+  const waits = { freshness, arrivals: readYourWrites, confirmations: writeAcks }
+  const devices = createOfflineClients(state, { add }, waits)
   const transfers = { responder, sender: fullSyncSender, receiver: fullSyncReceiver }
   const external = createExternalPeers({ state, writes: { add }, ...transfers, ownWrites: () => ownWrites })
   routeTo(external)
+  const handlers = { state, antiEntropy, fullSyncSender, fullSyncReceiver, roundTrips, freshness, lag, writeAcks }
 
   const replica: CrdtReplica = {
     get vector() {
@@ -138,30 +136,7 @@ function assembleReplica(state: CrdtState, routeTo: (external: ExternalPeers) =>
       if (state.isClosed) return undefined
       const why = whyInvalid(received, { run: state.run, number: ownWrites })
       if (why !== undefined) return world.diagnostics.log('error', 'copy-not-understood', { from, message: why })
-      const message = toLocalExpiryTimes(received, state.nowMs())
-      switch (message.type) {
-        case 'ask':
-          lag.onPeerVector(from, message.vector)
-          writeAcks.onPeerVector(from, message.vector)
-          return antiEntropy.onSyncRequest(from, message.vector)
-        case 'changes':
-          lag.onChanges(from, message.changes)
-          return antiEntropy.onChanges(from, message.changes)
-        case 'cells':
-          return fullSyncReceiver.onCells(from, message)
-        case 'what':
-          return void environment.send(from, { type: 'have', number: message.number, vector: state.vector })
-        case 'have':
-          lag.onPeerVector(from, message.vector)
-          writeAcks.onPeerVector(from, message.vector)
-          if (roundTrips.onHave(from, message.number)) return undefined
-          return freshness.onHave(from, message.number, message.vector)
-        case 'more':
-          antiEntropy.onMore(from)
-          return fullSyncSender.onMore(from, message.stream, message.taken)
-        default:
-          return message satisfies never
-      }
+      return dispatch(handlers, from, toLocalExpiryTimes(received, state.nowMs()))
     },
     onUp: antiEntropy.onUp,
     onDown(peer) {
@@ -200,6 +175,44 @@ function assembleReplica(state: CrdtState, routeTo: (external: ExternalPeers) =>
   }
   antiEntropy.updatePeers()
   return replica
+}
+
+type MessageHandlers = {
+  readonly state: CrdtState
+  readonly antiEntropy: AntiEntropy
+  readonly fullSyncSender: FullSyncSender
+  readonly fullSyncReceiver: FullSyncReceiver
+  readonly roundTrips: RoundTrips
+  readonly freshness: Freshness
+  readonly lag: LagTracker
+  readonly writeAcks: WriteAcks
+}
+
+function dispatch(handlers: MessageHandlers, from: MemberId, message: CrdtMessage): void {
+  const { state, antiEntropy, fullSyncSender, fullSyncReceiver, roundTrips, freshness, lag, writeAcks } = handlers
+  switch (message.type) {
+    case 'ask':
+      lag.onPeerVector(from, message.vector)
+      writeAcks.onPeerVector(from, message.vector)
+      return antiEntropy.onSyncRequest(from, message.vector)
+    case 'changes':
+      lag.onChanges(from, message.changes)
+      return antiEntropy.onChanges(from, message.changes)
+    case 'cells':
+      return fullSyncReceiver.onCells(from, message)
+    case 'what':
+      return void state.environment.send(from, { type: 'have', number: message.number, vector: state.vector })
+    case 'have':
+      lag.onPeerVector(from, message.vector)
+      writeAcks.onPeerVector(from, message.vector)
+      if (roundTrips.onHave(from, message.number)) return undefined
+      return freshness.onHave(from, message.number, message.vector)
+    case 'more':
+      antiEntropy.onMore(from)
+      return fullSyncSender.onMore(from, message.stream, message.taken)
+    default:
+      return message satisfies never
+  }
 }
 
 /** Defers reads while the result of a full-state merge is installed. */

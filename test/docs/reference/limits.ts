@@ -103,7 +103,10 @@ const KEPT: readonly (readonly [what: string, bound: string])[] = [
     'Client sessions, for exactly-once writes',
     `The last ${count(constant('replication/replica/', 'MAX_SESSIONS'))} of each space`,
   ],
-  ['When auth tokens were last used', `The last ${count(constant('cluster/member/users/', 'MAX_SEEN'))} of each space`],
+  [
+    'When auth tokens were last used',
+    `The last ${count(constant('cluster/member/users/', 'MAX_CACHED'))} of each space`,
+  ],
   ['An offline client’s last batch number', 'A year after its last write'],
   ['An available space’s version vector', 'For ever, 16 bytes for each start of a server that writes to it'],
   ['Event history', `${bytes(constant('cluster/member/history/events-file.ts', 'MAX_BYTES'))} on disk`],

@@ -265,7 +265,8 @@ function checksumOf(world: World, fields: object): number {
   return world.checksum(utf8(JSON.stringify(fields)))
 }
 
-function parse(world: World, bytes: Uint8Array, path: string): Result<Identity> {
+/** The fields of an identity file whose format is known and whose checksum is right. */
+function verifiedFields(world: World, bytes: Uint8Array, path: string): Result<ReadonlyMap<string, unknown>> {
   if (text(bytes).startsWith(RESTORING)) {
     const hint = 'Delete the data directory, and restore it again.'
     return err({ ...damaged(path, 'the restore into its directory was interrupted'), hint })
@@ -285,6 +286,13 @@ function parse(world: World, bytes: Uint8Array, path: string): Result<Identity> 
   }
   const { checksum, ...rest } = Object.fromEntries(fields)
   if (checksum !== checksumOf(world, rest)) return err(damaged(path, 'its checksum is wrong'))
+  return ok(fields)
+}
+
+function parse(world: World, bytes: Uint8Array, path: string): Result<Identity> {
+  const verified = verifiedFields(world, bytes, path)
+  if (!verified.ok) return verified
+  const fields = verified.value
   const cluster = parseId(fields.get('cluster'))
   const member = parseId(fields.get('member'))
   const name = fields.get('name')
