@@ -11,8 +11,8 @@
  * The workloads' own checkers cover the other two properties: bystanders and live writers.
  */
 import type { SkeinError } from '../../../platform/base/index.ts'
+import type { Interval } from '../../checkers/index.ts'
 import { runProcess, type CommandProcess, type CommandSite, type ProcessExit } from './command-process.ts'
-import type { Span } from './pairs.ts'
 import { isTransient } from './retry.ts'
 
 /** What a check found, without the check's name. */
@@ -51,7 +51,7 @@ export type Command<Report> = {
  * `wasInterrupted`: some run was killed or got no response, so its request may still arrive. `spans`: when its process
  * ran, apart from a dry run and a second run.
  */
-export type CommandResult<Report> = { readonly wasInterrupted: boolean; readonly spans: readonly Span[] } & (
+export type CommandResult<Report> = { readonly wasInterrupted: boolean; readonly spans: readonly Interval[] } & (
   | { readonly type: 'done'; readonly report: Report }
   | { readonly type: 'refused'; readonly error: SkeinError }
   | { readonly type: 'stuck' }
@@ -137,7 +137,7 @@ async function runToEnd<Report>(
 
   const draw = (purpose: string): number => site.draw(isDryRun ? `dry ${purpose}` : purpose)
 
-  const spans: Span[] = []
+  const spans: Interval[] = []
   for (let runs = 0; ; runs++) {
     const isKilled = runs < MAX_KILLS && draw('kill') < KILL_CHANCE
     const killAtStep = isKilled ? Math.floor(draw('step') * (command.steps ?? DEFAULT_STEPS)) : undefined

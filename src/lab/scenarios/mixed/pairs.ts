@@ -1,12 +1,11 @@
 /** Pair coverage: which workloads and operators have run at the same time. */
+import type { Interval } from '../../checkers/index.ts'
 import type { PairCoverage } from '../../visualization/campaign.ts'
 import { OPERATORS } from './operators.ts'
 import { WORKLOADS } from './workloads.ts'
 
-export type Span = { readonly fromMs: number; readonly toMs: number }
-
 /** When a workload was making calls, or an operator running a command that took effect. */
-export type Activity = { readonly name: string; readonly spans: readonly Span[] }
+export type Activity = { readonly name: string; readonly spans: readonly Interval[] }
 
 const pairName = (workload: string, operator: string): string => `${workload}+${operator}`
 

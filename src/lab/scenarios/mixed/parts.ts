@@ -1,13 +1,14 @@
 /** Starts one workload or operator of a mix, on a stage of its own that names it in its problems and its tally. */
 import { SkeinError } from '../../../platform/base/index.ts'
 import { SPACE_METADATA } from '../../../protocol/wire/index.ts'
+import type { Interval } from '../../checkers/index.ts'
 import { inPart } from '../../problems.ts'
 import type { ScenarioHooks, Stage } from '../../run-case.ts'
 import type { Mix, Workload } from '../../scenario.ts'
 import { drawsOf } from '../../sim/keyed-random.ts'
 import { perform } from './command.ts'
 import type { MixedOperator, OperatorStage, WorkloadData } from './operator.ts'
-import type { Activity, Span } from './pairs.ts'
+import type { Activity } from './pairs.ts'
 import { insist } from './retry.ts'
 import { SET_UP_MS } from './shape.ts'
 import { APPLICATION_USER } from './users.ts'
@@ -93,7 +94,7 @@ export function startOperator(
   const { name, rounds = 1 } = operator
   const stage = stageOf(common.stage, name, {})
   const { simulation } = stage
-  const spans: Span[] = []
+  const spans: Interval[] = []
   const tally: Record<string, number> = {}
   const drawn = new Map<string, number>()
   let round = 0
