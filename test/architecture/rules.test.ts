@@ -130,6 +130,8 @@ const EXAMPLES: readonly {
     bad: [
       ['src/raft/a.ts', 'const now = Date.now()'],
       ['src/raft/a.ts', 'const now = new Date()'],
+      ['src/raft/a.ts', 'const day = new Date(text)'],
+      ['src/raft/a.ts', 'const hour = new Date(timeMs).getHours()'],
       ['src/raft/a.ts', 'x = `${Math.random()}`'],
       ['src/raft/a.ts', 'setTimeout(f, 1)'],
       ['src/raft/a.ts', 'const later = { f: setImmediate }'],
@@ -142,6 +144,7 @@ const EXAMPLES: readonly {
     ],
     good: [
       ['src/raft/a.ts', 'clock.setTimer(1, f) // not setTimeout(f, 1)'],
+      ['src/lab/sim-a.ts', 'const since = new Date(timeMs)'],
       ['src/raft/a.ts', 'const message = "use Date.now()"'],
       ['src/lab/sim-a.ts', 'host.process.name; const { process } = x; process.name'],
       ['src/cli/a.ts', 'process.exit(1)'],

@@ -154,7 +154,9 @@ const WORLDLY = new RegExp(
   [
     String.raw`(?<![.\w])(?:setTimeout|setInterval|setImmediate|clearTimeout|clearInterval|clearImmediate)\b`,
     String.raw`(?<![.\w])(?:queueMicrotask|require)\s*\(|\bglobalThis\.fetch\b|\bawait fetch\s*\(`,
-    String.raw`(?<![.\w])new Date\b|(?<![.\w])Date\s*\(|(?<![.\w])Date\.\w+`,
+    // `new Date(timeMs)` reads no clock, but its local fields depend on the time zone.
+    String.raw`\.get(?:FullYear|Month|Date|Day|Hours|Minutes|TimezoneOffset)\(\)|\.to(?:Date|Time)String\(`,
+    String.raw`(?<![.\w])new Date\b(?!\(\w+Ms\))|(?<![.\w]|new )Date\s*\(|(?<![.\w])Date\.\w+`,
     String.raw`\bMath\.random\b|\bAbortSignal\.timeout\b`,
     String.raw`(?<![.\w])process\.(?:env|argv|pid|ppid|hrtime|nextTick|exit|exitCode|abort|on|once|cwd|memoryUsage|platform|stdin|stdout|stderr|versions?|uptime|cpuUsage|kill|arch|execPath)\b`,
     String.raw`(?<![.\w])performance\.\w+`,
