@@ -74,13 +74,14 @@ export async function checkPartitions(context: PartitionContext): Promise<readon
 }
 
 /** Waits until no replica is moving. */
-export async function awaitNoMoves({ stage: { simulation }, client }: PartitionContext): Promise<readonly string[]> {
+export async function awaitNoMoves({ stage, client }: PartitionContext): Promise<readonly string[]> {
+  const { simulation, cluster } = stage
   const endMs = simulation.nowMs + LEADER_MS
   for (;;) {
     try {
       // Every server applies this write, which lets the lab's observers see each server's current replicas.
       await client.put('all', 'mended')
-      return await awaitStablePlacement(client, async (ms) => simulation.sleep(ms))
+      return await awaitStablePlacement(client, async (ms) => simulation.sleep(ms), { cluster })
     } catch (error) {
       // There may be no leader yet right after a partition.
       if (!(error instanceof SkeinError) || simulation.nowMs > endMs) throw error
