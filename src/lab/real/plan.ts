@@ -36,6 +36,7 @@ export type RealFault =
   /** Pauses one client. */
   | { readonly type: 'client-pause'; readonly client: number }
 
+export type ServerFault = Exclude<RealFault, { readonly type: 'client-pause' }>
 export type NetworkFault = Extract<RealFault, { readonly effect: RealLinkEffect }>
 
 export type PlannedFault = { readonly atMs: number; readonly forMs: number; readonly fault: RealFault }
@@ -70,6 +71,17 @@ export function drawPlan(seed: number, shape: Shape, durationMs: number): readon
     // Start the next fault after this one ends two times in three; otherwise the two may overlap.
     if (draw(3, 3) > 0) atMs += forMs
   }
+}
+
+/** Draws the fault with this index for a run that has its own schedule. It never kills the server `spared`. */
+export function drawFault(seed: number, index: number, shape: Shape, spared: number): ServerFault {
+  const draws = drawsOf(seed, 'chaos', 'single faults')
+  const draw = (place: number, below: number): number => draws.integer(index * 16 + place, below)
+  const kinds = ['kill', 'kill', 'pause', 'link', 'member', 'member', 'clients'] as const
+  const fault = faultOf(kinds[draw(2, kinds.length)] as (typeof kinds)[number], shape, draw) as ServerFault
+  if (fault.type !== 'kill') return fault
+  const others = fault.servers.filter((server) => server !== spared)
+  return others.length > 0 ? { type: 'kill', servers: others } : { type: 'pause', servers: [spared] }
 }
 
 function faultOf(

@@ -8,13 +8,19 @@ export type Bucket = { ok: number; failed: number; unknown: number; readonly lat
 
 export type Ending = { readonly type: 'ok' | 'fail' | 'info'; readonly value: unknown }
 
-export interface Recorder {
+/** The outcomes and latencies of a run's operations over time, for its chart. */
+export interface Timeline {
   readonly buckets: readonly Bucket[]
   readonly bucketMs: number
   readonly counts: { ok: number; fail: number; info: number }
+  nowMs(): number
+  /** Records an operation that completes now. */
+  record(type: Ending['type'], beganMs: number): void
+}
+
+export interface Recorder extends Timeline {
   /** True once the history has `MAX_OPERATIONS`. No further operation may start. */
   readonly isFull: boolean
-  nowMs(): number
   invoke(client: number, f: string, key: string, value: unknown): (ending: Ending) => void
   close(): void
 }
@@ -33,13 +39,38 @@ function binOf(ms: number): number {
   return Math.max(0, Math.min(BINS - 1, Math.ceil(Math.log2(Math.max(ms, 0.1) / 0.1) * 4)))
 }
 
-export function createRecorder(file: string, durationMs: number, clients: number): Recorder {
-  const fd = openSync(file, 'w')
+export function createTimeline(durationMs: number): Timeline {
   const began = performance.now()
   const bucketMs = Math.max(100, durationMs / 400)
   const buckets: Bucket[] = []
-  const processes = Array.from({ length: clients }, (_, i) => i)
   const counts = { ok: 0, fail: 0, info: 0 }
+  const nowMs = (): number => performance.now() - began
+  return {
+    buckets,
+    bucketMs,
+    counts,
+    nowMs,
+    record(type, beganMs) {
+      const endMs = nowMs()
+      const at = Math.floor(endMs / bucketMs)
+      while (buckets.length <= at)
+        buckets.push({ ok: 0, failed: 0, unknown: 0, latencies: new Uint32Array(BINS), maxMs: 0 })
+      const bucket = buckets[at] as Bucket
+      counts[type]++
+      bucket[type === 'ok' ? 'ok' : type === 'fail' ? 'failed' : 'unknown']++
+      if (type !== 'ok') return
+      const ms = endMs - beganMs
+      const bin = binOf(ms)
+      bucket.latencies[bin] = (bucket.latencies[bin] as number) + 1
+      bucket.maxMs = Math.max(bucket.maxMs, ms)
+    },
+  }
+}
+
+export function createRecorder(file: string, durationMs: number, clients: number): Recorder {
+  const fd = openSync(file, 'w')
+  const timeline = createTimeline(durationMs)
+  const processes = Array.from({ length: clients }, (_, i) => i)
   let lines: string[] = []
   let operations = 0
   let isOpen = true
@@ -47,43 +78,25 @@ export function createRecorder(file: string, durationMs: number, clients: number
     if (lines.length > 0) writeSync(fd, `${lines.join('\n')}\n`)
     lines = []
   }
-  const nowMs = (): number => performance.now() - began
-  const bucketAt = (ms: number): Bucket => {
-    const at = Math.floor(ms / bucketMs)
-    while (buckets.length <= at)
-      buckets.push({ ok: 0, failed: 0, unknown: 0, latencies: new Uint32Array(BINS), maxMs: 0 })
-    return buckets[at] as Bucket
-  }
   const write = (event: Record<string, unknown>): void => {
     lines.push(JSON.stringify(event))
     if (lines.length >= BUFFERED_LINES) flush()
   }
   return {
-    buckets,
-    bucketMs,
-    counts,
+    ...timeline,
     get isFull() {
       return operations >= MAX_OPERATIONS
     },
-    nowMs,
     invoke(client, f, key, value) {
       const process = processes[client] as number
-      const beganMs = nowMs()
+      const beganMs = timeline.nowMs()
       operations++
       write({ process, type: 'invoke', f, key, value, time: Math.round(beganMs) })
-      return ({ type, value: said }) => {
+      return ({ type, value: result }) => {
         if (!isOpen) return
-        const endMs = nowMs()
-        counts[type]++
-        write({ process, type, f, key, value: said, time: Math.round(endMs) })
+        write({ process, type, f, key, value: result, time: Math.round(timeline.nowMs()) })
         if (type === 'info') processes[client] = process + clients
-        const bucket = bucketAt(endMs)
-        bucket[type === 'ok' ? 'ok' : type === 'fail' ? 'failed' : 'unknown']++
-        if (type !== 'ok') return
-        const ms = endMs - beganMs
-        const bin = binOf(ms)
-        bucket.latencies[bin] = (bucket.latencies[bin] as number) + 1
-        bucket.maxMs = Math.max(bucket.maxMs, ms)
+        timeline.record(type, beganMs)
       }
     },
     close() {

@@ -49,6 +49,14 @@ const COLOURS: Readonly<Record<string, string>> = {
   'client-pause': '#616a6b',
 }
 
+export const STYLE: string = `<style>
+body { font: 14px/1.5 system-ui, sans-serif; max-width: ${WIDTH}px; margin: 2em auto; padding: 0 1em; color: #222; background: #fff }
+h1 { font-size: 1.4em } .yes { color: #1e8449 } .no { color: #c0392b } .unknown { color: #b9770e }
+svg { width: 100%; height: auto } svg text { font: 11px system-ui, sans-serif; fill: #444 }
+table { border-collapse: collapse } td, th { text-align: left; padding: 0 1.5em 0 0; font-variant-numeric: tabular-nums }
+pre { background: #f4f4f4; padding: 1em; overflow-x: auto; white-space: pre-wrap }
+</style>`
+
 export function renderReport(result: ChaosResult, recorder: Pick<Recorder, 'buckets' | 'bucketMs'>): string {
   const { target, seed, seconds, verdict, answered, refused, unknown, faults, explanation, recoveredMs } = result
   const word = { yes: 'linearizable', no: 'not linearizable', unknown: 'unknown' }[verdict]
@@ -56,39 +64,43 @@ export function renderReport(result: ChaosResult, recorder: Pick<Recorder, 'buck
     recoveredMs === undefined
       ? 'no client was answered after all faults were healed'
       : `answered again ${recoveredMs} ms after all faults were healed`
-  const rows = faults
-    .map(
-      ({ fromMs, toMs, what }) =>
-        `<tr><td>${(fromMs / 1_000).toFixed(2)}</td><td>${((toMs - fromMs) / 1_000).toFixed(2)}</td><td>${escape(what)}</td></tr>`,
-    )
-    .join('\n')
   return `<!doctype html>
 <html lang="en"><meta charset="utf-8"><title>Chaos on ${target}, seed ${seed}: ${word}</title>
-<style>
-body { font: 14px/1.5 system-ui, sans-serif; max-width: ${WIDTH}px; margin: 2em auto; padding: 0 1em; color: #222; background: #fff }
-h1 { font-size: 1.4em } .yes { color: #1e8449 } .no { color: #c0392b } .unknown { color: #b9770e }
-svg { width: 100%; height: auto } svg text { font: 11px system-ui, sans-serif; fill: #444 }
-table { border-collapse: collapse } td, th { text-align: left; padding: 0 1.5em 0 0; font-variant-numeric: tabular-nums }
-pre { background: #f4f4f4; padding: 1em; overflow-x: auto; white-space: pre-wrap }
-</style>
+${STYLE}
 <h1>Chaos on ${target}, seed ${seed}: <span class="${verdict}">${word}</span></h1>
 <p>${seconds.toFixed(1)} s, ${answered} answers, ${refused} certain refusals, ${unknown} unknown outcomes; ${faults.length} faults; ${recovered}.</p>
 ${result.failures.map((line) => `<p class="no">${escape(line)}</p>`).join('\n')}
 ${explanation.length === 0 ? '' : `<pre>${explanation.map(escape).join('\n')}</pre>`}
 ${chart(recorder.buckets, recorder.bucketMs, faults, seconds * 1_000)}
 <h2>Faults</h2>
-<table><tr><th>from (s)</th><th>for (s)</th><th>what</th></tr>
-${rows}
-</table>
+${faultTable(faults)}
 </html>
 `
 }
 
-function escape(text: string): string {
+export function faultTable(faults: readonly InjectedFault[]): string {
+  const rows = faults
+    .map(
+      ({ fromMs, toMs, what }) =>
+        `<tr><td>${(fromMs / 1_000).toFixed(2)}</td><td>${((toMs - fromMs) / 1_000).toFixed(2)}</td><td>${escape(what)}</td></tr>`,
+    )
+    .join('\n')
+  return `<table><tr><th>from (s)</th><th>for (s)</th><th>what</th></tr>
+${rows}
+</table>`
+}
+
+export function escape(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;').replaceAll('"', '&quot;')
 }
 
-function chart(buckets: readonly Bucket[], bucketMs: number, faults: readonly InjectedFault[], endMs: number): string {
+/** Plots latency and throughput over time, under the faults. */
+export function chart(
+  buckets: readonly Bucket[],
+  bucketMs: number,
+  faults: readonly InjectedFault[],
+  endMs: number,
+): string {
   const x = (ms: number): number => LEFT + (PLOT * ms) / Math.max(endMs, 1)
   const lanes = lanesOf(faults)
   const top = 20 + LANE * Math.max(1, ...lanes.map((lane) => lane + 1))
@@ -149,9 +161,10 @@ function chart(buckets: readonly Bucket[], bucketMs: number, faults: readonly In
     ],
   ]
   for (const [at, y, label] of labels) parts.push(`<text x="${at}" y="${y}">${label}</text>`)
+  const [unit, unitMs] = endMs > 120_000 ? ['min', 60_000] : ['s', 1_000]
   for (let i = 0; i <= 10; i++)
     parts.push(
-      `<text x="${n(x((endMs * i) / 10))}" y="${bottom + 16}" text-anchor="middle">${((endMs * i) / 10_000).toFixed(1)} s</text>`,
+      `<text x="${n(x((endMs * i) / 10))}" y="${bottom + 16}" text-anchor="middle">${((endMs * i) / 10 / unitMs).toFixed(1)} ${unit}</text>`,
     )
   return `<svg viewBox="0 0 ${WIDTH} ${bottom + 24}" role="img" aria-label="Latency and answers over time, with faults">${parts.join('\n')}</svg>`
 }

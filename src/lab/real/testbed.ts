@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { etcdCommand, redisCommand, serverName, skeinCommand, writeClusterKey } from './command-lines.ts'
 import { type Heal, type Hosts, openHosts, type Path, pathsBetween } from './hosts.ts'
-import type { NetworkFault, RealFault, Shape } from './plan.ts'
+import type { NetworkFault, ServerFault, Shape } from './plan.ts'
 import { type CommandLine, createProcess, type RealProcess } from './process.ts'
 import type { Effect } from './proxy.ts'
 import { deploy, type Deployment, type LinkProxy, type TargetName } from './targets.ts'
@@ -27,10 +27,7 @@ export type TestbedOptions = {
 const [CLIENT_PORT, PEER_PORT] = [7701, 7702]
 
 /** Injects a fault into the servers or the network. Returns a function that heals it. */
-export async function inflict(
-  testbed: Pick<Testbed, 'processes' | 'impair'>,
-  fault: Exclude<RealFault, { type: 'client-pause' }>,
-): Promise<Heal> {
+export async function inflict(testbed: Pick<Testbed, 'processes' | 'impair'>, fault: ServerFault): Promise<Heal> {
   if ('effect' in fault) return testbed.impair(fault)
   const victims = fault.servers.flatMap((server) => testbed.processes[server] ?? [])
   if (fault.type === 'pause') {
