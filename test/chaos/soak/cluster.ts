@@ -1,0 +1,126 @@
+/** The soak's cluster: a server on each host, with TLS and users, and the clients and commands that reach it. */
+import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { get } from 'node:https'
+import { setTimeout as pause } from 'node:timers/promises'
+import { type Client, connectClient, type UserOptions } from '../../../src/client/index.ts'
+import { CLI, serverName, skeinCommand, writeClusterKey } from '../../../src/lab/real/command-lines.ts'
+import type { Hosts } from '../../../src/lab/real/hosts.ts'
+import { type CommandLine, createProcess, guard, type RealProcess } from '../../../src/lab/real/process.ts'
+import { ROOT } from '../../../src/lab/scenarios/mixed/users.ts'
+import { failure, SkeinError } from '../../../src/platform/base/index.ts'
+import type { TlsOptions, World } from '../../../src/platform/world/index.ts'
+import type { Pair } from '../../support/certificates.testkit.ts'
+
+const PORT = 7701
+const REQUEST_TIMEOUT_MS = 5_000
+const COMMAND_LIMIT_MS = 180_000
+const RECOVERY_LIMIT_MS = 90_000
+const RETRY_LIMIT_MS = 180_000
+const RETRY_MS = 500
+/** Short retention, so that the history stops growing early. Cheap password hashes, because clients log in often. */
+const SERVER_FLAGS = ['--auto-compaction-retention', '5m', '--corrupt-check-interval', '2m', '--bcrypt-cost', '4']
+
+export type SoakCluster = {
+  readonly world: World
+  readonly directory: string
+  readonly endpoints: readonly string[]
+  readonly processes: readonly RealProcess[]
+  readonly tls: TlsOptions
+  /** `server` pins the client to one server. */
+  connect(auth: UserOptions | undefined, server?: number): Client
+  /** The command line of a server of this build, or of the build of `cli`. */
+  commandOf(server: number, cli?: string): CommandLine
+  /** Runs a `skein` command as root. Rejects with a `SkeinError` unless it exits with 0. */
+  skein(...args: readonly string[]): Promise<void>
+  /** Rejects if a server does not become healthy in time. */
+  awaitHealthy(): Promise<void>
+  stop(): Promise<void>
+}
+
+export type Site = {
+  readonly world: World
+  readonly hosts: Hosts
+  readonly ca: string
+  readonly certificate: Pair
+}
+
+/** Prepares a cluster whose id derives from `token`, and starts no server. */
+export function createCluster({ world, hosts, ca, certificate }: Site, directory: string, token: string): SoakCluster {
+  const endpoints = hosts.addresses.map((address) => `${address}:${PORT}`)
+  const tls = { ca: readFileSync(ca, 'utf8') }
+  const flags = [...SERVER_FLAGS, '--cluster-token', token]
+  flags.push('--tls-ca', ca, '--tls-cert', certificate.cert, '--tls-key', certificate.key)
+  writeClusterKey(directory)
+  const commandOf: SoakCluster['commandOf'] = (server, cli) =>
+    hosts.on(server, skeinCommand({ directory, endpoints }, server, flags, cli))
+  const processes = endpoints.map((_, server) => createProcess(commandOf(server)))
+  return {
+    world,
+    directory,
+    endpoints,
+    processes,
+    tls,
+    commandOf,
+    connect: (auth, server) =>
+      connectClient(world, {
+        endpoints: server === undefined ? endpoints : endpoints.slice(server, server + 1),
+        tls,
+        timeoutMs: REQUEST_TIMEOUT_MS,
+        ...(auth && { auth }),
+      }),
+    skein: async (...args) =>
+      runCommand(args, {
+        SKEIN_ENDPOINTS: endpoints.join(),
+        SKEIN_TLS_CA: ca,
+        SKEIN_USER: `${ROOT.username}:${ROOT.password}`,
+      }),
+    async awaitHealthy() {
+      const endMs = performance.now() + RECOVERY_LIMIT_MS
+      for (const [server, endpoint] of endpoints.entries())
+        while (!(await isHealthy(endpoint, tls.ca))) {
+          const { isUp, stderrTail } = processes[server] as RealProcess
+          if (!isUp) throw new Error(`${serverName(server)} has exited: ${stderrTail.trim()}`)
+          if (performance.now() > endMs)
+            throw new Error(`${serverName(server)} is not healthy after ${RECOVERY_LIMIT_MS / 1_000} s without faults`)
+          await pause(RETRY_MS)
+        }
+    },
+    stop: async () => void (await Promise.all(processes.map(async (server) => server.kill()))),
+  }
+}
+
+function runCommand(args: readonly string[], variables: Readonly<Record<string, string>>): Promise<void> {
+  const options = { env: { ...process.env, ...variables }, timeout: COMMAND_LIMIT_MS }
+  return new Promise((resolve, reject) => {
+    const child = execFile(process.execPath, [CLI, ...args], options, (error, _stdout, stderr) => {
+      if (error === null) return resolve()
+      const message = `skein ${args[0]} exited with ${error.code ?? error.signal}: ${stderr.trim()}`
+      return reject(new SkeinError(failure(error.code === 70 ? 'internal' : 'unreachable', message)))
+    })
+    guard(child)
+  })
+}
+
+function isHealthy(endpoint: string, ca: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const options = { ca, agent: false, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) }
+    get(`https://${endpoint}/health`, options, (response) => {
+      response.on('error', () => undefined).resume()
+      resolve(response.statusCode === 200)
+    }).on('error', () => resolve(false))
+  })
+}
+
+/** Repeats an idempotent step until the faults let it succeed. Several pauses between faults fit into its time limit. */
+export async function retry<T>(step: () => Promise<T>, pauseMs: number = RETRY_MS): Promise<T> {
+  const endMs = performance.now() + RETRY_LIMIT_MS
+  for (;;) {
+    try {
+      return await step()
+    } catch (error) {
+      if (!(error instanceof SkeinError) || error.code === 'internal' || performance.now() > endMs) throw error
+    }
+    await pause(pauseMs)
+  }
+}

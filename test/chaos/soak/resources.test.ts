@@ -1,0 +1,25 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { checkGrowth, type Sample } from './resources.ts'
+
+const STEADY = { server: 0, memory: 100, descriptors: 60, database: 10, blobs: 5, wal: 64 }
+
+const run = (minutes: number, at: (minute: number) => Partial<Sample>): readonly Sample[] =>
+  Array.from({ length: minutes * 6 + 1 }, (_, i) => ({ ...STEADY, atMs: i * 10_000, ...at(i / 6) }))
+
+test('a warm-up and a sawtooth are no growth', () => {
+  const samples = run(90, (minute) => ({ database: Math.min(minute, 25), memory: 100 + 10 * (minute % 7) }))
+  assert.deepEqual(checkGrowth(samples), [])
+})
+
+test('a leak is found, even under a sawtooth', () => {
+  const samples = run(90, (minute) => ({ memory: 100 + 1.5 * minute + 5 * (minute % 5), descriptors: 60 + minute }))
+  assert.deepEqual(
+    checkGrowth(samples)?.map((problem) => problem.split(' went')[0]),
+    ['growth: memory of S1', 'growth: descriptors of S1'],
+  )
+})
+
+test('a short run has no verdict on growth', () => {
+  assert.equal(checkGrowth(run(40, (minute) => ({ memory: 100 * minute }))), undefined)
+})

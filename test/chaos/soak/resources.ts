@@ -1,0 +1,75 @@
+/** Samples what each server uses, from outside, and checks that none of it grows after the warm-up. */
+import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { serverName } from '../../../src/lab/real/command-lines.ts'
+
+const MIB = 2 ** 20
+/** Longer than it takes to compact the history, to reclaim deleted objects, and to clean up after a shard split. */
+export const WARM_UP_MS: number = 30 * 60_000
+/** Each third of it spans the five minutes between two compactions. */
+const MIN_OBSERVED_MS = 15 * 60_000
+const TOLERANCE = 1.1
+
+/** `slack` covers the steps in which a resource is allocated. The WAL is freed in whole segments of 64 MiB. */
+export const RESOURCES = {
+  memory: { title: 'Memory (anonymous, resident)', unit: 'MiB', slack: 8 },
+  descriptors: { title: 'File descriptors', unit: 'descriptors', slack: 5 },
+  database: { title: 'Disk: database', unit: 'MiB', slack: 1 },
+  blobs: { title: 'Disk: large objects', unit: 'MiB', slack: 2 },
+  wal: { title: 'Disk: write-ahead log', unit: 'MiB', slack: 64 },
+} as const
+export type Resource = keyof typeof RESOURCES
+
+export type Sample = { readonly atMs: number; readonly server: number } & Readonly<Record<Resource, number>>
+
+/** Returns undefined if the server is down, or deletes a file meanwhile. */
+export function sample(directory: string, server: number, pid: number | undefined, atMs: number): Sample | undefined {
+  try {
+    const data = join(directory, serverName(server))
+    const disk = { database: 0, blobs: 0, wal: 0 }
+    for (const name of readdirSync(data)) {
+      // The server's log and its metrics history take days to reach their size limits.
+      if (name.startsWith('server.log') || name.startsWith('past.')) continue
+      disk[name === 'log' ? 'wal' : name === 'files' ? 'blobs' : 'database'] += diskBytes(join(data, name)) / MIB
+    }
+    const memory = Number(/^RssAnon:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1_024
+    if (Number.isNaN(memory)) return undefined
+    return { atMs, server, memory, descriptors: readdirSync(`/proc/${pid}/fd`).length, ...disk }
+  } catch (error) {
+    if (!['ENOENT', 'ESRCH', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
+    return undefined
+  }
+}
+
+function diskBytes(path: string): number {
+  const stats = statSync(path)
+  if (!stats.isDirectory()) return stats.blocks * 512
+  return readdirSync(path).reduce((sum, name) => sum + diskBytes(join(path, name)), 0)
+}
+
+/**
+ * Compares the first and the last third of the time after the warm-up. Most resources rise and fall, so one has grown if
+ * its later median exceeds its earlier 90th percentile. Returns undefined if the run is too short to tell.
+ */
+export function checkGrowth(samples: readonly Sample[]): readonly string[] | undefined {
+  const endMs = samples.at(-1)?.atMs ?? 0
+  if (endMs < WARM_UP_MS + MIN_OBSERVED_MS) return undefined
+  const thirdMs = (endMs - WARM_UP_MS) / 3
+  const problems: string[] = []
+  for (const server of new Set(samples.map((one) => one.server)))
+    for (const resource of Object.keys(RESOURCES) as Resource[]) {
+      const quantile = (fromMs: number, q: number): number => {
+        const values = samples
+          .filter((one) => one.server === server && one.atMs >= fromMs && one.atMs <= fromMs + thirdMs)
+          .map((one) => one[resource])
+        return values.toSorted((a, b) => a - b)[Math.floor(q * values.length)] ?? 0
+      }
+      const [before, after] = [quantile(WARM_UP_MS, 0.9), quantile(endMs - thirdMs, 0.5)]
+      const { unit, slack } = RESOURCES[resource]
+      if (after > before * TOLERANCE + slack)
+        problems.push(
+          `growth: ${resource} of ${serverName(server)} went from ${before.toFixed(1)} to ${after.toFixed(1)} ${unit}`,
+        )
+    }
+  return problems
+}

@@ -1,0 +1,161 @@
+/** The soak's workloads outside the default space: a sharded space, CRDTs and objects. */
+import { type AvailableSpace, type Client, codecs } from '../../../src/client/index.ts'
+import { checkAvailable, type Effect, type Saw, type Wrote } from '../../../src/lab/checkers/index.ts'
+import { serverName } from '../../../src/lab/real/command-lines.ts'
+import { checkRecord, createRecord } from '../../../src/lab/scenarios/history-recorder.ts'
+import { APPLICATION_USER } from '../../../src/lab/scenarios/mixed/users.ts'
+import { useRegister } from '../../../src/lab/scenarios/register.ts'
+import { type SimS3Request, type SimS3Response, sendS3Request } from '../../../src/lab/scenarios/s3-client.ts'
+import { createRegisters } from '../../../src/lab/scenarios/s3-register.ts'
+import { BUCKET } from '../../../src/lab/scenarios/s3-retries.ts'
+import { isUnknownOutcome } from '../../../src/lab/scenarios/scenario-template.ts'
+import { refuse } from '../../../src/platform/base/index.ts'
+import { retry } from './cluster.ts'
+import { dump } from './strong-workloads.ts'
+import type { Soak, SoakWorkload } from './windows.ts'
+
+export const SHARDED_SPACE = 'users'
+export const AVAILABLE_SPACE = 'carts'
+export const PARTITION_KEYS = ['a/', 'h/', 'p/', 'w/'] as const
+const OPERATIONS_PER_REGISTER = 20
+/** More than a client performs in a window. Objects are named after the operation's number. */
+const OPERATIONS_PER_WINDOW = 1_200
+
+export const SHARDS: SoakWorkload = {
+  name: 'shards',
+  clients: 2,
+  pauseMs: 600,
+  open({ client, scope, firstScope }) {
+    const record = createRecord()
+    const spaceOf = (own: Client) =>
+      own.space(SHARDED_SPACE, { kind: 'sharded' }).with({ codec: codecs.json<number>() })
+    return {
+      async act(turn) {
+        const partitionKey = PARTITION_KEYS[turn.integer(20, PARTITION_KEYS.length)] as string
+        const key = `${partitionKey}${scope}${Math.floor(turn.number / OPERATIONS_PER_REGISTER)}`
+        await useRegister(turn, spaceOf(turn.client), key, record)
+      },
+      check: async () => checkRecord('linearizable', record, 'cas-register'),
+      history: () => record.lines.join(''),
+      async clear() {
+        for (const partitionKey of PARTITION_KEYS)
+          await spaceOf(client).deleteRange({ from: partitionKey + firstScope, to: `${partitionKey}${scope}~` })
+      },
+    }
+  },
+}
+
+/** A counter, a register, and three elements of a set. */
+const ENTRIES = ['counter', 'register', 'a', 'b', 'c'] as const
+type Entry = (typeof ENTRIES)[number]
+
+const cartsOf = (client: Client): AvailableSpace => client.space(AVAILABLE_SPACE, { kind: 'available' })
+
+async function readEntry(space: AvailableSpace, scope: string, entry: Entry, isFresh: boolean): Promise<Saw['shown']> {
+  const options = isFresh ? { atMostStaleMs: 0 } : {}
+  if (entry === 'counter') return space.counter(scope + entry).get(options)
+  if (entry === 'register') return space.register(scope + entry).all(options)
+  return (await space.set(`${scope}set`).has(entry, options)) ? [entry] : []
+}
+
+async function writeEntry(space: AvailableSpace, scope: string, entry: Entry, effect: Effect): Promise<unknown> {
+  if (entry === 'counter' || entry === 'register') {
+    if (effect.type === 'remove') return space[entry](scope + entry).delete()
+    if (effect.type === 'add') return space.counter(scope + entry).add(effect.amount)
+    return space.register(scope + entry).put(effect.value)
+  }
+  const set = space.set(`${scope}set`)
+  return effect.type === 'remove' ? set.delete(entry) : set.add(entry)
+}
+
+function drawEffect(entry: Entry, id: string, fraction: number): Effect {
+  if (entry === 'counter') return { type: 'add', amount: 1 + Math.floor(fraction * 9) }
+  if (fraction < 0.25) return { type: 'remove' }
+  return { type: 'put', value: entry === 'register' ? id : entry }
+}
+
+/** Every server has a replica and a client of its own, so the checker knows which replica served each request. */
+export const CRDTS: SoakWorkload = {
+  name: 'crdts',
+  clients: 5,
+  pauseMs: 2_000,
+  isPinned: true,
+  open({ soak: { cluster }, client, scope }) {
+    const writes: Wrote[] = []
+    const reads: Saw[] = []
+    let position = 0
+    const read = async (own: Client, server: number, cell: Entry, isFinal: boolean): Promise<void> => {
+      const [copy, invoked] = [serverName(server), position++]
+      const shown = await readEntry(cartsOf(own), scope, cell, isFinal)
+      reads.push({ cell, by: `client${server}`, copy, invoked, completed: position++, hasAll: isFinal, isFinal, shown })
+    }
+    return {
+      async act({ client: own, id, fraction, integer }, server) {
+        const cell = ENTRIES[integer(0, ENTRIES.length)] as Entry
+        if (fraction(1) < 0.4) return read(own, server, cell, false)
+        const effect = drawEffect(cell, id, fraction(2))
+        const write = { cell, by: `client${server}`, effect, part: undefined, invoked: position++ }
+        try {
+          await writeEntry(cartsOf(own), scope, cell, effect)
+        } catch (error) {
+          if (isUnknownOutcome(error)) writes.push({ ...write, copy: undefined, completed: Infinity, isOwed: false })
+          throw error
+        }
+        return void writes.push({ ...write, copy: serverName(server), completed: position++, isOwed: true })
+      },
+      async check() {
+        await Promise.all(
+          cluster.endpoints.map(async (_, server) => {
+            const own = cluster.connect(APPLICATION_USER, server)
+            try {
+              for (const cell of ENTRIES) await retry(async () => read(own, server, cell, true))
+            } finally {
+              own.close()
+            }
+          }),
+        )
+        return checkAvailable(writes, reads)
+      },
+      history: () => dump({ writes, reads }),
+      async clear() {
+        for (const entry of ENTRIES) await writeEntry(cartsOf(client), scope, entry, { type: 'remove' })
+      },
+    }
+  },
+}
+
+/** Sends one request to one server. Its path is relative to the bucket. */
+export async function sendS3(
+  { cluster, signer }: Pick<Soak, 'cluster' | 'signer'>,
+  server: number,
+  request: SimS3Request,
+): Promise<SimS3Response> {
+  const { world, endpoints, tls } = cluster
+  const endpoint = endpoints[server % endpoints.length] as string
+  return sendS3Request(world, endpoint, signer, { ...request, path: `/${BUCKET}/${request.path}`, tls })
+}
+
+export const OBJECTS: SoakWorkload = {
+  name: 'objects',
+  clients: 2,
+  pauseMs: 1_500,
+  open({ soak, client, index }) {
+    const registers = createRegisters()
+    let deletes = 0
+    return {
+      async act(turn) {
+        await registers.access({ ...turn, number: index * OPERATIONS_PER_WINDOW + turn.number }, async (request) => {
+          const response = await sendS3(soak, turn.integer(20, soak.cluster.endpoints.length), request)
+          if (response.status === 403) refuse('permission-denied', `${request.method} ${request.path} got 403`)
+          return response
+        })
+      },
+      check: async () => [...registers.problems, ...checkRecord('linearizable', registers.record, 'cas-register')],
+      history: () => registers.record.lines.join(''),
+      async clear() {
+        const { entries } = await client.buckets.listObjects(BUCKET, { prefix: 'object/' })
+        for (const { key } of entries) await sendS3(soak, deletes++, { method: 'DELETE', path: key })
+      },
+    }
+  },
+}
