@@ -3,6 +3,7 @@
  * runs a benchmark with a tiny load, only to prove that it works. An argument selects another benchmark:
  * - `performance [SECTION...] [--write]`: the tables of docs/performance.md.
  * - `kubernetes`: CPU time and memory under a real kube-apiserver, against etcd. Also a section of `performance`.
+ * - `network`: latency, throughput and failover with delayed and dropped packets, against etcd.
  * - `operations [ROW...]`: restart, failover, memory, watchers, leases and more.
  * - `lab`: simulator speed.
  * - `lab scenarios [ROUNDS [NAME...]]`: simulation seeds per CPU hour.
@@ -24,6 +25,7 @@ import { benchLargeCluster } from './large-cluster/index.ts'
 import { benchOtherBuild, benchPerformance } from './performance/index.ts'
 import { benchHistogram } from './histogram.ts'
 import { benchLab, benchScenarios } from './lab.ts'
+import { benchNetwork } from './network.ts'
 import { benchOperations } from './operations/index.ts'
 import { benchSites } from './sites.ts'
 import { benchSizing } from './sizing/index.ts'
@@ -46,6 +48,7 @@ else if (what === 'kubernetes') await benchPerformance([what], effort, false)
 else if (what === 'compare-build' && count !== undefined) await benchOtherBuild(count, more, effort)
 else if (effort === 'quick') throw new Error(`${what} has no --quick; --smoke runs it with a tiny load`)
 else if (what === 'operations') await benchOperations(count === undefined ? [] : [count, ...more], isSmoke)
+else if (what === 'network') await benchNetwork(isSmoke)
 else if (what === 'histogram') benchHistogram()
 else if (what === 'applications') await benchApplications(Number(count ?? 4_000), isSmoke, more[0])
 else if (what === 'flow') await benchFlow(isSmoke)

@@ -80,7 +80,7 @@ export async function failLeader(cluster: Cluster, connect: Bench['connect'], fa
  * Attempts overlap. An etcd follower forwards a put to the dead leader and holds it until the request times out, so
  * one attempt at a time would measure that timeout instead of the election.
  */
-async function timeToFirstSuccess(began: number, attempt: () => Promise<unknown>): Promise<number> {
+export async function timeToFirstSuccess(began: number, attempt: () => Promise<unknown>): Promise<number> {
   const outcome: { tookMs?: number; error?: unknown } = {}
   while (outcome.tookMs === undefined) {
     if (performance.now() - began > GIVEN_UP_MS)

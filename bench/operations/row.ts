@@ -110,7 +110,11 @@ export function memoryMib(pid: number, field: 'VmRSS' | 'VmHWM' | 'RssAnon' = 'V
 }
 
 /** The index of the server that leads `space`, or `default` if none is given. */
-export async function leaderOf(cluster: Cluster, client: Client, space?: string): Promise<number> {
+export async function leaderOf(
+  cluster: Pick<Cluster, 'name' | 'endpoints'>,
+  client: Client,
+  space?: string,
+): Promise<number> {
   for (let tries = 0; tries < 100; tries++) {
     const leader = space && (await client.spaces.list()).find(({ name }) => name === space)?.leader
     for (const [i, endpoint] of cluster.endpoints.entries()) {

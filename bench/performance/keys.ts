@@ -87,7 +87,7 @@ async function fill(cluster: Cluster, count: number): Promise<Side> {
 }
 
 /** Each request is encoded once and only its key replaced, because the client shares its cores with the servers. */
-function callsOf(count: number): Readonly<Record<Kind, Calls>> {
+export function callsOf(count: number): Readonly<Record<Kind, Calls>> {
   const value = Buffer.from(VALUE)
   const random = (among: number, encode: (key: Uint8Array) => Uint8Array): Calls['message'] => {
     const message = Buffer.from(encode(Buffer.from(keyOf(0))))
