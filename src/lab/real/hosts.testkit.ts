@@ -18,6 +18,8 @@ for (const server of servers) server.start()
 /** Connects to a host's echo server. Resolves with a function that times one round trip. */
 async function dial(host: number): Promise<() => Promise<number>> {
   const socket = connect(PORT, hosts.addresses[host]).unref()
+  // A round trip rejects by itself. An idle connection is reset when its server is killed.
+  socket.on('error', () => undefined)
   await once(socket, 'connect')
   return async () => {
     const startMs = performance.now()

@@ -51,7 +51,14 @@ const [DELAY_RULE_PRIORITY, LOCAL_RULE_PRIORITY] = [10, 20]
 /** Above the reserved routing tables. */
 const FIRST_ID = 1_000
 const DELAY_LINE_PACKETS = 30_000
-const SYSCTLS = { ip_forward: 1, 'conf/all/accept_local': 1, 'conf/all/rp_filter': 0, 'conf/default/rp_filter': 0 }
+const SYSCTLS = {
+  ip_forward: 1,
+  // The kernel does not forward a packet that it has already matched to a local socket, as a delay line needs.
+  ip_early_demux: 0,
+  'conf/all/accept_local': 1,
+  'conf/all/rp_filter': 0,
+  'conf/default/rp_filter': 0,
+} as const
 
 const addressOf = (host: Host): string => (host === 'clients' ? ROUTER : `${SUBNET}.${host + 1}`)
 const deviceOf = (host: Host): string => (host === 'clients' ? 'lo' : `host${host}`)
