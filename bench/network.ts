@@ -32,7 +32,7 @@ type Plan = typeof FULL
 type Side = { readonly name: string; readonly members: readonly number[]; readonly endpoints: readonly string[] }
 
 export async function benchNetwork(isSmoke: boolean): Promise<void> {
-  if (!isIsolated()) process.exit(await runIsolated([...process.execArgv, ...process.argv.slice(1)]))
+  if (!isIsolated()) process.exit(await runIsolated([...process.execArgv, ...process.argv.slice(1)], process))
   setTimeout(() => {
     throw new Error(`the benchmark has not completed within ${LIMIT_MS / 60_000} minutes`)
   }, LIMIT_MS)

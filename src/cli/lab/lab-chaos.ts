@@ -29,7 +29,7 @@ export async function labChaos(parsed: Parsed, output: Output): Promise<number> 
   const asked = parsed.text('target') ?? 'skein'
   const target =
     TARGETS.find((target) => target === asked) ??
-    usage(`--target is one of ${TARGETS.join(', ')}, not ${JSON.stringify(asked)}`)
+    usage(`--target must be one of ${TARGETS.join(', ')}, not ${JSON.stringify(asked)}`)
   const servers = parsed.number('servers', 3, 5) ?? 3
   if (servers === 4) usage('--servers must be 3 or 5, because 4 servers survive no more failures than 3')
   const directory = resolve(parsed.text('out') ?? './skein-chaos')
@@ -40,7 +40,7 @@ export async function labChaos(parsed: Parsed, output: Output): Promise<number> 
   if (usesHosts && !isIsolated()) {
     const values = { target, servers, clients, seconds: durationMs / 1_000, seed, out: directory }
     const flags = Object.entries(values).flatMap(([name, value]) => [`--${name}`, String(value)])
-    return runIsolated([CLI, 'lab', 'chaos', '--netns', ...flags, ...(output.json ? ['--json'] : [])])
+    return runIsolated([CLI, 'lab', 'chaos', '--netns', ...flags, ...(output.json ? ['--json'] : [])], process)
   }
   makeDirectoryFor(directory)
   const { stop, done } = startChaos({

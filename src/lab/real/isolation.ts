@@ -3,6 +3,7 @@
  * and no route out, so the machine's network is never touched, and the kernel removes it with its last process.
  */
 import { spawn, spawnSync } from 'node:child_process'
+import type { EventEmitter } from 'node:events'
 import { existsSync, readlinkSync } from 'node:fs'
 import { constants } from 'node:os'
 import { delimiter, join } from 'node:path'
@@ -13,7 +14,13 @@ import { guard } from './process.ts'
 const OUTER_NAMESPACE = 'SKEIN_OUTER_NETNS'
 const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 /** The programs needed, with their Debian packages. */
-const PACKAGES = { unshare: 'util-linux', nsenter: 'util-linux', ip: 'iproute2', tc: 'iproute2', nft: 'nftables' }
+const PACKAGES = {
+  unshare: 'util-linux',
+  nsenter: 'util-linux',
+  ip: 'iproute2',
+  tc: 'iproute2',
+  nft: 'nftables',
+} as const
 const HOSTS_PROBE =
   'ip link add name near type veth peer name far && nft add table ip probe && echo 1 >/proc/sys/net/ipv4/ip_forward'
 const NETEM_PROBE = 'tc qdisc add dev lo root netem delay 1ms'
@@ -72,10 +79,14 @@ export function isIsolated(): boolean {
 }
 
 /**
- * Runs Node.js with `args` in a new network namespace, and resolves with its exit code. It shares this process's output,
- * gets its stop signals, and dies with it. Rejects with a `SkeinError` if the privileges or programs are missing.
+ * Runs Node.js with `args` in a new network namespace, and resolves with its exit code. It shares this process's output
+ * and dies with it. A command passes `process` as `signals` to forward its stop signals. Rejects with a `SkeinError` if
+ * the privileges or programs are missing.
  */
-export async function runIsolated(args: readonly string[]): Promise<number> {
+export async function runIsolated(
+  args: readonly string[],
+  signals?: Pick<EventEmitter, 'on' | 'off'>,
+): Promise<number> {
   const refusal = whyNoHosts()
   if (refusal !== undefined) throw new SkeinError(refusal)
   // etcd would send its peer traffic to a configured HTTP proxy, to which there is no route.
@@ -87,13 +98,13 @@ export async function runIsolated(args: readonly string[]): Promise<number> {
   })
   guard(child)
   const forward = (signal: NodeJS.Signals): void => void child.kill(signal)
-  for (const signal of FORWARDED_SIGNALS) process.on(signal, forward)
+  for (const signal of FORWARDED_SIGNALS) signals?.on(signal, forward)
   try {
     return await new Promise((resolve, reject) => {
       child.once('error', reject)
       child.once('exit', (code, signal) => resolve(code ?? 128 + constants.signals[signal ?? 'SIGKILL']))
     })
   } finally {
-    for (const signal of FORWARDED_SIGNALS) process.off(signal, forward)
+    for (const signal of FORWARDED_SIGNALS) signals?.off(signal, forward)
   }
 }

@@ -176,7 +176,7 @@ if (!isIsolated()) {
   if (refusal !== undefined) exitWith(`${refusal.message}\n${refusal.hint}`)
   const noHistory = missing(PREVIOUS.commit)
   if (noHistory !== false) exitWith(noHistory)
-  process.exit(await runIsolated([...process.execArgv, ...process.argv.slice(1)]))
+  process.exit(await runIsolated([...process.execArgv, ...process.argv.slice(1)], process))
 }
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => onSignal())
 mkdirSync(options.out, { recursive: true })
