@@ -94,6 +94,14 @@ export function escape(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;').replaceAll('"', '&quot;')
 }
 
+function timeAxis(endMs: number, y: number): readonly string[] {
+  const [unit, unitMs] = endMs > 120_000 ? ['min', 60_000] : ['s', 1_000]
+  return Array.from({ length: 11 }, (_, tenth) => {
+    const label = `${((endMs * tenth) / 10 / unitMs).toFixed(1)} ${unit}`
+    return `<text x="${n(LEFT + (PLOT * tenth) / 10)}" y="${y}" text-anchor="middle">${label}</text>`
+  })
+}
+
 /** Plots latency and throughput over time, under the faults. */
 export function chart(
   buckets: readonly Bucket[],
@@ -161,11 +169,7 @@ export function chart(
     ],
   ]
   for (const [at, y, label] of labels) parts.push(`<text x="${at}" y="${y}">${label}</text>`)
-  const [unit, unitMs] = endMs > 120_000 ? ['min', 60_000] : ['s', 1_000]
-  for (let i = 0; i <= 10; i++)
-    parts.push(
-      `<text x="${n(x((endMs * i) / 10))}" y="${bottom + 16}" text-anchor="middle">${((endMs * i) / 10 / unitMs).toFixed(1)} ${unit}</text>`,
-    )
+  parts.push(...timeAxis(endMs, bottom + 16))
   return `<svg viewBox="0 0 ${WIDTH} ${bottom + 24}" role="img" aria-label="Latency and answers over time, with faults">${parts.join('\n')}</svg>`
 }
 
