@@ -25,10 +25,10 @@ test('the event history is merged from the running servers, in simulated time', 
     { ...about('S2', 'b.1', 3, 6_500), type: 'leads', spaces: '1', term: 2 },
   ]
   const spaces = new Map([[1, { name: 'default', servers: ['S1', 'S2', 'S3'] }]])
-  const remembered = () => ({ mark: '', nowMs: EPOCH_MS + 9_000, servers: [], silent: [], spaces, events })
+  const historyView = () => ({ mark: '', nowMs: EPOCH_MS + 9_000, servers: [], silent: [], spaces, events })
   const servers = [
     { name: 'S1', removed: false, running: undefined },
-    { name: 'S2', removed: false, running: { remembered } },
+    { name: 'S2', removed: false, running: { historyView } },
     { name: 'S3', removed: false, running: undefined },
     { name: 'S4', removed: true, running: undefined },
   ] as unknown as readonly SimServer[]

@@ -95,7 +95,7 @@ test('a command runs only if the operator agrees', async (t) => {
     )
     return events.join('\n')
   }
-  assert.match(await run({ feature: 'auth' }, false), /rollback to 0\.1\.0\.\nnothing was changed$/)
+  assert.match(await run({ feature: 'auth' }, false), /rollback to 0\.1\.0\.\n.*not confirmed, so nothing was changed$/)
   assert.match(
     await run({ feature: 'bucketVersioning', isUncertain: true }, true),
     /may need .* 0\.1\.0, 0\.2\.0, 0\.3\.0\.\nran$/,

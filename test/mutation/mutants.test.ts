@@ -31,7 +31,9 @@ test('each mutant has a unique name, and an existing scenario with seeds or an e
       const source = readFileSync(`${ROOT}${mutant.test.file}`, 'utf8').replaceAll(/\(\s+/g, '(')
       const title = mutant.test.name
       assert.ok(
-        source.includes(`('${title}'`) || source.includes(`(\`${title.replace(/=\d+\)$/, '=${seed})')}\``),
+        source.includes(`('${title}'`) ||
+          source.includes(`['${title}'`) ||
+          source.includes(`(\`${title.replace(/=\d+\)$/, '=${seed})')}\``),
         name,
       )
     }

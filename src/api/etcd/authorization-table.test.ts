@@ -66,6 +66,7 @@ function requestsOf(told: {
   const anything: unknown = new Proxy(pass, { get: () => anything })
   const only = (known: object): unknown => new Proxy(known, { get: (of, name) => Reflect.get(of, name) ?? anything })
   const usersOf = (user: Caller, root: Caller) => ({
+    isBehind: () => false,
     callerOf() {
       told.onLook?.()
       return ok(undefined)
@@ -76,7 +77,7 @@ function requestsOf(told: {
   const readAuth = (_by: Credentials, _deadlineMs: number, done: (looked: unknown) => void): void => done(ok({}))
   const clusterUsers = told.hasClusterUsers
     ? { ...usersOf('user of default', 'root of default'), readAuth }
-    : { refusal: () => undefined }
+    : { refusal: () => undefined, isBehind: () => false }
   return only({
     users: only(usersOf('user', 'root')),
     clusterUsers: only(clusterUsers),

@@ -47,7 +47,8 @@ test('the cluster’s root may change members, a space’s root may not', () => 
   const outcome = (call: string, users: object, clusterUsers: object): string => {
     let seen = 'nothing'
     const readAuth = (_by: unknown, _deadlineMs: number, done: (looked: unknown) => void): void => done(ok({}))
-    const requests = { users: { ...users, readAuth }, clusterUsers: { ...clusterUsers, readAuth } }
+    const current = { readAuth, isBehind: () => false }
+    const requests = { users: { ...users, ...current }, clusterUsers: { ...clusterUsers, ...current } }
     const handler = guarded(`/etcdserverpb.Cluster/Member${call}`, requests as never, () => void (seen = 'done'))
     handler(new Uint8Array(), { fail: () => void (seen = 'refused') } as never)
     return seen

@@ -12,7 +12,7 @@ function formatFor(metadata: Readonly<Record<string, string>>, { isUpgraded = tr
   let response = ''
   const requests = {
     storage: () => ({ inUseBytes: 1 }),
-    lacks: () => (isUpgraded ? undefined : OLDER),
+    checkFeature: () => (isUpgraded ? undefined : OLDER),
     backup: (format: string) => (response = format),
   }
   const { handler } = createSnapshotService({} as never, requests as never, new Set())

@@ -125,7 +125,7 @@ test('an invalid file or option exits with 3 and a hint', async () => {
     [[file('cut.log', `${OK}INFO  jepsen.util - 1\t:inv`)], /cut\.log: line 5: not of the form/],
     [[file('cut-early.log', `${OK}INFO  jep`)], /cut-early\.log: line 5: an incomplete line/],
     [[good, '--model', 'kv'], /line 1: :write is not one of :get, :put, :append/],
-    [[good, '--format', 'xml'], /--format is one of edn, jepsen-log, skein/],
+    [[good, '--format', 'xml'], /--format must be one of edn, jepsen-log, skein/],
     [[good, bad], /usage: /],
   ]
   for (const [args, expected] of cases) {

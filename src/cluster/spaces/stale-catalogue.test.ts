@@ -49,6 +49,7 @@ type ServersOfSpace = {
 }
 
 async function placeOf(it: ClusterTest, client: Client, home: SimServer): Promise<ServersOfSpace> {
+  await until(it, 'the leader is announced', async () => (await infoOf(client)).leader !== undefined)
   const { copies, leader: id } = await infoOf(client)
   const others = it.cluster.servers.filter((server) => server !== home)
   const free = others.find(({ name }) => copies.every((copy) => copy.name !== name))

@@ -28,7 +28,7 @@ function blobsWith(world: World, peers: object, more: object = {}): Blobs {
   return createBlobs({
     world,
     self: memberId(9n),
-    files: {
+    metadata: {
       commit: (_request: unknown, _patience: unknown, done: (result: unknown) => void) =>
         done(ok({ succeeded: true, responses: [] })),
     },
@@ -89,7 +89,7 @@ test('a reader closed before the chunk store opens sends no requests to peers', 
 
 test('an upload always releases its lease, and deletes its record unless it finished', () => {
   for (const end of ['dropped at once', 'dropped', 'refused', 'finished'] as const) {
-    const { around, metadata: files } = memoryMetadata()
+    const { around, metadata } = memoryMetadata()
     const held = new Set<object>()
     const share = (): object => {
       const lease = { id: 1n, share, isFresh: () => true, release: () => held.delete(lease) }
@@ -102,7 +102,7 @@ test('an upload always releases its lease, and deletes its record unless it fini
     }
     const leases = { take: (_untilMs: number, done: (lease: object) => void) => done(share()) }
     const told: unknown[] = []
-    const blob = blobsWith(around.world, { write }, { files, leases }).begin({
+    const blob = blobsWith(around.world, { write }, { metadata, leases }).begin({
       onRoom() {},
       onFailure: ({ code }) => told.push(code),
     })

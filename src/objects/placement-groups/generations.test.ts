@@ -28,7 +28,7 @@ test('a server deletes no blobs of another generation of the metadata space', ()
 
   /** Starts a server in one generation of the space. */
   const begin = (
-    life: bigint,
+    generation: bigint,
     blobs: readonly KeyValue[],
   ): { readonly chunks: () => ChunkStore; readonly stop: () => void } => {
     let opened: ChunkStore | undefined
@@ -40,7 +40,8 @@ test('a server deletes no blobs of another generation of the metadata space', ()
       self: SELF,
       store: {
         // A starting server often finds no leader at first, and must retry.
-        life: (_untilMs: number, done: (life: unknown) => void) => done(asked++ === 0 ? NO_LEADER : ok(life)),
+        generation: (_untilMs: number, done: (generation: unknown) => void) =>
+          done(asked++ === 0 ? NO_LEADER : ok(generation)),
         read: readingOf([...groups, ...blobs]),
       },
       calls: {

@@ -51,7 +51,7 @@ function inspect(
       done(told.isSilent === true ? undefined : stats(told))
     },
     world: { clock: { monotonicMs: () => NOW_MS } },
-    files: {
+    metadata: {
       exists: () => true,
       range: (_prefix: string, _untilMs: number, done: (response: unknown) => void) =>
         done({

@@ -77,7 +77,7 @@ function bench(copies: readonly GroupReplica[] = JOINING): {
     }
   }
   let group = { ...record, number: BLOB.group, revision: 7 }
-  const files: Pick<ReconcilerContext['metadata'], 'read' | 'commit'> = {
+  const metadata: Pick<ReconcilerContext['metadata'], 'read' | 'commit'> = {
     // A stale metadata replica does not have the blob's record yet.
     read(ranges, untilMs, done) {
       result.reads++
@@ -92,7 +92,7 @@ function bench(copies: readonly GroupReplica[] = JOINING): {
     world,
     tasks: createTasks(world),
     self: SELF,
-    files,
+    metadata,
     readAnywhere: read,
     map: {
       get: () => group,

@@ -77,7 +77,7 @@ function secure(blob: WrittenBlob, servers: readonly bigint[], hasRecord: boolea
   const blobs = createBlobs({
     world,
     self: memberId(9n),
-    files: { commit, read: readingOf(records) },
+    metadata: { commit, read: readingOf(records) },
     map: {
       get: (number: number) => shardOn(number, number === blob.group ? servers : [4n, 5n, 6n]),
       whenCreated: (done: (made: unknown) => void) => done(ok()),

@@ -73,7 +73,9 @@ test(
     const only = await add(21, 'ab')
     files.delete(chunkOf('a'))
     assert.deepEqual((await prune(context, RETENTION)).kept, [only])
-    await assert.rejects(prune(context, { snapshot: only, owner: 'prune' }), { message: /stays/ })
+    await assert.rejects(prune(context, { snapshot: only, owner: 'prune' }), {
+      message: /cannot be deleted: it is the newest intact backup/,
+    })
     await assert.rejects(prune(context, { snapshot: '2020-01-01T00-00-00', owner: 'prune' }), { code: 'not-found' })
     files.set(`moments/${only}.json`, utf8('{}'))
     assert.deepEqual((await prune(context, RETENTION)).unreadable, [only])
@@ -199,7 +201,9 @@ test(
     files.get(chunkOf('c'))?.fill(1)
     const { forgotten, kept } = await prune(context, RETENTION)
     assert.deepEqual({ forgotten, kept }, { forgotten: [superseded], kept: [intact, newest] })
-    await assert.rejects(prune(context, { snapshot: intact, owner: 'prune' }), { message: /stays/ })
+    await assert.rejects(prune(context, { snapshot: intact, owner: 'prune' }), {
+      message: /cannot be deleted: it is the newest intact backup/,
+    })
   }),
 )
 

@@ -480,7 +480,7 @@ const raw = (hex: string): Uint8Array => fromHex(hex.replaceAll(' ', '')) as Uin
 
 test('the wire format: malformed input is rejected with a reason', () => {
   const refused: readonly (readonly [string, RegExp])[] = [
-    ['0a', /PutRequest.key: cut off/],
+    ['0a', /PutRequest.key: the message is truncated/],
     ['0a 05 61', /a length beyond/],
     ['0a ff ff ff ff ff ff ff ff ff 01', /a length beyond/],
     ['08 01', /wire type 0 instead of 2/],
@@ -490,7 +490,7 @@ test('the wire format: malformed input is rejected with a reason', () => {
     ['00 00', /field number 0/],
     ['7b 7c', /wire type 3 of unknown field 15/],
     ['7e', /wire type 6/],
-    ['79 01 02', /cut off/],
+    ['79 01 02', /the message is truncated/],
     ['80 80 80 80 10 00', /field number/],
   ]
   for (const [hex, reason] of refused) {

@@ -90,13 +90,9 @@ test('the log is retained after the snapshot until the receiver asks again, disc
   const ends: Record<string, (scene: ScriptedReplica) => void> = {
     asked: ({ say, copy }) => say(1, { type: 'ask', vector: copy.vector }),
     away: ({ machines }) => machines.cut(0, 1),
-    deleted({ machine, copy, idOf, run, write }) {
+    deleted({ machine, copy, idOf }) {
       machine.unlisted = idOf(1)
       copy.updatePeers()
-      write(putOf('late'))
-      run(14_000)
-      assert.equal(machine.disk.entries.length, 4, 'a new copy on the same server may be the one that has asked')
-      run(1_100)
     },
   }
   for (const [name, end] of Object.entries(ends))
@@ -113,20 +109,6 @@ test('the log is retained after the snapshot until the receiver asks again, disc
       scene.run(1_000)
       assert.deepEqual([scene.machine.disk.entries.length, scene.machine.strain.open.size], [0, 0], name)
     }
-})
-
-test('a transfer continues if its peer is listed again in time', () => {
-  const scene = filled(1, 10)
-  const { say, got, machine, copy, run, idOf } = scene
-  say(1, NOTHING)
-  const stream = got(1, 'cells')[0]?.stream ?? 0
-  for (const unlisted of [idOf(1), undefined]) {
-    machine.unlisted = unlisted
-    copy.updatePeers()
-  }
-  run(20_000)
-  say(1, { type: 'more', stream, taken: 4 })
-  assert.deepEqual(sequences(scene), [4, 5])
 })
 
 test('a sync request that crosses the start of a transfer does not restart it', () => {

@@ -23,7 +23,7 @@ function keptOf(count: number, sizeBytes: number, keepEntries: number): { kept: 
     engine: { applyBatch, durableIndex: last, appliedIndex: last },
     log: { compact: (_group: unknown, { index }: { index: number }) => cuts.push(index) },
   }
-  const counts = { lastIndex: 0, writtenBytes: 0, cutBytes: 0, marks: [], floor: { index: 0, vector: new Map() } }
+  const counts = { lastIndex: 0, writtenBytes: 0, compactedBytes: 0, marks: [], floor: { index: 0, vector: new Map() } }
   const state = { options: { ...OPTIONS, keepEntries }, environment, ...counts } as unknown as CrdtState
   const draft = createDraft(() => [], new Map())
   for (let index = 1; index <= count; index++) {

@@ -39,7 +39,7 @@ export function compactLog(
 
 /** Returns the latest log position outside the retention limits, if compacting up to it frees enough. */
 function retentionPoint(
-  { options: { keepEntries }, lastIndex, floor, writtenBytes, compactedBytes: cutBytes }: CrdtState,
+  { options: { keepEntries }, lastIndex, floor, writtenBytes, compactedBytes }: CrdtState,
   candidates: readonly LogMark[],
 ): LogMark | undefined {
   const place = candidates.findLast(
@@ -47,7 +47,7 @@ function retentionPoint(
   )
   if (place === undefined) return undefined
   const isLong = place.index - floor.index >= Math.max(1, keepEntries * MIN_COMPACTION_FRACTION)
-  return isLong || place.writtenBytes - cutBytes >= MAX_KEPT_BYTES * MIN_COMPACTION_FRACTION ? place : undefined
+  return isLong || place.writtenBytes - compactedBytes >= MAX_KEPT_BYTES * MIN_COMPACTION_FRACTION ? place : undefined
 }
 
 /**

@@ -213,11 +213,12 @@ for (const [kind, makeBench] of [
     apply(engine, 1, { a: '1' })
     engine.checkpoint(() => undefined)
     apply(engine, 2, { a: '2' })
-    await bench.pass(900)
+    // The delay is drawn between a half and one and a half of the mean.
+    await bench.pass(450)
     assert.equal(engine.durableIndex(G1), 1)
     // Further batches do not postpone the checkpoint.
     apply(engine, 3, { a: '3' })
-    await bench.pass(400)
+    await bench.pass(1_150)
     assert.deepEqual([engine.durableIndex(G1), engine.stats().checkpoints], [3, 2])
     apply(engine, 1, {}, groupId(3))
     await bench.pass(5_000)

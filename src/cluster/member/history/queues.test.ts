@@ -14,7 +14,7 @@ test('no step counts the workers of more than one queue, and none begins once th
     stats: () => ({
       queues: () => ({
         nowMs: 5_000,
-        figures: names.map((name) => ({ name, waitsSinceMs: name === 'mails' ? 2_000 : undefined, ticks: [] })),
+        metrics: names.map((name) => ({ name, waitsSinceMs: name === 'mails' ? 2_000 : undefined, ticks: [] })),
         workersOf: () => ++counted,
       }),
     }),
@@ -23,7 +23,7 @@ test('no step counts the workers of more than one queue, and none begins once th
     isClosed: false,
     groups: new Map([[HOME_GROUP, home]]),
     metadata: () => home,
-    jobs: { told: () => [], minutes: () => [], unknown: () => ({ from: 1, done: [null], failed: [null] }) },
+    jobCounts: { hours: () => [], minutes: () => [], unknown: () => ({ from: 1, done: [null], failed: [null] }) },
   }
   const told: unknown[] = []
   for (const queue of queuesOf(member as unknown as MemberState)) {

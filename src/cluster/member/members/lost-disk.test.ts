@@ -27,9 +27,9 @@ clusterTest('a joining server never connects to a voter that has lost its disk',
   wiped.member?.loseDisk()
   it.lose(wiped)
   const before = connections(it, wiped)
+  const joiner = it.cluster.join('N1')
   // The log reaches the new server late, so that only the join can tell it the instance ids.
   const undo = it.simulation.link(leader.name, 'N1').impair({ addedMs: 200 })
-  const joiner = it.cluster.join('N1')
   await it.until('it knows the leader', () => joiner.running?.status().leader !== undefined)
   undo()
   await it.simulation.sleep(2_000)

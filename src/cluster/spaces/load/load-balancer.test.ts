@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { MemberId } from '../../../platform/base/index.ts'
 import { connectClient } from '../../../client/index.ts'
-import { LOAD_TIMEOUT_MS, loadServerOptions, offerLoad } from '../../../lab/index.ts'
+import { connectLoadClient, loadServerOptions, offerLoad } from '../../../lab/index.ts'
 import { clusterTest, type ClusterTest } from '../../member/scenario.testkit.ts'
 import { clientOf } from '../available-replicas.testkit.ts'
 
@@ -35,10 +35,7 @@ clusterTest('a leader that an operator has chosen replaces the preferred one', {
 /** Offers the load of three servers to one shard until a split and a move, or for `forMs`. Returns the steps. */
 async function stepsUnder(it: ClusterTest, hotShare: number, forMs: number): Promise<readonly unknown[]> {
   const { simulation, cluster } = it
-  const client = connectClient(simulation.process('load').world, {
-    endpoints: cluster.endpoints,
-    timeoutMs: LOAD_TIMEOUT_MS,
-  })
+  const client = connectLoadClient(simulation, cluster, 'load')
   await simulation.sleep(10_000)
   await client.spaces.createWide('users')
   const steps = (): readonly unknown[] =>
