@@ -50,7 +50,7 @@ export async function benchNetwork(isSmoke: boolean): Promise<void> {
     const heal = await hosts.impair(links, { type: 'delay', ms: roundTripMs / 2 })
     measuredMs.push(shown(await measureRoundTrip(hosts, sides[1])))
     const rows = [...(await loadRows(sides, plan)), await pauseRow(hosts, sides, plan)]
-    table.push(...rows.map((row) => [String(roundTripMs), ...row]))
+    for (const row of rows) table.push([String(roundTripMs), ...row])
     await heal()
   }
   console.log(`${tableOf(table)}

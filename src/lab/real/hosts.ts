@@ -150,11 +150,12 @@ async function filter(
   const rules = paths.map(
     ([from, to]) => `ip saddr ${addressOf(from)} ip daddr ${addressOf(to)} ${verdictOf(impairment)}`,
   )
-  const chains = ['input', 'forward', 'output'].flatMap((hook) => [
-    `add chain ${table} ${hook} { type filter hook ${hook} priority 0; }`,
-    ...rules.map((rule) => `add rule ${table} ${hook} ${rule}`),
-  ])
-  await run(['nft', [`add table ${table}`, ...chains].join('\n')])
+  const script = [`add table ${table}`]
+  for (const hook of ['input', 'forward', 'output']) {
+    script.push(`add chain ${table} ${hook} { type filter hook ${hook} priority 0; }`)
+    for (const rule of rules) script.push(`add rule ${table} ${hook} ${rule}`)
+  }
+  await run(['nft', script.join('\n')])
   return async () => void (await run(['nft', `delete table ${table}`]))
 }
 

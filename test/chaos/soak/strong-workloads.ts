@@ -163,10 +163,10 @@ export const UNDOS: SoakWorkload = {
     let found: readonly string[] = []
     return {
       async act({ client: own, id, fraction, integer }) {
-        const { op, when } = own.with({ codec: codecs.text })
+        const texts = own.with({ codec: codecs.text })
         const key = `${prefix}${10 + integer(0, 2 * UNDO_KEYS)}`
-        const change = fraction(1) < 0.3 ? op.delete(key) : op.put(key, id)
-        await own.txn().if(when(fence).value.equals(fence)).do(change).commit()
+        const change = fraction(1) < 0.3 ? texts.op.delete(key) : texts.op.put(key, id)
+        await own.txn().if(texts.when(fence).value.equals(fence)).do(change).commit()
       },
       async check() {
         await view.put(fence, 'closed')
