@@ -6,6 +6,8 @@ import type { OperationContext } from './scenario-template.ts'
 export type FlowState = FlowHistory & {
   readonly isBatched: boolean
   isConfigured: boolean
+  /** The number of operations that have succeeded. */
+  operations: number
   /** The last acknowledged job of each group that was not delayed. */
   readonly lastOf: Map<string, string>
 }
@@ -22,6 +24,8 @@ type LimitedQueue = {
 
 const GROUPS = ['a', 'b', 'c'] as const
 const DEFAULTS = { attempts: 3, backoffMs: 50 } as const
+/** Faults or the shrinker may leave a run fewer operations, which can miss the groups by chance. */
+const ENOUGH_OPERATIONS = 70
 
 /** `variant` chooses between strict order and two jobs of a group at once, and whether ungrouped jobs are packed. */
 export function beginFlow(variant: number): FlowState {
@@ -30,6 +34,7 @@ export function beginFlow(variant: number): FlowState {
     limits: { concurrency: 3, rate: { limit: 10, windowMs: 600 }, groups },
     isBatched: variant % 4 >= 2,
     isConfigured: false,
+    operations: 0,
     claims: [],
     precedes: [],
     loneJobs: [],
@@ -46,6 +51,13 @@ export async function actOnFlow(turn: OperationContext, workload: LimitedQueue):
   } else if (turn.fraction(0) < 0.2) await pushSome(turn, workload)
   else if (turn.fraction(0) < 0.27) await pushLoneJob(turn, workload)
   else await work(turn, workload)
+  flow.operations++
+}
+
+/** Without a claim of a grouped job, the checks of order, slots and starvation would pass whatever the servers do. */
+export function checkFlowReached({ operations, claims }: FlowState): readonly string[] {
+  if (operations < ENOUGH_OPERATIONS || claims.some(({ group }) => group !== undefined)) return []
+  return [`queue-unreached: no worker claimed a grouped job in ${operations} successful operations`]
 }
 
 async function pushSome(

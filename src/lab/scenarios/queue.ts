@@ -8,7 +8,7 @@ import { type Client, codecs, type Job, type JobQueue } from '../../client/index
 import { SkeinError } from '../../platform/base/index.ts'
 import { checkQueueFlow } from '../checkers/index.ts'
 import type { Stage } from '../run-case.ts'
-import { actOnFlow, beginFlow, type FlowState } from './queue-flow.ts'
+import { actOnFlow, beginFlow, checkFlowReached, type FlowState } from './queue-flow.ts'
 import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
 
 type PushedOptions = { readonly notBeforeMs: number; readonly attempts: number }
@@ -34,6 +34,8 @@ type State = {
   readonly dead: Set<string>
 }
 
+/** Lower seeds, which tests and mutants name, take `KINDS` in turn. */
+const FIRST_FRESH_SEED = 100_000
 const MAX_DELAY_MS = 2_000
 const MAX_ATTEMPTS = 3
 const MAX_BURST = 6
@@ -45,7 +47,11 @@ const WAIT_LIMIT_MS = 1_000
 /** Whether the other scenarios with jobs use a batched queue. Odd seeds of `application` run below its feature level. */
 export const isBatchedSeed = (seed: number): boolean => seed % 6 === 0
 
-const kindOf = (seed: number): State['kind'] => KINDS[seed % KINDS.length] as State['kind']
+function kindOf(seed: number): State['kind'] {
+  // Two rounds of `KINDS` in five, and a sixth of the others, make half of the fresh seeds.
+  const isLimitedRound = seed >= FIRST_FRESH_SEED && Math.floor(seed / KINDS.length) % 5 < 2
+  return isLimitedRound ? 'limited' : (KINDS[seed % KINDS.length] as State['kind'])
+}
 
 const queueOf = (client: Client): JobQueue<string> => client.queue('jobs', codecs.text)
 
@@ -185,6 +191,7 @@ export const QUEUE: ScenarioTemplate<State, readonly [stage?: Stage]> = {
     for (const { id } of begun) tries.set(id, (tries.get(id) ?? 0) + 1)
     return [
       ...checkQueueFlow(flow),
+      ...checkFlowReached(flow),
       ...[...acknowledged]
         .filter((id) => !results.has(id) && !dead.has(id) && !cancelled.has(id))
         .map((id) => `queue-lost: no worker completed ${id}`),
