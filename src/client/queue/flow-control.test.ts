@@ -1,7 +1,7 @@
 /** Tests default options, groups and limits through the client, on a simulated server. */
 import assert from 'node:assert/strict'
 import { text } from '../../platform/base/index.ts'
-import type { Client, Job, JobQueue } from '../index.ts'
+import { type Client, codecs, type Job, type JobQueue } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 import { queueOf, watched } from './workers.testkit.ts'
 
@@ -239,6 +239,35 @@ clusterTest('workers keep to the limits, without spinning or oversleeping', asyn
       assert.ok(atMs - (some[i]?.atMs ?? 0) > windowMs - SLACK_MS)
   const tookMs = (starts.at(-1)?.atMs ?? 0) - (starts[0]?.atMs ?? 0)
   assert.ok(tookMs < 2_600, `${tookMs} ms`)
+})
+
+clusterTest('a worker completes grouped jobs together, and alone if their writes collide', async (scene) => {
+  const { clients, simulation } = scene
+  const queue = queueOf(clients[0])
+  await queue.configure({ groups: { concurrency: 1 } })
+  const eve = watched(scene)
+  const marks = eve.client.with({ codec: codecs.text, prefix: 'marks/' })
+  const values = ['0', '1', '2'].flatMap((round) => Array.from('abcdefghijklmnopqrstuvwxyz', (one) => one + round))
+  const callsFor = async (keyOf: (value: string) => string): Promise<number> => {
+    await queue.pushMany(values, byLetter)
+    const started: string[] = []
+    const calls = await eve.callsIn(async () => {
+      const worker = eve.queue.work(async ({ value }) => (started.push(value), marks.op.put(keyOf(value), value)), {
+        concurrency: 8,
+        onError: (error) => assert.ifError(error),
+      })
+      while ((await keysOf(clients[0], 'q/jobs/')).length > 0) await simulation.sleep(100)
+      await worker.stop()
+    })
+    const byGroup = started.toSorted((a, b) => a.charCodeAt(0) - b.charCodeAt(0))
+    assert.deepEqual(byGroup, values.toSorted())
+    return calls
+  }
+  const calls = await callsFor((value) => value)
+  assert.ok(calls < values.length / 2, `${calls} calls`)
+  await callsFor(() => 'shared')
+  assert.equal((await marks.get('shared'))?.version, values.length)
+  await eve.close()
 })
 
 clusterTest('purge removes waiting and delayed jobs, and an undo returns them to their groups', async (scene) => {

@@ -1,7 +1,7 @@
 /** The worker loop: claim a job, run the handler, then complete the job and claim the next in one transaction. */
 import { callback, failure, messageOf, SkeinError, type OptionNames } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import { MAX_BATCH_JOBS } from '../../protocol/wire/index.ts'
+import { allowsPrefetch, MAX_BATCH_JOBS } from '../../protocol/wire/index.ts'
 import { warnUnknownOptions } from '../unknown-options.ts'
 import { checkTypes } from '../rpc/index.ts'
 import { isTransient, type HoldOptions } from '../wait-scope.ts'
@@ -13,6 +13,7 @@ import { attempt, hasFreeJobs } from './client-dispatch.ts'
 import { complete, requeue, lost, type FinishedJob } from './claimed-job.ts'
 import { resultIn } from './results.ts'
 import { runBatch } from './batch.ts'
+import { createGroupCommit, type GroupCommit } from './group-commit.ts'
 import { interrupt, LATE, orLate } from './interrupted.ts'
 import { limitTime } from './time-limit.ts'
 import { MAX_JOBS_PER_TAKE, prepareServerTake } from './server-dispatch.ts'
@@ -57,6 +58,8 @@ export interface Worker {
  * Completing a job also claims the next one only if its handler returned at most this many operations (of 128 allowed).
  */
 const MAX_OPERATIONS = 64
+/** The limits on each job of a group commit, with which a full one still fits a transaction. */
+const GROUP_COMMIT = { maxOperations: 2, maxValueBytes: 4_096 } as const
 /** With fewer free jobs than this, workers do not prefetch, so each job goes to the first available worker. */
 const PREFETCH_THRESHOLD = 20
 /** A worker prefetches at most one fifth of the free jobs. */
@@ -81,6 +84,7 @@ type Work = {
   readonly late: AbortSignal
   readonly onError: WorkOptions['onError']
   readonly trouble: ErrorReporter
+  readonly groupCommit: GroupCommit
 }
 
 export function startWork(
@@ -101,7 +105,18 @@ export function startWork(
     `a worker of the queue ${records.name} gets no jobs`,
     onError && ((error) => onError(error, undefined)),
   )
-  const work = { sessionOf, handle, stopping: controller.signal, late: late.signal, onError, trouble }
+  const groupCommit = createGroupCommit(world.clock, Math.min(concurrency, MAX_JOBS_PER_TAKE), async (session, done) =>
+    completeTogether(work, session, done),
+  )
+  const work: Work = {
+    sessionOf,
+    handle,
+    stopping: controller.signal,
+    late: late.signal,
+    onError,
+    trouble,
+    groupCommit,
+  }
   const unsubscribe = world.signals.on(options.signal, () => controller.abort())
   if (options.signal?.aborted === true) controller.abort()
   const places = Array.from({ length: concurrency }, async () => runWorker(work))
@@ -202,7 +217,12 @@ async function processBatch(
     work: async (hold) => processJob(work, session, hold),
     end: async (one) => completeOne(work, session, one),
   })
-  if (done.length === 0) return []
+  const [first] = done
+  if (first === undefined) return []
+  if (done.length === 1 && joinsGroupCommit(session, first)) {
+    const successor = await work.groupCommit(session, first)
+    return successor !== undefined && (await mayBegin(session, successor)) ? [successor] : []
+  }
   const tookMs = clock.monotonicMs() - beganMs
   const writes = done.reduce((sum, { operations }) => sum + operations.length, 0)
   // Waiting workers go first, unless there are jobs for all: quick workers would keep yielding, and never prefetch.
@@ -214,6 +234,27 @@ async function processBatch(
   const taken = await completeBatch(work, session, done, next)
   const begun = await Promise.all(taken.map(async (hold) => mayBegin(session, hold)))
   return taken.filter((_, i) => begun[i])
+}
+
+function joinsGroupCommit({ served, settings, world }: Session, { hold, operations }: FinishedJob): boolean {
+  if (!served.isOn || !served.isControlled || world.clock.monotonicMs() < served.aloneUntilMs) return false
+  // Prefetching is faster still.
+  if (allowsPrefetch(settings) && hold.about === undefined) return false
+  // A completion that is too large drops the results and the retained values.
+  if (hold.about?.value.keepResult !== undefined || hold.job.bytes.length > GROUP_COMMIT.maxValueBytes) return false
+  return operations.length <= GROUP_COMMIT.maxOperations
+}
+
+/** Completes the jobs of several worker loops, and claims one for each. Waiting workers go first if jobs are scarce. */
+async function completeTogether(
+  work: Work,
+  session: Session,
+  done: readonly FinishedJob[],
+): Promise<readonly ClaimedJob[]> {
+  const { served, waiters } = session
+  const claimsNext = served.isOn && (waiters.size === 0 || served.waiting > 0) && !work.stopping.aborted
+  const next = claimsNext ? await prepareServerTake(session, done.length).catch(() => undefined) : undefined
+  return completeBatch(work, session, done, next)
 }
 
 async function processJob(work: Work, session: Session, hold: ClaimedJob): Promise<FinishedJob | undefined> {
