@@ -78,7 +78,7 @@ const CLIENT: Table<Client> = {
   range: [1, READ],
   get: [1, GET],
   scan: [0, { ...KEYS, ...SCAN }],
-  history: [0, { ...KEYS, ...CALL, since: true, withinMs: true, newestFirst: true }],
+  history: [0, { ...KEYS, ...CALL, since: true, withinMs: true, newestFirst: true, atRevision: true }],
   undo: [
     0,
     {

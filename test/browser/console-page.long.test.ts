@@ -264,6 +264,7 @@ describe('the console', { skip: missing('chromium') }, () => {
   test('users log in, and see no buttons for what they may not do', async () => {
     const { client, servers } = stage
     await client.put('board/news', 'all read this')
+    await client.queue('board/mails', codecs.text).push('hello', { id: 'welcome' })
     const { users } = client
     await users.add('root', 'a long password')
     await users.grant('root', 'root')
@@ -295,6 +296,10 @@ describe('the console', { skip: missing('chromium') }, () => {
       assert.deepEqual(await page.locator('.names li').allInnerTexts(), ['board/'])
       await page.getByRole('link', { name: 'History', exact: true }).click()
       await page.locator('summary .key', { hasText: 'board/news' }).waitFor()
+      await page.getByRole('link', { name: 'Queues' }).click()
+      await page.getByRole('link', { name: 'board/mails' }).click()
+      // The age of a job with a custom id comes from the history of its key.
+      await page.locator('.jobs li', { hasText: /welcome.*\d+ ?(ms|s)/s }).waitFor()
       await page.goto(page.url().replace(/#.*/, '#data/default/board%2F/board%2Fnews'))
       await page.getByRole('button', { name: 'Log ann out' }).click()
       await logIn('root', 'a long password')

@@ -21,7 +21,7 @@ const FIRST = 20
 const LIST_MS = 10_000
 const MAX_PROGRESS_LENGTH = 200
 
-type ListedJob = Omit<JobSummary, 'value'> & Partial<Pick<JobSummary, 'value'>>
+type ListedJob = Partial<JobSummary> & Pick<JobSummary, 'id'>
 type JobSource = {
   readonly columns: { readonly detail?: string; readonly time: string }
   readonly list: (
@@ -34,8 +34,7 @@ type JobSource = {
 const SOURCES = {
   waiting: {
     columns: { time: 'Waiting for' },
-    list: async (client, queue, options) =>
-      (await waitingJobs(client, queue, options)).map(({ id, sinceMs }) => ({ id, time: ageOf(sinceMs) })),
+    list: waitingJobs,
   },
   active: {
     columns: { detail: 'Worker', time: 'Running for' },
@@ -72,13 +71,17 @@ const SOURCES = {
   },
 } as const satisfies Readonly<Record<string, JobSource>>
 
+function ageIn(labels: JobLabels | undefined): string {
+  return labels?.pushedMs === undefined ? '' : `${labels.isOlder === true ? 'over ' : ''}${ageOf(labels.pushedMs)}`
+}
+
 /** A waiting job's age has its own column. */
 function noteOf(labels: JobLabels | undefined, state: string): string {
   const { priority = 0, group, pushedMs } = labels ?? {}
   return [
     priority !== 0 && `priority ${priority}`,
     group !== undefined && `group ${escapeText(group)}`,
-    pushedMs !== undefined && state !== 'waiting' && `pushed ${ageOf(pushedMs)} ago`,
+    pushedMs !== undefined && state !== 'waiting' && `pushed ${ageIn(labels)} ago`,
   ]
     .filter(Boolean)
     .join(' · ')
@@ -124,7 +127,13 @@ export function JobList({
             <JobColumns {...columns} />
             <ul class="jobs">
               {shown.map((job) => (
-                <JobRow key={job.id} value={values.get(job.id)} note={noteOf(labels.get(job.id), state)} {...job} />
+                <JobRow
+                  key={job.id}
+                  value={values.get(job.id)}
+                  time={ageIn(labels.get(job.id))}
+                  note={noteOf(labels.get(job.id), state)}
+                  {...job}
+                />
               ))}
             </ul>
             {hasMore && (

@@ -1,8 +1,8 @@
 /** Lists the queues of a space, with job counts and workers. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { SkeinError, text, utf8 } from '../../src/platform/base/index.ts'
-import type { Client } from '../../src/client/index.ts'
+import { EMPTY, SkeinError, text, utf8 } from '../../src/platform/base/index.ts'
+import { type Client, listQueuesIn } from '../../src/client/index.ts'
 import { Command } from './command.tsx'
 import { Badge } from './controls.tsx'
 import { escapeText } from './escape.ts'
@@ -11,6 +11,7 @@ import { usePoll } from './poll.ts'
 import { Queue } from './queue.tsx'
 import { ageOf, type QueueFacts, readQueue, REASON_TITLES, toneOf, workersOf } from './queue-state.ts'
 import { type Activity, Sparkline, useActivity } from './queue-activity.tsx'
+import { rangesId, rangesUnder } from './readable-ranges.ts'
 import { hrefOf } from './route.ts'
 import { PollResult } from './poll-result.tsx'
 import { count } from './units.ts'
@@ -28,23 +29,27 @@ export function Queues(): JSX.Element {
 
 type Listed = QueueFacts | { readonly name: string; readonly problem: string }
 
-/** Reads a queue's state. A name collision makes both queues unusable, but must not hide the other queues. */
+/** Reads a queue's state. A name collision, or a role that covers only part of a queue, must not hide the other queues. */
 async function readListed(client: Client, name: string, signal: AbortSignal): Promise<Listed> {
   try {
     return await readQueue(client, name, signal)
   } catch (error) {
-    if (!(error instanceof SkeinError) || error.code !== 'invalid-request') throw error
+    if (!(error instanceof SkeinError) || !['invalid-request', 'permission-denied'].includes(error.code)) throw error
     return { name, problem: error.message }
   }
 }
 
 function List(): JSX.Element {
-  const { space } = usePage().route
+  const { route, rights } = usePage()
+  const { space } = route
+  const ranges = rangesUnder(EMPTY, rights)
   const [most, setMost] = useState(FIRST)
   const activity = useActivity()
   const queues = usePoll(
     async (client, signal) => {
-      const names = await client.queues({ timeoutMs: NAMES_MS, signal })
+      const options = { timeoutMs: NAMES_MS, signal }
+      const byRange = await Promise.all(ranges.map(async (range) => listQueuesIn(client, range, options)))
+      const names = [...new Set(byRange.flat())]
       const facts: Listed[] = []
       for (let i = 0; i < Math.min(most, names.length); i += CONCURRENCY) {
         const some = names.slice(i, Math.min(most, i + CONCURRENCY))
@@ -52,7 +57,7 @@ function List(): JSX.Element {
       }
       return { total: names.length, facts }
     },
-    [most],
+    [most, rangesId(ranges)],
   )
   return (
     <section>

@@ -16,6 +16,8 @@ export type HistoryOptions = Keys &
     readonly withinMs?: number
     /** Lists the newest change first. Needs servers of 0.5.0. */
     readonly newestFirst?: boolean
+    /** @internal Reads only the changes of this revision, without scanning any other. */
+    readonly atRevision?: number
   }
 
 /** One change in a space's history. */
@@ -50,11 +52,11 @@ export interface History extends AsyncIterable<PastChange> {
 }
 
 export function createHistory(call: Call, options: HistoryOptions): History {
-  const first = firstRequest(options)
+  const first = { ...firstRequest(options), ...onlyRevision(options.atRevision) }
   let isCut: boolean | undefined
 
   async function* changes(): AsyncGenerator<PastChange, void, undefined> {
-    let position = { revision: 0, sub: 0 }
+    let position = { revision: first.revision, sub: first.sub }
     do {
       const page = await readPage(call, { ...first, ...position }, options)
       isCut = isCut === true || page.isCut
@@ -110,6 +112,11 @@ export async function forecastQuota(
 ): Promise<{ readonly neededBytes: number; readonly quotaBytes: number }> {
   const page = await readPage(call, { ...firstRequest(options), ...request, boundsOnly: true }, options)
   return { neededBytes: page.neededBytes ?? 0, quotaBytes: page.quotaBytes ?? 0 }
+}
+
+/** A reverse page reads at least the revision at which it resumes, and no older one if `afterMs` excludes them all. */
+function onlyRevision(revision: number | undefined): Partial<HistoryRequest> {
+  return revision === undefined ? {} : { revision, sub: 2 ** 31, newestFirst: true, afterMs: Number.MAX_SAFE_INTEGER }
 }
 
 function firstRequest(options: HistoryOptions): HistoryRequest {

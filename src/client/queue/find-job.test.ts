@@ -1,7 +1,7 @@
 /** Tests `findJob` through a job's life cycle. */
 import assert from 'node:assert/strict'
-import { text } from '../../platform/base/index.ts'
-import { codecs, findJob, jobValues, waitingJobs } from '../index.ts'
+import { text, utf8 } from '../../platform/base/index.ts'
+import { codecs, findJob, jobLabels, jobValues, listQueuesIn, prefixEnd, waitingJobs } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 
 clusterTest('a job is found in each of its states', async ({ clients: [ann, bob], simulation }) => {
@@ -40,4 +40,33 @@ clusterTest('a job is found in each of its states', async ({ clients: [ann, bob]
   assert.deepEqual(await stateOf('own'), { state: 'waiting', isPaused: true, before: undefined, atWork: 0 })
   assert.deepEqual(await stateOf('never'), { state: 'unknown', isPaused: true })
   await simulation.sleep(1)
+})
+
+clusterTest('jobs with a custom id or a priority have an age', async ({ clients: [ann], simulation }) => {
+  const queue = ann.queue('q', codecs.text)
+  await simulation.sleep(3_000)
+  const ids = [await queue.push('a'), await queue.push('b', { id: 'own' }), await queue.push('c', { priority: 3 })]
+  await simulation.sleep(5_000)
+  ids.push(await queue.push('d', { id: 'late', delayMs: 60_000 }))
+  await simulation.sleep(2_000)
+  const [plainMs = 0, ...others] = [...(await jobLabels(ann, 'q', ids)).values()].map(({ pushedMs = 0 }) => pushedMs)
+  for (const [i, expectedMs] of [plainMs, plainMs, plainMs + 5_000].entries())
+    assert.ok(Math.abs((others[i] as number) - expectedMs) < 1_500, `${ids[i + 1]}: ${others[i]}, not ${expectedMs}`)
+
+  await ann.put('other', '')
+  await ann.compact((await ann.historyBounds()).newestRevision)
+  await simulation.sleep(2_000)
+  const compacted = (await jobLabels(ann, 'q', ['own'])).get('own')
+  assert.ok(compacted?.isOlder === true && (compacted.pushedMs ?? 0) > plainMs)
+})
+
+clusterTest('the queues in a range of keys are listed', async ({ clients: [ann] }) => {
+  for (const name of ['a', 'mails', 'team/x', 'team/y']) await ann.queue(name, codecs.text).push('job')
+  const under = async (prefix: string): Promise<readonly string[]> =>
+    listQueuesIn(ann, { key: utf8(prefix), rangeEnd: prefixEnd(utf8(prefix)) }, {})
+  assert.deepEqual(await Promise.all(['mails/', 'mails/jobs/', 'team/'].map(under)), [
+    ['mails'],
+    ['mails'],
+    ['team/x', 'team/y'],
+  ])
 })

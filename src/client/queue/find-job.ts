@@ -1,10 +1,11 @@
 /** Looks up one job's state and lists waiting jobs and their values, for operators. */
-import { EMPTY } from '../../platform/base/index.ts'
+import { EMPTY, SkeinError } from '../../platform/base/index.ts'
 import { isGroupName, jsonObjectIn, locateJob } from '../../protocol/wire/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { codecs } from '../codec.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import { expected, type Operation } from '../keys/transaction.ts'
+import type { Client } from '../interface.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import type { View } from '../watches/view-types.ts'
@@ -77,18 +78,12 @@ function counted({ request }: Operation<unknown>): Operation<number> {
   }
 }
 
-export type WaitingJob = {
-  readonly id: string
-  /** When the job was pushed, by the producer's clock. Undefined if its id has no timestamp. */
-  readonly sinceMs: number | undefined
-}
-
 /** Returns the first unclaimed jobs, in id order. */
 export async function waitingJobs(
   client: StoreCalls,
   queue: Bytes,
   { limit, ...options }: CallOptions & { readonly limit: number },
-): Promise<readonly WaitingJob[]> {
+): Promise<readonly { readonly id: string }[]> {
   const records = recordsOf(client, queue)
   const { jobs, claims } = records
   const packed = await firstPackedJobs(records, limit, options)
@@ -96,7 +91,7 @@ export async function waitingJobs(
   const found = await jobs.scan({ ...options, keysOnly: true, limit: limit + taken.size }).all()
   const ids = new Set([...found.map(({ key }) => key), ...packed.map(({ id }) => id)])
   const free = [...ids].filter((id) => !taken.has(id))
-  return (packed.length === 0 ? free : free.toSorted()).slice(0, limit).map((id) => ({ id, sinceMs: pushedMs(id) }))
+  return (packed.length === 0 ? free : free.toSorted()).slice(0, limit).map((id) => ({ id }))
 }
 
 /** Jobs whose values are read in one transaction. */
@@ -123,31 +118,69 @@ export async function jobValues(
 export type JobLabels = {
   readonly priority: number
   readonly group: string | undefined
-  /** When the job was pushed. Undefined if its id has no timestamp. */
+} & PushTime
+
+type PushTime = {
+  /** When the job was pushed. Undefined if its id has no timestamp and the servers record no times. */
   readonly pushedMs: number | undefined
+  /** Whether the push is older than the space's history, which begins at `pushedMs`. */
+  readonly isOlder?: boolean
 }
 
 /** Returns the priority, group and push time of waiting, active or delayed jobs, by id. */
 export async function jobLabels(
-  client: StoreCalls,
+  client: Client,
   queue: Bytes,
   ids: readonly string[],
   options?: CallOptions,
 ): Promise<ReadonlyMap<string, JobLabels>> {
-  const { about } = recordsOf(client, queue)
+  const { about, jobs } = recordsOf(client, queue)
   const labels = new Map<string, JobLabels>()
   for (let from = 0; from < ids.length; from += VALUES_PER_READ) {
     const some = ids.slice(from, from + VALUES_PER_READ)
-    const reads = some.map((id) => about.op.get(id))
+    const reads = some.map((id) =>
+      client
+        .txn()
+        .do(about.op.get(id), jobs.op.list({ from: id, to: `${id}\0`, keysOnly: true }))
+        .nested(),
+    )
     const { results } = await commitUnconditionally(client, reads, options)
-    for (const [i, id] of some.entries()) {
-      const { priority, group } = jsonObjectIn(results[i]?.bytes ?? EMPTY) ?? {}
-      labels.set(id, {
+    const labelled = some.map(async (id, i) => {
+      const outcome = results[i]
+      const [record, job] = outcome?.succeeded === true ? outcome.results : []
+      const { priority, group } = jsonObjectIn(record?.bytes ?? EMPTY) ?? {}
+      const own: JobLabels = {
         priority: typeof priority === 'number' ? priority : priorityOf(id),
         group: isGroupName(group) ? group : undefined,
-        pushedMs: pushedMs(id),
-      })
-    }
+        ...(await pushTimeOf(client, id, [record ?? [], job?.entries ?? []].flat(), options)),
+      }
+      return [id, own] as const
+    })
+    for (const [id, own] of await Promise.all(labelled)) labels.set(id, own)
   }
   return labels
+}
+
+/** A custom id, or one with a priority, has no timestamp. The history then dates the creation of the job's oldest key. */
+async function pushTimeOf(
+  client: Client,
+  id: string,
+  keys: readonly { readonly keyBytes: Uint8Array; readonly createRevision: number }[],
+  options?: CallOptions,
+): Promise<PushTime> {
+  const fromId = pushedMs(id)
+  const [oldest] = keys.toSorted((a, b) => a.createRevision - b.createRevision)
+  if (fromId !== undefined || oldest === undefined) return { pushedMs: fromId }
+  const { keyBytes: key, createRevision } = oldest
+  try {
+    // Compaction keeps a live key's change, but not its time.
+    const { oldestRevision, oldestMs } = await client.historyBounds({ key, ...options })
+    if (createRevision < oldestRevision) return { pushedMs: oldestMs, isOlder: true }
+    for await (const { timeMs } of client.history({ key, atRevision: createRevision, ...options }))
+      return { pushedMs: timeMs }
+    return { pushedMs: undefined }
+  } catch (error) {
+    if (error instanceof SkeinError && error.code === 'unimplemented') return { pushedMs: undefined }
+    throw error
+  }
 }

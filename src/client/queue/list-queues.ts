@@ -2,8 +2,8 @@
  * Lists the queues in a store by recognising their keys, which also works on etcd. Skips each of a queue's sub-prefixes
  * (`jobs/`, say) after its first key, and reads all other keys without their values.
  */
-import { EMPTY, latin1, text } from '../../platform/base/index.ts'
-import { keyAfter, prefixEnd, prefixInterval, toBytes, type Bytes } from '../bytes.ts'
+import { compareBytes, EMPTY, latin1, text } from '../../platform/base/index.ts'
+import { keyAfter, prefixEnd, prefixInterval, toBytes, type Bytes, type Interval } from '../bytes.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 
@@ -30,13 +30,24 @@ export function queueNameIn(key: string): string | undefined {
 /** Resolves with the queue names, in key order. */
 export async function listQueues(client: StoreCalls, options: QueuesOptions = {}): Promise<readonly string[]> {
   const { prefix = EMPTY, ...others } = options
+  const prefixBytes = toBytes('the prefix', prefix)
+  // The keys of a queue whose name is shorter than the prefix may match it, but its name does not.
+  return listQueuesIn(client, prefixInterval(prefixBytes), others, prefixBytes.length)
+}
+
+/** Resolves with the names of the queues that have keys in a range, such as one that a user may read. */
+export async function listQueuesIn(
+  client: StoreCalls,
+  { key: first, rangeEnd }: Interval,
+  options: CallOptions,
+  minNameBytes = 0,
+): Promise<readonly string[]> {
   const names = new Set<string>()
-  const begin = toBytes('the prefix', prefix)
-  const { key: first, rangeEnd } = prefixInterval(begin)
+  const hasEnd = rangeEnd.length > 1 || rangeEnd[0] !== 0
   let key = first
   let limit = FIRST_PAGE
   for (;;) {
-    const { kvs, more } = await client.range({ key, rangeEnd, limit, keysOnly: true, withoutCount: true }, others)
+    const { kvs, more } = await client.range({ key, rangeEnd, limit, keysOnly: true, withoutCount: true }, options)
     limit = Math.min(MAX_PAGE, limit * 4)
     let next: Uint8Array | undefined
     for (const kv of kvs) {
@@ -44,8 +55,7 @@ export async function listQueues(client: StoreCalls, options: QueuesOptions = {}
       if (found === null) continue
       const [section, plain, delayed] = found
       const { length } = plain ?? delayed ?? ''
-      // Skip a queue whose name is shorter than the requested prefix: its keys match the prefix, but its name does not.
-      if (length >= begin.length) names.add(text(kv.key.subarray(0, length)))
+      if (length >= minNameBytes) names.add(text(kv.key.subarray(0, length)))
       next = prefixEnd(kv.key.subarray(0, section.length - 1))
       limit = FIRST_PAGE
       break
@@ -53,5 +63,6 @@ export async function listQueues(client: StoreCalls, options: QueuesOptions = {}
     const last = kvs.at(-1)
     if (next === undefined && (!more || last === undefined)) return [...names]
     key = next ?? keyAfter(last?.key ?? EMPTY)
+    if (hasEnd && compareBytes(key, rangeEnd) >= 0) return [...names]
   }
 }
