@@ -32,6 +32,8 @@ type State = {
   /** How many times each job's result key was written by the end of the run. */
   readonly results: Map<string, number>
   readonly dead: Set<string>
+  /** Whether `settle` has emptied the queue. Until then a job without a result may only be waiting. */
+  readonly end: { isDrained: boolean }
 }
 
 /** Lower seeds, which tests and mutants name, take `KINDS` in turn. */
@@ -131,6 +133,26 @@ async function actOnLimited(turn: OperationContext, { flow, asked, acknowledged,
   })
 }
 
+async function drain(client: Client): Promise<void> {
+  const queue = queueOf(client)
+  for (;;) {
+    const { waiting, active, delayed } = await queue.counts()
+    if (waiting + active + delayed === 0) return
+    try {
+      await complete(client, await queue.take({ ttlSeconds: 5, timeoutMs: WAIT_LIMIT_MS }))
+    } catch (error) {
+      // A timeout is expected: a dead worker keeps its job until its lease expires.
+      if (!(error instanceof SkeinError && error.code === 'timed-out' && error.retryable)) throw error
+    }
+  }
+}
+
+async function readOutcomes(client: Client, { results, dead }: State): Promise<void> {
+  for await (const { value } of queueOf(client).dead.list()) dead.add(value)
+  const written = client.with({ codec: codecs.text, prefix: 'result/' })
+  for await (const { key, version } of written.scan()) results.set(key, version)
+}
+
 export const QUEUE: ScenarioTemplate<State, readonly [stage?: Stage]> = {
   name: 'queue',
   summary: 'clients push jobs and idle workers take them: each acknowledged job is completed exactly once',
@@ -147,6 +169,7 @@ export const QUEUE: ScenarioTemplate<State, readonly [stage?: Stage]> = {
     begun: [],
     results: new Map(),
     dead: new Set(),
+    end: { isDrained: false },
   }),
   async act(turn, state) {
     const { client, fraction, passedMs, aheadMs } = turn
@@ -165,24 +188,13 @@ export const QUEUE: ScenarioTemplate<State, readonly [stage?: Stage]> = {
     state.begun.push({ id: job.value, atMs: passedMs() })
     return fraction(5) < 0.2 ? job.fail(new Error('drawn')) : complete(client, job)
   },
-  async settle(client, { results, dead }) {
-    const queue = queueOf(client)
-    for (;;) {
-      const { waiting, active, delayed } = await queue.counts()
-      if (waiting + active + delayed === 0) break
-      try {
-        await complete(client, await queue.take({ ttlSeconds: 5, timeoutMs: WAIT_LIMIT_MS }))
-      } catch (error) {
-        // A timeout is expected: a dead worker keeps its job until its lease expires.
-        if (!(error instanceof SkeinError && error.code === 'timed-out' && error.retryable)) throw error
-      }
-    }
-    for await (const { value } of queue.dead.list()) dead.add(value)
-    const written = client.with({ codec: codecs.text, prefix: 'result/' })
-    for await (const { key, version } of written.scan()) results.set(key, version)
+  async settle(client, state) {
+    // A store that rejects writes can still be read, and may show a job that was completed twice.
+    await drain(client).finally(async () => readOutcomes(client, state))
+    state.end.isDrained = true
   },
   tally: ({ reached, flow }) => ({ ...reached, limitedClaims: flow.claims.length }),
-  check({ asked, acknowledged, aheadMs, begun, results, dead, cancelled, stillHeld, flow }) {
+  check({ asked, acknowledged, aheadMs, begun, results, dead, cancelled, stillHeld, flow, end }) {
     // If clocks leap, delayed jobs may legitimately start early by that much.
     const leapsMs = aheadMs.length > 0 ? Math.max(...aheadMs) - Math.min(...aheadMs) : 0
     const mostEarlyMs = INEXACT_MS + leapsMs
@@ -192,7 +204,8 @@ export const QUEUE: ScenarioTemplate<State, readonly [stage?: Stage]> = {
     return [
       ...checkQueueFlow(flow),
       ...checkFlowReached(flow),
-      ...[...acknowledged]
+      // A drain that fails or hangs fails the run with its own cause, which a list of unfinished jobs would bury.
+      ...(end.isDrained ? [...acknowledged] : [])
         .filter((id) => !results.has(id) && !dead.has(id) && !cancelled.has(id))
         .map((id) => `queue-lost: no worker completed ${id}`),
       ...done.filter(([, times]) => times > 1).map(([id, times]) => `queue-twice: ${id} was completed ${times} times`),

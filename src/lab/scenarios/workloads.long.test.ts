@@ -100,11 +100,12 @@ test('valid histories pass, and each anomaly is reported by its own check', asyn
   isFound(checkLock([{ holder: 'x', token: 3 }], { line, writes: [{ revision: 5, token: 3 }] }))
   isFound(checkLock([], { line, writes: [{ revision: 5, token: 4 }] }), /^lock-overlap: token 4 wrote at revision 5/)
 
+  const drained = { ...QUEUE.begin(), end: { isDrained: true } }
   const jobs = new Set(['a', 'b'])
   const asked = new Map([...jobs].map((id) => [id, { notBeforeMs: 1000, attempts: 1 }]))
   isFound(
     QUEUE.check({
-      ...QUEUE.begin(),
+      ...drained,
       asked,
       acknowledged: jobs,
       results: new Map([
@@ -118,7 +119,7 @@ test('valid histories pass, and each anomaly is reported by its own check', asyn
     ['c', 1],
   ])
   isFound(
-    QUEUE.check({ ...QUEUE.begin(), asked, acknowledged: jobs, results }),
+    QUEUE.check({ ...drained, asked, acknowledged: jobs, results }),
     /^queue-lost: .* a/,
     /^queue-twice: b /,
     /^queue-strange: c/,
@@ -130,11 +131,11 @@ test('valid histories pass, and each anomaly is reported by its own check', asyn
   ]
   const tries = /^queue-tries: b was attempted 2 times, but the limit is 1/
   isFound(
-    QUEUE.check({ ...QUEUE.begin(), asked, acknowledged: jobs, dead: jobs, begun }),
+    QUEUE.check({ ...drained, asked, acknowledged: jobs, dead: jobs, begun }),
     /^queue-early: a was started 701 ms/,
     tries,
   )
-  isFound(QUEUE.check({ ...QUEUE.begin(), asked, acknowledged: jobs, dead: jobs, begun, aheadMs: [5, 6] }), tries)
+  isFound(QUEUE.check({ ...drained, asked, acknowledged: jobs, dead: jobs, begun, aheadMs: [5, 6] }), tries)
 
   const limit = RATE_LIMIT.begin()
   isFound(RATE_LIMIT.check({ ...limit, allowed: 59, maybe: 1 }))

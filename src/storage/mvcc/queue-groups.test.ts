@@ -1,47 +1,14 @@
-/** Groups and limits in the store: against a list of jobs, in old log entries, and their cost in engine operations. */
+/** Groups and limits in the store: against a list of jobs, and in old log entries. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { deleteOp, putOp } from '../../../test/support/mvcc-requests.ts'
-import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
-import { spaceId, text, utf8, type Result } from '../../platform/base/index.ts'
+import type { Result } from '../../platform/base/index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
-import { TXN_RESPONSE, PACKED_ACTION, type RequestOp, type TakeResponse } from '../../protocol/etcd/index.ts'
 import type { FlowSettings } from '../../protocol/wire/index.ts'
-import type { ApplyResponse, MvccOperation } from './apply.ts'
+import type { ApplyResponse } from './apply.ts'
+import { completeOps, CONTROL, driverOf, pushOps, settingsOp } from './queue-groups.testkit.ts'
 import { Replica } from './queue-replica.testkit.ts'
-import { openStore } from './store.ts'
-
-type Apply = (operation: MvccOperation) => Result<ApplyResponse>
-
-const queue = utf8('q')
-const CONTROL: RequestOp = { type: 'packed', packed: { queue, action: PACKED_ACTION.control, batch: '', ids: [] } }
-const settingsOp = (flow: FlowSettings): RequestOp => putOp('q/settings', JSON.stringify({ flow }))
-const completeOps = (id: string): RequestOp[] => ['jobs', 'claims', 'about'].map((one) => deleteOp(`q/${one}/${id}`))
-
-function pushOps(id: string, group: string | undefined): RequestOp[] {
-  const about = { attempts: 9, backoffMs: 0, backoffFactor: 1, writes: 1, group }
-  return [putOp(`q/jobs/${id}`, id), putOp(`q/about/${id}`, JSON.stringify(about))]
-}
-
-function driverOf(apply: Apply) {
-  apply({ type: 'leaseGrant', request: { id: 1n, ttl: 60n } })
-  const clock = { timeMs: 1_000 }
-  const run = (success: readonly RequestOp[], withFlowControl = true): Result<ApplyResponse> =>
-    apply({ type: 'do', request: { compare: [], success, failure: [] }, ...clock, withBatches: true, withFlowControl })
-  const takeOp = (most: number): RequestOp => ({
-    type: 'take',
-    take: { queue, lease: 1n, mark: 'm', most, spare: 0, ttl: 0 },
-  })
-  const take = (most: number, withFlowControl = true): TakeResponse & { readonly ids: string[] } => {
-    const result = run([takeOp(most)], withFlowControl)
-    const response = result.ok ? TXN_RESPONSE.decode(result.value.body) : result
-    const [op] = response.ok ? response.value.responses : []
-    assert.ok(op?.type === 'take')
-    return { ...op.take, ids: op.take.jobs.map(({ job }) => text(job?.value ?? assert.fail())) }
-  }
-  return { clock, run, takeOp, take }
-}
 
 type Job = { readonly id: string; readonly group: string | undefined; state: 'ready' | 'claimed'; hasSlot: boolean }
 
@@ -190,42 +157,3 @@ test('a job whose metadata is nested too deeply to be rewritten is claimed all t
   run(pushOps('2', 'a'))
   assert.deepEqual(take(2).ids, ['1'])
 })
-
-/** The engine operations of one take, among `groups` groups of which one is large, or all but one are blocked. */
-function costOfTake(groups: number, shape: 'large' | 'blocked'): number {
-  const engine = createSortedEngine()
-  let count = 0
-  const counted =
-    <Given extends unknown[], Value>(call: (...given: Given) => Value) =>
-    (...given: Given): Value => (count++, call(...given))
-  const scan: typeof engine.scan = (...given) => {
-    const cursor = engine.scan(...given)
-    return Object.assign(cursor, { next: counted(cursor.next.bind(cursor)) })
-  }
-  const store = openStore({ get: counted(engine.get.bind(engine)), scan: counted(scan) }, spaceId(1), {})
-  const [put, remove] = [engine.writer.put.bind(engine.writer), engine.writer.remove.bind(engine.writer)]
-  const writer = { ...engine.writer, put: counted(put), remove: counted(remove) }
-  const { run, take } = driverOf(
-    (operation) => store.applySlice(operation, { writer, left: Infinity }) ?? assert.fail(),
-  )
-  run([CONTROL, settingsOp({ concurrency: 100_000, groups: { concurrency: shape === 'large' ? 10 : 1 } })])
-  take(1)
-  const name = (i: number): string => String(i).padStart(6, '0')
-  if (shape === 'large') for (let i = 0; i < groups * 2; i++) run(pushOps(`large${name(i)}`, 'large'))
-  for (let i = 1; i < groups; i++) run([...pushOps(`${name(i)}a`, name(i)), ...pushOps(`${name(i)}b`, name(i))])
-  if (shape === 'blocked') {
-    while (take(16).ids.length > 0);
-    run(pushOps('free', 'free'))
-  } else take(1)
-  count = 0
-  assert.deepEqual(take(1).ids, [shape === 'large' ? `${name(1)}a` : 'free'])
-  return count
-}
-
-for (const shape of ['large', 'blocked'] as const)
-  test(`a take costs no more among many groups than among ten, if they are ${shape}`, (t) => {
-    const groups = process.env['SKEIN_CHECKS'] === undefined ? 500 : 10_000
-    const [few, many] = [costOfTake(10, shape), costOfTake(groups, shape)]
-    t.diagnostic(`${few} engine operations with 10 groups, ${many} with ${groups}`)
-    assert.ok(many <= few, `${many} operations, against ${few}`)
-  })

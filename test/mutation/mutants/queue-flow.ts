@@ -29,6 +29,41 @@ export const QUEUE_FLOW_MUTANTS: readonly Mutant[] = [
     text: '(flow?.concurrency ?? Infinity) - active',
     replacement: '(flow?.concurrency ?? Infinity) - active * 0',
   }),
+  inScenario('group-forgets-starts', 'a group’s rate counts only the starts of its last turn', 'queue-rate', {
+    file: 'src/storage/mvcc/take-turns.ts',
+    text: 'group.record?.starts ?? []',
+    replacement: '[]',
+  }),
+  inScenario('slot-ends-with-claim', 'a job that fails or is requeued loses its slot', 'queue-slots', {
+    file: INDEX,
+    text: 'state === STATE.claimed || (hasSlot && state !== STATE.gone)',
+    replacement: 'state === STATE.claimed',
+  }),
+  inScenario('latest-turn-goes-first', 'the group that has waited longest is passed over', 'queue-starved', {
+    file: PLAN,
+    text: 'compareBytes(a.turn, b.turn)',
+    replacement: 'compareBytes(b.turn, a.turn)',
+  }),
+  {
+    name: 'take-ignores-group-limits',
+    bug: 'a take applies the queue’s limits, but not those for each group',
+    edits: [{ file: PLAN, text: 'flow?.groups ?? {}', replacement: '{}' }],
+    scenario: 'mixed',
+    check: 'queue-slots',
+    seeds: 200,
+  },
+  {
+    name: 'undrained-jobs-count-as-lost',
+    bug: 'the checker reports jobs as lost that a full store kept from being completed',
+    edits: [
+      {
+        file: 'src/lab/scenarios/queue.ts',
+        text: 'end.isDrained ? [...acknowledged] : []',
+        replacement: '[...acknowledged]',
+      },
+    ],
+    test: { file: 'src/lab/scenarios/queue.test.ts', name: 'only a drained queue shows that a job is lost' },
+  },
   {
     name: 'new-group-goes-last',
     bug: 'a new group waits until no other has a job',
