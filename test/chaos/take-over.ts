@@ -59,7 +59,7 @@ async function end(child: ChildProcess): Promise<void> {
 }
 
 /** Restores a new cluster from an etcd snapshot with `--follow`, and starts it. */
-async function makeCluster(etcd: EtcdCluster, count: number): Promise<ServerProcesses> {
+export async function makeCluster(etcd: EtcdCluster, count: number): Promise<ServerProcesses> {
   const servers = await serverProcesses(count, ['--election-timeout-ms', '2000'])
   const file = join(servers.directory, 'snapshot.db')
   const run = promisify(execFile)
