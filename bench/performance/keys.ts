@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { Skein } from '../../src/index.ts'
 import { PUT_REQUEST, RANGE_REQUEST, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../src/protocol/etcd/index.ts'
 import { openLoad, type GrpcLoad } from '../grpc-load.ts'
-import { keyOf, leaderOf, load, medianOf, quantile } from '../operations/row.ts'
+import { keyOf, leaderOf, load } from '../operations/row.ts'
 import { commitIn, cpuMs, etcdVersion, startEtcd, startSkein, type Cluster } from '../cluster.ts'
 import type { Effort, Result, Sample, Section } from './section.ts'
 import {
@@ -32,7 +32,7 @@ const SHAPES: readonly Shape[] = [{ connections: 1, perConnection: 1 }, { connec
 
 type Kind = keyof typeof WARM_UP_MS
 type Calls = Pick<GrpcLoad, 'path' | 'message' | 'minResponseBytes'>
-type Side = { readonly cluster: Cluster; readonly leader: string; readonly revision: () => Promise<number> }
+export type Side = { readonly cluster: Cluster; readonly leader: string; readonly revision: () => Promise<number> }
 type Peer = { readonly name: string; readonly version: string; readonly cluster: Cluster }
 
 export const keys: Section = {
@@ -54,7 +54,7 @@ async function compare(peer: Peer, effort: Effort): Promise<Result> {
   const count = isSmoke ? LOADED_KEYS / 100 : LOADED_KEYS
   const sides = [await fill(await startSkein(3), count), await fill(peer.cluster, count)]
   const calls = callsOf(count)
-  const table = [[RATE_LEGEND, 'Skein', peer.name, 'ratio', `p99, ms: Skein / ${peer.name}`]]
+  const table = [[RATE_LEGEND, 'Skein', peer.name, 'ratio']]
   for (const kind of ['puts', 'gets'] as const) {
     const round = async (side: Side, shape: Shape, durationMs: number): ReturnType<typeof measure> =>
       measure(side, kind, { ...calls[kind], ...shape, endpoint: side.leader }, isSmoke ? SMOKE_ROUND_MS : durationMs)
@@ -64,9 +64,8 @@ async function compare(peer: Peer, effort: Effort): Promise<Result> {
     for (const shape of SHAPES.toReversed()) {
       const durationMs = kind === 'puts' ? WRITE_ROUND_MS : READ_ROUND_MS
       const samples = await inTurns(sides, ROUNDS[effort], async (side) => round(side, shape, durationMs))
-      const p99s = samples.map((side) => shown(medianOf(side.map(({ p99Ms }) => p99Ms))))
       const inFlight = shown(shape.connections * shape.perConnection)
-      rows.unshift([`${kind}, ${inFlight} in flight`, ...rateCells(samples), p99s.join(' / ')])
+      rows.unshift([`${kind}, ${inFlight} in flight`, ...rateCells(samples)])
     }
     table.push(...rows)
   }
@@ -76,7 +75,7 @@ keys, gets from ${shown(count)}.`
   return { peers: [peer.version], about, table }
 }
 
-async function fill(cluster: Cluster, count: number): Promise<Side> {
+export async function fill(cluster: Cluster, count: number): Promise<Side> {
   const client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 })
   await load(client, count, VALUE)
   return {
@@ -112,23 +111,17 @@ export function callsOf(count: number): Readonly<Record<Kind, Calls>> {
 }
 
 /** A round counts only if the revision grew by exactly the number of puts. */
-async function measure(
-  { cluster, revision }: Side,
-  kind: Kind,
-  calls: GrpcLoad,
-  durationMs: number,
-): Promise<Sample & { readonly p99Ms: number }> {
+async function measure({ cluster, revision }: Side, kind: Kind, calls: GrpcLoad, durationMs: number): Promise<Sample> {
   const generator = await openLoad(calls)
   const before = await revision()
-  let latenciesMs: readonly number[] = []
+  let count = 0
   const measured = await sample(
     () => cpuMs(cluster),
     kind === 'puts' && cluster.name !== 'etcd' ? CHECKPOINT_WAIT_MS : 0,
-    async () => (latenciesMs = await generator.run(durationMs)).length,
+    async () => (count = (await generator.run(durationMs)).length),
   )
   generator.close()
-  const [grown, expected] = [(await revision()) - before, kind === 'puts' ? latenciesMs.length : 0]
+  const [grown, expected] = [(await revision()) - before, kind === 'puts' ? count : 0]
   if (grown !== expected) throw new Error(`${cluster.name}: the revision grew by ${grown} instead of ${expected}`)
-  const sorted = latenciesMs.toSorted((a, b) => a - b)
-  return { ...measured, p99Ms: quantile(sorted, 0.99) }
+  return measured
 }

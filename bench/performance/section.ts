@@ -24,10 +24,10 @@ export type Section = {
 
 export const ROUNDS: Readonly<Record<Effort, number>> = { full: 5, quick: 1, smoke: 1 }
 
-/** Skein checkpoints 2 s after a write. A round of writes must be longer, or its rate would omit that work. */
-export const WRITE_ROUND_MS = 2_500
+/** Skein checkpoints 1 to 3 s after a write. A round of writes must be longer, or its rate would omit that work. */
+export const WRITE_ROUND_MS = 3_500
 /** The wait for Skein's last checkpoint, which would otherwise slow the peer's round. */
-export const CHECKPOINT_WAIT_MS = 2_100
+export const CHECKPOINT_WAIT_MS = 3_100
 
 /** Returns each side's results. The side that starts a round rotates. */
 export async function inTurns<Side, Value>(

@@ -3,8 +3,9 @@ import { failover } from './failover.ts'
 import { footprint } from './footprint.ts'
 import { keys } from './keys.ts'
 import { kubernetes } from './kubernetes.ts'
+import { latency } from './latency.ts'
 import { objects } from './objects.ts'
 import { queues } from './queues.ts'
 import type { Section } from './section.ts'
 
-export const SECTIONS: readonly Section[] = [keys, failover, footprint, kubernetes, queues, objects]
+export const SECTIONS: readonly Section[] = [keys, latency, failover, footprint, kubernetes, queues, objects]

@@ -2,7 +2,7 @@
 
 export const LIMITS = {
   /**
-   * The storage engine checkpoints at this many dirty bytes, or when the oldest change has waited `checkpointDelayMs`.
+   * The storage engine checkpoints at this many dirty bytes, or when the oldest change has waited about `checkpointDelayMs`.
    */
   checkpointBytes: 16_777_216,
   checkpointDelayMs: 2_000,

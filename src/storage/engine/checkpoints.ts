@@ -12,7 +12,7 @@ import { putIndex } from './metadata.ts'
 import { type Routes, slotOf } from './routes.ts'
 
 export type CheckpointHooks = {
-  /** Delay between a write batch and the automatic checkpoint that makes it durable. */
+  /** Mean delay between a write batch and the automatic checkpoint that makes it durable. */
   readonly delayMs: number
   readonly routes: () => Routes
   /** Called after each commit of a checkpoint, with the Raft groups' applied indexes that are now durable. */
@@ -35,7 +35,7 @@ export interface Checkpoints {
   readonly count: number
   /** Starts a checkpoint, or the next one as soon as the running one ends. */
   start(): void
-  /** Starts a checkpoint after `delayMs`, unless one is running or scheduled. */
+  /** Starts a checkpoint after about `delayMs`, unless one is running or scheduled. */
   startLater(): void
   /** Starts a checkpoint. Calls back once everything applied so far is durable, or with `disk-full`. */
   request(done: Done<void>): void
