@@ -40,9 +40,9 @@ async function readListed(client: Client, name: string, signal: AbortSignal): Pr
 }
 
 function List(): JSX.Element {
-  const { route, rights } = usePage()
+  const { route, permissions } = usePage()
   const { space } = route
-  const ranges = rangesUnder(EMPTY, rights)
+  const ranges = rangesUnder(EMPTY, permissions)
   const [most, setMost] = useState(FIRST)
   const activity = useActivity()
   const queues = usePoll(

@@ -189,8 +189,12 @@ export const QUEUE: ScenarioTemplate<State, readonly [stage?: Stage]> = {
     return fraction(5) < 0.2 ? job.fail(new Error('drawn')) : complete(client, job)
   },
   async settle(client, state) {
-    // A store that rejects writes can still be read, and may show a job that was completed twice.
-    await drain(client).finally(async () => readOutcomes(client, state))
+    try {
+      await drain(client)
+    } finally {
+      // A store that rejects writes can still be read, and may show a job that was completed twice.
+      await readOutcomes(client, state)
+    }
     state.end.isDrained = true
   },
   tally: ({ reached, flow }) => ({ ...reached, limitedClaims: flow.claims.length }),
