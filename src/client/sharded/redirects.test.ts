@@ -132,6 +132,28 @@ test('a watch waits for a shard that its token names but no server lists yet', (
     other.close()
   }))
 
+test('a watch that begins in an outage waits for the shard map, with or without a cached one', async () => {
+  for (const isCached of [false, true])
+    await withFakeShards(async ({ simulation, client, put, cut }) => {
+      const other = connectClient(simulation.process('other').world, { endpoints: ['server:1'], timeoutMs: 1_000 })
+      if (isCached) await usersOf(other).put('a/1', '1')
+      const first = usersOf(client).watch({ prefix: 'z/' })
+      await first.started
+      const child = cut('m/')
+      put('z/1', '1')
+      assert.deepEqual(await take(first, 1), ['z/1=1'])
+      const after = first.token ?? ''
+      put('z/1', '2')
+      child.isListed = true
+      simulation.partition('other', 'server')
+      const resumed = take(usersOf(other).watch({ prefix: 'z/', after }), 1)
+      await simulation.sleep(30_000)
+      simulation.heal('other', 'server')
+      assert.deepEqual(await resumed, ['z/1=2'])
+      other.close()
+    })
+})
+
 test('a token survives several splits, but not for keys that it never covered', () =>
   withFakeShards(async ({ client, put, cut, parts }) => {
     const users = usersOf(client)

@@ -23,7 +23,7 @@ export type Start = { readonly shard: Shard; readonly keys: Interval; readonly s
 type WatchedShard = { readonly shard: Shard; readonly keys: Interval; readonly next: number | undefined }
 
 /** One entry of a watch's resume token: a shard's id, key range and next revision. */
-type ShardPosition = ShardBounds & { readonly id: string; readonly next: number }
+export type ShardPosition = ShardBounds & { readonly id: string; readonly next: number }
 
 /** Encodes a resume token; undefined until every shard's next revision is known. */
 export function tokenOf(watches: Iterable<WatchedShard>): string | undefined {

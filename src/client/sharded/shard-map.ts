@@ -2,10 +2,11 @@
  * The client's cached shard map: each shard's key range and replicas. It is fetched from any server, refreshed every
  * few seconds while in use, and refetched when a shard rejects a key.
  */
-import { compareBytes, EMPTY, memoize, refuse, SkeinError } from '../../platform/base/index.ts'
+import { compareBytes, EMPTY, memoize, refuse } from '../../platform/base/index.ts'
 import type { ShardBounds, SpaceView } from '../../protocol/wire/index.ts'
 import { SPACES_RESPONSE, SHARDS_REQUEST, SPACE_PATHS } from '../../protocol/wire/index.ts'
 import type { Calls, Role, Roles, CallOptions } from '../rpc/index.ts'
+import { isTransient } from '../wait-scope.ts'
 
 export type Shard = ShardBounds & {
   /** The shard's name on the servers, which is never reused. */
@@ -24,6 +25,8 @@ export interface ShardMap {
   before(rangeEnd: Uint8Array, options: CallOptions | undefined): Promise<Shard>
   /** Fetches all shards in key order. Falls back to the cached map if no server responds. */
   all(options: CallOptions | undefined): Promise<readonly Shard[]>
+  /** The same without the fallback. */
+  fetch(options: CallOptions | undefined): Promise<readonly Shard[]>
   /** Invalidates the cached shard map, unless it has been refreshed since this shard was looked up. */
   invalidate(shard: Shard): void
   /** Records a split learned from a redirect, which servers may not list yet. */
@@ -115,15 +118,19 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
     return true
   }
 
+  const fetch: ShardMap['fetch'] = async (options) => {
+    isStale = true
+    return refresh(options)
+  }
+
   /**
    * Fetches a fresh shard map, since a watch fails on a shard that no longer exists. Uses the cached map in an outage.
    */
   const all = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
-    isStale = true
     try {
-      return await refresh(options)
+      return await fetch(options)
     } catch (error) {
-      if (known === undefined || !(error instanceof SkeinError && error.retryable)) throw error
+      if (known === undefined || !isTransient(error)) throw error
       return known
     }
   }
@@ -133,6 +140,7 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
 
   return {
     all,
+    fetch,
     async at(key, options) {
       const shards = known ?? (await refresh(options))
       return shards[indexOfKey(shards, key)] ?? nothing(space)

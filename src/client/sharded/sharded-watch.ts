@@ -12,10 +12,11 @@ import type { World } from '../../platform/world/index.ts'
 import type { Interval } from '../bytes.ts'
 import { cancelled } from '../rpc/index.ts'
 import type { Watch, WatchBatch, WatchOptions } from '../types.ts'
+import { isTransient } from '../wait-scope.ts'
 import { redirectIn, type Redirect } from './redirects.ts'
 import type { Shard, ShardMap } from './shard-map.ts'
 import type { Routing } from './routing.ts'
-import { areListed, readToken, startsIn, tokenOf, type Start } from './resume-token.ts'
+import { areListed, readToken, type ShardPosition, startsIn, tokenOf, type Start } from './resume-token.ts'
 
 /** The options of a watch in a sharded space. */
 export type ShardedWatchOptions = Pick<WatchOptions, 'prevKv' | 'noPut' | 'noDelete' | 'signal'> & {
@@ -37,7 +38,7 @@ export interface ShardedWatch<Batch> extends AsyncIterable<Batch> {
 
 type ShardedWatchDependencies = {
   readonly world: Pick<World, 'clock'>
-  readonly map: Pick<ShardMap, 'all' | 'learn'>
+  readonly map: Pick<ShardMap, 'all' | 'fetch' | 'learn'>
   readonly routing: Pick<Routing, 'watch'>
 }
 
@@ -130,13 +131,7 @@ export function openShardedWatch<Batch>(
   const begin = async (): Promise<void> => {
     // Validate the watch's resume token before sending any request.
     const earlier = after === undefined ? undefined : readToken(after)
-    const find = async (retriesLeft: number): Promise<readonly Shard[]> => {
-      const all = await dependencies.map.all({ ...(options.signal && { signal: options.signal }) })
-      if (retriesLeft === 0 || isClosed || areListed(all, earlier)) return all
-      await new Promise<void>((resolve) => void dependencies.world.clock.setTimer(PAUSE_MS, resolve))
-      return find(retriesLeft - 1)
-    }
-    const all = await find(MAX_MAP_RETRIES)
+    const all = await findShards(dependencies, earlier, options.signal, () => isClosed)
     if (!isClosed) for (const start of startsIn(all, interval, earlier)) follow(start)
   }
   begin().catch(end)
@@ -173,6 +168,29 @@ export function openShardedWatch<Batch>(
       return Promise.resolve()
     },
   }
+}
+
+/** Fetches the shard map. Like a watch on one space, it waits out an outage. */
+async function findShards(
+  { map, world }: ShardedWatchDependencies,
+  positions: readonly ShardPosition[] | undefined,
+  signal: AbortSignal | undefined,
+  isClosed: () => boolean,
+): Promise<readonly Shard[]> {
+  const options = signal && { signal }
+  for (let retries = 0; !isClosed();) {
+    try {
+      const shards = await map.all(options)
+      if (areListed(shards, positions)) return shards
+      // `all` may have fallen back to the cached map, which proves nothing about a new shard.
+      if (retries === MAX_MAP_RETRIES) return await map.fetch(options)
+      retries++
+    } catch (error) {
+      if (!isTransient(error) || signal?.aborted === true) throw error
+    }
+    await new Promise<void>((resolve) => void world.clock.setTimer(PAUSE_MS, resolve))
+  }
+  return []
 }
 
 /**
