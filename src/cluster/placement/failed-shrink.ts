@@ -52,7 +52,9 @@ function attemptAt(before: ShrinkMemory['attempt'], observation: ShrinkObservati
 
 function shortageIn(attempt: Attempt, { busy, busyLimit, disks }: ShrinkObservation): 'load' | 'disks' | undefined {
   const hasDataGrown = RETRY_BELOW * fillOf(disks, attempt.servers) > attempt.fill
-  if (!hasDataGrown && serversForDisks(disks, 'grow') > attempt.servers) return 'disks'
+  // The fill is 0 while a disk's size is unknown. No later fill could fall below that, and lift the ban.
+  const isFillKnown = attempt.fill > 0
+  if (isFillKnown && !hasDataGrown && serversForDisks(disks, 'grow') > attempt.servers) return 'disks'
   const limit = busyLimit * attempt.servers
   // With more load than the limit from the start, only a lower maximum can have forced the shrink.
   const isExplained = attempt.busy * MAX_SLOWDOWN > limit && attempt.busy <= limit

@@ -1,7 +1,8 @@
 /** The sizing rules, alone and in a model of servers that batch. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { DiskUse } from './disk-sizing.ts'
+import { type DiskUse, serversForDisks } from './disk-sizing.ts'
+import { observeShrink } from './failed-shrink.ts'
 import { planSize, type Sizing, type SizingInput, type SizingLoad, type SizingMemory } from './sizing.ts'
 
 const MINUTE_MS = 60_000
@@ -208,4 +209,12 @@ test('data that arrives just after a shrink is not blamed on it', () => {
     sizesUnder((nowMs) => withBytes(isLarge(nowMs) ? 240 : 60)),
     [4, 3, 4, 3],
   )
+})
+
+test('a shrink is not blamed on disks whose sizes were unknown at its start', () => {
+  const disks = [disk(120, 100), disk(120, 100), disk(0, Infinity)]
+  assert.ok(serversForDisks(disks, 'grow') > 3)
+  const attempt = { servers: 3, busy: 0, fill: 0, untilMs: HOUR_MS }
+  const observation = { nowMs: 0, present: 3, draining: 0, busy: 0, busyLimit: 1, probationMs: HOUR_MS }
+  assert.equal(observeShrink({ attempt }, { ...observation, disks }).failed, undefined)
 })
