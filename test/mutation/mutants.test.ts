@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { mutated, openMutantBuilder, WORKER } from '../../src/cli/lab/mutants.ts'
 import { mutantsTable } from '../../src/cli/lab/mutants-table.ts'
+import { RENAMED_CHECKS } from '../../src/lab/former-names.ts'
 import { scenarioOf } from '../../src/lab/index.ts'
 import { MUTANTS } from './mutants.ts'
 
@@ -40,6 +41,14 @@ test('each mutant has a unique name, and an existing scenario with seeds or an e
     assert.ok(edits.length > 0 && /^[a-z][a-z-]*$/.test(name), name)
     for (const { text, replacement } of edits) assert.notEqual(text, replacement, name)
   }
+})
+
+test('no mutant expects a check by its former name, which no problem has', () => {
+  const checks = MUTANTS.flatMap((mutant) => (mutant.test === undefined ? [mutant.check] : []))
+  assert.deepEqual(
+    checks.filter((check) => RENAMED_CHECKS.has(check)),
+    [],
+  )
 })
 
 test('seeds are recorded only for mutants that need one', () => {

@@ -53,7 +53,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
         replacement: "isNull && oldNull === '!' ?",
       },
     ],
-    ...found('past', 10),
+    ...found('version-history', 10),
   },
   {
     name: 'files-next-not-compared',
@@ -65,7 +65,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
         replacement: 'newest === undefined ? [] : [unchanged(newest.key, newest.modRevision)].slice(1)',
       },
     ],
-    ...found('past', 30),
+    ...found('version-history', 30),
   },
   {
     name: 'files-id-comes-again',
@@ -92,7 +92,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
         replacement: 'Math.max(added.modifiedMs, current?.modifiedMs ?? 0)',
       },
     ],
-    ...found('times', 100),
+    ...found('version-times', 100),
   },
   {
     name: 'files-undelete-over-new',

@@ -68,7 +68,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: 'src/platform/base/defaults.ts', text: 'MIN_SAFE_REPLICAS = 2', replacement: 'MIN_SAFE_REPLICAS = 1' },
     ],
-    ...found('outlives', 10),
+    ...found('durability', 10),
   },
   {
     name: 'files-one-disk-while-growing',

@@ -35,7 +35,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
         replacement: "'root', ['Defragment', 'MoveLeader']",
       },
     ],
-    ...found('rights', 5),
+    ...found('privilege-escalation', 5),
   },
   {
     name: 'writer-compares-values',
@@ -47,7 +47,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
         replacement: 'for (const keys of compare.slice(compare.length)) {',
       },
     ],
-    ...found('narrow', 5),
+    ...found('read-write-only', 5),
   },
   {
     name: 'writer-reads-available-space',
@@ -59,7 +59,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
         replacement: "[AVAILABLE_PATHS.read, 'any']",
       },
     ],
-    ...found('narrow', 5),
+    ...found('read-write-only', 5),
   },
   {
     name: 'login-outlives-password',
@@ -71,7 +71,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
         replacement: 'replica.auth.user(name) !== undefined',
       },
     ],
-    ...found('login', 5),
+    ...found('token-revocation', 5),
   },
   {
     name: 'watch-outlives-login',
@@ -83,7 +83,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
         replacement: "caller?.name === '' && !isCurrent(caller) ? INVALID_TOKEN : undefined",
       },
     ],
-    ...found('login', 10),
+    ...found('token-revocation', 10),
   },
   {
     name: 'write-by-former-rights',
@@ -95,7 +95,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
         replacement: 'if (user.revision < 0) {',
       },
     ],
-    ...found('login', 20),
+    ...found('token-revocation', 20),
   },
   {
     name: 'right-shortened-by-another',
@@ -107,7 +107,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
         replacement: 'else result',
       },
     ],
-    ...found('joined', 5),
+    ...found('overlapping-permissions', 5),
   },
   {
     name: 'caller-is-the-server-that-passes-on',
@@ -119,7 +119,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
         replacement: "commonName === '' || metadata.has(`${FORWARDED_METADATA}-credentials`)",
       },
     ],
-    ...found('caller', 5),
+    ...found('caller-identity', 5),
   },
   {
     name: 'caller-not-vouched-for',
@@ -131,7 +131,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
         replacement: "return token === undefined ? metadata : new Map([...metadata, ['vouched', token]])",
       },
     ],
-    ...found('caller', 5),
+    ...found('caller-identity', 5),
   },
   {
     name: 'caller-by-certificate-alone',
@@ -143,7 +143,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
         replacement: '',
       },
     ],
-    ...found('caller', 5),
+    ...found('caller-identity', 5),
   },
   {
     name: 'takeover-ignores-permissions',
