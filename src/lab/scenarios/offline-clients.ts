@@ -4,7 +4,7 @@
  * observed it overwrote it, and clients match the servers. `offline-client-model.ts` models what disk losses excuse.
  */
 import { EMPTY, fromBase64, SkeinError, text, toBase64, utf8 } from '../../platform/base/index.ts'
-import type { AvailableSpace, Client } from '../../client/index.ts'
+import { type AvailableSpace, type Client, connectClient } from '../../client/index.ts'
 import type { OfflineClient, Store } from '../../client/offline/index.ts'
 import { createHttpRemote, createMemoryStore, keyOf, openOfflineClient } from '../../client/offline/index.ts'
 import { drawTopology } from '../topologies.ts'
@@ -24,6 +24,7 @@ const TOKEN_TTL_SECONDS = 600
 const NEVER_MS = 1e12
 const WAIT_LIMIT_MS = 120_000
 const POLL_MS = 250
+const TOKEN_RETRY_MS = 2_000
 
 type Person = {
   readonly store: Store
@@ -166,7 +167,7 @@ export const OFFLINE_CLIENTS: ScenarioTemplate<State, readonly [stage: Stage]> =
       await sleep(POLL_MS)
       found = await differences(client, state)
     }
-    state.problems.push(...found)
+    state.problems.push(...found, ...(await checkTokens(state, sleep)))
     for (const { device } of people) device.close(() => undefined)
   },
   check: ({ problems }) => problems,
@@ -177,6 +178,40 @@ export const OFFLINE_CLIENTS: ScenarioTemplate<State, readonly [stage: Stage]> =
     lost: writes.lost,
     resent: writes.resent,
   }),
+}
+
+/** A new token works at another server than its issuer, even if the clock of one of them is wrong. */
+async function checkTokens({ stage, endpoints }: State, sleep: (ms: number) => Promise<void>): Promise<string[]> {
+  const isLate = deadlineAfter(WAIT_LIMIT_MS, sleep)
+  for (const [at, issuer] of endpoints.entries()) {
+    const server = endpoints[(at + 1) % endpoints.length] ?? issuer
+    for (;;) {
+      const trouble = await pullOnce(stage, issuer, server)
+      if (trouble === undefined) break
+      if (isLate()) return [`token: a new token from ${issuer} does not work at ${server}: ${trouble}`]
+      await sleep(TOKEN_RETRY_MS)
+    }
+  }
+  return []
+}
+
+/** Resolves with why a pull with a new token fails, or with undefined at its first update. */
+async function pullOnce({ simulation, access }: Stage, issuer: string, server: string): Promise<string | undefined> {
+  const { world } = simulation.process('settle')
+  const person = 'visitor'
+  const backend = connectClient(world, { ...access, endpoints: [issuer] })
+  const request = { person, write: ['a/'], ttlSeconds: TOKEN_TTL_SECONDS }
+  const token = await fresh(async () => spaceOf(backend).deviceToken(request)).finally(() => backend.close())
+  const remote = createHttpRemote({
+    url: `/skein/${OFFLINE_SPACE}`,
+    person,
+    ask: askSimulated(world, () => server),
+    token: (_isRefused, done) => simulation.at(simulation.nowMs, () => done(token)),
+  })
+  let cancel = (): void => undefined
+  return new Promise<string | undefined>((resolve) => {
+    cancel = remote.pull({ keep: ['a/'], seen: [] }, () => resolve(undefined), resolve)
+  }).finally(() => cancel())
 }
 
 /** Lists the current differences between servers, offline clients and the expected state. */

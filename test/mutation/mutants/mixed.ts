@@ -132,7 +132,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario,
-    check: 'unsent',
+    check: 'token',
     seeds,
     needs: (drawn) => has(drawn, 'devices') && drawn.plan.some(({ kind }) => kind === 'wall-jump'),
   },
