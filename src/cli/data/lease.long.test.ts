@@ -67,7 +67,7 @@ describe('skein lease', () => {
     assert.equal((await keeping.ended()).code, 0)
     await said('lease', 'revoke', '1')
     assert.equal((await lost.ended()).code, 1)
-    assert.match(lost.stderr(), /lease 1 is gone/)
+    assert.match(lost.stderr(), /lease 1 has expired or was revoked/)
   })
 
   test('reports rejected operations and unknown subcommands', async () => {
