@@ -171,6 +171,14 @@ async function restartServers({ simulation, cluster, draw, tally }: State): Prom
   }
 }
 
+/** For a run in which every backup was killed, or paused until it lost its lock. */
+async function saveUndisturbed(state: State): Promise<void> {
+  const owner = 'undisturbed'
+  const { context, calls, client } = machine(state, owner, WELL)
+  await saveCluster(context, { cluster: 'c', spaces: slowly(state, owner, client), files: calls, owner })
+  state.tally.saved++
+}
+
 async function play(state: Omit<State, 'files'>): Promise<void> {
   const { simulation, cluster, draw, problems } = state
   while (cluster.leader() === undefined || cluster.servers.some(({ up }) => !up)) await simulation.sleep(1_000)
@@ -189,6 +197,7 @@ async function play(state: Omit<State, 'files'>): Promise<void> {
     restoreNowAndThen(whole),
     restartServers(whole),
   ])
+  if (state.tally.saved === 0) await saveUndisturbed(whole)
   const snapshots = await listSnapshots(machine(whole, 'last', WELL).context)
   if (snapshots.length === 0 && state.tally.saved > 0) problems.push('restored: all snapshots are gone')
   for (const snapshot of snapshots) await checkRestore(whole, snapshot, `last-${snapshot.toLowerCase()}`)

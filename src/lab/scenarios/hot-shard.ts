@@ -177,7 +177,9 @@ const quietMsOf = (windows: readonly LoadWindow[]): number =>
 export const hasWaits = ({ longestWaitMs }: LoadWindow): boolean => longestWaitMs > WAITING_MS
 
 function checkWindows(windows: readonly LoadWindow[], spreadMs: number): readonly string[] {
-  const late = windows.find((one) => one.atMs >= spreadMs && hasWaits(one))
+  // Sending a snapshot makes requests wait too. `QUIET_MS` of windows without a step must follow.
+  const isMoving = (at: number): boolean => windows.slice(Math.max(0, at - 1), at + 1).some(({ steps }) => steps > 0)
+  const late = windows.find((one, at) => one.atMs >= spreadMs && hasWaits(one) && !isMoving(at))
   const served = windows.at(-1)?.servedShare ?? 0
   return [
     ...(served >= MIN_SERVED_SHARE

@@ -93,7 +93,7 @@ export const OUTAGE_HISTORY: Scenario = {
     const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
     return runCase(given, runOptions, { electionTimeoutMs }, (stage) => {
       const tried = [...stage.cluster.servers]
-      const seen = SPACES.map((space): WitnessNotes => ({ space, tried, acknowledgedMs: [], unseenMs: [] }))
+      const seen = SPACES.map((space): WitnessNotes => ({ space, tried, acknowledgedMs: [], lateMs: [], unseenMs: [] }))
       let reported: ReadonlyMap<string, readonly Interval[]> = new Map()
       return {
         clients: Object.fromEntries(
@@ -107,8 +107,8 @@ export const OUTAGE_HISTORY: Scenario = {
         },
         check() {
           const limits = { leastMs: MIN_OUTAGE_MS, marginMs: MARGIN_MS, toleranceMs: 1_000 + electionTimeoutMs }
-          const problems = seen.flatMap(({ space, acknowledgedMs, unseenMs }) =>
-            checkOutages({ acknowledgedMs, unseenMs, told: reported.get(space) ?? [], ...limits }).map(
+          const problems = seen.flatMap(({ space, acknowledgedMs, lateMs, unseenMs }) =>
+            checkOutages({ acknowledgedMs, lateMs, unseenMs, told: reported.get(space) ?? [], ...limits }).map(
               (problem) => `${problem} (${space})`,
             ),
           )
@@ -125,6 +125,7 @@ type WitnessNotes = {
   /** The servers that clients call; excludes those that join later. */
   readonly tried: readonly SimServer[]
   readonly acknowledgedMs: number[]
+  readonly lateMs: number[]
   readonly unseenMs: number[]
 }
 
@@ -132,7 +133,7 @@ type WitnessNotes = {
 async function write(
   stage: Stage,
   server: SimServer,
-  { space, tried, acknowledgedMs, unseenMs }: WitnessNotes,
+  { space, tried, acknowledgedMs, lateMs, unseenMs }: WitnessNotes,
 ): Promise<void> {
   const { simulation } = stage
   const name = `witness-${server.name}-${space}`
@@ -143,13 +144,17 @@ async function write(
   for (let number = 1; stage.running; number++) {
     await simulation.sleep(PAUSE_MS)
     if (!stage.does(name, number)) continue
+    const sentMs = simulation.nowMs
     try {
       await put(name, String(number))
+      if (simulation.nowMs - sentMs > MARGIN_MS) lateMs.push(simulation.nowMs)
       acknowledgedMs.push(simulation.nowMs)
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
-      if (!tried.some(({ process, removed }) => process.running && !process.paused && !removed))
-        unseenMs.push(simulation.nowMs)
+      const isAnyUp = tried.some(({ process, removed }) => process.running && !process.paused && !removed)
+      // Servers that joined later have no witnesses, and may be a quorum by themselves.
+      const leader = stage.cluster.leader()
+      if (!isAnyUp || (leader !== undefined && !tried.includes(leader))) unseenMs.push(simulation.nowMs)
     }
   }
   whole.close()

@@ -1,6 +1,6 @@
 /**
  * Tracks whether cluster time has been accurate since the run began: no monotonic clock drifted, and only a minority of
- * wall clocks was ever wrong. Otherwise time-based checks are inconclusive.
+ * the running servers' wall clocks was ever wrong. Otherwise time-based checks are inconclusive.
  */
 import type { Stage } from '../run-case.ts'
 import { EPOCH_MS } from '../sim/clock.ts'
@@ -24,6 +24,9 @@ export function watchClocks({ simulation, cluster }: Pick<Stage, 'simulation' | 
       if (Math.abs(process.clock.localMs(nowMs) - nowMs) > SLACK_MS / 2) hasLeft = true
       if (Math.abs(process.clock.wallMs(nowMs) - EPOCH_MS - nowMs) > SLACK_MS / 2) wrong.add(name)
     }
+    // A server with a wrong clock that starts now cannot be outvoted.
+    const accurate = cluster.servers.filter(({ name, running }) => running !== undefined && !wrong.has(name))
+    if (wrong.size > 0 && accurate.length <= wrong.size) hasLeft = true
   }
   const lookAgain = (): void => {
     if (isStopped) return

@@ -103,8 +103,21 @@ export async function followScalingAdvice(churn: ScaledCluster, least: number): 
     const { reasons, wanted } = await client.scaling.status()
     const [id] = reasons.flatMap(({ text }) => /member remove (\w+) --disk-lost/.exec(text)?.[1] ?? [])
     if (id !== undefined) await client.spaces.drain(BigInt(`0x${id}`), { diskLost: true })
+    await lowerReplicationFactors(churn, reasons, least)
     return wanted === least
   })
+}
+
+/** Resizes the spaces that keep the cluster above `least` servers, once the operator who enlarged them has checked that. */
+export async function lowerReplicationFactors(
+  { stage, client }: ScaledCluster,
+  reasons: ScalingStatus['reasons'],
+  least: number,
+): Promise<void> {
+  if (stage.simulation.nowMs < stage.workloadEndMs + AT_REST_MS) return
+  if (reasons.every(({ kind }) => kind !== 'replication')) return
+  for (const { name, wanted } of await client.spaces.list())
+    if (name !== 'default' && wanted > least) await client.spaces.resize(name, least)
 }
 
 async function untilReplicated(churn: Churn): Promise<void> {

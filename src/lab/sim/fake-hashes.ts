@@ -6,7 +6,8 @@ import type { PasswordHashes } from '../../platform/world/index.ts'
 export const HASH_MS = 80
 
 export function fakeHashes(later: (done: () => void) => void): PasswordHashes {
-  const hashOf = (password: string): string => `played ${crc32(utf8(password)).toString(16)}`
+  // In bcrypt's format, because servers accept no other from a restore.
+  const hashOf = (password: string): string => `$2b$04$${crc32(utf8(password)).toString(16).padStart(53, '.')}`
   return {
     hash: (password, _cost, done) => later(() => done(hashOf(password))),
     matches: (password, hash, done) => later(() => done(hashOf(password) === hash)),

@@ -10,6 +10,11 @@ export type OutageObservations = {
   /** Times of acknowledged writes, ascending. The first and last delimit the checked period. */
   readonly acknowledgedMs: readonly number[]
   /**
+   * Those of them that came late, if known. A late acknowledgement may be of a write that was committed before an outage,
+   * so it does not disprove one.
+   */
+  readonly lateMs?: readonly number[]
+  /**
    * Times at which every server used by clients was down, so a gap in acknowledged writes need not be a cluster outage.
    */
   readonly unseenMs: readonly number[]
@@ -28,13 +33,15 @@ export type OutageObservations = {
 /** Describes each real outage that was not reported, and each reported outage that did not happen. */
 export function checkOutages({
   acknowledgedMs,
+  lateMs = [],
   unseenMs,
   told,
   leastMs,
   marginMs,
   toleranceMs,
 }: OutageObservations): readonly string[] {
-  const pauses = acknowledgedMs.map((toMs, i) => ({ fromMs: acknowledgedMs[i - 1] ?? toMs, toMs }))
+  const pauses = gapsBetween(acknowledgedMs)
+  const withoutLate = gapsBetween(acknowledgedMs.filter((ms) => !lateMs.includes(ms)))
   const lasting = (ms: number): readonly Interval[] => pauses.filter(({ fromMs, toMs }) => toMs - fromMs >= ms)
   const isSeen = ({ fromMs, toMs }: Interval): boolean => !unseenMs.some((ms) => ms > fromMs && ms < toMs)
   const silences = lasting(leastMs + marginMs).filter(isSeen)
@@ -77,6 +84,7 @@ export function checkOutages({
     ...told
       .filter((one) => one.toMs > first && one.fromMs < last && !perhaps.some((silence) => isTrue(one, silence)))
       .filter((one) => !isUnseen(one))
+      .filter((one) => !withoutLate.some((gap) => gap.toMs - gap.fromMs >= leastMs - marginMs && isRight(one, gap)))
       .map((one) => {
         const waited = `no client waited longer than ${Math.round(longestIn(one))} ms then`
         return `outage-spurious: the servers report an outage ${describe(one)}, and ${waited}; outages were ${listOf(perhaps)}`
@@ -84,6 +92,8 @@ export function checkOutages({
   ]
 }
 
+const gapsBetween = (timesMs: readonly number[]): readonly Interval[] =>
+  timesMs.map((toMs, i) => ({ fromMs: timesMs[i - 1] ?? toMs, toMs }))
 const describe = ({ fromMs, toMs }: Interval): string => `from ${Math.round(fromMs)} to ${Math.round(toMs)} ms`
 const listOf = (intervals: readonly Interval[]): string =>
   intervals.length === 0 ? 'nothing' : intervals.map(describe).join(', ')

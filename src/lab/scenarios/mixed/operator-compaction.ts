@@ -93,9 +93,9 @@ async function fill({ client, shared, insist, report, count }: OperatorStage): P
 }
 
 /** The manual's steps for `quota-exceeded`. They have worked once the space accepts a write. */
-function recovery({ shared }: OperatorStage): Command<unknown> {
+function recovery({ stage, shared }: OperatorStage): Command<unknown> {
   return {
-    title: `del --prefix ${BALLAST} && skein compact && skein alarm disarm`,
+    title: `del --prefix ${BALLAST} && skein compact && skein defrag && skein alarm disarm`,
     steps: 5,
     async run({ client }) {
       const space = spaceOf(client, shared.name)
@@ -103,6 +103,9 @@ function recovery({ shared }: OperatorStage): Command<unknown> {
       await shared.compact(client, revision).catch((error: unknown) => {
         if (!hasCode(error, 'compacted')) throw error
       })
+      // A server that fails, or has no replica, frees nothing. The write below shows whether the others sufficed.
+      const running = stage.cluster.servers.filter((server) => server.running !== undefined)
+      await Promise.allSettled(running.map(async ({ address }) => space.maintenance.defragment(address)))
       await space.maintenance.disarm()
       return space.put('recovered', '')
     },

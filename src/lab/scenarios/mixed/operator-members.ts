@@ -1,7 +1,9 @@
 /** `skein drain`, `member replace`, `member remove` and `space resize`: the commands that move replicas. */
+import type { SpaceInfo } from '../../../client/index.ts'
 import { drainServer, removeMember } from '../../../ops/members/index.ts'
 import type { MemberId, SkeinError } from '../../../platform/base/index.ts'
 import type { Member } from '../../../protocol/etcd/index.ts'
+import { OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
 import { addressOf } from '../../faults/membership-requests.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
 import { eventually, hasCode } from './retry.ts'
@@ -49,10 +51,15 @@ export const DRAIN: MixedOperator = {
         allows: (error) => hasCode(error, 'member-not-found') && 'race',
         async checkDone(result) {
           if (result.type !== 'drained') return [`it gives up (${result.type}), although other servers have room`]
-          const { spaces } = await insist(async () => client.spaces.drain())
-          const left = spaces.filter(
-            (space) => space.name !== 'default' && space.copies.some(({ memberId }) => memberId === id),
-          )
+          const hosted = async () =>
+            (await client.spaces.drain()).spaces.filter(
+              (space) => space.name !== 'default' && space.copies.some(({ memberId }) => memberId === id),
+            )
+          const isBlobs = (space: SpaceInfo): boolean => space.name === OBJECT_METADATA_SPACE
+          let left = await insist(hosted)
+          // While its watch of the placement map is down, a server lists blobs on every member.
+          if (left.some(isBlobs) && (await eventually(stage, async () => !(await hosted()).some(isBlobs))))
+            left = left.filter((space) => !isBlobs(space))
           // It has said that a server that is away keeps its replicas of available spaces.
           const unreported = left.filter(({ kind }) => !result.isAway || kind !== 'available')
           return unreported.map((space) => `${name} still has a replica of ${space.name}`)

@@ -8,6 +8,7 @@ import { openBucket, sendS3Request, type SimS3Request, type SimS3Response } from
 import { backupsOf, completeBackup, type OperatorBackups } from './backup-model.ts'
 import type { CommandProcess } from './command-process.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
+import { eventually, hasCode } from './retry.ts'
 import { type ClusterShape, levelOfMix } from './shape.ts'
 
 const SAVED_BUCKET = 'archive'
@@ -31,14 +32,16 @@ type Objects = (request: SimS3Request) => Promise<SimS3Response>
 /** Sends S3 requests, and repeats them through faults, at any of the endpoints. */
 export function objectsAt({ stage, insist }: OperatorStage, endpoints: readonly string[], signer: Signer): Objects {
   const { world } = stage.simulation.process('model')
-  let [requests, attempts] = [0, 0]
+  let [requests, attempts, skewMs] = [0, 0, 0]
+  const clock = { ...world.clock, wallMs: () => world.clock.wallMs() + skewMs }
   return async (request) => {
     const fields = { 'amz-sdk-invocation-id': `${signer.id} ${requests++}` }
     return insist(async () => {
       const address = endpoints[attempts++ % endpoints.length] ?? ''
-      const response = await sendS3Request(world, address, signer, { ...request, fields })
+      const response = await sendS3Request({ network: world.network, clock }, address, signer, { ...request, fields })
       if (response.status === 200 || response.status === 404) return response
-      // Such as 403 from a server whose clock is wrong.
+      // As the AWS SDKs do, adopt the time of a server that rejects the signature's.
+      if (response.status === 403) skewMs = Date.parse(response.fields.get('date') ?? '') - world.clock.wallMs() || 0
       throw new SkeinError(failure('no-leader', `${address} answers with ${response.status}`))
     })
   }
@@ -95,6 +98,12 @@ export const RESTORE_BUCKET: MixedOperator = {
   },
 }
 
+/** Full disks are a fault that heals. */
+function unlessFull(error: unknown): false {
+  if (!hasCode(error, 'quota-exceeded')) throw error
+  return false
+}
+
 async function restoreOnce(
   operator: OperatorStage,
   backups: OperatorBackups,
@@ -109,7 +118,7 @@ async function restoreOnce(
     const { status } = await send({ method: 'PUT', path: `/${to}/${name}`, body: utf8(body) })
     if (status === 200) changed.set(name, body)
   }
-  await insist(async () => client.buckets.create(to))
+  await eventually(stage, async () => client.buckets.create(to).then(() => true, unlessFull))
   await overwrite(NAMES[0], 'older than the restore')
   const liveName = draw('live') < 0.5 ? pick('live name', NAMES.slice(1)) : undefined
   let live: Promise<void> | undefined
@@ -136,7 +145,7 @@ async function restoreOnce(
     },
     predicted: ({ files, kept, damaged }) =>
       `${liveName === undefined ? `${files} new, ${kept.length} kept` : files + kept.length}, ${damaged.length} damaged`,
-    retries: ({ code }) => code === 'lease-lost',
+    retries: ({ code }) => code === 'lease-lost' || code === 'quota-exceeded',
     async state() {
       await live
       return `${(await insist(async () => client.buckets.size(to))).files} objects`

@@ -6,7 +6,7 @@ import { connectClient } from '../../../client/index.ts'
 import { followSize, underLock } from '../../../ops/scale/index.ts'
 import { SkeinError } from '../../../platform/base/index.ts'
 import type { Stage } from '../../run-case.ts'
-import { awaitFixedPoint, followScalingAdvice, replaceMachine } from '../scaling-churn.ts'
+import { awaitFixedPoint, followScalingAdvice, lowerReplicationFactors, replaceMachine } from '../scaling-churn.ts'
 import { applyToSlots } from '../sim-slots.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
 import { eventually } from './retry.ts'
@@ -81,6 +81,7 @@ async function scaleTo(operator: OperatorStage, servers: number): Promise<boolea
   const hasReached = await eventually(stage, async () => {
     const status = await client.scaling.status()
     last = status.reasons.map(({ text }) => text).join('; ')
+    await lowerReplicationFactors(operator, status.reasons, servers).catch(ignoreFailure)
     // The request of an earlier command that was killed may have arrived since.
     if (status.policy?.max !== servers) await setBounds(operator, servers)
     return status.members === servers && status.wanted === servers && status.draining.length === 0

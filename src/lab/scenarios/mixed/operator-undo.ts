@@ -51,7 +51,7 @@ export const UNDO: MixedOperator = {
       await operator.stage.simulation.sleep(operator.draw('delay') * MAX_DELAY_MS)
       const result = await operator.perform(undoCommand(operator, mistake))
       if (result.type === 'done') mistake.undoWindow?.done?.(mistake.revision, mistake.untilRevision)
-      if (result.type === 'refused' && hasCode(result.error, 'quota-exceeded', 'unimplemented'))
+      if (result.type === 'refused' && hasCode(result.error, 'quota-exceeded', 'unimplemented', 'compacted'))
         operator.skip(result.error.code)
     },
   }),
@@ -82,7 +82,7 @@ async function makeMistake(operator: OperatorStage, round: number): Promise<Mist
   const untilRevision = await revisionNow()
   undoWindow?.until(untilRevision)
   const includeLeased = draw('leased') < 0.6
-  const logged = isByTime ? await findTimeInLog(operator, model, ownPrefix, revision) : undefined
+  const logged = isByTime ? await findTimeInLog(operator, model, ownPrefix, [revision, untilRevision]) : undefined
   if (logged !== undefined) count('byTime')
   const point = { revision: logged === undefined ? revision : 0, since: logged?.since, untilRevision }
   const expected = model.expected(logged?.old ?? old, damaged, includeLeased)
@@ -97,7 +97,7 @@ async function findTimeInLog(
   { client, shared, insist }: OperatorStage,
   model: UndoModel,
   prefix: string,
-  goodRevision: number,
+  [goodRevision, untilRevision]: readonly [number, number],
 ): Promise<{ readonly since: Date; readonly old: KeyStates } | undefined> {
   const log = async (options: { readonly since?: Date }): Promise<readonly PastChange[]> =>
     insist(async () => {
@@ -110,7 +110,9 @@ async function findTimeInLog(
     if (timeMs === undefined) return undefined
     const since = new Date(timeMs)
     const [first] = await log({ since })
-    return first && { since, old: await model.read(first.kv.modRevision - 1) }
+    // Under a frozen clock the whole mistake has that time too.
+    if (first === undefined || first.kv.modRevision > untilRevision) return undefined
+    return { since, old: await model.read(first.kv.modRevision - 1) }
   } catch (error) {
     if (!hasCode(error, 'compacted', 'unimplemented')) throw error
     return undefined

@@ -89,7 +89,11 @@ async function checkTimestamps(client: Client, { stage, writes }: State): Promis
     const made = writes.get(kv.modRevision)
     if (made === undefined || timeMs === undefined) continue
     const datedMs = timeMs - EPOCH_MS
-    if (datedMs >= made.sentMs - TOLERANCE_MS && datedMs <= made.ackedMs + TOLERANCE_MS) continue
+    // A new leader may not know the time yet. If it fails too, its first writes are dated before the outage.
+    const followsOutage = (): boolean =>
+      [...writes.values()].every(({ ackedMs }) => ackedMs < datedMs + TOLERANCE_MS || ackedMs > made.sentMs - 1_000)
+    const isEarly = datedMs < made.sentMs - TOLERANCE_MS && !followsOutage()
+    if (!isEarly && datedMs <= made.ackedMs + TOLERANCE_MS) continue
     const between = `${made.sentMs.toFixed(0)} and ${made.ackedMs.toFixed(0)} ms`
     return void stage.problems.push(`timestamps: ${made.id} was written between ${between}, and is dated ${datedMs} ms`)
   }

@@ -7,6 +7,7 @@
  *
  * Guarantees: (1) a timestamp is about a second late at most or, just before an outage, a second early; (2) no entry
  * without a write, except a space's first; (3) an idle turn costs a few comparisons.
+ * Limit: if a leader fails before it has learned the cluster time, its writes get the last logged time, however early.
  */
 import type { Result, Term } from '../../../platform/base/index.ts'
 import type { MvccStore } from '../../../storage/mvcc/index.ts'
