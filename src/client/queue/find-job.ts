@@ -5,7 +5,6 @@ import type { Bytes } from '../bytes.ts'
 import { codecs } from '../codec.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import { expected, type Operation } from '../keys/transaction.ts'
-import type { Client } from '../interface.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import type { View } from '../watches/view-types.ts'
@@ -129,7 +128,7 @@ type PushTime = {
 
 /** Returns the priority, group and push time of waiting, active or delayed jobs, by id. */
 export async function jobLabels(
-  client: Client,
+  client: StoreCalls,
   queue: Bytes,
   ids: readonly string[],
   options?: CallOptions,
@@ -163,7 +162,7 @@ export async function jobLabels(
 
 /** A custom id, or one with a priority, has no timestamp. The history then dates the creation of the job's oldest key. */
 async function pushTimeOf(
-  client: Client,
+  client: StoreCalls,
   id: string,
   keys: readonly { readonly keyBytes: Uint8Array; readonly createRevision: number }[],
   options?: CallOptions,

@@ -26,7 +26,7 @@ export interface ShardMap {
   /** Fetches all shards in key order. Falls back to the cached map if no server responds. */
   all(options: CallOptions | undefined): Promise<readonly Shard[]>
   /** The same without the fallback. */
-  fetch(options: CallOptions | undefined): Promise<readonly Shard[]>
+  fetchFresh(options: CallOptions | undefined): Promise<readonly Shard[]>
   /** Invalidates the cached shard map, unless it has been refreshed since this shard was looked up. */
   invalidate(shard: Shard): void
   /** Records a split learned from a redirect, which servers may not list yet. */
@@ -118,7 +118,7 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
     return true
   }
 
-  const fetch: ShardMap['fetch'] = async (options) => {
+  const fetchFresh: ShardMap['fetchFresh'] = async (options) => {
     isStale = true
     return refresh(options)
   }
@@ -128,7 +128,7 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
    */
   const all = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
     try {
-      return await fetch(options)
+      return await fetchFresh(options)
     } catch (error) {
       if (known === undefined || !isTransient(error)) throw error
       return known
@@ -140,7 +140,7 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
 
   return {
     all,
-    fetch,
+    fetchFresh,
     async at(key, options) {
       const shards = known ?? (await refresh(options))
       return shards[indexOfKey(shards, key)] ?? nothing(space)

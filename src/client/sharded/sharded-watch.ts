@@ -38,7 +38,7 @@ export interface ShardedWatch<Batch> extends AsyncIterable<Batch> {
 
 type ShardedWatchDependencies = {
   readonly world: Pick<World, 'clock'>
-  readonly map: Pick<ShardMap, 'all' | 'fetch' | 'learn'>
+  readonly map: Pick<ShardMap, 'all' | 'fetchFresh' | 'learn'>
   readonly routing: Pick<Routing, 'watch'>
 }
 
@@ -183,7 +183,7 @@ async function findShards(
       const shards = await map.all(options)
       if (areListed(shards, positions)) return shards
       // `all` may have fallen back to the cached map, which proves nothing about a new shard.
-      if (retries === MAX_MAP_RETRIES) return await map.fetch(options)
+      if (retries === MAX_MAP_RETRIES) return await map.fetchFresh(options)
       retries++
     } catch (error) {
       if (!isTransient(error) || signal?.aborted === true) throw error

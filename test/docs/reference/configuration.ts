@@ -27,6 +27,7 @@ export const VARIABLES: Readonly<Record<string, string>> = {
   SKEIN_SPACE: 'Default of `--space`.',
   SKEIN_USER: 'Default of `--user`: `NAME` or `NAME:PASSWORD`.',
   SKEIN_TLS_CA: 'Default of a client command’s `--tls-ca`.',
+  SKEIN_OUTER_NETNS: 'Internal: `lab chaos --netns` sets it for the process that it isolates.',
   SKEIN_COMMAND: 'The command’s name in help and hints. Default: `skein`.',
   SKEIN_SEED: 'Makes `lab.simulate` run only this seed.',
   SKEIN_LOCK_KEY: 'Set by `skein lock` for its command: the lock’s key.',

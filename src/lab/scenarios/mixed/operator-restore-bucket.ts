@@ -1,5 +1,5 @@
 /** `skein restore --bucket --to`: restores objects into a bucket that has some, while an application overwrites one. */
-import type { Signer } from '../../../objects/s3/index.ts'
+import { parseHttpDate, type Signer } from '../../../objects/s3/index.ts'
 import type { ObjectCounts, SaveReport } from '../../../ops/backup/index.ts'
 import { previewObjects, restoreBucket } from '../../../ops/restore/index.ts'
 import { failure, LEVELS, refuse, SkeinError, text, utf8 } from '../../../platform/base/index.ts'
@@ -41,7 +41,8 @@ export function objectsAt({ stage, insist }: OperatorStage, endpoints: readonly 
       const response = await sendS3Request({ network: world.network, clock }, address, signer, { ...request, fields })
       if (response.status === 200 || response.status === 404) return response
       // As the AWS SDKs do, adopt the time of a server that rejects the signature's.
-      if (response.status === 403) skewMs = Date.parse(response.fields.get('date') ?? '') - world.clock.wallMs() || 0
+      const serverMs = parseHttpDate(response.fields.get('date') ?? '')
+      if (response.status === 403 && serverMs !== undefined) skewMs = serverMs - world.clock.wallMs()
       throw new SkeinError(failure('no-leader', `${address} answers with ${response.status}`))
     })
   }
