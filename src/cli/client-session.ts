@@ -139,11 +139,11 @@ export async function withSpace(
     // A serializable read, so that the command also works on a partitioned server.
     const spaces = await client.spaces.list({ serializable: true })
     const space = spaces.find((candidate) => candidate.name === name || candidate.part?.of === name)
-    const { available, sharded: wide } = otherKinds
+    const { available, sharded } = otherKinds
     if (space?.kind === 'available' && available !== undefined)
       return available(client.space(name, { kind: 'available' }))
-    if (space?.part?.of === name && wide !== undefined)
-      return wide(client.space(name, { kind: 'wide' }).with({ codec: codecs.bytes }))
+    if (space?.part?.of === name && sharded !== undefined)
+      return sharded(client.space(name, { kind: 'wide' }).with({ codec: codecs.bytes }))
     return use(spaceClient)
   })
 }

@@ -257,7 +257,7 @@ export function openSnapshot(
         },
         onEnd(ended) {
           if (ended.status.code === GRPC_STATUS.ok) return end(undefined)
-          const { error, retry: again } = classifyFailure(to.address, ended, false)
+          const { error, retry } = classifyFailure(to.address, ended, false)
           if (!hasReceived && !isFinished && renewals++ < MAX_NEW_TOKENS && host.renew(error, metadata))
             return authorize(to)
           if (rejection === undefined || error.code !== 'unreachable') rejection = error
@@ -268,7 +268,7 @@ export function openSnapshot(
             tried.delete(to.address)
           }
           // No failover once data has arrived: chunks from two servers do not form a snapshot.
-          if (hasReceived || again === 'never') return end(error)
+          if (hasReceived || retry === 'never') return end(error)
           if (!sendRequest()) end(rejection)
         },
       },

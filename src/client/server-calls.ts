@@ -41,8 +41,8 @@ async function moveLeader(
   for (const connection of connections) {
     const end = await invoker.invokeAt(connection, { ...request, signal: options?.signal })
     if (end.ok) return
-    const { error, mayHaveEffect, retry: again } = end.verdict
-    if (mayHaveEffect || again === 'never') throw new SkeinError(error)
+    const { error, mayHaveEffect, retry } = end.verdict
+    if (mayHaveEffect || retry === 'never') throw new SkeinError(error)
     // Prefer a reachable server's rejection to `unreachable`.
     if (rejection === undefined || error.code !== 'unreachable') rejection = error
   }

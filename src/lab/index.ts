@@ -53,5 +53,5 @@ export { BackupStore, type CallerLife, WELL } from './scenarios/backup-target.ts
 export { pairCoverageOf } from './scenarios/mixed/pairs.ts'
 export { drawCall, perform } from './scenarios/kv-calls.ts'
 export { hasWaits, HOT_SHARD, runHotShard } from './scenarios/hot-shard.ts'
-export { connectLoadClient, loadServerOptions, offerLoad } from './scenarios/offered-load.ts'
+export { connectLoadClient, LOAD_TIMEOUT_MS, loadServerOptions, offerLoad } from './scenarios/offered-load.ts'
 export { growAndShrink } from './scenarios/scaling-by-load.ts'

@@ -11,9 +11,9 @@ const SETTLED_MS = 60_000
 
 export function startDowntimeCounter({
   tasks,
-  dailyDowntime: days,
-  jobCounts: jobs,
-  historyView: remembered,
+  dailyDowntime,
+  jobCounts,
+  historyView,
   hasPartialView,
 }: Pick<Server, 'tasks' | 'dailyDowntime' | 'jobCounts' | 'historyView' | 'hasPartialView'>): void {
   /** Cursor into the event history, up to which all outages have been counted. */
@@ -22,10 +22,10 @@ export function startDowntimeCounter({
     name: 'count-outages',
     everyMs: COUNT_MS,
     step(ended) {
-      const { mark: newestCursor, nowMs, ...view } = remembered()
-      if (newestCursor !== countedCursor) jobs.keepOnly(new Set(view.spaces.keys()))
-      if (newestCursor !== countedCursor && !hasPartialView() && days.isReady())
-        countedCursor = countOutages({ ...view, fromMs: 0, toMs: nowMs }, days) ? newestCursor : undefined
+      const { mark: newestCursor, nowMs, ...view } = historyView()
+      if (newestCursor !== countedCursor) jobCounts.keepOnly(new Set(view.spaces.keys()))
+      if (newestCursor !== countedCursor && !hasPartialView() && dailyDowntime.isReady())
+        countedCursor = countOutages({ ...view, fromMs: 0, toMs: nowMs }, dailyDowntime) ? newestCursor : undefined
       return ended()
     },
   })
@@ -35,21 +35,21 @@ export function startDowntimeCounter({
  * Adds outages that ended at least `SETTLED_MS` ago to the daily downtime totals. Returns false if newer ones remain to
  * be counted.
  */
-function countOutages(eventHistory: ClusterHistory, days: Server['dailyDowntime']): boolean {
+function countOutages(eventHistory: ClusterHistory, dailyDowntime: Server['dailyDowntime']): boolean {
   const { outages, leaderships } = incidentReportOf(eventHistory)
-  days.keepOnly(new Set(eventHistory.spaces.keys()))
+  dailyDowntime.keepOnly(new Set(eventHistory.spaces.keys()))
   const untrackedSinceMs = new Map(
     Array.from(eventHistory.spaces.keys()).flatMap((space) =>
-      days.has(space) ? [] : [[space, eventHistory.toMs] as const],
+      dailyDowntime.has(space) ? [] : [[space, eventHistory.toMs] as const],
     ),
   )
   if (untrackedSinceMs.size > 0)
     for (const { spaces, fromMs } of leaderships)
       for (const space of spaces) if ((untrackedSinceMs.get(space) ?? 0) > fromMs) untrackedSinceMs.set(space, fromMs)
-  for (const [space, sinceMs] of untrackedSinceMs) days.begin(space, sinceMs)
+  for (const [space, sinceMs] of untrackedSinceMs) dailyDowntime.begin(space, sinceMs)
   const settledMs = eventHistory.toMs - SETTLED_MS
   const gaps = outages.flatMap((outage) => outage.gaps).toSorted((a, b) => (a.toMs ?? 0) - (b.toMs ?? 0))
   for (const { spaces, fromMs, toMs = Infinity } of gaps)
-    if (toMs <= settledMs) for (const space of spaces) days.add(space, fromMs, toMs)
+    if (toMs <= settledMs) for (const space of spaces) dailyDowntime.add(space, fromMs, toMs)
   return gaps.every(({ toMs = 0 }) => toMs <= settledMs)
 }

@@ -27,7 +27,7 @@ export interface LaggingReplicaReads {
 }
 
 export function createLaggingReplicaReads({
-  laggingReplicas: late,
+  laggingReplicas,
   spaces,
   memberId,
 }: Pick<Server, 'laggingReplicas' | 'spaces' | 'memberId'>): LaggingReplicaReads {
@@ -43,7 +43,7 @@ export function createLaggingReplicaReads({
       .flatMap(({ address }) => address ?? [])
     return name === 'default' ? healthy : spaces.othersWith(name).filter((address) => healthy.includes(address))
   }
-  late.listen((name) => {
+  laggingReplicas.listen((name) => {
     if (healthyReplicasOf(name).length === 0) return
     for (const watch of Array.from(openWatches.values())) if (watch.name === name) watch.end()
   })
@@ -54,7 +54,7 @@ export function createLaggingReplicaReads({
 
   return {
     forwardTargets(path, name, { metadata }, message) {
-      if (!late.has(name) || metadata.has(FORWARDED_METADATA)) return []
+      if (!laggingReplicas.has(name) || metadata.has(FORWARDED_METADATA)) return []
       const isRead = READS.has(path) || WATCHES.has(path) || (path === TXN && isReadOnly(message))
       return isRead ? healthyReplicasOf(name) : []
     },

@@ -187,9 +187,9 @@ export class Http1Session implements Flushable, BacklogConnection, PortSession {
     this.timer?.cancel()
     if (next === undefined) return
     const { world, times, connection } = context
-    const { keepAliveMs, timeoutMs: patienceMs } = times
-    const readingMs = this.exchange?.readTimeoutMs ?? patienceMs
-    const waitMs = { idle: keepAliveMs, request: patienceMs, read: readingMs }[next]
+    const { keepAliveMs, timeoutMs } = times
+    const readingMs = this.exchange?.readTimeoutMs ?? timeoutMs
+    const waitMs = { idle: keepAliveMs, request: timeoutMs, read: readingMs }[next]
     this.timer = world.clock.setTimer(waitMs, () => {
       if (next === 'read') connection.reset()
       else connection.close()

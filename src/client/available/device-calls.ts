@@ -28,7 +28,7 @@ export interface DeviceCalls {
 }
 
 export function createDeviceCalls(
-  { invoker: asker, credentials, deadlineOf, world }: Calls,
+  { invoker, credentials, deadlineOf, world }: Calls,
   streamPool: StreamPool,
 ): DeviceCalls & { close(): void } {
   const open = new Set<(why: Failure) => void>()
@@ -42,7 +42,7 @@ export function createDeviceCalls(
     push(token, message, signal) {
       const deadlineMs = deadlineOf({ timeoutMs: TIMEOUT_MS })
       // Servers deduplicate batches by number, so a push can be retried like a read.
-      return asker.invoke({
+      return invoker.invoke({
         path: DEVICE_PATHS.push,
         message,
         writes: false,

@@ -18,7 +18,7 @@ export async function freeQuotaBytes(
   { space, key }: { readonly space: string | undefined; readonly key: string },
 ): Promise<number | undefined> {
   const spaceOptions = space === undefined ? options : { ...options, metadata: inSpace(options.metadata, space) }
-  const { call, invoker: asker, direct } = createCalls(world, spaceOptions)
+  const { call, invoker, direct } = createCalls(world, spaceOptions)
   const keys = key === '' ? {} : { key }
   try {
     const { newestRevision } = await readBounds(call, keys)
@@ -30,7 +30,7 @@ export async function freeQuotaBytes(
     if (error instanceof SkeinError && ['permission-denied', 'unimplemented'].includes(error.code)) return undefined
     throw error
   } finally {
-    asker.close()
+    invoker.close()
     direct?.close()
   }
 }

@@ -86,7 +86,7 @@ export interface DoubleBarrier {
 }
 
 export function createDoubleBarrier(
-  { world, client, keyCleanup: leaving }: CoordinationHost,
+  { world, client, keyCleanup }: CoordinationHost,
   name: Bytes,
   parties: number,
 ): DoubleBarrier {
@@ -150,11 +150,11 @@ export function createDoubleBarrier(
       const key = waiterKey(waiters, holderLease.lease.id)
       const leaveBarrier = async (): Promise<void> => {
         // Always delete this party's waiter key: it may exist even if the response to its creation was lost.
-        await leaving.leave(key, holderLease.lease, async () => withdraw(key))
+        await keyCleanup.leave(key, holderLease.lease, async () => withdraw(key))
         await holderLease.release()
       }
       try {
-        await leaving.awaitDeletion(key, scope.signal)
+        await keyCleanup.awaitDeletion(key, scope.signal)
         await scope.retry(async () => clean(scope.signal))
         const waiter = await enter(client, { key, value: EMPTY }, holderLease, scope.signal)
         for (;;) {
@@ -179,24 +179,24 @@ export function createDoubleBarrier(
       return {
         signal: holderLease.lease.signal,
         async leave(waiting = {}) {
-          const leaving = createScope(world, `leaving the double barrier ${text(all)}`, waiting)
+          const keyCleanup = createScope(world, `leaving the double barrier ${text(all)}`, waiting)
           try {
             try {
-              const { revision: now } = await leaving.retry(() => countWaiters(leaving.signal))
+              const { revision: now } = await keyCleanup.retry(() => countWaiters(keyCleanup.signal))
               lastOfRound ??= now
             } finally {
               await leaveBarrier()
             }
             for (;;) {
               const until = lastOfRound
-              const { isAny, revision } = await leaving.retry(() => isAnyLeft(until, leaving.signal))
+              const { isAny, revision } = await keyCleanup.retry(() => isAnyLeft(until, keyCleanup.signal))
               if (!isAny) return
-              await nextChange(client, waiterRange, revision, leaving.signal, true)
+              await nextChange(client, waiterRange, revision, keyCleanup.signal, true)
             }
           } catch (error) {
-            throw leaving.explain(error)
+            throw keyCleanup.explain(error)
           } finally {
-            leaving.end()
+            keyCleanup.end()
           }
         },
       }

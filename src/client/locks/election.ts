@@ -64,10 +64,8 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
     const [kv] = kvs
     if (kv === undefined || isWaiterKey(prefix, kv)) return { kv, revision: header?.revision ?? 0 }
     for (;;) {
-      const { waiters: places, revision } = await readWaiters([prefix], async (ranges) =>
-        readRanges(client, ranges, options),
-      )
-      const [first] = places.toSorted((a, b) => a.createRevision - b.createRevision)
+      const { waiters, revision } = await readWaiters([prefix], async (ranges) => readRanges(client, ranges, options))
+      const [first] = waiters.toSorted((a, b) => a.createRevision - b.createRevision)
       if (first === undefined) return { kv: undefined, revision }
       const response = await client.range({ key: first.key }, options)
       const [found] = response.kvs

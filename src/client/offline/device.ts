@@ -137,12 +137,12 @@ function createOfflineClient(state: OfflineState): OfflineClient {
 }
 
 export function outcomeIn(
-  { writes, rejected: refused }: Pick<OfflineState, 'writes' | 'rejected'>,
+  { writes, rejected }: Pick<OfflineState, 'writes' | 'rejected'>,
   id: number,
 ): ReturnType<SharedOfflineClient['outcomeOf']> {
   const write = writes.get(id)
   if (write !== undefined) return write.name === undefined ? undefined : true
-  return refused.get(id) ?? true
+  return rejected.get(id) ?? true
 }
 
 function withTabNames({ writes }: OfflineState, write: LocalWrite): LocalWrite {

@@ -63,11 +63,11 @@ export function watched(store: Store, deviceOf: () => OfflineClient | undefined)
 }
 
 /** A write that is both cached and pending would be counted twice. */
-function assertCountedOnce({ writes, retained: kept, cache }: OfflineState): void {
+function assertCountedOnce({ writes, retained, cache }: OfflineState): void {
   for (const { id, name, cell } of writes.values()) {
     assert.ok(name === undefined || !cache.includes(name), `write ${id} is shown twice`)
     assert.ok(
-      !kept.has(id) && Array.from(cache.pendingWrites(cell)).some((one) => one.id === id),
+      !retained.has(id) && Array.from(cache.pendingWrites(cell)).some((one) => one.id === id),
       `write ${id} is not shown`,
     )
   }

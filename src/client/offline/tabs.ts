@@ -153,23 +153,23 @@ function unreadable(tabs: Tabs, now: Leadership): void {
 }
 
 function onMessage(tabs: Tabs, message: TabMessage): void {
-  const { leadership: own, follower, isClosed } = tabs
+  const { leadership, follower, isClosed } = tabs
   if (isClosed) return undefined
   if (message.type === 'forgotten')
-    return own === undefined && follower === undefined ? undefined : onStoreCleared(tabs)
+    return leadership === undefined && follower === undefined ? undefined : onStoreCleared(tabs)
   if (message.type === 'changed' || message.type === 'leads')
-    return own?.device === undefined ? onLeaderMessage(tabs, message) : undefined
-  if (own === undefined) return undefined
+    return leadership?.device === undefined ? onLeaderMessage(tabs, message) : undefined
+  if (leadership === undefined) return undefined
   switch (message.type) {
     case 'who-leads':
-      return broadcastStatus(tabs, own)
+      return broadcastStatus(tabs, leadership)
     case 'write':
     case 'later':
-      return void acceptWrite(own, message)
+      return void acceptWrite(leadership, message)
     case 'dismiss':
-      return own.device?.dismiss(message.id)
+      return leadership.device?.dismiss(message.id)
     case 'connect':
-      return own.device?.connect()
+      return leadership.device?.connect()
     default:
       return message satisfies never
   }
@@ -232,13 +232,13 @@ function requestLeaderLock(tabs: Tabs, isTaken = false): void {
 
 /** Turns the leader tab into a follower. Its unstored writes are forwarded to the next leader tab. */
 function stepDown(tabs: Tabs): void {
-  const { leadership: own, status } = tabs
-  if (own === undefined) return undefined
+  const { leadership, status } = tabs
+  if (leadership === undefined) return undefined
   tabs.leadership = undefined
-  const { device: client, records } = own
-  if (client === undefined) return endLeadership(own)
+  const { device: client, records } = leadership
+  if (client === undefined) return endLeadership(leadership)
   reclaimWrites(tabs, client, records)
-  endLeadership(own)
+  endLeadership(leadership)
   status.isOnline = false
   follow(tabs, records)
   return catchUp(tabs)
@@ -254,10 +254,10 @@ function catchUp(tabs: Tabs): void {
 function reclaimWrites(tabs: Tabs, client: OfflineClient, records: Leadership['records']): void {
   const { tab, waiting, ids } = tabs
   const names = new Map<Name, Name>()
-  const own = Array.from(waiting.keys())
-  for (const write of client.memoryOnlyWrites(own.flatMap((number) => ids.get(number) ?? []))) {
+  const leadership = Array.from(waiting.keys())
+  for (const write of client.memoryOnlyWrites(leadership.flatMap((number) => ids.get(number) ?? []))) {
     const { id, amount, from } = write
-    const number = own.find((item) => ids.get(item) === id) ?? ++tabs.lastNumber
+    const number = leadership.find((item) => ids.get(item) === id) ?? ++tabs.lastNumber
     names.set(`~${from}`, sharedName(tab, number))
     const seen = write.seen.map((name) => names.get(name) ?? name)
     const request = { ...write, amount: BigInt(amount) }
@@ -312,13 +312,13 @@ function monitorLeader(tabs: Tabs): void {
 /** Shuts this tab's client down. `isForgotten` also clears the store. */
 function end(tabs: Tabs, isForgotten: boolean): void {
   const { channel, store } = tabs.context.sharing
-  const { leadership: own, closing } = tabs
+  const { leadership, closing } = tabs
   tabs.isClosed = true
   tabs.timer?.cancel()
   tabs.unwatch()
   tabs.cancelLock()
   const close = (): void => {
-    if (own !== undefined) endLeadership(own)
+    if (leadership !== undefined) endLeadership(leadership)
     channel.close()
     store.close(() => {
       for (const ended of closing.splice(0)) ended()

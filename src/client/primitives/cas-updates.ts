@@ -188,10 +188,10 @@ function runSteps(
   const toRun: (readonly Operation<unknown>[])[] = changes.map(() => [])
   const done = changes.map(({ step, operations }, i): ChangeOutcome => {
     try {
-      const { next, result: answer } = step(value ?? current)
+      const { next, result } = step(value ?? current)
       value = next ?? value
       if (next !== undefined && operations !== undefined) toRun[i] = operations
-      return { result: answer, results: [] }
+      return { result, results: [] }
     } catch (error) {
       return { error }
     }

@@ -13,9 +13,9 @@ function callerOf(rate: RateLimit, first?: Usage) {
   const rule = ruleOf(rate)
   let use = first
   return (nowMs: number, cost = 1): Allowance => {
-    const { next, result: answer } = rule(use, nowMs, cost)
+    const { next, result } = rule(use, nowMs, cost)
     use = next ?? use
-    return answer
+    return result
   }
 }
 
@@ -57,10 +57,10 @@ test('a call is allowed after retryAfterMs, and not before', () => {
       let nowMs = START_MS
       for (const [pauseMs, cost] of calls) {
         nowMs += Math.floor(pauseMs / limit)
-        const { next, result: answer } = rule(use, nowMs, cost)
+        const { next, result } = rule(use, nowMs, cost)
         use = next ?? use
-        if (answer.allowed) continue
-        const { retryAfterMs } = answer
+        if (result.allowed) continue
+        const { retryAfterMs } = result
         assert.ok(retryAfterMs > 0 && retryAfterMs <= 2 * WINDOW_MS)
         assert.ok(rule(use, nowMs + retryAfterMs, cost).result.allowed, `${kind}, after ${retryAfterMs} ms`)
         assert.ok(!rule(use, nowMs + retryAfterMs - 3, cost).result.allowed, `${kind}, before ${retryAfterMs} ms`)

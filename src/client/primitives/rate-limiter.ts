@@ -119,8 +119,8 @@ export function createRateLimiter(
     take: async (subject, cost = 1) => (await take(subject, cost, [])).result,
     async takeWith(subject, operations, cost = 1) {
       checkOperations(operations)
-      const { result: answer, results } = await take(subject, cost, [...operations])
-      return (answer.allowed ? { ...answer, results } : answer) as never
+      const { result, results } = await take(subject, cost, [...operations])
+      return (result.allowed ? { ...result, results } : result) as never
     },
     async reset(subject, options) {
       await deleteUsage(client, requested(subject), options)

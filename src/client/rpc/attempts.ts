@@ -240,8 +240,8 @@ function afterFailure(call: RunningCall, serverIndex: number, { error, retry, fa
 const isPastDeadline = ({ world, request }: RunningCall): boolean => world.clock.monotonicMs() >= request.deadlineMs
 
 /** Chooses the error to report for a failed call, preferring a reachable server's rejection to `unreachable`. */
-const reasonOf = ({ lastRejection: refusal, search }: RunningCall, error: Failure): Failure =>
-  error.code === 'unreachable' ? (refusal ?? search?.error ?? error) : error
+const reasonOf = ({ lastRejection, search }: RunningCall, error: Failure): Failure =>
+  error.code === 'unreachable' ? (lastRejection ?? search?.error ?? error) : error
 
 /** Handles a write's rejection that was held back for its in-flight attempts, once those have failed too. */
 function afterGracePeriod(call: RunningCall): undefined {

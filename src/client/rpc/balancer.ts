@@ -146,7 +146,7 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
     },
     failed: (serverIndex) => eject(at(serverIndex), world.clock.monotonicMs()),
     get healthy() {
-      return servers.map(({ ejectedUntilMs: outUntilMs }) => outUntilMs === undefined)
+      return servers.map(({ ejectedUntilMs }) => ejectedUntilMs === undefined)
     },
   }
 }

@@ -112,8 +112,9 @@ export function createServerConnection(
 }
 
 /** The result of an unsent call, if the server responds and its handshake still waits for a replica of the space. */
-function stillSearching({ state, address, handshakeOptions: introduction }: Endpoint): CallResult | undefined {
-  const status = state.type === 'introducing' && !state.isSilent ? notFound(address, introduction.metadata) : undefined
+function stillSearching({ state, address, handshakeOptions }: Endpoint): CallResult | undefined {
+  const status =
+    state.type === 'introducing' && !state.isSilent ? notFound(address, handshakeOptions.metadata) : undefined
   return status && { status, outcome: 'answered', message: undefined }
 }
 

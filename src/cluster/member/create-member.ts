@@ -164,9 +164,9 @@ const leaderFeatures = (levels: MemberState['levels']) => ({
 })
 
 /** Callbacks by which the groups that this server leads feed its event and job history. */
-const historyCallbacks = ({ eventHistory, jobCounts: jobs }: Pick<MemberState, 'eventHistory' | 'jobCounts'>) => ({
+const historyCallbacks = ({ eventHistory, jobCounts }: Pick<MemberState, 'eventHistory' | 'jobCounts'>) => ({
   onWrites: eventHistory.recordSpaceEvent,
-  onJobOutcomes: jobs.add,
+  onJobOutcomes: jobCounts.add,
 })
 
 /** Opens the event and metrics history, and the exchange of events with peers. */
@@ -246,9 +246,9 @@ export function closeMember(member: MemberState): void {
  * recorded.
  */
 export function closeFiles(
-  { eventHistory, metricsHistory, dailyDowntime: days, jobCounts: jobs, dataServer }: MemberState,
+  { eventHistory, metricsHistory, dailyDowntime, jobCounts, dataServer }: MemberState,
   done: () => void,
 ): void {
   const closeDataServer = (): void => (dataServer === undefined ? done() : dataServer.close(done))
-  eventHistory.close(() => metricsHistory.close(() => days.close(() => jobs.close(closeDataServer))))
+  eventHistory.close(() => metricsHistory.close(() => dailyDowntime.close(() => jobCounts.close(closeDataServer))))
 }

@@ -37,21 +37,12 @@ export type Measurements = {
 type ServerMeasurements = Omit<Measurements, 'replica' | 'stats' | 'compactedRevision' | 'reads'>
 
 export function measureServer(member: MemberState, server: ServerStatus, { changes }: Leaderless): ServerMeasurements {
-  const {
-    options,
-    rejectedHandshakes: refusals,
-    rejectedPeers: refused,
-    storage,
-    links,
-    tasks,
-    directory,
-    levels,
-  } = member
+  const { options, rejectedHandshakes, rejectedPeers, storage, links, tasks, directory, levels } = member
   return {
     server,
     leaderChanges: changes,
-    refusals,
-    refused,
+    refusals: rejectedHandshakes,
+    refused: rejectedPeers,
     quotaBytes: quotaOf(options.quotaBytes),
     log: storage.log.stats(),
     engine: storage.engine.stats(),
@@ -216,7 +207,10 @@ function addTasks(metrics: Metrics, tasks: readonly TaskStatus[]): void {
     metrics.gauge('skein_task_failing_seconds', failingHelp, failingMs / 1_000, { task })
 }
 
-function addPeers(metrics: Metrics, { server, links, names, refusals, refused, versionOf }: ServerMeasurements): void {
+function addPeers(
+  metrics: Metrics,
+  { server, links, names, refusals: rejectedHandshakes, refused: rejectedPeers, versionOf }: ServerMeasurements,
+): void {
   const lanes = new Map<MemberId, typeof links>()
   for (const link of links) lanes.set(link.peer, [...(lanes.get(link.peer) ?? []), link])
   const peers = [...lanes.keys()]
@@ -248,7 +242,7 @@ function addPeers(metrics: Metrics, { server, links, names, refusals, refused, v
         version,
       })
   }
-  for (const [peer, { code }] of refused)
+  for (const [peer, { code }] of rejectedPeers)
     // Do not export handshake rejections of members that have since been removed.
     if (peers.includes(peer))
       metrics.gauge(
@@ -260,7 +254,7 @@ function addPeers(metrics: Metrics, { server, links, names, refusals, refused, v
           code,
         },
       )
-  for (const [peer, { code, details }] of refused)
+  for (const [peer, { code, details }] of rejectedPeers)
     if (code === 'wrong-instance' && peers.includes(peer))
       metrics.gauge(
         'skein_peer_instance_changed',
@@ -282,5 +276,5 @@ function addPeers(metrics: Metrics, { server, links, names, refusals, refused, v
     metrics.gauge('skein_link_queued_bytes', 'Bytes queued for a peer.', link.queuedBytes, labels(link))
   for (const link of links)
     metrics.counter('skein_link_dials_total', 'Connections dialled to a peer.', link.dials, labels(link))
-  metrics.counter('skein_peers_refused_total', 'Peer handshakes rejected by either side.', refusals)
+  metrics.counter('skein_peers_refused_total', 'Peer handshakes rejected by either side.', rejectedHandshakes)
 }

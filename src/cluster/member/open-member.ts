@@ -161,10 +161,10 @@ function lockDirectory({ world, options, onEvent }: OpenRequest, done: (result: 
 /** Loads the cluster key and reports any warning about it. */
 function loadClusterKey(
   { world, options, onEvent, fetchKey }: OpenRequest,
-  { bootstrapInfo: beginning }: Settings,
+  { bootstrapInfo }: Settings,
   done: (result: Result<ClusterKey>) => void,
 ): void {
-  const sources = { configured: options.clusterKey, fetchKey, isAlone: beginning?.members.length === 1 }
+  const sources = { configured: options.clusterKey, fetchKey, isAlone: bootstrapInfo?.members.length === 1 }
   findClusterKey(world, options.dataDirectory, sources, (found) => {
     const warning = found.ok ? found.value.warning : undefined
     if (warning !== undefined) {
@@ -179,12 +179,12 @@ function loadIdentity(
   { world, options, settings, join = CANNOT_JOIN }: ResolvedOpenOptions,
   done: (result: Result<Identity>) => void,
 ): void {
-  const { name, address, bootstrapInfo: beginning } = settings
+  const { name, address, bootstrapInfo } = settings
   const begin = (begun: (result: Result<BootstrapInfo>) => void): void => {
-    if (beginning !== undefined) begun(ok(beginning))
+    if (bootstrapInfo !== undefined) begun(ok(bootstrapInfo))
     else join({ endpoints: settings.join, address, name, clusterKey: options.clusterKey }, begun)
   }
-  const token = beginning === undefined ? undefined : (options.clusterToken ?? '')
+  const token = bootstrapInfo === undefined ? undefined : (options.clusterToken ?? '')
   openIdentity(world, options.dataDirectory, { name, address, token }, begin, done)
 }
 

@@ -172,12 +172,12 @@ function updateBookings(state: PlannerState, input: LoadInput): void {
 }
 
 /** Read from the catalogue, so a step whose entry was lost simply ends. */
-function isUnderWay({ step, startMs: beganMs }: Booking, { spaces, leaderOf, nowMs }: LoadInput): boolean {
+function isUnderWay({ step, startMs }: Booking, { spaces, leaderOf, nowMs }: LoadInput): boolean {
   const space = spaceNumbered(spaces, step.space.number)
   if (space === undefined) return false
   if (isChanging(spaces, space)) return true
   const isAwaited = step.type !== 'split' && space.preferredLeader === step.to && leaderOf(space) !== step.to
-  return isAwaited && nowMs - beganMs < TRANSFER_MS
+  return isAwaited && nowMs - startMs < TRANSFER_MS
 }
 
 const isChanging = (spaces: readonly SpaceRecord[], { number, copies }: SpaceRecord): boolean =>

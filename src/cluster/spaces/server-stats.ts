@@ -38,8 +38,8 @@ export function createServerStats({
     round.watches += watches.watchers
     // Only a space's leader reports job queue wait times, so that each queue is counted once.
     if (replica.status().role !== 'leader') return
-    const { nowMs, metrics: figures } = queues()
-    for (const { waitsSinceMs = nowMs } of figures)
+    const { nowMs, metrics } = queues()
+    for (const { waitsSinceMs = nowMs } of metrics)
       round.queueWaitMs = Math.max(round.queueWaitMs, nowMs - waitsSinceMs)
   }
 

@@ -17,7 +17,7 @@ const blobOf = (letter: string, group = 0): BlobName => ({ group, id: letter.rep
 
 /** Placement groups 0 to 39 are on this server, and 40 is not. Chunks are ten bytes. */
 function begin() {
-  const { around, metadata: files } = memoryMetadata()
+  const { around, metadata } = memoryMetadata()
   for (let group = 0; group <= 40; group++)
     around.plant(
       placementGroupKey(group),
@@ -62,7 +62,7 @@ function begin() {
   const comparisons = createAntiEntropyScheduler({
     world: around.world,
     self: SELF,
-    metadata: files,
+    metadata,
     chunks: chunks as ChunkStore,
     fetchSlots: (work, done) => work(done),
     readAnywhere: () => ({
@@ -78,7 +78,7 @@ function begin() {
   } satisfies SchedulerContext)
   const record = (blob: BlobName, sizeBytes: number): void =>
     around.plant(blobKey(blob), encodeBlobRecord({ sizeBytes }))
-  return { around, files, stage, chunks: chunks as ChunkStore, comparisons, record }
+  return { around, metadata, stage, chunks: chunks as ChunkStore, comparisons, record }
 }
 
 test('anti-entropy reruns 30 seconds after a problem, rarely for lost blobs, and daily', () => {
@@ -160,7 +160,7 @@ test('a failed chunk removal is reported, and only recent deletions are remember
 })
 
 test('the scrubber reads each committed local blob once a month, even if a response is lost', () => {
-  const { around, files, record } = begin()
+  const { around, files: metadata, record } = begin()
   for (let group = 41; group < PLACEMENT_GROUPS; group++)
     around.plant(placementGroupKey(group), encodePlacementGroup({ copies: [replicaOn(1)] }))
   const blobs = [
@@ -179,7 +179,7 @@ test('the scrubber reads each committed local blob once a month, even if a respo
   scrub({
     world,
     self: SELF,
-    metadata: files,
+    metadata,
     tasks: createTasks(world),
     check: ({ blob }, done) => (checked.push(blob), done()),
   })

@@ -12,13 +12,13 @@ const CLOSED = memberId(4n)
 const CLOSED_AT = 20
 
 function open() {
-  const { around, metadata: files } = memoryMetadata()
+  const { around, metadata } = memoryMetadata()
   const { world } = around
   const noted: MemberId[] = []
   const refreshed: number[] = []
   const contextAt = (index: number): FenceContext => ({
     world,
-    metadata: files,
+    metadata,
     closings: {
       index: () => index,
       pending: () => (index >= CLOSED_AT && noted.length === 0 ? [{ id: CLOSED, reopenings: 0 }] : []),
@@ -49,11 +49,11 @@ function open() {
     },
     /** Returns whether the closed server has got the replica. */
     place(fence: number): boolean {
-      const change = createChanges(world, files)
+      const change = createChanges(world, metadata)
       change({ number: 0, revision: 0, copies: [] }, [replicaOn(4)], () => undefined, fence)
       around.pass(200)
       let count = 0
-      files.range(GROUP_RECORDS, around.nowMs + 1_000, (response) => (count = response?.kvs.length ?? 0))
+      metadata.range(GROUP_RECORDS, around.nowMs + 1_000, (response) => (count = response?.kvs.length ?? 0))
       around.pass(200)
       return count > 0
     },

@@ -25,19 +25,19 @@ const placesOf = (...servers: readonly number[]) =>
   >
 
 function withBlobs(count: number): ReturnType<typeof memoryMetadata> {
-  const { around, metadata: files } = memoryMetadata()
+  const { around, metadata } = memoryMetadata()
   around.plant(records.placementGroupKey(3), shardOn(1, 2, 3))
   for (let i = 0; i < count; i++) {
     around.plant(records.blobKey(blobOf(i)), records.encodeBlobRecord({ sizeBytes: 9 }))
     if (i % 2 === 1) around.plant(records.lostKey(blobOf(i)), records.encodeLostBlob({ lostBytes: i, wholeOn: [] }))
   }
-  return { around, metadata: files }
+  return { around, metadata }
 }
 
 test('a group scan returns all blobs and loss markers, with the final replica set', () => {
   for (const event of ['none', 'moves', 'lost', 'damaged'])
     for (const at of [0, 1, 2]) {
-      const { around, metadata: files } = withBlobs(502)
+      const { around, metadata } = withBlobs(502)
       let questions = 0
       around.onRequest = () => {
         if (questions++ !== at || event === 'none') return 'answered'
@@ -45,7 +45,7 @@ test('a group scan returns all blobs and loss markers, with the final replica se
         return event === 'lost' ? 'lost before' : 'answered'
       }
       const told: Result<GroupBlobs>[] = []
-      readGroup({ world: around.world, self: SELF, metadata: files }, 3, (read) => told.push(read))
+      readGroup({ world: around.world, self: SELF, metadata }, 3, (read) => told.push(read))
       around.settle()
       const [read = assert.fail(), ...more] = told
       assert.deepEqual([read.ok, more], [event === 'none' || event === 'moves', []])
@@ -60,8 +60,8 @@ test('a group scan returns all blobs and loss markers, with the final replica se
 })
 
 test('a loss marker is written only if the records are unchanged, and stays until two servers have the blob', () => {
-  const { around, metadata: files } = withBlobs(1)
-  const contextOf = (server: number) => ({ world: around.world, self: memberId(BigInt(server)), metadata: files })
+  const { around, metadata } = withBlobs(1)
+  const contextOf = (server: number) => ({ world: around.world, self: memberId(BigInt(server)), metadata })
   const once = <T>(start: (done: (told: T) => void) => void): T => {
     const told: T[] = []
     start((one) => told.push(one))
@@ -105,11 +105,11 @@ test('a loss marker is written only if the records are unchanged, and stays unti
 
 test('an object with many blobs is fully freed after ten minutes under one leader, whichever response is lost', () => {
   for (const lost of [0, 1, 2, 3, 4, 'none']) {
-    const { around, metadata: files } = withBlobs(151)
+    const { around, metadata } = withBlobs(151)
     const blobs = Array.from({ length: 150 }, (_, i) => blobOf(i))
     around.plant(records.garbageKey(BLOB), records.encodeBlobList({ blobs }))
     let leads = true
-    collectGarbage({ world: around.world, tasks: createTasks(around.world), metadata: files, leads: () => leads })
+    collectGarbage({ world: around.world, tasks: createTasks(around.world), metadata, leads: () => leads })
     const leftAfter = (ms: number): readonly number[] => (
       around.pass(ms),
       ['c/', 'm/', 'g/'].map((one) => around.space.under(one).length)
@@ -131,13 +131,13 @@ test('an object with many blobs is fully freed after ten minutes under one leade
 
 /** A placement map whose watch events the test controls. */
 function mapOf(servers: readonly number[], more: Partial<PlacementMapContext> = {}) {
-  const { around, metadata: files } = memoryMetadata()
+  const { around, metadata } = memoryMetadata()
   const heard: string[] = []
   const followers = new Set<records.PrefixWatcher>()
   const follow = (follower: records.PrefixWatcher) => (followers.add(follower), () => void followers.delete(follower))
   const map = createPlacementMap({
     world: around.world,
-    metadata: { ...files, follow },
+    metadata: { ...metadata, follow },
     places: () => placesOf(...servers),
     need: (_what, untilMs, done) => done(untilMs <= around.nowMs + 15_000 ? ok() : assert.fail()),
     passFence: (done) => done(ok(0)),

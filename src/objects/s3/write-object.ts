@@ -40,20 +40,20 @@ export function writeObject(context: OperationContext, change: ObjectWrite, done
 }
 
 function routeWrite(context: OperationContext, change: ObjectWrite, done: Done<WriteResult, S3Error>): void {
-  const { versionedBuckets: kept, objectLocks: lines } = context
+  const { versionedBuckets, objectLocks } = context
   const { bucket, key } = change.request
-  if (kept.has(bucket))
-    return lines.enter(`${bucket}/${key}`, (leave) =>
+  if (versionedBuckets.has(bucket))
+    return objectLocks.enter(`${bucket}/${key}`, (leave) =>
       addVersion(context, change, (result) => {
         leave()
         if (result !== UNVERSIONED) return done(result)
-        kept.delete(bucket)
+        versionedBuckets.delete(bucket)
         return routeWrite(context, change, done)
       }),
     )
   return writeUnversioned(context, change, (result) => {
     if (result !== VERSIONED) return done(result)
-    kept.add(bucket)
+    versionedBuckets.add(bucket)
     return routeWrite(context, change, done)
   })
 }

@@ -183,8 +183,8 @@ export function incarnationsOf(eventHistory: ClusterHistory): ReadonlyMap<string
       // heartbeat back, but not the events, which peers have replicated.
       const lastEventMs = runEvents.at(-1)?.atMs ?? 0
       const aliveMs = Math.max(started?.aliveMs ?? Infinity, lastEventMs + HANDSHAKE_SKEW_MS)
-      const lastHeard = (disconnects.get(server) ?? []).flatMap(({ lastHeardMs: heardMs, connectedMs }) =>
-        heardMs < nextMs && heardMs > first.atMs && connectedMs <= aliveMs ? [heardMs] : [],
+      const lastHeard = (disconnects.get(server) ?? []).flatMap(({ lastHeardMs, connectedMs }) =>
+        lastHeardMs < nextMs && lastHeardMs > first.atMs && connectedMs <= aliveMs ? [lastHeardMs] : [],
       )
       const signs = [lastEventMs, ...lastHeard, Math.min(started?.aliveMs ?? 0, nextMs)]
       runs.set(run, {

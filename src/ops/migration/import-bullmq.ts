@@ -205,14 +205,14 @@ const idInUse = (id: string | undefined): string =>
   `the Skein queue already has a job with the id ${JSON.stringify(id)}`
 
 async function reportRemainder(state: State, settings: ReadonlyMap<string, string>): Promise<void> {
-  const { source, reporter, unmoved: left, counts } = state
-  for (const id of state.diverged) left.set(id, DIVERGED)
+  const { source, reporter, unmoved, counts } = state
+  for (const id of state.diverged) unmoved.set(id, DIVERGED)
   for await (const id of allIds(source, 'waiting-children'))
-    left.set(id, 'it is the parent of a flow, and Skein has no flows')
+    unmoved.set(id, 'it is the parent of a flow, and Skein has no flows')
   for await (const id of allIds(source, 'active'))
     if (!(await source.isLocked(id)))
-      left.set(id, 'it is stalled: run a BullMQ worker, which requeues it, and import again')
-  for (const [id, reason] of left) reporter.problem(`job ${JSON.stringify(id)}`, reason)
+      unmoved.set(id, 'it is stalled: run a BullMQ worker, which requeues it, and import again')
+  for (const [id, reason] of unmoved) reporter.problem(`job ${JSON.stringify(id)}`, reason)
   for (const id of source.binaryIds) reporter.problem(`job ${id}`, 'its id is not UTF-8')
   if (await source.hasGroups()) reporter.problem('every job in a group', 'BullMQ Pro added groups during the import')
 

@@ -109,7 +109,7 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
   }
 
   const replace = (merge: Merge): void => {
-    const { index, peerVector: theirs, vector, restore } = merge
+    const { index, peerVector, vector, restore } = merge
     if (merge.hasTtls) restore.add(recordKey(options, 'time'), encodeTime(state.nowMs(), false))
     isReplacing = true
     writes.pause(() => {
@@ -123,9 +123,9 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
         if (ok) {
           idleTimeoutMs = IDLE_TIMEOUT_MS
           state.vector = vector
-          state.floor = floorWith(state, theirs)
+          state.floor = floorWith(state, peerVector)
           state.marks = state.marks.flatMap((mark) =>
-            mark.index > index ? [] : { ...mark, vector: union(mark.vector, theirs) },
+            mark.index > index ? [] : { ...mark, vector: union(mark.vector, peerVector) },
           )
         }
         replay(state, () => {

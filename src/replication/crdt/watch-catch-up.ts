@@ -77,15 +77,15 @@ export function createWatchCatchUp({ state, isReplacing, position }: CatchUpCont
   }
 
   const step = (watcher: Watcher): void => {
-    const { dirty, scan, gap, pendingNotice: owes, isWaiting, isReading, isBlocked, isClosed } = watcher
+    const { dirty, scan, gap, pendingNotice, isWaiting, isReading, isBlocked, isClosed } = watcher
     // Round-robin: the watcher moves to the back of the queue.
     ready.delete(watcher)
     if (isWaiting || isReading || isBlocked || isClosed) return
-    if (owes === 'reset') send(watcher, [], true)
+    if (pendingNotice === 'reset') send(watcher, [], true)
     else if (dirty.size > 0) deliver(watcher, takeDirty(dirty))
     else if (scan !== undefined) continueScan(watcher, scan)
     else if (gap !== undefined) continueLogRead(watcher, gap)
-    else if (owes === 'vector') deliver(watcher, [])
+    else if (pendingNotice === 'vector') deliver(watcher, [])
     else return
     ready.add(watcher)
   }

@@ -27,14 +27,14 @@ export function createIncoming(
   find: (peer: AuthenticatedPeer) => Link | undefined,
   wasRemoved: (member: bigint) => boolean,
 ): Incoming {
-  const { world, options, localMember: party, refusals } = context
+  const { world, options, localMember, refusals } = context
   /** Unauthenticated connections, oldest first. */
   const unauthenticated = new Set<() => void>()
   let closed = false
 
   const accept = (connection: Connection, firstBytes: Uint8Array): ConnectionHandlers => {
     const address = connection.remoteAddress
-    const handshake = createAcceptorHandshake(party, world.random.bytes(NONCE_BYTES))
+    const handshake = createAcceptorHandshake(localMember, world.random.bytes(NONCE_BYTES))
     let isSettled = false
     let session: ConnectionHandlers | undefined
     let withdraw = (): void => {}
@@ -68,8 +68,8 @@ export function createIncoming(
     let roundTripMs = 0
 
     const refuseProven = (reason: ReportedReason, peer: AuthenticatedPeer, remote: Remote | undefined): void => {
-      refuse(reason === 'instance' ? handshake.rejectInstance() : encodeRefusal(party, reason))
-      refusals.report(remote?.id, rejectedByUs(reason, address, { member: peer.member }, party, undefined))
+      refuse(reason === 'instance' ? handshake.rejectInstance() : encodeRefusal(localMember, reason))
+      refusals.report(remote?.id, rejectedByUs(reason, address, { member: peer.member }, localMember, undefined))
     }
 
     const admit = (peer: AuthenticatedPeer): void => {
@@ -86,8 +86,8 @@ export function createIncoming(
         if (link === undefined) return refuseProven('unknown-member', peer, undefined)
         if (!admitted) return refuseProven('instance', peer, remote)
         // Our minimum protocol version may have risen since the handshake began.
-        if (peer.protocol < party.lowest) return refuseProven('version', peer, remote)
-        if (considerDialler(link, peer) === 'busy') return refuse(encodeRefusal(party, 'busy'))
+        if (peer.protocol < localMember.lowest) return refuseProven('version', peer, remote)
+        if (considerDialler(link, peer) === 'busy') return refuse(encodeRefusal(localMember, 'busy'))
         if (!decide()) return
         leave()
         const { bytes, agreement } = handshake.accept()
@@ -115,17 +115,21 @@ export function createIncoming(
           return admit(step.who)
         case 'refuse':
           refuse(step.bytes)
-          return refusals.report(undefined, rejectedByUs(step.reason, address, step.claimed, party, undefined))
+          return refusals.report(undefined, rejectedByUs(step.reason, address, step.claimed, localMember, undefined))
         case 'refused': {
           const { reason } = step.refusal
           drop()
-          if (reason !== 'busy') refusals.report(undefined, rejectedByPeer({ ...step.refusal, reason }, address, party))
+          if (reason !== 'busy')
+            refusals.report(undefined, rejectedByPeer({ ...step.refusal, reason }, address, localMember))
           return
         }
         case 'changed':
           drop()
           context.handlers.onInstanceChanged(memberId(step.by))
-          return refusals.report(undefined, rejectedByPeer({ reason: 'instance', member: step.by }, address, party))
+          return refusals.report(
+            undefined,
+            rejectedByPeer({ reason: 'instance', member: step.by }, address, localMember),
+          )
         case 'malformed':
           world.diagnostics.log('info', 'peer-not-understood', { address, message: step.message })
           drop()

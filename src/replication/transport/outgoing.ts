@@ -42,11 +42,11 @@ export function dialOut(
   plan: DialPlan,
   events: OutgoingEvents,
 ): Outgoing {
-  const { world, localMember: party, refusals, handlers } = context
+  const { world, localMember, refusals, handlers } = context
   const { timeoutMs } = plan
   let address = plan.addressAt(0)
   const attempt = context.nextAttempt()
-  const handshake = createDiallerHandshake(party, remote.id, lane, attempt, world.random.bytes(NONCE_BYTES))
+  const handshake = createDiallerHandshake(localMember, remote.id, lane, attempt, world.random.bytes(NONCE_BYTES))
   let connection: Connection | undefined
   let isSettled = false
   let session: ConnectionHandlers | undefined
@@ -96,7 +96,7 @@ export function dialOut(
     withdraw = remote.admission.ask(proven.instance, (admitted) => {
       if (isSettled) return
       if (!admitted) {
-        const why = rejectedByUs('instance', address, { member: proven.member }, party, remote.id)
+        const why = rejectedByUs('instance', address, { member: proven.member }, localMember, remote.id)
         refuse(handshake.rejectInstance(), why)
         return
       }
@@ -117,25 +117,25 @@ export function dialOut(
       case 'open':
         if (connection === undefined || peer === undefined) return
         // Our minimum protocol version may have risen since the handshake began. The next dial reports the full reason.
-        if (peer.protocol < party.lowest) {
+        if (peer.protocol < localMember.lowest) {
           return fail(failure('version-mismatch', `${address} speaks only protocol ${peer.protocol}`), true)
         }
         if (!settle()) return
         session = events.onOpen(connection, peer, step.agreement, roundTripMs)
         return
       case 'refuse':
-        return refuse(step.bytes, rejectedByUs(step.reason, address, step.claimed, party, remote.id))
+        return refuse(step.bytes, rejectedByUs(step.reason, address, step.claimed, localMember, remote.id))
       case 'refused': {
         const { reason } = step.refusal
         if (reason === 'busy') {
           fail(failure('connection-lost', `${address} already has a connection with this server`), false)
           return
         }
-        return refused(rejectedByPeer({ ...step.refusal, reason }, address, party))
+        return refused(rejectedByPeer({ ...step.refusal, reason }, address, localMember))
       }
       case 'changed':
         handlers.onInstanceChanged(remote.id)
-        return refused(rejectedByTrustedPeer(remote.id, address, party))
+        return refused(rejectedByTrustedPeer(remote.id, address, localMember))
       case 'removed':
         fail(failure('member-removed', `${address} reports that this server was removed from the cluster`), true)
         handlers.onRemoved(remote.id)

@@ -177,8 +177,8 @@ function pairBefore(
 }
 
 function turn(hub: Hub): boolean {
-  const { store, compactionNotices: updates } = hub
-  updates.beginTurn(store.compactedRevision, hub.streams)
+  const { store, compactionNotices } = hub
+  compactionNotices.beginTurn(store.compactedRevision, hub.streams)
   flushPending(hub)
   if (hub.fresh.length > 0) deliverToSynced(hub)
   else hub.deliveredRevision = store.revision
@@ -188,7 +188,7 @@ function turn(hub: Hub): boolean {
     hub.awaiting.delete(stream)
     stream.sink.onSynced(store.revision)
   }
-  updates.notify(
+  compactionNotices.notify(
     (stream) => isSynced(hub, stream),
     ({ sink }) => sink.onCompaction?.(store.revision),
   )
@@ -213,8 +213,8 @@ function isCaughtUp({ fresh }: Hub, watcher: Watcher): boolean {
   return watcher.state === 'synced' && fresh.length === 0 && !watcher.stream.isBlocked
 }
 
-function needsHistory({ store, compactionNotices: updates, behind }: Hub): boolean {
-  if (!updates.inGracePeriod(store.compactedRevision)) return false
+function needsHistory({ store, compactionNotices, behind }: Hub): boolean {
+  if (!compactionNotices.inGracePeriod(store.compactedRevision)) return false
   for (const { next, isLate } of behind) if (!isLate && next < store.compactedRevision) return true
   return false
 }

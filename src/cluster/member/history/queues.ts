@@ -8,8 +8,8 @@ import type { CountedJobs } from './job-counts.ts'
 
 /** Yields queues one at a time, because counting workers is slow. Yields undefined for a space without queues. */
 export function* queuesOf(member: MemberState): Generator<QueueHistory | undefined, void, void> {
-  const { metadata, jobCounts: jobs } = member
-  const counted = { hours: jobs.hours(), minutes: jobs.minutes() }
+  const { metadata, jobCounts } = member
+  const counted = { hours: jobCounts.hours(), minutes: jobCounts.minutes() }
   yield* queuesIn(member, HOME_GROUP, 'default', counted)
   for (const space of metadata()?.spaces() ?? []) yield* queuesIn(member, space.number, spaceNameOf(space), counted)
 }
@@ -20,11 +20,11 @@ function* queuesIn(
   space: string,
   counted: Readonly<Record<'hours' | 'minutes', readonly CountedJobs[]>>,
 ): Generator<QueueHistory | undefined, void, void> {
-  const { groups, jobCounts: jobs } = member
+  const { groups, jobCounts } = member
   const replica = groups.get(number)
   const isLeader = replica?.status().role === 'leader'
   const live = isLeader ? replica.stats().queues() : undefined
-  const untracked = jobs.unknown()
+  const untracked = jobCounts.unknown()
   const byQueue = (counts: readonly CountedJobs[]): ReadonlyMap<string, JobSeries> =>
     new Map(
       counts.flatMap(({ space: spaceNumber, queue, ...series }) => (spaceNumber === number ? [[queue, series]] : [])),

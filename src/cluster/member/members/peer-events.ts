@@ -13,20 +13,11 @@ const MAX_PEERS_WITH_FIRST_EVENTS = 8
 export function linksHandlers(member: () => MemberState): LinksHandlers {
   return {
     onFrame(from, _lane, bytes) {
-      const {
-        transport,
-        gracefulShutdown: stopper,
-        groups,
-        levels,
-        listener,
-        clocks,
-        eventExchange,
-        feedSource,
-        dataServer,
-      } = member()
+      const { transport, gracefulShutdown, groups, levels, listener, clocks, eventExchange, feedSource, dataServer } =
+        member()
       const frame = transport.decode(from, bytes)
       if (frame?.type === 'metadataRequest') member().directory.noteFed(from)
-      if (frame?.type === 'stopping') stopper.onPeerStopping(from)
+      if (frame?.type === 'stopping') gracefulShutdown.onPeerStopping(from)
       else if (frame?.type === 'spaces' || frame?.type === 'causal') listener().onFrame(from, frame)
       else if (frame?.type === 'reports' || frame?.type === 'report') listener().onFrame(from, frame)
       else if (frame?.type === 'level') member().levelAnnouncements.onAnnouncement(frame.level)
@@ -44,18 +35,18 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
         world,
         directory,
         transport,
-        gracefulShutdown: stopper,
+        gracefulShutdown,
         groups,
         levels,
-        rejectedPeers: refused,
+        rejectedPeers,
         listener,
         clocks,
         eventHistory,
         eventExchange,
       } = member()
       member().levelAnnouncements.onUp(peer, lane)
-      refused.delete(peer)
-      stopper.onPeerUp(peer)
+      rejectedPeers.delete(peer)
+      gracefulShutdown.onPeerUp(peer)
       levels.onHandshake(peer, protocol)
       world.diagnostics.log('info', 'peer-up', { peer: directory.nameOf(peer), lane, protocol })
       groups.onPeerUp(peer, lane)

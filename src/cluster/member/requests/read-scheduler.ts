@@ -156,8 +156,8 @@ function restart(reads: KeyReads, job: OpenRead): void {
 }
 
 /** The number of queued and running reads. */
-export function openKeyReads({ queued: fresh, running, parked }: KeyReads): number {
-  return fresh.length + running.length + parked
+export function openKeyReads({ queued, running, parked }: KeyReads): number {
+  return queued.length + running.length + parked
 }
 
 function isOverMemoryLimit({ heldBytes }: KeyReads): boolean {
@@ -166,8 +166,8 @@ function isOverMemoryLimit({ heldBytes }: KeyReads): boolean {
 
 /** Whether this turn's time budget for reads allows another step. */
 function hasTime(reads: KeyReads): boolean {
-  const { world, sliceStartMs: sinceMs } = reads
-  if (sinceMs !== undefined) return reads.stepsLeft > 0 && world.clock.monotonicMs() - sinceMs < SLICE_MS
+  const { world, sliceStartMs } = reads
+  if (sliceStartMs !== undefined) return reads.stepsLeft > 0 && world.clock.monotonicMs() - sliceStartMs < SLICE_MS
   reads.sliceStartMs = world.clock.monotonicMs()
   reads.stepsLeft = STEPS_PER_SLICE
   world.endOfTurn(reads.resume)

@@ -32,15 +32,15 @@ type Interval = ReturnType<typeof restoredInterval>
 type Scanned = Pick<EngineReader, 'scan'>
 
 /** Wraps the storage engine so that its cursors skip one key interval. */
-function without(engine: Scanned, left: Interval | undefined): Scanned {
-  if (left === undefined) return engine
+function without(engine: Scanned, excluded: Interval | undefined): Scanned {
+  if (excluded === undefined) return engine
   return {
     scan(start, end, options) {
       const cursor = engine.scan(start, end, options)
       const next = (): boolean => {
         if (!cursor.next()) return false
-        const isExcluded = compareBytes(cursor.key, left.start) >= 0 && compareBytes(cursor.key, left.end) < 0
-        return isExcluded ? cursor.seek(left.end) : true
+        const isExcluded = compareBytes(cursor.key, excluded.start) >= 0 && compareBytes(cursor.key, excluded.end) < 0
+        return isExcluded ? cursor.seek(excluded.end) : true
       }
       return {
         next,
@@ -70,15 +70,15 @@ export function countStored(
   const count = (from: Uint8Array, before: number): void => {
     const cursor = engine.scan(from, end)
     let sizeBytes = before
-    let left = RECORDS_PER_TURN
+    let excluded = RECORDS_PER_TURN
     let last = from
-    while (left > 0 && cursor.next()) {
+    while (excluded > 0 && cursor.next()) {
       sizeBytes += cursor.key.length + cursor.value.length
       visit?.(cursor.key, cursor.value)
-      if (--left === 0) last = cursor.key.slice()
+      if (--excluded === 0) last = cursor.key.slice()
     }
     cursor.close()
-    if (left > 0) return done(sizeBytes)
+    if (excluded > 0) return done(sizeBytes)
     // Resume the scan just after the last key counted.
     const next = concatBytes([last, new Uint8Array(1)])
     timer = clock.setTimer(PAUSE_MS, () => count(next, sizeBytes))
@@ -102,7 +102,7 @@ type ScanResult = { readonly sizeBytes: number; readonly removalEpoch: string; a
 export function createStoredBytes(
   world: Pick<World, 'clock'>,
   engine: Scanned,
-  { space, excluded: left = () => undefined, removalEpoch = () => '' }: StoredSpace,
+  { space, excluded = () => undefined, removalEpoch = () => '' }: StoredSpace,
 ): StoredBytes {
   let lastScan: ScanResult | undefined
   let waiting: (() => void)[] = []
@@ -122,7 +122,7 @@ export function createStoredBytes(
 
   const count = (): void => {
     const startEpoch = removalEpoch()
-    cancelScan = countStored(world, without(engine, left()), space, (sizeBytes) => {
+    cancelScan = countStored(world, without(engine, excluded()), space, (sizeBytes) => {
       cancelScan = undefined
       lastScan = { sizeBytes, removalEpoch: startEpoch, addedBytes: earlyBytes }
       earlyBytes = 0

@@ -94,8 +94,8 @@ export function startAutoSplit(context: SpacesContext, splits: Pick<ShardSplits,
   }
   const hasChanged = (splitState: SplitState, replica: Replica): boolean =>
     splitState.measuredAtBytes === undefined || splitState.bounds !== replica.bounds || hasGrown(splitState, replica)
-  const hasGrown = ({ measuredAtBytes: lookedAt }: SplitState, { store }: Replica): boolean =>
-    lookedAt !== undefined && store.addedBytes - lookedAt >= limitBytes * REMEASURE_FRACTION
+  const hasGrown = ({ measuredAtBytes }: SplitState, { store }: Replica): boolean =>
+    measuredAtBytes !== undefined && store.addedBytes - measuredAtBytes >= limitBytes * REMEASURE_FRACTION
 
   /** Samples a shard's keys, and requests a split if it is large. */
   const checkSize = (shard: SpaceRecord, replica: Replica, splitState: SplitState, ended: StepDone): void => {

@@ -93,7 +93,7 @@ export function firstMissing(
     if (effect === 'write') return index
     if (effect !== undefined) leases.set(effect.lease, { index, isGranted: effect.isGranted })
   }
-  for (const [id, { index, isGranted: isThere }] of leases) if (hasLease(id) !== isThere) return index
+  for (const [id, { index, isGranted }] of leases) if (hasLease(id) !== isGranted) return index
   return undefined
 }
 

@@ -208,9 +208,10 @@ function startLeading({ extendMs }: ManagerState, term: Term): LeadingLeases {
 /** Drops the leader's lease state and rejects all waiting renewals. */
 function resign(manager: ManagerState): void {
   if (manager.leading === undefined) return
-  const { clearing, awaitingRevocation: ending } = manager.leading
+  const { clearing, awaitingRevocation } = manager.leading
   manager.leading = undefined
-  for (const waiting of [...clearing.values(), ...ending.values()]) for (const respond of waiting) respond(REFUSED)
+  for (const waiting of [...clearing.values(), ...awaitingRevocation.values()])
+    for (const respond of waiting) respond(REFUSED)
 }
 
 /** Loads the next batch of stored leases into the leader's expiry tracking. */

@@ -99,8 +99,8 @@ export function onInstalled(receiver: SnapshotReceiver): void {
 }
 
 /** Number of snapshots currently being received or installed. */
-export function openSnapshots({ incoming, isInstalling: isSwapping }: SnapshotReceiver): number {
-  return (incoming === undefined ? 0 : 1) + (isSwapping ? 1 : 0)
+export function openSnapshots({ incoming, isInstalling }: SnapshotReceiver): number {
+  return (incoming === undefined ? 0 : 1) + (isInstalling ? 1 : 0)
 }
 
 export function senderDown(receiver: SnapshotReceiver, peer: MemberId): void {
