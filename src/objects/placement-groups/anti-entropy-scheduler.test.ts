@@ -160,7 +160,7 @@ test('a failed chunk removal is reported, and only recent deletions are remember
 })
 
 test('the scrubber reads each committed local blob once a month, even if a response is lost', () => {
-  const { around, files: metadata, record } = begin()
+  const { around, metadata, record } = begin()
   for (let group = 41; group < PLACEMENT_GROUPS; group++)
     around.plant(placementGroupKey(group), encodePlacementGroup({ copies: [replicaOn(1)] }))
   const blobs = [
