@@ -14,6 +14,8 @@ const dist = join(root, 'dist')
 const stamp = join(dist, '.built')
 /** The CommonJS bundle looks for the worker thread's entry point beside itself. */
 const THREAD_SHIM = join('src', 'server-thread.js')
+/** V8 keeps a bundle's text in memory. Names and short lines stay, so that stack traces can be read. */
+const COMPACT = { minifyWhitespace: true, lineLimit: 200 }
 const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
 
 /** Folders count too: their mtime changes when a file is added or removed. */
@@ -101,6 +103,7 @@ function buildCommonJs(buildSync) {
     target: 'node20',
     logLevel: 'warning',
     external: ['lmdb'],
+    ...COMPACT,
     // jest's environment for jsdom has no TextEncoder of its own.
     define: { 'import.meta.url': 'fileUrl', TextDecoder: 'nodeUtil.TextDecoder', TextEncoder: 'nodeUtil.TextEncoder' },
     banner: {
@@ -204,6 +207,7 @@ async function bundleCommand(build) {
     format: 'esm',
     target: 'node20',
     packages: 'external',
+    ...COMPACT,
     sourcemap: true,
     logLevel: 'warning',
     plugins: [{ name: 'places', setup: keepPlaces }],
