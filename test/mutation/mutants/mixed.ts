@@ -126,9 +126,9 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/available-services.ts',
-        text: 'offlineHandlers(replica, users, tokenClock)',
-        replacement:
-          'offlineHandlers(replica, users, { wallMs: () => world.clock.wallMs(), readings: () => [world.clock.wallMs()] })',
+        text: 'const pulls = ',
+        replacement: `tokenClock = { wallMs: () => world.clock.wallMs(), readings: () => [world.clock.wallMs()] }
+  const pulls = `,
       },
     ],
     scenario,
