@@ -137,21 +137,6 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     needs: (drawn) => has(drawn, 'devices') && drawn.plan.some(({ kind }) => kind === 'wall-jump'),
   },
   {
-    name: 'mixed-successor-removed-first',
-    bug: 'the sizer removes a server whose lost predecessor keeps the slot, so that it joins again for ever',
-    edits: [
-      {
-        file: 'src/cluster/placement/slot-plan.ts',
-        text: 'inHighest.find(({ leaves }) => leaves === true) ?? ',
-        replacement: '',
-      },
-    ],
-    scenario,
-    check: 'scaling',
-    seeds,
-    needs: (drawn) => has(drawn, 'scaling', 'available') || has(drawn, 'scaling', 'devices'),
-  },
-  {
     name: 'mixed-doctor-blames-the-witness',
     bug: 'doctor says that the server with the data has lost its disk',
     edits: [
