@@ -270,6 +270,23 @@ clusterTest('a worker completes grouped jobs together, and alone if their writes
   await eve.close()
 })
 
+clusterTest('a stopped worker leaves no claim behind, even if its client closes at once', async (scene) => {
+  const { clients, simulation } = scene
+  const queue = queueOf(clients[0])
+  await queue.configure({ groups: { concurrency: 1 }, defaults: { attempts: 1 } })
+  await queue.pushMany(Array.from('ab'.repeat(100)), byLetter)
+  // The limit keeps most of the worker's loops waiting, so a request for jobs is often in flight.
+  for (let runsMs = 0; runsMs < 60; runsMs += 3) {
+    const eve = watched(scene)
+    const worker = eve.queue.work(async () => undefined, { concurrency: 8 })
+    await simulation.sleep(runsMs)
+    await worker.stop()
+    await eve.close()
+    const { active, dead } = await queue.counts()
+    assert.deepEqual({ active, dead }, { active: 0, dead: 0 }, `stopped after ${runsMs} ms`)
+  }
+})
+
 clusterTest('purge removes waiting and delayed jobs, and an undo returns them to their groups', async (scene) => {
   const [ann] = scene.clients
   const queue = queueOf(ann)

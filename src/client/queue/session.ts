@@ -96,6 +96,8 @@ export type Session = {
   readonly list: FreeList
   settings: QueueSettings
   isServing: boolean
+  /** The in-flight request for jobs. It settles once each claimed job was handed to a worker or requeued. */
+  claiming: Promise<unknown> | undefined
   /** Interrupts the wait for a queue change. */
   wake: () => void
   lingerTimer: Timer | undefined
@@ -139,6 +141,7 @@ export function createSession(
     keptClaims: 0,
     settings: settingsOf(undefined),
     isServing: false,
+    claiming: undefined,
     wake: () => undefined,
     lingerTimer: undefined,
   }

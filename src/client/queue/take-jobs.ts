@@ -14,6 +14,8 @@ import { hasFlowSettings } from './settings.ts'
 import { releaseLeaseIfIdle, scheduleLeaseRelease } from './session-lease.ts'
 
 const BACKOFF = { firstMs: 20, longestMs: 500 } as const
+/** How long a stopping worker waits for an in-flight request for jobs, which in an outage gets no response. */
+const PENDING_CLAIMS_MS = 2_000
 
 /** Claims a job for a worker. Resolves with undefined only if `waits` is false and no job is free. Further jobs may be added to `prefetched`. */
 export async function take(
@@ -83,12 +85,38 @@ async function serveOnce(session: Session): Promise<void> {
   const asking = [...waiters]
   // Wait without asking for a job first: the servers' last response already said that no job is free.
   if (served.isOn && served.isEmpty && asking.every(({ waits }) => waits)) return waitFor(session, awaitJobAtServers)
+  const claiming = claimAtServers(session, asking)
+  session.claiming = claiming
+  const isServed = await claiming.finally(() => (session.claiming = undefined))
+  if (!isServed) return claimOnce(session)
+  if (served.isEmpty) await nothingFree(session, asking, awaitJobAtServers)
+}
+
+/** One round of server-side dispatch for the waiting workers. Resolves with false if it is unavailable. */
+async function claimAtServers(session: Session, asking: readonly Waiter[]): Promise<boolean> {
+  const { waiters } = session
   const answer = await takeFromServers(session, Math.min(waiters.size, MAX_JOBS_PER_TAKE))
-  if (answer === undefined) return claimOnce(session)
+  if (answer === undefined) return false
   for (const waiter of asking) waiter.wasQueueRead = true
   const holds = answer.taken.map((one) => claimedJobOf(session, one, answer.revision, answer.lease))
   for (let hold = holds.shift(); hold !== undefined; hold = holds.shift()) await handOut(session, hold, holds)
-  if (served.isEmpty) await nothingFree(session, asking, awaitJobAtServers)
+  return true
+}
+
+/**
+ * Waits until the jobs of an in-flight request have a worker or are requeued. If the client closed before that, each
+ * would lose an attempt without running, and block its group or a slot of the queue until the lease expires.
+ */
+export async function awaitPendingClaims({ claiming, world }: Session): Promise<void> {
+  if (claiming === undefined) return
+  await new Promise<void>((resolve) => {
+    const timer = world.clock.setTimer(PENDING_CLAIMS_MS, resolve)
+    const settled = (): void => {
+      timer.cancel()
+      resolve()
+    }
+    claiming.then(settled, settled)
+  })
 }
 
 /** One round of client-side dispatch for the waiting workers. */

@@ -18,7 +18,7 @@ import { interrupt, LATE, orLate } from './interrupted.ts'
 import { limitTime } from './time-limit.ts'
 import { MAX_JOBS_PER_TAKE, prepareServerTake } from './server-dispatch.ts'
 import { backOff, type ClaimedJob, type Session } from './session.ts'
-import { mayBegin, take } from './take-jobs.ts'
+import { awaitPendingClaims, mayBegin, take } from './take-jobs.ts'
 
 /** The options of a queue's `work`. */
 export type WorkOptions = Pick<HoldOptions, 'ttlSeconds'> & {
@@ -165,7 +165,10 @@ async function runWorker(work: Work): Promise<void> {
       failures = 0
       trouble.recovered()
     } catch (error) {
-      if (stopping.aborted) break
+      if (stopping.aborted) {
+        await awaitPendingClaims(session)
+        break
+      }
       if (isClosed(error)) return
       trouble.report(error)
       await backOff(session.world, failures)
