@@ -86,7 +86,7 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     const { client, opened } = stage
     const queue = client.queue('orders', codecs.text)
     await queue.configure({ groups: { concurrency: 1 }, defaults: { backoffMs: 3_600_000 } })
-    await queue.pushMany(['first', 'second'], { group: MARKUP, priority: 2 })
+    const [, second = ''] = await queue.pushMany(['first', 'second'], { group: MARKUP, priority: 2 })
     const tab = await opened('#queues/default/orders')
     const { page } = tab
     await shows(page, 'Jobs wait because no worker is running.')
@@ -94,6 +94,9 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     const worker = queue.work(async () => Promise.reject(new Error('busy')), { onError: () => undefined })
     await shows(page, 'a job that waits for its retry blocks its group')
     await page.getByRole('row', { name: /1 0 1 a retry/ }).waitFor()
+    await page.getByLabel('Job id').fill(second)
+    await page.getByRole('button', { name: 'Find job' }).click()
+    await shows(page, `${second}: It waits for its turn`)
     await worker.stop()
 
     await page.getByRole('button', { name: 'Add a job' }).click()

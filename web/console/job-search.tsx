@@ -1,15 +1,15 @@
 /** Looks up a job by id and explains in one sentence why it has not completed. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { findJob, type FoundJob } from '../../src/client/index.ts'
+import { findJob, type FoundJob, WAIT_REASONS } from '../../src/client/index.ts'
 import { escapeText } from './escape.ts'
 import { usePoll } from './poll.ts'
-import { nameOf } from './queue-state.ts'
+import { nameOf, type QueueFacts } from './queue-state.ts'
 import { READ_MS } from './stale-reads.ts'
 import { PollResult } from './poll-result.tsx'
 import { count, formatTimestamp } from './units.ts'
 
-export function JobSearch({ queue }: { readonly queue: string }): JSX.Element {
+export function JobSearch({ facts }: { readonly facts: QueueFacts }): JSX.Element {
   const [typed, setTyped] = useState('')
   const [id, setId] = useState('')
   return (
@@ -32,14 +32,15 @@ export function JobSearch({ queue }: { readonly queue: string }): JSX.Element {
       </form>
       {id !== '' && (
         <div class="card found">
-          <Answer key={id} queue={queue} id={id} />
+          <Answer key={id} facts={facts} id={id} />
         </div>
       )}
     </>
   )
 }
 
-function Answer({ queue, id }: { readonly queue: string; readonly id: string }): JSX.Element {
+function Answer({ facts, id }: { readonly facts: QueueFacts; readonly id: string }): JSX.Element {
+  const queue = facts.name
   const found = usePoll(
     async (client, signal) => findJob(client, queue, id, { timeoutMs: READ_MS, signal }),
     [queue, id],
@@ -48,17 +49,17 @@ function Answer({ queue, id }: { readonly queue: string; readonly id: string }):
     <PollResult of={found}>
       {(job) => (
         <p role="status">
-          <bdi>{escapeText(id)}</bdi>: {whyNotDone(job)}
+          <bdi>{escapeText(id)}</bdi>: {whyNotDone(job, facts)}
         </p>
       )}
     </PollResult>
   )
 }
 
-export function whyNotDone(job: FoundJob): string {
+export function whyNotDone(job: FoundJob, facts: QueueFacts): string {
   switch (job.state) {
     case 'waiting':
-      return whyItWaits(job)
+      return whyItWaits(job, facts)
     case 'active':
       return `It is active on ${nameOf(job)}, attempt ${job.attempt} of ${job.attempts}.`
     case 'delayed': {
@@ -77,9 +78,15 @@ export function whyNotDone(job: FoundJob): string {
   }
 }
 
-function whyItWaits({ isPaused, before, atWork }: Extract<FoundJob, { readonly state: 'waiting' }>): string {
+function whyItWaits(
+  { isPaused, before }: Extract<FoundJob, { readonly state: 'waiting' }>,
+  { reason, flow }: QueueFacts,
+): string {
   if (isPaused) return 'It waits, because the queue is paused.'
-  if (atWork === 0) return 'It waits, and this queue has no workers.'
+  if (reason === 'no-worker') return 'It waits, and this queue has no workers.'
+  if (reason === 'concurrency' || reason === 'rate') return `It waits, because ${WAIT_REASONS[reason]}.`
+  // Groups take turns, so the number of older jobs is not the job's position.
+  if (flow.groupCount > 0) return 'It waits for its turn: groups take turns, each within its limits.'
   if (before === undefined) return 'It waits until a worker is free and has done the older jobs.'
   if (before === 0) return 'It is the next one, and waits until a worker is free.'
   return `It waits behind ${count(before, 'job')}.`

@@ -92,7 +92,7 @@ function Status({ facts, onDone }: Props): JSX.Element {
         {workers !== '' ? `Workers: ${workers}.` : facts.counts.active === 0 && 'No workers.'}
         {describeFlow(settings).map((line) => ` ${line.slice(0, 1).toUpperCase()}${line.slice(1)}.`)}
       </span>
-      <JobSearch queue={name} />
+      <JobSearch facts={facts} />
       <Action does="pause a queue" at={utf8(`${name}/settings`)} run={run}>
         {isPaused ? 'Resume' : 'Pause'}
       </Action>
