@@ -111,6 +111,15 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     await isSound(tab)
   })
 
+  test('a queue shows that no worker is running if its only job is a delayed one that is due', async () => {
+    const queue = stage.client.queue('reminders', codecs.text)
+    await queue.push('overdue', { delayMs: 1 })
+    const tab = await stage.opened('#queues/default/reminders')
+    await shows(tab.page, 'Jobs wait because no worker is running.')
+    await queue.purge()
+    await isSound(tab)
+  })
+
   test('a dead-letter job is requeued with edited data, and several can be selected', async () => {
     const { client, opened } = stage
     const queue = client.queue('parcels', codecs.text)

@@ -52,13 +52,16 @@ export async function readQueue(client: Client, name: string, signal: AbortSigna
   const queue = client.queue(name, codecs.bytes)
   const [counts, settings] = await Promise.all([queue.counts(options), queue.settings(options)])
   const { paused, keepDone } = settings
-  const [oldestMs, active, idle, flow] = await Promise.all([
+  const [oldestMs, active, idle, flow, [nextDelayed]] = await Promise.all([
     counts.waiting > 0 ? queue.waitingSince(options) : undefined,
     counts.active > 0 && counts.active <= MAX_ACTIVE_JOBS ? queue.active(options) : [],
     counts.active <= MAX_ACTIVE_JOBS ? queue.idle(options) : [],
     flowStatus(client, name, Date.now(), options),
+    counts.delayed > 0 && counts.waiting + counts.active === 0 ? queue.delayed({ ...options, limit: 1 }) : [],
   ])
-  const reason = waitReason(counts, settings, flow, idle.length)
+  // A due job counts as delayed until a worker asks for jobs.
+  const isOverdue = idle.length === 0 && nextDelayed !== undefined && nextDelayed.atMs < Date.now()
+  const reason = waitReason(counts, settings, flow, idle.length) ?? (isOverdue ? 'no-worker' : undefined)
   return {
     name,
     counts,
