@@ -117,11 +117,11 @@ function reportDataOf(
   shown: readonly ShownFailure[],
   build: string,
 ): CampaignPicture {
-  const kinds = new Map<string, number>()
-  const kindOf = (name: string): number => {
-    const kindIndex = kinds.get(name) ?? kinds.size
-    kinds.set(name, kindIndex)
-    return kindIndex
+  const faultKinds = new Map<string, number>()
+  const faultKindIndex = (name: string): number => {
+    const index = faultKinds.get(name) ?? faultKinds.size
+    faultKinds.set(name, index)
+    return index
   }
   const names = new Set([
     ...scenarios,
@@ -150,12 +150,15 @@ function reportDataOf(
         answered: column(({ answered }) => answered, 0),
         elections: column(({ elections }) => elections, 0),
         seconds: column(({ simulatedMs }) => Math.round(simulatedMs / 1_000), 0),
-        faults: column(({ faults }) => Object.entries(faults).flatMap(([kind, count]) => [kindOf(kind), count]), []),
+        faults: column(
+          ({ faults }) => Object.entries(faults).flatMap(([kind, count]) => [faultKindIndex(kind), count]),
+          [],
+        ),
         failed: scenarioRuns.flatMap(({ seed }, i) => (failed.has(`${name} ${seed}`) ? [i] : [])),
       }
     }),
     // Keep this property after `scenarios`: computing that one collects the fault kinds listed here.
-    kinds: [...kinds.keys()],
+    kinds: [...faultKinds.keys()],
     ...(pairs.length > 0 && { pairs }),
     checks: [...checks],
     failures: shown,

@@ -27,13 +27,18 @@ import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { WarnOnce } from '../pitfalls.ts'
 import { createHistory, readBounds } from './history.ts'
 import { createScan } from './scan.ts'
-import { touch, type KeyLeases } from './touch.ts'
+import { touch, type LeaseCaches } from './touch.ts'
 import { createTransaction } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { WriteResponse } from '../types.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 
-export function createKeyCalls(call: Call, leases: KeyLeases, warnOnce: WarnOnce, clientOf: () => KeyCalls): KeyCalls {
+export function createKeyCalls(
+  call: Call,
+  leases: LeaseCaches,
+  warnOnce: WarnOnce,
+  clientOf: () => KeyCalls,
+): KeyCalls {
   const range: KeyCalls['range'] = async (request, options) => {
     const message = RANGE_REQUEST.encode({ ...RANGE_DEFAULTS, ...request, ...keysOf(request) })
     const rpc = { path: '/etcdserverpb.KV/Range', message, writes: false, decode: RANGE_RESPONSE.decode }

@@ -10,12 +10,12 @@ import { merged } from './coalescing.ts'
 import { expected, type Operation } from './transaction.ts'
 
 /** The lease caches behind keys with a TTL. */
-export type KeyLeases = { readonly ttlLeases: TtlLeases; readonly foreignLeases: ForeignLeases }
+export type LeaseCaches = { readonly ttlLeases: TtlLeases; readonly foreignLeases: ForeignLeases }
 
 /** Attaches the key to the current lease for this TTL, unless its lease lasts as long. False if the key is missing. */
 export async function touch(
   client: KeyCalls,
-  { ttlLeases, foreignLeases }: KeyLeases,
+  { ttlLeases, foreignLeases }: LeaseCaches,
   key: Uint8Array,
   ttlSeconds: number,
   options?: TouchOptions,
