@@ -115,8 +115,8 @@ function specOf(message: Uint8Array, token: DeviceToken): Result<WatchSpec> {
   if (prefixes.some(({ length }) => length > MAX_ENTRY_KEY_BYTES))
     return err(failure('invalid-request', `a prefix to sync is longer than ${MAX_ENTRY_KEY_BYTES} bytes`))
   const widest = prefixes.filter(
-    (prefix, valueName) =>
-      !prefixes.some((other, at) => startsWith(prefix, other) && (other.length < prefix.length || at < valueName)),
+    (prefix, index) =>
+      !prefixes.some((other, at) => startsWith(prefix, other) && (other.length < prefix.length || at < index)),
   )
   return ok({
     prefixes: widest.flatMap((name) => prefixesOf({ name, map: EMPTY, prefix: true })),

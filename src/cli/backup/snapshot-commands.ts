@@ -52,9 +52,9 @@ async function list(context: BackupContext, output: Output): Promise<number> {
     output.object({ moments: summaries })
     return code
   }
-  const rows = summaries.map(({ moment: manifest, spaces, files, bytes = 0, problem }) => ({
+  const rows = summaries.map(({ moment: snapshotName, spaces, files, bytes = 0, problem }) => ({
     cells: [
-      { text: manifest },
+      { text: snapshotName },
       {
         text:
           problem !== undefined ? 'unreadable' : files === undefined ? 'not saved' : `${files} (${formatSize(bytes)})`,
@@ -78,8 +78,8 @@ async function check(context: BackupContext, parsed: Parsed, output: Output): Pr
   else if (damage.length === 0)
     output.print(`${count(moments.length, 'snapshot')} and ${count(chunks, 'chunk')} are intact`)
   else {
-    for (const { moment: manifest, what, reason } of damage)
-      output.print(`${manifest} ${inOneLine(what)}: ${inOneLine(reason)}`)
+    for (const { moment: snapshotName, what, reason } of damage)
+      output.print(`${snapshotName} ${inOneLine(what)}: ${inOneLine(reason)}`)
     output.print(
       notRecorded === undefined
         ? 'The next backup sends it again if the cluster still has it.'

@@ -96,9 +96,9 @@ export async function irreplaceable(
   const newer: { readonly alternative: Manifest; readonly damage: readonly string[] }[] = []
   for (const { name, manifest } of snapshots.toReversed()) {
     const alternatives = newer.filter(
-      ({ alternative: rival }) =>
+      ({ alternative }) =>
         manifest === undefined ||
-        ((rival.files !== undefined || manifest.files === undefined) && continues(rival, manifest)),
+        ((alternative.files !== undefined || manifest.files === undefined) && continues(alternative, manifest)),
     )
     if (alternatives.some(({ damage }) => damage.length === 0)) continue
     if (manifest === undefined) {

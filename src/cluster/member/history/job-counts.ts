@@ -44,6 +44,8 @@ export interface JobCounts {
   close(done: () => void): void
 }
 
+type CountsAtResolution = Omit<JobCounts, 'hours' | 'minutes'> & { series(): readonly CountedJobs[] }
+
 type JobsContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
   readonly directory: string
@@ -56,7 +58,6 @@ type JobsContext = {
 export function createJobCounts(context: JobsContext): JobCounts {
   const [hours, minutes] = [openCounts(context, HOURLY), openCounts(context, MINUTELY)]
   return {
-    ...hours,
     add(space, outcomes) {
       hours.add(space, outcomes)
       minutes.add(space, outcomes)
@@ -65,7 +66,9 @@ export function createJobCounts(context: JobsContext): JobCounts {
       hours.keepOnly(spaces)
       minutes.keepOnly(spaces)
     },
-    minutes: () => minutes.hours(),
+    hours: () => hours.series(),
+    minutes: () => minutes.series(),
+    unknown: () => hours.unknown(),
     close: (done) => hours.close(() => minutes.close(done)),
   }
 }
@@ -73,7 +76,7 @@ export function createJobCounts(context: JobsContext): JobCounts {
 function openCounts(
   { world, directory, owner, wallMs }: JobsContext,
   { name: fileName, stepMs, steps }: Resolution,
-): Omit<JobCounts, 'minutes'> {
+): CountsAtResolution {
   const failedColumn = DONE + steps
   const rowCells = failedColumn + steps
   const rowOf = new Map<string, number>()
@@ -176,7 +179,7 @@ function openCounts(
         file.markDirty(row)
       }
     },
-    hours() {
+    series() {
       const step = stepNow()
       return [...rowOf.values()].map((row) => {
         advanceTo(row, step)
