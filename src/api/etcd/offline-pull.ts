@@ -112,8 +112,11 @@ function specOf(message: Uint8Array, token: DeviceToken): Result<WatchSpec> {
         `the token of ${person} does not allow reading the prefix ${excerpt(text(forbidden))}`,
       ),
     )
-  if (prefixes.some(({ length }) => length > MAX_ENTRY_KEY_BYTES))
-    return err(failure('invalid-request', `a prefix to sync is longer than ${MAX_ENTRY_KEY_BYTES} bytes`))
+  const tooLong = prefixes.find(({ length }) => length > MAX_ENTRY_KEY_BYTES)
+  if (tooLong !== undefined) {
+    const why = `it has ${tooLong.length} bytes, the limit is ${MAX_ENTRY_KEY_BYTES}`
+    return err(failure('invalid-request', `cannot sync the prefix ${excerpt(text(tooLong))}: ${why}`))
+  }
   const widest = prefixes.filter(
     (prefix, index) =>
       !prefixes.some((other, at) => startsWith(prefix, other) && (other.length < prefix.length || at < index)),

@@ -98,7 +98,8 @@ export function underLock(
       if (error instanceof SkeinError && error.code !== 'permission-denied') return 'unavailable' as const
       throw error
     })
-    if (held === undefined) throw new SkeinError(failure('timed-out', 'another hook holds the lock skein/scale'))
+    if (held === undefined)
+      throw new SkeinError(failure('timed-out', 'cannot resize the cluster: another hook holds the lock skein/scale'))
     const lock = held === 'unavailable' ? undefined : held
     try {
       const resize = await read()

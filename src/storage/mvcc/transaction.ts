@@ -160,7 +160,11 @@ function* runOp(
         ? err(failure('internal', 'a plain transaction has no queues'))
         : yield* queues.run(write, op)
     case 'none':
-      return err(failure('invalid-request', 'an operation holds no request', { etcd: 'ErrKeyNotFound' }))
+      return err(
+        failure('invalid-request', 'cannot run the transaction: one of its operations is empty', {
+          etcd: 'ErrKeyNotFound',
+        }),
+      )
     default:
       return op satisfies never
   }

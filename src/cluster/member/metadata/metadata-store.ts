@@ -13,6 +13,8 @@ import type { ServerOptions } from '../types.ts'
 import { openMetadataFiles } from './metadata-files.ts'
 import { EMPTY_TABLE, updateTable } from './record-table.ts'
 
+const STOPPING = failure('stopping', 'cannot store an update of the cluster metadata: this server is shutting down')
+
 export interface MetadataStore {
   /** The home group's log index of the metadata, or 0 if there is none yet. */
   readonly index: number
@@ -51,7 +53,7 @@ export function createMetadataStore(
 
   const apply = (update: MetadataUpdate, done: Done<void>, isDurable = false): void => {
     if (waiting !== undefined) return void waiting.push(() => apply(update, done))
-    if (isClosed) return done(err(failure('stopping', 'this server is shutting down')))
+    if (isClosed) return done(err(STOPPING))
     // Replies overtake each other, and a home server may lag behind the one that was asked before.
     if (update.index <= index) return done(ok())
     const next = updateTable(table, update)
@@ -77,7 +79,7 @@ export function createMetadataStore(
       const queued = waiting ?? []
       waiting = undefined
       if (saved.ok && !isClosed) adopt()
-      done(isClosed ? err(failure('stopping', 'this server is shutting down')) : saved)
+      done(isClosed ? err(STOPPING) : saved)
       for (const resume of queued) resume()
     })
   }
