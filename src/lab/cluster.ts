@@ -185,8 +185,8 @@ export function createSimCluster(
       }
     },
     listen(name, world) {
-      const heardBySpaces = spaceInvariants.listen(name, holders.listen(name, world))
-      return withAlarms(name, heardBySpaces, simulation.process(name).disk, report)
+      const observedWorld = spaceInvariants.listen(name, holders.listen(name, world))
+      return withAlarms(name, observedWorld, simulation.process(name).disk, report)
     },
   }
   for (const { name } of members) servers.push(createSimServer(shared, name, beginningOf(name, founders)))

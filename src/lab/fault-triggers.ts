@@ -40,7 +40,7 @@ export interface FaultTriggers {
    * Calls `hear` once, synchronously, the next time any server reaches the trigger point `moment`. Returns a cancel
    * function.
    */
-  await(moment: Moment, hear: (server: string) => void): () => void
+  await(moment: Moment, onReached: (server: string) => void): () => void
 }
 
 type Waiting = { readonly moment: Moment; readonly hear: (server: string) => void }
@@ -87,8 +87,8 @@ export function createFaultTriggers(): FaultTriggers {
         applied() {},
       }
     },
-    await(moment, hear) {
-      const one = { moment, hear }
+    await(moment, onReached) {
+      const one = { moment, hear: onReached }
       waiting.add(one)
       return () => void waiting.delete(one)
     },

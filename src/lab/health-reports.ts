@@ -51,17 +51,17 @@ export function createHealthChecker(
     const before = known.get(name)
     const own = before?.life === running ? before : { life: running, ready: [], committed: before?.committed ?? [] }
     known.set(name, own)
-    const askedMs = localMs()
-    own.committed.push({ atMs: askedMs, index: cluster.facts.highestCommitted() })
-    const hear = (reply: HttpReply | undefined): void => {
+    const requestedMs = localMs()
+    own.committed.push({ atMs: requestedMs, index: cluster.facts.highestCommitted() })
+    const onReply = (reply: HttpReply | undefined): void => {
       if (reply?.status !== 200 || server.running !== running) return
-      const owed = minAppliedIndex(own, askedMs, checksAgainMs)
+      const owed = minAppliedIndex(own, requestedMs, checksAgainMs)
       const { appliedIndex } = running.status()
       if (owed > appliedIndex)
         report(`reports: ${name} reports ready with ${appliedIndex} applied, but ${owed} was committed long before`)
-      own.ready.push({ askedMs, heardMs: localMs() })
+      own.ready.push({ askedMs: requestedMs, heardMs: localMs() })
     }
-    httpGet(world, address, '/readyz', hear, tls)
+    httpGet(world, address, '/readyz', onReply, tls)
   }
 
   const checkStatus = (name: string): void => {
@@ -151,8 +151,8 @@ function misstatements(status: ServerStatus, facts: SimCluster['facts']): readon
  * Minimum applied index for a server that reports ready: what was committed well before an earlier successful probe.
  * The server has rechecked its readiness since, so it must have caught up that far.
  */
-function minAppliedIndex({ ready, committed }: ReportedGroup, askedMs: number, checksAgainMs: number): number {
-  const before = ready.findLast(({ heardMs }) => heardMs <= askedMs - checksAgainMs)
+function minAppliedIndex({ ready, committed }: ReportedGroup, requestedMs: number, checksAgainMs: number): number {
+  const before = ready.findLast(({ heardMs }) => heardMs <= requestedMs - checksAgainMs)
   if (before === undefined) return 0
   return committed.findLast(({ atMs }) => atMs <= before.askedMs - checksAgainMs)?.index ?? 0
 }

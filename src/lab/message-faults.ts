@@ -14,7 +14,7 @@ import type { World } from '../platform/world/index.ts'
 import type { Draws } from './sim/keyed-random.ts'
 
 /** Intercepts a Raft message and returns forged replies, or undefined to deliver it to the server. */
-export type Listener = (heard: RaftMessage) => readonly RaftMessage[] | undefined
+export type Listener = (received: RaftMessage) => readonly RaftMessage[] | undefined
 
 /**
  * A fault on inbound Raft messages. `lost`, `repeated` and `late` are probabilities; overlapping effects use the
@@ -126,10 +126,10 @@ export function createSimMessages(draws: Draws): SimMessages {
       const made = createLinks(world, options, impaired)
       const lies = (from: MemberId, { group, message }: GroupMessage): boolean => {
         for (const { listener } of effects) {
-          const said = listener?.(message)
-          if (said === undefined) continue
-          const frame = { type: 'raft', messages: said.map((answer) => ({ group, message: answer })) } as const
-          if (said.length > 0) made.links.send(from, 'control', encodePeerFrame(frame))
+          const replies = listener?.(message)
+          if (replies === undefined) continue
+          const frame = { type: 'raft', messages: replies.map((answer) => ({ group, message: answer })) } as const
+          if (replies.length > 0) made.links.send(from, 'control', encodePeerFrame(frame))
           return true
         }
         return false

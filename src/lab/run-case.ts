@@ -136,7 +136,7 @@ export async function runCase(
   // Skip checking the servers' health reports if the faults include ones that servers cannot detect, such as a lying
   // fsync.
   const reporter = isHonest(plan, workload)
-    ? createHealthChecker(simulation, cluster, server.electionTimeoutMs ?? 1_000, (told) => problems.push(told))
+    ? createHealthChecker(simulation, cluster, server.electionTimeoutMs ?? 1_000, (problem) => problems.push(problem))
     : undefined
 
   const scenario = async (): Promise<void> => {

@@ -28,8 +28,9 @@ export function becomeFollower(core: Core, term: Term, leader: MemberId | undefi
 }
 
 function leaveLeadership(core: Core): void {
-  const heardMs = (id: MemberId): number => (id === core.id ? core.now : (core.progress.get(id)?.heardMs ?? -Infinity))
-  core.ledUntilMs = Math.min(core.now, reachedByQuorum(core.log.config, heardMs))
+  const lastSeenMs = (id: MemberId): number =>
+    id === core.id ? core.now : (core.progress.get(id)?.heardMs ?? -Infinity)
+  core.ledUntilMs = Math.min(core.now, reachedByQuorum(core.log.config, lastSeenMs))
   core.reads = undefined
   core.readsDeadline = Number.POSITIVE_INFINITY
   core.heldUntilMs = Number.POSITIVE_INFINITY

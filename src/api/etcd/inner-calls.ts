@@ -53,7 +53,7 @@ export type InnerCalls = {
   stream(
     outer: CallContext,
     method: string,
-    heard: { readonly onMessage: (message: Uint8Array) => void; readonly onEnd: (status: GrpcStatus) => void },
+    handlers: { readonly onMessage: (message: Uint8Array) => void; readonly onEnd: (status: GrpcStatus) => void },
   ): { readonly send: (message: Uint8Array) => void; readonly cancel: () => void }
   /** Watches a key or range from a revision. Returns a cancel function. */
   watch(
@@ -63,7 +63,7 @@ export type InnerCalls = {
       readonly rangeEnd: Uint8Array
       readonly startRevision: number
     },
-    heard: {
+    handlers: {
       readonly onEvents: (events: readonly WatchedEvent[], header: ResponseHeader | undefined) => void
       /** Called when the watch closes, with the code `outOfRange` if its revision was compacted. */
       readonly onEnd: (status: GrpcStatus) => void

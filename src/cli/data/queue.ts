@@ -77,12 +77,12 @@ export async function queue(client: Client, parsed: Parsed, output: Output): Pro
   const [pauses, resumes] = [parsed.flag('pause'), parsed.flag('resume')]
   const [batches, unbatches] = [parsed.flag('batched'), parsed.flag('unbatched')]
   const flow = flowChangeOf(parsed)
-  const asked = [retried, forgotten, cancelled, pauses, resumes, batches, unbatches, flow].filter(
+  const actions = [retried, forgotten, cancelled, pauses, resumes, batches, unbatches, flow].filter(
     (given) => given !== undefined && given !== false,
   ).length
   const value = parsed.text('value')
   const isMisplaced = value !== undefined && (retried === undefined || retried === 'all')
-  if (extra.length > 0 || isMisplaced || asked > (name === undefined ? 0 : 1))
+  if (extra.length > 0 || isMisplaced || actions > (name === undefined ? 0 : 1))
     usage(
       `usage: ${commandName()} queue [NAME] [--retry ID [--value TEXT] | --forget ID | --cancel ID | --pause | --resume | --batched | --unbatched | LIMITS AND DEFAULTS]`,
     )

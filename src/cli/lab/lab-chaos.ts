@@ -26,10 +26,10 @@ const DEFAULT_MS = 60_000
 export async function labChaos(parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 1)
     usage(`usage: ${commandName()} lab chaos --target ${TARGETS.join('|')} --minutes M`)
-  const asked = parsed.text('target') ?? 'skein'
+  const targetName = parsed.text('target') ?? 'skein'
   const target =
-    TARGETS.find((target) => target === asked) ??
-    usage(`--target must be one of ${TARGETS.join(', ')}, not ${JSON.stringify(asked)}`)
+    TARGETS.find((target) => target === targetName) ??
+    usage(`--target must be one of ${TARGETS.join(', ')}, not ${JSON.stringify(targetName)}`)
   const servers = parsed.number('servers', 3, 5) ?? 3
   if (servers === 4) usage('--servers must be 3 or 5, because 4 servers survive no more failures than 3')
   const directory = resolve(parsed.text('out') ?? './skein-chaos')

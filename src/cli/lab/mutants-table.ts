@@ -19,7 +19,9 @@ export function mutantsTable(mutants: readonly Mutant[], lines: readonly string[
 
 function resultsBy(mutants: readonly Mutant[], results: readonly MutantResult[]): ReadonlyMap<string, string> {
   const isTested = new Set(mutants.filter(({ test }) => test !== undefined).map(({ name }) => name))
-  return new Map(results.map((result) => [result.name, isTested.has(result.name) ? saidOfTest(result) : said(result)]))
+  return new Map(
+    results.map((result) => [result.name, isTested.has(result.name) ? testOutcomeOf(result) : seedOutcomeOf(result)]),
+  )
 }
 
 /** `results` maps each mutant's name to its cell in the table's “found after” column. */
@@ -49,11 +51,11 @@ function beginningOf(mutant: Mutant): string {
   return `| \`${name}\` | ${bug} | ${sought} | `
 }
 
-function saidOfTest({ found }: MutantResult): string {
+function testOutcomeOf({ found }: MutantResult): string {
   return found ? 'at once' : 'not found'
 }
 
-function said({ found, seeds, check }: MutantResult): string {
+function seedOutcomeOf({ found, seeds, check }: MutantResult): string {
   const count = `${seeds} ${seeds === 1 ? 'seed' : 'seeds'}`
   if (found) return count
   return check === undefined ? `not within ${count}` : `${count}, by \`${check}\``

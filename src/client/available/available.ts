@@ -201,14 +201,14 @@ export function createAvailableSpace(
       own.record(written)
       return { copies: written.copies }
     },
-    async read(asked, options) {
+    async read(requested, options) {
       const stalenessBound = stalenessBoundOf(options)
       const message = AVAILABLE_READ.encode({
         element: NONE,
         after: NONE,
         own: own.names(),
         ...stalenessBound,
-        ...asked,
+        ...requested,
       })
       const rpc = { path: AVAILABLE_PATHS.read, message, writes: false, decode: AVAILABLE_READ_RESPONSE.decode }
       const response = await call(rpc, options)

@@ -30,7 +30,7 @@ export interface SharedOfflineClient {
   visibleEntry(entryKey: EntryKey): VisibleEntry
   keysOf(prefix: EntryKey): readonly EntryKey[]
   /** Applies the write locally at once, and calls back when persisting it succeeds or fails. */
-  write(asked: WriteRequest, kept: (isStored: boolean) => void): number
+  write(request: WriteRequest, kept: (isStored: boolean) => void): number
   /** A write's outcome: undefined while it is pending, true once a server accepted it, or else its rejection. */
   outcomeOf(id: number): true | RejectedWrite | undefined
   /** Discards a rejected write that the application has handled. */

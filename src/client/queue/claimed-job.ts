@@ -281,8 +281,8 @@ export async function reportProgress(
 ): Promise<void> {
   const { client, mark, records } = session
   await unpack(session, hold)
-  const said = claimText(mark, hold.sinceMs, progressJson)
-  const put = records.claims.op.put(hold.job.key, said, { lease: hold.lease })
+  const claimValue = claimText(mark, hold.sinceMs, progressJson)
+  const put = records.claims.op.put(hold.job.key, claimValue, { lease: hold.lease })
   const { succeeded } = await client.txn().if(hold.held).do(put).commit()
   if (!succeeded) throw lost(hold.job.key)
 }

@@ -153,9 +153,9 @@ function unchanged({ all }: Records, setAt: number): Compare {
  * Formats the value of a job's claim key: the worker's marker, the claim time by its clock, and optional progress JSON.
  */
 export function claimText(mark: string, sinceMs: number, progressJson?: string): string {
-  const said = [mark, String(Math.round(sinceMs))]
-  if (progressJson !== undefined) said.push(progressJson)
-  return said.join(' ')
+  const fields = [mark, String(Math.round(sinceMs))]
+  if (progressJson !== undefined) fields.push(progressJson)
+  return fields.join(' ')
 }
 
 /** Parses the value of a job's claim key. Clients of version 0.1.0 write only the worker's marker. */
@@ -166,8 +166,8 @@ export function readClaim(claim: string): {
   readonly progress: unknown
 } {
   const [mark = '', since, ...rest] = claim.split(' ')
-  const said = rest.join(' ')
+  const progressText = rest.join(' ')
   // Clients before 0.4.0 write an empty string for progress that JSON cannot represent.
-  const progress: unknown = said === '' ? undefined : JSON.parse(said)
+  const progress: unknown = progressText === '' ? undefined : JSON.parse(progressText)
   return { mark, worker: nameIn(mark), sinceMs: since === undefined ? undefined : Number(since), progress }
 }

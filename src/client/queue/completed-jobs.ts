@@ -117,8 +117,8 @@ type Line = { readonly doneMs: number; readonly attempts: number; readonly cut?:
 
 function readLine(line: string): Line | undefined {
   try {
-    const said = JSON.parse(line) as Partial<Line> | null
-    return typeof said?.doneMs === 'number' && typeof said.attempts === 'number' ? (said as Line) : undefined
+    const parsed = JSON.parse(line) as Partial<Line> | null
+    return typeof parsed?.doneMs === 'number' && typeof parsed.attempts === 'number' ? (parsed as Line) : undefined
   } catch {
     return undefined
   }

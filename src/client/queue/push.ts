@@ -120,7 +120,7 @@ export function createPusher(
   world: ClientEnvironment,
   client: StoreCalls,
   { records, batching }: { readonly records: Records; readonly batching: Batching },
-  heard: () => ObservedRevision,
+  observed: () => ObservedRevision,
 ): Pusher {
   const { clock } = world
   const host = { client, records, clock }
@@ -159,7 +159,7 @@ export function createPusher(
     )
     const enqueued = run.every(isPackable) && (await merged(client).write(operation).catch(refused))
     if (enqueued !== false) return enqueued.result.map((id) => ({ id, isNew: true }))
-    return pushInBatches(run, async (part) => (await pushAfter(heard().revision, part)) ?? [])
+    return pushInBatches(run, async (part) => (await pushAfter(observed().revision, part)) ?? [])
   }
 
   /**
@@ -188,7 +188,7 @@ export function createPusher(
       ).flat()
     }
     const nowMs = clock.monotonicMs()
-    const { revision, atMs } = heard()
+    const { revision, atMs } = observed()
     if (
       kind.revision === undefined &&
       pushes.length <= MAX_JOBS_PER_TXN &&
@@ -216,7 +216,7 @@ export function createPusher(
       options.id ??
       makeId(
         world,
-        isNow ? (kind?.revision ?? (await readRevision(host, options))) : heard().revision,
+        isNow ? (kind?.revision ?? (await readRevision(host, options))) : observed().revision,
         options.priority ?? 0,
       )
     const { results } = await client
@@ -235,8 +235,8 @@ export function createPusher(
       if (enqueued.failure === undefined || enqueued.outcomes.length > 0) return enqueued
       refused(enqueued.failure.error)
     }
-    if (clock.monotonicMs() - heard().atMs >= FRESH_MS) await readRevision(host, options)
-    return addInOrder(host, { world, heard }, pushes, options)
+    if (clock.monotonicMs() - observed().atMs >= FRESH_MS) await readRevision(host, options)
+    return addInOrder(host, { world, heard: observed }, pushes, options)
   }
 
   // Grouped jobs are sent in order, and apart from the others, which must not fail if the servers lack groups.
@@ -266,7 +266,7 @@ export function createPusher(
       checkOptions(options)
       if (batching.isOn && isPackable({ value, options })) return enqueueOne(value)
       if (batching.isOn) rejectPackedId(options)
-      const id = options.id ?? makeId(world, heard().revision, options.priority ?? 0)
+      const id = options.id ?? makeId(world, observed().revision, options.priority ?? 0)
       return addition(host, id, value, options)
     },
   }
@@ -274,14 +274,14 @@ export function createPusher(
 
 async function addInOrder(
   host: Host,
-  { world, heard }: { readonly world: ClientEnvironment; readonly heard: () => ObservedRevision },
+  { world, heard: observed }: { readonly world: ClientEnvironment; readonly heard: () => ObservedRevision },
   pushes: readonly Push[],
   options?: CallOptions,
 ): Promise<PushedInOrder<PushOutcome>> {
   return pushInOrder(pushes, MAX_JOBS_PER_TXN, async (run) => {
     const parts = ascendingParts(world, run.length)
     const additions = run.map(({ value, options: own }, i) =>
-      addition(host, own.id ?? makeId(world, heard().revision, own.priority ?? 0, parts[i]), value, own),
+      addition(host, own.id ?? makeId(world, observed().revision, own.priority ?? 0, parts[i]), value, own),
     )
     return (await commitUnconditionally(host.client, additions, options)).results
   })
@@ -403,7 +403,7 @@ function addition(
   if (isUsual && options.id === undefined)
     return { request: jobs.op.put(id, value).request, read: () => ({ id, isNew: true }) }
   const fromDefaults = DEFAULT_NAMES.filter((name) => typeof options[name] !== 'number')
-  const said: JobMetadata = {
+  const metadata: JobMetadata = {
     attempts: attempts ?? DEFAULT_METADATA.attempts,
     backoffMs: backoffMs ?? DEFAULT_METADATA.backoffMs,
     backoffFactor: backoffFactor ?? DEFAULT_METADATA.backoffFactor,
@@ -426,7 +426,7 @@ function addition(
     .txn()
     .if(...isNew)
     // The metadata goes first, so that the servers index the job once, in its final place.
-    .do(...guard, ...(isUsual ? [] : [about.op.put(id, said)]), ...added, ...stale)
+    .do(...guard, ...(isUsual ? [] : [about.op.put(id, metadata)]), ...added, ...stale)
     .nested()
   return { request, read: (response) => ({ id, isNew: read(response).succeeded }) }
 }

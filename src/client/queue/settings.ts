@@ -37,8 +37,8 @@ export function secondsOf(time: unknown): number | undefined {
  */
 export function settingsOf(written: Uint8Array | undefined): QueueSettings {
   // Fast path for missing or empty settings, the common case, on which `JSON.parse` would throw.
-  const said = written === undefined || written.length === 0 ? {} : (jsonObjectIn(written) ?? {})
-  const { paused, keepDone, batched, flow } = said
+  const stored = written === undefined || written.length === 0 ? {} : (jsonObjectIn(written) ?? {})
+  const { paused, keepDone, batched, flow } = stored
   return {
     paused: paused === true,
     keepDone: secondsOf(keepDone) === undefined ? undefined : (keepDone as KeepTime),

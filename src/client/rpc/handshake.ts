@@ -72,7 +72,7 @@ export function handshake(
     // Skein cannot serve the space now (no leader, say). Fail the queued calls and retry the handshake later, rather
     // than misidentify it as etcd.
     if (isFromSkein(status)) return done(unreachable(status.message, status))
-    const isAsked = send(RANGE_PATH, (second) => {
+    const isSent = send(RANGE_PATH, (second) => {
       // The peer is a Skein server that was down during the first probe. Mistaking it for etcd would disable write
       // retries.
       if (isFromSkein(second.status)) done({ type: 'turned-away' })
@@ -80,7 +80,7 @@ export function handshake(
       else done(unreachable(second.status.message, second.status))
     })
     // If no HTTP/2 stream is free for the second probe, assume etcd: the application's call will reveal a dead proxy.
-    if (!isAsked) serves(undefined)
+    if (!isSent) serves(undefined)
   })
 }
 

@@ -49,8 +49,8 @@ export async function revisionsOf(
   const { revisionThen, oldestRevision, oldestMs, newestRevision } = await readBounds(call, options)
   const { revision = revisionThen, untilRevision = newestRevision } = options
   if (revision < oldestRevision) {
-    const asked = options.revision === undefined ? 'that time is too early' : `revision ${revision} is compacted`
-    const message = `nothing was reverted: ${asked}, and the history reaches back only to revision ${oldestRevision}`
+    const cause = options.revision === undefined ? 'that time is too early' : `revision ${revision} is compacted`
+    const message = `nothing was reverted: ${cause}, and the history reaches back only to revision ${oldestRevision}`
     const hint = 'Choose a later point (`skein status` shows the earliest), or restore a backup into another space.'
     throw new SkeinError({ ...failure('compacted', message, { oldestRevision, oldestMs: oldestMs ?? 0 }), hint })
   }

@@ -64,7 +64,7 @@ export function createWriter({ client, options, isDryRun, deletions, report }: W
     return { step, changes: [withoutLease], withoutLease: true }
   }
 
-  const tell = ({ changes, withoutLease }: Sent, response: ResponseOp | undefined): void => {
+  const reportOutcome = ({ changes, withoutLease }: Sent, response: ResponseOp | undefined): void => {
     const { succeeded, responses } = expected(response, 'txn').txn
     const current = (i: number): KeyChange['now'] => expected(responses[i], 'range').range.kvs[0]
     // An earlier run with the same revisions has already made this step.
@@ -88,7 +88,7 @@ export function createWriter({ client, options, isDryRun, deletions, report }: W
     const { header, responses } = await client.txn({ compare: [], success, failure: [] }, options)
     inFlight = 0
     if (header !== undefined && hasWritten(responses)) deletions.ignore(header.revision)
-    for (const [i, sent] of all.entries()) tell(sent, responses[i])
+    for (const [i, sent] of all.entries()) reportOutcome(sent, responses[i])
   }
 
   /** Bisects a transaction that one step may have spoilt, so that all others are applied. */

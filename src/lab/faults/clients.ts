@@ -131,8 +131,8 @@ function withSessions(
   let newest: Command | undefined
   const listening = servers.map(({ messages }) =>
     messages.impair({
-      listener(heard) {
-        for (const { type, data } of heard.type === 'append' ? heard.entries : []) {
+      listener(received) {
+        for (const { type, data } of received.type === 'append' ? received.entries : []) {
           const command = type === 'normal' ? decodeCommand(data) : undefined
           if (command?.ok !== true || command.value.session === undefined) continue
           if (command.value.kind === 'put' || command.value.kind === 'txn') newest = command.value

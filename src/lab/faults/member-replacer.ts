@@ -39,13 +39,13 @@ export function createRepairer(setting: Pick<FaultEnvironment, 'simulation' | 'c
 
   /** Performs the next step of replacing this server's member. Returns true when the replacement is complete. */
   const step = async (server: SimServer, state: State): Promise<boolean> => {
-    const ask = async <T>(call: (asked: Client) => Promise<T>): Promise<T | SkeinError> =>
+    const ask = async <T>(call: (admin: Client) => Promise<T>): Promise<T | SkeinError> =>
       admin.ask(server.member?.endpoints ?? [], call)
-    const answer = await ask(async (asked) => asked.memberList())
+    const answer = await ask(async (admin) => admin.memberList())
     const members = answer instanceof SkeinError ? [] : answer.members
     if (members.length === 0) return false
     for (const id of state.lost) {
-      const result = await ask(async (asked) => asked.spaces.drain(id, { diskLost: true }))
+      const result = await ask(async (admin) => admin.spaces.drain(id, { diskLost: true }))
       if (!(result instanceof SkeinError) || result.code === 'member-not-found') state.lost.delete(id)
     }
     const url = `http://${server.address}`
@@ -54,7 +54,7 @@ export function createRepairer(setting: Pick<FaultEnvironment, 'simulation' | 'c
     if (server.removed) {
       // The server was removed mid-replacement. Remove any member still listed at its address, which would never start.
       const [left] = here
-      if (left !== undefined) await ask(async (asked) => asked.memberRemove(left.id))
+      if (left !== undefined) await ask(async (admin) => admin.memberRemove(left.id))
       return left === undefined
     }
     if (state.isRenewed) {
@@ -71,8 +71,8 @@ export function createRepairer(setting: Pick<FaultEnvironment, 'simulation' | 'c
     // The replacement member may have lost its disk too. Remove it before replacing the old member again.
     const [old] = here
     const successor = here.find(({ joining }) => joining === true) ?? abandoned(members, old, state)
-    if (successor !== undefined) await ask(async (asked) => asked.memberRemove(successor.id))
-    else if (old !== undefined) await ask(async (asked) => asked.memberAdd({ peerUrls: [url], replaces: old.id }))
+    if (successor !== undefined) await ask(async (admin) => admin.memberRemove(successor.id))
+    else if (old !== undefined) await ask(async (admin) => admin.memberAdd({ peerUrls: [url], replaces: old.id }))
     // Done if another operator has removed or replaced the old member.
     return old === undefined
   }

@@ -30,7 +30,7 @@ function urlOf(name: string): string {
 
 export async function ask<T>(
   { admin, cluster }: MembershipRequests,
-  call: (asked: Client) => Promise<T>,
+  call: (admin: Client) => Promise<T>,
   endpoints: readonly string[] = cluster.endpoints ?? [],
 ): Promise<T | 'refused' | 'unknown'> {
   const answer = await admin.ask(endpoints, call)
@@ -44,7 +44,7 @@ export async function announce(
   name: string,
   how: HowAdded,
 ): Promise<bigint | 'refused' | 'unknown'> {
-  const answer = await ask(orders, async (asked) => asked.memberAdd({ peerUrls: [urlOf(name)], ...how }))
+  const answer = await ask(orders, async (admin) => admin.memberAdd({ peerUrls: [urlOf(name)], ...how }))
   // If `memberAdd` had an unknown outcome, a member may hold this address, so reuse the machine only after a rejection.
   if (answer === 'refused') orders.free.unshift(name)
   return typeof answer === 'string' ? answer : (answer.member?.id ?? 'unknown')
@@ -62,11 +62,11 @@ export async function changeNewcomer(
   const { free, removedIds, newUrls } = orders
   const { id, name } = newcomer
   if (what === 'promote') {
-    await ask(orders, async (asked) => asked.memberPromote(id))
+    await ask(orders, async (admin) => admin.memberPromote(id))
     return newcomer
   }
   if (what === 'remove') {
-    const answer = await ask(orders, async (asked) => asked.memberRemove(id))
+    const answer = await ask(orders, async (admin) => admin.memberRemove(id))
     if (answer === 'refused') return newcomer
     if (answer === 'unknown') return undefined
     removedIds.add(id)
@@ -81,7 +81,7 @@ export async function changeNewcomer(
     if (typeof successor === 'string') return successor === 'refused' ? newcomer : undefined
     return { id: successor, name: other }
   }
-  const answer = await ask(orders, async (asked) => asked.memberUpdate({ id, peerUrls: [urlOf(other)] }))
+  const answer = await ask(orders, async (admin) => admin.memberUpdate({ id, peerUrls: [urlOf(other)] }))
   if (answer === 'refused') free.unshift(other)
   if (typeof answer === 'string') return answer === 'refused' ? newcomer : undefined
   newUrls.set(id, urlOf(other))
@@ -92,7 +92,7 @@ export async function changeNewcomer(
 export async function differences(orders: MembershipRequests): Promise<readonly string[]> {
   const { removedIds, newUrls } = orders
   if (removedIds.size + newUrls.size === 0) return []
-  const answer = await ask(orders, async (asked) => asked.memberList())
+  const answer = await ask(orders, async (admin) => admin.memberList())
   const problems: string[] = []
   for (const { id, peerUrls } of typeof answer === 'string' ? [] : answer.members) {
     const [name, url] = [id.toString(16), newUrls.get(id)]

@@ -55,19 +55,21 @@ function everywhere(stage: FaultContext, effect: MessageEffect): (() => void) | 
 
 const LIARS: { readonly [Lie in FaultParams['liar']['lie']]: Listener } = {
   /** A Byzantine server that votes for every candidate, even one whose log is behind. */
-  'votes-for-all'(heard) {
-    if (heard.type !== 'vote') return undefined
-    return [{ ...answeringTo(heard), type: 'voteReply', preVote: heard.preVote, granted: true }]
+  'votes-for-all'(received) {
+    if (received.type !== 'vote') return undefined
+    return [{ ...answeringTo(received), type: 'voteReply', preVote: received.preVote, granted: true }]
   },
   /** A Byzantine follower that acknowledges log entries without storing them. */
-  'keeps-nothing'(heard) {
-    const answering = answeringTo(heard)
-    if (heard.type === 'heartbeat')
-      return [{ ...answering, type: 'heartbeatReply', round: heard.round, isPromised: false }]
-    if (heard.type === 'commit') return []
-    if (heard.type !== 'append') return undefined
-    const index = heard.entries.at(-1)?.index ?? heard.prevIndex
-    return [{ ...answering, type: 'appendReply', index, rejected: false, hintIndex: index, hintTerm: heard.prevTerm }]
+  'keeps-nothing'(received) {
+    const answering = answeringTo(received)
+    if (received.type === 'heartbeat')
+      return [{ ...answering, type: 'heartbeatReply', round: received.round, isPromised: false }]
+    if (received.type === 'commit') return []
+    if (received.type !== 'append') return undefined
+    const index = received.entries.at(-1)?.index ?? received.prevIndex
+    return [
+      { ...answering, type: 'appendReply', index, rejected: false, hintIndex: index, hintTerm: received.prevTerm },
+    ]
   },
 }
 

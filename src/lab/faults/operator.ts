@@ -111,7 +111,7 @@ export function createOperator(
       const learner = learners.shift()
       if (learner === undefined) return undefined
       const work = async (): Promise<void> => {
-        const answer = await ask(orders, async (asked) => asked.memberPromote(learner.id))
+        const answer = await ask(orders, async (admin) => admin.memberPromote(learner.id))
         if (typeof answer !== 'string') changes.promoted++
         // The learner may not have caught up yet, so it can be promoted later.
         else if (answer === 'refused') learners.push(learner)
@@ -135,7 +135,7 @@ export function createOperator(
       // check the data-loss budget.
       if (id === undefined || server.removed || !budget.take(memberId(id))) return undefined
       const work = async (): Promise<void> => {
-        const answer = await ask(orders, async (asked) => asked.memberRemove(id), server.member?.endpoints)
+        const answer = await ask(orders, async (admin) => admin.memberRemove(id), server.member?.endpoints)
         if (answer === 'refused') budget.giveBack(id)
         else if (answer !== 'unknown') {
           changes.removed++
@@ -148,7 +148,7 @@ export function createOperator(
     drain(server) {
       const order = async (undo: boolean): Promise<void> => {
         const id = server.member?.id
-        if (id !== undefined) await ask(orders, async (asked) => asked.spaces.drain(id, { undo }))
+        if (id !== undefined) await ask(orders, async (admin) => admin.spaces.drain(id, { undo }))
       }
       const drained = order(false)
       begin(drained)
@@ -177,7 +177,7 @@ export function createOperator(
       while (open.size > 0) await Promise.all(open)
       let problems = await differences(orders)
       // Retry: the server that returned the member list may be stale.
-      for (let asked = 1; problems.length > 0 && asked < MAX_POLLS; asked++) {
+      for (let polls = 1; problems.length > 0 && polls < MAX_POLLS; polls++) {
         await setting.simulation.sleep(READ_EVERY_MS)
         problems = await differences(orders)
       }

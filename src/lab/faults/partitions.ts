@@ -81,13 +81,13 @@ export const PARTITION_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: Ki
     inject(stage, { order, mode }) {
       const servers = resolveAll(stage, order)
       // Each server hears a majority including itself; half of the others, rounded down, precede it in the ring.
-      const heard = Math.floor(servers.length / 2)
-      const before = Math.floor(heard / 2)
+      const reachable = Math.floor(servers.length / 2)
+      const before = Math.floor(reachable / 2)
       return blockLinks(stage, mode, (from, to) => {
         const [speaker, listener] = [servers.indexOf(from), servers.indexOf(to)]
         if (speaker < 0 || listener < 0) return false
         const steps = (speaker - listener + before + servers.length) % servers.length
-        return steps > heard
+        return steps > reachable
       })
     },
   },

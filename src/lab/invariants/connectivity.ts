@@ -14,11 +14,15 @@ export interface Connectivity {
 
 /** A disconnection from a peer. `fromMs`: when the connection was last lost. `untilMs`: when it was restored. */
 type Absence = { readonly fromMs: number; untilMs: number | undefined }
-type ServerLife = { readonly nowMs: () => number; readonly beganMs: number; readonly absences: Map<MemberId, Absence> }
+type ServerIncarnation = {
+  readonly nowMs: () => number
+  readonly beganMs: number
+  readonly absences: Map<MemberId, Absence>
+}
 
 /** A connection shorter than `briefMs` does not reset the downtime, as servers' periodic checks may miss it. */
 export function createConnectivity(briefMs: number): Connectivity {
-  const incarnations = new Map<MemberId, ServerLife>()
+  const incarnations = new Map<MemberId, ServerIncarnation>()
   return {
     watch: (create) => (world, options, handlers) => {
       const nowMs = (): number => world.clock.monotonicMs()
@@ -32,11 +36,11 @@ export function createConnectivity(briefMs: number): Connectivity {
             absences.set(peer, { fromMs: absences.get(peer)?.fromMs ?? beganMs, untilMs: nowMs() })
           handlers.onUp(peer, lane, protocol)
         },
-        onDown(peer, lane, reason, heardMs) {
+        onDown(peer, lane, reason, lastSeenMs) {
           const { fromMs = 0, untilMs = 0 } = absences.get(peer) ?? {}
           const isBrief = nowMs() - untilMs < briefMs
           if (lane === 'control') absences.set(peer, { fromMs: isBrief ? fromMs : nowMs(), untilMs: undefined })
-          handlers.onDown(peer, lane, reason, heardMs)
+          handlers.onDown(peer, lane, reason, lastSeenMs)
         },
       })
     },

@@ -70,8 +70,8 @@ async function registerClient(context: WorkloadContext, client: Client, id: numb
     const expected = seen.get(key)
     const isCas = what >= 7 && key.startsWith('c') && expected !== undefined
     const f = what < 4 ? 'read' : isCas ? 'cas' : 'write'
-    const asked = f === 'read' ? null : f === 'cas' ? [expected, value] : value
-    const end = context.recorder.invoke(id, f, key, asked)
+    const request = f === 'read' ? null : f === 'cas' ? [expected, value] : value
+    const end = context.recorder.invoke(id, f, key, request)
     try {
       if (f === 'read') {
         const kv = await client.get(utf8(key))
@@ -87,13 +87,13 @@ async function registerClient(context: WorkloadContext, client: Client, id: numb
         if (swapped) seen.set(key, value)
         else seen.delete(key)
         // Record a failed compare-and-set as a completed operation: it shows that the key held another value.
-        end({ type: 'ok', value: swapped ? asked : false })
+        end({ type: 'ok', value: swapped ? request : false })
       }
       await pause(draws.integer(n * 4 + 3, 2 * THINK_MS))
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
       const isUnknown = error.code === 'outcome-unknown' || error.code === 'timed-out'
-      end({ type: f === 'read' || !isUnknown ? 'fail' : 'info', value: asked })
+      end({ type: f === 'read' || !isUnknown ? 'fail' : 'info', value: request })
       await pause(AFTER_FAILURE_MS)
     }
   }
@@ -167,15 +167,15 @@ async function increment(
   const before = await redis.ask(['GET', key], TIMEOUT_MS)
   if (before !== null && typeof before !== 'string') throw new Error('no answer to count from')
   const next = String(Number(before ?? 0) + 1)
-  const asked = [before, next]
-  const end = context.recorder.invoke(id, 'cas', key, asked)
+  const request = [before, next]
+  const end = context.recorder.invoke(id, 'cas', key, request)
   if (stalls) await pause(LOCK_MS * 2)
   await context.gate(id)
   try {
-    const said = await redis.ask(['SET', key, next], TIMEOUT_MS)
-    end({ type: said === 'OK' ? 'ok' : 'fail', value: asked })
+    const reply = await redis.ask(['SET', key, next], TIMEOUT_MS)
+    end({ type: reply === 'OK' ? 'ok' : 'fail', value: request })
   } catch (error) {
-    end({ type: error instanceof NotSent ? 'fail' : 'info', value: asked })
+    end({ type: error instanceof NotSent ? 'fail' : 'info', value: request })
     throw error
   }
 }

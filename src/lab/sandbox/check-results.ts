@@ -26,29 +26,30 @@ export type CheckResult =
 /** A synchronous `runCheck`, for invariants evaluated between simulation events. */
 export function runCheckSync(check: string, checker: () => unknown, atMs: number): Problem | undefined {
   try {
-    const said = checker()
-    if (isObjectWith('then', said)) {
+    const returned = checker()
+    if (isObjectWith('then', returned)) {
       // Prevents an unhandled rejection from the discarded promise.
-      Promise.resolve(said).catch(() => {})
+      Promise.resolve(returned).catch(() => {})
       const why = 'it returned a promise, but is called between two events, where nothing can be awaited'
       return { check, why: `${why}: let the scenario await, and keep what it learns in a variable` }
     }
-    const why = problemIn(said)
+    const why = problemIn(returned)
     return why === undefined ? undefined : { check, why: `${why} at ${Math.round(atMs)} ms` }
   } catch (thrown) {
     return { check, why: `${messageWithCause(thrown)} at ${Math.round(atMs)} ms`, cause: thrown }
   }
 }
 
-function problemIn(said: unknown): string | undefined {
-  if (said === undefined || said === true || said === '') return undefined
-  if (said === false) return 'does not hold'
+function problemIn(returned: unknown): string | undefined {
+  if (returned === undefined || returned === true || returned === '') return undefined
+  if (returned === false) return 'does not hold'
   // The lab's checkers return a list of violations.
-  if (Array.isArray(said)) return said.length === 0 ? undefined : said.map(wordsOf).join('\n    ')
-  if (isObjectWith('verdict', said)) return problemOfVerdict(said)
+  if (Array.isArray(returned)) return returned.length === 0 ? undefined : returned.map(wordsOf).join('\n    ')
+  if (isObjectWith('verdict', returned)) return problemOfVerdict(returned)
   // The lab's own functions return a `Result`. If a history cannot be parsed, the result has an error and no verdict.
-  if (isObjectWith('ok', said)) return said.ok === true && 'value' in said ? problemIn(said.value) : wordsOf(said)
-  return wordsOf(said)
+  if (isObjectWith('ok', returned))
+    return returned.ok === true && 'value' in returned ? problemIn(returned.value) : wordsOf(returned)
+  return wordsOf(returned)
 }
 
 function problemOfVerdict({ verdict, ...found }: Verdict): string | undefined {

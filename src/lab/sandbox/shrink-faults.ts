@@ -42,7 +42,7 @@ export async function shrinkFaults({ run, again, isLate, seconds, notebook }: Se
     if (found !== undefined) isKept = notebook.write(notes)
     return found === true
   }
-  const said = (): string => {
+  const describe = (): string => {
     const left = `${least.came.length} of ${run.came.length} faults left after ${notes.runs} runs with fewer`
     if (!isLate()) return `${left}; each of them is needed`
     if (ended === 0) return `${left}; none completed in the ${seconds} s of this search`
@@ -58,5 +58,5 @@ export async function shrinkFaults({ run, again, isLate, seconds, notebook }: Se
     count = least.came.length
     await reduce(least.came, fails, () => {})
   }
-  return { ...least, search: said() }
+  return { ...least, search: describe() }
 }

@@ -55,10 +55,10 @@ export async function simulate<Result, Summary extends Simulated | void = Simula
 ): Promise<Summary> {
   const file = fileOfCaller(simulate)
   rejectUnknownOptions('lab.simulate', options, OPTIONS)
-  const asked = process.env[SEED_VARIABLE]
-  if (asked !== undefined && !/^\d+$/.test(asked))
-    throw new RangeError(`${SEED_VARIABLE} is the whole number of a seed, not ${JSON.stringify(asked)}`)
-  const [first, seeds] = asked === undefined ? [options.seed ?? 1, options.seeds ?? SEEDS] : [Number(asked), 1]
+  const seedText = process.env[SEED_VARIABLE]
+  if (seedText !== undefined && !/^\d+$/.test(seedText))
+    throw new RangeError(`${SEED_VARIABLE} is the whole number of a seed, not ${JSON.stringify(seedText)}`)
+  const [first, seeds] = seedText === undefined ? [options.seed ?? 1, options.seeds ?? SEEDS] : [Number(seedText), 1]
   if (!Number.isSafeInteger(first) || !Number.isSafeInteger(seeds) || seeds < 1)
     throw new RangeError(`nothing would be simulated: ${seeds} seeds from ${first} on`)
   const faults: FaultCounts = {}

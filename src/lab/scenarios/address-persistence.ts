@@ -48,11 +48,11 @@ async function awaitAddresses(
 
 async function misplaced(
   simulation: Stage['simulation'],
-  asked: SimServer,
+  queried: SimServer,
   servers: readonly SimServer[],
 ): Promise<readonly string[]> {
   const { world } = simulation.process('settle')
-  const client = connectClient(world, { endpoints: [asked.address], timeoutMs: CALL_MS })
+  const client = connectClient(world, { endpoints: [queried.address], timeoutMs: CALL_MS })
   try {
     // A linearizable read proves that a quorum has reconnected.
     await client.get('anything')
@@ -62,11 +62,11 @@ async function misplaced(
       const urls = [member?.peerUrls.join(), member?.clientUrls.join()]
       return urls.every((url) => url === `http://${address}`)
         ? []
-        : [`${asked.name} looks for ${name} at ${urls.join(' and ')}, and it is at ${address}`]
+        : [`${queried.name} looks for ${name} at ${urls.join(' and ')}, and it is at ${address}`]
     })
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
-    return [`${asked.name} does not answer: ${error.code}: ${error.message}`]
+    return [`${queried.name} does not answer: ${error.code}: ${error.message}`]
   } finally {
     client.close()
   }

@@ -18,7 +18,7 @@ const JOBS = 60
 const MAX_JOB_MS = 60
 /** Length of each window in which responses to a worker are blocked; `HEARD_MS` is the gap after it. */
 const SILENT_MS = 700
-const HEARD_MS = 300
+const DELIVERY_MS = 300
 /** Timeout of a worker's calls. */
 const TIMEOUT_MS = 400
 const TTL_SECONDS = 600
@@ -53,11 +53,11 @@ export async function checkJobs({ seed, simulation, cluster }: Stage): Promise<r
   const until = { isOver: false }
   const silence = async (name: string): Promise<void> => {
     while (!until.isOver) {
-      await simulation.sleep(draws.fraction(names.indexOf(name)) * HEARD_MS)
+      await simulation.sleep(draws.fraction(names.indexOf(name)) * DELIVERY_MS)
       const undos = cluster.servers.map((server) => simulation.link(server.name, name).impair({ blocked: true }))
       await simulation.sleep(SILENT_MS)
       for (const undo of undos) undo()
-      await simulation.sleep(HEARD_MS)
+      await simulation.sleep(DELIVERY_MS)
     }
   }
   const pushed = Array.from({ length: JOBS }, (_, i) => `job-${i}`)

@@ -55,9 +55,13 @@ const CALLS: readonly CheckedCall[] = [
 
 export async function callAsRandomUser(turn: OperationContext, rights: AuthState): Promise<void> {
   const person = PEOPLE[turn.integer(1, PEOPLE.length)] as CallingUser
-  const asked = CALLS[turn.integer(2, CALLS.length)] as CheckedCall
+  const checkedCall = CALLS[turn.integer(2, CALLS.length)] as CheckedCall
   const token = await loginOf(turn.client, person)
-  await checkCall(rights, { process: processOf(turn), server: drawServer(rights.stage, turn, 3), person, token }, asked)
+  await checkCall(
+    rights,
+    { process: processOf(turn), server: drawServer(rights.stage, turn, 3), person, token },
+    checkedCall,
+  )
 }
 
 /** Tries every call as every user on each server after healing. Each must get a definite outcome. */
@@ -67,9 +71,9 @@ export async function checkCallers(rights: AuthState, servers: readonly SimServe
   for (const person of PEOPLE) {
     const token = await loginOf(root, person)
     for (const server of servers)
-      for (const asked of CALLS)
-        if ((await checkCall(rights, { process: 'settle', server, person, token }, asked)) === 'open')
-          problems.push(`caller-identity: ${server.name} does not say whether ${person.who} may ${asked.what}`)
+      for (const checkedCall of CALLS)
+        if ((await checkCall(rights, { process: 'settle', server, person, token }, checkedCall)) === 'open')
+          problems.push(`caller-identity: ${server.name} does not say whether ${person.who} may ${checkedCall.what}`)
   }
   root.close()
 }

@@ -73,10 +73,10 @@ export async function useOverlappingPermissions(
       const outcome = await outcomeOf(call(caller, keysOf(range)))
       if (outcome === 'refused') refused.joined++
       if (outcome === 'open' || (outcome === 'done') === isAllowed) continue
-      const said = given.map(({ right, from, to }) => `${right} ${from} to ${to}`).join(', ')
+      const described = given.map(({ right, from, to }) => `${right} ${from} to ${to}`).join(', ')
       const does = isAllowed ? 'does not let' : 'lets'
       problems.push(
-        `overlapping-permissions: ${server.name} ${does} a user ${what} ${range.from} to ${range.to}, whose permissions are ${said}`,
+        `overlapping-permissions: ${server.name} ${does} a user ${what} ${range.from} to ${range.to}, whose permissions are ${described}`,
       )
     }
     caller.close()

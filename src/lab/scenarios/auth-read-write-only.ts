@@ -55,7 +55,7 @@ const STRONG: readonly TriedCall<Client>[] = [
   },
 ]
 
-const WIDE: readonly TriedCall<ShardedSpace>[] = [
+const SHARDED_CALLS: readonly TriedCall<ShardedSpace>[] = [
   { what: 'read a key', needs: ['read'], call: async (space) => space.get(KEY) },
   { what: 'read all keys', needs: ['read'], call: async (space) => space.scan().all() },
   { what: 'watch a key', needs: ['read'], call: async (space) => space.watch({ key: KEY }).started },
@@ -82,7 +82,7 @@ const CARTS = 'carts'
 const PEOPLE = 'people'
 const KINDS: readonly Kind[] = [
   { space: TEAM, attempts: of((client) => client.space(TEAM), STRONG) },
-  { space: PEOPLE, attempts: of((client) => client.space(PEOPLE, { kind: 'wide' }), WIDE) },
+  { space: PEOPLE, attempts: of((client) => client.space(PEOPLE, { kind: 'wide' }), SHARDED_CALLS) },
   { space: CARTS, attempts: of((client) => client.space(CARTS, { kind: 'available' }), AVAILABLE) },
 ]
 

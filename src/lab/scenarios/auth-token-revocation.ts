@@ -44,8 +44,8 @@ export async function useRevokedToken(turn: OperationContext, { stage, problems,
     Client,
   ]
   await outcomeOf(before.put(key, 'mine'))
-  const heard = fraction(4) < 0.4 ? listen(before, key) : undefined
-  await heard?.started
+  const watched = fraction(4) < 0.4 ? listen(before, key) : undefined
+  await watched?.started
 
   const { what, end } = REVOCATIONS[turn.integer(5, REVOCATIONS.length)] as Revocation
   await end(root.users, name)
@@ -63,10 +63,10 @@ export async function useRevokedToken(turn: OperationContext, { stage, problems,
     if (outcome === 'refused') refused.login++
     if (outcome === 'done') report(`its earlier token can still ${did}${where} through ${server.name}`)
   }
-  if (heard !== undefined) {
+  if (watched !== undefined) {
     await root.put(key, 'secret')
     await sleep(LISTEN_MS)
-    if (heard.values.includes('secret')) report(`a watch with its earlier token still receives events${where}`)
+    if (watched.values.includes('secret')) report(`a watch with its earlier token still receives events${where}`)
   }
   before.close()
   after.close()

@@ -75,8 +75,8 @@ export class BackupDirectory {
 
 /** `skein backup DIR --all-spaces --files`. */
 export async function backUp({ world, client, options }: CommandMachine, context: BackupContext): Promise<SaveReport> {
-  const servers = async (asked: Client): Promise<readonly string[]> =>
-    memberAddresses(asked, world.clock, options.endpoints)
+  const servers = async (queried: Client): Promise<readonly string[]> =>
+    memberAddresses(queried, world.clock, options.endpoints)
   const source = await clusterSource(client, { checksums: world, serializable: false, format: 'skein', servers })
   const files = connectObjectBackup(world, options)
   return saveCluster(context, { ...source, files, owner: 'the operator' }).finally(() => files.close())

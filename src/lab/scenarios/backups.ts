@@ -15,7 +15,7 @@ import type { Scenario } from '../scenario.ts'
 import { drawsOf } from '../sim/keyed-random.ts'
 import { simulationOf, type Simulation } from '../sim/simulation.ts'
 import { savedBucket, type SavedBucket } from './backup-objects.ts'
-import { BackupStore, type CallerLife, untilRunnable, WELL } from './backup-target.ts'
+import { BackupStore, type CallerFaults, untilRunnable, WELL } from './backup-target.ts'
 
 const MINUTE_MS = 60_000
 const DURATION_MS = 15 * MINUTE_MS
@@ -42,7 +42,7 @@ type State = {
 type Machine = { readonly context: BackupContext; readonly calls: ObjectBackupCalls; readonly client: Client }
 
 /** Sets up a machine that runs one backup command, killed or paused as `life` says. */
-function machine({ simulation, cluster, store, draw, heldMs }: State, name: string, life: CallerLife): Machine {
+function machine({ simulation, cluster, store, draw, heldMs }: State, name: string, faults: CallerFaults): Machine {
   const { world } = simulation.process(name)
   const options = { endpoints: cluster.endpoints, timeoutMs: TIMEOUT_MS }
   const calls = connectObjectBackup(world, options)
@@ -51,13 +51,13 @@ function machine({ simulation, cluster, store, draw, heldMs }: State, name: stri
   const gated =
     <A extends readonly unknown[], R>(call: (...given: A) => Promise<R>) =>
     async (...given: A): Promise<R> => {
-      await untilRunnable(simulation, life)
+      await untilRunnable(simulation, faults)
       const result = await call(...given)
-      await untilRunnable(simulation, life)
+      await untilRunnable(simulation, faults)
       return result
     }
   return {
-    context: { world: own, target: store.target(own, life, () => 1 + draw(name) * 300) },
+    context: { world: own, target: store.target(own, faults, () => 1 + draw(name) * 300) },
     client: connectClient(world, options),
     calls: {
       ...calls,
@@ -98,12 +98,12 @@ async function repeat(state: State, kind: 'one' | 'two' | 'forget'): Promise<voi
     const name = `${kind}-${run}`
     const startMs = simulation.nowMs
     const endMs = startMs + draw(kind) ** 2 * MINUTE_MS
-    const fate = draw(kind)
-    const life = {
-      killedMs: fate < 0.35 ? endMs : Number.POSITIVE_INFINITY,
-      pausedMs: fate > 0.7 ? ([endMs, endMs + draw(kind) * 6 * MINUTE_MS] as const) : WELL.pausedMs,
+    const faultDraw = draw(kind)
+    const faults = {
+      killedMs: faultDraw < 0.35 ? endMs : Number.POSITIVE_INFINITY,
+      pausedMs: faultDraw > 0.7 ? ([endMs, endMs + draw(kind) * 6 * MINUTE_MS] as const) : WELL.pausedMs,
     }
-    const { context, calls, client } = machine(state, name, life)
+    const { context, calls, client } = machine(state, name, faults)
     const work =
       kind === 'forget'
         ? prune(context, { beforeMs: startMs - KEEP_MS, owner: name })
@@ -114,8 +114,8 @@ async function repeat(state: State, kind: 'one' | 'two' | 'forget'): Promise<voi
         if (!(error instanceof SkeinError)) throw error
       },
     )
-    const killed = simulation.sleep(life.killedMs - startMs + 1_000).then(() => tally.killed++)
-    await (life.killedMs === Number.POSITIVE_INFINITY ? ended : Promise.race([ended, killed]))
+    const killed = simulation.sleep(faults.killedMs - startMs + 1_000).then(() => tally.killed++)
+    await (faults.killedMs === Number.POSITIVE_INFINITY ? ended : Promise.race([ended, killed]))
     await simulation.sleep(draw(kind) * MINUTE_MS)
   }
 }

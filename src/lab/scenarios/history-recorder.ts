@@ -29,8 +29,8 @@ export function createRecord(): Record {
         void lines.push(`${JSON.stringify({ ...asked, type, value })}\n`)
       note('invoke', asked.value)
       try {
-        const said = await ask()
-        note(said === undefined ? 'fail' : 'ok', said ?? asked.value)
+        const response = await ask()
+        note(response === undefined ? 'fail' : 'ok', response ?? asked.value)
       } catch (error) {
         note(!isRead && isUnknownOutcome(error) ? 'info' : 'fail', asked.value)
         throw error

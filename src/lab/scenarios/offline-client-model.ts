@@ -77,11 +77,11 @@ export function createDeviceWrites(disks: Disks): DeviceWrites {
     return Array.from(known).some(([disk, vector]) => (vector.get(run) ?? 0) >= Number(number) && disks.isWhole(disk))
   }
   const isLost = (key: string): boolean => {
-    const heard = answers.get(key) ?? []
+    const received = answers.get(key) ?? []
     const isGone = ({ name, disk }: Answer): boolean =>
       name === undefined ? disk === undefined || !disks.isWhole(disk) : !isOwed(name)
-    const isExcused = shared.has(key) || heard.at(-1)?.name === undefined
-    return heard.length > 0 && isExcused && heard.every(isGone)
+    const isExcused = shared.has(key) || received.at(-1)?.name === undefined
+    return received.length > 0 && isExcused && received.every(isGone)
   }
   const left = (): readonly DeviceWrite[] => Array.from(writes).flatMap(([key, write]) => (isLost(key) ? [] : write))
 
@@ -106,11 +106,11 @@ export function createDeviceWrites(disks: Disks): DeviceWrites {
             shared.delete(key)
           }
           if (answer.type === 'taken' && answer.isAlone !== true)
-            for (const [key, heard] of answers)
+            for (const [key, received] of answers)
               if (
                 !shared.has(key) &&
                 key.startsWith(`${person} `) &&
-                heard.some(({ name }) => name !== undefined && isOwed(name))
+                received.some(({ name }) => name !== undefined && isOwed(name))
               )
                 shared.add(key)
           done(answer)
@@ -143,11 +143,12 @@ export function createDeviceWrites(disks: Disks): DeviceWrites {
     amountsIn: (counter) =>
       left().flatMap(({ kind, name, what }) => (kind === 'add' && name === counter ? BigInt(what) : [])),
     get lost() {
-      const named = Array.from(answers).filter(([, heard]) => heard.some(({ name }) => name !== undefined))
+      const named = Array.from(answers).filter(([, received]) => received.some(({ name }) => name !== undefined))
       return named.filter(([key]) => isLost(key)).length
     },
     get resent() {
-      return Array.from(answers.values()).filter((heard) => new Set(heard.map(({ name }) => name)).size > 1).length
+      return Array.from(answers.values()).filter((received) => new Set(received.map(({ name }) => name)).size > 1)
+        .length
     },
   }
 }

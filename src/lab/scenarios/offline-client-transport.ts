@@ -46,7 +46,7 @@ export function askSimulated(
       connection.write(bytes)
       let held = ''
       let status: number | undefined
-      const hear = (): void => {
+      const onProgress = (): void => {
         const headEnd = held.indexOf(HEAD_END)
         if (status === undefined && headEnd !== -1) {
           status = Number(held.split(' ', 2)[1])
@@ -60,7 +60,7 @@ export function askSimulated(
       return {
         onData(part) {
           held += latin1(part)
-          hear()
+          onProgress()
         },
         onDrain() {},
         onClose() {

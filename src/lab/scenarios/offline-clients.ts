@@ -74,9 +74,9 @@ function open(state: State, turn: OperationContext, store: Store, person: () => 
   })
   let opened: OfflineClient | undefined
   const { clock, random } = world
-  const heard = state.writes.listen(personOf(turn), remote)
+  const observedRemote = state.writes.listen(personOf(turn), remote)
   openOfflineClient(
-    { clock, random, store, remote: heard },
+    { clock, random, store, remote: observedRemote },
     { person: personOf(turn), keep: ['a/'], changed() {} },
     (device) => {
       if (typeof device !== 'string') opened = device

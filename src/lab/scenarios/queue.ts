@@ -70,9 +70,9 @@ async function push(
   state.aheadMs.push(aheadMs())
   const delayMs = fraction(1) < 0.3 ? integer(2, MAX_DELAY_MS) : 0
   const attempts = fraction(3) < 0.5 ? 1 + integer(4, MAX_ATTEMPTS) : Number.POSITIVE_INFINITY
-  const said = Number.isFinite(attempts) ? { attempts, backoffMs: 100 } : {}
+  const retries = Number.isFinite(attempts) ? { attempts, backoffMs: 100 } : {}
   asked.set(id, { notBeforeMs: delayMs === 0 ? 0 : passedMs() + delayMs, attempts })
-  await queueOf(client).push(id, { ...said, ...(delayMs > 0 && { delayMs }) })
+  await queueOf(client).push(id, { ...retries, ...(delayMs > 0 && { delayMs }) })
   acknowledged.add(id)
 }
 

@@ -48,11 +48,11 @@ export function openRawWatch(
   const take = ({ events, compactRevision }: WatchResponse): void => {
     compacted = compactRevision
     for (const event of events) {
-      const told = eventOf(event)
-      if (told === undefined) continue
-      segment.events.push(told)
-      segment.batchEnds.add(told.kv.modRevision)
-      next = told.kv.modRevision + 1
+      const reported = eventOf(event)
+      if (reported === undefined) continue
+      segment.events.push(reported)
+      segment.batchEnds.add(reported.kv.modRevision)
+      next = reported.kv.modRevision + 1
     }
   }
   connection.stream(

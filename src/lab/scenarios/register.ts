@@ -21,18 +21,18 @@ export async function useRegister(
   record: Record,
 ): Promise<void> {
   const [expected, value] = [integer(1, VALUES), integer(2, VALUES)]
-  const asked = { process: id, key }
+  const invocation = { process: id, key }
   if (fraction(0) < 0.4)
     return record.run(
-      { ...asked, f: 'read', value: null, isRead: true },
+      { ...invocation, f: 'read', value: null, isRead: true },
       async () => (await view.get(key))?.value ?? null,
     )
   if (fraction(0) < 0.7)
-    return record.run({ ...asked, f: 'write', value }, async () => {
+    return record.run({ ...invocation, f: 'write', value }, async () => {
       await view.put(key, value)
       return value
     })
-  return record.run({ ...asked, f: 'cas', value: [expected, value] }, async () => {
+  return record.run({ ...invocation, f: 'cas', value: [expected, value] }, async () => {
     const is = view.when(key).value.equals(expected)
     const { succeeded } = await view.txn().if(is).do(view.op.put(key, value)).commit()
     // Record a failed compare-and-set as a completed operation: it shows that the register held another value.

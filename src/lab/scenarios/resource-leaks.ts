@@ -98,7 +98,7 @@ async function abortCalls({ id, integer, fraction, sleep }: OperationContext, st
 
 async function heldBy({ simulation }: Stage, { process, address }: SimServer): Promise<ResourceCounts | undefined> {
   const { world } = simulation.process('settle')
-  const reply = await simulation.call<HttpReply | undefined>((hear) => httpGet(world, address, '/metrics', hear))
+  const reply = await simulation.call<HttpReply | undefined>((done) => httpGet(world, address, '/metrics', done))
   if (reply?.status !== 200) return undefined
   const sums = new Map(Object.entries(process.held()))
   for (const line of reply.body.split('\n')) {

@@ -92,25 +92,25 @@ export function createRegisters(): FileRegisters {
     async access(turn, ask) {
       const { id, number, fraction } = turn
       const path = `object/${Math.floor(number / EACH)}`
-      const asked = { process: id, key: path }
+      const invocation = { process: id, key: path }
       const which = fraction(2)
       const seen = newest.get(path)
       if (which < 0.25 && seen !== undefined) return replaceSeen(turn, path, seen, ask)
       if (which < 0.6)
-        return record.run({ ...asked, f: 'read', value: null, isRead: true }, () => read(turn, path, ask))
+        return record.run({ ...invocation, f: 'read', value: null, isRead: true }, () => read(turn, path, ask))
       if (which < 0.7)
-        return record.run({ ...asked, f: 'delete', value: null }, async () => {
+        return record.run({ ...invocation, f: 'delete', value: null }, async () => {
           const { status } = await ask({ method: 'DELETE', path })
           return status === 204 ? null : undefined
         })
       if (which < 0.8)
-        return record.run({ ...asked, f: 'cas', value: [null, id] }, async () => {
+        return record.run({ ...invocation, f: 'cas', value: [null, id] }, async () => {
           const answer = await ask(write(path, id, { 'if-none-match': '*' }))
           if (answer.status !== 200) return answer.status === 412 ? false : undefined
           note(path, id, answer)
           return [null, id]
         })
-      return record.run({ ...asked, f: 'write', value: id }, async () => {
+      return record.run({ ...invocation, f: 'write', value: id }, async () => {
         const answer = await ask(write(path, id))
         if (answer.status !== 200) return undefined
         note(path, id, answer)

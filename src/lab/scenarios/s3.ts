@@ -74,8 +74,8 @@ async function replaceOwn(state: State, turn: OperationContext): Promise<void> {
   const name = nameOf(turn)
   const path = `own/${name}`
   const isDeletion = turn.fraction(2) < 0.2
-  const asked: SimS3Request = isDeletion ? { method: 'DELETE', path } : { method: 'PUT', path, body: utf8(turn.id) }
-  const { status } = await surely(state, turn, asked)
+  const request: SimS3Request = isDeletion ? { method: 'DELETE', path } : { method: 'PUT', path, body: utf8(turn.id) }
+  const { status } = await surely(state, turn, request)
   if (status >= 300) return
   newest.set(name, isDeletion ? undefined : turn.id)
   await turn.sleep(turn.fraction(3) ** 3 * 3_000)

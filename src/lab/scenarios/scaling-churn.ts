@@ -72,8 +72,8 @@ export async function awaitFixedPoint(churn: ScaledCluster, least: number): Prom
   if (status === undefined) return undefined
   if (tally !== undefined) tally.fixedPoints++
   const { wanted, draining, emptySlots, reasons } = status
-  const isAsAsked = wanted === least && draining.length === 0 && emptySlots.length === 0
-  if (!isAsAsked && reasons.every(({ kind }) => kind === 'idle'))
+  const matchesPolicy = wanted === least && draining.length === 0 && emptySlots.length === 0
+  if (!matchesPolicy && reasons.every(({ kind }) => kind === 'idle'))
     stage.problems.push(`scaling: the cluster rests, and does not say why: ${JSON.stringify(status)}`)
   return status
 }

@@ -84,24 +84,24 @@ const POLL_INTERVAL_MS = 20
 /** Maximum problems to report, since one bug often shows many times. */
 const SHOWN_PROBLEMS = 5
 
-export function scenarioFrom<State>(sketch: ScenarioTemplate<State, readonly [stage: Stage]>): Scenario {
-  const { name, summary } = sketch
+export function scenarioFrom<State>(template: ScenarioTemplate<State, readonly [stage: Stage]>): Scenario {
+  const { name, summary } = template
   return {
     name,
     summary,
     draw(seed, changes) {
       const servers = SIZES[seed % SIZES.length] as number
       const drawn = drawTopology(seed)
-      const needsLevel = sketch.needsFeatureLevel?.(seed) === true
+      const needsLevel = template.needsFeatureLevel?.(seed) === true
       const planet = needsLevel && drawn === 'mars' ? 'lan' : drawn
       const given = drawCase(seed, { servers, clients: CLIENTS, durationMs: DURATION_MS, planet, ...changes })
       return needsLevel && given.workload.planet !== 'lan' ? withQuietStart(given, FAR_MS) : given
     },
     run: async (given, runOptions) => {
       const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
-      const own = typeof sketch.server === 'function' ? sketch.server(given.seed) : sketch.server
+      const own = typeof template.server === 'function' ? template.server(given.seed) : template.server
       return runCase(given, runOptions, { electionTimeoutMs, ...own }, (stage) =>
-        startTemplate(sketch, stage, given.workload.clients, 'client'),
+        startTemplate(template, stage, given.workload.clients, 'client'),
       )
     },
   }
@@ -109,30 +109,30 @@ export function scenarioFrom<State>(sketch: ScenarioTemplate<State, readonly [st
 
 /** Gives a template `count` clients on a stage, named `<kind>0`, `<kind>1` and so on. */
 export function startTemplate<State>(
-  sketch: ScenarioTemplate<State, readonly [stage: Stage]>,
+  template: ScenarioTemplate<State, readonly [stage: Stage]>,
   stage: Stage,
   count: number,
   kind: string,
 ): ScenarioHooks & { readonly state: State; readonly prepare: () => Promise<void> } {
-  const state = sketch.begin(stage)
+  const state = template.begin(stage)
   let answered = 0
   const sleep = async (ms: number): Promise<void> => stage.simulation.sleep(ms)
-  const prepare = once(stage, (client) => sketch.prepare?.(client, state, sleep) ?? Promise.resolve())
+  const prepare = once(stage, (client) => template.prepare?.(client, state, sleep) ?? Promise.resolve())
   return {
     state,
     prepare,
     clients: several(count, kind, async (own, i) => {
       await prepare()
-      const draws = drawsOf(stage.seed, originalScenarioName(sketch.name), String(i))
-      const done = await work(stage, own, draws, (turn) => sketch.act(turn, state))
+      const draws = drawsOf(stage.seed, originalScenarioName(template.name), String(i))
+      const done = await work(stage, own, draws, (turn) => template.act(turn, state))
       answered += done
     }),
     afterHealMs: AFTER_HEAL_MS,
-    settle: async (servers) => settle(stage, (client) => sketch.settle(client, state, sleep, servers)),
+    settle: async (servers) => settle(stage, (client) => template.settle(client, state, sleep, servers)),
     check() {
-      const lines = sketch.lines?.(state)
-      const problems = sketch.check(state).slice(0, SHOWN_PROBLEMS)
-      return { answered, problems, tally: sketch.tally?.(state) ?? {}, ...(lines && { lines }) }
+      const lines = template.lines?.(state)
+      const problems = template.check(state).slice(0, SHOWN_PROBLEMS)
+      return { answered, problems, tally: template.tally?.(state) ?? {}, ...(lines && { lines }) }
     },
   }
 }

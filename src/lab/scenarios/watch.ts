@@ -191,8 +191,8 @@ async function follow(name: string, draws: Draws, state: State, fromBeginning: b
   const u = fromBeginning ? 1 : draws.fraction(3)
   const only = u < 0.2 ? 'put' : u < 0.4 ? 'delete' : undefined
   let from: number | undefined = fromBeginning || draws.fraction(2) < 0.5 ? 1 : undefined
-  for (let life = 0; (from ?? 0) <= state.last; life++) {
-    if (!stage.does(name, life)) break
+  for (let generation = 0; (from ?? 0) <= state.last; generation++) {
+    if (!stage.does(name, generation)) break
     const watch: Watch = client.watch({
       key: utf8('k'),
       rangeEnd: utf8('l'),
@@ -202,12 +202,12 @@ async function follow(name: string, draws: Draws, state: State, fromBeginning: b
       ...(from !== undefined && { startRevision: from }),
     })
     state.open.add(watch)
-    const batches = 1 + draws.integer(10 + life, 80)
+    const batches = 1 + draws.integer(10 + generation, 80)
     try {
-      const standing = await watch.started
+      const startRevision = await watch.started
       const segment: WatchSegment = {
         watcher: name,
-        from: from ?? standing + 1,
+        from: from ?? startRevision + 1,
         events: [],
         batchEnds: new Set(),
         ...(only !== undefined && { only }),
@@ -232,7 +232,7 @@ async function follow(name: string, draws: Draws, state: State, fromBeginning: b
     }
     state.open.delete(watch)
     watch.close()
-    await simulation.sleep(draws.fraction(500 + life) * 100)
+    await simulation.sleep(draws.fraction(500 + generation) * 100)
   }
   client.close()
 }
@@ -245,17 +245,17 @@ async function followRaw(name: string, draws: Draws, state: State): Promise<void
   const { stage } = state
   const { simulation, cluster } = stage
   let from = 1
-  for (let life = 0; from <= state.last; life++) {
-    if (!stage.does(name, life)) break
-    const address = cluster.endpoints[draws.integer(life, cluster.endpoints.length)] as string
+  for (let generation = 0; from <= state.last; generation++) {
+    if (!stage.does(name, generation)) break
+    const address = cluster.endpoints[draws.integer(generation, cluster.endpoints.length)] as string
     const watch = openRawWatch(simulation.process(name).world, address, name, from, stage.access.metadata)
     state.plain.set(name, watch)
     state.segments.push(watch.segment)
     // Close the stream periodically, to exercise switching servers.
-    const limit = simulation.sleep(500 + draws.fraction(500 + life) * 4_000).then(() => watch.stop())
+    const limit = simulation.sleep(500 + draws.fraction(500 + generation) * 4_000).then(() => watch.stop())
     const compacted = await watch.ended
     from = Math.max(watch.next(), compacted)
     void limit
-    await simulation.sleep(draws.fraction(1_000 + life) * 100)
+    await simulation.sleep(draws.fraction(1_000 + generation) * 100)
   }
 }

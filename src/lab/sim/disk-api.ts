@@ -16,7 +16,7 @@ import type { SimHost } from './host.ts'
 import { SimInode } from './inode.ts'
 
 export function joinDisk(disk: DiskState, host: SimHost): Disk {
-  const life: AttachedDisk = { disk, host }
+  const attached: AttachedDisk = { disk, host }
   return {
     open(given, { create, durable = false }, done) {
       if (!host.alive) return
@@ -25,15 +25,15 @@ export function joinDisk(disk: DiskState, host: SimHost): Disk {
         setName(disk, path, new SimInode())
       }
       const inode = disk.files.get(path)
-      completeLater(life, { operation: 'open', path }, done, () =>
-        inode === undefined ? notFound(disk, 'open', path) : ok(openFile(life, path, inode, durable)),
+      completeLater(attached, { operation: 'open', path }, done, () =>
+        inode === undefined ? notFound(disk, 'open', path) : ok(openFile(attached, path, inode, durable)),
       )
     },
     readWhole(given, limitBytes, done) {
       if (!host.alive) return
       const path = normalizePath(given)
       const item = disk.items
-      completeLater(life, { operation: 'read', path, sizeBytes: disk.files.get(path)?.size ?? 0 }, done, () => {
+      completeLater(attached, { operation: 'read', path, sizeBytes: disk.files.get(path)?.size ?? 0 }, done, () => {
         const inode = disk.files.get(path)
         if (inode === undefined) return notFound(disk, 'open', path)
         if (inode.size <= limitBytes) return ok(readWithFaults(disk, inode, 0, inode.size, item))
@@ -68,7 +68,7 @@ export function joinDisk(disk: DiskState, host: SimHost): Disk {
       }
       disk.replacedAtMs.set(
         path,
-        completeLater(life, { operation: 'replace', path, sizeBytes: inode.size }, done, settle, {
+        completeLater(attached, { operation: 'replace', path, sizeBytes: inode.size }, done, settle, {
           notBeforeMs,
           atEnd,
         }),
@@ -83,7 +83,7 @@ export function joinDisk(disk: DiskState, host: SimHost): Disk {
         setName(disk, path, undefined)
         setName(disk, normalizePath(to), inode)
       }
-      completeLater(life, { operation: 'rename', path }, done, () =>
+      completeLater(attached, { operation: 'rename', path }, done, () =>
         inode === undefined ? notFound(disk, 'rename', path) : ok(),
       )
     },
@@ -92,12 +92,14 @@ export function joinDisk(disk: DiskState, host: SimHost): Disk {
       const path = normalizePath(given)
       const existed = disk.files.has(path)
       if (existed) setName(disk, path, undefined)
-      completeLater(life, { operation: 'remove', path }, done, () => (existed ? ok() : notFound(disk, 'remove', path)))
+      completeLater(attached, { operation: 'remove', path }, done, () =>
+        existed ? ok() : notFound(disk, 'remove', path),
+      )
     },
     list(given, done) {
       if (!host.alive) return
       const path = normalizePath(given)
-      completeLater(life, { operation: 'list', path }, done, () => {
+      completeLater(attached, { operation: 'list', path }, done, () => {
         if (!disk.directories.has(path)) return notFound(disk, 'list', path)
         const names: string[] = []
         for (const known of [disk.directories, disk.files.keys()]) {
@@ -110,7 +112,7 @@ export function joinDisk(disk: DiskState, host: SimHost): Disk {
     makeDirectory(given, done) {
       if (!host.alive) return
       const path = normalizePath(given)
-      completeLater(life, { operation: 'make-directory', path }, done, () => {
+      completeLater(attached, { operation: 'make-directory', path }, done, () => {
         for (let made = path; !disk.directories.has(made); made = parentOf(made)) disk.directories.add(made)
         return ok()
       })
@@ -122,7 +124,7 @@ export function joinDisk(disk: DiskState, host: SimHost): Disk {
       const began = [...disk.unsyncedNames]
         .filter(([name]) => parentOf(name) === path)
         .map(([name, change]) => [name, { change, inode: disk.files.get(name) }] as const)
-      completeLater(life, { operation: 'sync-directory', path }, done, () => {
+      completeLater(attached, { operation: 'sync-directory', path }, done, () => {
         if (!disk.directories.has(path)) return notFound(disk, 'sync-directory', path)
         for (const [name, state] of began) setDurable(disk, name, state)
         return ok()
@@ -131,7 +133,7 @@ export function joinDisk(disk: DiskState, host: SimHost): Disk {
     lock(given, done) {
       if (!host.alive) return
       const path = normalizePath(given)
-      completeLater(life, { operation: 'lock', path }, done, () => {
+      completeLater(attached, { operation: 'lock', path }, done, () => {
         if (!disk.directories.has(path)) return notFound(disk, 'lock', path)
         if (disk.locked.has(path)) return err(failure('data-in-use', `${path} is in use by another process`, { path }))
         disk.locked.add(path)

@@ -6,8 +6,8 @@ import { completeLater, type LaterOptions, type AttachedDisk, readWithFaults, di
 import { isFullFor, freeBytes } from './disk-state.ts'
 import type { SimInode } from './inode.ts'
 
-export function openFile(life: AttachedDisk, path: string, inode: SimInode, isDurable: boolean): DiskFile {
-  const { disk, host } = life
+export function openFile(attached: AttachedDisk, path: string, inode: SimInode, isDurable: boolean): DiskFile {
+  const { disk, host } = attached
   let writing = false
   let isOpen = true
   disk.openFiles++
@@ -28,7 +28,7 @@ export function openFile(life: AttachedDisk, path: string, inode: SimInode, isDu
       writing = false
       if (fault !== undefined && fault !== 'disk-full' && syncs) inode.failSync()
     }
-    completeLater(life, { operation, path, sizeBytes }, done, settle, { atStart, atEnd, isInner })
+    completeLater(attached, { operation, path, sizeBytes }, done, settle, { atStart, atEnd, isInner })
   }
   function sync(done: Done<void>): void {
     exclusively('datasync', 0, done, () => {
@@ -48,7 +48,7 @@ export function openFile(life: AttachedDisk, path: string, inode: SimInode, isDu
       if (left > 0 && result.value.length > 0) return readShort(offset + result.value.length, left, all, done)
       return host.enter(done, ok(concatBytes(all)))
     }
-    completeLater(life, { operation: 'read', path, sizeBytes: given }, goOn, piece, { isInner: true })
+    completeLater(attached, { operation: 'read', path, sizeBytes: given }, goOn, piece, { isInner: true })
   }
   const claim = (operation: DiskOperation): boolean => {
     invariant(!writing, 'one-write-in-flight', `${operation} of ${path}`)
@@ -79,7 +79,7 @@ export function openFile(life: AttachedDisk, path: string, inode: SimInode, isDu
       if (!issue()) return
       if (disk.effects.hasShortReads()) return readShort(offset, length, [], done)
       const item = disk.items
-      completeLater(life, { operation: 'read', path, sizeBytes: length }, done, () =>
+      completeLater(attached, { operation: 'read', path, sizeBytes: length }, done, () =>
         ok(readWithFaults(disk, inode, offset, length, item)),
       )
     },
@@ -92,13 +92,13 @@ export function openFile(life: AttachedDisk, path: string, inode: SimInode, isDu
       exclusively('truncate', 0, done, () => ok())
     },
     size(done) {
-      if (issue()) completeLater(life, { operation: 'size', path }, done, () => ok(inode.size))
+      if (issue()) completeLater(attached, { operation: 'size', path }, done, () => ok(inode.size))
     },
     close(done) {
       if (!issue()) return
       isOpen = false
       disk.openFiles--
-      completeLater(life, { operation: 'close', path }, done, () => ok())
+      completeLater(attached, { operation: 'close', path }, done, () => ok())
     },
   }
 }

@@ -88,11 +88,11 @@ export function createSimNetwork(core: SimCore, options: NetworkOptions): SimNet
 function join(network: NetworkState, host: SimHost): Network {
   const station = addNetworkHost(network, host)
   return {
-    listen(...asked) {
-      if (host.alive) listen(network, station, ...asked)
+    listen(...parameters) {
+      if (host.alive) listen(network, station, ...parameters)
     },
-    dial(...asked) {
-      if (host.alive) dial(network, station, ...asked)
+    dial(...parameters) {
+      if (host.alive) dial(network, station, ...parameters)
     },
   }
 }

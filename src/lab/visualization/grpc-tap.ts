@@ -25,14 +25,14 @@ export type CallTap = {
 }
 
 export function createCallTap(): CallTap {
-  let heard: MessageLabel[] = []
+  let labels: MessageLabel[] = []
   const paths = new Map<number, string>()
-  const say = (text: string): void => void heard.push({ topic: 'call', text })
+  const addLabel = (text: string): void => void labels.push({ topic: 'call', text })
 
   const client = createGrpcClient(LIMITS, {
-    onMessage: (id, message) => say(describeResponse(paths.get(id) ?? '', message)),
+    onMessage: (id, message) => addLabel(describeResponse(paths.get(id) ?? '', message)),
     onEnd(id, { code, message }) {
-      if (code !== GRPC_STATUS.ok) say(`${nameOf(paths.get(id) ?? '')} refused: ${message}`)
+      if (code !== GRPC_STATUS.ok) addLabel(`${nameOf(paths.get(id) ?? '')} refused: ${message}`)
       paths.delete(id)
       server.finish(id, { code, message })
     },
@@ -45,7 +45,7 @@ export function createCallTap(): CallTap {
       client.open(path, metadata, timeoutMs)
     },
     onMessage(id, message) {
-      say(describeRequest(paths.get(id) ?? '', message))
+      addLabel(describeRequest(paths.get(id) ?? '', message))
       client.sendMessage(id, message)
     },
     onHalfClose: (id) => client.halfClose(id),
@@ -61,9 +61,9 @@ export function createCallTap(): CallTap {
       if (machine.failed !== undefined) return []
       machine.receive(bytes, 0)
       for (const one of [client, server]) while (one.takeOutput() !== undefined) continue
-      const said = heard
-      heard = []
-      return said
+      const decoded = labels
+      labels = []
+      return decoded
     }
   return { fromClient: through(server), fromServer: through(client) }
 }

@@ -201,31 +201,31 @@ type Words = (bytes: Uint8Array) => string | undefined
 const REQUESTS: ReadonlyMap<string, Words> = new Map<string, Words>([
   [
     '/etcdserverpb.KV/Range',
-    (bytes) => said(RANGE_REQUEST.decode(bytes), (range) => describeOp({ type: 'range', range })),
+    (bytes) => labelWith(RANGE_REQUEST.decode(bytes), (range) => describeOp({ type: 'range', range })),
   ],
-  ['/etcdserverpb.KV/Put', (bytes) => said(PUT_REQUEST.decode(bytes), (put) => describeOp({ type: 'put', put }))],
+  ['/etcdserverpb.KV/Put', (bytes) => labelWith(PUT_REQUEST.decode(bytes), (put) => describeOp({ type: 'put', put }))],
   [
     '/etcdserverpb.KV/DeleteRange',
     (bytes) =>
-      said(DELETE_RANGE_REQUEST.decode(bytes), (deleteRange) => describeOp({ type: 'deleteRange', deleteRange })),
+      labelWith(DELETE_RANGE_REQUEST.decode(bytes), (deleteRange) => describeOp({ type: 'deleteRange', deleteRange })),
   ],
-  ['/etcdserverpb.KV/Txn', (bytes) => said(TXN_REQUEST.decode(bytes), describeTxn)],
+  ['/etcdserverpb.KV/Txn', (bytes) => labelWith(TXN_REQUEST.decode(bytes), describeTxn)],
   [
     '/etcdserverpb.KV/Compact',
-    (bytes) => said(COMPACTION_REQUEST.decode(bytes), ({ revision }) => `compact ${revision}`),
+    (bytes) => labelWith(COMPACTION_REQUEST.decode(bytes), ({ revision }) => `compact ${revision}`),
   ],
-  ['/etcdserverpb.Watch/Watch', (bytes) => said(WATCH_REQUEST.decode(bytes), describeWatch)],
+  ['/etcdserverpb.Watch/Watch', (bytes) => labelWith(WATCH_REQUEST.decode(bytes), describeWatch)],
   [
     '/etcdserverpb.Lease/LeaseGrant',
-    (bytes) => said(LEASE_GRANT_REQUEST.decode(bytes), ({ ttl }) => `grant a lease of ${ttl} s`),
+    (bytes) => labelWith(LEASE_GRANT_REQUEST.decode(bytes), ({ ttl }) => `grant a lease of ${ttl} s`),
   ],
   [
     '/etcdserverpb.Lease/LeaseRevoke',
-    (bytes) => said(LEASE_REVOKE_REQUEST.decode(bytes), ({ id }) => `revoke lease ${hex(id)}`),
+    (bytes) => labelWith(LEASE_REVOKE_REQUEST.decode(bytes), ({ id }) => `revoke lease ${hex(id)}`),
   ],
   [
     '/etcdserverpb.Lease/LeaseKeepAlive',
-    (bytes) => said(LEASE_KEEP_ALIVE_REQUEST.decode(bytes), ({ id }) => `renew lease ${hex(id)}`),
+    (bytes) => labelWith(LEASE_KEEP_ALIVE_REQUEST.decode(bytes), ({ id }) => `renew lease ${hex(id)}`),
   ],
 ])
 
@@ -233,7 +233,7 @@ const ANSWERS: ReadonlyMap<string, Words> = new Map<string, Words>([
   [
     '/etcdserverpb.KV/Range',
     (bytes) =>
-      said(RANGE_RESPONSE.decode(bytes), ({ header, kvs, count }) => {
+      labelWith(RANGE_RESPONSE.decode(bytes), ({ header, kvs, count }) => {
         const [first] = kvs
         const found =
           kvs.length === 1 && first !== undefined ? `${show(first.key)} = ${show(first.value)}` : `${count} keys`
@@ -242,17 +242,20 @@ const ANSWERS: ReadonlyMap<string, Words> = new Map<string, Words>([
   ],
   [
     '/etcdserverpb.KV/Put',
-    (bytes) => said(PUT_RESPONSE.decode(bytes), ({ header }) => `written${at(header?.revision)}`),
+    (bytes) => labelWith(PUT_RESPONSE.decode(bytes), ({ header }) => `written${at(header?.revision)}`),
   ],
   [
     '/etcdserverpb.KV/DeleteRange',
     (bytes) =>
-      said(DELETE_RANGE_RESPONSE.decode(bytes), ({ header, deleted }) => `${deleted} deleted${at(header?.revision)}`),
+      labelWith(
+        DELETE_RANGE_RESPONSE.decode(bytes),
+        ({ header, deleted }) => `${deleted} deleted${at(header?.revision)}`,
+      ),
   ],
   [
     '/etcdserverpb.KV/Txn',
     (bytes) =>
-      said(
+      labelWith(
         TXN_RESPONSE.decode(bytes),
         ({ header, succeeded }) => `${succeeded ? 'done' : 'comparison failed'}${at(header?.revision)}`,
       ),
@@ -260,17 +263,17 @@ const ANSWERS: ReadonlyMap<string, Words> = new Map<string, Words>([
   [
     '/etcdserverpb.Watch/Watch',
     (bytes) =>
-      said(WATCH_RESPONSE.decode(bytes), ({ header, created, canceled, events }) =>
+      labelWith(WATCH_RESPONSE.decode(bytes), ({ header, created, canceled, events }) =>
         created ? 'watches' : canceled ? 'closes the watch' : `${events.length} events${at(header?.revision)}`,
       ),
   ],
   [
     '/etcdserverpb.Lease/LeaseGrant',
-    (bytes) => said(LEASE_GRANT_RESPONSE.decode(bytes), ({ id, ttl }) => `lease ${hex(id)}, ${ttl} s`),
+    (bytes) => labelWith(LEASE_GRANT_RESPONSE.decode(bytes), ({ id, ttl }) => `lease ${hex(id)}, ${ttl} s`),
   ],
   [
     '/etcdserverpb.Lease/LeaseKeepAlive',
-    (bytes) => said(LEASE_KEEP_ALIVE_RESPONSE.decode(bytes), ({ id, ttl }) => `lease ${hex(id)}, ${ttl} s`),
+    (bytes) => labelWith(LEASE_KEEP_ALIVE_RESPONSE.decode(bytes), ({ id, ttl }) => `lease ${hex(id)}, ${ttl} s`),
   ],
 ])
 
@@ -287,7 +290,7 @@ export function nameOf(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1)
 }
 
-function said<T>(
+function labelWith<T>(
   decoded: { readonly ok: true; readonly value: T } | { readonly ok: false },
   words: (value: T) => string,
 ): string | undefined {

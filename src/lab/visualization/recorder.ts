@@ -37,7 +37,7 @@ export function createFilm(): Film {
   const effects: Effect[] = []
   const steps: RecordedStep[] = []
   const seenAt = new Map<string, number>()
-  const told: Incident[] = []
+  const incidents: Incident[] = []
   return {
     onlooker: {
       begins: (clock) => void (nowMs = clock),
@@ -58,9 +58,10 @@ export function createFilm(): Film {
       problem(problem) {
         if (!seenAt.has(problem)) seenAt.set(problem, now())
       },
-      told: (sentences) => void told.push(...sentences),
+      told: (sentences) => void incidents.push(...sentences),
     },
-    develop: (recorded, run) => develop(recorded, run, { wiretap, servers, names, effects, steps, seenAt, told }),
+    develop: (recorded, run) =>
+      develop(recorded, run, { wiretap, servers, names, effects, steps, seenAt, told: incidents }),
   }
 }
 
@@ -77,7 +78,7 @@ type Taken = {
 function develop(
   { build, scenario, given }: Pick<Reproducer, 'build' | 'scenario' | 'given'>,
   run: ScenarioRun,
-  { wiretap, servers, names, effects, steps, seenAt, told }: Taken,
+  { wiretap, servers, names, effects, steps, seenAt, told: incidents }: Taken,
 ): Picture {
   const texts = new Map<string, number>()
   const text = (words: string): number => {
@@ -141,7 +142,7 @@ function develop(
       fromMs: rounded(fromMs),
       toMs: rounded(toMs ?? fromMs),
     })),
-    told: told.toReversed().map(({ atMs, text: words }) => ({ atMs: Math.max(0, rounded(atMs)), text: words })),
+    told: incidents.toReversed().map(({ atMs, text: words }) => ({ atMs: Math.max(0, rounded(atMs)), text: words })),
     operations: operationsOf(history, steps, lane),
     // `texts` must come last, because evaluating the fields above interns strings into it.
     texts: [...texts.keys()],
@@ -177,8 +178,8 @@ function operationsOf(
 const rounded = (ms: number): number => Math.round(ms * 1_000) / 1_000
 
 function wordsOfFault({ kind, params }: ObservedFault): string {
-  const said = Object.entries(params).map(([name, value]: [string, unknown]) => `${name} ${JSON.stringify(value)}`)
-  return `${kind}: ${said.join(', ')}`
+  const described = Object.entries(params).map(([name, value]: [string, unknown]) => `${name} ${JSON.stringify(value)}`)
+  return `${kind}: ${described.join(', ')}`
 }
 
 function wordsOfOperation({ key, call, outcome }: Operation): string {

@@ -38,8 +38,8 @@ export function createWiretap(nowMs: () => number): Wiretap {
 
   const sent = (way: StreamDirection, bytes: Uint8Array): void => {
     way.sentBytes += bytes.length
-    for (const said of way.decode(bytes)) {
-      const message: Message = { ...said, from: way.from, to: way.to, sentMs: nowMs(), arrivedMs: undefined }
+    for (const label of way.decode(bytes)) {
+      const message: Message = { ...label, from: way.from, to: way.to, sentMs: nowMs(), arrivedMs: undefined }
       messages.push(message)
       way.inFlight.push({ endsAt: way.sentBytes, message })
     }
@@ -117,9 +117,9 @@ function waysBetween(
     (bytes: Uint8Array): readonly MessageLabel[] => {
       kind ??= bytes[0] === 0 && side === 0 && bytes[1] === 0x73 ? 'peer' : 'client'
       if (kind === 'client') return side === 0 ? calls.fromClient(bytes) : calls.fromServer(bytes)
-      return peers[side](bytes).flatMap((heard) => {
-        if (heard.type === 'frame') return describeFrame(heard.bytes)
-        return heard.type === 'beat' ? [] : [{ topic: 'other', text: `handshake: ${heard.what}` } as const]
+      return peers[side](bytes).flatMap((received) => {
+        if (received.type === 'frame') return describeFrame(received.bytes)
+        return received.type === 'beat' ? [] : [{ topic: 'other', text: `handshake: ${received.what}` } as const]
       })
     }
   const way = (from: string, to: string, side: 0 | 1): StreamDirection => ({

@@ -183,10 +183,10 @@ export function incarnationsOf(eventHistory: ClusterHistory): ReadonlyMap<string
       // heartbeat back, but not the events, which peers have replicated.
       const lastEventMs = runEvents.at(-1)?.atMs ?? 0
       const aliveMs = Math.max(started?.aliveMs ?? Infinity, lastEventMs + HANDSHAKE_SKEW_MS)
-      const lastHeard = (disconnects.get(server) ?? []).flatMap(({ lastHeardMs, connectedMs }) =>
+      const lastSeen = (disconnects.get(server) ?? []).flatMap(({ lastHeardMs, connectedMs }) =>
         lastHeardMs < nextMs && lastHeardMs > first.atMs && connectedMs <= aliveMs ? [lastHeardMs] : [],
       )
-      const signs = [lastEventMs, ...lastHeard, Math.min(started?.aliveMs ?? 0, nextMs)]
+      const signs = [lastEventMs, ...lastSeen, Math.min(started?.aliveMs ?? 0, nextMs)]
       runs.set(run, {
         server,
         fromMs: first.atMs,

@@ -51,7 +51,7 @@ export interface LinksHandlers {
   onFrame(from: MemberId, lane: Lane, frame: Uint8Array): void
   onUp(peer: MemberId, lane: Lane, protocol: number): void
   /** A connection to a peer closed. `heardMs` is the monotonic time at which the peer last sent anything. */
-  onDown(peer: MemberId, lane: Lane, reason: Failure | undefined, heardMs: number): void
+  onDown(peer: MemberId, lane: Lane, reason: Failure | undefined, lastSeenMs: number): void
   /** The connection's send queue has room again after `send` returned 'full'. */
   onDrain(peer: MemberId, lane: Lane): void
   /**

@@ -105,7 +105,7 @@ export function createEventHistory({
     hasStarted ||= pending.some(({ body }) => body.type === 'started')
     if (!hasStarted) return
     const clockOffsetMs = wallMs() - nowMs
-    const told = pending.map(({ atMs, body, spaces }): HistoryEvent => {
+    const events = pending.map(({ atMs, body, spaces }): HistoryEvent => {
       const header = { by: name, run, number: ++lastNumber, atMs: Math.round(atMs + clockOffsetMs) }
       const since = 'sinceMs' in body ? { sinceMs: Math.round(body.sinceMs + clockOffsetMs) } : {}
       const lastRun = body.type === 'started' ? previousRun : {}
@@ -113,9 +113,9 @@ export function createEventHistory({
     })
     pending = []
     lastIndexes.clear()
-    for (const event of told) buffer.add(event)
-    file.add(told)
-    onRecorded(told)
+    for (const event of events) buffer.add(event)
+    file.add(events)
+    onRecorded(events)
   }
 
   const flushPeriodically = (): void => {

@@ -29,22 +29,22 @@ export function checkLinearizable(
 function oneOf(operation: Operation): Translated {
   const { call, outcome, invoked, completed } = operation
   const answer = outcome.type === 'answered' ? outcome.answer : undefined
-  const asked = (said: RegisterCall, heard: RegisterAnswer): Translated => ({
-    call: said,
-    answer: answer && heard,
+  const translated = (registerCall: RegisterCall, response: RegisterAnswer): Translated => ({
+    call: registerCall,
+    answer: answer && response,
     invoked,
     completed,
     operation,
   })
   switch (call.type) {
     case 'get':
-      return asked({ type: 'read' }, { type: 'read', value: stateOf(answer?.value) })
+      return translated({ type: 'read' }, { type: 'read', value: stateOf(answer?.value) })
     case 'put':
-      return asked({ type: 'write', value: stateOf(call.value) }, { type: 'write' })
+      return translated({ type: 'write', value: stateOf(call.value) }, { type: 'write' })
     case 'delete':
-      return asked({ type: 'delete' }, { type: 'delete', deleted: answer?.changed })
+      return translated({ type: 'delete' }, { type: 'delete', deleted: answer?.changed })
     case 'compareAndSet':
-      return asked(
+      return translated(
         { type: 'cas', expected: stateOf(call.expected), value: stateOf(call.value) },
         { type: 'cas', swapped: answer?.changed === true },
       )

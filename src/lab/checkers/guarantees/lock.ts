@@ -54,7 +54,7 @@ export function checkOrder(what: string, tokens: readonly number[]): readonly Ev
  * violation.
  */
 export function checkTaken<One extends Taken>(
-  say: (token: number, newest: number) => string,
+  describe: (token: number, newest: number) => string,
   taken: readonly One[],
 ): readonly Evidence<One>[] {
   const found: Evidence<One>[] = []
@@ -65,7 +65,7 @@ export function checkTaken<One extends Taken>(
     for (let before = byEnd[at]; before !== undefined && before.completed < one.invoked; before = byEnd[++at])
       if (newest === undefined || before.token > newest.token) newest = before
     if (newest !== undefined && one.token < newest.token)
-      found.push({ problem: say(one.token, newest.token), witness: [newest, one] })
+      found.push({ problem: describe(one.token, newest.token), witness: [newest, one] })
   }
   return found
 }

@@ -118,16 +118,16 @@ function linearizabilityVerdict<Call, Answer>(
   objects: Objects<Call, Answer>,
   decide: (list: readonly LocatedOperation<Call, Answer>[]) => LinearizabilityResult<LocatedOperation<Call, Answer>>,
 ): HistoryVerdict {
-  const said = { operations, objects: objects.size, lines: [], anomalies: [] }
+  const summary = { operations, objects: objects.size, lines: [], anomalies: [] }
   const found = linearizeObjects(objects, decide)
-  if (found.verdict === 'yes') return { ...said, verdict: 'yes', explanation: [] }
+  if (found.verdict === 'yes') return { ...summary, verdict: 'yes', explanation: [] }
   const name = found.key === '' ? 'the register' : `key ${found.key}`
-  if (found.verdict === 'unknown') return { ...said, verdict: 'unknown', explanation: [`${name}: ${found.why}`] }
+  if (found.verdict === 'unknown') return { ...summary, verdict: 'unknown', explanation: [`${name}: ${found.why}`] }
   const { witness } = found
   const lines = [...new Set(witness.flatMap(({ line, endLine }) => [line, endLine]))].sort((a, b) => a - b)
   const left = witness.length - MAX_LISTED_OPERATIONS
   return {
-    ...said,
+    ...summary,
     verdict: 'no',
     lines,
     explanation: [
@@ -147,10 +147,10 @@ function describe<Call, Answer>({
   completed,
 }: LocatedOperation<Call, Answer>): string {
   const words = Object.values(call as Record<string, string>).join(' ')
-  const said = Object.entries((answer ?? {}) as Record<string, string | boolean>)
+  const fields = Object.entries((answer ?? {}) as Record<string, string | boolean>)
     .filter(([name]) => name !== 'type')
     .map(([name, value]) => `${name} ${value}`)
-  const end = completed === Number.POSITIVE_INFINITY ? 'unknown' : ['ok', ...said].join(', ')
+  const end = completed === Number.POSITIVE_INFINITY ? 'unknown' : ['ok', ...fields].join(', ')
   const lines = line === endLine ? `line ${line}` : `lines ${line} to ${endLine}`
   return `${lines}, process ${process}: ${words} -> ${end}`
 }
@@ -162,22 +162,22 @@ function transactionVerdict(
   const explanation = anomalies.map(({ name, explanation: why }) => `${name} (rules out ${RULES_OUT[name]}): ${why}`)
   const lines = anomalies[0]?.lines ?? []
   const violates = weakestLevel(anomalies)
-  const said = { operations: count, objects: 1, explanation, lines, anomalies }
-  if (violates !== undefined) return { ...said, verdict: 'no', violates }
+  const summary = { operations: count, objects: 1, explanation, lines, anomalies }
+  if (violates !== undefined) return { ...summary, verdict: 'no', violates }
   const why = undecided ?? (hasDependencies ? undefined : 'no transaction read or overwrote what another one wrote')
-  return why === undefined ? { ...said, verdict: 'yes' } : { ...said, verdict: 'unknown', explanation: [why] }
+  return why === undefined ? { ...summary, verdict: 'yes' } : { ...summary, verdict: 'unknown', explanation: [why] }
 }
 
 function coordinationVerdict({ count }: { readonly count: number }, result: CoordinationResult): HistoryVerdict {
   const { objects, found, undecided } = result
-  const said = { operations: count, objects, anomalies: [] }
+  const summary = { operations: count, objects, anomalies: [] }
   const [first] = found
   if (first === undefined) {
     const verdict = undecided === undefined ? 'yes' : 'unknown'
-    return { ...said, verdict, explanation: undecided === undefined ? [] : [undecided], lines: [] }
+    return { ...summary, verdict, explanation: undecided === undefined ? [] : [undecided], lines: [] }
   }
   const linesOf = ({ witness }: typeof first): readonly number[] =>
     [...new Set(witness.flatMap(({ line, endLine }) => [line, endLine]))].sort((a, b) => a - b)
   const explanation = found.map((one) => `${one.problem} (lines ${linesOf(one).join(', ')})`)
-  return { ...said, verdict: 'no', explanation, lines: linesOf(first) }
+  return { ...summary, verdict: 'no', explanation, lines: linesOf(first) }
 }

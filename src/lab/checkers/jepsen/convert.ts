@@ -112,21 +112,21 @@ function translationOf(options: ConvertOptions): Translation {
   // lease checker needs them.
   const eventsOf =
     model === 'kv'
-      ? (event: Event, begun: Event | undefined) => [{ ...event, value: saidOf(event, begun), timeMs: undefined }]
+      ? (event: Event, begun: Event | undefined) => [{ ...event, value: responseOf(event, begun), timeMs: undefined }]
       : (event: Event) => [event]
   return { eventsOf, weakened: 0 }
 }
 
 /** A read's result, or a write's argument, which Knossos expects the completion to echo. */
-function saidOf(event: Event, begun: Event | undefined): Edn {
-  return event.f === 'read' || event.f === 'get' ? event.value : askedOf(event, begun)
+function responseOf(event: Event, begun: Event | undefined): Edn {
+  return event.f === 'read' || event.f === 'get' ? event.value : requestOf(event, begun)
 }
 
 /**
  * An operation's argument. Throws `HistoryParseError` if only the completion has it: other checkers read it from the
  * invocation.
  */
-function askedOf({ type, f, value }: Event, begun: Event | undefined): Edn {
+function requestOf({ type, f, value }: Event, begun: Event | undefined): Edn {
   if (begun === undefined) return value
   if (begun.value.kind !== 'nil' || type !== 'ok' || value.kind === 'nil' || f === 'delete') return begun.value
   throw new HistoryParseError(
@@ -157,7 +157,7 @@ function translateRegisters({ from, to, initial, absent, isWeaker = false }: Con
     return weaken(event, 'a read found nothing, and :value nil says in EDN that the answer is not known')
   }
   const cas = (event: Event, begun: Event | undefined): Event => {
-    const value = askedOf(event, begun)
+    const value = requestOf(event, begun)
     const asked = 'items' in value ? { ...event, value: { ...value, items: value.items.map(renamed) } } : event
     if (begun === undefined || !isMismatch(event.type, event.value, begun.value, source)) return asked
     if (to === 'skein') return { ...event, type: 'ok', value: FALSE }
@@ -180,7 +180,7 @@ function translateRegisters({ from, to, initial, absent, isWeaker = false }: Con
   const eventOf = (event: Event, begun: Event | undefined): Event => {
     if (event.f === 'read') return read(event)
     if (event.f === 'cas') return cas(event, begun)
-    return event.f === 'delete' ? remove(event) : { ...event, value: renamed(saidOf(event, begun)) }
+    return event.f === 'delete' ? remove(event) : { ...event, value: renamed(responseOf(event, begun)) }
   }
   // Knossos's tests start at 0, but its CLI at nil. So a converted history first writes the initial value.
   const isTaken = printEdn(renamed(begins)) === target.initial && (to !== 'edn' || from === 'edn')

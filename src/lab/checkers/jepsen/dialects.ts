@@ -22,9 +22,9 @@ export const DIALECTS: { readonly [Name in Format]: Dialect } = {
 }
 
 /** Whether a compare-and-set's completion means that its comparison failed. */
-export function isMismatch(end: EventType, said: Edn, asked: Edn, { failedCas }: Dialect): boolean {
-  if (end === 'ok') return said.kind === 'boolean' && !said.value
+export function isMismatch(end: EventType, response: Edn, request: Edn, { failedCas }: Dialect): boolean {
+  if (end === 'ok') return response.kind === 'boolean' && !response.value
   // A failed compare-and-set whose value does not echo the request carries an error, such as `:timed-out`, and is no
   // mismatch.
-  return end === 'fail' && failedCas === 'mismatch' && printEdn(said) === printEdn(asked)
+  return end === 'fail' && failedCas === 'mismatch' && printEdn(response) === printEdn(request)
 }

@@ -30,8 +30,8 @@ const WRITERS: { readonly [Name in Format]: () => WriteEvent } = {
     return (event) => {
       const { key, type, f, line, value } = event
       if (key !== undefined) throw new HistoryParseError(line, 'a Jepsen log has no keys: choose one with --key')
-      const said = type === 'info' ? ':timed-out' : isOfRegister(f) ? inNumbers(event, values) : printEdn(value)
-      return `INFO  jepsen.util - ${[numberOf(event), `:${type}`, keyword(event), said].join('\t')}`
+      const printed = type === 'info' ? ':timed-out' : isOfRegister(f) ? inNumbers(event, values) : printEdn(value)
+      return `INFO  jepsen.util - ${[numberOf(event), `:${type}`, keyword(event), printed].join('\t')}`
     }
   },
   skein() {
@@ -40,9 +40,9 @@ const WRITERS: { readonly [Name in Format]: () => WriteEvent } = {
       const { process, type, f, key, timeMs, line } = event
       const name = /^(?:0|[1-9]\d{0,14})$/.test(process) ? process : JSON.stringify(process)
       const of = key === undefined ? '' : `,"key":${json(key, line)}`
-      const said = json(inNames(event), line)
+      const printed = json(inNames(event), line)
       const time = timeMs === undefined ? '' : `,"time":${timeMs}`
-      return `{"process":${name},"type":"${type}","f":${JSON.stringify(f)}${of},"value":${said}${time}}`
+      return `{"process":${name},"type":"${type}","f":${JSON.stringify(f)}${of},"value":${printed}${time}}`
     }
   },
 }

@@ -13,9 +13,9 @@ export function historyLines(operations: readonly Operation[]): readonly string[
   return events.map(({ operation, isEnd }) => {
     const { key, call } = operation
     const process = processOf(operation, isEnd)
-    const { f, asked } = invocationOf(call)
+    const { f, asked: request } = invocationOf(call)
     const type = isEnd ? 'ok' : 'invoke'
-    return `${JSON.stringify({ process, type, f, key, value: isEnd ? resultOf(operation, asked) : asked })}\n`
+    return `${JSON.stringify({ process, type, f, key, value: isEnd ? resultOf(operation, request) : request })}\n`
   })
 }
 
@@ -54,10 +54,10 @@ function invocationOf(call: Call): { readonly f: string; readonly asked: unknown
   }
 }
 
-function resultOf({ call, outcome }: Operation, asked: unknown): unknown {
-  if (outcome.type === 'unknown') return asked
+function resultOf({ call, outcome }: Operation, request: unknown): unknown {
+  if (outcome.type === 'unknown') return request
   const { value, changed } = outcome.answer
   if (call.type === 'get') return value ?? null
   if (call.type === 'delete') return changed ?? null
-  return changed === false ? false : asked
+  return changed === false ? false : request
 }

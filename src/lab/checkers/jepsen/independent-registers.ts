@@ -48,14 +48,14 @@ function asksForKey({ type, f, value }: Event): boolean {
 }
 
 function createTaker(): (event: Event) => Event {
-  const asked = new Map<string, Edn>()
+  const requests = new Map<string, Edn>()
   return (event) => {
     const { process, type, f, value, line } = event
     const pair = pairOf(value)
     if (!mayHaveKey(event) || (type === 'invoke' && pair === undefined))
       throw new HistoryParseError(line, `${printEdn(value)} is not [KEY VALUE], as what was asked before it`)
-    if (type === 'invoke' && pair !== undefined) asked.set(process, pair[0])
-    const key = asked.get(process)
+    if (type === 'invoke' && pair !== undefined) requests.set(process, pair[0])
+    const key = requests.get(process)
     if (type === 'ok' && f === 'read' && pair && key && printEdn(pair[0]) !== printEdn(key))
       throw new HistoryParseError(
         line,

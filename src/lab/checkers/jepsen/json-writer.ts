@@ -9,14 +9,17 @@ import { HistoryParseError } from './parse-error.ts'
 export function createJsonWriter(): (value: Edn, line: number) => string {
   /** For each JSON string written with a leading colon, whether it came from an EDN keyword. */
   const colons = new Map<string, boolean>()
-  const text = (said: string, isKeyword: boolean, line: number): string => {
-    if (said.startsWith(':')) {
-      const before = colons.get(said) ?? isKeyword
+  const text = (content: string, isKeyword: boolean, line: number): string => {
+    if (content.startsWith(':')) {
+      const before = colons.get(content) ?? isKeyword
       if (before !== isKeyword)
-        throw new HistoryParseError(line, `${said} is both a keyword and a string here, which JSON cannot tell apart`)
-      colons.set(said, isKeyword)
+        throw new HistoryParseError(
+          line,
+          `${content} is both a keyword and a string here, which JSON cannot tell apart`,
+        )
+      colons.set(content, isKeyword)
     }
-    return JSON.stringify(said)
+    return JSON.stringify(content)
   }
   const write = (value: Edn, line: number): string => {
     switch (value.kind) {

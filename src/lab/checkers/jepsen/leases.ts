@@ -136,9 +136,9 @@ function checkLease(name: string, lease: Lease, lateMs: number): readonly Eviden
   const { grant, renewals, revocations, looks } = lease
   const [someone] = [...renewals, ...revocations, ...looks]
   if (grant === undefined) throw new HistoryParseError(someone?.line ?? 1, `lease ${name} is never granted here`)
-  const asked = argumentsOf(grant)
-  const ttlMs = asked.kind === 'number' ? Number(asked.text) : Number.NaN
-  if (!(ttlMs > 0)) throw new HistoryParseError(grant.line, `a :grant asks for milliseconds, not ${printEdn(asked)}`)
+  const request = argumentsOf(grant)
+  const ttlMs = request.kind === 'number' ? Number(request.text) : Number.NaN
+  if (!(ttlMs > 0)) throw new HistoryParseError(grant.line, `a :grant asks for milliseconds, not ${printEdn(request)}`)
   renewals.sort((a, b) => a.invoked - b.invoked)
   const gone = revocations.filter(({ end }) => end === 'ok').sort((a, b) => a.completed - b.completed)[0]
   looks.sort((a, b) => a.completed - b.completed)

@@ -73,8 +73,8 @@ function* linesOf(chunks: Iterable<string>): Generator<string, void> {
 /**
  * A failed compare-and-set without an error is a mismatch. With an error it proves nothing, so its value is dropped.
  */
-function refusedValue(said: string, line: number): Edn {
-  const [value = '', ...error] = said.split('\t')
+function refusedValue(logged: string, line: number): Edn {
+  const [value = '', ...error] = logged.split('\t')
   return error.join('').trim() === '' ? valueOf(value, line) : NIL
 }
 

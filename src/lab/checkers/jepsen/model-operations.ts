@@ -64,13 +64,13 @@ function registerOperation(one: Recorded, dialect: Dialect): ReturnType<Read<Reg
       return { call: { type: 'write', value: printEdn(argumentsOf(one)) }, answer: end === 'ok' ? WRITTEN : undefined }
     case 'cas': {
       // A boolean response says whether the swap happened. Any other response echoes the request.
-      const asked = said.kind === 'boolean' ? one.request : argumentsOf(one)
-      const [expected, value, ...more] = asked.kind === 'vector' || asked.kind === 'list' ? asked.items : []
+      const request = said.kind === 'boolean' ? one.request : argumentsOf(one)
+      const [expected, value, ...more] = request.kind === 'vector' || request.kind === 'list' ? request.items : []
       if (expected === undefined || value === undefined || more.length > 0)
         throw new HistoryParseError(line, 'a :cas asks for [EXPECTED NEW]')
       const call: RegisterCall = { type: 'cas', expected: printEdn(expected), value: printEdn(value) }
       if (end === 'info') return { call, answer: undefined }
-      if (isMismatch(end, said, asked, dialect)) return { call, answer: { type: 'cas', swapped: false } }
+      if (isMismatch(end, said, request, dialect)) return { call, answer: { type: 'cas', swapped: false } }
       return end === 'ok' ? { call, answer: { type: 'cas', swapped: true } } : undefined
     }
     case 'delete':
@@ -90,8 +90,8 @@ function textOperation(one: Recorded): ReturnType<Read<TextCall, TextAnswer>> {
     return { call: { type: 'get' }, answer: { value: said.text } }
   }
   if (f !== 'put' && f !== 'append') throw new HistoryParseError(line, `:${f} is not one of :get, :put, :append`)
-  const asked = argumentsOf(one)
-  if (asked.kind !== 'string') throw new HistoryParseError(line, `a :${f} asks for a string`)
+  const request = argumentsOf(one)
+  if (request.kind !== 'string') throw new HistoryParseError(line, `a :${f} asks for a string`)
   if (end === 'fail') return undefined
-  return { call: { type: f, value: asked.text }, answer: end === 'ok' ? {} : undefined }
+  return { call: { type: f, value: request.text }, answer: end === 'ok' ? {} : undefined }
 }

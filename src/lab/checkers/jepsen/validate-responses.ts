@@ -52,12 +52,12 @@ export function validateResponse(model: ModelName, begun: Event, end: Event): vo
 /** The response must echo the request, though many tools record the value on only the invocation or the completion. */
 function echoesRequest(begun: Event, end: Event): void {
   if (begun.value.kind === 'nil' || end.value.kind === 'nil') return
-  const [asked, said] = [printEdn(begun.value), printEdn(end.value)]
-  if (asked === said) return
+  const [request, response] = [printEdn(begun.value), printEdn(end.value)]
+  if (request === response) return
   const { process, f, line } = end
   throw new HistoryParseError(
     line,
-    `process ${process} completes :${f} of ${said}, but on line ${begun.line} it invoked that of ${asked}`,
+    `process ${process} completes :${f} of ${response}, but on line ${begun.line} it invoked that of ${request}`,
   )
 }
 
@@ -73,37 +73,37 @@ function isBooleanResponse(begun: Event, end: Event): void {
 
 /** An `ok` response must not be false or 0, which mean no effect. Other values, such as a TTL, are accepted. */
 function confirms(begun: Event, end: Event): void {
-  const said = printEdn(end.value)
-  if ((said !== 'false' && said !== '0') || said === printEdn(begun.value)) return
+  const response = printEdn(end.value)
+  if ((response !== 'false' && response !== '0') || response === printEdn(begun.value)) return
   const { process, f, line } = end
   throw new HistoryParseError(
     line,
-    `process ${process} completes :${f} as ok with ${said}: an operation without effect completes as fail`,
+    `process ${process} completes :${f} as ok with ${response}: an operation without effect completes as fail`,
   )
 }
 
 /** A transaction's completion must repeat the reads and writes of its invocation. Only the values read may differ. */
 function echoesSteps(begun: Event, end: Event): void {
   if (!('items' in begun.value) || !('items' in end.value)) return
-  const { items: asked } = begun.value
-  const { items: said } = end.value
+  const { items: request } = begun.value
+  const { items: response } = end.value
   // Some tools record an empty transaction at invocation, and its reads and writes only at completion.
-  if (asked.length === 0) return
+  if (request.length === 0) return
   const refuse = (what: string): never => {
     throw new HistoryParseError(end.line, `process ${end.process} completes ${what}`)
   }
-  if (asked.length !== said.length)
-    refuse(`a transaction of ${said.length} operations, but on line ${begun.line} it asked for ${asked.length}`)
-  for (const [i, step] of said.entries()) {
-    const before = asked[i]
+  if (request.length !== response.length)
+    refuse(`a transaction of ${response.length} operations, but on line ${begun.line} it asked for ${request.length}`)
+  for (const [i, step] of response.entries()) {
+    const before = request[i]
     if (before !== undefined && !isSameStep(before, step))
       refuse(`a transaction with ${printEdn(step)}, but on line ${begun.line} it asked for ${printEdn(before)} there`)
   }
 }
 
-function isSameStep(asked: Edn, said: Edn): boolean {
-  const [f, key, value] = partsOf(asked)
-  const [saidF, saidKey, saidValue] = partsOf(said)
+function isSameStep(request: Edn, response: Edn): boolean {
+  const [f, key, value] = partsOf(request)
+  const [saidF, saidKey, saidValue] = partsOf(response)
   return f === saidF && key === saidKey && (f === 'r' || value === saidValue)
 }
 

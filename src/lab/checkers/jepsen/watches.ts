@@ -23,7 +23,7 @@ export function checkRecordedWatches(recorded: Iterable<Recorded>): Coordination
   const watching = new Map<string, Segment>()
   const placeOf = new Map<WatchWitness, CallLines>()
   for (const one of recorded) {
-    const { process, f, key, request: asked, end, response: said, line, endLine } = one
+    const { process, f, key, request: asked, end, response, line, endLine } = one
     if (f !== 'write' && f !== 'delete' && f !== 'watch' && f !== 'next')
       throw new HistoryParseError(line, `:${f} is not one of :write, :delete, :watch, :next`)
     if (end !== 'ok') continue
@@ -41,16 +41,16 @@ export function checkRecordedWatches(recorded: Iterable<Recorded>): Coordination
       const segment = watching.get(process)
       if (segment === undefined)
         throw new HistoryParseError(line, `process ${process} asks for more, and watches nothing`)
-      for (const event of eventsOf(said, endLine)) {
+      for (const event of eventsOf(response, endLine)) {
         segment.events.push(event)
         placeOf.set(event, { line, endLine })
       }
     } else {
       if (key === undefined) throw new HistoryParseError(line, `a :${f} without :key`)
       // A delete without a revision found nothing to delete.
-      if (f === 'delete' && said.kind === 'nil') continue
+      if (f === 'delete' && response.kind === 'nil') continue
       const changes = new Map([[printEdn(key), f === 'write' ? printEdn(asked) : undefined]])
-      const write = { revision: parseInteger(said, 'a revision', endLine), changes }
+      const write = { revision: parseInteger(response, 'a revision', endLine), changes }
       acknowledged.push(write)
       placeOf.set(write, { line, endLine })
     }
@@ -90,9 +90,9 @@ function checkByKey(
   return found.filter(({ problem }) => reported.size < reported.add(problem).size)
 }
 
-function eventsOf(said: Edn, line: number): readonly WatchEvent[] {
-  if (!('items' in said)) throw new HistoryParseError(line, 'a :next answers [[REVISION KEY VALUE] …]')
-  return said.items.map((item) => {
+function eventsOf(response: Edn, line: number): readonly WatchEvent[] {
+  if (!('items' in response)) throw new HistoryParseError(line, 'a :next answers [[REVISION KEY VALUE] …]')
+  return response.items.map((item) => {
     const [revision, key, value] = 'items' in item ? item.items : []
     if (revision === undefined || key === undefined || value === undefined)
       throw new HistoryParseError(line, `${printEdn(item)} is not [REVISION KEY VALUE]`)
