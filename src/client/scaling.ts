@@ -42,7 +42,10 @@ export function createScalingCalls(call: Call): ScalingCalls {
     },
     async setPolicy({ min, max, shrinkAfterMs = 0 }, options) {
       if (![min, max, shrinkAfterMs].every((value) => Number.isSafeInteger(value) && value >= 0))
-        refuse('invalid-request', 'min, max and shrinkAfterMs must be whole numbers')
+        refuse(
+          'invalid-request',
+          `min, max and shrinkAfterMs must be whole numbers, not ${min}, ${max} and ${shrinkAfterMs}`,
+        )
       return change({ policy: { min, max, shrinkAfterMs } }, options)
     },
     clearPolicy: async (options) => change({}, options),

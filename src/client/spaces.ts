@@ -217,7 +217,7 @@ function splitsOf(options: NewShardedSpaceOptions | undefined): readonly Uint8Ar
 export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
   const change = async (path: string, message: Uint8Array, options: CallOptions | undefined): Promise<SpaceInfo> => {
     const [space] = infosOf(await call({ path, message, writes: true, decode: SPACES_RESPONSE.decode }, options))
-    if (space === undefined) refuse('protocol-error', 'the server’s response contains no space')
+    if (space === undefined) refuse('protocol-error', `the server’s response to ${path} contains no space`)
     return space
   }
   const setPermission = async (invoke: AllowRequest, options: CallOptions | undefined): Promise<void> => {

@@ -71,9 +71,13 @@ function checkKeyRequest(call: Call, address: Address, members: readonly Member[
       `the peer address in a request for the cluster key must be HOST:PORT, not ${JSON.stringify(address.slice(0, 80))}`,
     )
   if (call.isFromServerAt?.(host) !== true)
-    return failure('certificate-refused', `the certificate is not that of a server at ${host}`)
+    return failure(
+      'certificate-refused',
+      `cannot hand over the cluster key: the certificate is not that of a server at ${host}`,
+    )
   const atAddress = members.filter(({ peerUrls }) => peerUrls.some((url) => addressOfUrl(url) === address))
-  if (atAddress.length === 0) return failure('member-not-found', `no member has the peer address ${address}`)
+  if (atAddress.length === 0)
+    return failure('member-not-found', `cannot hand over the cluster key: no member has the peer address ${address}`)
   // A member publishes its client URLs only after it has stored the key.
   if (atAddress.some(({ clientUrls }) => clientUrls.length === 0)) return undefined
   return failure('wrong-instance', `the member at ${address} has run before, and gets the cluster key only once`)

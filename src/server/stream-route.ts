@@ -78,7 +78,7 @@ export function routeStream({
     close()
     call.finish(toStatus(why))
   }
-  const stop = (): void => finish(failure('stopping', 'this server is shutting down'))
+  const stop = (): void => finish(failure('stopping', 'the stream was closed: this server is shutting down'))
   openStreams.add(stop)
 
   const updateBackpressure = (): void => {

@@ -42,7 +42,8 @@ export function createAvailableExchanges(world: Pick<World, 'endOfTurn'>): Avail
     /** Permissions can be revoked, and a replica that is being moved must take no more writes. */
     const refusal = (): Failure | undefined => {
       if (!caller.ok) return caller.error
-      if (!replica.isServing()) return failure('stopping', 'this replica is being moved')
+      if (!replica.isServing())
+        return failure('stopping', 'cannot continue the replica exchange: this replica is being moved')
       return users.recheck('root', caller.value)
     }
     const send = (message: CrdtMessage): void => {
@@ -92,7 +93,13 @@ export function createAvailableExchanges(world: Pick<World, 'endOfTurn'>): Avail
     world.endOfTurn(() => (caller.ok ? replica.siteMarkers(begin) : end(caller.error)))
     return {
       onMessage: (frame) => (isFull || deferred.length > 0 ? void deferred.push(frame) : receive(frame)),
-      onHalfClose: () => end(failure('invalid-request', 'the client has closed its side of the stream')),
+      onHalfClose: () =>
+        end(
+          failure(
+            'invalid-request',
+            'cannot continue the replica exchange: the client has closed its side of the stream',
+          ),
+        ),
       onWritable() {
         isFull = false
         // `call.send` can call this, between two fragments of a message.
@@ -105,7 +112,8 @@ export function createAvailableExchanges(world: Pick<World, 'endOfTurn'>): Avail
   return {
     handler: (replica, users) => (call) => serve(replica, users, call),
     stop() {
-      for (const end of Array.from(open)) end(failure('stopping', 'this server is shutting down'))
+      for (const end of Array.from(open))
+        end(failure('stopping', 'the replica exchange was closed: this server is shutting down'))
     },
   }
 }

@@ -80,7 +80,7 @@ export function createAvailableWatches(): AvailableWatches {
       }
     },
     stop() {
-      for (const end of Array.from(open)) end(failure('stopping', 'this server is shutting down'))
+      for (const end of Array.from(open)) end(failure('stopping', 'the watch was closed: this server is shutting down'))
     },
   }
 }

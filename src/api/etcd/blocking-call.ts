@@ -45,7 +45,7 @@ export function createWaitingService(): WaitingService {
     }
     const stop = (): void => {
       leave?.()
-      fail(toStatus(failure('stopping', 'this server is shutting down')))
+      fail(toStatus(failure('stopping', 'cannot wait for the lock, election or job: this server is shutting down')))
     }
     return {
       onMessage(message) {

@@ -125,7 +125,7 @@ export function etcdServices(
 function withRequireLeader(requests: Requests, handler: UnaryHandler): UnaryHandler {
   return (message, call) => {
     if (call.metadata.get('hasleader') === 'true' && requests.status().leader === undefined)
-      rejectCall(call, failure('no-leader', 'this server knows no leader'))
+      rejectCall(call, failure('no-leader', 'the call requires a leader (hasleader), but this server knows no leader'))
     else handler(message, call)
   }
 }

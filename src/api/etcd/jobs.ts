@@ -21,7 +21,7 @@ export function jobStreams(requests: Requests, waiting: WaitingService): Readonl
     // Without a leader this server may miss new jobs, so the client must wait on another server.
     const unsubscribe = requests.onLeaderless(() => {
       leave()
-      fail(toStatus(failure('no-leader', 'this server knows no leader')))
+      fail(toStatus(failure('no-leader', 'cannot wait for jobs: this server knows no leader')))
     })
     const stopWaiting = requests.awaitJob(
       queue,

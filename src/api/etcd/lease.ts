@@ -167,7 +167,7 @@ export interface KeepAliveService {
   stop(): void
 }
 
-const STOPPING = failure('stopping', 'this server is shutting down')
+const STOPPING = failure('stopping', 'cannot keep leases alive: this server is shutting down')
 
 export function createKeepAliveService(world: World, requests: Requests): KeepAliveService {
   const streams = new Set<(reason: Failure) => void>()
@@ -193,7 +193,9 @@ export function createKeepAliveService(world: World, requests: Requests): KeepAl
     }
     streams.add(end)
     const stopListening = wantsLeader
-      ? requests.onLeaderless(() => end(failure('no-leader', 'this server has lost its leader')))
+      ? requests.onLeaderless(() =>
+          end(failure('no-leader', 'cannot keep leases alive: this server has lost its leader')),
+        )
       : undefined
 
     /**
@@ -212,7 +214,11 @@ export function createKeepAliveService(world: World, requests: Requests): KeepAl
     }
 
     const isAlone = wantsLeader && requests.status().leader === undefined
-    const refusal = isStopped ? STOPPING : isAlone ? failure('no-leader', 'this server knows no leader') : undefined
+    const refusal = isStopped
+      ? STOPPING
+      : isAlone
+        ? failure('no-leader', 'cannot keep leases alive: this server knows no leader')
+        : undefined
     // Reject at the end of the turn: a gRPC stream must not be finished before its handler returns.
     if (refusal !== undefined) world.endOfTurn(() => end(refusal))
 

@@ -124,7 +124,10 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
       const { hash, compactedRevision } = result.value
       // As in etcd, HashKV also rejects a revision equal to the compacted revision.
       if (revision > 0 && revision <= compactedRevision)
-        return rejectCall(call, failure('compacted', `revision ${revision} is compacted`, { etcd: 'ErrCompacted' }))
+        return rejectCall(
+          call,
+          failure('compacted', `cannot hash the keys: revision ${revision} is compacted`, { etcd: 'ErrCompacted' }),
+        )
       const body = HASH_KV_RESPONSE.encode({ hash, compactRevision: compactedRevision })
       return respondWith(requests, call, { ok: true, value: { body, revision: requests.status().revision } })
     })

@@ -88,7 +88,8 @@ export function createDevicePulls({ clock }: Pick<World, 'clock'>, tokenClock: T
       }
     },
     stop() {
-      for (const end of Array.from(open)) end(failure('stopping', 'this server is shutting down'))
+      for (const end of Array.from(open))
+        end(failure('stopping', 'cannot sync the offline client: this server is shutting down'))
     },
   }
 }

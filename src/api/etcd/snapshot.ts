@@ -21,7 +21,7 @@ const STALL_TIMEOUT_MS = 30_000
  * followers.
  */
 const MAX_BACKUPS = 2
-const STOPPING = failure('stopping', 'this server is shutting down')
+const STOPPING = failure('stopping', 'the backup was aborted: this server is shutting down')
 const TOO_MANY = failure(
   'too-many-requests',
   `${MAX_BACKUPS} backups are being taken from this server, across all spaces, which is the limit`,

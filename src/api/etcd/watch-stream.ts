@@ -106,7 +106,9 @@ export function openWatches(
       onPermissions: (refusal) => cancelForbidden(open, refusal),
     }),
     stopListening: wantsLeader(call)
-      ? requests.onLeaderless(() => closeWatches(open, failure('no-leader', 'this server has lost its leader')))
+      ? requests.onLeaderless(() =>
+          closeWatches(open, failure('no-leader', 'the watch was closed: this server has lost its leader')),
+        )
       : undefined,
     onOver,
     isBlocked: false,

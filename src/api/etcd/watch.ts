@@ -31,7 +31,7 @@ import {
 const PROGRESS_INTERVAL_MS = 600_000
 const PROGRESS_JITTER = 0.1
 
-const STOPPING = failure('stopping', 'this server is shutting down')
+const STOPPING = failure('stopping', 'cannot serve the watch: this server is shutting down')
 
 export interface WatchService {
   readonly handler: StreamHandler
@@ -81,7 +81,7 @@ export function createWatchService(world: World, requests: Requests, options: Wa
 
 function rejectionOf(call: StreamCall, requests: Requests): Failure | undefined {
   const isAlone = wantsLeader(call) && requests.status().leader === undefined
-  return isAlone ? failure('no-leader', 'this server knows no leader') : undefined
+  return isAlone ? failure('no-leader', 'cannot open the watch: this server knows no leader') : undefined
 }
 
 /** Caches the encoded response header per revision until the end of the turn. */

@@ -18,7 +18,9 @@ export async function restoreOneBucket(
   { context, manifest }: Snapshot,
 ): Promise<number> {
   const options = restoreOptionsOf(parsed)
-  const saved = manifest.files ?? refuse('not-found', 'this snapshot has no objects', 'Choose another one with --at.')
+  const saved =
+    manifest.files ??
+    refuse('not-found', 'cannot restore the bucket: this snapshot has no objects', 'Choose another one with --at.')
   return withClient(parsed, async (client, session) =>
     withObjectCalls(session, async (calls) => {
       const operator = {

@@ -135,7 +135,11 @@ async function checkName(client: Client, name: string, output: Output): Promise<
 
 async function cancel(jobs: JobQueue<Uint8Array>, id: string, output: Output): Promise<number> {
   if (!(await jobs.cancel(id)))
-    refuse('not-found', `the job ${id} is neither waiting nor delayed`, 'It is active, completed or dead-lettered.')
+    refuse(
+      'not-found',
+      `cannot cancel: the job ${id} is neither waiting nor delayed`,
+      'It is active, completed or dead-lettered.',
+    )
   if (output.json) output.object({ cancelled: [id] })
   else output.print('1 job cancelled')
   return EXIT.ok

@@ -51,7 +51,8 @@ function targetOf(parsed: Parsed): Pick<UndoOptions, 'since' | 'withinMs' | 'rev
   if (time === undefined) return { revision: revision ?? usage('skein undo needs --to TIME or --to-rev REVISION') }
   if (revision !== undefined) usage('--to and --to-rev cannot be used together')
   const target = sinceOf(time, 'to')
-  if ('since' in target ? target.since.getTime() > Date.now() : target.withinMs === 0) usage('--to must be in the past')
+  if ('since' in target ? target.since.getTime() > Date.now() : target.withinMs === 0)
+    usage(`--to must be in the past, not ${JSON.stringify(time)}`)
   return target
 }
 

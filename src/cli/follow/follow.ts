@@ -115,7 +115,7 @@ async function cancel(
   if (state.phase === 'open')
     refuse(
       'invalid-request',
-      'the cluster already serves clients, and has writes that the etcd lacks',
+      'cannot cancel the migration: the cluster already serves clients, and has writes that the etcd lacks',
       'To roll back, use a snapshot: etcdctl snapshot save FILE, then etcdctl snapshot restore FILE.',
     )
   if (state.alarm !== 0n && !hasEtcdEndpoints)

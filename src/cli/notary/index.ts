@@ -79,7 +79,11 @@ async function check(parsed: Parsed, output: Output): Promise<number> {
     if (note === undefined) return refuse('not-found', `${directory} has no tree of a notary`)
     const space = spaceName(parsed) ?? 'default'
     if (note.space !== space)
-      refuse('data-mismatch', `${directory} has the tree of the space ${note.space}`, `Add --space ${note.space}`)
+      refuse(
+        'data-mismatch',
+        `${directory} has the tree of the space ${note.space}, not of ${space}`,
+        `Add --space ${note.space}`,
+      )
     const journal = await openJournal(world.disk, directory, note)
     return await withSpace(parsed, async (client) => {
       const { from, to, equal, differences } = await audit(client, journal)

@@ -30,11 +30,11 @@ export async function invite(parsed: Parsed, output: Output): Promise<number> {
   const space = spaceName(parsed) ?? usage('skein site invite needs --space NAME')
   for (const name of [peer, self])
     if (!isSiteName(name)) usage(`a site's name must have 1 to 32 of a-z, 0-9, - and _, not ${JSON.stringify(name)}`)
-  if (peer === self) usage('the two sites need different names')
+  if (peer === self) usage(`the two sites need different names, but both are ${JSON.stringify(self)}`)
   const linkFile = pathIn(directory, LINK_FILE)
   if (existsSync(linkFile)) rejectOtherLink(directory)
   requireUnused(directory)
-  if (existsSync(out)) refuse('already-exists', `${out} exists already`)
+  if (existsSync(out)) refuse('already-exists', `cannot write the key file: ${out} exists already`)
   return withClient(parsed, (client, { world }) =>
     withLock(world, directory, async () => {
       const marker = await markSpace(world, await client.space(space, { kind: 'available' }).exchange())
@@ -86,5 +86,9 @@ function requireUnused(directory: string): void {
 }
 
 function rejectOtherLink(directory: string): never {
-  return refuse('already-exists', `${directory} has another link`, 'Each link needs a --dir of its own.')
+  return refuse(
+    'already-exists',
+    `cannot link the sites: ${directory} has another link`,
+    'Each link needs a --dir of its own.',
+  )
 }

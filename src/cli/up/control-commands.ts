@@ -39,7 +39,7 @@ async function nameOfLeader(servers: readonly ServerView[], directory: string): 
     const connect = await asOwner(connectAnonymously, directory)
     const leaderIndex = leaderAmong(await fetchStatuses(connect({ endpoints: addresses }), addresses))
     return leaderIndex === undefined
-      ? refuse('no-leader', 'the cluster has no leader at the moment')
+      ? refuse('no-leader', 'cannot tell which server leads: the cluster has no leader at the moment')
       : (servers[leaderIndex] as ServerView).name
   })
 }

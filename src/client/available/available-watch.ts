@@ -265,7 +265,7 @@ export function createAvailableWatches(host: AvailableWatchHost): AvailableWatch
     ...host,
     open,
     refusal() {
-      if (isClosed) return failure('connection-lost', 'the client is closed')
+      if (isClosed) return failure('connection-lost', 'cannot open a watch: the client is closed')
       return open.size < MAX_WATCHES ? undefined : TOO_MANY
     },
   }

@@ -133,7 +133,11 @@ export function serveDevices<Request extends DeviceRequest>(
     if (incoming.method === 'OPTIONS') return end(outgoing, 204, CORS_HEADERS)
     if (!isPost) return respond(outgoing, 405, 'Devices must use POST.')
     return readBody(request, incoming, (json) => {
-      if (json === undefined) return sendError(outgoing, failure('request-too-large', 'the request is too large'))
+      if (json === undefined)
+        return sendError(
+          outgoing,
+          failure('request-too-large', `the request is too large: the limit is ${MAX_BODY_BYTES} bytes`),
+        )
       const value = parseJson(json)
       const type = call === 'push' ? 'DevicePushRequest' : 'DevicePullRequest'
       const message = value === undefined ? undefined : messageFromJson(type, value)

@@ -46,7 +46,10 @@ test('subscribers are notified at once of local writes, and of all changes in ot
   }
   loseNetwork(browser)
   settle(browser)
-  assert.deepEqual([second.device.state.isOnline, second.device.trouble], [false, 'this replica is closing'])
+  assert.deepEqual(
+    [second.device.state.isOnline, second.device.trouble],
+    [false, 'the watch was closed: this replica is closing'],
+  )
   like(second)
   browser.open()
   settle(browser, 20)

@@ -280,7 +280,9 @@ function afterSlowness(call: RunningCall, serverIndex: number): undefined {
   if (attempt === undefined || attempt.isSuspect || call.heldRejection !== undefined || isOnlyServer(call, serverIndex))
     return
   if (attempt.withdraw() && request.writes)
-    writeTracker.mayHaveEffect(failure('outcome-unknown', 'the write was abandoned after it was sent'))
+    writeTracker.mayHaveEffect(
+      failure('outcome-unknown', 'the write was abandoned after it was sent: the server was too slow'),
+    )
   writeTracker.ended(serverIndex)
   settle(call, serverIndex, 'failed')
   if (tried.size >= dependencies.connections.length) tried.clear()

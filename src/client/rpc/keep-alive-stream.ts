@@ -97,7 +97,8 @@ export function createLeaseStream(servers: StreamServers): LeaseStream {
   return {
     has: (id) => leases.has(id),
     add(lease) {
-      if (state.isClosed) return lease.lose(failure('connection-lost', 'the client is closed'))
+      if (state.isClosed)
+        return lease.lose(failure('connection-lost', 'cannot keep the lease alive: the client is closed'))
       leases.set(lease.id, lease)
       if (stream.isOpen) renewIfDue(state, lease, clock.monotonicMs())
       else if (lease.isKeptAlive) stream.open()

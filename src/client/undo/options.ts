@@ -39,7 +39,8 @@ export function checkOptions(options: UndoOptions | undefined): void {
   if (withinMs !== undefined && !(withinMs > 0 && withinMs <= Number.MAX_SAFE_INTEGER))
     refuse('withinMs must be above 0, and finite')
   for (const one of [revision, untilRevision])
-    if (one !== undefined && !(Number.isSafeInteger(one) && one >= 1)) refuse('a revision is an integer from 1')
+    if (one !== undefined && !(Number.isSafeInteger(one) && one >= 1))
+      refuse(`a revision is an integer from 1, not ${one}`)
 }
 
 export async function revisionsOf(
@@ -54,7 +55,8 @@ export async function revisionsOf(
     const hint = 'Choose a later point (`skein status` shows the earliest), or restore a backup into another space.'
     throw new SkeinError({ ...failure('compacted', message, { oldestRevision, oldestMs: oldestMs ?? 0 }), hint })
   }
-  if (Math.max(revision, untilRevision) > newestRevision) refuse(`the newest revision is ${newestRevision}`)
+  if (Math.max(revision, untilRevision) > newestRevision)
+    refuse(`revision ${Math.max(revision, untilRevision)} is in the future: the newest revision is ${newestRevision}`)
   if (untilRevision < revision) refuse(`the changes start after revision ${revision}, but end at ${untilRevision}`)
   return { revision, untilRevision, revisionBefore: newestRevision }
 }

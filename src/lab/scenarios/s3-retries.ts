@@ -55,5 +55,7 @@ export async function sendWithRetries(
     }
     await asker.sleep(RETRY_MS)
   }
-  throw new SkeinError(failure('outcome-unknown', 'no server has answered'))
+  throw new SkeinError(
+    failure('outcome-unknown', `no server has answered ${request.method} ${request.path} in ${MAX_ATTEMPTS} attempts`),
+  )
 }

@@ -108,6 +108,6 @@ export const CHECKSUM_CIPHER: LinkCipher = {
   open: (file) =>
     readU32(file, 0) === crc32(file.subarray(4))
       ? ok(file.subarray(4))
-      : err(failure('invalid-request', 'it is damaged')),
+      : err(failure('invalid-request', 'the bundle’s checksum is wrong: it is damaged')),
   tag: (name) => crc32(utf8(name)).toString(16),
 }

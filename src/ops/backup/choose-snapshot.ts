@@ -22,7 +22,7 @@ export async function chooseSnapshot(
   const found = snapshots.findLast(({ name }) => name.startsWith(at ?? ''))
   if (found === undefined) {
     if (at !== undefined) throw noSuchSnapshot(at)
-    return refuse('not-found', 'there is no backup yet')
+    return refuse('not-found', 'cannot choose a snapshot: there is no backup yet')
   }
   const { name, manifest, problem } = found
   if (problem !== undefined) {

@@ -129,7 +129,9 @@ async function endTree(journal: Journal, reason: string): Promise<never> {
 }
 
 export function treeEndedError(reason: string): SkeinError {
-  return new SkeinError(failure('history-changed', `the tree has ended: ${reason}`))
+  return new SkeinError(
+    failure('history-changed', `the notary cannot record more changes, because the tree has ended: ${reason}`),
+  )
 }
 
 /** Signs changes in batches (group commit), so a busy space does not wait for an fsync per change. */

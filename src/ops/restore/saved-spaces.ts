@@ -37,7 +37,7 @@ export function spacesInSnapshot(
     async withFile(name, use, onProgress) {
       const space =
         manifest.spaces.find((one) => one.name === name) ??
-        refuse('not-found', `the backup ${snapshot} has no such space`, `It has: ${names.join(', ')}`)
+        refuse('not-found', `the backup ${snapshot} has no such space: ${name}`, `It has: ${names.join(', ')}`)
       const download = async function* (): AsyncGenerator<Uint8Array> {
         let doneBytes = 0
         for await (const piece of readSpace(context, space)) {

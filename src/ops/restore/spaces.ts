@@ -75,7 +75,8 @@ const withCatalogue = (restore: Restore, isOneOfSeveral: boolean): SpacesRestore
 /** Calls `use` while the verified backup of a space is on the disk. */
 async function withSpace<T>(restore: SpacesRestore, name: string, use: (one: SpaceRestore) => Promise<T>): Promise<T> {
   const { world, saved } = restore
-  if (restore.isOneOfSeveral === true && !saved.has(name)) refuse('backup-damaged', `${saved.placeOf(name)} is missing`)
+  if (restore.isOneOfSeveral === true && !saved.has(name))
+    refuse('backup-damaged', `cannot restore the space ${name}: ${saved.placeOf(name)} is missing`)
   const describe = async (path: string): Promise<T> => {
     const file = await describeBackup(world, path)
     const settings = file.settings ?? (await restore.catalogue()).get(name) ?? []

@@ -39,7 +39,11 @@ export async function inspectCluster({ client, addresses }: Omit<Cluster, 'world
   const [status] = statuses.toSorted((a, b) => b.raftAppliedIndex - a.raftAppliedIndex)
   if (status === undefined) throw responses.find((response) => response.status === 'rejected')?.reason
   if (statuses.some(({ header }) => header?.clusterId !== status.header?.clusterId))
-    refuse('wrong-cluster', 'the endpoints belong to different clusters', 'Name only servers of the new cluster.')
+    refuse(
+      'wrong-cluster',
+      'cannot restore: the endpoints belong to different clusters',
+      'Name only servers of the new cluster.',
+    )
   if (status.restore !== undefined) return status
   const notRoot = (names: readonly string[]): number => names.filter((name) => name !== 'root').length
   const countAll = async (): Promise<Record<string, number>> => ({

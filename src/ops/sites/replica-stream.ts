@@ -96,7 +96,7 @@ export function connectReplica(context: AgentContext): ReplicaConnection {
   const reopen = async (): Promise<VersionVector> => {
     drop()
     if (!isClosed) stream = streamOn(await context.exchange(), tuningOf(context).timeoutMs)
-    if (isClosed || stream === undefined) return refuse('stopping', 'the agent is stopping')
+    if (isClosed || stream === undefined) return refuse('stopping', 'cannot sync: the agent is stopping')
     const vector = await awaitVector(context, stream, marker, MARKER_WAIT_MS)
     if (covers(vector, marker)) return vector
     return refuse(
@@ -110,7 +110,7 @@ export function connectReplica(context: AgentContext): ReplicaConnection {
       try {
         // The stream may have broken while it was idle.
         const vector = (await stream?.vector().catch(() => undefined)) ?? (await reopen())
-        return await task(stream ?? refuse('stopping', 'the agent is stopping'), vector)
+        return await task(stream ?? refuse('stopping', 'cannot sync: the agent is stopping'), vector)
       } catch (error) {
         drop()
         throw error

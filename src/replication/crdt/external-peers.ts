@@ -142,8 +142,11 @@ export function createExternalPeers(context: ExternalPeersContext): ExternalPeer
   }
 }
 
-const CLOSING = failure('stopping', 'this replica is closing')
-const STALLED = failure('connection-lost', `a snapshot has stalled for ${STALL_MS / 1_000} s`)
+const CLOSING = failure('stopping', 'cannot serve the exchange stream: this replica is closing')
+const STALLED = failure(
+  'connection-lost',
+  `the exchange stream was closed: a snapshot has stalled for ${STALL_MS / 1_000} s`,
+)
 const TOO_MANY_ACTORS = `the version vector would have more than ${MAX_ACTORS} actors`
 const TOO_MANY_IN_FLIGHT = `more than ${EXCHANGE_WINDOW} messages are in flight`
 const invalid = (why: string): Failure => failure('invalid-request', why)
@@ -209,7 +212,7 @@ function importEntries(link: Link, message: CellsMessage): void {
   watchImport(link, importing)
   receiver.onCells(peer.id, message)
   if (peer.importing !== undefined && !receiver.isFrom(peer.id))
-    end(failure('too-many-requests', 'this replica is merging another snapshot'))
+    end(failure('too-many-requests', 'cannot accept the snapshot: this replica is merging another snapshot'))
 }
 
 /** The merge drops such a transfer silently, but the peer must learn that sending it again is futile. */

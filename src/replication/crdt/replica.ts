@@ -119,7 +119,7 @@ function assembleReplica(state: CrdtState, routeTo: (external: ExternalPeers) =>
     read: (entryKey, done) => readWhenReady(() => readEntry(engine, options, entryKey), done),
     list: (request, done) => readWhenReady(() => list(state, request), done),
     watch: (spec, sink) =>
-      state.isClosed ? err(failure('stopping', 'this replica is closing')) : watches.open(spec, sink),
+      state.isClosed ? err(failure('stopping', 'cannot watch: this replica is closing')) : watches.open(spec, sink),
     attach: external.attach,
     waitFor: readYourWrites.wait,
     within: freshness.within,
@@ -218,7 +218,9 @@ function dispatch(handlers: MessageHandlers, from: MemberId, message: CrdtMessag
 /** Defers reads while the result of a full-state merge is installed. */
 function readsWhenWhole(state: CrdtState, { whenWhole }: Pick<FullSyncReceiver, 'whenWhole'>) {
   return <T>(read: () => T, done: (result: Result<T>) => void): void =>
-    whenWhole(() => done(state.isClosed ? err(failure('stopping', 'this replica is closing')) : ok(read())))
+    whenWhole(() =>
+      done(state.isClosed ? err(failure('stopping', 'cannot read: this replica is closing')) : ok(read())),
+    )
 }
 
 /** Builds a queued write. Its changes are computed when it is dequeued, against the state at that time. */

@@ -142,7 +142,7 @@ export function createWatches(state: CrdtState, isReplacing: () => boolean): Wat
       catchUp.resume()
     },
     close() {
-      const why = failure('stopping', 'this replica is closing')
+      const why = failure('stopping', 'the watch was closed: this replica is closing')
       for (const watcher of watchers) {
         watcher.timer?.cancel()
         watcher.isClosed = true

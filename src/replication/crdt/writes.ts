@@ -119,8 +119,8 @@ export function createWrites(state: CrdtState, onStored: (entry: Stored) => void
   }
 
   const refusal = (sizeBytes: number): Result<never> | undefined => {
-    if (state.isClosed) return err(failure('stopping', 'this replica is closing'))
-    if (isLogFull) return err(failure('disk-full', 'the disk of this server is full'))
+    if (state.isClosed) return err(failure('stopping', 'cannot write: this replica is closing'))
+    if (isLogFull) return err(failure('disk-full', 'cannot write: the disk of this server is full'))
     if (waiting.length < MAX_WAITING && waitingBytes + sizeBytes <= MAX_WAITING_BYTES) return undefined
     return err(
       failure(
@@ -167,7 +167,7 @@ export function createWrites(state: CrdtState, onStored: (entry: Stored) => void
             ),
           ),
         )
-      for (const { done } of unsent) done(err(failure('stopping', 'this replica is closing')))
+      for (const { done } of unsent) done(err(failure('stopping', 'cannot write: this replica is closing')))
       notifyIdle()
     },
   }

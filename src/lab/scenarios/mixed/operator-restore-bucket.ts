@@ -43,7 +43,7 @@ export function objectsAt({ stage, insist }: OperatorStage, endpoints: readonly 
       // As the AWS SDKs do, adopt the time of a server that rejects the signature's.
       const serverMs = parseHttpDate(response.fields.get('date') ?? '')
       if (response.status === 403 && serverMs !== undefined) skewMs = serverMs - world.clock.wallMs()
-      throw new SkeinError(failure('no-leader', `${address} answers with ${response.status}`))
+      throw new SkeinError(failure('no-leader', `${address} answers the S3 ${request.method} with ${response.status}`))
     })
   }
 }
@@ -126,7 +126,7 @@ async function restoreOnce(
   const options = { start: `${SAVED_BUCKET}/`, to }
   const open = async (process: CommandProcess) => {
     const restore = await backups.within(process, async (context) => openRestore(process, context, snapshot.name))
-    return { restore, objects: restore.objects ?? refuse('not-found', 'this snapshot has no objects') }
+    return { restore, objects: restore.objects ?? refuse('not-found', `the snapshot ${snapshot.name} has no objects`) }
   }
   const title = `restore DIR --bucket ${SAVED_BUCKET} --to ${to}`
   const result = await perform<ObjectCounts>({

@@ -73,7 +73,7 @@ export async function compareUsers(etcd: Side, skein: Side): Promise<number> {
   if (theirs === ours) return names[0]?.length ?? 0
   return refuse(
     'data-corrupt',
-    'the users and roles are not equal: they have changed since the snapshot',
+    'cannot cut over from the etcd: the users and roles are not equal: they have changed since the snapshot',
     SNAPSHOT_HINT,
   )
 }

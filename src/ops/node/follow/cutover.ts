@@ -51,7 +51,7 @@ export async function cutOver(
   }
   return refuse(
     'invalid-request',
-    'a client still writes to the etcd',
+    'cannot finish the cutover: a client still writes to the etcd',
     'Stop everything that writes there, and try again.',
   )
 }

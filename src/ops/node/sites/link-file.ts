@@ -45,7 +45,11 @@ export function readLinkKey(path: string): LinkKey {
 export function readLink(directory: string): Link {
   const path = join(directory, LINK_FILE)
   if (!existsSync(path))
-    refuse('not-found', `${directory} has no link`, `Check --dir. To create a link: ${commandLine('help site')}`)
+    refuse(
+      'not-found',
+      `${directory} has no link to a site`,
+      `Check --dir. To create a link: ${commandLine('help site')}`,
+    )
   const link = readFields(path)
   return link.sites.includes(link.self) ? link : rejectKey(path)
 }

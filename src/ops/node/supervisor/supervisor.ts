@@ -91,7 +91,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
   const vacant = new Set<Supervised>()
 
   const start = async (slot: Supervised): Promise<void> => {
-    if (stopping !== undefined) refuse('stopping', 'the cluster is being stopped')
+    if (stopping !== undefined) refuse('stopping', `cannot start ${slot.name}: the cluster is being stopped`)
     vacant.delete(slot)
     await startServer(slot, script, {
       onLine: (line) => options.onLine(line),
@@ -136,7 +136,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
   const enqueue = (name: string, action: (slot: Supervised) => Promise<void>): Promise<void> => {
     const slot = find(name)
     const done = slot.queue.then(async () => {
-      if (stopping !== undefined) refuse('stopping', 'the cluster is being stopped')
+      if (stopping !== undefined) refuse('stopping', `cannot control the server ${name}: the cluster is being stopped`)
       await action(slot)
     })
     slot.queue = done.catch(() => undefined)
