@@ -20,7 +20,10 @@ export function notLeader({ leader }: Core): Failure {
 function refusal(core: Core): Failure | undefined {
   if (core.role !== 'leader') return notLeader(core)
   if (core.transfer === undefined) return undefined
-  return failure('transfer-in-progress', `leadership is being transferred to member ${core.transfer.to.toString(16)}`)
+  return failure(
+    'transfer-in-progress',
+    `cannot propose: leadership is being transferred to member ${core.transfer.to.toString(16)}`,
+  )
 }
 
 export function propose(core: Core, data: readonly Uint8Array[]): Result<Proposed> {
@@ -80,7 +83,12 @@ function proposeConfig(
   // A leader must commit in its term before changing membership, or single-server changes of two leaders could have
   // disjoint majorities (the erratum of 2015 to dissertation 4.1).
   if (log.termAt(core.commit) !== term) {
-    return err(failure('config-change-refused', 'this leader has not committed anything in its term yet'))
+    return err(
+      failure(
+        'config-change-refused',
+        'cannot change the membership: this leader has not committed anything in its term yet',
+      ),
+    )
   }
   const config = makeConfig(log.config)
   if (!config.ok) return config

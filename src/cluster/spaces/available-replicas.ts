@@ -181,7 +181,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
           memberId: self,
           refusalOf(caller, access) {
             const metadata = home()
-            if (metadata === undefined) return failure('stopping', 'this server is shutting down')
+            if (metadata === undefined) return failure('stopping', `space ${name}: this server is shutting down`)
             return authorizeValues(metadata.auth, caller, { name, permissions: metadata.permissionsIn(number) }, access)
           },
           write: crdt.write,

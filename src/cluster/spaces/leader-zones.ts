@@ -35,7 +35,7 @@ export function createSpaceZones({ home, served, levels, limit, change }: SpaceZ
         name === 'default' ? defaultSpaceFailure() : (shardRequiredError(name, home.spaces()) ?? unknownSpace(name)),
       )
     if (space.kind === 'available')
-      return err(failure('space-kind', `the space ${name} is available, and has no leader`))
+      return err(failure('space-kind', `cannot set a leader zone: the space ${name} is available, and has no leader`))
     const servers = space.copies.flatMap(({ server, state }) => (state === 'leaving' ? [] : server))
     const zones = servers.map((server) => served.siteOf(server).zone)
     // Accept a zone with no known replica if one of the replicas' servers has not announced its zone yet.

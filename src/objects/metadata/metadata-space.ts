@@ -70,7 +70,7 @@ export function createMetadataSpace(context: MetadataSpaceContext): MetadataSpac
     leases,
     close() {
       watches.close()
-      leases.close(failure('stopping', 'this server is shutting down'))
+      leases.close(failure('stopping', 'cannot keep the leases of object metadata alive: this server is shutting down'))
     },
   }
 }

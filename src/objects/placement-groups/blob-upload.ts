@@ -193,5 +193,8 @@ export function createBlobUpload(
   }
 }
 
-const TOO_FEW = failure('no-leader', 'too few servers with a replica of the placement group can be reached')
+const TOO_FEW = failure(
+  'no-leader',
+  'cannot store the object: too few servers with a replica of the placement group can be reached',
+)
 const STALLED = failure('connection-lost', 'the upload failed: a replica stopped accepting the object’s content')

@@ -200,4 +200,7 @@ export function createBlobs(context: BlobsContext): Blobs {
   return { begin, abandon: giveUp, read, ensureReplicated: secure }
 }
 
-const TOO_FEW_SERVERS = failure('no-leader', 'too few servers that could store the content can be reached')
+const TOO_FEW_SERVERS = failure(
+  'no-leader',
+  'cannot store the object: too few servers that could store the content can be reached',
+)

@@ -133,7 +133,9 @@ export function createPeers({ world, token, borrow }: PeersContext): Peers {
               message: BLOB_RANGE.encode({ ...blob, from: at, to: Math.min(to, at + READ_BYTES) }),
               deadlineMs: world.clock.monotonicMs() + READ_MS,
               // Fail fast on a silent peer, so that the read fails over to another replica.
-              onSilent: () => isFirst() && done(err(failure('connection-lost', `${server} does not answer`))),
+              onSilent: () =>
+                isFirst() &&
+                done(err(failure('connection-lost', `cannot read the blob ${blob.id}: ${server} does not answer`))),
             },
             (stepDone) => {
               if (!isFirst()) return undefined

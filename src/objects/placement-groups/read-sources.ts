@@ -91,14 +91,17 @@ const failureAsNotFound =
     }
   }
 
-const ABSENT = err(failure('not-found', 'this server has no replica of the placement group'))
+const ABSENT = err(failure('not-found', 'cannot read the blob: this server has no replica of the placement group'))
 
 function unreachableReader({ endOfTurn }: Pick<World, 'endOfTurn'>, server: MemberId): BlobReader {
   let isClosed = false
   return {
     next: (done) =>
       endOfTurn(() => {
-        if (!isClosed) done(err(failure('connection-lost', `the server ${server.toString(16)} is unreachable`)))
+        if (!isClosed)
+          done(
+            err(failure('connection-lost', `cannot read the blob: the server ${server.toString(16)} is unreachable`)),
+          )
       }),
     close: () => void (isClosed = true),
   }

@@ -52,7 +52,12 @@ export function createReassembler(): (frame: Uint8Array) => Result<Uint8Array | 
     const { fragment, more } = frame.value
     // Tiny fragments would cost far more memory than they count towards the limit.
     if (more && fragment.length !== FRAGMENT_BYTES)
-      return err(failure('invalid-request', `a fragment before the last must have ${FRAGMENT_BYTES} bytes`))
+      return err(
+        failure(
+          'invalid-request',
+          `replica exchange: a fragment before the last must have ${FRAGMENT_BYTES} bytes, not ${fragment.length}`,
+        ),
+      )
     if (fragments.length * FRAGMENT_BYTES + fragment.length > MAX_EXCHANGE_MESSAGE_BYTES)
       return err(failure('request-too-large', `a message has more than ${MAX_EXCHANGE_MESSAGE_BYTES} bytes`))
     fragments.push(fragment)

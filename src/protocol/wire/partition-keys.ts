@@ -51,7 +51,7 @@ export function rejectCrossPartition(keys: readonly KeyInterval[]): Failure | un
   const which = isRange ? 'keys after it' : JSON.stringify(text(partitionKeyOf(other.key)))
   return failure(
     'folders-apart',
-    `one request uses the partition key ${JSON.stringify(text(partitionKey))} and ${which}`,
+    `one request uses the partition key ${JSON.stringify(text(partitionKey))} and ${which}, but may use only one`,
   )
 }
 

@@ -131,7 +131,10 @@ function checkPhaseChange(follow: FollowRecord, revision: number, step: FollowSt
   if (etcd !== 0n && etcd !== step.etcd)
     return failure('wrong-cluster', `the cluster follows the etcd ${etcd.toString(16)}, not ${step.etcd.toString(16)}`)
   if (step.revision !== revision && (step.phase === 'equal' || step.phase === 'open'))
-    return failure('invalid-request', `the cluster is at revision ${revision} by now, not at ${step.revision}`)
+    return failure(
+      'invalid-request',
+      `cannot cut over: the cluster is at revision ${revision} by now, not at ${step.revision}`,
+    )
   return undefined
 }
 

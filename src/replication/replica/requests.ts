@@ -11,7 +11,7 @@ import type { Answer, ProposalRequest } from './types.ts'
 /** Engine backpressure lasting longer than this means a full or hung disk, not just load. */
 const ENGINE_PRESSURE_GRACE_MS = 1_000
 
-export const STOPPING: Failure = failure('stopping', 'this server is shutting down')
+export const STOPPING: Failure = failure('stopping', 'cannot complete the request: this server is shutting down')
 
 /**
  * Whether the group has been leaderless for longer than a viable election takes. A sole voter wins as soon as its vote

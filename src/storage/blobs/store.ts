@@ -125,7 +125,10 @@ export function createChunkStore(
     stateOf: (blob) => (writersOf(blob).length > 0 ? 'coming' : completed.has(blob.id) ? 'here' : undefined),
     restore({ blob, number }, events) {
       if (writing.has(blob.id) || writing.has(`${blob.id}-${number}`))
-        return rejectWrite(events, failure('already-exists', `the blob ${blob.id} is being written`))
+        return rejectWrite(
+          events,
+          failure('already-exists', `cannot restore the chunk: the blob ${blob.id} is being written`),
+        )
       return write(blob, events, number)
     },
     read: (blob, from, to) => readBlob(context, blob, from, to),

@@ -153,7 +153,9 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
     },
     openSnapshot(max = MAX_SNAPSHOTS): Result<EngineSnapshot> {
       if (views.size >= max)
-        return err(failure('too-many-requests', `${views.size} snapshots are open, the limit is ${MAX_SNAPSHOTS}`))
+        return err(
+          failure('too-many-requests', `${views.size} engine snapshots are open, the limit is ${MAX_SNAPSHOTS}`),
+        )
       checkBetweenBatches()
       const view = store.pin()
       views.add(view)

@@ -180,7 +180,9 @@ function engineOver(memory: Memory): Engine {
 
 function openSnapshot(memory: Memory, max: number): Result<EngineSnapshot> {
   if (memory.snapshots >= max)
-    return err(failure('too-many-requests', `${memory.snapshots} snapshots are open, the limit is ${MAX_SNAPSHOTS}`))
+    return err(
+      failure('too-many-requests', `${memory.snapshots} engine snapshots are open, the limit is ${MAX_SNAPSHOTS}`),
+    )
   memory.snapshots++
   const frozen = memory.content.map.snapshot()
   const indexes = new Map(memory.content.applied)

@@ -293,7 +293,12 @@ function* applyMirrored(state: StoreState, { revisions, granted, gone }: Mirrore
   for (const revision of revisions) {
     if (revision.main <= state.revision) continue
     if (revision.main !== state.revision + 1)
-      return err(failure('invalid-request', `revision ${revision.main} does not follow ${state.revision}`))
+      return err(
+        failure(
+          'invalid-request',
+          `cannot apply the changes: revision ${revision.main} does not follow ${state.revision}`,
+        ),
+      )
     const applied = yield* change(state, (write) => applyMirroredRevision(write, revision, () => sliceOf(state).left))
     if (!applied.ok) return applied
   }

@@ -128,7 +128,10 @@ export function openLeases(reader: EngineReader, space: SpaceId): StoredLeases {
     grant({ id, ttl, holder }, writer) {
       if (reader.get(leaseKey(space, id)) !== undefined)
         return err(failure('lease-exists', `lease ${id} exists already`, { etcd: 'ErrLeaseExist' }))
-      if (count >= MAX_LEASES) return err(failure('too-many-requests', `there are ${count} leases, which is the limit`))
+      if (count >= MAX_LEASES)
+        return err(
+          failure('too-many-requests', `cannot grant the lease: there are ${count} leases, which is the limit`),
+        )
       const lease = { id, ttl, remaining: 0 }
       put(lease, writer)
       if (holder !== '') writer.put(holderKey(space, id), utf8(holder))

@@ -33,7 +33,8 @@ export function enqueue(write: Write, queues: QueueIndex, request: EnqueueReques
     ? [{ key: keyOf(queue, 'segments', name), value: encodeSegment({ timeMs, positions, jobs }) }]
     : jobs.map((value, i) => ({ key: keyOf(queue, 'jobs', packedId(name, i, timeMs)), value }))
   for (const pair of pairs) {
-    if (live(write, pair.key) !== undefined) return err(failure('already-exists', `the key ${text(pair.key)} exists`))
+    if (live(write, pair.key) !== undefined)
+      return err(failure('already-exists', `cannot enqueue: the key ${text(pair.key)} exists`))
     const put = write.put({ ...PUT_DEFAULTS, ...pair })
     if (!put.ok) return put
   }

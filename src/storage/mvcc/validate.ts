@@ -139,7 +139,10 @@ function checkEnqueue({ queue, jobs }: EnqueueRequest): Failure | undefined {
   const isTooLarge = sizeBytes > MAX_SEGMENT_BYTES || jobs.some((job) => job.length > MAX_PACKED_JOB_BYTES)
   if (jobs.length === 0 || jobs.length > MAX_SEGMENT_JOBS || isTooLarge) {
     const sizes = `${MAX_PACKED_JOB_BYTES} bytes each and ${MAX_SEGMENT_BYTES} in total`
-    return failure('invalid-request', `a segment has 1 to ${MAX_SEGMENT_JOBS} jobs, of at most ${sizes}`)
+    return failure(
+      'invalid-request',
+      `cannot enqueue ${jobs.length} jobs: a segment has 1 to ${MAX_SEGMENT_JOBS} jobs, of at most ${sizes}`,
+    )
   }
   return checkKeyLength(concatBytes([queue, JOB_KEY_ROOM]))
 }

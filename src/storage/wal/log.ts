@@ -422,7 +422,9 @@ export class Log implements WriteAheadLog {
     done: (result: Result<readonly LogEntry[]>) => void,
   ): void {
     if (this.closing !== undefined)
-      return this.world.endOfTurn(() => done(err(failure('stopping', 'the write-ahead log is closed'))))
+      return this.world.endOfTurn(() =>
+        done(err(failure('stopping', 'cannot read entries: the write-ahead log is closed'))),
+      )
     const { world, segments, groups, extentCache: kept } = this
     readEntries({ world, segments, groups, kept }, { group, from, through, maxBytes }, done)
   }

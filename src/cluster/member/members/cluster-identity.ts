@@ -16,7 +16,8 @@ const BACKOFF = { firstMs: 1_000, longestMs: RETRY_MS } as const
 export function identify(member: MemberState, deadlineMs: number, done: Done<bigint>): void {
   const { world, settings, levels } = member
   const home = member.metadata()
-  if (home === undefined) return done(err(failure('stopping', 'this server is shutting down')))
+  if (home === undefined)
+    return done(err(failure('stopping', 'cannot read the cluster’s identity: this server is shutting down')))
   const identity = home.clusterIdentity()
   if (identity !== undefined) return done(ok(identity.id))
   const untilMs = Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)

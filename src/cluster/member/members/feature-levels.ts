@@ -126,7 +126,8 @@ export function createLevels(context: LevelsContext): Levels {
     need(name, deadlineMs, done) {
       const level = LEVELS[name]
       const replica = home()
-      if (replica === undefined) return done(err(failure('stopping', 'this server is shutting down')))
+      if (replica === undefined)
+        return done(err(failure('stopping', 'cannot check the feature level: this server is shutting down')))
       if (replica.status().membership.level >= level) return done(ok())
       // Fail locally if a member is too old: it may be the leader, which would not understand the proposal.
       const outdated = outdatedMembers(replica.status().membership, level)
@@ -163,7 +164,7 @@ export function createLevels(context: LevelsContext): Levels {
       const isNew = isFounder && current() === 0
       // The wait is bounded, because a member may never start. Clients have a fallback for `commands`.
       if (isNew && name !== 'commands' && nowMs() - newestPeerMs < requestTimeoutMs)
-        return failure('too-many-requests', 'the new cluster has not reached its feature level yet')
+        return failure('too-many-requests', `cannot use ${name}: the new cluster has not reached its feature level yet`)
       const absent = isNew
         ? membership?.members.find(({ id }) => id !== self && reportedLevel(id) === undefined)
         : undefined

@@ -22,7 +22,7 @@ const LEADER_TIMEOUTS = 3
 const RELAY_FRACTION = 0.9
 
 const NO_LEADER = failure('no-leader', 'this data server cannot reach any home server that has a leader')
-const STOPPING = failure('stopping', 'this server is shutting down')
+const STOPPING = failure('stopping', 'cannot ask a home server: this server is shutting down')
 
 export type FeedStatus = { readonly leader: MemberId | undefined; readonly term: Term; readonly revision: number }
 

@@ -88,5 +88,7 @@ function checksumOf(world: World, bytes: Uint8Array): Uint8Array {
 function decodeFile(world: World, file: Uint8Array): Result<StoredMetadata> {
   const bytes = file.subarray(CHECKSUM_BYTES)
   const isIntact = checksumOf(world, bytes).every((byte, at) => byte === file[at])
-  return isIntact ? decodeStoredMetadata(bytes) : err(failure('protocol-error', 'its checksum is wrong'))
+  return isIntact
+    ? decodeStoredMetadata(bytes)
+    : err(failure('protocol-error', 'the cluster metadata file is damaged: its checksum is wrong'))
 }

@@ -77,7 +77,9 @@ export function createLeaseRequests(
     isScheduled = false
     const listing = listings.shift()
     if (listing === undefined) return
-    const result = isClosed ? err(failure('stopping', 'this server is shutting down')) : listing.step()
+    const result = isClosed
+      ? err(failure('stopping', 'cannot list leases: this server is shutting down'))
+      : listing.step()
     if (result === undefined) listings.push(listing)
     else listing.done(result)
     schedule()
@@ -186,7 +188,8 @@ export function createLeaseRequests(
       isClosed = true
       const unfinished = listings
       listings = []
-      for (const listing of unfinished) listing.done(err(failure('stopping', 'this server is shutting down')))
+      for (const listing of unfinished)
+        listing.done(err(failure('stopping', 'cannot list leases: this server is shutting down')))
     },
   }
 }

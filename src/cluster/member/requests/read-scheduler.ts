@@ -254,7 +254,7 @@ function finish(reads: KeyReads, job: OpenRead, result: Result<Answer>): void {
 
 /** Reads the next `RECORDS_PER_STEP` records. Returns the response, or undefined if more remain. */
 function stepRead(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
-  if (reads.isClosed) return err(failure('stopping', 'this server is shutting down'))
+  if (reads.isClosed) return err(failure('stopping', 'cannot complete the read: this server is shutting down'))
   if (job.read.cancelled()) return err(failure('timed-out', 'the client cancelled the read'))
   const { store, bounds, splits } = reads.source
   // A split may have moved keys out of this shard since the read began, and they must not be reported as absent.

@@ -104,7 +104,7 @@ export function createWaitingWrites({ clock }: Pick<World, 'clock'>, host: Waiti
   }
 }
 
-const STOPPING = failure('stopping', 'this server is shutting down')
+const STOPPING = failure('stopping', 'the write was waiting for room in the quota, but this server is shutting down')
 const BUSY = failure(
   'too-many-requests',
   'the write does not fit the storage quota yet: history is being compacted to make room',

@@ -123,7 +123,9 @@ export function checkServerRestore(
   const { dataDirectory: directory, name, cluster: members } = options
   const cluster = clusterIdOf(options.clusterToken ?? '', members)
   if (members.every((member) => member.name !== name))
-    return done(err(failure('invalid-request', `the cluster list does not name ${JSON.stringify(name)}`)))
+    return done(
+      err(failure('invalid-request', `cannot restore: the cluster list does not name ${JSON.stringify(name)}`)),
+    )
   requireEmpty(world, directory, (empty) => {
     if (!empty.ok) return done(empty)
     let clusterLevel = 0
@@ -154,7 +156,7 @@ function requireEmpty(world: World, directory: string, done: (result: Result<voi
     if (!names.ok) return done(names.error.code === 'not-found' ? ok() : names)
     const first = names.value.find((name) => name !== LOST_AND_FOUND)
     if (first === undefined) return done(ok())
-    return done(err(failure('already-exists', `${directory} is not empty: it has ${first}`)))
+    return done(err(failure('already-exists', `cannot restore: ${directory} is not empty: it has ${first}`)))
   })
 }
 

@@ -180,7 +180,7 @@ function validateSplitKeys(splitKeys: readonly Uint8Array[]): Result<never> | un
     const quotedKey = JSON.stringify(text(splitKey))
     if (splitKey.length === 0) return refuse('a shard cannot begin at an empty key')
     if (splitKey.length > MAX_SPLIT_KEY_BYTES)
-      return refuse(`a shard cannot begin at a key of ${splitKey.length} bytes`)
+      return refuse(`a shard cannot begin at a key of ${splitKey.length} bytes, the limit is ${MAX_SPLIT_KEY_BYTES}`)
     if (!isValidSplitKey(splitKey))
       return refuse(
         `${quotedKey} is inside the partition key ${JSON.stringify(text(partitionKeyOf(splitKey)))}, which must stay in one shard`,

@@ -38,7 +38,14 @@ export function createShardSplits({ home, levels, limit, change, newReplicaId }:
   return {
     cut({ name, at, why }, session, deadlineMs, done) {
       if (at.length === 0 || at.length > MAX_SPLIT_KEY_BYTES)
-        return done(err(failure('invalid-request', `a shard cannot begin at a key of ${at.length} bytes`)))
+        return done(
+          err(
+            failure(
+              'invalid-request',
+              `a shard cannot begin at a key of ${at.length} bytes: a split key has 1 to ${MAX_SPLIT_KEY_BYTES}`,
+            ),
+          ),
+        )
       return levels.need('shardSplits', deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
         const attempt = (callback: typeof done): void =>

@@ -55,7 +55,7 @@ const idOf = ({ version }: ObjectHead): string => version || FIRST_VERSION_ID
 export type RestorePlan = Plan<Result<RestoreOutcome>>
 
 export const noSuchBucket = (bucket: string): RestorePlan =>
-  finish(err(failure('not-found', `there is no bucket ${bucket}`)))
+  finish(err(failure('not-found', `cannot restore the object: there is no bucket ${bucket}`)))
 
 export function planVersionRestore(random: Pick<Random, 'bytes'>, restored: RestoredVersion): RestorePlan {
   const ranges = rangesFor(restored)

@@ -9,7 +9,7 @@ import { internalRequest, isBucketName } from '../request.ts'
 import { addPublicPrefix, changePolicy, removePublicPrefix, type PolicyChange } from './bucket-policy.ts'
 
 const TIMEOUT_MS = 10_000
-const NO_BUCKET = failure('invalid-request', 'there is no such bucket')
+const NO_BUCKET = failure('invalid-request', 'cannot manage public access: there is no such bucket')
 
 export function publicAccessHandlers(context: OperationContext): ReadonlyMap<string, UnaryHandler> {
   const handler =

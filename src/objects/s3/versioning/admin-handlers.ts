@@ -109,7 +109,7 @@ export function versioningHandlers(context: OperationContext, users: S3Users): R
   ])
 }
 
-const MISSING: Failure = failure('invalid-request', 'there is no such bucket')
+const MISSING: Failure = failure('invalid-request', 'cannot manage versioning: there is no such bucket')
 const MAX_DAYS = 36_500
 const NO_DAYS: Failure = failure(
   'invalid-request',

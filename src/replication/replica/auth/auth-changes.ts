@@ -193,10 +193,10 @@ export const NO_USER_NAMED: Failure = failure('authentication-failed', 'the call
 })
 const ROOT_REQUIRED = reject('ErrInvalidAuthMgmt', 'while authentication is enabled, the user root keeps the role root')
 const TOO_LONG: Result<never> = err(
-  failure('invalid-request', `the name of a user or a role has at most ${MAX_NAME_BYTES} bytes`),
+  failure('invalid-request', `the name is too long: the name of a user or a role has at most ${MAX_NAME_BYTES} bytes`),
 )
 const SIZE_LIMIT_EXCEEDED: Result<never> = err(
-  failure('invalid-request', `the users and roles of a space have at most ${MAX_BYTES} bytes`),
+  failure('invalid-request', `cannot store the change: the users and roles of a space have at most ${MAX_BYTES} bytes`),
 )
 
 export function unknownUser(name: string): Result<never> {

@@ -66,7 +66,7 @@ export function createHashes(
 
   return {
     compute(kind, revision, done) {
-      if (isClosed) return done(err(failure('stopping', 'this server is shutting down')))
+      if (isClosed) return done(err(failure('stopping', 'cannot compute the hash: this server is shutting down')))
       if (jobs.length >= MAX_JOBS)
         return done(
           err(
@@ -81,7 +81,8 @@ export function createHashes(
       isClosed = true
       const unfinished = jobs
       jobs = []
-      for (const { done } of unfinished) done(err(failure('stopping', 'this server is shutting down')))
+      for (const { done } of unfinished)
+        done(err(failure('stopping', 'cannot compute the hash: this server is shutting down')))
     },
   }
 }

@@ -203,7 +203,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       const [change, { members }] = [decoded.value, applier]
       const hasPolicy = applier.catalogue.scaling.current.slots !== undefined
       if (hasPolicy && change.type === 'add' && change.replaces === undefined)
-        return err(failure('no-slot', 'under a scaling policy, servers join by themselves'))
+        return err(failure('no-slot', 'cannot add a member: under a scaling policy, servers join by themselves'))
       const isEntry =
         change.type === 'join'
           ? hasPolicy ||

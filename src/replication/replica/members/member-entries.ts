@@ -85,7 +85,7 @@ function checkJoin(change: MemberChangeOf<'join'>, context: MemberEntryContext):
   const rejection = checkNewId(id, context) ?? checkPeerUrls(peerUrls, id, members, members.config)
   if (rejection !== undefined) return rejection
   if (members.records.size >= MAX_SERVERS)
-    return failure('invalid-request', `the cluster has ${MAX_SERVERS} servers, which is the limit`)
+    return failure('invalid-request', `cannot add a member: the cluster has ${MAX_SERVERS} servers, which is the limit`)
   for (const [other, record] of members.records) {
     if (name !== '' && record.name === name && !isLeaving(other, members, members.config))
       return failure('invalid-request', `the cluster has a member ${name} already (${hex(other)})`)
@@ -98,7 +98,10 @@ function checkPendingReplacement(replaced: MemberId | undefined, { members }: Me
   for (const [successor, { kind, replaces }] of members.records) {
     if (kind !== 'data' || replaces === undefined || (replaced !== replaces && replaced !== successor)) continue
     return {
-      ...failure('member-exists', `member ${hex(successor)} is about to take the place of ${hex(replaces)}`),
+      ...failure(
+        'member-exists',
+        `cannot replace the member: member ${hex(successor)} is about to take the place of ${hex(replaces)}`,
+      ),
       hint: `Start it, or undo that: skein member remove ${hex(successor)}`,
     }
   }

@@ -201,7 +201,9 @@ function checkAdd(
   const joining = allRecords.filter((record) => record.joining).length
   const learners = health.config.learners.filter((learner) => stateOf(learner, known, health.config) === 'learner')
   if (isLearner && learners.length >= MAX_LEARNERS)
-    return err(failure('too-many-learners', `the cluster has ${MAX_LEARNERS} learner, which is the limit`))
+    return err(
+      failure('too-many-learners', `cannot add a learner: the cluster has ${MAX_LEARNERS} learner, which is the limit`),
+    )
   const isFull =
     allRecords.filter(({ kind }) => kind !== 'data').length >= MAX_MEMBERS ||
     (replaces === undefined && records.size >= MAX_SERVERS)
@@ -275,7 +277,10 @@ function checkGrowth({ records }: KnownMembers, { config, isActive, isSpaceGroup
   // a quorum.
   if (inactive.length === 0 || isSpaceGroup) return undefined
   return err(
-    failure('unhealthy-cluster', `${inactive.map(hex).join(', ')} does not answer: replace it rather than add`),
+    failure(
+      'unhealthy-cluster',
+      `cannot add a voter: ${inactive.map(hex).join(', ')} does not answer: replace it rather than add`,
+    ),
   )
 }
 
@@ -308,7 +313,7 @@ function checkRemove(
   return err(
     failure(
       'unhealthy-cluster',
-      `only ${active} of the ${staying.length} voters that stay answer: that is not a quorum`,
+      `cannot remove the voter: only ${active} of the ${staying.length} voters that stay answer: that is not a quorum`,
     ),
   )
 }
@@ -358,7 +363,7 @@ function promote(id: MemberId, record: MemberRecord, known: KnownMembers, health
       failure('not-a-learner', `member ${hex(id)} is a data server: the leader promotes one when a voter is missing`),
     )
   const hasVote = state === 'taking-over'
-  if (!allows('promote', state)) return err(failure('not-a-learner', `member ${hex(id)} votes already`))
+  if (!allows('promote', state)) return err(failure('not-a-learner', `cannot promote: member ${hex(id)} votes already`))
   const rejection = hasVote ? undefined : checkPromotable(id, record, health)
   if (rejection !== undefined) return err(rejection)
   const next = afterPromotion(id, record, config)
@@ -371,8 +376,10 @@ function promote(id: MemberId, record: MemberRecord, known: KnownMembers, health
       ),
     )
   if (canMarkLeaving(config)) return ok({ ...next, learners: [...next.learners, replaces] })
-  if (hasVote) return err(failure('not-a-learner', `member ${hex(id)} votes already`))
-  return err(failure('config-change-refused', `${hex(id)} is about to get the vote of ${hex(replaces)}`))
+  if (hasVote) return err(failure('not-a-learner', `cannot promote: member ${hex(id)} votes already`))
+  return err(
+    failure('config-change-refused', `cannot promote: ${hex(id)} is about to get the vote of ${hex(replaces)}`),
+  )
 }
 
 /**
@@ -410,7 +417,10 @@ function checkPromotable(id: MemberId, record: MemberRecord, health: Health): Fa
   const progress = progressOf(id)
   const match = progress?.match ?? 0
   if (progress?.state !== 'replicate' || !isActive(id) || match < durableIndex * READY_FRACTION)
-    return failure('learner-not-ready', `member ${hex(id)} has ${match} of the leader's ${durableIndex} entries`)
+    return failure(
+      'learner-not-ready',
+      `cannot promote yet: member ${hex(id)} has ${match} of the leader's ${durableIndex} entries`,
+    )
   const { voters } = afterPromotion(id, record, config)
   const active = voters.filter(isActive).length
   if (active >= majorityOf(voters.length)) return undefined

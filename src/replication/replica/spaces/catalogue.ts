@@ -294,7 +294,12 @@ function checkPlacementChange(
   change: ChangeOf<'place'>,
 ): Result<never> | undefined {
   if (version !== change.version || !isValidTransition(copies, change.copies))
-    return err(failure('config-change-refused', `the replicas of space ${name} have changed meanwhile`))
+    return err(
+      failure(
+        'config-change-refused',
+        `cannot change the placement: the replicas of space ${name} have changed meanwhile`,
+      ),
+    )
   if (!splittingShards(spaces).has(number)) return undefined
   return err(
     failure('config-change-refused', `${name} is being split, and its replicas cannot move until that is done`),

@@ -15,7 +15,9 @@ export function checkPreferredLeader(
   const record = spaceNumbered(spaces, number)
   if (record === undefined) return err(failure('space-unknown', `there is no space with the number ${number}`))
   if (record.kind === 'available')
-    return err(failure('space-kind', `the space ${record.name} is available, and has no leader`))
+    return err(
+      failure('space-kind', `cannot set a preferred leader: the space ${record.name} is available, and has no leader`),
+    )
   if (keepsReplica(record, server)) return ok(record)
   return err(failure('config-change-refused', `the replicas of space ${record.name} have changed meanwhile`))
 }

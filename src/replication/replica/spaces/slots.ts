@@ -30,9 +30,13 @@ export function applyScalingChange(
       const { slots } = scaling
       const { version, servers } = change
       if (slots === undefined || version !== scaling.version)
-        return err(failure('config-change-refused', 'the number of servers or the policy has changed meanwhile'))
+        return err(
+          failure('config-change-refused', 'cannot resize: the number of servers or the policy has changed meanwhile'),
+        )
       if (highestSlot(slots, members) > servers)
-        return err(failure('config-change-refused', 'a server has joined in a slot that was to be given up'))
+        return err(
+          failure('config-change-refused', 'cannot shrink: a server has joined in a slot that was to be given up'),
+        )
       const ids = new Set(members.map(({ id }) => id))
       const own = new Set(slots.draining)
       const draining = change.draining.filter((id) => ids.has(id) && (own.has(id) || !drained.has(id)))
@@ -91,7 +95,12 @@ function slotsFor(policy: ScalingPolicy, before: Slots | undefined, members: rea
       failure('invalid-request', `a scaling policy needs ${MIN_SCALING_VOTERS} voters, and there are ${voters}`),
     )
   if (policy.max < voters)
-    return err(failure('invalid-request', `the maximum is ${policy.max}, but the ${voters} voters are never removed`))
+    return err(
+      failure(
+        'invalid-request',
+        `cannot set the scaling policy: the maximum is ${policy.max}, but the ${voters} voters are never removed`,
+      ),
+    )
   const names = before === undefined ? slotNamesOf(members) : ok(before)
   if (!names.ok) return names
   const { prefix, first } = names.value
@@ -99,7 +108,12 @@ function slotsFor(policy: ScalingPolicy, before: Slots | undefined, members: rea
   // Otherwise one server named `db-900` would make the hook start 900.
   if (before === undefined && highest > Math.max(policy.max, members.length)) {
     const name = slotName(names.value, highest)
-    return err(failure('invalid-request', `${name} needs ${highest} slots, and the maximum is ${policy.max}`))
+    return err(
+      failure(
+        'invalid-request',
+        `cannot set the scaling policy: ${name} needs ${highest} slots, and the maximum is ${policy.max}`,
+      ),
+    )
   }
   const servers = Math.max(before?.servers ?? 0, policy.min, highest)
   return ok({ ...policy, prefix, first, servers, draining: [] })
@@ -110,7 +124,12 @@ function slotNamesOf(members: readonly SlotMember[]): Result<SlotNames> {
   const prefix = splits[0]?.prefix ?? ''
   const misfit = members.find((_, index) => splits[index]?.prefix !== prefix)
   if (misfit?.name === '')
-    return err(failure('not-enough-started', `member ${misfit.id.toString(16)} has not started yet, so it has no name`))
+    return err(
+      failure(
+        'not-enough-started',
+        `cannot set the scaling policy: member ${misfit.id.toString(16)} has not started yet, so it has no name`,
+      ),
+    )
   const first = splits.reduce((lowest, split) => Math.min(lowest, split?.number ?? lowest), Infinity)
   if (misfit === undefined && first <= 1) return ok({ prefix, first })
   const rule = 'a scaling policy needs servers that are numbered from 0 or 1, such as db-0, db-1, db-2'

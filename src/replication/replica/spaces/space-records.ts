@@ -25,7 +25,11 @@ export function checkNewSpace(spaces: readonly SpaceRecord[], name: string, high
   if (name === 'default' || spaces.some((space) => spaceNameOf(space) === name))
     return failure('space-exists', `there is a space ${JSON.stringify(name)} already`)
   const count = spaces.filter(({ number, part }) => part === undefined || part.first === number).length
-  if (count >= MAX_SPACES) return failure('too-many-spaces', `the cluster has ${count} spaces, which is the limit`)
+  if (count >= MAX_SPACES)
+    return failure(
+      'too-many-spaces',
+      `cannot create the space ${name}: the cluster has ${count} spaces, which is the limit`,
+    )
   return checkSpaceNumber(highest)
 }
 
