@@ -30,6 +30,8 @@ export const DOCTOR: MixedOperator = {
     act: async () => void (await consult(operator, operator.stage.cluster)),
     async settle() {
       const kind = operator.pick('fault', LASTING_FAULTS)
+      // The large writes that find a full disk would fill a small quota first.
+      if (kind === 'full-disks' && operator.mix.operators.includes('quota')) return undefined
       if (kind === 'lost-disks') return loseDisks(operator)
       const fault = await inject(operator, kind)
       if (fault !== undefined) await followAdvice(operator, operator.stage.cluster, fault)

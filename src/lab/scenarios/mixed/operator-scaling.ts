@@ -55,7 +55,9 @@ async function growAndShrink(operator: OperatorStage): Promise<void> {
     await client.spaces.move(name, copies[0]?.memberId ?? 0n, id).catch(ignoreFailure)
   }
   await stage.simulation.sleep(draw('grown') * MAX_GROWN_MS)
-  if (draw('loss') < LOSS_CHANCE && stage.budget.take(id)) {
+  // A space that is resized to two replicas would lose its quorum with the machine.
+  const mayLose = !operator.mix.operators.includes('resize')
+  if (draw('loss') < LOSS_CHANCE && mayLose && stage.budget.take(id)) {
     count('lostMachines')
     await replaceMachine({ stage, client }, server, 0)
     await setBounds(operator, FOUNDERS)
