@@ -82,12 +82,17 @@ async function makeMistake(operator: OperatorStage, round: number): Promise<Mist
   const untilRevision = await revisionNow()
   undoWindow?.until(untilRevision)
   const includeLeased = draw('leased') < 0.6
-  const logged = isByTime ? await findTimeInLog(operator, model, ownPrefix, [revision, untilRevision]) : undefined
+  const logged =
+    isByTime && !hasClockStalled(stage) ? await findTimeInLog(operator, model, ownPrefix, revision) : undefined
   if (logged !== undefined) count('byTime')
   const point = { revision: logged === undefined ? revision : 0, since: logged?.since, untilRevision }
   const expected = model.expected(logged?.old ?? old, damaged, includeLeased)
   return { prefix, ownPrefix, ...point, includeLeased, model, damaged, expected, undoWindow }
 }
+
+/** Under a frozen clock the mistake may get the same time as the last good write. */
+const hasClockStalled = ({ simulation: { nowMs }, cluster }: OperatorStage['stage']): boolean =>
+  cluster.servers.some(({ process }) => nowMs - process.clock.localMs(nowMs) > QUIET_MS / 2)
 
 /**
  * Finds the time of the last good write, as an operator does with `skein log`. An undo to that time must revert what
@@ -97,7 +102,7 @@ async function findTimeInLog(
   { client, shared, insist }: OperatorStage,
   model: UndoModel,
   prefix: string,
-  [goodRevision, untilRevision]: readonly [number, number],
+  goodRevision: number,
 ): Promise<{ readonly since: Date; readonly old: KeyStates } | undefined> {
   const log = async (options: { readonly since?: Date }): Promise<readonly PastChange[]> =>
     insist(async () => {
@@ -110,9 +115,7 @@ async function findTimeInLog(
     if (timeMs === undefined) return undefined
     const since = new Date(timeMs)
     const [first] = await log({ since })
-    // Under a frozen clock the whole mistake has that time too.
-    if (first === undefined || first.kv.modRevision > untilRevision) return undefined
-    return { since, old: await model.read(first.kv.modRevision - 1) }
+    return first && { since, old: await model.read(first.kv.modRevision - 1) }
   } catch (error) {
     if (!hasCode(error, 'compacted', 'unimplemented')) throw error
     return undefined
