@@ -1,7 +1,17 @@
 /** The order in which forwarded calls try servers. */
 import assert from 'node:assert/strict'
+import { test } from 'node:test'
 import { cartsAt, clientOf, isolate } from '../cluster/spaces/available-replicas.testkit.ts'
 import { clusterTest } from '../cluster/member/scenario.testkit.ts'
+import { trackUnresponsiveServers } from './unresponsive-servers.ts'
+
+test('an ejected server ranks between a healthy one and one that is down', () => {
+  const connection = { resetHandshake() {}, ensureHandshake() {} }
+  const pool = { borrow: () => ({ connection, release() {} }) }
+  const servers = trackUnresponsiveServers({ monotonicMs: () => 0 } as never, pool as never, (one) => one === 'down')
+  servers.observe('ejected', false)
+  assert.deepEqual(servers.rank(['down', 'ejected', 'healthy']), ['healthy', 'ejected', 'down'])
+})
 
 clusterTest('a server that failed a call long ago is tried before one that is down now', {}, async (it) => {
   await it.leader()

@@ -152,6 +152,13 @@ clusterTest(
       home.crash({ keepWrites: true, silent: false })
     }
     for (const home of homes.slice(1)) home.start()
+    // The leader has no link to the server that it enlists, and gets one only after its next step.
+    const leader = await it.leader()
+    const candidates = data.filter((server) => server !== isolated)
+    for (const { name } of candidates) it.simulation.partition(leader.name, name)
+    await it.until('a server is enlisted', () => it.count('home-group-heals', { step: 'enlist' }) > 0)
+    await it.simulation.sleep(400)
+    for (const { name } of candidates) it.simulation.heal(leader.name, name)
     await it.until('the vote has moved', () => it.count('home-group-heals', { step: 'seat' }) === 1)
     assert.equal(it.count('home-group-heals', { step: 'enlist' }), 1)
     assert.equal(data.filter(({ running }) => running?.status().role !== 'data').length, 1)

@@ -250,20 +250,11 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     bug: 'delayed jobs are delivered before they are due',
     edits: [
       {
-        file: 'src/client/queue/client-dispatch.ts',
-        text: 'seen.due.some(({ atMs }) => atMs <= world.clock.wallMs())',
-        replacement: 'seen.due.some(({ atMs }) => atMs > 0)',
+        file: 'src/storage/mvcc/dequeue.ts',
+        text: 'if (atMs <= timeMs) items.push(item)',
+        replacement: 'items.push(item)',
       },
-      {
-        file: 'src/client/queue/delayed-jobs.ts',
-        text: 'due.filter(({ atMs }) => atMs <= nowMs)',
-        replacement: 'due.filter(({ atMs }) => atMs > 0)',
-      },
-      {
-        file: 'src/client/queue/take-jobs.ts',
-        text: 'about.atMs > session.world.clock.wallMs()',
-        replacement: 'about.atMs < 0',
-      },
+      { file: 'src/storage/mvcc/dequeue.ts', text: 'if (atMs > timeMs) {', replacement: 'if (atMs < 0) {' },
     ],
     scenario: 'queue',
     check: 'queue-early',

@@ -47,7 +47,7 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/server/unresponsive-servers.ts', text: '(isDown(server) ? 2 : 0) + ', replacement: '' }],
     test: {
       file: 'src/server/unresponsive-servers.test.ts',
-      name: 'a server that failed a call long ago is tried before one that is down now',
+      name: 'an ejected server ranks between a healthy one and one that is down',
     },
   },
   {
