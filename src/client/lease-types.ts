@@ -85,7 +85,14 @@ export interface LeaseCalls {
   /** Revokes a lease, deleting its keys. Rejects with `lease-not-found`. */
   revokeLease(id: bigint, options?: CallOptions): Promise<void>
   /** Reads a lease's state; undefined if it does not exist. */
-  leaseTimeToLive(id: bigint, options?: CallOptions & { readonly keys?: boolean }): Promise<LeaseTimes | undefined>
+  leaseTimeToLive(
+    id: bigint,
+    options?: CallOptions & {
+      readonly keys?: boolean
+      /** @internal Also reports a lease that has expired, but that an etcd has not revoked yet. */
+      readonly includeExpired?: boolean
+    },
+  ): Promise<LeaseTimes | undefined>
   /** Resolves with the ids of all leases of the cluster. */
   leases(options?: CallOptions): Promise<readonly bigint[]>
   /** Maps each lease id to the name of the client that obtained it (undefined on etcd, or if it gave none). */

@@ -107,7 +107,7 @@ const CLIENT: Table<Client> = {
   adoptLease: [1, CALL],
   renewLease: [1, CALL],
   revokeLease: [1, CALL],
-  leaseTimeToLive: [1, { ...CALL, keys: true }],
+  leaseTimeToLive: [1, { ...CALL, keys: true, includeExpired: true }],
   leases: [0, CALL],
   leaseHolders: [0, CALL],
   lock: [1, HOLD],

@@ -20,8 +20,8 @@ async function takeOverAfter(beforeSnapshot: Work, whileFollowed: Work): Promise
     await follow(clusters, ({ revision, etcd }) => revision >= etcd)
     await whileFollowed(clusters.etcd)
     const [etcd, skein] = [
-      { client: clusters.etcd, endpoint: pair.old.endpoints[0] as string },
-      { client: clusters.skein, endpoint: pair.endpoints[0] as string },
+      { client: clusters.etcd, endpoints: pair.old.endpoints },
+      { client: clusters.skein, endpoints: pair.endpoints },
     ]
     const codes = [await codeOf(cutOver(clusters, etcd, skein, known)), await codeOf(clusters.skein.put('after', 'x'))]
     for (const { client } of [etcd, skein]) client.close()

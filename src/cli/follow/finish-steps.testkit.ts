@@ -121,7 +121,7 @@ export async function endAt(
     await follow(clusters, ({ revision, etcd }) => revision >= etcd)
     const [there, here] = [pair.old.endpoints[0] as string, pair.endpoints[0] as string]
     await withWritesBlocked(clusters, startGuard, known, async (of, from) =>
-      cutOver(of, { client: of.etcd, endpoint: there }, { client: of.skein, endpoint: here }, from),
+      cutOver(of, { client: of.etcd, endpoints: [there] }, { client: of.skein, endpoints: [here] }, from),
     )
     return 'ended'
   }

@@ -33,8 +33,6 @@ export async function finish(
   await follow(clusters, ({ revision, etcd }) => revision >= etcd)
   if (!stopsWrites && !parsed.flag('while-etcd-answers')) await requireEtcdUnreachable(clusters.etcd, session)
   await confirm(parsed, output)
-  const [etcd] = settings.etcd.endpoints as readonly [string]
-  const [skein] = settings.skein.endpoints as readonly [string]
   const timedCutover = async (
     currentSides: MigrationClusters,
     fromState: typeof state,
@@ -42,8 +40,8 @@ export async function finish(
     const beganMs = performance.now()
     const compared = await cutOver(
       currentSides,
-      { client: currentSides.etcd, endpoint: etcd },
-      { client: currentSides.skein, endpoint: skein },
+      { client: currentSides.etcd, endpoints: settings.etcd.endpoints },
+      { client: currentSides.skein, endpoints: settings.skein.endpoints },
       fromState,
     )
     return { ...compared, tookMs: Math.round(performance.now() - beganMs) }

@@ -68,8 +68,8 @@ for (let seed = SEED; seed < SEED + SEEDS; seed++)
       const [there, here] = [pair.old.endpoints[0] as string, pair.endpoints[0] as string]
       const compared = await cutOver(
         clusters,
-        { client: etcd, endpoint: there },
-        { client: skein, endpoint: here },
+        { client: etcd, endpoints: [there] },
+        { client: skein, endpoints: [here] },
         known,
       )
       assert.ok(compared.leases >= 1)

@@ -158,7 +158,8 @@ export function createLeases(
     },
     async leaseTimeToLive(id, options) {
       const { ttl, grantedTtl, keys, name: holder } = await timesOf(id, options)
-      return ttl < 0 ? undefined : { ttlSeconds: ttl, grantedSeconds: grantedTtl, keys, name: holder }
+      const exists = ttl >= 0 || (options?.includeExpired === true && grantedTtl > 0)
+      return exists ? { ttlSeconds: Math.max(0, ttl), grantedSeconds: grantedTtl, keys, name: holder } : undefined
     },
     leases: async (options) => [...(await calls.leaseHolders(options)).keys()],
     async leaseHolders(options) {

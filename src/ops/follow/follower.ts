@@ -193,12 +193,12 @@ async function changedLeases(
   return { granted, gone: [...knownIds].filter((id) => !current.has(id)) }
 }
 
-/** Returns the granted TTL of each lease that still exists. */
+/** Returns the granted TTL of each lease that still exists. While its writes are blocked, an etcd revokes none. */
 export async function leaseTimes(etcd: Client, ids: readonly bigint[]): Promise<readonly FollowedLease[]> {
   const leases: FollowedLease[] = []
   for (let offset = 0; offset < ids.length; offset += LEASE_CONCURRENCY) {
     const batch = ids.slice(offset, offset + LEASE_CONCURRENCY)
-    const times = await Promise.all(batch.map(async (id) => etcd.leaseTimeToLive(id)))
+    const times = await Promise.all(batch.map(async (id) => etcd.leaseTimeToLive(id, { includeExpired: true })))
     for (const [i, id] of batch.entries()) {
       const time = times[i]
       if (time !== undefined) leases.push({ id, ttl: time.grantedSeconds })

@@ -31,7 +31,10 @@ export const MAX_WRITE_BLOCK_MS = 30_000
 const ALARMS = 0x73_6b_65_69_6e_00_00_00n
 const ALARM_ID_BITS = 24
 
-/** Retries on transient errors and unknown outcomes. `ask` must be idempotent. */
+export const isTransient = (error: unknown): error is SkeinError =>
+  error instanceof SkeinError && (error.retryable || UNCERTAIN.has(error.code))
+
+/** Retries on transient errors and unknown outcomes. `request` must be idempotent. */
 export async function retry<T>(
   { pause, onRetrying, abortReason }: Pick<MigrationClusters, 'pause' | 'onRetrying' | 'abortReason'>,
   request: () => Promise<T>,
@@ -42,7 +45,7 @@ export async function retry<T>(
     try {
       return await request()
     } catch (error) {
-      if (!(error instanceof SkeinError) || !(error.retryable || UNCERTAIN.has(error.code))) throw error
+      if (!isTransient(error)) throw error
       if (attempt % ATTEMPTS_PER_REPORT === 0) onRetrying?.(error.message)
     }
     await pause(RETRY_MS)

@@ -9,16 +9,16 @@ import type { HashKvResponse } from '../../../protocol/etcd/index.ts'
 import { ETCD_USER, openBolt, type BoltFile, type FollowState } from '../../../protocol/wire/index.ts'
 import { refuse, SkeinError, toHex } from '../../../platform/base/index.ts'
 import { temporaryDirectory } from '../index.ts'
-import { leaseTimes } from '../../follow/index.ts'
+import { isTransient, leaseTimes } from '../../follow/index.ts'
 
-export type Side = { readonly client: Client; readonly endpoint: string }
+export type Side = { readonly client: Client; readonly endpoints: readonly string[] }
 
 const DIGEST_BYTES = 32
 const SNAPSHOT_HINT = 'Start again with a new snapshot of the etcd. Until then nothing has changed for its clients.'
 
 /**
  * Checks that etcd and Skein have the same HashKV at `revision`, and returns it. Undefined if either has compacted that
- * revision.
+ * revision, or has not applied it yet.
  */
 export async function compareKeys(
   etcd: Side,
@@ -38,14 +38,33 @@ export async function compareKeys(
   return refuse('data-corrupt', `the keys are not equal: their checksum is ${numbers}`, SNAPSHOT_HINT)
 }
 
+/** Makes a call that goes to one member, and fails over to the next. */
+async function atAnyMember<T>({ endpoints }: Side, call: (endpoint: string) => Promise<T>): Promise<T> {
+  let lastError: unknown
+  for (const endpoint of endpoints) {
+    try {
+      return await call(endpoint)
+    } catch (error) {
+      if (!isTransient(error)) throw error
+      lastError = error
+    }
+  }
+  throw lastError
+}
+
 /**
  * Fetches HashKV at `revision`. It rejects a compacted revision even if that is the latest, so then ask for revision 0
  * (latest).
  */
-async function hashAt({ client, endpoint }: Side, revision: number): Promise<HashKvResponse | undefined> {
+async function hashAt(side: Side, revision: number): Promise<HashKvResponse | undefined> {
+  return atAnyMember(side, async (endpoint) => hashOfMember(side.client, endpoint, revision))
+}
+
+async function hashOfMember(client: Client, endpoint: string, revision: number): Promise<HashKvResponse | undefined> {
   try {
     return await client.maintenance.hashKv(endpoint, revision)
   } catch (error) {
+    if (error instanceof SkeinError && error.code === 'future-revision') return undefined
     if (!(error instanceof SkeinError) || error.code !== 'compacted') throw error
     const newest = await client.maintenance.hashKv(endpoint, 0)
     return newest.header?.revision === revision ? newest : undefined
@@ -69,7 +88,9 @@ export async function compareUsers(etcd: Side, skein: Side): Promise<number> {
   const names = await Promise.all([etcd, skein].map(async ({ client }) => client.users.list()))
   const roles = await Promise.all([etcd, skein].map(async ({ client }) => client.users.roles.list()))
   if ([...names, ...roles].every(({ length }) => length === 0)) return 0
-  const [theirs, ours] = await Promise.all([usersOf(etcd), usersOf(skein)])
+  const [theirs, ours] = await Promise.all(
+    [etcd, skein].map(async (side) => atAnyMember(side, async (endpoint) => usersOf(side.client, endpoint))),
+  )
   if (theirs === ours) return names[0]?.length ?? 0
   return refuse(
     'data-corrupt',
@@ -78,7 +99,7 @@ export async function compareUsers(etcd: Side, skein: Side): Promise<number> {
   )
 }
 
-async function usersOf({ client, endpoint }: Side): Promise<string> {
+async function usersOf(client: Client, endpoint: string): Promise<string> {
   const { path: directory, remove } = temporaryDirectory('skein-')
   const file = openSync(join(directory, 'snapshot'), 'wx+', 0o600)
   try {

@@ -34,9 +34,9 @@ export async function cutOver(
     const current = await retry(clusters, async () => clusters.skein.maintenance.follow({ type: 'look' }))
     // Compare keys, users and leases in parallel, to shorten the time in which clients cannot write to etcd.
     const [hash, users, leases] = await Promise.all([
-      compareKeys(etcd, skein, revision, current),
-      compareUsers(etcd, skein),
-      compareLeases(clusters.etcd, current),
+      retry(clusters, async () => compareKeys(etcd, skein, revision, current)),
+      retry(clusters, async () => compareUsers(etcd, skein)),
+      retry(clusters, async () => compareLeases(clusters.etcd, current)),
     ])
     // Make Skein stop accepting replicated changes. The cutover completes only if etcd's revision has not advanced
     // since the comparison.
