@@ -103,9 +103,7 @@ test('Skein takes over from three members that compact, and lose their leader in
   t.diagnostic(`${compactions()} compactions; ${finish.stdout().split('\n', 2).join('; ')}`)
   assert.equal((await follower.ended()).code, 0, follower.stderr())
 
-  // Not awaited: etcd never reports healthy while an alarm is raised.
-  etcd.start(leader).catch(() => undefined)
-  for (const endpoint of etcd.endpoints) {
+  for (const endpoint of etcd.endpoints.toSpliced(leader, 1)) {
     const member = connect(t, [endpoint])
     await assert.rejects(
       insist(async () => member.put('late', 'x')),
