@@ -105,10 +105,7 @@ test('Skein takes over from three members that compact, and lose their leader in
 
   for (const endpoint of etcd.endpoints.toSpliced(leader, 1)) {
     const member = connect(t, [endpoint])
-    await assert.rejects(
-      insist(async () => member.put('late', 'x')),
-      /corrupt/,
-    )
+    await assert.rejects(member.put('late', 'x'), /corrupt/)
     // `short` expires in the new cluster.
     const sides = await Promise.all(
       [client, member].map(async (side) => insist(async () => side.range({ prefix: 'l' }))),
