@@ -4,7 +4,10 @@ import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { runIsolated, whyNoHosts } from './isolation.ts'
 
-const skip = whyNoHosts()?.message ?? false
+const refusal = whyNoHosts()
+// CI installs the programs, but cannot grant itself the privileges.
+const isRequired = process.env['CI'] === 'true' && refusal?.code === 'not-found'
+const skip = !isRequired && (refusal?.message ?? false)
 
 test('hosts drop, delay and reset packets, and leave this machine’s network alone', { skip }, async () => {
   const before = networkInterfaces()
