@@ -17,7 +17,7 @@ import type { ClaimedJob, Session } from './session.ts'
 import { scheduleLeaseRelease } from './session-lease.ts'
 
 /** A nested transaction may have only as many operations as its parent has left. */
-const NESTED_OPERATIONS = 16
+const OPERATIONS_PER_NESTED_TXN = 16
 /** How often a delay that a full store rejected is written again. */
 const FULL_STORE_RETRY_MS = 5_000
 
@@ -150,11 +150,11 @@ function removalsOf(
   for (const [batch, ids] of batches) removals.push(packedOperation(records, 'complete', { batch, ids }))
   // Nest the records, the first ones with a removal, to leave the transaction's limit to the application.
   const nested = retained.length === 0 ? [] : [...removals.splice(0, 1), ...retained]
-  for (let at = 0; at < nested.length; at += NESTED_OPERATIONS)
+  for (let at = 0; at < nested.length; at += OPERATIONS_PER_NESTED_TXN)
     removals.unshift(
       client
         .txn()
-        .do(...nested.slice(at, at + NESTED_OPERATIONS))
+        .do(...nested.slice(at, at + OPERATIONS_PER_NESTED_TXN))
         .nested(),
     )
   return removals

@@ -7,7 +7,7 @@ import type { World } from '../../platform/world/index.ts'
 import type { Simulation } from '../sim/simulation.ts'
 
 /** When a process that uses a simulated backup target is paused or killed. */
-export type CallerFaults = {
+export type CallerLife = {
   /** The simulated time at which the process using the backup target is killed. */
   readonly killedMs: number
   /** The simulated time interval in which the process using the backup target is paused. */
@@ -15,14 +15,14 @@ export type CallerFaults = {
 }
 
 /** A process that is never paused or killed. */
-export const WELL: CallerFaults = { killedMs: Number.POSITIVE_INFINITY, pausedMs: [0, 0] }
+export const WELL: CallerLife = { killedMs: Number.POSITIVE_INFINITY, pausedMs: [0, 0] }
 
 const NEVER = new Promise<never>(() => {})
 
 /** Resolves when a backup command's process may proceed: after its pause, and never once it is killed. */
 export async function untilRunnable(
   simulation: Simulation,
-  { killedMs, pausedMs: [from, to] }: CallerFaults,
+  { killedMs, pausedMs: [from, to] }: CallerLife,
 ): Promise<void> {
   const { nowMs } = simulation
   if (nowMs >= from && nowMs < to) await simulation.sleep(to - nowMs)
@@ -38,7 +38,7 @@ export class BackupStore {
     this.#simulation = simulation
   }
 
-  target(world: Pick<World, 'clock'>, faults: CallerFaults, drawMs: () => number): Target {
+  target(world: Pick<World, 'clock'>, faults: CallerLife, drawMs: () => number): Target {
     const simulation = this.#simulation
     const { files } = this
     const after = async <T>(check: () => void, act: () => T): Promise<T> => {

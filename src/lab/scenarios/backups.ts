@@ -15,7 +15,7 @@ import type { Scenario } from '../scenario.ts'
 import { drawsOf } from '../sim/keyed-random.ts'
 import { simulationOf, type Simulation } from '../sim/simulation.ts'
 import { savedBucket, type SavedBucket } from './backup-objects.ts'
-import { BackupStore, type CallerFaults, untilRunnable, WELL } from './backup-target.ts'
+import { BackupStore, type CallerLife, untilRunnable, WELL } from './backup-target.ts'
 
 const MINUTE_MS = 60_000
 const DURATION_MS = 15 * MINUTE_MS
@@ -42,7 +42,7 @@ type State = {
 type Machine = { readonly context: BackupContext; readonly calls: ObjectBackupCalls; readonly client: Client }
 
 /** Sets up a machine that runs one backup command, killed or paused as `life` says. */
-function machine({ simulation, cluster, store, draw, heldMs }: State, name: string, faults: CallerFaults): Machine {
+function machine({ simulation, cluster, store, draw, heldMs }: State, name: string, faults: CallerLife): Machine {
   const { world } = simulation.process(name)
   const options = { endpoints: cluster.endpoints, timeoutMs: TIMEOUT_MS }
   const calls = connectObjectBackup(world, options)

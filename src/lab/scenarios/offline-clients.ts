@@ -49,7 +49,7 @@ type State = {
 
 const personOf = ({ id }: Pick<OperationContext, 'id'>): string => id.slice(0, id.lastIndexOf('-'))
 const spaceOf = (client: Client): AvailableSpace => client.space(OFFLINE_SPACE, { kind: 'available' })
-const textsIn = (device: OfflineClient, name: string): readonly string[] =>
+const registerValuesOf = (device: OfflineClient, name: string): readonly string[] =>
   device.visibleEntry(keyOf('REGISTER', name)).values.map(({ value }) => textOf(value))
 const textOf = (value: string): string => text(fromBase64(value) ?? EMPTY)
 
@@ -129,7 +129,7 @@ function write(
   device.write({ cell, kind, amount, ...(kind === 'put' && { value }) }, () => undefined)
   if (kind !== 'put') return
   state.written++
-  if (textsIn(device, name).join() !== turn.id)
+  if (registerValuesOf(device, name).join() !== turn.id)
     state.problems.push(`read-your-writes: ${turn.id} is not what its device shows`)
 }
 
@@ -234,7 +234,7 @@ async function differences(client: Client, state: State): Promise<readonly strin
     )
     if (violation !== undefined) found.push(`replaced: ${name} ${violation}`)
     for (const [person, { device }] of state.people) {
-      const shown = textsIn(device, name).toSorted().join()
+      const shown = registerValuesOf(device, name).toSorted().join()
       if (shown !== has)
         found.push(`read-your-writes: ${person} shows ${shown} in ${name}, where the servers have ${has}`)
       const counted = device.visibleEntry(keyOf('COUNTER', name)).sum

@@ -1,15 +1,15 @@
 /** Tests mutual exclusion on a backup target, including suspended machines. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { BackupStore, createSimulation, WELL, type Simulation, type CallerFaults } from '../../lab/index.ts'
+import { BackupStore, createSimulation, WELL, type Simulation, type CallerLife } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { BackupContext } from './context.ts'
 import { takeLock } from './lock.ts'
 
-const SLEEP: CallerFaults['pausedMs'] = [2_000, 600_000]
+const SLEEP: CallerLife['pausedMs'] = [2_000, 600_000]
 
 /** A machine whose monotonic clock stops during suspend. */
-function machine(simulation: Simulation, store: BackupStore, name: string, life: CallerFaults): BackupContext {
+function machine(simulation: Simulation, store: BackupStore, name: string, life: CallerLife): BackupContext {
   const { world } = simulation.process(name)
   const [from, to] = life.pausedMs
   const clock = {
@@ -41,7 +41,7 @@ test('a lock is taken over at once only if its process has provably exited', asy
   await simulation.runAsync(async () => {
     for (const hasExited of [true, false]) {
       const store = new BackupStore(simulation)
-      const local = (name: string, life: CallerFaults): BackupContext => {
+      const local = (name: string, life: CallerLife): BackupContext => {
         const { world, target } = machine(simulation, store, `${name}-${hasExited}`, life)
         const processes = { self: () => name, hasExited: (other: string) => hasExited && other === 'killed' }
         return { world, target: { ...target, processes } }

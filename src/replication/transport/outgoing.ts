@@ -141,7 +141,7 @@ export function dialOut(
         handlers.onRemoved(remote.id)
         return
       case 'malformed':
-        fail(failure('protocol-error', `${address}: ${step.message}`), false)
+        fail(failure('protocol-error', `the handshake with ${address} failed: ${step.message}`), false)
         return
       default:
         return step satisfies never

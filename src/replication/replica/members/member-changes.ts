@@ -102,7 +102,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
   /** Until then such changes are held back, because a stream of them would starve a change of the configuration. */
   let heldUntilMs = Number.NEGATIVE_INFINITY
 
-  const firstRequestedMs = trackFirstRequests(context)
+  const firstRequestTimeOf = trackFirstRequests(context)
 
   /** The leader's view of member health. A member that has not responded since `sinceMs` counts as down. */
   const healthOf = (status: RaftStatus, sinceMs = now() - electionTimeoutMs): Health => {
@@ -163,7 +163,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
     // One of three servers may have just died; removing another would then lose the quorum, permanently if the dead
     // one lost its disk. So a removal waits, up to an election timeout, for fresh responses from the remaining
     // members.
-    const requestedMs = change.type === 'remove' || change.type === 'unseat' ? firstRequestedMs(command) : undefined
+    const requestedMs = change.type === 'remove' || change.type === 'unseat' ? firstRequestTimeOf(command) : undefined
     // Check a departing server for replicas only after applying every change that may have placed some there.
     const mayRemove = !context.isSpaceGroup && (change.type === 'remove' || change.type === 'promote')
     // A scaling policy in the log would decide whether a server may join.
@@ -186,7 +186,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
     if (
       change.type === 'raise' &&
       awaitsLevelReports(context, status, change.level) &&
-      now() - firstRequestedMs(command) < LEVEL_REPORT_TIMEOUTS * electionTimeoutMs
+      now() - firstRequestTimeOf(command) < LEVEL_REPORT_TIMEOUTS * electionTimeoutMs
     )
       return retryLater('cannot raise the feature level yet: not every member has reported the level that it supports')
     return plan
