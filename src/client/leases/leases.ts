@@ -20,7 +20,7 @@ import {
   type CallOptions,
 } from '../rpc/index.ts'
 import { createLeaseRenewals } from './keep-alive-once.ts'
-import type { Lease, LeaseCalls } from '../lease-types.ts'
+import type { Lease, LeaseCalls, LeaseTimes } from '../lease-types.ts'
 
 /** A one-off renewal that fails with one of these codes also aborts the holder's `Lease`. */
 const LEASE_LOST_CODES: ReadonlySet<FailureCode> = new Set<FailureCode>(['lease-not-found', 'wrong-cluster'])
@@ -28,6 +28,12 @@ const SERVICE = '/etcdserverpb.Lease'
 
 /** Grants a history pin, or takes over the one that an earlier run left, and keeps it alive. */
 export type PinHistory = (pin: HistoryPin, options: CallOptions) => Promise<Lease>
+
+function leaseTimesIn(response: LeaseTimeToLiveResponse, includeExpired: boolean): LeaseTimes | undefined {
+  const { ttl, grantedTtl, keys, name } = response
+  const exists = ttl >= 0 || (includeExpired && grantedTtl > 0)
+  return exists ? { ttlSeconds: Math.max(0, ttl), grantedSeconds: grantedTtl, keys, name } : undefined
+}
 
 export function createLeases(
   servers: StreamServers,
@@ -156,11 +162,7 @@ export function createLeases(
         options,
       )
     },
-    async leaseTimeToLive(id, options) {
-      const { ttl, grantedTtl, keys, name: holder } = await timesOf(id, options)
-      const exists = ttl >= 0 || (options?.includeExpired === true && grantedTtl > 0)
-      return exists ? { ttlSeconds: Math.max(0, ttl), grantedSeconds: grantedTtl, keys, name: holder } : undefined
-    },
+    leaseTimeToLive: async (id, options) => leaseTimesIn(await timesOf(id, options), options?.includeExpired === true),
     leases: async (options) => [...(await calls.leaseHolders(options)).keys()],
     async leaseHolders(options) {
       const response = await call(
