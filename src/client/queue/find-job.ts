@@ -174,9 +174,11 @@ async function pushTimeOf(
   try {
     // Compaction keeps a live key's change, but not its time.
     const { oldestRevision, oldestMs } = await client.historyBounds({ key, ...options })
-    if (createRevision < oldestRevision) return { pushedMs: oldestMs, isOlder: true }
+    const older = { pushedMs: oldestMs, isOlder: true }
+    if (createRevision < oldestRevision) return older
+    // Changes from before the space's first timestamp have none.
     for await (const { timeMs } of client.history({ key, atRevision: createRevision, ...options }))
-      return { pushedMs: timeMs }
+      return timeMs === undefined ? older : { pushedMs: timeMs }
     return { pushedMs: undefined }
   } catch (error) {
     if (error instanceof SkeinError && error.code === 'unimplemented') return { pushedMs: undefined }
