@@ -126,7 +126,7 @@ test('a watch waits for a shard that its token names but no server lists yet', (
     // Another client has not seen the redirect.
     const other = connectClient(simulation.process('other').world, { endpoints: ['server:1'] })
     const going = take(usersOf(other).watch({ after }), 1)
-    await simulation.sleep(60_000)
+    await simulation.sleep(2_000)
     child.isListed = true
     assert.deepEqual(await going, ['z/1=2'])
     other.close()

@@ -42,7 +42,7 @@ type ShardedWatchDependencies = {
   readonly routing: Pick<Routing, 'watch'>
 }
 
-/** How often to refetch the shard map if a watch's resume token names only shards that no server lists. */
+/** How often to refetch the shard map if a watch's resume token names a new shard that no server lists yet. */
 const MAX_MAP_RETRIES = 9
 const PAUSE_MS = 500
 
@@ -182,10 +182,8 @@ async function findShards(
     try {
       const shards = await map.all(options)
       if (areListed(shards, positions)) return shards
-      // One listed shard proves that the token is of this space, so the others are children whose split is under way.
-      const isOwn = positions?.some((position) => areListed(shards, [position])) === true
       // `all` may have fallen back to the cached map, which proves nothing about a new shard.
-      if (!isOwn && retries >= MAX_MAP_RETRIES) return await map.fetchFresh(options)
+      if (retries === MAX_MAP_RETRIES) return await map.fetchFresh(options)
       retries++
     } catch (error) {
       if (!isTransient(error) || signal?.aborted === true) throw error
