@@ -42,6 +42,8 @@ export type FakeShard = {
   revision: number
   isOpen: boolean
   isListed: boolean
+  /** The id in redirects to this shard, if their server has a stale catalogue. */
+  redirectId?: bigint
   readonly changes: { readonly revision: number; readonly key: string; readonly value: string }[]
   readonly handoffs: Handoff[]
   readonly watchers: Set<Watcher>
@@ -58,7 +60,7 @@ export type FakeCluster = {
   /** Scripts the next write attempts: whether each is applied, and whether its response is lost. */
   readonly fates: { readonly takesEffect: boolean; readonly isLost: boolean }[]
   /** Splits a shard at `at`. The child serves requests at once unless `isOpen` is false. */
-  cut(at: string, isOpen?: boolean): FakeShard
+  cut(at: string, isOpen?: boolean, redirectId?: bigint): FakeShard
   put(key: string, value: string): void
 }
 
@@ -111,7 +113,8 @@ function tellWatcher(part: FakeShard, { call, id }: Pick<Watcher, 'call' | 'id'>
   call.send(WATCH_RESPONSE.encode({ header, watchId: id, ...none, ...more }))
 }
 
-const movedTo = ({ child, revision }: Handoff): string => redirectToCancelReason({ part: viewOf(child), revision })
+const movedTo = ({ child, revision }: Handoff): string =>
+  redirectToCancelReason({ part: { ...viewOf(child), clusterId: child.redirectId ?? child.id }, revision })
 
 function changePart(part: FakeShard, key: string, value: string): number {
   const change = { revision: ++part.revision, key, value }
@@ -241,12 +244,12 @@ export async function withFakeShards(body: (played: FakeCluster) => Promise<void
     parts,
     asked,
     fates,
-    cut(at, isOpen = true) {
+    cut(at, isOpen = true, redirectId) {
       const parent = parts.find((part) => isIn(at, part)) ?? assert.fail(`no part has ${at}`)
       const child = partFrom(PARTS_FROM + parts.length, at, parent.end, parent.revision)
       const handoff = { child, start: at, end: parent.end, revision: parent.revision }
       child.changes.push(...parent.changes.filter(({ key }) => isIn(key, child)))
-      Object.assign(child, { isOpen, isListed: false })
+      Object.assign(child, { isOpen, isListed: false, redirectId })
       parts.push(child)
       parent.end = at
       parent.handoffs.push(handoff)

@@ -132,6 +132,20 @@ test('a watch waits for a shard that its token names but no server lists yet', (
     other.close()
   }))
 
+test('a token resumes at any moment after a redirect that has the wrong shard id', () =>
+  withFakeShards(async ({ client, simulation, put, cut }) => {
+    const first = usersOf(client).watch()
+    await first.started
+    const child = cut('m/', true, 7n)
+    put('z/1', '1')
+    const tokens = new Set<string | undefined>()
+    for (let i = 0; i < 500; i++) await simulation.sleep(0.05).then(() => tokens.add(first.token))
+    first.close()
+    child.isListed = true
+    assert.equal(tokens.size, 3, 'before the redirect, before the child’s watch is established, and after')
+    for (const after of tokens) assert.deepEqual(await take(usersOf(client).watch({ after }), 1), ['z/1=1'])
+  }))
+
 test('a watch that begins in an outage waits for the shard map, with or without a cached one', async () => {
   for (const isCached of [false, true])
     await withFakeShards(async ({ simulation, client, put, cut }) => {

@@ -20,7 +20,10 @@ import type { Shard } from './shard-map.ts'
 /** The keys to watch in one shard, and the start revision. Without one, the watch begins with the next change. */
 export type Start = { readonly shard: Shard; readonly keys: Interval; readonly start: number | undefined }
 
-type WatchedShard = { readonly shard: Shard; readonly keys: Interval; readonly next: number | undefined }
+/** Where a watch resumes: a shard, and the revision after the last consumed batch, once that is known. */
+export type ResumePoint = { readonly shardId: bigint; readonly next: number | undefined }
+
+type WatchedShard = ResumePoint & { readonly keys: Interval }
 
 /** One entry of a watch's resume token: a shard's id, key range and next revision. */
 export type ShardPosition = ShardBounds & { readonly id: string; readonly next: number }
@@ -30,7 +33,7 @@ export function tokenOf(watches: Iterable<WatchedShard>): string | undefined {
   const all = Array.from(watches).toSorted((a, b) => compareBytes(a.keys.key, b.keys.key))
   const [first] = all
   if (first === undefined || all.some(({ next }) => next === undefined)) return undefined
-  const items = all.map(({ shard, keys, next }) => `${idOf(shard)}:${next}:${toBase64(endOf(keys))}`)
+  const items = all.map(({ shardId, keys, next }) => `${shardId.toString(16)}:${next}:${toBase64(endOf(keys))}`)
   return [toBase64(first.keys.key), ...items].join(',')
 }
 

@@ -41,7 +41,7 @@ export interface Routing {
   /** Returns the RPC layer, KV calls and watch stream for one shard, created on first use. */
   open(shard: Shard): OpenShard
   /** Opens a watch on one shard. */
-  watch(shard: Shard, options: WatchOptions): Watch
+  watch(shard: Shard, options: WatchOptions, onClusterId: (clusterId: bigint) => void): Watch
   close(): void
 }
 
@@ -94,11 +94,12 @@ export function createRouting(
 
   return {
     open,
-    watch(shard, options) {
+    watch(shard, options, onClusterId) {
       const { calls: own, keys, watches } = open(shard)
       const host = {
         signals: own.signals,
         cluster: own.cluster,
+        onClusterId,
         revisionNow: async (key: Uint8Array) => (await keys.range({ key, countOnly: true })).header?.revision,
       }
       return openWatch(watches, host, options)

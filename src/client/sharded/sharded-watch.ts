@@ -6,7 +6,7 @@
  * that shard's read-ahead.
  * Never: orders changes across shards.
  */
-import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
+import { EMPTY, failure, SkeinError, type Writable } from '../../platform/base/index.ts'
 import { intersectBounds } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Interval } from '../bytes.ts'
@@ -16,7 +16,15 @@ import { isTransient } from '../wait-scope.ts'
 import { redirectIn, type Redirect } from './redirects.ts'
 import type { Shard, ShardMap } from './shard-map.ts'
 import type { Routing } from './routing.ts'
-import { areListed, readToken, type ShardPosition, startsIn, tokenOf, type Start } from './resume-token.ts'
+import {
+  areListed,
+  readToken,
+  type ResumePoint,
+  type ShardPosition,
+  startsIn,
+  tokenOf,
+  type Start,
+} from './resume-token.ts'
 
 /** The options of a watch in a sharded space. */
 export type ShardedWatchOptions = Pick<WatchOptions, 'prevKv' | 'noPut' | 'noDelete' | 'signal'> & {
@@ -50,9 +58,7 @@ type ShardWatch = {
   readonly shard: Shard
   readonly keys: Interval
   readonly watch: Watch
-  /** The revision after the last consumed batch. Undefined until the watch is established. */
-  next: number | undefined
-}
+} & Writable<ResumePoint>
 
 /** A batch of events that the application has not read. Its shard's watch is blocked until `taken` is called. */
 type WaitingBatch = { readonly from: ShardWatch; readonly batch: WatchBatch; readonly taken: () => void }
@@ -98,16 +104,19 @@ export function openShardedWatch<Batch>(
     }
   }
 
-  const follow = ({ shard, keys, start }: Start): void => {
-    const watch = dependencies.routing.watch(shard, {
-      ...others,
-      ...keys,
-      ...(start !== undefined && { startRevision: start }),
-    })
-    const shardWatch: ShardWatch = { shard, keys, watch, next: start }
+  /**
+   * Resume tokens keep `before` until the watch is established, and then take the id from the shard's own response. The
+   * id in a redirect is wrong if its server has not yet learned the cluster's identity.
+   */
+  const follow = ({ shard, keys, start }: Start, before: ResumePoint): void => {
+    let shardId = shard.clusterId
+    const request = { ...others, ...keys, ...(start !== undefined && { startRevision: start }) }
+    const watch = dependencies.routing.watch(shard, request, (reported) => (shardId = reported))
+    const shardWatch: ShardWatch = { shard, keys, watch, shardId: before.shardId, next: before.next }
     watches.add(shardWatch)
     const onEstablished = (revision: number): void => {
-      shardWatch.next ??= revision + 1
+      shardWatch.shardId = shardId
+      shardWatch.next = start ?? revision + 1
       if (tokenOf(watches) !== undefined) established.resolve()
     }
     // A shard's watch finishes without an error when the client closes.
@@ -125,14 +134,16 @@ export function openShardedWatch<Batch>(
     if (redirect === undefined || isClosed) return end(error)
     dependencies.map.learn(shardWatch.shard, redirect.child)
     watches.delete(shardWatch)
-    for (const start of afterMove(shardWatch, redirect)) follow(start)
+    for (const start of afterMove(shardWatch, redirect)) follow(start, shardWatch)
   }
 
   const begin = async (): Promise<void> => {
     // Validate the watch's resume token before sending any request.
     const earlier = after === undefined ? undefined : readToken(after)
     const all = await findShards(dependencies, earlier, options.signal, () => isClosed)
-    if (!isClosed) for (const start of startsIn(all, interval, earlier)) follow(start)
+    if (isClosed) return
+    for (const start of startsIn(all, interval, earlier))
+      follow(start, { shardId: start.shard.clusterId, next: start.start })
   }
   begin().catch(end)
 

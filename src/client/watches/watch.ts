@@ -31,6 +31,8 @@ export type WatchHost = {
   readonly cluster: KnownCluster
   /** Reads the store's revision linearizably, since a single server may lag. */
   readonly revisionNow: (key: Uint8Array) => Promise<number | undefined>
+  /** Receives the watched space's cluster id, before `started` resolves. */
+  readonly onClusterId?: (clusterId: bigint) => void
 }
 
 export function openWatch(streams: WatchStreams, host: WatchHost, options: WatchOptions): Watch {
@@ -133,6 +135,7 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
       create: () => createRequest(options, interval, next),
       onCreated(revision, found, foundIdentity) {
         checkCluster(revision, found, foundIdentity)
+        if (found !== 0n) host.onClusterId?.(found)
         isRestarting = false
         if (next === 0) next = startPoint.after(revision, found)
         startPoint.confirm(restart)
