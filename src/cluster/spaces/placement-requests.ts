@@ -49,9 +49,19 @@ export type ChangeCatalogue = (
   done: Done<SpaceView>,
 ) => void
 
-/** Retries a placement if a chosen server has concurrently left the cluster. */
-export function retryPlacement<T>(attempt: (done: Done<T>) => void, done: Done<T>): void {
-  attempt((result) => (!result.ok && result.error.code === 'member-not-found' ? attempt(done) : done(result)))
+const PLACEMENT_RETRIES = 3
+
+/** Plans a placement again if a concurrent change has outdated it: a chosen server has left, or is being drained. */
+export function retryPlacement<T>(
+  attempt: (done: Done<T>) => void,
+  done: Done<T>,
+  retries: number = PLACEMENT_RETRIES,
+): void {
+  attempt((result) => {
+    const code = result.ok ? undefined : result.error.code
+    const mayBeOutdated = code === 'member-not-found' || code === 'config-change-refused'
+    return mayBeOutdated && retries > 0 ? retryPlacement(attempt, done, retries - 1) : done(result)
+  })
 }
 
 export type SpaceMovesContext = {

@@ -93,6 +93,22 @@ for (const isHomeLost of [false, true]) {
   })
 }
 
+clusterTest('a space that is created while a server is drained is placed on the others', { servers: 4 }, async (it) => {
+  const client = clientOf(it, [await it.leader()])
+  await client.spaces.create('first')
+  for (const server of it.cluster.servers) {
+    const creating = ['a', 'b', 'c', 'd'].map(async (name) => client.spaces.create(`${name}-${server.name.at(-1)}`))
+    await Promise.all([...creating, client.spaces.drain(idOf(server))])
+    await client.spaces.drain(idOf(server), { undo: true })
+  }
+})
+
+clusterTest('a move to a server that is no member is refused', { servers: 4 }, async (it) => {
+  const client = clientOf(it, [await it.leader()])
+  const { copies } = await client.spaces.create('orders')
+  await assert.rejects(client.spaces.move('orders', copies[0]?.memberId ?? 0n, 12_345n), { code: 'member-not-found' })
+})
+
 test('an unlisted replica’s server is learned from its first message', () => {
   const [one, other, third] = [memberId(1n), memberId(2n), memberId(3n)]
   const [here, there, comes, gone] = [memberId(11n), memberId(12n), memberId(13n), memberId(14n)]

@@ -12,6 +12,30 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'outdated-placement-refused',
+    bug: 'a space cannot be created while a server is being drained',
+    edits: [
+      {
+        file: 'src/cluster/spaces/placement-requests.ts',
+        text: " || code === 'config-change-refused'",
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/stale-catalogue.test.ts',
+      name: 'a space that is created while a server is drained is placed on the others',
+    },
+  },
+  {
+    name: 'token-trusts-redirect',
+    bug: 'a resume token has the shard id from the redirect of a server that lags behind the cluster’s identity',
+    edits: [{ file: 'src/client/sharded/sharded-watch.ts', text: '(shardId = reported)', replacement: 'reported' }],
+    test: {
+      file: 'src/client/sharded/redirects.test.ts',
+      name: 'a token resumes at any moment after a redirect that has the wrong shard id',
+    },
+  },
+  {
     name: 'wrong-pin-kept',
     bug: 'a pin from a first contact outlasts the published instance id',
     edits: [

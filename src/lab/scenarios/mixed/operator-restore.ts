@@ -52,11 +52,8 @@ async function create(operator: OperatorStage, { name, kind }: Source): Promise<
   const { client, insist } = operator
   await insist(async () =>
     kind === 'sharded' ? client.spaces.createSharded(name, { splits: ['m'] }) : client.spaces.create(name, { kind }),
-  ).catch(async (error: unknown) => {
-    // Another operator has just drained a server that was chosen.
-    if (hasCode(error, 'config-change-refused') && error.message.includes('is leaving'))
-      await create(operator, { name, kind })
-    else if (!hasCode(error, 'space-exists')) throw error
+  ).catch((error: unknown) => {
+    if (!hasCode(error, 'space-exists')) throw error
   })
 }
 
