@@ -5,6 +5,7 @@ import type { Bytes } from '../bytes.ts'
 import { codecs } from '../codec.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import { expected, type Operation } from '../keys/transaction.ts'
+import type { HistoryBounds } from '../keys/history.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import type { View } from '../watches/view-types.ts'
@@ -135,6 +136,10 @@ export async function jobLabels(
 ): Promise<ReadonlyMap<string, JobLabels>> {
   const { about, jobs } = recordsOf(client, queue)
   const labels = new Map<string, JobLabels>()
+  // All keys of a queue are in one shard, so they share one history.
+  let bounds: Promise<HistoryBounds> | undefined
+  const boundsAt = async (key: Uint8Array): Promise<HistoryBounds> =>
+    (bounds ??= client.historyBounds({ key, ...options }))
   for (let from = 0; from < ids.length; from += VALUES_PER_READ) {
     const some = ids.slice(from, from + VALUES_PER_READ)
     const reads = some.map((id) =>
@@ -151,7 +156,7 @@ export async function jobLabels(
       const own: JobLabels = {
         priority: typeof priority === 'number' ? priority : priorityOf(id),
         group: isGroupName(group) ? group : undefined,
-        ...(await pushTimeOf(client, id, [record ?? [], job?.entries ?? []].flat(), options)),
+        ...(await pushTimeOf({ client, boundsAt }, id, [record ?? [], job?.entries ?? []].flat(), options)),
       }
       return [id, own] as const
     })
@@ -162,7 +167,7 @@ export async function jobLabels(
 
 /** A custom id, or one with a priority, has no timestamp. The history then dates the creation of the job's oldest key. */
 async function pushTimeOf(
-  client: StoreCalls,
+  { client, boundsAt }: { readonly client: StoreCalls; readonly boundsAt: (key: Uint8Array) => Promise<HistoryBounds> },
   id: string,
   keys: readonly { readonly keyBytes: Uint8Array; readonly createRevision: number }[],
   options?: CallOptions,
@@ -173,7 +178,7 @@ async function pushTimeOf(
   const { keyBytes: key, createRevision } = oldest
   try {
     // Compaction keeps a live key's change, but not its time.
-    const { oldestRevision, oldestMs } = await client.historyBounds({ key, ...options })
+    const { oldestRevision, oldestMs } = await boundsAt(key)
     const older = { pushedMs: oldestMs, isOlder: true }
     if (createRevision < oldestRevision) return older
     // Changes from before the space's first timestamp have none.
