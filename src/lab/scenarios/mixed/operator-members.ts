@@ -51,11 +51,11 @@ export const DRAIN: MixedOperator = {
         allows: (error) => hasCode(error, 'member-not-found') && 'race',
         async checkDone(result) {
           if (result.type !== 'drained') return [`it gives up (${result.type}), although other servers have room`]
-          const hosted = async () =>
-            (await client.spaces.drain()).spaces.filter(
-              (space) => space.name !== 'default' && space.copies.some(({ memberId }) => memberId === id),
-            )
+          const isHosted = (space: SpaceInfo): boolean =>
+            space.name !== 'default' && space.copies.some(({ memberId }) => memberId === id)
+          const hosted = async () => (await client.spaces.drain()).spaces.filter(isHosted)
           const isBlobs = (space: SpaceInfo): boolean => space.name === OBJECT_METADATA_SPACE
+          if (result.spaces.filter(isHosted).some(isBlobs)) return [`it ends while ${name} still has blobs`]
           let left = await insist(hosted)
           // While its watch of the placement map is down, a server lists blobs on every member.
           if (left.some(isBlobs) && (await eventually(stage, async () => !(await hosted()).some(isBlobs))))

@@ -119,7 +119,8 @@ async function restoreOnce(
     const { status } = await send({ method: 'PUT', path: `/${to}/${name}`, body: utf8(body) })
     if (status === 200) changed.set(name, body)
   }
-  await eventually(stage, async () => client.buckets.create(to).then(() => true, unlessFull))
+  const isCreated = await eventually(stage, async () => client.buckets.create(to).then(() => true, unlessFull))
+  if (!isCreated) return report(`terminates: the bucket ${to} cannot be created after the disks have room again`)
   await overwrite(NAMES[0], 'older than the restore')
   const liveName = draw('live') < 0.5 ? pick('live name', NAMES.slice(1)) : undefined
   let live: Promise<void> | undefined
