@@ -11,6 +11,7 @@ import type { Signer } from '../../../src/objects/s3/index.ts'
 import { equalBytes, refuse, SkeinError } from '../../../src/platform/base/index.ts'
 import { retry, type SoakCluster } from './cluster.ts'
 import { AVAILABLE_SPACE, PARTITION_KEYS, sendS3, SHARDED_SPACE } from './space-workloads.ts'
+import { STRONG_SPACE } from './strong-workloads.ts'
 import type { Soak } from './windows.ts'
 
 const STOCK_KEYS = Array.from({ length: 1_000 }, (_, i) => `stock/${i}`)
@@ -18,6 +19,7 @@ const STOCK_OBJECTS = Array.from({ length: 12 }, (_, i) => `stock/${i}`)
 const KEYS_PER_TRANSACTION = 100
 const SPACES = [
   ['default', 'strong'],
+  [STRONG_SPACE, 'strong'],
   [SHARDED_SPACE, 'sharded'],
   [AVAILABLE_SPACE, 'available'],
 ] as const
@@ -39,6 +41,8 @@ export async function populate(cluster: SoakCluster): Promise<Signer> {
   const { username } = APPLICATION_USER
   try {
     await retry(async () => enableAuth(root))
+    await create(async () => root.spaces.create(STRONG_SPACE))
+    await retry(async () => enableAuth(root.space(STRONG_SPACE)))
     await create(async () => root.spaces.createSharded(SHARDED_SPACE, { splits: [PARTITION_KEYS[2]] }))
     await create(async () =>
       root.spaces.create(AVAILABLE_SPACE, { kind: 'available', replicas: cluster.endpoints.length }),

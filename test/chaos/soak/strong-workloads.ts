@@ -1,7 +1,9 @@
-/** The soak's workloads in the default space. Their operations and checkers are the simulator's where those can be. */
+/** The soak's workloads in unsharded strong spaces. Their operations and checkers are the simulator's where those can be. */
 import { type Client, codecs } from '../../../src/client/index.ts'
 import type { FencedWrite, Hold, LineChange } from '../../../src/lab/checkers/index.ts'
 import type { Stage } from '../../../src/lab/index.ts'
+import { COUNTER } from '../../../src/lab/scenarios/counter.ts'
+import { ELECTION } from '../../../src/lab/scenarios/election.ts'
 import { checkRecord, createRecord } from '../../../src/lab/scenarios/history-recorder.ts'
 import { checkLock } from '../../../src/lab/scenarios/lock.ts'
 import { QUEUE } from '../../../src/lab/scenarios/queue.ts'
@@ -12,6 +14,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { retry } from './cluster.ts'
 import type { SoakWorkload, WindowContext } from './windows.ts'
 
+export const STRONG_SPACE = 'orders'
 const OPERATIONS_PER_REGISTER = 10
 const LOCK_TTL_SECONDS = 3
 const UNDO_KEYS = 20
@@ -25,11 +28,13 @@ const clearScopes = async ({ client, firstScope, scope }: WindowContext): Promis
 export const dump = (state: unknown): string =>
   JSON.stringify(state, (_, value: unknown) => (value instanceof Map || value instanceof Set ? [...value] : value))
 
-/** A client whose views, queues and rate limiters are under `scope`, for workloads whose names are fixed. */
+/** A client whose views and named recipes are under `scope`, for workloads whose names are fixed. */
 function scoped(client: Client, scope: string): Client {
   const prefixed = {
     with: (options: { readonly prefix?: string }) =>
       client.with({ codec: codecs.text, ...options, prefix: scope + (options.prefix ?? '') }),
+    counter: (name: string) => client.counter(scope + name),
+    election: (name: string) => client.election(scope + name),
     queue: (name: string) => client.queue(scope + name, codecs.text),
     rateLimiter: (...[name, options]: Parameters<Client['rateLimiter']>) =>
       client.rateLimiter(scope + String(name), options),
@@ -93,6 +98,45 @@ export const LOCKS: SoakWorkload = {
       },
       history: () => dump({ holds, line, writes }),
       clear: async () => clearScopes(context),
+    }
+  },
+}
+
+export const ELECTIONS: SoakWorkload = {
+  name: 'elections',
+  clients: 2,
+  pauseMs: 3_000,
+  open(context) {
+    const { scope, client } = context
+    const state = ELECTION.begin()
+    return {
+      act: async (turn) => ELECTION.act({ ...turn, client: scoped(turn.client, scope) }, state),
+      async check() {
+        await ELECTION.settle(scoped(client, scope), state, pause, [])
+        return ELECTION.check(state)
+      },
+      history: () => dump(state),
+      clear: async () => clearScopes(context),
+    }
+  },
+}
+
+export const COUNTERS: SoakWorkload = {
+  name: 'counters',
+  clients: 2,
+  pauseMs: 1_500,
+  open(context) {
+    const { scope } = context
+    const client = context.client.space(STRONG_SPACE)
+    const state = COUNTER.begin()
+    return {
+      act: async (turn) => COUNTER.act({ ...turn, client: scoped(turn.client.space(STRONG_SPACE), scope) }, state),
+      async check() {
+        await COUNTER.settle(scoped(client, scope), state, pause, [])
+        return COUNTER.check(state)
+      },
+      history: () => dump(state),
+      clear: async () => clearScopes({ ...context, client }),
     }
   },
 }
