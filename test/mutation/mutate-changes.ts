@@ -124,7 +124,9 @@ function placeSwaps(list: readonly unknown[], textOf: (node: Node) => string, pl
     if (!isNode(one) || !isNode(next)) continue
     if (one.type !== 'ExpressionStatement' || next.type !== 'ExpressionStatement') continue
     if (onlyLogsOrAsserts(one, textOf) || onlyLogsOrAsserts(next, textOf) || areIndependent(one, next, textOf)) continue
-    places.push({ kind: 'order', start: one.start, end: next.end, instead: `${textOf(next)}\n${textOf(one)}` })
+    // Without a semicolon, a statement that starts with a bracket would continue the line before it.
+    const instead = [next, one].map((statement) => textOf(statement).replace(/^(?=[[(`])/, ';')).join('\n')
+    places.push({ kind: 'order', start: one.start, end: next.end, instead })
   }
 }
 

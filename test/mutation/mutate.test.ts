@@ -83,6 +83,7 @@ export const short = (most: number): { MOST: number } => ({ MOST })
 export function act(list: number[]): number[] {
   if (list.length > FEW.most) return list
   list.push(1)
+  ;[list] = [[...list, 7]]
   list.push(2)
   return list.slice(0, 3 + 1)
 }`

@@ -24,8 +24,8 @@ const USAGE = `usage: npm run mutate -- PLACE… [--count 60] [--seed 1] [--seco
   PLACE      a folder or file of the source, such as src/storage/blobs
   --count    the number of changes in each place
   --seed     draws other changes
-  --seconds  the processor time for one change; the slowest tests are left out if all take longer
-  --tests    the word that the paths of test files contain, instead of those of the room; may be given again
+  --seconds  the CPU time for one change; the slowest tests are left out if all take longer
+  --tests    the word that the paths of test files contain, instead of those of the module; may be given again
   --without  leaves out test files, for example slow ones`
 
 /** A mutation that survived all these tests. */
@@ -137,7 +137,7 @@ async function measure(runs: Runs, build: string): Promise<readonly Measured[]> 
       )
   })
   const busyMs = measured.reduce((sum, test) => sum + test.busyMs, 0)
-  say(`${measured.length} tests take ${seconds(busyMs)} of a processor`)
+  say(`${measured.length} tests take ${seconds(busyMs)} of CPU time`)
   for (const { file, name, busyMs: took } of measured.filter((test) => test.busyMs > SLOW_MS))
     say(`  ${seconds(took)}: ${relative(build, file)}: ${name}`)
   return measured.sort((one, other) => one.busyMs - other.busyMs)
@@ -169,7 +169,7 @@ async function* attempt(
     if (by === undefined) yield { ...drawn, tests: near }
     say(
       by === undefined
-        ? `${i + 1} nobody noticed ${show({ ...drawn, tests: near })}`
+        ? `${i + 1} survived: ${show({ ...drawn, tests: near })}`
         : `${i + 1} ${change.file}:${change.line} ${change.kind}: ${basename(by.file, '.js')}: ${by.name}`,
     )
   }
@@ -225,7 +225,7 @@ function list(survivors: readonly Survivor[], counts: ReadonlyMap<string, number
   console.log(`\n${sorted.map(show).join('\n')}`)
   for (const [place, count] of counts)
     console.log(
-      `${place}: nobody noticed ${sorted.filter((survivor) => survivor.place === place).length} of ${count} changes.`,
+      `${place}: ${sorted.filter((survivor) => survivor.place === place).length} of ${count} mutations survived.`,
     )
 }
 
