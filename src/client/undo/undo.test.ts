@@ -235,6 +235,36 @@ clusterTest('undo leaves alone a key that was created and deleted again after it
   assert.deepEqual(await contents(client, 'k/'), { 'k/c': 'old' })
 })
 
+clusterTest('undo reverts a range of revisions whose plan is too large to keep in memory', async (scene) => {
+  const [client] = scene.clients
+  let revision = 0
+  for (let i = 10; i < 20; i++) ({ revision } = await client.put(`k/${i}`, 'x'.repeat(1_000_000)))
+  const { revision: untilRevision } = await client.deleteRange({ prefix: 'k/' })
+  for (const key of ['k/10', 'k/19']) await client.put(key, 'new').then(async () => client.delete(key))
+  const { reverted, conflicts } = await client.undo({ prefix: 'k/', revision, untilRevision })
+  assert.deepEqual([reverted, conflicts.map((key) => text(key))], [8, ['k/10', 'k/19']])
+})
+
+clusterTest('undo brings keys back without their lease if that is revoked while it runs', async (scene) => {
+  const [client, writer] = scene.clients
+  const lease = await writer.grantLease(600)
+  await Promise.all(Array.from({ length: 150 }, async (_, i) => client.put(`k/${100 + i}`, 'old', { lease })))
+  const { revision } = await client.put('other', '')
+  await client.deleteRange({ prefix: 'k/' })
+
+  // The undo is held up after the first of its two transactions.
+  const revoke = async (): Promise<void> => {
+    scene.simulation.partition('ann', 'S1')
+    await lease.revoke()
+    scene.simulation.heal('ann', 'S1')
+  }
+  let revoking: Promise<void> | undefined
+  const onKey = (): void => void (revoking ??= revoke())
+  const { reverted, failed } = await client.undo({ prefix: 'k/', revision, includeLeased: true, onKey })
+  assert.deepEqual([reverted, failed], [150, []])
+  assert.equal((await client.range({ prefix: 'k/', countOnly: true })).count, 50)
+})
+
 for (const [title, isCompacted] of [
   ['undo leaves alone a key that is created and deleted again while it runs', false],
   ['undo follows the deletions of other clients even after a compaction', true],

@@ -196,6 +196,30 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
     test: { file: UNDO, name: 'an application’s leased keys under claims/ are reverted' },
   },
   {
+    name: 'undo-trusts-cached-lease',
+    bug: 'keys fail to come back if their lease is revoked during the undo',
+    edits: [
+      {
+        file: 'src/client/undo/writer.ts',
+        text: "if (error.code === 'lease-not-found') leases.clear()",
+        replacement: '',
+      },
+    ],
+    test: { file: UNDO, name: 'undo brings keys back without their lease if that is revoked while it runs' },
+  },
+  {
+    name: 'large-undo-drops-steps',
+    bug: 'an undo of a range of revisions omits all but the last group of a large plan',
+    edits: [
+      {
+        file: 'src/client/undo/recreated-keys.ts',
+        text: 'continue\n    yield* await guard(call, group, revisions, options)',
+        replacement: 'continue\n    void 0',
+      },
+    ],
+    test: { file: UNDO, name: 'undo reverts a range of revisions whose plan is too large to keep in memory' },
+  },
+  {
     name: 'dead-job-replaced',
     bug: 'a dead job replaces an earlier one with the same id',
     edits: [{ file: 'src/client/queue/retry-backoff.ts', text: ', records.dead.when(id).missing()', replacement: '' }],
