@@ -260,6 +260,46 @@ test('a restore by value keeps the order of the segments, and new jobs go to the
   assert.deepEqual(values.toSpliced(values.indexOf(lost ?? ''), 1), waiting)
 })
 
+function batchedWith(count: number): Subject {
+  const subject = new Subject()
+  subject.run([setBatched(true)])
+  subject.enqueue(count)
+  return subject
+}
+
+const valuesOf = (jobs: readonly Job[]): readonly string[] => jobs.map(({ value }) => value)
+
+test('a released batch returns all its jobs to their place, and costs no attempt', () => {
+  const subject = batchedWith(5)
+  const [first] = subject.take(1n, 3, true).jobs
+  assert.ok(subject.one(packed('release', first?.claim?.batch)).packed.isChanged)
+  assert.deepEqual([...subject.pairs('held/'), ...subject.pairs('about/')], [])
+  assert.deepEqual(drain(subject), valuesOf(subject.jobs))
+})
+
+test('a second take in one transaction leaves an open segment for the next', () => {
+  const subject = batchedWith(5)
+  assert.equal(subject.take(1n, 1, true).jobs.length, 1)
+  const { responses } = subject.run(
+    ['a', 'b'].map((mark) => ({
+      type: 'take',
+      take: { queue, lease: 1n, mark, most: 2, spare: 0, ttl: 0, packs: true },
+    })),
+  )
+  assert.deepEqual(
+    responses.map((response) => response.type === 'take' && response.take.jobs.length),
+    [2, 0],
+  )
+  assert.deepEqual(drain(subject), valuesOf(subject.jobs.slice(3)))
+})
+
+test('a transaction that cancels two jobs of one segment is refused, and cancels neither', () => {
+  const subject = batchedWith(3)
+  const result = subject.attempt(subject.jobs.slice(1).map(({ id }) => packed('cancel', '', [id])))
+  assert.equal(!result.ok && result.error.code, 'invalid-request')
+  assert.deepEqual(drain(subject), valuesOf(subject.jobs))
+})
+
 test('a revoked lease counts its lost attempts in the same order, wherever a time slice ends', () => {
   const subject = new Subject()
   subject.enqueue(5)

@@ -184,4 +184,16 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       name: 'a queue works before and after the upgrade is finished',
     },
   },
+  {
+    name: 'released-batch-lost',
+    bug: 'the jobs of a batch that a stopping worker releases are deleted',
+    edits: [
+      {
+        file: 'src/storage/mvcc/held-batches.ts',
+        text: 'for (const job of leaving) unpackJob(write, queue, job)',
+        replacement: 'void unpackJob',
+      },
+    ],
+    test: { ...BATCHED, name: 'a released batch returns all its jobs to their place, and costs no attempt' },
+  },
 ]
