@@ -171,7 +171,7 @@ test('a crashed thread fails only its seed, and all requested seeds run', async 
     'nothing 1000040',
     'nothing 1000041',
   ])
-  assert.match(failures[0]?.problems[0] ?? '', /thread: it died: .*no scenario no/)
+  assert.match(failures[0]?.problems[0] ?? '', /thread: it died: .*no scenario "no/)
   assert.deepEqual([campaign.outcomes, traceHashOf(campaign.outcomes).length], [[], 16])
 })
 
