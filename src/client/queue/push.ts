@@ -47,7 +47,7 @@ export type PushOptions = {
   readonly priority?: number
   /**
    * The job's group, such as a tenant or a customer, of up to 256 bytes. Groups take turns, and each has the limits of
-   * `configure({ groups })`. Experimental.
+   * `configure({ groups })`.
    */
   readonly group?: string
   /** The maximum number of attempts before the job is dead-lettered. Default: the queue's, or 10. */

@@ -138,7 +138,7 @@ export interface JobQueue<T, R = unknown> {
   work(handle: (job: Job<T, R>) => Promise<HandlerResult<R>>, options?: WorkOptions): Worker
   /**
    * Pushes one job per tick of the schedule, however many clients use the same `name`. A tick missed while no client
-   * was running is pushed late: see `catchUpMs`.
+   * was running is pushed late: see `catchUpMs`. Experimental.
    *
    * ```ts
    * reports.repeat('daily', { cron: '0 9 * * mon-fri', zone: 'Europe/Berlin' }, { kind: 'daily' })
@@ -158,7 +158,7 @@ export interface JobQueue<T, R = unknown> {
    * only `{}` turns `keepDone` off. Writes only on a change, so every instance can call it at startup.
    *
    * `batched: true` makes jobs without options share keys, for several times the throughput; `false` resolves once every
-   * job has its own key again. `defaults`, `concurrency`, `rate` and `groups` are experimental. All of these reject
+   * job has its own key again. `batched`, `defaults`, `concurrency`, `rate` and `groups` reject
    * with `unimplemented` on etcd and before an upgrade is finished.
    *
    * ```ts
@@ -176,7 +176,7 @@ export interface JobQueue<T, R = unknown> {
   size(options?: CallOptions): Promise<number>
   /** Resolves with the number of jobs in each state. The jobs are not read. */
   counts(options?: CallOptions): Promise<JobCounts>
-  /** Lists the 100 groups with the most jobs, largest first, with what blocks each. Experimental. */
+  /** Lists the 100 groups with the most jobs, largest first, with what blocks each. */
   groups(options?: CallOptions): Promise<readonly JobGroup[]>
   /** Lists the jobs that workers have claimed. */
   active(options?: CallOptions): Promise<readonly ActiveJob[]>
