@@ -258,8 +258,8 @@ export type RaftOptions = {
    */
   readonly alignHeartbeats?: boolean
   /**
-   * Of two servers that ask for pre-votes at once, one gives up. For hosts that round timers to a grid, where election
-   * timeouts often coincide, and each split vote costs another timeout.
+   * Of two servers that ask for pre-votes at once, one gives up, because a split vote costs another timeout. Election
+   * timeouts often coincide over long round trips, and on hosts that round timers to a grid.
    */
   readonly breakPreVoteTies?: boolean
   readonly preVote: boolean

@@ -23,6 +23,7 @@ export const LIMITS = {
   },
   raft: {
     preVote: true,
+    breakPreVoteTies: true,
     checkQuorum: true,
     /** Assumed clock drift bound, used only by lease reads. NTP daemons slew clocks by up to a twelfth. */
     maxDriftPpm: 200_000,

@@ -37,7 +37,7 @@ export function spaceGroupOptions(
     name: space.name,
     isReserved: home.isReserved(number),
     ...(part && { bounds: part, isChild: part.cutFrom !== undefined }),
-    raft: { ...common.raft, electionTimeoutMs, heartbeatIntervalMs, alignHeartbeats: true, breakPreVoteTies: true },
+    raft: { ...common.raft, electionTimeoutMs, heartbeatIntervalMs, alignHeartbeats: true },
     timerGridMs: heartbeatIntervalMs * TIMER_GRID,
   }
 }

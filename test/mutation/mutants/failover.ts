@@ -19,6 +19,14 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
     test: { file, name: 'distant regions do not split the vote' },
   },
   {
+    name: 'pre-vote-tie-kept',
+    bug: 'two followers that campaign within a round trip split the vote',
+    edits: [
+      { file: 'src/cluster/member/limits.ts', text: 'breakPreVoteTies: true', replacement: 'breakPreVoteTies: false' },
+    ],
+    test: { file, name: 'two distant followers of a silent leader do not split the vote' },
+  },
+  {
     name: 'failover-without-stickiness',
     bug: 'a follower that still hears the leader grants a pre-vote',
     edits: [

@@ -1,7 +1,7 @@
 /** The home group elects as soon as its leader's connections close, in one election, and only if the leader is gone. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../../client/index.ts'
-import { settleOn, type SimServer } from '../../../lab/index.ts'
+import { LAN, settleOn, type SimServer } from '../../../lab/index.ts'
 import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
 const ELECTION_TIMEOUT_MS = 1_000
@@ -75,6 +75,22 @@ clusterTest('slow disks do not split the vote', { servers: 5, server: { tuning: 
 clusterTest('distant regions do not split the vote', { servers: 5 }, async (it) => {
   await spreadOverRegions(it)
   await killLeaders(it, ELECTION_TIMEOUT_MS)
+})
+
+clusterTest('two distant followers of a silent leader do not split the vote', {}, async (it) => {
+  const { simulation, cluster } = it
+  const profile = { ...LAN, minMs: 100, typicalMs: 101, tailChance: 0 }
+  for (const from of cluster.servers)
+    for (const to of cluster.servers) simulation.link(from.name, to.name).profile = profile
+  for (let failover = 0; failover < 20; failover++) {
+    const old = await it.leader()
+    await simulation.sleep(2_000)
+    const [term, followers] = [termOf(old), await it.followers()]
+    for (const { name } of followers) simulation.partition(old.name, name)
+    await it.until('another server leads', () => followers.some((server) => server === cluster.leader()))
+    for (const { name } of followers) simulation.heal(old.name, name)
+    assert.equal(termOf(await it.leader()), term + 1)
+  }
 })
 
 clusterTest('a flapping link causes no election and fails no call', {}, flapLinks)
