@@ -53,6 +53,36 @@ test('a thousand deleted objects are freed within seconds after the grace period
   assert.equal(entries.size, 0)
 })
 
+test('the grace period continues through elections, and restarts for a rewritten entry', () => {
+  const simulation = createSimulation({ seed: 1 })
+  const { world } = simulation.process('a')
+  const entryOf = (name: string, modRevision: number): KeyValue => {
+    const [key, value] = [fromLatin1(GARBAGE + name), encodeBlobList({ blobs: [{ group: 1, id: name, sizeBytes: 1 }] })]
+    return { key, value, createRevision: modRevision, modRevision, version: 1, lease: 0n }
+  }
+  const [kept, rewritten] = ['a'.repeat(32), 'b'.repeat(32)]
+  let garbage = [entryOf(kept, 1), entryOf(rewritten, 2)]
+  const files: Pick<GarbageContext['metadata'], 'read' | 'commit'> = {
+    read: (_ranges, _untilMs, done) => done(ok([{ kvs: garbage, more: false, count: 0 }])),
+    commit({ compare: [compared] }, _patience, done) {
+      garbage = garbage.filter(({ key }) => key !== compared?.key)
+      done(ok({ succeeded: true, responses: [] }))
+    },
+  }
+  const leads = (): boolean => simulation.nowMs % (FREE_AFTER_MS / 2) < FREE_AFTER_MS / 4
+  const tasks = createTasks(world)
+  collectGarbage({ world, tasks, metadata: files as GarbageContext['metadata'], leads }).wake()
+  const namesAfter = (periods: number): readonly string[] => {
+    simulation.run({ untilMs: periods * FREE_AFTER_MS })
+    return garbage.map(({ key }) => latin1(key).slice(GARBAGE.length))
+  }
+  assert.deepEqual(namesAfter(0.9), [kept, rewritten])
+  garbage = garbage.with(1, entryOf(rewritten, 3))
+  assert.deepEqual(namesAfter(1.9), [rewritten])
+  assert.deepEqual(namesAfter(2.5), [])
+  tasks.close()
+})
+
 test('blobs deleted after a pin was created stay until it is released', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')

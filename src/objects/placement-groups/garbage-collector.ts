@@ -3,7 +3,7 @@
  * reads in progress it deletes the blob records, and each server's watch then removes the chunks. Blobs of objects
  * deleted after a backup pin was created are kept.
  */
-import { fromLatin1, invariant, labChecksEnabled, latin1, whenAll } from '../../platform/base/index.ts'
+import { deleteWhere, fromLatin1, invariant, labChecksEnabled, latin1, whenAll } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
 import type { KeyValue, RangeRequest } from '../../protocol/etcd/index.ts'
 import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
@@ -44,15 +44,16 @@ export function collectGarbage(context: GarbageContext): Task {
   const { world, tasks, metadata, leads, pageRecords = PAGE } = context
   const { clock } = world
   /**
-   * When this leader first saw each deleted object's garbage entry, on its monotonic clock: other servers' clocks may
-   * be wrong.
+   * When this server first saw a garbage entry of each revision, on its monotonic clock: other servers' clocks may be
+   * wrong. It outlasts the leadership, or frequent elections would restart every grace period. A rewritten entry has a
+   * new revision, and so a new grace period.
    */
-  const seenMs = new Map<string, number>()
+  const seenMs = new Map<number, number>()
   const untilMs = (): number => clock.monotonicMs() + TIMEOUT_MS
   const pageFrom = (from: string): RangeRequest =>
     range(fromLatin1(from), fromLatin1(latin1PrefixEnd(GARBAGE)), pageRecords)
 
-  const scan = (from: string, seen: Set<string>, done: StepDone): void =>
+  const scan = (from: string, seen: Set<number>, done: StepDone): void =>
     // Garbage entries and backup pins are read at one revision, so a pin created later cannot cover these entries.
     metadata.read([pageFrom(from), prefixRange(PINS)], untilMs(), (responses) => {
       if (!responses.ok) return done(responses)
@@ -64,9 +65,9 @@ export function collectGarbage(context: GarbageContext): Task {
         const name = latin1(entry.key)
         // An object's blob list has the same format, and would be freed just the same.
         invariant(name.startsWith(GARBAGE), 'collects-only-garbage', name)
-        const firstMs = seenMs.get(name) ?? clock.monotonicMs()
-        seenMs.set(name, firstMs)
-        seen.add(name)
+        const firstMs = seenMs.get(entry.modRevision) ?? clock.monotonicMs()
+        seenMs.set(entry.modRevision, firstMs)
+        seen.add(entry.modRevision)
         if (clock.monotonicMs() - firstMs >= FREE_AFTER_MS && entry.modRevision < pinnedFrom) old.push(entry)
       }
       // Free all garbage entries concurrently, because cross-region writes are slow.
@@ -74,7 +75,7 @@ export function collectGarbage(context: GarbageContext): Task {
         const last = entries.at(-1)
         if (!result.ok) return done(result)
         if (last !== undefined && entries.length === pageRecords) return scan(`${latin1(last.key)}\0`, seen, done)
-        for (const name of seenMs.keys()) if (!seen.has(name)) seenMs.delete(name)
+        deleteWhere(seenMs, (revision) => !seen.has(revision))
         return done()
       })
       for (const entry of old) {
@@ -94,20 +95,11 @@ export function collectGarbage(context: GarbageContext): Task {
     const success = [...records, ...(isLast ? [entry.key] : [])].map(deleteOp)
     const compare = [unchanged(entry.key, entry.modRevision)]
     metadata.commit({ compare, success, failure: [] }, { untilMs: untilMs() }, (response) => {
-      if (!response.ok) return done(response)
-      if (!response.value.succeeded) {
-        // A rewritten entry gets a new grace period.
-        seenMs.delete(latin1(entry.key))
-        return done(response)
-      }
-      return isLast ? done(response) : free(entry, blobs.slice(BLOBS_PER_TXN), done)
+      if (!response.ok || !response.value.succeeded || isLast) return done(response)
+      return free(entry, blobs.slice(BLOBS_PER_TXN), done)
     })
   }
 
-  const step = (done: StepDone): void => {
-    if (leads()) return scan(GARBAGE, new Set(), done)
-    seenMs.clear()
-    return done()
-  }
+  const step = (done: StepDone): void => (leads() ? scan(GARBAGE, new Set(), done) : done())
   return tasks.begin({ name: 'free-deleted-files', everyMs: POLL_MS, step })
 }

@@ -401,4 +401,19 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
       name: 'blobs stay if their garbage entry is removed after the collector has read it',
     },
   },
+  {
+    name: 'election-restarts-grace-period',
+    bug: 'deleted objects are never freed while the leader changes every few minutes',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/garbage-collector.ts',
+        text: 'new Set(), done) : done())',
+        replacement: 'new Set(), done) : (seenMs.clear(), done()))',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/garbage-collector.test.ts',
+      name: 'the grace period continues through elections, and restarts for a rewritten entry',
+    },
+  },
 ]

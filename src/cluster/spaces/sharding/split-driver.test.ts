@@ -59,6 +59,38 @@ test('the leader also transfers if its catalogue does not list the child yet', (
   letsLead([])
 })
 
+test('moved keys are discarded after their retention, even if the leader has changed meanwhile', () => {
+  const simulation = createSimulation({ seed: 1 })
+  const { world } = simulation.process('S1')
+  let [role, discards] = ['leader', 0]
+  const replica = {
+    group: PARENT,
+    bounds: { start: EMPTY, end: EMPTY },
+    splits: { highest: CHILD, handoffs: [{ child: CHILD, phase: 'given' }] },
+    status: () => ({ role }),
+    propose: () => void discards++,
+  }
+  const parent = driveSplits({
+    world,
+    tasks: createTasks(world),
+    electionTimeoutMs: 1_000,
+    retainMs: 10_000,
+    home: { spaces: () => [], propose: () => assert.fail('the split is complete') },
+    replica: replica as unknown as Replica,
+    onSplitDone: () => undefined,
+    replicaOf: () => undefined,
+  })
+  const discardsAs = (next: string, untilMs: number): number => {
+    role = next
+    parent.wake()
+    simulation.run({ untilMs })
+    return discards
+  }
+  assert.deepEqual([discardsAs('leader', 4_000), discardsAs('follower', 8_000), discardsAs('leader', 9_000)], [0, 0, 0])
+  assert.equal(discardsAs('leader', 11_000), 1)
+  parent.end()
+})
+
 test('a split backs off while the child shard has no leader', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('S1')

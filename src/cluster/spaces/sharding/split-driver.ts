@@ -66,7 +66,7 @@ export function driveSplits({
 }: SplitDriverContext): Task {
   const number = replica.group
   const nowMs = (): number => world.clock.monotonicMs()
-  /** When this server first saw each child shard open. */
+  /** When this server first saw each child shard open. It outlasts the leadership, so that elections delay no discard. */
   const childOpenedMs = new Map<GroupId, number>()
   let progress: Progress | undefined
   let changesSinceMs: number | undefined
@@ -91,7 +91,6 @@ export function driveSplits({
     if (replica.bounds === undefined) return ended(ok(), UNTIL_WOKEN)
     if (replica.status().role !== 'leader') {
       progress = undefined
-      childOpenedMs.clear()
       return ended(ok(), UNTIL_WOKEN)
     }
     const wanted = pendingSplit()
