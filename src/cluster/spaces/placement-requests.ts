@@ -58,8 +58,9 @@ export function retryPlacement<T>(
   retries: number = PLACEMENT_RETRIES,
 ): void {
   attempt((result) => {
-    const code = result.ok ? undefined : result.error.code
-    const mayBeOutdated = code === 'member-not-found' || code === 'config-change-refused'
+    if (result.ok) return done(result)
+    const { code, details } = result.error
+    const mayBeOutdated = code === 'member-not-found' || details?.['leaving'] !== undefined
     return mayBeOutdated && retries > 0 ? retryPlacement(attempt, done, retries - 1) : done(result)
   })
 }

@@ -17,7 +17,7 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/placement-requests.ts',
-        text: " || code === 'config-change-refused'",
+        text: " || details?.['leaving'] !== undefined",
         replacement: '',
       },
     ],

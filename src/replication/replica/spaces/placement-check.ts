@@ -22,8 +22,6 @@ export function checkPlacement(
     (replica) => isNew(replica) && (drained.has(replica.server) || !records.has(replica.server)),
   )
   if (misplaced === undefined) return undefined
-  return failure(
-    'config-change-refused',
-    `a server that is to host a replica is leaving: ${misplaced.server.toString(16)}`,
-  )
+  const leaving = misplaced.server.toString(16)
+  return failure('config-change-refused', `a server that is to host a replica is leaving: ${leaving}`, { leaving })
 }
