@@ -16,6 +16,9 @@ export function inPart(part: string, problem: string): string {
   return `${check}[${part}] ${problem.slice(check.length)}`
 }
 
+/** The problem as a workload has worded it, before `inPart`. */
+export const withoutPart = (problem: string): string => problem.replace(/\[[\w-]+\] /, '')
+
 /** The check and, in `mixed`, the workload or operator that found a problem. A shrunk case must keep both. */
 export function causeOf(problem: string): string {
   const part = /^[^:]*: (\[[a-z-]+\]) /.exec(problem)?.[1]

@@ -108,7 +108,7 @@ function drawGround(
   context.fillStyle = colours['dim'] ?? ''
   if (mended > 0 && mended < scale.width) {
     context.fillRect(mended, RULER_PX, 1, height)
-    context.fillText('mended', mended + 4, RULER_PX + 7)
+    context.fillText('faults healed', mended + 4, RULER_PX + 7)
   }
 }
 

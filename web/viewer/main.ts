@@ -96,7 +96,7 @@ requireElement('.verdict').dataset['verdict'] = problems.length === 0 ? 'holds' 
 requireElement('header .problem').textContent = problems[0]?.text ?? ''
 requireElement('header .facts').replaceChildren(
   ...[
-    `${servers} servers`,
+    `${servers} servers${picture.dataServers ? ` and ${picture.dataServers} data servers` : ''}`,
     `${(endMs / 1_000).toFixed(1)} s`,
     `${events.count} events`,
     `trace ${traceHash}`,

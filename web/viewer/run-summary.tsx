@@ -6,7 +6,7 @@ import type { Axis } from '../console/strip/axis.ts'
 import type { Plot } from '../console/strip/plot.tsx'
 import { Timeline, type TimelineLabels } from '../console/strip/timeline.tsx'
 
-const WORDS: TimelineLabels = { leads: 'leads', outage: 'fault', outages: 'faults and broken promises' }
+const WORDS: TimelineLabels = { leads: 'leads', outage: 'fault', outages: 'faults and violations' }
 
 /** Shows the run above its messages. */
 export function drawSummary(at: HTMLElement, picture: Picture, onMoment: (atMs: number) => void): void {
@@ -46,7 +46,7 @@ export function RunSummary({ run, onMoment }: Props): JSX.Element {
       <div class="events">
         {told.length > 0 && (
           <>
-            <h3>What the servers tell</h3>
+            <h3>Event history</h3>
             <ul>
               {told.map(({ atMs, text }, i) => (
                 <li key={i}>
@@ -61,7 +61,7 @@ export function RunSummary({ run, onMoment }: Props): JSX.Element {
             </ul>
           </>
         )}
-        <h3>Faults and broken promises</h3>
+        <h3>Faults and violations</h3>
         <ol>
           {happened.map(({ fromMs, text }, i) => (
             <li key={i}>
@@ -92,6 +92,6 @@ function plotsOf({ answered, unanswered, waitMs }: WholeRun): readonly Plot[] {
   return [
     plot('Answered', answered),
     plot('Not answered', unanswered),
-    plot('Longest wait', waitMs, (ms) => `${Math.round(ms)}\u00A0ms`),
+    plot('Max latency', waitMs, (ms) => `${Math.round(ms)}\u00A0ms`),
   ]
 }

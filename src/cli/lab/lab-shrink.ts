@@ -103,6 +103,7 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
       output.print(formatReproducer(smallest))
       throw error
     }
+    output.progress(`${out} is saved; one more run draws its timeline`)
     const page = traceHash === undefined ? undefined : await pageOf(thread, smallest, limitMs)
     if (page !== undefined) writeTrace(page, pagePath(out))
     const sizes = { before: sizeOf(recorded.given, originalOperations), after: sizeOf(smallestCase, operations.length) }

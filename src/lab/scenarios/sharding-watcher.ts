@@ -32,6 +32,10 @@ export function createShardedWatcher(
   { name, addedMs = 0, pauseMs = 0, batches: mostBatches }: WatcherOptions,
 ): ShardedWatcher {
   const problems: string[] = []
+  const report = (problem: string): void => {
+    simulation.onlooker?.problem(problem)
+    problems.push(problem)
+  }
   /** The last version of each key that the watch delivered; 0 after a deletion. */
   const versions = new Map<string, number>()
   let token: string | undefined
@@ -40,7 +44,7 @@ export function createShardedWatcher(
   const note = (key: string, version: number): void => {
     const before = versions.get(key)
     if (before !== undefined && version !== before + 1 && version !== 0)
-      problems.push(`watch: ${key} came with version ${version} after version ${before}`)
+      report(`watch: ${key} came with version ${version} after version ${before}`)
     versions.set(key, version)
   }
 
@@ -80,7 +84,7 @@ export function createShardedWatcher(
           // child.
           token = undefined
           versions.clear()
-        } else if (!error.retryable) problems.push(`watch: it ended with ${error.code}: ${error.message}`)
+        } else if (!error.retryable) report(`watch: the watch of ${name} ended with ${error.code}: ${error.message}`)
         await simulation.sleep(PAUSE_MS)
       }
     }
@@ -98,7 +102,7 @@ export function createShardedWatcher(
         })
         if (behind.length === 0) break
         if (simulation.nowMs >= endMs) {
-          problems.push(`watch: ${name} never received the last change of ${behind.map(({ key }) => key).join(', ')}`)
+          report(`watch: ${name} never received the last change of ${behind.map(({ key }) => key).join(', ')}`)
           break
         }
         await simulation.sleep(PAUSE_MS)

@@ -8,6 +8,8 @@ export type ObservedFault = { readonly kind: string; readonly params: object }
 
 export type OperatorStep = {
   readonly process: string
+  /** Whether this is a whole command, not one of its calls. */
+  readonly isCommand?: boolean
   readonly text: string
   readonly isOk: boolean
   readonly fromMs: number

@@ -24,6 +24,8 @@ export type Picture = {
   /** The names of all processes. The servers come first. */
   readonly lanes: readonly string[]
   readonly servers: number
+  /** They have no replica of the home group, so their lanes follow those of `servers`, without Raft states. */
+  readonly dataServers?: number
   readonly texts: readonly string[]
   /** The messages, in the order in which they were sent. */
   readonly messages: {

@@ -2,6 +2,7 @@
 import type { Incident } from '../../ops/health/index.ts'
 import type { Operation } from '../checkers/index.ts'
 import type { ObservedFault, OperatorStep, RunObserver } from '../sim/run-observer.ts'
+import { withoutPart } from '../problems.ts'
 import type { Reproducer } from '../reproducer.ts'
 import type { ScenarioRun } from '../scenario.ts'
 import type { Picture } from './picture.ts'
@@ -87,7 +88,11 @@ function develop(
     return known
   }
   const serverNames = [...names].filter((name) => servers.states.has(name))
-  const lanes = [...serverNames, ...[...names].filter((name) => !servers.states.has(name))]
+  const operators = new Set(steps.map(({ process }) => process))
+  const otherLanes = [...names]
+    .filter((name) => !servers.states.has(name))
+    .flatMap((name) => (operators.has(name) ? [commandLaneOf(name), name] : [name]))
+  const lanes = [...serverNames, ...otherLanes]
   const laneOf = new Map(lanes.map((name, i) => [name, i]))
   const lane = (name: string): number => laneOf.get(name) ?? 0
   const { messages } = wiretap
@@ -102,13 +107,14 @@ function develop(
     endMs: rounded(run.simulatedMs),
     mendedMs: given.workload.durationMs,
     problems: run.problems.map((problem) => {
-      const atMs = seenAt.get(problem)
+      const atMs = seenAt.get(problem) ?? seenAt.get(withoutPart(problem))
       const shown = evidence.find((one) => one.problem === problem)?.witness ?? []
       const operations = shown.flatMap((operation) => placeOf.get(operation) ?? [])
       return { text: problem, ...(atMs !== undefined && { atMs: rounded(atMs) }), operations }
     }),
     lanes,
     servers: serverNames.length,
+    dataServers: given.workload.dataServers ?? 0,
     messages: {
       from: messages.map(({ from }) => lane(from)),
       to: messages.map(({ to }) => lane(to)),
@@ -137,7 +143,7 @@ function develop(
     entries: Object.fromEntries([...servers.entries].map(([place, words]) => [place, text(words)])),
     faults: effects.map(({ fault, fromMs, toMs, on }) => ({
       kind: fault.kind,
-      text: wordsOfFault(fault),
+      text: wordsOfFault(fault, on),
       lanes: on.map(lane),
       fromMs: rounded(fromMs),
       toMs: rounded(toMs ?? fromMs),
@@ -148,6 +154,9 @@ function develop(
     texts: [...texts.keys()],
   }
 }
+
+/** An operator's commands have a lane above its calls, which would hide them. */
+const commandLaneOf = (operator: string): string => `$ ${operator}`
 
 /** The clients' operations keep their places, to which problems refer. A command precedes its steps. */
 function operationsOf(
@@ -164,8 +173,8 @@ function operationsOf(
       fromMs: rounded(operation.invokedMs ?? 0),
       toMs: operation.completedMs === undefined ? -1 : rounded(operation.completedMs),
     })),
-    ...inOrder.map(({ process, text, isOk, fromMs, toMs }) => ({
-      lane: lane(process),
+    ...inOrder.map(({ process, isCommand, text, isOk, fromMs, toMs }) => ({
+      lane: lane(isCommand === true ? commandLaneOf(process) : process),
       text,
       outcome: isOk ? ('answered' as const) : ('unknown' as const),
       fromMs: rounded(fromMs),
@@ -177,9 +186,9 @@ function operationsOf(
 /** Rounds to a microsecond. */
 const rounded = (ms: number): number => Math.round(ms * 1_000) / 1_000
 
-function wordsOfFault({ kind, params }: ObservedFault): string {
+function wordsOfFault({ kind, params }: ObservedFault, on: readonly string[]): string {
   const described = Object.entries(params).map(([name, value]: [string, unknown]) => `${name} ${JSON.stringify(value)}`)
-  return `${kind}: ${described.join(', ')}`
+  return `${kind}: ${described.join(', ')}${on.length === 0 ? '' : ` (on ${on.join(', ')})`}`
 }
 
 function wordsOfOperation({ key, call, outcome }: Operation): string {

@@ -80,6 +80,12 @@ export async function runProcess<Report>(
   process.restart()
   if (exit.type === 'killed') onlooker?.fault({ kind: 'kill', params: { command: title, steps } }, [name])()
   const result = exit.type === 'failed' ? `${exit.error.code}: ${exit.error.message}` : exit.type
-  onlooker?.step({ process: name, text: `skein ${title} → ${result}`, isOk: exit.type === 'done', fromMs: startMs })
+  onlooker?.step({
+    process: name,
+    isCommand: true,
+    text: `skein ${title} → ${result}`,
+    isOk: exit.type === 'done',
+    fromMs: startMs,
+  })
   return exit
 }

@@ -87,7 +87,13 @@ test('an undo beside a live writer passes, and shows its steps on the timeline',
   const run = await MIXED.run(given, { yieldMacrotask, onlooker: film.onlooker })
   assert.deepEqual([run.problems, run.overlaps, run.tally['undo done']], [[], ['config+undo'], 2])
   const { lanes, operations } = film.develop({ build: 'test', scenario: MIXED.name, given }, run)
-  const steps = operations.filter(({ lane }) => lanes[lane] === 'undo').map(({ text }) => text)
-  assert.match(steps[0] ?? '', /^skein undo --prefix config\/ --to/)
-  assert.ok(steps.includes('KV/Range → ok'), steps.join('\n'))
+  const textsIn = (name: string): string[] =>
+    operations.filter(({ lane }) => lanes[lane] === name).map(({ text }) => text)
+  assert.match(textsIn('$ undo')[0] ?? '', /^skein undo --prefix config\/ --to/)
+  assert.ok(textsIn('undo').includes('KV/Range → ok'), textsIn('undo').join('\n'))
+
+  film.onlooker.problem('watch: it ended')
+  const failed = { ...run, problems: [inPart('wide', 'watch: it ended')] }
+  const { problems, endMs } = film.develop({ build: 'test', scenario: MIXED.name, given }, failed)
+  assert.equal(problems[0]?.atMs, endMs)
 })
