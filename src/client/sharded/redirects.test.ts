@@ -138,8 +138,8 @@ test('a token resumes at any moment after a redirect that has the wrong shard id
     await first.started
     const child = cut('m/', true, 7n)
     put('z/1', '1')
-    const tokens = new Set<string | undefined>()
-    for (let i = 0; i < 500; i++) await simulation.sleep(0.05).then(() => tokens.add(first.token))
+    const tokens = new Set<string>()
+    for (let i = 0; i < 500; i++) await simulation.sleep(0.05).then(() => tokens.add(first.token ?? ''))
     first.close()
     child.isListed = true
     assert.equal(tokens.size, 3, 'before the redirect, before the child’s watch is established, and after')
