@@ -9,6 +9,7 @@ import { codecs, type Client } from '../../client/index.ts'
 import { readClusterFile } from '../../ops/node/supervisor/index.ts'
 import { freePortRange, skein, startCluster, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 import { withWorld } from '../client-session.ts'
+import { type Autoscaling, setUpPolicy } from './autoscale.ts'
 
 type Local = {
   readonly client: Client
@@ -114,6 +115,18 @@ test('the cluster follows --min from 3 to 8 and back under writes, and a removed
     await restart()
     assert.match(await run('scale'), /has 4 servers and needs no more\.\nPolicy: 4 to 8 servers/)
     assert.equal((await users.scan().all()).length, state.written)
+  })
+})
+
+test('the policy is set even if the cluster has no leader at first', async () => {
+  await withAutoscaling(async ({ client, directory, run }) => {
+    for (const name of ['S2', 'S3']) await run('kill', name)
+    const cluster = { ...readClusterFile(directory), found: true }
+    const setUp = setUpPolicy({ directory, cluster, max: 5, signal: new AbortController().signal } as Autoscaling)
+    for (let i = 0; i < 2; i++) await assert.rejects(client.scaling.status())
+    assert.equal((await skein(['restart', 'S2', '--data', directory])).code, 0)
+    await setUp
+    assert.equal((await client.scaling.status()).policy?.max, 5)
   })
 })
 
