@@ -72,6 +72,8 @@ test('Skein takes over from three members that compact, and lose their leader in
     insist(async () => client.maintenance.follow({ type: 'look' }))
   // The etcd keeps no revision that the migration can do without.
   const compactions = repeat(t, async () => old.compact((await client.maintenance.follow({ type: 'look' })).revision))
+  // `skein follow` waits out an outage only once it has begun.
+  await look()
   const follower = startSkein(['follow', etcd.endpoints.join(), '--endpoints', servers.endpoints.join()])
   t.after(() => follower.child.kill('SIGKILL'))
   const untilFollowed = async (): Promise<void> => {

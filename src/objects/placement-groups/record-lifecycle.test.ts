@@ -103,7 +103,7 @@ test('a loss marker is written only if the records are unchanged, and stays unti
   assert.equal(state(), undefined)
 })
 
-test('an object with many blobs is fully freed after ten minutes under one leader, whichever response is lost', () => {
+test('an object with many blobs is fully freed after ten minutes, whichever response is lost', () => {
   for (const lost of [0, 1, 2, 3, 4, 'none']) {
     const { around, metadata } = withBlobs(151)
     const blobs = Array.from({ length: 150 }, (_, i) => blobOf(i))
@@ -118,7 +118,7 @@ test('an object with many blobs is fully freed after ten minutes under one leade
     leads = false
     around.pass(60_000)
     leads = true
-    assert.deepEqual(leftAfter(659_999), [151, 75, 1])
+    assert.deepEqual(leftAfter(299_999), [151, 75, 1])
     let questions = 0
     around.onRequest = () => (questions++ === lost ? 'lost before' : 'answered')
     assert.deepEqual(leftAfter(lost === 'none' ? 1 : 60_000), [1, 0, 0])

@@ -65,10 +65,10 @@ test(
     for (const [i, version] of [...libraries.keys()].entries()) {
       await untilEachHasWorked()
       workers.get(version)?.kill('SIGKILL')
-      await servers.kill(i)
+      await servers.kill(i % 3)
       start(version)
-      servers.start(i)
-      await servers.healthy(i)
+      servers.start(i % 3)
+      await servers.healthy(i % 3)
     }
     await untilEachHasWorked()
     await untilDrained(queue)
