@@ -9,6 +9,7 @@ import { drawsOf } from '../../../src/lab/index.ts'
 import { ROOT } from '../../../src/lab/scenarios/mixed/users.ts'
 import { text } from '../../../src/platform/base/index.ts'
 import { retry } from './cluster.ts'
+import { SPARED_SERVER } from './resources.ts'
 import { PARTITION_KEYS, SHARDED_SPACE } from './space-workloads.ts'
 import type { Soak } from './windows.ts'
 
@@ -19,8 +20,6 @@ const OLD_RELEASE_SHARE = 0.1
 const MAX_OLD_RELEASE_MS = 600_000
 const MAX_BACKUP_INTERVAL_MS = 300_000
 const BACKUP_RETRY_MS = 10_000
-/** Never killed, because a restart would hide a leak of memory or descriptors. */
-const SPARED_SERVER = 0
 
 /** Resolves with false if the soak ends first. */
 async function until({ timeline, ending }: Soak, atMs: number): Promise<boolean> {

@@ -20,6 +20,12 @@ test('a leak is found, even under a sawtooth', () => {
   )
 })
 
+test('a rising floor is found under a high sawtooth, but not in the memory of a server that restarts', () => {
+  const memoryAt = (minute: number): number => 100 + minute + 40 * (minute % 5)
+  assert.equal(checkGrowth(run(90, (minute) => ({ memory: memoryAt(minute) })))?.length, 1)
+  assert.deepEqual(checkGrowth(run(90, (minute) => ({ server: 1, memory: memoryAt(minute) }))), [])
+})
+
 test('a short run has no verdict on growth', () => {
   assert.equal(checkGrowth(run(40, (minute) => ({ memory: 100 * minute }))), undefined)
 })

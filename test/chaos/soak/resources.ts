@@ -9,6 +9,8 @@ export const WARM_UP_MS: number = 30 * 60_000
 /** Each third of it spans the five minutes between two compactions. */
 const MIN_OBSERVED_MS = 15 * 60_000
 const TOLERANCE = 1.1
+/** Never killed, because a restart hides a leak of memory or descriptors. */
+export const SPARED_SERVER = 0
 
 /** `slack` covers the steps in which a resource is allocated. The WAL is freed in whole segments of 64 MiB. */
 export const RESOURCES = {
@@ -49,7 +51,7 @@ function diskBytes(path: string): number {
 
 /**
  * Compares the first and the last third of the time after the warm-up. Most resources rise and fall, so one has grown if
- * its later median exceeds its earlier 90th percentile. Returns undefined if the run is too short to tell.
+ * its later median exceeds its earlier 90th percentile, or if its 10th percentile has risen. Returns undefined if the run is too short to tell.
  */
 export function checkGrowth(samples: readonly Sample[]): readonly string[] | undefined {
   const endMs = samples.at(-1)?.atMs ?? 0
@@ -58,18 +60,22 @@ export function checkGrowth(samples: readonly Sample[]): readonly string[] | und
   const problems: string[] = []
   for (const server of new Set(samples.map((one) => one.server)))
     for (const resource of Object.keys(RESOURCES) as Resource[]) {
+      // A restarted server's memory shows only how long it has been up.
+      if (resource === 'memory' && server !== SPARED_SERVER) continue
       const quantile = (fromMs: number, q: number): number => {
         const values = samples
           .filter((one) => one.server === server && one.atMs >= fromMs && one.atMs <= fromMs + thirdMs)
           .map((one) => one[resource])
         return values.toSorted((a, b) => a - b)[Math.floor(q * values.length)] ?? 0
       }
-      const [before, after] = [quantile(WARM_UP_MS, 0.9), quantile(endMs - thirdMs, 0.5)]
       const { unit, slack } = RESOURCES[resource]
-      if (after > before * TOLERANCE + slack)
-        problems.push(
-          `growth: ${resource} of ${serverName(server)} went from ${before.toFixed(1)} to ${after.toFixed(1)} ${unit}`,
-        )
+      const grown = [
+        { before: quantile(WARM_UP_MS, 0.9), after: quantile(endMs - thirdMs, 0.5) },
+        { before: quantile(WARM_UP_MS, 0.1), after: quantile(endMs - thirdMs, 0.1) },
+      ].find(({ before, after }) => after > before * TOLERANCE + slack)
+      if (grown === undefined) continue
+      const change = `from ${grown.before.toFixed(1)} to ${grown.after.toFixed(1)} ${unit}`
+      problems.push(`growth: ${resource} of ${serverName(server)} went ${change}`)
     }
   return problems
 }
