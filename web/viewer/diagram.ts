@@ -94,7 +94,7 @@ function drawGround(
     context.fillStyle = colours['stripe'] ?? ''
     context.fillRect(0, row.top, scale.width, row.height)
   }
-  const mended = xOf(scale, picture.mendedMs)
+  const healedX = xOf(scale, picture.mendedMs)
   const step = tickMs(scale, 90)
   context.font = `11px ${colours['font'] ?? ''}`
   context.textBaseline = 'middle'
@@ -106,9 +106,9 @@ function drawGround(
     context.fillText(tickWords(n * step, step), x + 4, RULER_PX / 2)
   }
   context.fillStyle = colours['dim'] ?? ''
-  if (mended > 0 && mended < scale.width) {
-    context.fillRect(mended, RULER_PX, 1, height)
-    context.fillText('faults healed', mended + 4, RULER_PX + 7)
+  if (healedX > 0 && healedX < scale.width) {
+    context.fillRect(healedX, RULER_PX, 1, height)
+    context.fillText('faults healed', healedX + 4, RULER_PX + 7)
   }
 }
 

@@ -51,7 +51,8 @@ function diskBytes(path: string): number {
 
 /**
  * Compares the first and the last third of the time after the warm-up. Most resources rise and fall, so one has grown if
- * its later median exceeds its earlier 90th percentile, or if its 10th percentile has risen. Returns undefined if the run is too short to tell.
+ * its later median exceeds its earlier 90th percentile, or if its 10th percentile has risen. Returns undefined if the
+ * run is too short to tell.
  */
 export function checkGrowth(samples: readonly Sample[]): readonly string[] | undefined {
   const endMs = samples.at(-1)?.atMs ?? 0
