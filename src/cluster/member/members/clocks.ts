@@ -19,6 +19,10 @@ const POLL_MS = 1_000
 
 /** A step of the local wall clock that the peers learn of at once. */
 const STEP_MS = 1_000
+/** A reading that is further behind the estimate of its clock may only have been delayed. */
+const LATE_READING_MS = 250
+/** Such readings count once they have kept coming for this long. Those that a partition held back come all at once. */
+const CONFIRM_MS = POLL_MS / 2
 
 const encodable = (wallMs: number): number => Math.max(0, Math.floor(wallMs))
 
@@ -58,7 +62,9 @@ export function createMemberClocks({
   const { clock } = world
   /** Each member's wall clock minus the local monotonic clock. */
   const offsets = directory.perMember(new Map<MemberId, number>())
-  let sentMs = Number.NEGATIVE_INFINITY
+  /** Since when each member's readings have been behind its offset. */
+  const behindSince = directory.perMember(new Map<MemberId, number>())
+  let nextSendMs = Number.NEGATIVE_INFINITY
   let sentOffsetMs = 0
 
   const isExchangeEnabled = (): boolean => levels.current >= LEVELS.commands
@@ -85,20 +91,29 @@ export function createMemberClocks({
             .filter((id) => offsets.has(id))
             .join()
         : ''
-    const offsetMs = clock.wallMs() - clock.monotonicMs()
+    const nowMs = clock.monotonicMs()
+    const offsetMs = clock.wallMs() - nowMs
     const hasStepped = Math.abs(offsetMs - sentOffsetMs) > STEP_MS
-    if (
-      isExchangeEnabled() &&
-      (clock.monotonicMs() - sentMs >= SEND_EVERY_MS || known !== relayedVoters || hasStepped)
-    ) {
+    if (isExchangeEnabled() && (nowMs >= nextSendMs || known !== relayedVoters || hasStepped)) {
       sentOffsetMs = offsetMs
-      sentMs = clock.monotonicMs()
+      // The peers believe a step back only when a second reading confirms it.
+      nextSendMs = nowMs + (hasStepped ? CONFIRM_MS : SEND_EVERY_MS)
       relayedVoters = known
       sendClock(directory.peers)
     }
     ended()
   }
   tasks.begin({ name: 'tell-clocks', everyMs: POLL_MS, step })
+
+  const onPeerClock = (from: MemberId, peerWallMs: number): void => {
+    const nowMs = clock.monotonicMs()
+    const offsetMs = peerWallMs - nowMs
+    const isBehind = offsetMs < (offsets.get(from) ?? Number.NEGATIVE_INFINITY) - LATE_READING_MS
+    const sinceMs = behindSince.get(from) ?? nowMs
+    if (isBehind && nowMs - sinceMs < CONFIRM_MS) return void behindSince.set(from, sinceMs)
+    behindSince.delete(from)
+    return void offsets.set(from, offsetMs)
+  }
 
   const readClocks = (): Clocks => {
     const nowMs = clock.monotonicMs()
@@ -128,7 +143,7 @@ export function createMemberClocks({
     readings,
     agreedMs,
     votersClocks: readClocks,
-    onPeerClock: (from, wallMs) => void offsets.set(from, wallMs - clock.monotonicMs()),
+    onPeerClock,
     onUp(peer) {
       if (isExchangeEnabled()) sendClock([peer])
     },
