@@ -2,7 +2,7 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
 import type { ReplicaList } from './replica-lifecycle.ts'
-import type { PlacementServer } from './server-selection.ts'
+import { siteOf, type PlacementServer } from './server-selection.ts'
 
 /** How many replicas a server sends, and how many it receives, at a time. */
 const MOVES_PER_SERVER = 2
@@ -20,17 +20,29 @@ export interface MoveLimits {
 }
 
 export type MoveLimitsContext = {
+  readonly sites: readonly PlacementServer[]
   readonly spaces: readonly SpaceRecord[]
   readonly ageMs: (replica: MemberId) => number
   /** The space's leader, which sends snapshots. In an available space any replica does, and the first is counted. */
   readonly leaderOf: (space: SpaceRecord) => MemberId | undefined
 }
 
-export const isOnItsWay = ({ id, state }: ReplicaList[number], ageMs: MoveLimitsContext['ageMs']): boolean =>
-  state === 'joining' && ageMs(id) < MOVE_MS
+/**
+ * Whether the replica's move counts against the limits. One whose target cannot receive does not, or it would hold up
+ * the move that replaces it.
+ */
+export function isOnItsWay(
+  { id, server, state }: ReplicaList[number],
+  { sites, ageMs }: Pick<MoveLimitsContext, 'sites' | 'ageMs'>,
+): boolean {
+  if (state !== 'joining' || ageMs(id) >= MOVE_MS) return false
+  const target = siteOf(sites, server)
+  return target?.awayMs === 0 && !target.isFull
+}
 
 /** Counts the moves in progress. */
-export function createMoveLimits({ spaces, ageMs, leaderOf }: MoveLimitsContext): MoveLimits {
+export function createMoveLimits(context: MoveLimitsContext): MoveLimits {
+  const { spaces, leaderOf } = context
   const [sending, receiving] = [new Map<MemberId | undefined, number>(), new Map<MemberId | undefined, number>()]
   const senderOf = (space: SpaceRecord): MemberId | undefined =>
     leaderOf(space) ?? (space.copies.find(({ state }) => state === 'stays') ?? space.copies[0])?.server
@@ -40,7 +52,7 @@ export function createMoveLimits({ spaces, ageMs, leaderOf }: MoveLimitsContext)
     receiving.set(to, (receiving.get(to) ?? 0) + 1)
   }
   for (const space of spaces)
-    for (const replica of space.copies) if (isOnItsWay(replica, ageMs)) count(space, replica.server)
+    for (const replica of space.copies) if (isOnItsWay(replica, context)) count(space, replica.server)
   return {
     canSend: (space) => (sending.get(senderOf(space)) ?? 0) < MOVES_PER_SERVER,
     canReceive: (server) => (receiving.get(server) ?? 0) < MOVES_PER_SERVER,

@@ -5,6 +5,7 @@ import { groupId, memberId, type MemberId } from '../../platform/base/index.ts'
 import type { SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { placeNew, type PlacementServer } from './server-selection.ts'
 import { planMove, planMoves, type PlacementContext, type Plan } from './plan.ts'
+import { moveReplica } from './replica-lifecycle.ts'
 
 const site = (server: number, more: Partial<PlacementServer> = {}): PlacementServer => ({
   server: memberId(BigInt(server)),
@@ -276,6 +277,22 @@ test('with limits for each server, each sends two replicas and receives two', ()
     ),
   )
   assert.deepEqual(planMoves({ ...context(sites, moving), perServer }, 100), [])
+})
+
+test('moves to a server that cannot receive them do not hold up their replacements', () => {
+  const moving = [2, 3].map((number) => {
+    const { copies } = space(number, [1, 2, 3])
+    const drawId = (): MemberId => memberId(BigInt(number))
+    return space(number, [1, 2, 3], {
+      copies: moveReplica(copies, copies[2] as SpaceReplica, memberId(4n), 'balance', drawId),
+    })
+  })
+  for (const limits of [{ perServer }, { maxMoves: 1 }])
+    for (const target of [{ awayMs: 20_000 }, { awayMs: 1, isDrained: true }, { isFull: true }]) {
+      const sites = sitesUpTo(5, (server) => (server === 4 ? target : {}))
+      const plans = planMoves({ ...context(sites, moving), ageMs: () => 20_000, ...limits }, 1)
+      assert.deepEqual(targetsOf(plans), [5n], JSON.stringify([limits, target]))
+    }
 })
 
 test('a drained replica waits for a busy target, and does not leave without a successor', () => {

@@ -90,8 +90,9 @@ type Gate = Pick<MoveLimits, 'canReceive' | 'book'> & {
   searched(mustWait?: boolean): void
 }
 
-function globalGate({ ageMs, maxMoves = MAX_MOVES }: PlacementContext, spaces: readonly SpaceRecord[]): Gate {
-  const isMoving = (copies: ReplicaList): boolean => copies.some((replica) => isOnItsWay(replica, ageMs))
+function globalGate(context: PlacementContext, spaces: readonly SpaceRecord[]): Gate {
+  const { maxMoves = MAX_MOVES } = context
+  const isMoving = (copies: ReplicaList): boolean => copies.some((replica) => isOnItsWay(replica, context))
   let moves = spaces.filter(({ copies }) => isMoving(copies)).length
   return {
     canStart: (_space, reason) => moves < maxMoves + (isRepair(reason) ? Math.ceil(maxMoves * REPAIR_RESERVE) : 0),

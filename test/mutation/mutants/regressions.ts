@@ -164,4 +164,28 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/lab/liveness.ts', text: 'requestTimeoutMs / 8', replacement: 'requestTimeoutMs' }],
     test: { file: 'src/lab/liveness.test.ts', name: 'latency added to a leader stays within the server timeouts' },
   },
+  {
+    name: 'delayed-clock-reading-believed',
+    bug: 'a reading that a partition held back sets the estimate of a peer’s clock back',
+    edits: [{ file: 'src/cluster/member/members/clocks.ts', text: 'if (isBehind && ', replacement: 'if (false && ' }],
+    test: {
+      file: 'src/cluster/member/members/clocks.test.ts',
+      name: 'readings that a partition held back do not set the agreed time back',
+    },
+  },
+  {
+    name: 'move-to-lost-server-counts',
+    bug: 'moves to a lost server use up the limit that their replacements need',
+    edits: [
+      {
+        file: 'src/cluster/placement/move-limits.ts',
+        text: 'target?.awayMs === 0',
+        replacement: 'target !== undefined',
+      },
+    ],
+    test: {
+      file: 'src/cluster/placement/plan.test.ts',
+      name: 'moves to a server that cannot receive them do not hold up their replacements',
+    },
+  },
 ]
