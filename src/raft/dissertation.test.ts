@@ -487,3 +487,27 @@ test('bounds: entries older than the in-memory tail are read from the log', () =
   const asked = group.readies.flatMap(({ ready }) => ready.entriesWanted)
   assert.ok(asked.length > 5 && asked.every(({ to }) => to === id(3)))
 })
+
+test('bounds: applied entries leave memory, on the leader once every follower has them', () => {
+  const group = createGroup(3, { options: { spareTailEntries: 2 } })
+  const cached = (name: number): number => {
+    const { raft, state } = group.at(name)
+    const indexes = Array.from({ length: state.index }, (_, i) => logIndex(i + 1))
+    return indexes.filter((index) => raft.tail(index, index) !== undefined).length
+  }
+  group.elect(1, 3)
+  for (let i = 0; i < 20; i++) {
+    group.propose(1, `entry ${i}`)
+    group.settle(3)
+  }
+  assert.deepEqual([cached(1), cached(2)], [21, 2])
+  runHeartbeats(group, 3)
+  group.propose(1, 'last')
+  group.settle()
+  assert.ok(cached(1) <= 3, `${cached(1)} entries`)
+  assert.equal(group.at(3).state.digest, group.at(1).state.digest)
+  assert.deepEqual(
+    group.readies.flatMap(({ ready }) => ready.entriesWanted),
+    [],
+  )
+})

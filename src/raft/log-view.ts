@@ -46,6 +46,8 @@ export interface LogView {
    */
   reset(meta: SnapshotMeta, kept: LogIndex): void
   compact(index: LogIndex): void
+  /** Evicts the durable entries up to `index` from memory. They stay in the log. */
+  evict(index: number): void
   /** Returns the entries `[from, through]` from memory, or undefined if `from` has been evicted. */
   slice(from: LogIndex, through: LogIndex): readonly Entry[] | undefined
   /** Returns entries from `from` on, at least one, and more only while they fit into `maxBytes`. */
@@ -154,6 +156,7 @@ export function createLogView(start: RaftStart, maxTailBytes: number): LogView {
       dropThrough(tail, index)
       trimTail(tail, view.persisted, maxTailBytes)
     },
+    evict: (index) => dropThrough(tail, Math.min(index, view.persisted)),
     slice(from, through) {
       const { entries, start: at, first } = tail
       if (from < first || through > view.lastIndex || from > through) return undefined

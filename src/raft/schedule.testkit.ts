@@ -109,6 +109,7 @@ export function runSchedule(seed: number, steps: number): Outcome {
     maxInflightBytes: [50, 10_000][below(2)] as number,
     maxTailBytes: [0, 100, 100_000][below(3)] as number,
     maxUncommittedBytes: [100, 10_000][below(2)] as number,
+    spareTailEntries: [0, 2, Number.POSITIVE_INFINITY][Math.floor(seed / 2) % 3] as number,
     spares: seed % 2 === 0 ? undefined : { delayMs: electionTimeoutMs / 4, distanceTo: () => 1 },
   }
   /** The fraction of reads that are lease reads. */

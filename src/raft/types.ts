@@ -281,6 +281,11 @@ export type RaftOptions = {
    * Entries that are not durable yet always stay in memory.
    */
   readonly maxTailBytes: number
+  /**
+   * How many entries stay in that cache once they are applied and, on a leader, replicated to all. They spare a new
+   * leader a disk read for a follower that is a little behind. Default: all that fit.
+   */
+  readonly spareTailEntries?: number
   /** Enables lazy replication: small appends to followers outside the quorum are delayed and batched (`lazy-replication.ts`). */
   readonly spares?: LazyReplicationOptions | undefined
   /** Returns a random number in [0, 1), for election timeouts and for the first request id of forwarded reads. */

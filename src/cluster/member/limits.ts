@@ -32,6 +32,8 @@ export const LIMITS = {
     maxInflightBytes: 16_777_216,
     maxUncommittedBytes: 67_108_864,
     maxTailBytes: 33_554_432,
+    /** A cached entry takes about 1 KiB beyond its data, and a server may host a thousand groups. */
+    spareTailEntries: 64,
   },
   replica: {
     keepEntries: 10_000,
