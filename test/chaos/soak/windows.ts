@@ -1,6 +1,7 @@
 /**
- * Runs a workload in windows. Each has new clients and keys of its own, is checked when it closes, and is then deleted.
- * So the amount of data stays constant, and no checker needs more than a minute of history.
+ * Runs a workload in windows. Each has keys of its own, is checked when it closes, and is then deleted. So the amount of
+ * data stays constant, and no checker needs more than a minute of history. The clients last for the whole run: each new
+ * one would add a session to the servers' data, up to `MAX_SESSIONS`.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -74,51 +75,53 @@ export async function runWindows(soak: Soak, workload: SoakWorkload): Promise<vo
   const tally: Tally = { windows: 0, ok: 0, errors: new Map() }
   soak.tallies.set(name, tally)
   const scopeOf = (index: number): string => `${name}.${String(index).padStart(6, '0')}.`
+  const client = soak.cluster.connect(APPLICATION_USER)
+  const actors = Array.from({ length: workload.clients }, (_, i) =>
+    soak.cluster.connect(APPLICATION_USER, workload.isPinned && i),
+  )
   for (let index = 0; !soak.ending.aborted; index++) {
-    const client = soak.cluster.connect(APPLICATION_USER)
     const context = { soak, index, scope: scopeOf(index), firstScope: scopeOf(0), client }
     try {
-      await runWindow(context, workload, tally)
+      await runWindow(context, workload, actors, tally)
     } catch (error) {
       soak.fail(`${name}, window ${index}: ${error instanceof SkeinError ? error.message : (error as Error).stack}`)
       await pause(WINDOW_MS, undefined, { signal: soak.ending }).catch(() => undefined)
-    } finally {
-      client.close()
     }
   }
+  for (const one of [client, ...actors]) one.close()
   const failed = [...tally.errors.values()].reduce((sum, count) => sum + count, 0)
   if (tally.ok <= failed) soak.fail(`${name}: ${failed} operations failed, and only ${tally.ok} succeeded`)
 }
 
-async function runWindow(context: WindowContext, workload: SoakWorkload, tally: Tally): Promise<void> {
+async function runWindow(
+  context: WindowContext,
+  workload: SoakWorkload,
+  actors: readonly Client[],
+  tally: Tally,
+): Promise<void> {
   const { soak, index } = context
   const window = await retry(async () => workload.open(context))
   const endMs = performance.now() + WINDOW_MS
-  const work = async (_: unknown, i: number): Promise<void> => {
-    const client = soak.cluster.connect(APPLICATION_USER, workload.isPinned && i)
+  const work = async (client: Client, i: number): Promise<void> => {
     const draws = drawsOf(soak.seed, context.scope, String(i))
-    try {
-      for (let number = 1; performance.now() < endMs && !soak.ending.aborted; number++) {
-        const fraction = (item: number): number => draws.fraction(number * DRAWS_PER_OPERATION + item)
-        await pause(2 * workload.pauseMs * fraction(DRAWS_PER_OPERATION - 1))
-        const turn: OperationContext = {
-          client,
-          id: `client${i}-${number}`,
-          number,
-          fraction,
-          integer: (item, below) => Math.floor(fraction(item) * below),
-          sleep: pause,
-          wallMs: Date.now,
-          passedMs: () => performance.now(),
-          aheadMs: () => 0,
-        }
-        await measure(soak, tally, async () => window.act(turn, i))
+    for (let number = 1; performance.now() < endMs && !soak.ending.aborted; number++) {
+      const fraction = (item: number): number => draws.fraction(number * DRAWS_PER_OPERATION + item)
+      await pause(2 * workload.pauseMs * fraction(DRAWS_PER_OPERATION - 1))
+      const turn: OperationContext = {
+        client,
+        id: `client${i}-${number}`,
+        number,
+        fraction,
+        integer: (item, below) => Math.floor(fraction(item) * below),
+        sleep: pause,
+        wallMs: Date.now,
+        passedMs: () => performance.now(),
+        aheadMs: () => 0,
       }
-    } finally {
-      client.close()
+      await measure(soak, tally, async () => window.act(turn, i))
     }
   }
-  await Promise.all(Array.from({ length: workload.clients }, work))
+  await Promise.all(actors.map(work))
   const problems = await retry(async () => window.check())
   tally.windows++
   for (const problem of problems.slice(0, MAX_PROBLEMS_PER_WINDOW))
