@@ -2,13 +2,14 @@
  * A cluster of real servers, started with the production `startServer` on a simulated World. A server that fails to
  * start or exits unexpectedly is reported as a problem.
  */
-import type { ServerEvent, ServerOptions } from '../cluster/member/index.ts'
+import { HOME_GROUP, type ServerEvent, type ServerOptions } from '../cluster/member/index.ts'
 import type { ClientOptions } from '../client/index.ts'
 import { LEVELS, type Failure, type MemberId } from '../platform/base/index.ts'
 import type { SpaceRecord } from '../protocol/wire/index.ts'
 import type { Config } from '../raft/index.ts'
 import type { EngineKind } from '../storage/engine/index.ts'
 import { checkElections } from './checkers/index.ts'
+import { createCommitTimes } from './invariants/commit-times.ts'
 import { withAlarms } from './invariants/false-corruption-alarms.ts'
 import { createRaftInvariants, type RaftInvariants } from './invariants/raft-safety.ts'
 import { createServingReplicas } from './invariants/serving-replicas.ts'
@@ -63,6 +64,8 @@ export interface SimCluster {
   configs(): Iterable<Config>
   /** Ground truth about the servers' Raft state, independent of what they report. */
   readonly facts: Pick<RaftInvariants, 'highestCommitted' | 'durableOf' | 'isBetween'>
+  /** @internal Ground truth about when writes took effect in the strong space with this number. */
+  commitTimesMs(space: number): readonly number[]
   /** Ground truth about the metadata of data servers. Undefined if the cluster starts without any. */
   readonly feed: Pick<MetadataFeedInvariants, 'updates' | 'promoted' | 'isCurrent'> | undefined
   /** The space records of the server with the highest applied index. */
@@ -111,14 +114,12 @@ export function createSimCluster(
   const raftInvariants = createRaftInvariants(report)
   const { electionTimeoutMs = 1_000, replaceAfterMs = 600_000, engine = engineOf(simulation) } = options
   const reach = createConnectivity(2 * electionTimeoutMs)
-  const nowMs = (): number => simulation.nowMs
-  const wasBusy = (server: MemberId): boolean =>
-    servers.some(({ member, process }) => member?.id === server && process.cpu.busyAtMs() >= nowMs() - BUSY_WITHIN_MS)
-  const disks = diskFacts(simulation, servers)
-  const moves = createMoves({ tell: report, reach, ...disks, wasBusy, replaceAfterMs, electionTimeoutMs, nowMs })
+  const machines = machineFacts(simulation, servers)
+  const moves = createMoves({ tell: report, reach, ...machines, replaceAfterMs, electionTimeoutMs })
   const spaceInvariants = createSpaceInvariants(report, () => moves.spaces)
   const [moments, homeMoments] = [createFaultTriggers(), createFaultTriggers()]
   const holders = createServingReplicas()
+  const commitTimes = createCommitTimes(simulation)
   const memory = createIdentityDurability(report, (name) => simulation.process(name))
   const feed = founders.length < count ? createMetadataFeedInvariants(report, simulation) : undefined
   /** Servers that lost their disks. Peers reject them, and for a while mistake a replacement for the old member. */
@@ -171,10 +172,16 @@ export function createSimCluster(
           homeMoments.observer(name),
           moves.observer(),
           holder,
+          commitTimes.observer(HOME_GROUP),
           feed?.observer,
           simulation.onlooker?.observer(name),
         ]),
-        witnessOf: (space, self) => allObservers([spaceInvariants.observer(name, space, self), moments.observer(name)]),
+        witnessOf: (space, self) =>
+          allObservers([
+            spaceInvariants.observer(name, space, self),
+            moments.observer(name),
+            commitTimes.observer(space),
+          ]),
         ...(witness && {
           metadataWitness(index, records, engine) {
             witness(index, records)
@@ -209,6 +216,7 @@ export function createSimCluster(
     },
     configs: () => [...raftInvariants.configs(), ...spaceInvariants.configs()],
     facts: raftInvariants,
+    commitTimesMs: (space) => commitTimes.of(space),
     feed,
     misplacedCopies: () => spaceInvariants.differences(),
     isFoundingShard: () => spaceInvariants.isFoundingShard(),
@@ -225,15 +233,17 @@ export function createSimCluster(
 const engineOf = (simulation: Simulation): EngineKind =>
   simulation.draws('swarm', 'engine').integer(0, MEMORY_ENGINE_ODDS) === 0 ? 'memory' : 'lmdb'
 
-/** What has happened to the servers' disks. */
-function diskFacts(
+/** The time, and what has happened to the servers' disks and CPUs. */
+function machineFacts(
   simulation: Simulation,
   servers: readonly SimServer[],
-): Pick<MovesContext, 'wasFull' | 'hasLostFiles'> {
-  const disksOf = (id: MemberId) => servers.filter(({ member }) => member?.id === id).map(({ process }) => process.disk)
+): Pick<MovesContext, 'nowMs' | 'wasFull' | 'hasLostFiles' | 'wasBusy'> {
+  const processesOf = (id: MemberId) => servers.filter(({ member }) => member?.id === id).map(({ process }) => process)
   return {
-    wasFull: (server, withinMs) => disksOf(server).some(({ fullAtMs }) => fullAtMs >= simulation.nowMs - withinMs),
-    hasLostFiles: (server) => disksOf(server).some(({ losses }) => losses > 0),
+    nowMs: () => simulation.nowMs,
+    wasFull: (server, withinMs) => processesOf(server).some(({ disk }) => disk.fullAtMs >= simulation.nowMs - withinMs),
+    hasLostFiles: (server) => processesOf(server).some(({ disk }) => disk.losses > 0),
+    wasBusy: (server) => processesOf(server).some(({ cpu }) => cpu.busyAtMs() >= simulation.nowMs - BUSY_WITHIN_MS),
   }
 }
 

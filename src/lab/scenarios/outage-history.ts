@@ -94,7 +94,7 @@ export const OUTAGE_HISTORY: Scenario = {
     return runCase(given, runOptions, { electionTimeoutMs }, (stage) => {
       const tried = [...stage.cluster.servers]
       const seen = SPACES.map((space): WitnessNotes => ({ space, tried, acknowledgedMs: [], lateMs: [], unseenMs: [] }))
-      let reported: ReadonlyMap<string, readonly Interval[]> = new Map()
+      let reported: ReadonlyMap<string, SpaceReport> = new Map()
       return {
         clients: Object.fromEntries(
           tried.flatMap((server) =>
@@ -107,13 +107,14 @@ export const OUTAGE_HISTORY: Scenario = {
         },
         check() {
           const limits = { leastMs: MIN_OUTAGE_MS, marginMs: MARGIN_MS, toleranceMs: 1_000 + electionTimeoutMs }
-          const problems = seen.flatMap(({ space, acknowledgedMs, lateMs, unseenMs }) =>
-            checkOutages({ acknowledgedMs, lateMs, unseenMs, told: reported.get(space) ?? [], ...limits }).map(
-              (problem) => `${problem} (${space})`,
-            ),
-          )
+          const problems = seen.flatMap(({ space, acknowledgedMs, lateMs, unseenMs }) => {
+            const { number, outages = [] } = { ...reported.get(space) }
+            const committedMs = number === undefined ? [] : stage.cluster.commitTimesMs(number)
+            const observations = { acknowledgedMs, lateMs, committedMs, unseenMs, told: outages, ...limits }
+            return checkOutages(observations).map((problem) => `${problem} (${space})`)
+          })
           const answered = seen.reduce((sum, { acknowledgedMs }) => sum + acknowledgedMs.length, 0)
-          return { answered, problems, tally: { outages: reported.get('default')?.length ?? 0 } }
+          return { answered, problems, tally: { outages: reported.get('default')?.outages.length ?? 0 } }
         },
       }
     })
@@ -180,11 +181,13 @@ async function make(stage: Stage, client: Client, space: string): Promise<void> 
   }
 }
 
+type SpaceReport = { readonly number: number; readonly outages: readonly Interval[] }
+
 /** Merges all servers' event histories and returns each space's outages, in simulated time. */
 async function outagesAccordingTo(
   { simulation, problems }: Stage,
   members: readonly SimServer[],
-): Promise<ReadonlyMap<string, readonly Interval[]>> {
+): Promise<ReadonlyMap<string, SpaceReport>> {
   const { world } = simulation.process('reader')
   const answers = members.map(async ({ name, address }) => {
     const text = await httpGetText(world, { address, path: EVENT_HISTORY_PATH, timeoutMs: ASK_MS, maxBytes: MAX_BYTES })
@@ -195,9 +198,9 @@ async function outagesAccordingTo(
     if (answer === undefined) problems.push(`event-history: ${name} returns no event history`)
   const past = mergeHistories(reported, simulation.nowMs)
   const gaps = incidentReportOf(past).outages.flatMap((outage) => outage.gaps)
-  const inSpace = (name: string): readonly Interval[] =>
+  const inSpace = (number: number): readonly Interval[] =>
     gaps
-      .filter(({ spaces }) => spaces.some((number) => past.spaces.get(number)?.name === name))
+      .filter(({ spaces }) => spaces.includes(number))
       .map(({ fromMs, toMs = past.toMs }) => ({ fromMs: fromMs - EPOCH_MS, toMs: toMs - EPOCH_MS }))
-  return new Map(SPACES.map((name) => [name, inSpace(name)]))
+  return new Map(Array.from(past.spaces, ([number, { name }]) => [name, { number, outages: inSpace(number) }]))
 }

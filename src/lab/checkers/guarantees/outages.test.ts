@@ -39,3 +39,14 @@ test('an outage may be shorter, but not longer, than a gap in which clients reac
     checkOutages({ ...limits, unseenMs, told: [{ fromMs: 5_000, toMs }] }).length
   assert.deepEqual([count([200], 8_000), count([200], 10_090), count([], 8_000)], [0, 1, 2])
 })
+
+test('writes that commit after their clients have timed out divide an outage, or show that there was none', () => {
+  const limits = { acknowledgedMs, unseenMs: [], leastMs: 1_000, marginMs: 300, toleranceMs: 300 }
+  const count = (committedMs, ...told) =>
+    checkOutages({ ...limits, committedMs, told: told.map(([fromMs, toMs]) => ({ fromMs, toMs })) }).length
+  assert.equal(count([5_800, 6_600, 7_400]), 0)
+  assert.equal(count([6_500], [5_000, 6_500], [6_500, 8_000]), 0)
+  assert.equal(count([6_500], [5_000, 8_000]), 0)
+  assert.equal(count([6_500], [5_000, 6_500]), 1)
+  assert.equal(count([20_000], [5_000, 8_000]), 0)
+})

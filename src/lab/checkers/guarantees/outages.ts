@@ -15,6 +15,11 @@ export type OutageObservations = {
    */
   readonly lateMs?: readonly number[]
   /**
+   * Times at which writes committed, if known. A write whose client has timed out divides a gap like a late
+   * acknowledgement: slow writes are no outage.
+   */
+  readonly committedMs?: readonly number[]
+  /**
    * Times at which every server used by clients was down, so a gap in acknowledged writes need not be a cluster outage.
    */
   readonly unseenMs: readonly number[]
@@ -34,13 +39,17 @@ export type OutageObservations = {
 export function checkOutages({
   acknowledgedMs,
   lateMs = [],
+  committedMs = [],
   unseenMs,
   told,
   leastMs,
   marginMs,
   toleranceMs,
 }: OutageObservations): readonly string[] {
-  const pauses = gapsBetween(acknowledgedMs)
+  const first = acknowledgedMs[0] ?? 0
+  const last = acknowledgedMs.at(-1) ?? 0
+  const progressMs = [...acknowledgedMs, ...committedMs.filter((ms) => ms > first && ms < last)]
+  const pauses = gapsBetween(progressMs.toSorted((a, b) => a - b))
   const withoutLate = gapsBetween(acknowledgedMs.filter((ms) => !lateMs.includes(ms)))
   const lasting = (ms: number): readonly Interval[] => pauses.filter(({ fromMs, toMs }) => toMs - fromMs >= ms)
   const isSeen = ({ fromMs, toMs }: Interval): boolean => !unseenMs.some((ms) => ms > fromMs && ms < toMs)
@@ -72,8 +81,6 @@ export function checkOutages({
       (silence) =>
         !isSeen(silence) && silence.fromMs - toleranceMs <= one.fromMs && one.toMs <= silence.toMs + toleranceMs,
     )
-  const last = acknowledgedMs.at(-1) ?? 0
-  const first = acknowledgedMs[0] ?? 0
   return [
     ...silences
       .filter((silence) => !told.some((one) => isTrue(one, silence)))
