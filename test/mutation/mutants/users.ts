@@ -95,7 +95,10 @@ export const USERS_MUTANTS: readonly Mutant[] = [
         replacement: 'if (user.revision < 0) {',
       },
     ],
-    ...found('token-revocation', 20),
+    test: {
+      file: 'src/replication/replica/auth/auth.test.ts',
+      name: 'a user may do exactly what all roles together allow, at every moment and after a restart',
+    },
   },
   {
     name: 'right-shortened-by-another',
