@@ -105,6 +105,7 @@ export function startObjectStorage(
     need: server.need,
     exists,
     leads,
+    hasReplica: () => spaces.locate(OBJECT_METADATA_SPACE).type === 'here',
     followers: [rules.follower],
     ...(scrubMs !== undefined && { scrubMs }),
     pageRecords,

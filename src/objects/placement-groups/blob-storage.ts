@@ -6,7 +6,7 @@ import type { BlobStatsResponse } from '../../protocol/wire/index.ts'
 import { UNTIL_WOKEN, type Tasks } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { collectMetrics, type BlobMetrics } from './metrics.ts'
-import { collectGarbage } from './garbage-collector.ts'
+import { collectGarbage, type GarbageContext } from './garbage-collector.ts'
 import { recordEmptiedServers, passFence, type FenceContext } from './closing.ts'
 import { observeWrites } from './observe-writes.ts'
 import { expirePins } from './pin-expiry.ts'
@@ -21,7 +21,6 @@ import { createPeers, type PeersContext } from './peer-client.ts'
 import { chunkServices, type ChunkServices } from './peer-handlers.ts'
 import { createCapacityTracker } from './capacity.ts'
 import { createPlacementMap, type PlacementMap } from './placement-map.ts'
-import type { GroupScanContext } from './group-scan.ts'
 import { repairSources } from './read-sources.ts'
 import type { InspectBlobs, MetadataSpaceContext, PrefixWatcher } from '../metadata/index.ts'
 import { createMetadataSpace, createBlobLeases } from '../metadata/index.ts'
@@ -33,7 +32,7 @@ const TIMEOUT_MS = 10_000
 
 export type BlobStorageContext = MetadataSpaceContext &
   Pick<PeersContext, 'borrow'> &
-  Pick<GroupScanContext, 'pageRecords'> &
+  Pick<GarbageContext, 'pageRecords' | 'hasReplica'> &
   Pick<FenceContext, 'closings' | 'refresh'> &
   Pick<RebalancerContext, 'leads' | 'plan' | 'confirmMembers'> & {
     readonly world: World

@@ -19,7 +19,9 @@ import {
   BLOB_RECORDS,
 } from '../metadata/index.ts'
 
-test('a thousand deleted objects are freed within seconds after the grace period', () => {
+const LEADER: Pick<GarbageContext, 'leads' | 'hasReplica'> = { leads: () => true, hasReplica: () => true }
+
+function collectThousand(role: typeof LEADER) {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const entries = new Map<string, KeyValue>()
@@ -29,8 +31,10 @@ test('a thousand deleted objects are freed within seconds after the grace period
     const key = `${GARBAGE}${id}`
     entries.set(key, { key: fromLatin1(key), value, createRevision: 1, modRevision: 1, version: 1, lease: 0n })
   }
+  let reads = 0
   const files: Pick<GarbageContext['metadata'], 'read' | 'commit'> = {
     read(ranges, _untilMs, done) {
+      reads++
       const [asked] = ranges
       const from = asked === undefined ? '' : latin1(asked.key)
       const kvs = Array.from(entries.values()).filter((entry) => latin1(entry.key) >= from)
@@ -45,12 +49,25 @@ test('a thousand deleted objects are freed within seconds after the grace period
     },
   }
   const tasks = createTasks(world)
-  collectGarbage({ world, tasks, metadata: files as GarbageContext['metadata'], leads: () => true }).wake()
-  simulation.run({ untilMs: simulation.nowMs + FREE_AFTER_MS - 1_000 })
-  assert.equal(entries.size, 1000)
-  simulation.run({ untilMs: simulation.nowMs + 66_000 })
-  tasks.close()
-  assert.equal(entries.size, 0)
+  collectGarbage({ world, tasks, metadata: files as GarbageContext['metadata'], ...role }).wake()
+  return (untilMs: number) => {
+    simulation.run({ untilMs })
+    return { left: entries.size, reads }
+  }
+}
+
+test('a thousand deleted objects are freed within seconds after the grace period', () => {
+  const at = collectThousand(LEADER)
+  assert.equal(at(FREE_AFTER_MS - 1_000).left, 1000)
+  assert.equal(at(FREE_AFTER_MS + 65_000).left, 0)
+})
+
+test('a follower reads one page a minute, and frees what the leader has left for three more minutes', () => {
+  const at = collectThousand({ ...LEADER, leads: () => false })
+  assert.deepEqual(at(FREE_AFTER_MS + 170_000), { left: 1000, reads: 13 })
+  assert.equal(at(FREE_AFTER_MS + 245_000).left, 0)
+  const withoutReplica = collectThousand({ leads: () => false, hasReplica: () => false })
+  assert.deepEqual(withoutReplica(2 * FREE_AFTER_MS), { left: 1000, reads: 0 })
 })
 
 test('the grace period continues through elections, and restarts for a rewritten entry', () => {
@@ -71,13 +88,14 @@ test('the grace period continues through elections, and restarts for a rewritten
   }
   const leads = (): boolean => simulation.nowMs % (FREE_AFTER_MS / 2) < FREE_AFTER_MS / 4
   const tasks = createTasks(world)
-  collectGarbage({ world, tasks, metadata: files as GarbageContext['metadata'], leads }).wake()
+  collectGarbage({ world, tasks, metadata: files as GarbageContext['metadata'], ...LEADER, leads }).wake()
   const namesAfter = (periods: number): readonly string[] => {
     simulation.run({ untilMs: periods * FREE_AFTER_MS })
     return garbage.map(({ key }) => latin1(key).slice(GARBAGE.length))
   }
   assert.deepEqual(namesAfter(0.9), [kept, rewritten])
   garbage = garbage.with(1, entryOf(rewritten, 3))
+  assert.deepEqual(namesAfter(1.25), [rewritten])
   assert.deepEqual(namesAfter(1.9), [rewritten])
   assert.deepEqual(namesAfter(2.5), [])
   tasks.close()
@@ -102,7 +120,7 @@ test('blobs deleted after a pin was created stay until it is released', () => {
     },
   }
   const tasks = createTasks(world)
-  collectGarbage({ world, tasks, metadata: files as GarbageContext['metadata'], leads: () => true }).wake()
+  collectGarbage({ world, tasks, metadata: files as GarbageContext['metadata'], ...LEADER }).wake()
   simulation.run({ untilMs: simulation.nowMs + 3 * FREE_AFTER_MS })
   assert.deepEqual([freed.includes(`${GARBAGE}before`), freed.includes(`${GARBAGE}after`)], [true, false])
   holds = []
@@ -130,7 +148,7 @@ test('blobs stay if their garbage entry is removed after the collector has read 
     },
   }
   const tasks = createTasks(world)
-  collectGarbage({ world, tasks, metadata: racing as GarbageContext['metadata'], leads: () => true }).wake()
+  collectGarbage({ world, tasks, metadata: racing as GarbageContext['metadata'], ...LEADER }).wake()
   while (simulation.nowMs < 2 * FREE_AFTER_MS) {
     simulation.run({ untilMs: simulation.nowMs + 10_000 })
     space.settle()

@@ -2,8 +2,11 @@
  * Garbage-collects the blobs of deleted objects, on the leader of the object metadata space. After a grace period for
  * reads in progress it deletes the blob records, and each server's watch then removes the chunks. Blobs of objects
  * deleted after a backup pin was created are kept.
+ *
+ * A restart begins every grace period anew, so followers free what is overdue: otherwise a leader that restarts every
+ * few minutes would free nothing. A follower reads only the first page, unless that has an overdue entry.
  */
-import { deleteWhere, fromLatin1, invariant, labChecksEnabled, latin1, whenAll } from '../../platform/base/index.ts'
+import { fromLatin1, invariant, labChecksEnabled, latin1, whenAll } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
 import type { KeyValue, RangeRequest } from '../../protocol/etcd/index.ts'
 import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
@@ -27,6 +30,8 @@ import type { GroupScanContext } from './group-scan.ts'
 const POLL_MS = 60_000
 /** The grace period in which reads of a deleted or overwritten object can finish. */
 export const FREE_AFTER_MS = 600_000
+/** How long a follower waits, so that it frees nothing while the leader does. */
+const OVERDUE_AFTER_MS = FREE_AFTER_MS + 3 * POLL_MS
 const PAGE = 100
 /** Blobs per transaction: each has two keys, and the limit is 128 operations. */
 const BLOBS_PER_TXN = 50
@@ -38,45 +43,53 @@ export type GarbageContext = Pick<GroupScanContext, 'pageRecords'> & {
   readonly metadata: MetadataSpace
   /** Whether this server leads the object metadata space. */
   readonly leads: () => boolean
+  /** Whether this server has a replica of that space. */
+  readonly hasReplica: () => boolean
 }
 
 export function collectGarbage(context: GarbageContext): Task {
-  const { world, tasks, metadata, leads, pageRecords = PAGE } = context
+  const { world, tasks, metadata, leads, hasReplica, pageRecords = PAGE } = context
   const { clock } = world
   /**
-   * When this server first saw a garbage entry of each revision, on its monotonic clock: other servers' clocks may be
-   * wrong. It outlasts the leadership, or frequent elections would restart every grace period. A rewritten entry has a
-   * new revision, and so a new grace period.
+   * When this server saw ascending revisions, on its monotonic clock: other servers' clocks may be wrong. An entry up to
+   * such a revision existed by then. A rewritten entry has a new revision, and so a new grace period.
    */
-  const seenMs = new Map<number, number>()
+  const sightings: { readonly revision: number; readonly atMs: number }[] = []
+  const observe = (revision: number): void => {
+    const atMs = clock.monotonicMs()
+    if (revision > (sightings.at(-1)?.revision ?? 0)) sightings.push({ revision, atMs })
+    while (atMs - (sightings[1]?.atMs ?? atMs) >= OVERDUE_AFTER_MS) sightings.shift()
+  }
+  const newestOlderThan = (ageMs: number): number =>
+    sightings.findLast(({ atMs }) => clock.monotonicMs() - atMs >= ageMs)?.revision ?? 0
   const untilMs = (): number => clock.monotonicMs() + TIMEOUT_MS
   const pageFrom = (from: string): RangeRequest =>
     range(fromLatin1(from), fromLatin1(latin1PrefixEnd(GARBAGE)), pageRecords)
 
-  const scan = (from: string, seen: Set<number>, done: StepDone): void =>
+  const scan = (from: string, done: StepDone): void =>
     // Garbage entries and backup pins are read at one revision, so a pin created later cannot cover these entries.
     metadata.read([pageFrom(from), prefixRange(PINS)], untilMs(), (responses) => {
       if (!responses.ok) return done(responses)
       const [listed, pins] = responses.value
       const entries = listed?.kvs ?? []
       const pinnedFrom = Math.min(...(pins?.kvs ?? []).map(({ createRevision }) => createRevision))
+      observe(Math.max(0, ...entries.map(({ modRevision }) => modRevision)))
+      const isLeader = leads()
+      const expiredThrough = newestOlderThan(isLeader ? FREE_AFTER_MS : OVERDUE_AFTER_MS)
       const old: KeyValue[] = []
       for (const entry of entries) {
         const name = latin1(entry.key)
         // An object's blob list has the same format, and would be freed just the same.
         invariant(name.startsWith(GARBAGE), 'collects-only-garbage', name)
-        const firstMs = seenMs.get(entry.modRevision) ?? clock.monotonicMs()
-        seenMs.set(entry.modRevision, firstMs)
-        seen.add(entry.modRevision)
-        if (clock.monotonicMs() - firstMs >= FREE_AFTER_MS && entry.modRevision < pinnedFrom) old.push(entry)
+        if (entry.modRevision <= expiredThrough && entry.modRevision < pinnedFrom) old.push(entry)
       }
       // Free all garbage entries concurrently, because cross-region writes are slow.
       const freed = whenAll(old.length, (result) => {
         const last = entries.at(-1)
         if (!result.ok) return done(result)
-        if (last !== undefined && entries.length === pageRecords) return scan(`${latin1(last.key)}\0`, seen, done)
-        deleteWhere(seenMs, (revision) => !seen.has(revision))
-        return done()
+        const isLastPage = last === undefined || entries.length < pageRecords
+        const isLeftToLeader = !isLeader && from === GARBAGE && old.length === 0
+        return isLastPage || isLeftToLeader ? done() : scan(`${latin1(last.key)}\0`, done)
       })
       for (const entry of old) {
         if (labChecksEnabled()) checkGarbageEntry(entry.key, entry.value)
@@ -100,6 +113,6 @@ export function collectGarbage(context: GarbageContext): Task {
     })
   }
 
-  const step = (done: StepDone): void => (leads() ? scan(GARBAGE, new Set(), done) : done())
+  const step = (done: StepDone): void => (hasReplica() ? scan(GARBAGE, done) : done())
   return tasks.begin({ name: 'free-deleted-files', everyMs: POLL_MS, step })
 }

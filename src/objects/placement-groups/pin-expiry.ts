@@ -18,7 +18,7 @@ const ABANDONED_MS = 180_000
  */
 const MIN_FREE_BYTES = 1_073_741_824
 
-export type PinExpiryContext = Omit<GarbageContext, 'world'> & {
+export type PinExpiryContext = Omit<GarbageContext, 'world' | 'hasReplica'> & {
   readonly world: Pick<World, 'clock' | 'diagnostics'>
   /** Calls back with the free space of the fullest server. */
   readonly leastRoomBytes: (done: (bytes: number) => void) => void

@@ -109,7 +109,13 @@ test('an object with many blobs is fully freed after ten minutes, whichever resp
     const blobs = Array.from({ length: 150 }, (_, i) => blobOf(i))
     around.plant(records.garbageKey(BLOB), records.encodeBlobList({ blobs }))
     let leads = true
-    collectGarbage({ world: around.world, tasks: createTasks(around.world), metadata, leads: () => leads })
+    collectGarbage({
+      world: around.world,
+      tasks: createTasks(around.world),
+      metadata,
+      leads: () => leads,
+      hasReplica: () => true,
+    })
     const leftAfter = (ms: number): readonly number[] => (
       around.pass(ms),
       ['c/', 'm/', 'g/'].map((one) => around.space.under(one).length)

@@ -407,13 +407,28 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/placement-groups/garbage-collector.ts',
-        text: 'new Set(), done) : done())',
-        replacement: 'new Set(), done) : (seenMs.clear(), done()))',
+        text: 'const isLeader = leads()',
+        replacement: 'const isLeader = leads(); if (!isLeader) sightings.length = 0',
       },
     ],
     test: {
       file: 'src/objects/placement-groups/garbage-collector.test.ts',
       name: 'the grace period continues through elections, and restarts for a rewritten entry',
+    },
+  },
+  {
+    name: 'only-leader-frees-garbage',
+    bug: 'deleted objects are never freed while their leader restarts every few minutes',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/garbage-collector.ts',
+        text: '(hasReplica() ? scan(',
+        replacement: '(leads() ? scan(',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/garbage-collector.test.ts',
+      name: 'a follower reads one page a minute, and frees what the leader has left for three more minutes',
     },
   },
 ]
