@@ -275,6 +275,8 @@ const partitionKeyFull = (name: string, sizes: string): Failure =>
  * ms.
  */
 const MAX_OBJECT_METADATA_REVISIONS = 50_000
+/** Only requests in progress read old revisions of object metadata. */
+const MIN_OBJECT_METADATA_RETENTION_MS = 60_000
 
 /** Starts auto-compaction as configured. By default, the oldest history is compacted when space runs low. */
 function startAutoCompaction(
@@ -285,6 +287,7 @@ function startAutoCompaction(
   const host: CompactorHost = {
     leads: () => replica.status().role === 'leader',
     revision: () => replica.store.revision,
+    compactedRevision: () => replica.store.compactedRevision,
     pinned: () => oldestPin(replica.store)?.revision,
     compact(revision, done) {
       const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
@@ -295,9 +298,8 @@ function startAutoCompaction(
       )
     },
   }
-  // Old revisions of object metadata are never read, so that space ignores the configured retention.
-  const autoCompaction = name === OBJECT_METADATA_SPACE ? undefined : options.autoCompaction
-  if (autoCompaction !== undefined)
+  const { autoCompaction } = options
+  if (autoCompaction !== undefined && name !== OBJECT_METADATA_SPACE)
     return {
       history: undefined,
       stop: keepsAll(autoCompaction) ? () => undefined : startCompactor(world, autoCompaction, host),
@@ -311,7 +313,17 @@ function startAutoCompaction(
     usedBytes: () => (ownSize() === undefined ? storage.sizes().inUseBytes : (sizeBytes() ?? 0)),
     whenRemoved: (revision, callback) => replica.whenOldVersionsRemoved(revision, callback),
   })
-  return { history, stop: history.close }
+  if (autoCompaction?.mode !== 'periodic' || keepsAll(autoCompaction)) return { history, stop: history.close }
+  // A retention only shortens the history of object metadata, which holds the content of small objects.
+  const retentionMs = Math.max(autoCompaction.retentionMs, MIN_OBJECT_METADATA_RETENTION_MS)
+  const stopCompactor = startCompactor(world, { mode: 'periodic', retentionMs }, host)
+  return {
+    history,
+    stop() {
+      history.close()
+      stopCompactor()
+    },
+  }
 }
 
 /** As in etcd, a retention of 0 keeps all history. */

@@ -60,6 +60,32 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'only-leader-compacts',
+    bug: 'the history grows for ever while the leader restarts more often than the retention period',
+    edits: [
+      { file: 'src/cluster/member/storage/compactor.ts', text: '!(leads() || isOverdue)', replacement: '!leads()' },
+    ],
+    test: {
+      file: 'src/cluster/member/storage/compactor.test.ts',
+      name: 'periodic: a follower compacts if the leader does not, and keeps the retention period',
+    },
+  },
+  {
+    name: 'object-metadata-outlives-retention',
+    bug: 'the history of object metadata ignores the configured retention',
+    edits: [
+      {
+        file: 'src/cluster/member/api.ts',
+        text: "if (autoCompaction?.mode !== 'periodic' || keepsAll(autoCompaction))",
+        replacement: "if (autoCompaction?.mode !== 'periodic' || !keepsAll(autoCompaction))",
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/storage/quota-compactor.test.ts',
+      name: 'a retention also compacts object metadata, but keeps its last minute',
+    },
+  },
+  {
     name: 'crdt-stall-not-recorded',
     bug: 'an available space whose disks are all full has no outage in the event history',
     edits: [

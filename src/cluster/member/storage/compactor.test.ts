@@ -14,7 +14,11 @@ type Told = { readonly atMin: number; readonly revision: number }
 async function run(
   options: AutoCompaction,
   minutes: number,
-  how: { readonly leads?: (atMs: number) => boolean; readonly fails?: (atMs: number) => boolean } = {},
+  how: {
+    readonly leads?: (atMs: number) => boolean
+    readonly fails?: (atMs: number) => boolean
+    readonly compactedByLeader?: (atMs: number) => number
+  } = {},
 ): Promise<Told[]> {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { world } = simulation.process('S1')
@@ -24,6 +28,8 @@ async function run(
       const stop = startCompactor(world, options, {
         leads: () => how.leads?.(simulation.nowMs) ?? true,
         revision: () => 1 + Math.floor(simulation.nowMs / 1_000),
+        compactedRevision: () =>
+          Math.max(compacted.at(-1)?.revision ?? 0, how.compactedByLeader?.(simulation.nowMs) ?? 0),
         compact(revision, done) {
           if (how.fails?.(simulation.nowMs) === true) return done(failure('no-leader', 'nobody leads'))
           compacted.push({ atMin: Math.round(simulation.nowMs / MINUTE_MS), revision })
@@ -60,13 +66,30 @@ test('periodic: with a retention above an hour, compacts hourly', async () => {
   for (const { atMin, revision } of told) assert.ok(atMin - (revision - 1) / 60 >= 149.9, `at ${atMin} min`)
 })
 
-test('periodic: only the leader compacts, and a new leader catches up', async () => {
+test('periodic: a follower leaves compaction to a punctual leader, and catches up once it leads', async () => {
   const retention: AutoCompaction = { mode: 'periodic', retentionMs: 10 * MINUTE_MS }
-  assert.deepEqual(await run(retention, 60, { leads: () => false }), [])
-  const told = await run(retention, 30, { leads: (atMs) => atMs > 24.5 * MINUTE_MS })
+  const byLeader = await run(retention, 61)
+  for (const lateMs of [1, 30_000, MINUTE_MS]) {
+    const compactedByLeader = (atMs: number) =>
+      byLeader.findLast(({ atMin }) => atMin * MINUTE_MS + lateMs <= atMs)?.revision ?? 0
+    assert.deepEqual(await run(retention, 61, { leads: () => false, compactedByLeader }), [], `${lateMs} ms late`)
+  }
+  const told = await run(retention, 20, { leads: (atMs) => atMs > 14.5 * MINUTE_MS })
   assert.deepEqual(
     told.map(({ atMin }) => atMin),
-    [25],
+    [15],
+  )
+})
+
+test('periodic: a follower compacts if the leader does not, and keeps the retention period', async () => {
+  const told = await run({ mode: 'periodic', retentionMs: 10 * MINUTE_MS }, 55, { leads: () => false })
+  assert.deepEqual(
+    told.map(({ atMin, revision }) => [atMin, atMin - (revision - 1) / 60]),
+    [
+      [23, 11],
+      [36, 11],
+      [49, 11],
+    ],
   )
 })
 

@@ -1,8 +1,11 @@
 /**
  * Auto-compaction. `periodic` retains `retentionMs` of history: it samples the revision ten times per interval, and
  * compacts every `retentionMs` or every hour if that is shorter. `revision` retains the last `revisions`, checked every
- * five minutes. All servers sample, only the leader proposes. It uses the monotonic clock, so wall clock jumps compact
- * nothing. Source: etcd 3.4 `etcdserver/api/v3compactor` (periodic.go, revision.go).
+ * five minutes. It uses the monotonic clock, so wall clock jumps compact nothing.
+ *
+ * All servers sample, and the leader proposes. A restart loses the samples, so a follower proposes a periodic compaction
+ * that is overdue: otherwise a leader that restarts more often than `retentionMs` would let the history grow for ever.
+ * Source: etcd 3.4 `etcdserver/api/v3compactor` (periodic.go, revision.go).
  */
 import type { Failure } from '../../../platform/base/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
@@ -15,6 +18,7 @@ export type AutoCompaction =
 export type CompactorHost = {
   readonly leads: () => boolean
   readonly revision: () => number
+  readonly compactedRevision: () => number
   /** The oldest revision that a history pin protects, if any. */
   readonly pinned?: () => number | undefined
   /** Compacts history before `revision`. Also succeeds if it was already compacted. */
@@ -24,6 +28,8 @@ export type CompactorHost = {
 const HOUR_MS = 3_600_000
 /** How often periodic compaction samples the current revision within one compaction interval. */
 const SAMPLES_PER_INTERVAL = 10
+/** A leader that compacts on time is never this many samples behind the retention. */
+const OVERDUE_SAMPLES = SAMPLES_PER_INTERVAL + 2
 const REVISION_CHECK_MS = 300_000
 
 /** Compacts regularly until the returned function is called. */
@@ -58,7 +64,8 @@ type CompactionPolicy = {
   readonly compactIfDue: (compact: (revision: number, done: () => void) => void) => void
 }
 
-function periodic(world: World, retentionMs: number, { leads, revision }: CompactorHost): CompactionPolicy {
+function periodic(world: World, retentionMs: number, host: CompactorHost): CompactionPolicy {
+  const { leads, revision, compactedRevision } = host
   const intervalMs = Math.min(retentionMs, HOUR_MS)
   const everyMs = intervalMs / SAMPLES_PER_INTERVAL
   /** Number of revision samples that span `retentionMs`. */
@@ -70,13 +77,15 @@ function periodic(world: World, retentionMs: number, { leads, revision }: Compac
   return {
     everyMs,
     compactIfDue(compact) {
-      const [oldest = 0] = revisions
+      const target = revisions.at(-kept) ?? revisions[0] ?? 0
+      const overdue = revisions.at(-kept - OVERDUE_SAMPLES)
+      const isOverdue = overdue !== undefined && compactedRevision() < overdue
       const nowMs = world.clock.monotonicMs()
       // Allow half a sampling period of slack, so that a timer firing slightly early does not postpone the compaction.
       const isDue = nowMs - lastMs >= waitMs - everyMs / 2
-      revisions = [...revisions, revision()].slice(-kept)
-      if (!isDue || !leads()) return
-      compact(oldest, () => {
+      revisions = [...revisions, revision()].slice(-kept - OVERDUE_SAMPLES)
+      if (!isDue || !(leads() || isOverdue)) return
+      compact(target, () => {
         lastMs = nowMs
         waitMs = intervalMs
       })

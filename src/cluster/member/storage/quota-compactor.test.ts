@@ -182,3 +182,20 @@ clusterTest(
     client.close()
   },
 )
+
+clusterTest(
+  'a retention also compacts object metadata, but keeps its last minute',
+  { servers: 1, server: { autoCompaction: { mode: 'periodic', retentionMs: 10_000 } } },
+  async (it) => {
+    await it.leader()
+    const client = clientOf(it)
+    for (const name of ['photos', 'videos', 'sounds']) await client.buckets.create(name)
+    // Nothing is written to `default`, so it stays at revision 1.
+    const compactions = () => it.count('auto-compaction') - it.count('auto-compaction', { revision: 1 })
+    await it.simulation.sleep(MINUTE_MS - 1_000)
+    assert.equal(compactions(), 0)
+    await it.until('object metadata is compacted', () => compactions() > 0, 2 * MINUTE_MS)
+    assert.equal((await client.buckets.list()).length, 3)
+    client.close()
+  },
+)
