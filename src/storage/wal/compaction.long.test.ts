@@ -314,3 +314,16 @@ test('on a real disk, 64 groups under load, one of them idle, stay within bounds
     rmSync(directory, { recursive: true })
   }
 })
+
+test('the entries of a quiet group do not retain the batches of a busy one', () => {
+  const rig = started('sparse')
+  rig.append([{ group: G2, base: base(0, 0) }])
+  for (let index = 1; index <= 40; index++) {
+    rig.append([{ group: G1, entries: entries(index, index, 1, 3000) }])
+    rig.append([{ group: G2, entries: entries(index, index, 1, 100) }])
+  }
+  const read = readAll(rig, G2, 1, 40)
+  assert.deepEqual(read, entries(1, 40, 1, 100))
+  const retainedBytes = [...new Set(read.map(({ data }) => data.buffer))].reduce((sum, one) => sum + one.byteLength, 0)
+  assert.ok(retainedBytes <= 2 * 40 * 100, `${retainedBytes} bytes`)
+})

@@ -235,6 +235,6 @@ export class GroupLog {
 }
 
 /** Copies a log entry with its data, which may be a view into a large buffer that would otherwise stay allocated. */
-function copyOf(entry: LogEntry): LogEntry {
+export function copyOf(entry: LogEntry): LogEntry {
   return { ...entry, data: entry.data.slice() }
 }

@@ -6,7 +6,7 @@ import { err, failure, logIndex, ok, type Done, type GroupId, type LogIndex } fr
 import type { World } from '../../platform/world/index.ts'
 import { damaged } from './corruption-error.ts'
 import { batchBytes, BATCH_HEADER_BYTES, decodeBatchHeader } from './format.ts'
-import type { GroupLog, Extent } from './group-log.ts'
+import { copyOf, type GroupLog, type Extent } from './group-log.ts'
 import { decodeRecords } from './records.ts'
 import type { Segments } from './segments.ts'
 import type { LogEntry } from './types.ts'
@@ -50,7 +50,11 @@ export function readExtent(
         }
         at += batchBytes(payload.length)
       }
-      done(ok([...entries.values()].sort((a, b) => a.index - b.index)))
+      const sorted = [...entries.values()].sort((a, b) => a.index - b.index)
+      // Entries are views of the read buffer, which may be mostly padding and other groups' batches. A caller that
+      // collects many extents would retain a hundred times the bytes that it counts.
+      const isSparse = 2 * sorted.reduce((sum, { data }) => sum + data.length, 0) < endOffset - offset
+      done(ok(isSparse ? sorted.map(copyOf) : sorted))
     })
   })
 }
