@@ -284,15 +284,17 @@ function startAutoCompaction(
   { name, replica, sizeBytes }: ServedSpace,
   ownSize: () => StoredBytes | undefined,
 ): { readonly history: QuotaCompactor | undefined; readonly stop: () => void } {
+  const arePinsEnforced = (): boolean => levels.current >= LEVELS.historyPins
   const host: CompactorHost = {
     leads: () => replica.status().role === 'leader',
     revision: () => replica.store.revision,
     compactedRevision: () => replica.store.compactedRevision,
     pinned: () => oldestPin(replica.store)?.revision,
+    arePinsEnforced,
     compact(revision, done) {
       const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
       const bytes = COMPACTION_REQUEST.encode({ revision, physical: false })
-      const kind = levels.current >= LEVELS.historyPins ? 'autoCompact' : 'compact'
+      const kind = arePinsEnforced() ? 'autoCompact' : 'compact'
       replica.propose({ kind, bytes, session: undefined, deadlineMs }, (result) =>
         done(result.ok || result.error.code === 'compacted' ? undefined : result.error),
       )

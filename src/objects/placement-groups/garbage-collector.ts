@@ -1,7 +1,7 @@
 /**
- * Garbage-collects the blobs of deleted objects, on the leader of the object metadata space. After a grace period for
- * reads in progress it deletes the blob records, and each server's watch then removes the chunks. Blobs of objects
- * deleted after a backup pin was created are kept.
+ * Garbage-collects the blobs of deleted objects, normally on the leader of the object metadata space. After a grace
+ * period for reads in progress it deletes the blob records, and each server's watch then removes the chunks. Blobs of
+ * objects deleted after a backup pin was created are kept.
  *
  * A restart begins every grace period anew, so followers free what is overdue: otherwise a leader that restarts every
  * few minutes would free nothing. A follower reads only the first page, unless that has an overdue entry.

@@ -17,6 +17,7 @@ async function run(
   how: {
     readonly leads?: (atMs: number) => boolean
     readonly fails?: (atMs: number) => boolean
+    readonly isOlderLevel?: true
     readonly compactedByLeader?: (atMs: number) => number
   } = {},
 ): Promise<Told[]> {
@@ -30,6 +31,7 @@ async function run(
         revision: () => 1 + Math.floor(simulation.nowMs / 1_000),
         compactedRevision: () =>
           Math.max(compacted.at(-1)?.revision ?? 0, how.compactedByLeader?.(simulation.nowMs) ?? 0),
+        arePinsEnforced: () => how.isOlderLevel !== true,
         compact(revision, done) {
           if (how.fails?.(simulation.nowMs) === true) return done(failure('no-leader', 'nobody leads'))
           compacted.push({ atMin: Math.round(simulation.nowMs / MINUTE_MS), revision })
@@ -91,6 +93,11 @@ test('periodic: a follower compacts if the leader does not, and keeps the retent
       [49, 11],
     ],
   )
+})
+
+test('periodic: a follower does not compact at a feature level at which it could miss a pin', async () => {
+  const how = { leads: () => false, isOlderLevel: true } as const
+  assert.deepEqual(await run({ mode: 'periodic', retentionMs: 10 * MINUTE_MS }, 55, how), [])
 })
 
 test('periodic: a failed compaction is retried at the next sample', async () => {

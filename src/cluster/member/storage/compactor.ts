@@ -21,6 +21,8 @@ export type CompactorHost = {
   readonly compactedRevision: () => number
   /** The oldest revision that a history pin protects, if any. */
   readonly pinned?: () => number | undefined
+  /** Whether replicas check the pins when they apply a compaction. A follower's own view of them may be stale. */
+  readonly arePinsEnforced: () => boolean
   /** Compacts history before `revision`. Also succeeds if it was already compacted. */
   readonly compact: (revision: number, done: (problem: Failure | undefined) => void) => void
 }
@@ -65,7 +67,7 @@ type CompactionPolicy = {
 }
 
 function periodic(world: World, retentionMs: number, host: CompactorHost): CompactionPolicy {
-  const { leads, revision, compactedRevision } = host
+  const { leads, revision, compactedRevision, arePinsEnforced } = host
   const intervalMs = Math.min(retentionMs, HOUR_MS)
   const everyMs = intervalMs / SAMPLES_PER_INTERVAL
   /** Number of revision samples that span `retentionMs`. */
@@ -79,7 +81,7 @@ function periodic(world: World, retentionMs: number, host: CompactorHost): Compa
     compactIfDue(compact) {
       const target = revisions.at(-kept) ?? revisions[0] ?? 0
       const overdue = revisions.at(-kept - OVERDUE_SAMPLES)
-      const isOverdue = overdue !== undefined && compactedRevision() < overdue
+      const isOverdue = overdue !== undefined && compactedRevision() < overdue && arePinsEnforced()
       const nowMs = world.clock.monotonicMs()
       // Allow half a sampling period of slack, so that a timer firing slightly early does not postpone the compaction.
       const isDue = nowMs - lastMs >= waitMs - everyMs / 2
