@@ -3,7 +3,7 @@
  * period for reads in progress it deletes the blob records, and each server's watch then removes the chunks. Blobs of
  * objects deleted after a backup pin was created are kept.
  *
- * A restart begins every grace period anew, so followers free what is overdue: otherwise a leader that restarts every
+ * A restart resets every grace period, so followers free what is overdue: otherwise a leader that restarts every
  * few minutes would free nothing. A follower reads only the first page, unless that has an overdue entry.
  */
 import { fromLatin1, invariant, labChecksEnabled, latin1, whenAll } from '../../platform/base/index.ts'

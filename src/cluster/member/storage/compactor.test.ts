@@ -8,7 +8,7 @@ import { startCompactor, type AutoCompaction } from './compactor.ts'
 
 const MINUTE_MS = 60_000
 
-type Told = { readonly atMin: number; readonly revision: number }
+type Compaction = { readonly atMin: number; readonly revision: number }
 
 /** Writes one revision per second for the given minutes, and returns the compactions. */
 async function run(
@@ -20,10 +20,10 @@ async function run(
     readonly isOlderLevel?: true
     readonly compactedByLeader?: (atMs: number) => number
   } = {},
-): Promise<Told[]> {
+): Promise<Compaction[]> {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { world } = simulation.process('S1')
-  const compacted: Told[] = []
+  const compacted: Compaction[] = []
   await simulation.runAsync(
     async () => {
       const stop = startCompactor(world, options, {
@@ -47,12 +47,12 @@ async function run(
 }
 
 test('periodic: keeps the retention period and compacts at that interval', async () => {
-  const told = await run({ mode: 'periodic', retentionMs: 10 * MINUTE_MS }, 35)
+  const compactions = await run({ mode: 'periodic', retentionMs: 10 * MINUTE_MS }, 35)
   assert.deepEqual(
-    told.map(({ atMin }) => atMin),
+    compactions.map(({ atMin }) => atMin),
     [10, 20, 30],
   )
-  for (const { atMin, revision } of told) {
+  for (const { atMin, revision } of compactions) {
     // The compacted revision is at least as old as the retention, and at most one sample older.
     const ageMin = atMin - (revision - 1) / 60
     assert.ok(ageMin >= 9.99 && ageMin <= 11.1, `at ${atMin} min: ${ageMin} min`)
@@ -60,12 +60,12 @@ test('periodic: keeps the retention period and compacts at that interval', async
 })
 
 test('periodic: with a retention above an hour, compacts hourly', async () => {
-  const told = await run({ mode: 'periodic', retentionMs: 150 * MINUTE_MS }, 300)
+  const compactions = await run({ mode: 'periodic', retentionMs: 150 * MINUTE_MS }, 300)
   assert.deepEqual(
-    told.map(({ atMin }) => atMin),
+    compactions.map(({ atMin }) => atMin),
     [150, 210, 270],
   )
-  for (const { atMin, revision } of told) assert.ok(atMin - (revision - 1) / 60 >= 149.9, `at ${atMin} min`)
+  for (const { atMin, revision } of compactions) assert.ok(atMin - (revision - 1) / 60 >= 149.9, `at ${atMin} min`)
 })
 
 test('periodic: a follower leaves compaction to a punctual leader, and catches up once it leads', async () => {
@@ -76,17 +76,17 @@ test('periodic: a follower leaves compaction to a punctual leader, and catches u
       byLeader.findLast(({ atMin }) => atMin * MINUTE_MS + lateMs <= atMs)?.revision ?? 0
     assert.deepEqual(await run(retention, 61, { leads: () => false, compactedByLeader }), [], `${lateMs} ms late`)
   }
-  const told = await run(retention, 20, { leads: (atMs) => atMs > 14.5 * MINUTE_MS })
+  const compactions = await run(retention, 20, { leads: (atMs) => atMs > 14.5 * MINUTE_MS })
   assert.deepEqual(
-    told.map(({ atMin }) => atMin),
+    compactions.map(({ atMin }) => atMin),
     [15],
   )
 })
 
 test('periodic: a follower compacts if the leader does not, and keeps the retention period', async () => {
-  const told = await run({ mode: 'periodic', retentionMs: 10 * MINUTE_MS }, 55, { leads: () => false })
+  const compactions = await run({ mode: 'periodic', retentionMs: 10 * MINUTE_MS }, 55, { leads: () => false })
   assert.deepEqual(
-    told.map(({ atMin, revision }) => [atMin, atMin - (revision - 1) / 60]),
+    compactions.map(({ atMin, revision }) => [atMin, atMin - (revision - 1) / 60]),
     [
       [23, 11],
       [36, 11],
@@ -102,16 +102,16 @@ test('periodic: a follower does not compact at a feature level at which it could
 
 test('periodic: a failed compaction is retried at the next sample', async () => {
   const retention: AutoCompaction = { mode: 'periodic', retentionMs: 10 * MINUTE_MS }
-  const told = await run(retention, 24, { fails: (atMs) => atMs < 12.5 * MINUTE_MS })
+  const compactions = await run(retention, 24, { fails: (atMs) => atMs < 12.5 * MINUTE_MS })
   assert.deepEqual(
-    told.map(({ atMin }) => atMin),
+    compactions.map(({ atMin }) => atMin),
     [13, 23],
   )
 })
 
 test('revision: keeps the given number of revisions, checking every five minutes', async () => {
-  const told = await run({ mode: 'revision', revisions: 400 }, 21)
-  assert.deepEqual(told, [
+  const compactions = await run({ mode: 'revision', revisions: 400 }, 21)
+  assert.deepEqual(compactions, [
     { atMin: 10, revision: 1 + 600 - 400 },
     { atMin: 15, revision: 1 + 900 - 400 },
     { atMin: 20, revision: 1 + 1200 - 400 },

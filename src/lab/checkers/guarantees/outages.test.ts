@@ -42,8 +42,8 @@ test('an outage may be shorter, but not longer, than a gap in which clients reac
 
 test('writes that commit after their clients have timed out divide an outage, or show that there was none', () => {
   const limits = { acknowledgedMs, unseenMs: [], leastMs: 1_000, marginMs: 300, toleranceMs: 300 }
-  const count = (committedMs: number[], ...told: [number, number][]) =>
-    checkOutages({ ...limits, committedMs, told: told.map(([fromMs, toMs]) => ({ fromMs, toMs })) }).length
+  const count = (committedMs: number[], ...reported: [number, number][]) =>
+    checkOutages({ ...limits, committedMs, told: reported.map(([fromMs, toMs]) => ({ fromMs, toMs })) }).length
   assert.equal(count([5_800, 6_600, 7_400]), 0)
   assert.equal(count([6_500], [5_000, 6_500], [6_500, 8_000]), 0)
   assert.equal(count([6_500], [5_000, 8_000]), 0)
