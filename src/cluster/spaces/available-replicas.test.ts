@@ -65,6 +65,33 @@ clusterTest('replicas move with all their data, also off a permanently removed s
   for (const { name } of last) assert.equal((await cartsAt(it, name).set('ann').values()).length, 50)
 })
 
+clusterTest('spaces whose only replica is declared lost serve again, empty', {}, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  // More than the rebalancer moves at a time.
+  const names = Array.from({ length: 18 }, (_, i) => `carts${i}`)
+  const views = (name: string) => client.space(name, { kind: 'available' }).counter('views')
+  const dead = it.cluster.servers.find((server) => server !== it.cluster.leader())
+  assert.ok(dead?.running)
+  const id = dead.running.memberId
+  const lost: string[] = []
+  for (const name of names) {
+    const { copies } = await client.spaces.create(name, { kind: 'available', copies: 1 })
+    if (copies[0]?.memberId === id) lost.push(name)
+    await views(name).add(1)
+  }
+  assert.equal(lost.length, 6)
+  dead.crash()
+  it.lose(dead)
+  await sayLost(it, client, id)
+  for (const { name, copies } of (await client.spaces.list()).slice(1))
+    assert.ok(
+      copies.every(({ memberId }) => memberId !== id),
+      `${name} still waits for the lost disk`,
+    )
+  for (const name of names) assert.equal(await views(name).get(), lost.includes(name) ? 0 : 1)
+})
+
 const NAMES = ['S1', 'S2', 'S3']
 
 clusterTest('a partitioned server accepts writes, and all replicas converge afterwards', {}, async (it) => {

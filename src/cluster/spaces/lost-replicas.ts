@@ -4,6 +4,7 @@
  */
 import { ok, type MemberId, type Result } from '../../platform/base/index.ts'
 import type { Metadata } from '../member/index.ts'
+import { addJoining, placeNew, randomReplicaId, type PlacementServer } from '../placement/index.ts'
 import { encodeSpaceChange, type SpaceReplica, type SpaceRecord } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
@@ -30,19 +31,37 @@ export function withoutLost(
     : remaining
 }
 
-/** Removes a server's replicas of available spaces from the catalogue, except a space's last one. */
+type LostReplicasContext = {
+  readonly home: Metadata
+  readonly world: World
+  readonly sites: () => readonly PlacementServer[]
+}
+
+/**
+ * Removes a drained server's replicas of available spaces from the catalogue. A space's last replica is replaced by an
+ * empty one, or stays if no server may host that.
+ */
 export function removeLostReplicas(
-  { home, clock }: { readonly home: Metadata; readonly clock: World['clock'] },
+  { home, world, sites }: LostReplicasContext,
   server: MemberId,
   deadlineMs: number,
   done: (result: Result<void>) => void,
 ): void {
+  const { clock } = world
+  const isLost = (replica: SpaceReplica): boolean => replica.server === server
+  const nextReplicas = (space: SpaceRecord): readonly SpaceReplica[] | undefined => {
+    if (!space.copies.every(isLost)) return withoutLost(space, isLost)
+    // The catalogue does not record the loss, so a successor that the rebalancer adds later would wait for ever.
+    const others = sites().filter((site) => site.server !== server)
+    const [successor] = placeNew(1, others, home.spaces())
+    if (successor === undefined) return undefined
+    return addJoining(space.copies, successor, 'drained', () => randomReplicaId(world))
+  }
   const step = (): void =>
     home.linearizable(deadlineMs, (barrier) => {
       if (!barrier.ok) return done(barrier)
       for (const space of home.spaces()) {
-        const copies =
-          space.kind === 'available' ? withoutLost(space, (replica) => replica.server === server) : undefined
+        const copies = space.kind === 'available' ? nextReplicas(space) : undefined
         if (copies === undefined) continue
         const { number, version, wanted } = space
         const bytes = encodeSpaceChange({ type: 'place', number, version, wanted, copies })

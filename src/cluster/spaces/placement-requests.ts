@@ -143,7 +143,7 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
       if (diskLost && home.status().membership.level === 0) return list(deadlineMs, done)
       const drained = (): void => {
         if (!diskLost) return list(deadlineMs, done)
-        return removeLostReplicas({ home, clock: world.clock }, memberId(id), limit(deadlineMs), (removed) =>
+        return removeLostReplicas({ home, world, sites }, memberId(id), limit(deadlineMs), (removed) =>
           removed.ok ? list(deadlineMs, done) : done(removed),
         )
       }

@@ -105,6 +105,21 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'last-lost-replica-stays',
+    bug: 'a disk is declared lost, but a space whose only replica it held keeps waiting for it',
+    edits: [
+      {
+        file: 'src/cluster/spaces/lost-replicas.ts',
+        text: 'placeNew(1, others, home.spaces())',
+        replacement: 'placeNew(0, others, home.spaces())',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/available-replicas.test.ts',
+      name: 'spaces whose only replica is declared lost serve again, empty',
+    },
+  },
+  {
     name: 'new-token-rejected',
     bug: 'a lagging server takes the token of a new user for expired',
     edits: [
