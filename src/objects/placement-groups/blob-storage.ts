@@ -71,7 +71,7 @@ export type BlobStorage = {
 export function createBlobStorage(options: BlobStorageContext): BlobStorage {
   const closableClock = createClosableClock(options.world.clock)
   const context = { ...options, world: { ...options.world, clock: closableClock.clock } }
-  const { world, tasks, self, places, leads, openChunks, roomBytes, store, followers } = context
+  const { world, tasks, self, places, openChunks, roomBytes, store, followers } = context
   const metadata = createMetadataSpace(context)
   const peers = createPeers(context)
   let chunks: ChunkStore | undefined
@@ -128,7 +128,7 @@ export function createBlobStorage(options: BlobStorageContext): BlobStorage {
         reconciler = createReconciler({ ...context, metadata, readAnywhere: readAnywhere(chunks), map, chunks })
         const working = [
           collectGarbage({ ...context, metadata }),
-          expirePins({ world, tasks, metadata, leads, leastRoomBytes: capacity.minFreeBytes }),
+          expirePins({ ...context, metadata, leastRoomBytes: capacity.minFreeBytes }),
           rebalanceGroups({ ...fenced, map, capacities: capacity }),
         ]
         ends.push(reconciler.close, ...working.map(({ end }) => end))

@@ -1,7 +1,7 @@
 /** Tests the expiry of backup pins. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { latin1, ok } from '../../platform/base/index.ts'
+import { err, failure, latin1, ok } from '../../platform/base/index.ts'
 import { PINS } from '../metadata/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { Compare, KeyValue } from '../../protocol/etcd/index.ts'
@@ -17,7 +17,13 @@ function begin(names: readonly string[]) {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const holds = new Map<string, KeyValue>()
-  const state = { leads: true, roomBytes: PLENTY_BYTES, beforeCommit: (): void => undefined }
+  const state = {
+    leads: true,
+    hasReplica: true,
+    hasQuorum: true,
+    roomBytes: PLENTY_BYTES,
+    beforeCommit: (): void => undefined,
+  }
   let revision = 10
   const renew = (name: string): void => {
     const key = new TextEncoder().encode(`${PINS}${name}`)
@@ -29,7 +35,10 @@ function begin(names: readonly string[]) {
     return operand?.type === 'mod' && operand.revision === modRevision
   }
   const files: Pick<PinExpiryContext['metadata'], 'read' | 'commit'> = {
-    read: (ranges, untilMs, done) => readingOf([...holds.values()])(ranges, untilMs, done),
+    read: (ranges, untilMs, done) =>
+      state.hasQuorum
+        ? readingOf([...holds.values()])(ranges, untilMs, done)
+        : done(err(failure('no-leader', 'no quorum'))),
     commit({ compare, success }, _patience, done) {
       state.beforeCommit()
       const succeeded = compare.every(isMet)
@@ -45,6 +54,7 @@ function begin(names: readonly string[]) {
     tasks,
     metadata: files as PinExpiryContext['metadata'],
     leads: () => state.leads,
+    hasReplica: () => state.hasReplica,
     leastRoomBytes: (done) => done(state.roomBytes),
   }).wake()
   const pass = (ms: number): void => void simulation.run({ untilMs: simulation.nowMs + ms })
@@ -82,15 +92,32 @@ test('a pin renewed concurrently with its expiry stays', () => {
   close()
 })
 
-test('only the leader expires pins, timed from when it first saw them', () => {
+test('an abandoned pin expires although no server leads for long', () => {
   const { holds, state, pass, close } = begin(['one'])
-  pass(2 * MINUTE_MS)
+  pass(MINUTE_MS)
   state.leads = false
-  pass(10 * MINUTE_MS)
-  state.leads = true
-  pass(2 * MINUTE_MS)
-  assert.equal(holds.size, 1)
-  pass(2 * MINUTE_MS)
-  assert.equal(holds.size, 0)
+  pass(3 * MINUTE_MS)
   close()
+  assert.equal(holds.size, 0)
+})
+
+test('an outage does not count against a pin', () => {
+  const { holds, state, pass, close } = begin(['one'])
+  pass(MINUTE_MS)
+  state.hasQuorum = false
+  pass(10 * MINUTE_MS)
+  state.hasQuorum = true
+  pass(MINUTE_MS)
+  assert.equal(holds.size, 1)
+  pass(3 * MINUTE_MS)
+  close()
+  assert.equal(holds.size, 0)
+})
+
+test('a server without a replica expires no pin', () => {
+  const { holds, state, pass, close } = begin(['one'])
+  Object.assign(state, { leads: false, hasReplica: false })
+  pass(10 * MINUTE_MS)
+  close()
+  assert.equal(holds.size, 1)
 })

@@ -1,6 +1,7 @@
 /**
- * Expires stale backup pins, on the leader of the object metadata space. A pin blocks garbage collection of everything
- * deleted after its creation (`s3/backup-restore/pins.ts`).
+ * Expires stale backup pins. A pin blocks garbage collection of everything deleted after its creation
+ * (`s3/backup-restore/pins.ts`). Every replica of the object metadata space takes part, so that elections and a leader's
+ * restarts do not keep an abandoned pin alive.
  */
 import { fromLatin1, latin1, ok, whenAll } from '../../platform/base/index.ts'
 import { deleteOp, PINS, unchanged, prefixRange } from '../metadata/index.ts'
@@ -18,21 +19,22 @@ const ABANDONED_MS = 180_000
  */
 const MIN_FREE_BYTES = 1_073_741_824
 
-export type PinExpiryContext = Omit<GarbageContext, 'world' | 'hasReplica'> & {
+export type PinExpiryContext = Omit<GarbageContext, 'world'> & {
   readonly world: Pick<World, 'clock' | 'diagnostics'>
   /** Calls back with the free space of the fullest server. */
   readonly leastRoomBytes: (done: (bytes: number) => void) => void
 }
 
-/** A backup pin's mod revision, and when this server first saw that revision. */
-type SeenPin = { readonly modRevision: number; readonly sinceMs: number }
+/** A backup pin's mod revision, and for how long this server has seen it unchanged. */
+type SeenPin = { readonly modRevision: number; readonly idleMs: number }
 
-export function expirePins({ world, tasks, metadata, leads, leastRoomBytes }: PinExpiryContext): Task {
+export function expirePins({ world, tasks, metadata, leads, hasReplica, leastRoomBytes }: PinExpiryContext): Task {
   const { clock, diagnostics } = world
   let seen: ReadonlyMap<string, SeenPin> = new Map()
+  let polledMs = 0
 
   const step = (stepDone: StepDone): void => {
-    if (!leads()) {
+    if (!hasReplica()) {
       seen = new Map()
       return stepDone()
     }
@@ -40,28 +42,37 @@ export function expirePins({ world, tasks, metadata, leads, leastRoomBytes }: Pi
     return metadata.read([prefixRange(PINS)], untilMs, (responses) => {
       if (!responses.ok) return stepDone(responses)
       const nowMs = clock.monotonicMs()
+      // A longer gap may be an outage, during which no backup could renew its pin.
+      const elapsedMs = Math.min(nowMs - polledMs, POLL_MS)
+      polledMs = nowMs
       seen = new Map(
         (responses.value[0]?.kvs ?? []).map(({ key, modRevision }) => {
           const before = seen.get(latin1(key))
-          return [latin1(key), before?.modRevision === modRevision ? before : { modRevision, sinceMs: nowMs }]
+          const idleMs = before?.modRevision === modRevision ? before.idleMs + elapsedMs : 0
+          return [latin1(key), { modRevision, idleMs }]
         }),
       )
       if (seen.size === 0) return stepDone()
+      if (!leads()) return expire(false, untilMs, stepDone)
       return leastRoomBytes((roomBytes) => {
         const isFull = roomBytes < MIN_FREE_BYTES
-        const over = Array.from(seen).filter(([, { sinceMs }]) => isFull || nowMs - sinceMs >= ABANDONED_MS)
         if (isFull) diagnostics.log('warn', 'backup-ended-for-room', { roomBytes })
-        const done = whenAll(over.length, stepDone)
-        for (const [name, { modRevision }] of over) {
-          const key = fromLatin1(name)
-          // Compare the mod revision, because the backup may have renewed its pin concurrently.
-          const compare = isFull ? [] : [unchanged(key, modRevision)]
-          metadata.commit({ compare, success: [deleteOp(key)], failure: [] }, { untilMs }, (deleted) =>
-            done(deleted.ok ? ok() : deleted),
-          )
-        }
+        expire(isFull, untilMs, stepDone)
       })
     })
+  }
+
+  const expire = (isFull: boolean, untilMs: number, stepDone: StepDone): void => {
+    const expired = Array.from(seen).filter(([, { idleMs }]) => isFull || idleMs >= ABANDONED_MS)
+    const done = whenAll(expired.length, stepDone)
+    for (const [name, { modRevision }] of expired) {
+      const key = fromLatin1(name)
+      // Compare the mod revision, because the backup may have renewed its pin concurrently.
+      const compare = isFull ? [] : [unchanged(key, modRevision)]
+      metadata.commit({ compare, success: [deleteOp(key)], failure: [] }, { untilMs }, (deleted) =>
+        done(deleted.ok ? ok() : deleted),
+      )
+    }
   }
   return tasks.begin({ name: 'end-holds', everyMs: POLL_MS, step })
 }

@@ -120,6 +120,17 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'election-renews-backup-pin',
+    bug: 'the pin of a crashed backup blocks garbage collection while the leader changes every few minutes',
+    edits: [
+      { file: 'src/objects/placement-groups/pin-expiry.ts', text: 'if (!hasReplica())', replacement: 'if (!leads())' },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/pin-expiry.test.ts',
+      name: 'an abandoned pin expires although no server leads for long',
+    },
+  },
+  {
     name: 'new-token-rejected',
     bug: 'a lagging server takes the token of a new user for expired',
     edits: [
