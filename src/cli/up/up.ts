@@ -323,7 +323,7 @@ async function requireFreePorts(cluster: ClusterDirectory, directory: string): P
   for (let i = 0; i < cluster.servers; i++) {
     const port = cluster.port + i
     const problem = await new Promise<NodeJS.ErrnoException | undefined>((resolve) => {
-      const probe = createServer()
+      const probe = createServer((socket) => socket.destroy())
       probe.once('error', resolve)
       probe.listen({ host: '127.0.0.1', port, exclusive: true }, () => probe.close(() => resolve(undefined)))
     })

@@ -31,14 +31,15 @@ export async function freePorts(count: number): Promise<number[]> {
   return found
 }
 
-/** Port ranges for `freePortRange`, below the blocks of `freePorts`. Listening on the first port reserves the other seven. */
-const [FIRST_ROW, ROW] = [8_192, 8]
+/** Port ranges for `freePortRange`, below the blocks of `freePorts`. Listening on the first port reserves the other nine. */
+const [FIRST_ROW, ROW] = [8_200, 10]
 
 /**
- * Resolves with the first of `count` consecutive free ports, at most seven, for clusters that number their ports from a
+ * Resolves with the first of `count` consecutive free ports, at most nine, for clusters that number their ports from a
  * base port. No other call of this function returns one of them.
  */
 export async function freePortRange(count: number): Promise<number> {
+  if (count >= ROW) throw new RangeError(`a range has at most ${ROW - 1} ports, not ${count}`)
   for (let first = FIRST_ROW; first < FIRST; first += ROW) {
     const claim = await listen(first)
     if (claim === undefined) continue
@@ -71,7 +72,7 @@ async function isFree(port: number): Promise<boolean> {
 
 function listen(port: number): Promise<Server | undefined> {
   return new Promise((resolve) => {
-    const server = createServer()
+    const server = createServer((socket) => socket.destroy())
     server.once('error', () => resolve(undefined))
     server.listen(port, '127.0.0.1', () => resolve(server))
   })
