@@ -97,13 +97,9 @@ function checkJoin(change: MemberChangeOf<'join'>, context: MemberEntryContext):
 function checkPendingReplacement(replaced: MemberId | undefined, { members }: MemberEntryContext): Failure | undefined {
   for (const [successor, { kind, replaces }] of members.records) {
     if (kind !== 'data' || replaces === undefined || (replaced !== replaces && replaced !== successor)) continue
-    return {
-      ...failure(
-        'member-exists',
-        `cannot replace the member: member ${hex(successor)} is about to take the place of ${hex(replaces)}`,
-      ),
-      hint: `Start it, or undo that: skein member remove ${hex(successor)}`,
-    }
+    const cause = `member ${hex(successor)} is about to take the place of ${hex(replaces)}`
+    const advice = `Start it, or undo that: skein member remove ${hex(successor)}`
+    return failure('member-exists', `cannot replace the member: ${cause}. ${advice}`)
   }
   return undefined
 }
