@@ -1,7 +1,7 @@
 /** `skein drain` in clusters of real servers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { skein, startSkein } from '../../src/cli/cli.testkit.ts'
+import { skein, startSkein, statusWith } from '../../src/cli/cli.testkit.ts'
 import { Skein } from '../../src/index.ts'
 import { startCluster, until } from '../support/cluster.testkit.ts'
 
@@ -37,4 +37,25 @@ test('the drain of the last server exits with the reason, and the advice of doct
   assert.match((await skein(['doctor', ...at])).stdout, advice)
   assert.equal((await skein(['drain', 'S1', '--undo', ...at])).code, 0)
   assert.doesNotMatch((await skein(['doctor', ...at])).stdout, /drained/)
+})
+
+test('--disk-lost is refused while no server may take a last replica, and then names the emptied space', async (t) => {
+  const cluster = await startCluster(3)
+  t.after(() => cluster.close())
+  const client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: 30_000 })
+  t.after(() => client.close())
+  const others = (await client.memberList()).members.filter(({ name }) => name !== 'S3')
+  for (const { id } of others) await client.spaces.drain(id)
+  await client.spaces.create('carts', { kind: 'available', copies: 1 })
+  await new Promise<void>((resolve) => cluster.servers[2]?.running.stop(resolve))
+  const at = ['--endpoints', cluster.endpoints.slice(0, 2).join(','), '--timeout-ms', '30000']
+  await statusWith(/2 of 3/, at)
+  const refused = await skein(['member', 'replace', 'S3', 'S4', '127.0.0.1:1', '--disk-lost', ...at])
+  assert.notEqual(refused.code, 0)
+  assert.match(refused.stderr, /S3 has the last replica of carts[^]*drain SERVER --undo/)
+  assert.equal((await skein(['drain', 'S1', '--undo', ...at])).code, 0)
+  const removed = await skein(['member', 'remove', 'S3', '--disk-lost', ...at])
+  assert.equal(removed.code, 0, removed.stderr)
+  assert.match(removed.stderr, /only complete replica of carts/)
+  assert.equal(await client.space('carts', { kind: 'available' }).counter('views').get(), 0)
 })

@@ -72,14 +72,14 @@ async function run(form: MemberForm, words: readonly string[], context: MemberCo
       const [name, address] = third === undefined ? [member.name, second] : [second, third]
       // Declare the disk lost before adding the new member: if the old server still responds, this fails with nothing
       // changed.
-      if (parsed.flag('disk-lost')) await client.spaces.drain(member.id, { diskLost: true })
+      if (parsed.flag('disk-lost')) await declareDiskLost(context, member)
       await add(context, name, address, member, false)
       return EXIT.ok
     }
     case 'remove': {
       if (words.length !== 1) rejectUsage()
       const member = await findMember(client, first)
-      if (parsed.flag('disk-lost')) await client.spaces.drain(member.id, { diskLost: true })
+      if (parsed.flag('disk-lost')) await declareDiskLost(context, member)
       const { members } = await removeMember(context.session.world, client, member.id, ({ message }) =>
         output.progress(message),
       )
@@ -116,6 +116,18 @@ async function run(form: MemberForm, words: readonly string[], context: MemberCo
       return EXIT.ok
     default:
       return form satisfies never
+  }
+}
+
+async function declareDiskLost({ client, output }: MemberContext, lost: Member): Promise<void> {
+  const spaces = await client.spaces.list()
+  await client.spaces.drain(lost.id, { diskLost: true })
+  for (const { name, kind, copies } of spaces) {
+    const hasOtherReplica = copies.some(({ memberId, state }) => memberId !== lost.id && state !== 'joining')
+    if (kind === 'available' && !hasOtherReplica)
+      output.progress(
+        `${memberName(lost)} had the only complete replica of ${name}, which continues without its data. Restore it from a backup.`,
+      )
   }
 }
 

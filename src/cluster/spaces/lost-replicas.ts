@@ -2,11 +2,10 @@
  * Removes replicas of available spaces whose disk is lost. Only an operator can declare that: a server that peers
  * cannot reach may still accept client writes.
  */
-import { ok, type MemberId, type Result } from '../../platform/base/index.ts'
-import type { Metadata } from '../member/index.ts'
+import { err, ok, type MemberId, type Result } from '../../platform/base/index.ts'
+import { lastReplicaFailure, type MemberState, type Metadata } from '../member/index.ts'
 import { addJoining, placeNew, randomReplicaId, type PlacementServer } from '../placement/index.ts'
 import { encodeSpaceChange, type SpaceReplica, type SpaceRecord } from '../../protocol/wire/index.ts'
-import type { World } from '../../platform/world/index.ts'
 
 /** Delay before replanning after a failed catalogue change. */
 const RETRY_MS = 50
@@ -33,45 +32,48 @@ export function withoutLost(
 
 type LostReplicasContext = {
   readonly home: Metadata
-  readonly world: World
+  readonly member: Pick<MemberState, 'world' | 'directory'>
   readonly sites: () => readonly PlacementServer[]
 }
 
 /**
  * Removes a drained server's replicas of available spaces from the catalogue. A space's last replica is replaced by an
- * empty one, or stays if no server may host that.
+ * empty one. Errors: invalid-request if no server may host that, and those of any write.
  */
 export function removeLostReplicas(
-  { home, world, sites }: LostReplicasContext,
+  { home, member: { world, directory }, sites }: LostReplicasContext,
   server: MemberId,
   deadlineMs: number,
   done: (result: Result<void>) => void,
 ): void {
   const { clock } = world
   const isLost = (replica: SpaceReplica): boolean => replica.server === server
-  const nextReplicas = (space: SpaceRecord): readonly SpaceReplica[] | undefined => {
-    if (!space.copies.every(isLost)) return withoutLost(space, isLost)
-    // The catalogue does not record the loss, so a successor that the rebalancer adds later would wait for ever.
-    const others = sites().filter((site) => site.server !== server)
-    const [successor] = placeNew(1, others, home.spaces())
-    if (successor === undefined) return undefined
-    return addJoining(space.copies, successor, 'drained', () => randomReplicaId(world))
-  }
   const step = (): void =>
     home.linearizable(deadlineMs, (barrier) => {
       if (!barrier.ok) return done(barrier)
-      for (const space of home.spaces()) {
-        const copies = space.kind === 'available' ? nextReplicas(space) : undefined
-        if (copies === undefined) continue
-        const { number, version, wanted } = space
-        const bytes = encodeSpaceChange({ type: 'place', number, version, wanted, copies })
-        return home.propose({ kind: 'space', bytes, session: undefined, deadlineMs }, (result) => {
-          if (result.ok) step()
-          else if (clock.monotonicMs() + RETRY_MS < deadlineMs) clock.setTimer(RETRY_MS, step)
-          else done(result)
-        })
+      const available = home.spaces().filter(({ kind }) => kind === 'available')
+      const stranded = available.filter(({ copies }) => copies.every(isLost))
+      if (stranded[0] !== undefined) {
+        // The catalogue does not record the loss, so a successor that the rebalancer adds later would wait for ever.
+        const others = sites().filter((site) => site.server !== server)
+        const [successor] = placeNew(1, others, home.spaces())
+        if (successor === undefined) return done(err(lastReplicaFailure(directory.nameOf(server), stranded)))
+        const copies = addJoining(stranded[0].copies, successor, 'drained', () => randomReplicaId(world))
+        return place(stranded[0], copies)
+      }
+      for (const space of available) {
+        const copies = withoutLost(space, isLost)
+        if (copies !== undefined) return place(space, copies)
       }
       return done(ok())
     })
+  const place = ({ number, version, wanted }: SpaceRecord, copies: readonly SpaceReplica[]): void => {
+    const bytes = encodeSpaceChange({ type: 'place', number, version, wanted, copies })
+    home.propose({ kind: 'space', bytes, session: undefined, deadlineMs }, (result) => {
+      if (result.ok) step()
+      else if (clock.monotonicMs() + RETRY_MS < deadlineMs) clock.setTimer(RETRY_MS, step)
+      else done(result)
+    })
+  }
   step()
 }

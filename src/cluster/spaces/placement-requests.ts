@@ -31,7 +31,7 @@ export interface SpaceMoves {
   /**
    * Drains a member, or cancels that with `undo`. Returns all spaces, including the object metadata space. `diskLost`
    * abandons its replicas of available spaces. Errors: member-not-found, and invalid-request if `diskLost` names a
-   * reachable server.
+   * reachable server, or no server may replace a space's last replica.
    */
   drain(
     request: { readonly member: bigint; readonly undo: boolean; readonly diskLost: boolean },
@@ -143,7 +143,7 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
       if (diskLost && home.status().membership.level === 0) return list(deadlineMs, done)
       const drained = (): void => {
         if (!diskLost) return list(deadlineMs, done)
-        return removeLostReplicas({ home, world, sites }, memberId(id), limit(deadlineMs), (removed) =>
+        return removeLostReplicas({ home, member, sites }, memberId(id), limit(deadlineMs), (removed) =>
           removed.ok ? list(deadlineMs, done) : done(removed),
         )
       }

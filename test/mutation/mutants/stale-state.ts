@@ -110,8 +110,8 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/lost-replicas.ts',
-        text: 'placeNew(1, others, home.spaces())',
-        replacement: 'placeNew(0, others, home.spaces())',
+        text: 'copies.every(isLost)',
+        replacement: 'copies.length === 0',
       },
     ],
     test: {

@@ -40,12 +40,14 @@ function listOf(names: readonly string[]): string {
   return `${names.slice(0, MAX_NAMES).join(', ')}${more}`
 }
 
-function lastReplicaFailure(name: string, stranded: readonly SpaceRecord[]): Failure {
+/** The advice is in the message, because hints do not reach clients. */
+export function lastReplicaFailure(name: string, stranded: readonly SpaceRecord[]): Failure {
   const spaces = listOf(stranded.map((space) => space.name))
-  return {
-    ...failure('invalid-request', `${name} has the last replica of ${spaces}, and all other servers are drained`),
-    hint: 'Add a server, or let one hold replicas again: skein drain SERVER --undo',
-  }
+  const advice = 'Add a server, or let one hold replicas again: skein drain SERVER --undo'
+  return failure(
+    'invalid-request',
+    `${name} has the last replica of ${spaces}, and all other servers are drained. ${advice}`,
+  )
 }
 
 /**
