@@ -258,7 +258,10 @@ export function contentOps(
   const [value, list] = [fromLatin1(names.value), fromLatin1(names.list)]
   if (content !== undefined && !('bytes' in content)) {
     const blobs = 'written' in content ? { blobs: [content.written] } : content
-    return [...freeBlobsOps(replaced), putOp(list, encodeBlobList(blobs)), deleteOp(value)]
+    // A completion of a multipart upload may find the object that a concurrent one made of the same blobs.
+    const kept = new Set(blobs.blobs.map(({ id }) => id))
+    const freed = replaced.filter(({ id }) => !kept.has(id))
+    return [...freeBlobsOps(freed), putOp(list, encodeBlobList(blobs)), deleteOp(value)]
   }
   // A multipart upload of one empty part leaves an empty blob list, which must not outlive the object.
   const isListed = replaced.length > 0 || content === undefined
