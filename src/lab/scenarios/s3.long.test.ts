@@ -21,6 +21,7 @@ test('one replica suffices for uploads while there is only one server', async ()
   const { problems, tally } = await runScenario(FILES, { ...ALONE, plan: [] }, { yieldMacrotask })
   assert.deepEqual(problems, [])
   assert.ok((tally?.['kept'] ?? 0) > 0, 'no large object was uploaded')
+  assert.ok((tally?.['multipart'] ?? 0) > 0, 'no multipart upload was completed')
 })
 
 test('versions and lifecycle rules are checked although a wrong clock had the rule rejected', async () => {

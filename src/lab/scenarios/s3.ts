@@ -5,6 +5,7 @@
  * - locks, created conditionally with SDK-style retries; exactly one client wins;
  * - single-writer objects; after an acknowledged write, no earlier one reappears;
  * - immutable objects, which always survive the loss of any one server (`s3-durability.ts`);
+ * - multipart uploads, which either complete or abort (`s3-multipart.ts`);
  * - uploads from forms, which anonymous clients can read exactly while they are public (`s3-public.ts`).
  *
  * In the end all blobs are fully replicated (`s3-repair.ts`). Some runs also toggle versioning, and check version
@@ -23,6 +24,7 @@ import { createLifecycleCheck, DAY_MS, type LifecycleCheck } from './s3-lifecycl
 import { EPOCH_MS } from '../sim/clock.ts'
 import { createDurabilityCheck, type DurabilityCheck } from './s3-durability.ts'
 import { createVersionHistoryCheck, type VersionHistoryCheck } from './s3-version-history.ts'
+import { abortUploads, createMultipartCheck, type MultipartCheck } from './s3-multipart.ts'
 import { createPublicAccessCheck, type PublicAccessCheck } from './s3-public.ts'
 import { createRegisters, type FileRegisters } from './s3-register.ts'
 import { createVersions, type KeptVersions, setVersioning } from './s3-versions.ts'
@@ -47,6 +49,7 @@ type State = S3Context & {
   readonly versions: KeptVersions
   readonly past: VersionHistoryCheck
   readonly ended: LifecycleCheck
+  readonly multipart: MultipartCheck
   readonly anonymous: PublicAccessCheck
   readonly problems: string[]
 }
@@ -127,6 +130,7 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     newest: new Map(),
     kept: createDurabilityCheck(stage),
     versions: createVersions(),
+    multipart: createMultipartCheck('multipart/'),
     anonymous: createPublicAccessCheck(stage),
     problems: [],
     signer: { id: '', secret: '' },
@@ -146,12 +150,13 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     if (which < 0.4) return keep(state, turn)
     if (which < 0.7 && usesVersioning(state.stage)) return useVersions(state, turn)
     if (which >= 0.95) return state.anonymous.access(turn)
+    if (which >= 0.9) return state.multipart.access(turn, async (request) => sendWithRetries(state, turn, request))
     return state.registers.access(turn, async (request) =>
       state.versions.send(request, async (one) => sendOnce(state, turn, 0, one)),
     )
   },
   async settle(client, state, sleep, servers) {
-    const { stage, kept, past, ended, versions, problems } = state
+    const { stage, kept, past, ended, versions, multipart, problems } = state
     problems.push(...(await checkBlobRepair(client, servers, { seed: stage.seed, sleep })))
     kept.stop()
     if (!usesVersioning(stage)) return
@@ -163,12 +168,15 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     for (const { clock } of [asker, ...servers.map(({ process }) => process)])
       clock.jumpWall(EPOCH_MS + simulation.nowMs - clock.wallMs(simulation.nowMs))
     await past.compareAll(ask)
+    await abortUploads(ask)
     await ended.settle({ servers, asker, sleep, ask, versions })
+    await multipart.verifyAll(ask)
     await past.compareAll(ask)
   },
   lines: ({ registers }) => registers.record.lines,
-  check: ({ registers, races, kept, versions, past, ended, anonymous, problems }) => [
+  check: ({ registers, races, kept, versions, past, ended, multipart, anonymous, problems }) => [
     ...problems,
+    ...multipart.problems,
     ...anonymous.problems,
     ...versions.problems,
     ...past.problems,
@@ -178,10 +186,11 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     ...checkRaces(races),
     ...checkRecord('linearizable', registers.record, 'cas-register'),
   ],
-  tally: ({ races, kept, versions, anonymous }) => ({
+  tally: ({ races, kept, versions, multipart, anonymous }) => ({
     races: races.size,
     kept: kept.count,
     versions: versions.count,
+    multipart: multipart.completed(),
     public: anonymous.served(),
   }),
 }

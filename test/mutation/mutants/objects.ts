@@ -431,4 +431,32 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
       name: 'a follower reads one page a minute, and frees what the leader has left for three more minutes',
     },
   },
+  {
+    name: 'multipart-completed-after-abort',
+    bug: 'a completion does not check that its upload still exists, and lists parts that an abort has freed',
+    edits: [
+      {
+        file: 'src/objects/s3/multipart/complete.ts',
+        text: 'compare: uploadUnchanged(req, seen.value),',
+        replacement: 'compare: [],',
+      },
+    ],
+    ...found('multipart', 10),
+  },
+  {
+    name: 'multipart-aborted-after-completion',
+    bug: 'an abort frees the parts of an upload that was completed since it read them',
+    edits: [
+      { file: 'src/objects/s3/multipart/create-abort.ts', text: ', ...uploadUnchanged(req, seen)]', replacement: ']' },
+    ],
+    ...found('multipart', 10),
+  },
+  {
+    name: 'multipart-unlisted-part-leaks',
+    bug: 'a completion does not free the parts that it leaves out',
+    edits: [
+      { file: 'src/objects/s3/multipart/complete.ts', text: 'freeBlobsOps(unused)', replacement: 'freeBlobsOps([])' },
+    ],
+    ...found('orphaned-blobs', 10),
+  },
 ]
