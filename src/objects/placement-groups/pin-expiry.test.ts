@@ -1,7 +1,7 @@
 /** Tests the expiry of backup pins. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { err, failure, latin1, ok } from '../../platform/base/index.ts'
+import { err, latin1, ok } from '../../platform/base/index.ts'
 import { PINS } from '../metadata/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { Compare, KeyValue } from '../../protocol/etcd/index.ts'
@@ -38,7 +38,7 @@ function begin(names: readonly string[]) {
     read: (ranges, untilMs, done) =>
       state.hasQuorum
         ? readingOf([...holds.values()])(ranges, untilMs, done)
-        : done(err(failure('no-leader', 'no quorum'))),
+        : done(err({ code: 'ServiceUnavailable', message: 'no quorum' })),
     commit({ compare, success }, _patience, done) {
       state.beforeCommit()
       const succeeded = compare.every(isMet)

@@ -449,7 +449,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: 'src/objects/s3/multipart/create-abort.ts', text: ', ...uploadUnchanged(req, seen)]', replacement: ']' },
     ],
-    ...found('multipart', 10),
+    ...found('multipart', 30),
   },
   {
     name: 'multipart-unlisted-part-leaks',

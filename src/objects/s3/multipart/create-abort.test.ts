@@ -215,3 +215,26 @@ test('no part is lost or leaked under concurrency and lost responses', () => {
     { seed: SEED, numRuns: 300 },
   )
 })
+
+test('the loser of two concurrent completions never proposes to free their parts', () => {
+  const bench = new Bench()
+  const uploadId = bench.begin()
+  bench.send(uploadId, 1, etagOf(1))
+  const proposed: string[] = []
+  const commit: OperationContext['store']['commit'] = (request, options, done) => {
+    for (const operation of request.success) if (operation.type === 'put') proposed.push(latin1(operation.put.key))
+    bench.context.store.commit(request, options, done)
+  }
+  const context = { ...bench.context, store: { ...bench.context.store, commit } }
+  const outcomes: boolean[] = []
+  for (let i = 0; i < 2; i++)
+    completeUpload(context, bench.ask({ uploadId }), naming([[1, etagOf(1)]]), ({ ok }) => void outcomes.push(ok))
+  bench.space.settle()
+  assert.deepEqual(outcomes, [true, true])
+  assert.ok(proposed.filter((key) => key.startsWith('l/')).length > 2, 'the loser did not retry')
+  assert.deepEqual(
+    proposed.filter((key) => key.startsWith('g/')),
+    [],
+  )
+  bench.check()
+})
