@@ -10,7 +10,7 @@ import { BUCKET } from '../../../src/lab/scenarios/s3-retries.ts'
 import type { Signer } from '../../../src/objects/s3/index.ts'
 import { equalBytes, refuse, SkeinError } from '../../../src/platform/base/index.ts'
 import { retry, type SoakCluster } from './cluster.ts'
-import { AVAILABLE_SPACE, PARTITION_KEYS, sendS3, SHARDED_SPACE } from './space-workloads.ts'
+import { AVAILABLE_SPACE, PARTITION_KEYS, sendS3, SHARDED_SPACE, VERSIONED_BUCKET } from './space-workloads.ts'
 import { STRONG_SPACE } from './strong-workloads.ts'
 import type { Soak } from './windows.ts'
 
@@ -35,7 +35,7 @@ async function create(step: () => Promise<unknown>): Promise<void> {
   )
 }
 
-/** Enables authentication, creates the spaces and the bucket, and writes the stock. Returns the application's S3 key. */
+/** Enables authentication, creates the spaces and buckets, and writes the stock. Returns the application's S3 key. */
 export async function populate(cluster: SoakCluster): Promise<Signer> {
   const root = cluster.connect(ROOT)
   const { username } = APPLICATION_USER
@@ -47,10 +47,13 @@ export async function populate(cluster: SoakCluster): Promise<Signer> {
     await create(async () =>
       root.spaces.create(AVAILABLE_SPACE, { kind: 'available', replicas: cluster.endpoints.length }),
     )
-    await create(async () => root.buckets.create(BUCKET))
     for (const space of [SHARDED_SPACE, AVAILABLE_SPACE])
       await retry(async () => root.spaces.allow(space, username, 'readwrite'))
-    await retry(async () => root.buckets.allow(BUCKET, username, 'readwrite'))
+    for (const bucket of [BUCKET, VERSIONED_BUCKET]) {
+      await create(async () => root.buckets.create(bucket))
+      await retry(async () => root.buckets.allow(bucket, username, 'readwrite'))
+    }
+    await retry(async () => root.buckets.keepVersions(VERSIONED_BUCKET, { days: 1 }))
     const signer = await retry(async () => root.accessKeys.create({ user: username }))
     const view = root.with({ codec: codecs.text })
     for (let at = 0; at < STOCK_KEYS.length; at += KEYS_PER_TRANSACTION) {

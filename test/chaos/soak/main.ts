@@ -24,12 +24,12 @@ import { populate, restoreAndCompare } from './data.ts'
 import { injectFaults, takeBackups } from './operations.ts'
 import { renderSoak, type SoakReport } from './report.ts'
 import { checkGrowth, sample, type Sample } from './resources.ts'
-import { CRDTS, OBJECTS, SHARDS } from './space-workloads.ts'
+import { CRDTS, OBJECTS, SHARDS, VERSIONS } from './space-workloads.ts'
 import { COUNTERS, ELECTIONS, KEYS, LOCKS, QUEUES, RATE_LIMITS, UNDOS } from './strong-workloads.ts'
 import { runWindows, type Soak } from './windows.ts'
 
 const SERVERS = 5
-const WORKLOADS = [KEYS, LOCKS, ELECTIONS, QUEUES, RATE_LIMITS, COUNTERS, UNDOS, SHARDS, CRDTS, OBJECTS]
+const WORKLOADS = [KEYS, LOCKS, ELECTIONS, QUEUES, RATE_LIMITS, COUNTERS, UNDOS, SHARDS, CRDTS, OBJECTS, VERSIONS]
 const PREVIOUS = RELEASES.at(-1) as Release
 const SAMPLE_INTERVAL_MS = 10_000
 const REPORT_INTERVAL_MS = 60_000

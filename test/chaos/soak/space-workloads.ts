@@ -6,7 +6,9 @@ import { checkRecord, createRecord } from '../../../src/lab/scenarios/history-re
 import { APPLICATION_USER } from '../../../src/lab/scenarios/mixed/users.ts'
 import { useRegister } from '../../../src/lab/scenarios/register.ts'
 import { type SimS3Request, type SimS3Response, sendS3Request } from '../../../src/lab/scenarios/s3-client.ts'
-import { createRegisters } from '../../../src/lab/scenarios/s3-register.ts'
+import { abortUploads, createMultipartCheck } from '../../../src/lab/scenarios/s3-multipart.ts'
+import { createVersions, listVersions } from '../../../src/lab/scenarios/s3-versions.ts'
+import { contentOf, createRegisters } from '../../../src/lab/scenarios/s3-register.ts'
 import { BUCKET } from '../../../src/lab/scenarios/s3-retries.ts'
 import { isUnknownOutcome } from '../../../src/lab/scenarios/scenario-template.ts'
 import { refuse } from '../../../src/platform/base/index.ts'
@@ -15,6 +17,7 @@ import { dump } from './strong-workloads.ts'
 import type { Soak, SoakWorkload } from './windows.ts'
 
 export const SHARDED_SPACE = 'users'
+export const VERSIONED_BUCKET = 'albums'
 export const AVAILABLE_SPACE = 'carts'
 export const PARTITION_KEYS = ['a/', 'h/', 'p/', 'w/'] as const
 const OPERATIONS_PER_REGISTER = 20
@@ -129,10 +132,11 @@ export async function sendS3(
   { cluster, signer }: Pick<Soak, 'cluster' | 'signer'>,
   server: number,
   request: SimS3Request,
+  bucket: string = BUCKET,
 ): Promise<SimS3Response> {
   const { world, endpoints, tls } = cluster
   const endpoint = endpoints[server % endpoints.length] as string
-  return sendS3Request(world, endpoint, signer, { ...request, path: `/${BUCKET}/${request.path}`, tls })
+  return sendS3Request(world, endpoint, signer, { ...request, path: `/${bucket}/${request.path}`, tls })
 }
 
 export const OBJECTS: SoakWorkload = {
@@ -155,6 +159,44 @@ export const OBJECTS: SoakWorkload = {
       async clear() {
         const { entries } = await client.buckets.listObjects(BUCKET, { prefix: 'object/' })
         for (const { key } of entries) await sendS3(soak, deletes++, { method: 'DELETE', path: key })
+      },
+    }
+  },
+}
+
+/** Multipart uploads, and overwrites of one object, in a versioned bucket. */
+export const VERSIONS: SoakWorkload = {
+  name: 'versions',
+  clients: 1,
+  pauseMs: 4_000,
+  async open({ soak, scope }) {
+    const [versions, multipart] = [createVersions(), createMultipartCheck(scope)]
+    const history: string[] = []
+    let requests = 0
+    const send = async (request: SimS3Request): Promise<SimS3Response> => {
+      const response = await sendS3(soak, requests++, request, VERSIONED_BUCKET)
+      history.push(`${request.method} ${request.path} ${response.status}\n`)
+      if (response.status === 403) refuse('permission-denied', `${request.method} ${request.path} got 403`)
+      return response
+    }
+    const sendWithRetries = async (request: SimS3Request): Promise<SimS3Response> => retry(async () => send(request))
+    return {
+      async act(turn) {
+        if (turn.fraction(0) < 0.5) return multipart.access(turn, send)
+        const put = { method: 'PUT', path: `${scope}overwritten`, body: contentOf(turn.id) }
+        const { status, fields } = await versions.send(put, send)
+        if (!fields.has('x-amz-version-id')) soak.fail(`PUT ${put.path} got ${status} without a version id`)
+      },
+      async check() {
+        await versions.lookAtAll(sendWithRetries)
+        await multipart.verifyAll(sendWithRetries)
+        return [...versions.problems, ...multipart.problems]
+      },
+      history: () => history.join(''),
+      async clear() {
+        await abortUploads(sendWithRetries)
+        for (const { path, id } of (await listVersions('', sendWithRetries)) ?? [])
+          await sendWithRetries({ method: 'DELETE', path: `${path}?versionId=${id}` })
       },
     }
   },
