@@ -32,8 +32,11 @@ export async function eventually<T>(attempt: () => Promise<T | undefined | false
 export async function killLeader(servers: ServerProcesses): Promise<number> {
   await using client = Skein.connect({ endpoints: servers.endpoints, timeoutMs: TIMEOUT_MS })
   const leader = await eventually(async () => {
-    const statuses = await Promise.all(servers.endpoints.map(async (endpoint) => client.status(endpoint)))
-    const at = statuses.findIndex((status) => status.leader === status.header?.memberId)
+    // A busy server may miss a keepalive ping.
+    const statuses = await Promise.allSettled(servers.endpoints.map(async (endpoint) => client.status(endpoint)))
+    const at = statuses.findIndex(
+      (one) => one.status === 'fulfilled' && one.value.leader === one.value.header?.memberId,
+    )
     return at >= 0 && at
   })
   await servers.kill(leader)
@@ -98,7 +101,8 @@ export async function countOf(apiserver: Apiserver, path: string): Promise<numbe
 
 /**
  * Starts a watch that resumes at its last event whenever it ends, as an informer does. Returns a function that waits
- * for `count` events, closes the watch and returns all it received.
+ * for `count` events, closes the watch and returns all it received. Those are fewer only if the apiserver has refused
+ * to resume with 410 Gone.
  */
 export async function follow(
   apiserver: Apiserver,
@@ -111,6 +115,7 @@ export async function follow(
   return async (count) => {
     await eventually(async () => {
       if (received().length >= count) return true
+      if (watches.at(-1)?.events.some(({ object }) => 'code' in object && object.code === 410) === true) return true
       const from = received().at(-1)?.object.metadata.resourceVersion ?? resourceVersion
       if (watches.at(-1)?.isOpen() !== true) watches.push(await retried(async () => apiserver.watch(path, from)))
       return false
