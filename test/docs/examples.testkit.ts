@@ -6,6 +6,8 @@ import { freePorts } from '../../src/platform/world/node/index.ts'
 import { repository } from '../architecture/sources.ts'
 
 const GIVE_UP_MS = 240_000
+/** A search through seeds takes minutes of CPU time, and shares the cores with other tests. */
+const LAB_GIVE_UP_MS = 840_000
 
 type Shown = (lines: readonly string[]) => void
 
@@ -151,7 +153,7 @@ export async function run(
     const child = spawn(process.execPath, [script, ...args], {
       env,
       stdio: ['ignore', 'pipe', 'pipe'],
-      timeout: GIVE_UP_MS,
+      timeout: name in LAB_EXAMPLES ? LAB_GIVE_UP_MS : GIVE_UP_MS,
     })
     let stdout = ''
     let stderr = ''
