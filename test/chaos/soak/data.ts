@@ -35,8 +35,8 @@ async function create(step: () => Promise<unknown>): Promise<void> {
   )
 }
 
-/** Enables authentication, creates the spaces and buckets, and writes the stock. Returns the application's S3 key. */
-export async function populate(cluster: SoakCluster): Promise<Signer> {
+/** Enables authentication, creates the spaces and buckets, and writes the stock. Returns the S3 keys. */
+export async function populate(cluster: SoakCluster): Promise<Pick<Soak, 'signer' | 'rootSigner'>> {
   const root = cluster.connect(ROOT)
   const { username } = APPLICATION_USER
   try {
@@ -67,7 +67,7 @@ export async function populate(cluster: SoakCluster): Promise<Signer> {
     }
     for (const [i, path] of STOCK_OBJECTS.entries())
       await retry(async () => transfer({ cluster, signer }, i, { method: 'PUT', path, body: contentOf(path) }))
-    return signer
+    return { signer, rootSigner: await retry(async () => root.accessKeys.create()) }
   } finally {
     root.close()
   }

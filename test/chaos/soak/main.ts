@@ -68,7 +68,7 @@ async function runSoak(site: Site, directory: string, { durationMs, seed, out }:
   const previous = buildOlder(PREVIOUS.commit)
   for (const [i, server] of cluster.processes.entries()) server.start(cluster.commandOf(i, previous))
   await cluster.awaitHealthy()
-  const signer = await populate(cluster)
+  const signers = await populate(cluster)
   const ending = new AbortController()
   const timeline = createTimeline(durationMs)
   const findings: Findings = { problems: [], events: [], samples: [] }
@@ -80,7 +80,7 @@ async function runSoak(site: Site, directory: string, { durationMs, seed, out }:
   }
   const soak: Soak = {
     cluster,
-    signer,
+    ...signers,
     seed,
     out,
     timeline,

@@ -169,12 +169,12 @@ export const VERSIONS: SoakWorkload = {
   name: 'versions',
   clients: 1,
   pauseMs: 4_000,
-  async open({ soak, scope }) {
+  open({ soak, scope }) {
     const [versions, multipart] = [createVersions(), createMultipartCheck(scope)]
     const history: string[] = []
     let requests = 0
-    const send = async (request: SimS3Request): Promise<SimS3Response> => {
-      const response = await sendS3(soak, requests++, request, VERSIONED_BUCKET)
+    const send = async (request: SimS3Request, sender: Soak = soak): Promise<SimS3Response> => {
+      const response = await sendS3(sender, requests++, request, VERSIONED_BUCKET)
       history.push(`${request.method} ${request.path} ${response.status}\n`)
       if (response.status === 403) refuse('permission-denied', `${request.method} ${request.path} got 403`)
       return response
@@ -195,8 +195,10 @@ export const VERSIONS: SoakWorkload = {
       history: () => history.join(''),
       async clear() {
         await abortUploads(sendWithRetries)
+        // Only root may delete a version.
+        const asRoot = { ...soak, signer: soak.rootSigner }
         for (const { path, id } of (await listVersions('', sendWithRetries)) ?? [])
-          await sendWithRetries({ method: 'DELETE', path: `${path}?versionId=${id}` })
+          await retry(async () => send({ method: 'DELETE', path: `${path}?versionId=${id}` }, asRoot))
       },
     }
   },

@@ -25,6 +25,7 @@ export type Tally = { windows: number; ok: number; readonly errors: Map<string, 
 export type Soak = {
   readonly cluster: SoakCluster
   readonly signer: Signer
+  readonly rootSigner: Signer
   readonly seed: number
   readonly out: string
   readonly timeline: Timeline
