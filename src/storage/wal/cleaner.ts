@@ -3,7 +3,7 @@
  * when more than half of the WAL, and at least a few segments, is garbage, and piggybacks on regular batches. Each pass
  * frees more than it writes, so write amplification stays below about 2.
  */
-import type { GroupId } from '../../platform/base/index.ts'
+import { type GroupId, invariant, labChecksEnabled } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { GroupLog, Extent, Segment } from './group-log.ts'
 import { readExtent } from './read-entries.ts'
@@ -67,6 +67,7 @@ export class Cleaner {
     this.extents = []
     for (const log of this.groups.values())
       for (const extent of log.extents) if (extent.segment === segment) this.extents.push({ log, place: extent })
+    if (labChecksEnabled()) for (const extent of this.extents) invariant(this.isLive(extent), 'log-extents-are-live')
     // Extents are popped from the end, so descending order reads the file sequentially.
     this.extents.sort((a, b) => b.place.offset - a.place.offset)
   }

@@ -84,6 +84,19 @@ test('an idle group does not pin old segments: its entries are relocated', () =>
   assert.deepEqual(again.configEntries, [idle[5]], 'the later one was cut')
 })
 
+test('a batch that is compacted in part does not pin its segment', () => {
+  for (const isTruncated of [false, true]) {
+    const rig = started('partly compacted')
+    rig.append([{ group: G2, base: base(0, 0), entries: entries(1, 9, 1) }])
+    rig.log.compact(G2, base(5, 1))
+    if (isTruncated) rig.append([{ group: G2, entries: entries(6, 9, 2) }])
+    load(rig, 1, 200, 10)
+    assert.ok(rig.files().length < 8, `${rig.files().length} segments, truncated: ${isTruncated}`)
+    rig.crash()
+    assert.deepEqual(rig.entriesOf(recoveredOf(rig.open(), G2)), entries(6, 9, isTruncated ? 2 : 1))
+  }
+})
+
 test('relocation writes no more than was appended', () => {
   const rig = started('amplification')
   // Half of the log belongs to an idle group that still needs its entries.

@@ -131,9 +131,17 @@ export class GroupLog {
     return true
   }
 
+  /**
+   * An extent's first uncompacted entry. No extent may be cut off before it: the cleaner would find nothing to relocate
+   * in the rest, which would pin its segment and all later ones.
+   */
+  private firstLive({ first }: Extent): number {
+    return Math.max(first, this.base.index + 1)
+  }
+
   private truncate(index: LogIndex): void {
     this.truncations++
-    while (this.extents.length > 0 && (this.extents.at(-1) as Extent).first > index) {
+    while (this.extents.length > 0 && this.firstLive(this.extents.at(-1) as Extent) > index) {
       const extent = this.extents.pop() as Extent
       extent.segment.liveBytes -= extent.liveBytes
     }
@@ -179,9 +187,11 @@ export class GroupLog {
       else {
         // What remains of a partly relocated extent still counts with its full size, since `liveBytes` is only an upper
         // bound.
-        if (extent.first < first) left.push({ ...extent, last: logIndex(first - 1) })
-        if (extent.last > last) right.push({ ...extent, first: logIndex(last + 1) })
-        const pieces = (extent.first < first ? 1 : 0) + (extent.last > last ? 1 : 0)
+        const keepsHead = this.firstLive(extent) < first
+        const keepsTail = extent.last > last
+        if (keepsHead) left.push({ ...extent, last: logIndex(first - 1) })
+        if (keepsTail) right.push({ ...extent, first: logIndex(last + 1) })
+        const pieces = Number(keepsHead) + Number(keepsTail)
         extent.segment.liveBytes += (pieces - 1) * extent.liveBytes
       }
     }

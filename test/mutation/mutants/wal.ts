@@ -152,4 +152,34 @@ export const WAL_MUTANTS: readonly Mutant[] = [
     check: 'invariant compacts-only-checkpointed',
     seeds: 20,
   },
+  {
+    name: 'relocation-pins-segment',
+    bug: 'the compacted head of a relocated extent pins its WAL segment',
+    edits: [
+      {
+        file: 'src/storage/wal/group-log.ts',
+        text: 'this.firstLive(extent) < first',
+        replacement: 'extent.first < first',
+      },
+    ],
+    test: {
+      file: 'src/storage/wal/compaction.long.test.ts',
+      name: 'a batch that is compacted in part does not pin its segment',
+    },
+  },
+  {
+    name: 'truncation-pins-segment',
+    bug: 'the compacted head of a truncated extent pins its WAL segment',
+    edits: [
+      {
+        file: 'src/storage/wal/group-log.ts',
+        text: 'this.firstLive(this.extents.at(-1) as Extent)',
+        replacement: '(this.extents.at(-1) as Extent).first',
+      },
+    ],
+    test: {
+      file: 'src/storage/wal/compaction.long.test.ts',
+      name: 'a batch that is compacted in part does not pin its segment',
+    },
+  },
 ]
