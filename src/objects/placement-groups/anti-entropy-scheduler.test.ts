@@ -46,6 +46,7 @@ function begin() {
         ),
       )
     },
+    sync: (_group, done) => done(unless('sync', undefined)),
     remove({ id }, count, done) {
       if (stage.fails !== 'remove')
         stage.here = stage.here.filter(({ blob, number }) => blob.id !== id || number >= count)
@@ -86,6 +87,7 @@ test('anti-entropy reruns 30 seconds after a problem, rarely for lost blobs, and
     [{}, [0], '1 15 0 0 1'],
     [{ fails: 'list' }, [0, 30, 60], undefined],
     [{ fails: 'remove' }, [0, 30, 60], undefined],
+    [{ fails: 'sync' }, [0, 30, 60], undefined],
     [{ others: 'connection-lost' }, [0, 30, 60], '1 15 1 0 0'],
     [{ others: 'not-found' }, [0, 30, 630], '1 15 0 1 0'],
     [{ deletes: true }, [0, 30], '1 15 0 0 1'],

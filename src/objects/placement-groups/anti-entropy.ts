@@ -72,7 +72,10 @@ export function reconcileGroup(
           // A blob record of size 0 means that the upload is still in progress.
           const sizes = Array.from(blobs.values(), ({ sizeBytes }) => sizeBytes).filter((sizeBytes) => sizeBytes > 0)
           const bytes = sizes.reduce((sum, sizeBytes) => sum + sizeBytes, 0)
-          done(ok({ copies, blobs: sizes.length, bytes, pages, ...repaired }))
+          const result = ok({ copies, blobs: sizes.length, bytes, pages, ...repaired })
+          if (listed.value.length === 0) return done(result)
+          // The result lets a leaving replica delete its chunks, so the listed ones must survive a power loss.
+          return chunks.sync(group, (synced) => done(synced.ok ? result : synced))
         })
       })
     })

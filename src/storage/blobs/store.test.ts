@@ -287,3 +287,14 @@ test('a failed chunk repair keeps the other chunks', () => {
     assert.deepEqual([...listed(b)].sort(), ['01-0', '01-1', '01-2'])
   }
 })
+
+test('a sync makes the chunks of an unfinished writer durable', () => {
+  const b = bench()
+  b.store
+    .begin(blob(1), { onRoom() {}, onFailure: ({ message }) => assert.fail(message) })
+    .write(contentOf(SIZES.chunkBytes))
+  b.simulation.run({ untilMs: 1_000 })
+  const isDurable = () => b.server.disk.isDurable(`files/07/${blob(1).id}-0`)
+  assert.deepEqual([listed(b), isDurable()], [['01-0'], false])
+  assert.deepEqual([ask(b, (done) => b.store.sync(7, done)), isDurable()], [ok(), true])
+})

@@ -159,6 +159,8 @@ export function createChunkStore(
         },
       )
     },
+    sync: (group, done) =>
+      context.semaphore<void>((release) => disk.syncDirectory(directoryOf(context, group), release), done),
     hasRoom: hasFreeSpace,
     chunkBytes: sizes.chunkBytes,
   }

@@ -459,4 +459,19 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     ],
     ...found('orphaned-blobs', 10),
   },
+  {
+    name: 'listed-chunk-not-durable',
+    bug: 'a replica counts as complete with a chunk whose directory entry is not durable',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/anti-entropy.ts',
+        text: 'if (listed.value.length === 0) return done(result)',
+        replacement: 'if (listed.ok) return done(result)',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/anti-entropy-scheduler.test.ts',
+      name: 'anti-entropy reruns 30 seconds after a problem, rarely for lost blobs, and daily',
+    },
+  },
 ]
