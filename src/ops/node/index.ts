@@ -7,7 +7,7 @@
 export { commandLine, commandName, DEFAULT_DATA, EXIT_REMOVED } from './command.ts'
 export { hangupEnvironment, OUTLIVES_TERMINAL } from './nohup.ts'
 export { listenForStop, STOP_SIGNALS, type StopSignals } from './stop-signals.ts'
-export { syncDirectory } from './sync-directory.ts'
+export { makeDirectoryDurably, syncDirectory } from './sync-directory.ts'
 export { temporaryAt, temporaryDirectory, withTemporaryDirectory } from './temporary.ts'
 export type { Temporary } from './temporary.ts'
 export { makeDirectoryFor, unwritable } from './write-errors.ts'

@@ -1,8 +1,8 @@
 /** A directory target stays consistent on full disks and on file systems without hard links. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
-import type { link } from 'node:fs/promises'
+import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
+import { type FileHandle, type link, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { withDeadlines, type Target } from '../../backup/index.ts'
@@ -83,3 +83,19 @@ test(
     })
   },
 )
+
+test('new directories are fsynced, and so are listed chunks that a backup may reuse', async (t) =>
+  withDirectory(undefined, async (target, path) => {
+    const handle = await open(path)
+    await handle.close()
+    const inodes = new Set<number>()
+    t.mock.method(Object.getPrototypeOf(handle), 'sync', async function (this: FileHandle) {
+      inodes.add((await this.stat()).ino)
+    })
+    const synced = () => ['.', 'chunks', 'chunks/ab'].filter((name) => inodes.has(statSync(join(path, name)).ino))
+    await target.put('chunks/ab/abcd', new Uint8Array(1), 'new')
+    assert.deepEqual(synced(), ['.', 'chunks', 'chunks/ab'])
+    inodes.clear()
+    await target.list('chunks/')
+    assert.deepEqual(synced(), ['chunks/ab'])
+  }))

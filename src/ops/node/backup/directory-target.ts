@@ -1,12 +1,12 @@
 /** Stores backups in a directory, which may be on a network file system. */
 import { randomBytes } from 'node:crypto'
 import { createReadStream, type Dirent } from 'node:fs'
-import { link, mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { link, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import type { Backend, Stored } from '../../backup/index.ts'
 import { refuse } from '../../../platform/base/index.ts'
-import { syncDirectory, temporaryAt, unwritable } from '../index.ts'
+import { makeDirectoryDurably, syncDirectory, temporaryAt, unwritable } from '../index.ts'
 import { processesAt } from './local-processes.ts'
 
 /** Matches the temporary file of a write that is in progress or was interrupted by a crash. */
@@ -32,7 +32,7 @@ export function openDirectory(root: string, hardLink: typeof link = link, option
       const path = pathOf(name)
       const { path: unfinished, remove } = temporaryAt(`${path}.${randomBytes(8).toString('hex')}.new`)
       try {
-        await mkdir(dirname(path), { recursive: true })
+        await makeDirectoryDurably(dirname(path))
         await writeDurably(unfinished, bytes, fileMode)
         limit.check()
         if (only === 'new' && !(await claim(unfinished, path, hardLink))) return false
@@ -52,6 +52,7 @@ export function openDirectory(root: string, hardLink: typeof link = link, option
         const stats = UNFINISHED.test(name) ? undefined : await stat(pathOf(name)).catch(unlessMissing)
         if (stats !== undefined) found.push({ name, sizeBytes: stats.size })
       }
+      await syncSubdirectories(found.map(({ name }) => pathOf(name)))
       return found
     },
     async removeUnfinished(isOwn, directories = ['chunks', 'pieces', 'moments']) {
@@ -126,6 +127,16 @@ async function claim(unfinished: string, path: string, hardLink: typeof link): P
  * Matches the two-hex-digit subdirectories that Skein creates. Others, such as `lost+found`, may be unreadable or huge.
  */
 const SUBDIRECTORY = /^[0-9a-f]{2}$/
+
+/**
+ * A backup reuses the listed files of a killed one, which may not have reached its directory fsync. Errors are ignored,
+ * because a restore must work from a read-only or failing disk.
+ */
+async function syncSubdirectories(files: readonly string[]): Promise<void> {
+  const directories = new Set(files.map((file) => dirname(file)))
+  for (const directory of directories)
+    if (SUBDIRECTORY.test(basename(directory))) await syncDirectory(directory).catch(() => {})
+}
 
 async function* namesBelow(root: string, name: string): AsyncGenerator<string> {
   const entries: readonly Dirent[] =

@@ -1,13 +1,13 @@
 /** Saves one space to a file, which is renamed into place only when it is complete, verified and fsynced. */
 import { randomUUID } from 'node:crypto'
-import { closeSync, fsyncSync, lstatSync, mkdirSync, openSync, renameSync, writeFileSync } from 'node:fs'
+import { closeSync, fsyncSync, lstatSync, openSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { BackupSummary } from '../../../cluster/member/index.ts'
 import { refuse, SkeinError } from '../../../platform/base/index.ts'
 import { nodeChecksums } from '../../../platform/world/node/index.ts'
 import { verifiedChunks, NO_QUORUM_HINT, type SpaceSource } from '../../backup/index.ts'
 import { SUFFIX, summaryOf, writeManifest } from '../backup-files/index.ts'
-import { syncDirectory, temporaryAt, unwritable } from '../index.ts'
+import { makeDirectoryDurably, syncDirectory, temporaryAt, unwritable } from '../index.ts'
 import { decrypted, keysOfDirectory, type FileKey } from './encrypted-files.ts'
 import type { EtcdFileSummary } from '../../restore/index.ts'
 import { withBackup } from './etcd-source.ts'
@@ -122,7 +122,7 @@ export async function saveDirectory(
   options: SaveFileOptions,
   report: (file: string, result: VerifiedFile | SkeinError) => void,
 ): Promise<void> {
-  mkdirSync(directory, { recursive: true })
+  await makeDirectoryDurably(directory)
   const fileOf = (name: string): string => join(directory, `${name}${SUFFIX}`)
   for (const name of sources.keys()) rejectExisting(fileOf(name), options)
   const { cipher } = options
