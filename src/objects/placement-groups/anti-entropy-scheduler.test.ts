@@ -124,6 +124,7 @@ test('dozens of groups are checked concurrently, and one that falls due meanwhil
   for (let group = 0; group < 40; group++) comparisons.begin(group)
   around.settle()
   assert.deepEqual([begun[0], stage.told.length, stage.listed.at(-1)], [32, 41, '0 at 0'])
+  assert.equal(begun.length, 2, 'concurrent passes share a metadata read')
 })
 
 test('a former replica keeps only lost blobs, and uploads in progress that have a record', () => {

@@ -3,7 +3,7 @@
  * reads. Only a few are repaired at once, to limit network and disk load.
  */
 import { createSemaphore, type ChunkStore } from '../../storage/blobs/index.ts'
-import { reconcileGroup, type AntiEntropyResult, type AntiEntropyContext } from './anti-entropy.ts'
+import { reconcileGroup, type AntiEntropyResult, type AntiEntropyContext, type RepairLimit } from './anti-entropy.ts'
 import { MAX_CONCURRENT_FETCHES } from './fetch-chunks.ts'
 import { batchReads } from '../metadata/index.ts'
 
@@ -39,9 +39,9 @@ export type SchedulerContext = AntiEntropyContext & {
 
 export function createAntiEntropyScheduler(options: SchedulerContext): AntiEntropyScheduler {
   const { world, metadata, chunks, all, deletions, onBegin, onCompared } = options
-  const context = {
+  const context: SchedulerContext & RepairLimit = {
     ...options,
-    files: { ...metadata, read: batchReads(world, metadata.read) },
+    metadata: { ...metadata, read: batchReads(world, metadata.read) },
     repairSlots: createSemaphore(MAX_CONCURRENT_FETCHES),
   }
   /** Placement groups due for anti-entropy, in FIFO order. */

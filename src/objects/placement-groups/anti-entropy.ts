@@ -17,7 +17,7 @@ import type { World } from '../../platform/world/index.ts'
 
 export type AntiEntropyContext = RepairContext & GroupScanContext & { readonly world: World }
 /** Limits how many placement groups are repaired concurrently. */
-type RepairLimit = { readonly repairSlots: Semaphore }
+export type RepairLimit = { readonly repairSlots: Semaphore }
 
 /** The result of an anti-entropy pass over one placement group. */
 export type AntiEntropyResult = {
