@@ -87,7 +87,8 @@ test('anti-entropy reruns 30 seconds after a problem, rarely for lost blobs, and
     [{}, [0], '1 15 0 0 1'],
     [{ fails: 'list' }, [0, 30, 60], undefined],
     [{ fails: 'remove' }, [0, 30, 60], undefined],
-    [{ fails: 'sync' }, [0, 30, 60], undefined],
+    // The retry lists no chunk, and so needs no fsync.
+    [{ fails: 'sync' }, [0, 30], '1 15 0 0 1'],
     [{ others: 'connection-lost' }, [0, 30, 60], '1 15 1 0 0'],
     [{ others: 'not-found' }, [0, 30, 630], '1 15 0 1 0'],
     [{ deletes: true }, [0, 30], '1 15 0 0 1'],

@@ -68,15 +68,16 @@ export function reconcileGroup(
         if (!removed.ok) return done(removed)
         const { copies } = read.value.group
         if (!isLocal) return done(ok({ copies, ...EMPTY_GROUP }))
-        return repairAll(context, chunks, { group, read: read.value, listed: listed.value }, (repaired) => {
-          // A blob record of size 0 means that the upload is still in progress.
-          const sizes = Array.from(blobs.values(), ({ sizeBytes }) => sizeBytes).filter((sizeBytes) => sizeBytes > 0)
-          const bytes = sizes.reduce((sum, sizeBytes) => sum + sizeBytes, 0)
-          const result = ok({ copies, blobs: sizes.length, bytes, pages, ...repaired })
-          if (listed.value.length === 0) return done(result)
-          // The result lets a leaving replica delete its chunks, so the listed ones must survive a power loss.
-          return chunks.sync(group, (synced) => done(synced.ok ? result : synced))
-        })
+        const repair = (): void =>
+          repairAll(context, chunks, { group, read: read.value, listed: listed.value }, (repaired) => {
+            // A blob record of size 0 means that the upload is still in progress.
+            const sizes = Array.from(blobs.values(), ({ sizeBytes }) => sizeBytes).filter((sizeBytes) => sizeBytes > 0)
+            const bytes = sizes.reduce((sum, sizeBytes) => sum + sizeBytes, 0)
+            done(ok({ copies, blobs: sizes.length, bytes, pages, ...repaired }))
+          })
+        if (listed.value.length === 0) return repair()
+        // Former replicas delete their chunks once this one reports its own, so those must survive a power loss.
+        return chunks.sync(group, (synced) => (synced.ok ? repair() : done(synced)))
       })
     })
   })

@@ -114,6 +114,8 @@ export async function openJournal(
   signer?: Signer,
 ): Promise<Journal> {
   const path = `${directory}/checkpoint`
+  // A notary must not publish a checkpoint that its killed predecessor had not made durable.
+  if (signer !== undefined) await promisify<void>((done) => disk.syncDirectory(directory, done))
   let note = initial
   let checkpoint = strictText(await promisify<Uint8Array>((done) => disk.readWhole(path, MAX_FILE_BYTES, done))) ?? ''
   const head = headOf(checkpoint)

@@ -145,6 +145,7 @@ export function createMachines(
       checksum: () => 0,
       disk: {
         makeDirectory: (_path: string, done: (result: Result<void>) => void) => done(ok()),
+        syncDirectory: (_path: string, done: (result: Result<void>) => void) => done(ok()),
         readWhole(path: string, _limit: number, done: (result: Result<Uint8Array>) => void) {
           const file = disk.files.get(path)
           done(file === undefined ? err(failure('not-found', path)) : ok(file))

@@ -14,6 +14,7 @@
 import type { Transaction } from 'lmdb'
 import { err, failure, invariant, ok, type Result } from '../../platform/base/index.ts'
 import { MAX_STORE_KEY_BYTES, META_SLOT, type Store, type StoreView, type World } from '../../platform/world/index.ts'
+import { prepareDirectory } from './directory.ts'
 import { commit, commitsInto, pauseCommits, resumeCommits } from './lmdb-commits.ts'
 import { copyFile } from './lmdb-defragment.ts'
 import { CHAIN_KEY, CHAIN_START, type Databases, LOCK, openDatabases, SLOTS, TREES } from './lmdb-databases.ts'
@@ -66,8 +67,8 @@ export function openLmdbStore(world: World, directory: string, done: (result: Re
         },
       )
     })
-  disk.makeDirectory(directory, (made) => {
-    if (!made.ok) return done(made)
+  prepareDirectory(disk, directory, (prepared) => {
+    if (!prepared.ok) return done(prepared)
     disk.list(directory, (names) => {
       if (!names.ok) return done(names)
       if (names.value.includes(FILE) || names.value.includes('current')) return open(names.value)

@@ -5,6 +5,7 @@
 import type { GroupId, LogIndex, Result } from '../../platform/base/index.ts'
 import { err, failure, Histogram, invariant, logIndex, ok } from '../../platform/base/index.ts'
 import { MAX_STORE_KEY_BYTES, replaceWithin, type Timer, type World } from '../../platform/world/index.ts'
+import { prepareDirectory } from './directory.ts'
 import { COMMIT_BOUNDS } from './committer.ts'
 import { type Content, parse, serialise } from './memory-file.ts'
 import { OrderedMap } from './ordered-map.ts'
@@ -66,8 +67,8 @@ export function openMemoryEngine(
   done: (result: Result<Engine>) => void,
   limitBytes: number = MAX_FILE_BYTES,
 ): void {
-  world.disk.makeDirectory(options.directory, (made) => {
-    if (!made.ok) return done(made)
+  prepareDirectory(world.disk, options.directory, (prepared) => {
+    if (!prepared.ok) return done(prepared)
     world.disk.readWhole(`${options.directory}/${FILE}`, limitBytes, (read) => {
       if (!read.ok && read.error.code !== 'not-found') return done(read)
       const content: Result<Content> = read.ok

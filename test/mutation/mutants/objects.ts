@@ -465,8 +465,8 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/placement-groups/anti-entropy.ts',
-        text: 'if (listed.value.length === 0) return done(result)',
-        replacement: 'if (listed.ok) return done(result)',
+        text: 'if (listed.value.length === 0) return repair()',
+        replacement: 'if (listed.ok) return repair()',
       },
     ],
     test: {

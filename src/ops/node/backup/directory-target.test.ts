@@ -84,7 +84,7 @@ test(
   },
 )
 
-test('new directories are fsynced, and so are listed chunks that a backup may reuse', async (t) =>
+test('new directories, listed files and the deletion of a manifest are fsynced', async (t) =>
   withDirectory(undefined, async (target, path) => {
     const handle = await open(path)
     await handle.close()
@@ -97,5 +97,9 @@ test('new directories are fsynced, and so are listed chunks that a backup may re
     assert.deepEqual(synced(), ['.', 'chunks', 'chunks/ab'])
     inodes.clear()
     await target.list('chunks/')
-    assert.deepEqual(synced(), ['chunks/ab'])
+    assert.deepEqual(synced(), ['.', 'chunks', 'chunks/ab'])
+    await target.put('moments/1', new Uint8Array(1), 'new')
+    inodes.clear()
+    await target.delete('moments/1')
+    assert.deepEqual([...inodes], [statSync(join(path, 'moments')).ino])
   }))

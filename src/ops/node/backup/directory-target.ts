@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { createReadStream, type Dirent } from 'node:fs'
 import { link, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
-import { basename, dirname, join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import type { Backend, Stored } from '../../backup/index.ts'
 import { refuse } from '../../../platform/base/index.ts'
@@ -11,6 +11,7 @@ import { processesAt } from './local-processes.ts'
 
 /** Matches the temporary file of a write that is in progress or was interrupted by a crash. */
 const UNFINISHED = /\.[0-9a-f]{16}\.new$/
+const MANIFEST_DIRECTORY = 'moments'
 
 export type StorageOptions = {
   /** Reading a larger file fails with `request-too-large`, whatever size its listing claimed. */
@@ -52,10 +53,10 @@ export function openDirectory(root: string, hardLink: typeof link = link, option
         const stats = UNFINISHED.test(name) ? undefined : await stat(pathOf(name)).catch(unlessMissing)
         if (stats !== undefined) found.push({ name, sizeBytes: stats.size })
       }
-      await syncSubdirectories(found.map(({ name }) => pathOf(name)))
+      await syncListed(root, found)
       return found
     },
-    async removeUnfinished(isOwn, directories = ['chunks', 'pieces', 'moments']) {
+    async removeUnfinished(isOwn, directories = ['chunks', 'pieces', MANIFEST_DIRECTORY]) {
       for (const directory of directories)
         for await (const name of namesBelow(root, directory))
           if (UNFINISHED.test(name) && isOwn(name.replace(UNFINISHED, ''))) await rm(pathOf(name), { force: true })
@@ -63,6 +64,8 @@ export function openDirectory(root: string, hardLink: typeof link = link, option
     async delete(name, limit) {
       limit.check()
       await rm(pathOf(name), { force: true })
+      // A prune deletes the snapshot's content next, so its manifest must not return after a power loss.
+      if (dirname(name) === MANIFEST_DIRECTORY) await syncDirectory(pathOf(MANIFEST_DIRECTORY)).catch(unlessMissing)
     },
   }
 }
@@ -129,13 +132,16 @@ async function claim(unfinished: string, path: string, hardLink: typeof link): P
 const SUBDIRECTORY = /^[0-9a-f]{2}$/
 
 /**
- * A backup reuses the listed files of a killed one, which may not have reached its directory fsync. Errors are ignored,
- * because a restore must work from a read-only or failing disk.
+ * Backups and prunes rely on the listed files of a killed command, which may not have reached its directory fsync.
+ * Errors are ignored, because a restore must work from a read-only or failing disk.
  */
-async function syncSubdirectories(files: readonly string[]): Promise<void> {
-  const directories = new Set(files.map((file) => dirname(file)))
-  for (const directory of directories)
-    if (SUBDIRECTORY.test(basename(directory))) await syncDirectory(directory).catch(() => {})
+async function syncListed(root: string, files: readonly Stored[]): Promise<void> {
+  const directories = new Set(files.map(({ name }) => dirname(name)))
+  // The iteration reaches each added parent, up to `.`.
+  for (const directory of directories) {
+    directories.add(dirname(directory))
+    await syncDirectory(join(root, directory)).catch(() => {})
+  }
 }
 
 async function* namesBelow(root: string, name: string): AsyncGenerator<string> {
