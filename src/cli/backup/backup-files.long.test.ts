@@ -78,8 +78,11 @@ test('corruption in a backup is detected, never restored, and repaired by the ne
   const disk = join(directory.path, 'one', 'S1', 'files')
   const files = readdirSync(disk, { recursive: true, encoding: 'utf8' })
   const newest = files
-    .map((file) => ({ path: join(disk, file), stats: statSync(join(disk, file)) }))
-    .filter(({ stats }) => stats.isFile())
+    .flatMap((file) => {
+      // The running server may delete a listed file.
+      const stats = statSync(join(disk, file), { throwIfNoEntry: false })
+      return stats?.isFile() === true ? [{ path: join(disk, file), stats }] : []
+    })
     .toSorted((a, b) => b.stats.mtimeMs - a.stats.mtimeMs)[0]
   rmSync(newest?.path ?? '')
   const partial = await skein(save)

@@ -120,5 +120,7 @@ function servers(path: string): string[] {
 /** Returns the size of the files of a server's engine. */
 function fileBytes(server: string): number {
   const engine = join(server, 'engine')
-  return readdirSync(engine).reduce((sum, name) => sum + statSync(join(engine, name)).size, 0)
+  // The running server may delete a listed file.
+  const sizes = readdirSync(engine).map((name) => statSync(join(engine, name), { throwIfNoEntry: false })?.size ?? 0)
+  return sizes.reduce((sum, size) => sum + size, 0)
 }

@@ -143,8 +143,8 @@ test('reported sizes track each commit, and the in-use size suffices for a defra
 const UNSAFE = 0x1000 | 0x1_0000 | 0x4_0000 | 0x8_0000 | 0x10_0000
 type Native = { readonly nativeAddon: { getEnvFlags(address: number): number } }
 
-test('LMDB syncs every live file, and a defragmented file’s predecessor is deleted', async (context) => {
-  const { directory, disk, open, files, world } = bench(context)
+test('LMDB syncs every live file, and defragmentation deletes the old one before it completes', async (context) => {
+  const { directory, open, files, world } = bench(context)
   const store = await valueOf(open)
   const unsafeFlagsOf = async (name: string): Promise<number> => {
     // A file that is open already keeps the flags that it has.
@@ -155,9 +155,7 @@ test('LMDB syncs every live file, and a defragmented file’s predecessor is del
     return flags & UNSAFE
   }
   assert.equal(await unsafeFlagsOf('data.mdb'), 0)
-  const isRemoved = new Promise((resolve) => void (disk.onRemoved = (name) => name === 'data.mdb-lock' && resolve(0)))
   await valueOf((done: Done<void>) => store.compact(done))
-  await isRemoved
   assert.deepEqual([files(), await unsafeFlagsOf('data-1.mdb')], [['current', 'data-1.mdb', 'data-1.mdb-lock'], 0])
   await close(store)
 })

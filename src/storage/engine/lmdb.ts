@@ -109,23 +109,19 @@ function create(world: World, directory: string, done: (result: Result<void>) =>
 function storeOver(world: World, directory: string, databases: Databases): Store {
   const commits = commitsInto(world, directory, databases)
   const views = new Map<StoreView, { readonly pinned: Transaction; readonly of: Databases }>()
-  /** Data files superseded by defragmentation but still used by open snapshots. */
-  const replaced = new Set<Databases>()
   let isCompacting = false
   let closeWanted: (() => void) | undefined
 
-  /** Closes and removes the data files superseded by defragmentation, once no snapshot uses them. */
-  const removeReplaced = (): void => {
-    for (const database of replaced) {
-      if ([...views.values()].some(({ of }) => of === database)) continue
-      replaced.delete(database)
-      const { root, path } = database
-      const remove = (): void => world.disk.remove(path, () => world.disk.remove(`${path}${LOCK}`, () => undefined))
-      root.close().then(
-        () => world.endOfTurn(remove),
-        (error: unknown) => world.endOfTurn(() => invariant(false, 'lmdb-closes', String(error))),
-      )
-    }
+  /** Closes and removes a data file that defragmentation has superseded, unless a snapshot still reads it. */
+  const removeIfUnused = (file: Databases, done: () => void): void => {
+    if (file === commits.live) return done()
+    if ([...views.values()].some(({ of }) => of === file)) return done()
+    const { root, path } = file
+    const remove = (): void => world.disk.remove(path, () => world.disk.remove(`${path}${LOCK}`, done))
+    root.close().then(
+      () => world.endOfTurn(remove),
+      (error: unknown) => world.endOfTurn(() => invariant(false, 'lmdb-closes', String(error))),
+    )
   }
 
   return {
@@ -154,9 +150,10 @@ function storeOver(world: World, directory: string, databases: Databases): Store
       const view: StoreView = {
         close() {
           const pin = views.get(view)
-          if (!views.delete(view)) return
-          pin?.pinned.done()
-          removeReplaced()
+          if (pin === undefined) return
+          views.delete(view)
+          pin.pinned.done()
+          removeIfUnused(pin.of, () => undefined)
         },
       }
       views.set(view, { pinned: commits.live.root.useReadTransaction(), of: commits.live })
@@ -172,11 +169,15 @@ function storeOver(world: World, directory: string, databases: Databases): Store
       if (isCompacting || commits.gate !== undefined)
         return world.endOfTurn(() => done(err(failure('too-many-requests', 'the engine is already being compacted'))))
       isCompacting = true
+      const original = commits.live
       const end = (result: Result<void>): void => {
-        isCompacting = false
         resumeCommits(commits)
-        done(result)
-        closeWanted?.()
+        // Only the caller waits for the disk space: unlinking a large file is slow.
+        removeIfUnused(original, () => {
+          isCompacting = false
+          done(result)
+          closeWanted?.()
+        })
       }
       return pauseCommits(commits, () => {
         // On a full disk there is no space for a defragmented copy, and pending commits take priority.
@@ -191,9 +192,7 @@ function storeOver(world: World, directory: string, databases: Databases): Store
           )
         return copyFile(world, directory, commits.live, (copied) => {
           if (!copied.ok) return end(copied)
-          replaced.add(commits.live)
           commits.live = copied.value
-          removeReplaced()
           return end(ok())
         })
       })
