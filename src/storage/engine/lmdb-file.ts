@@ -16,6 +16,11 @@ export const NEW_FILE = 'new.mdb'
 const CURRENT = 'current'
 const COMPACTED = /^data-(\d{1,15})\.mdb$/
 
+/** Whether a directory with these files has ever held a store. */
+export function hasStore(names: readonly string[]): boolean {
+  return names.some((name) => name === FILE || name === CURRENT || COMPACTED.test(name))
+}
+
 /**
  * Finds the name of the current data file. `names` lists the directory. Failures: engine-damaged, and errors of the
  * disk.
@@ -26,8 +31,13 @@ export function currentFile(
   names: readonly string[],
   done: (result: Result<string>) => void,
 ): void {
-  if (!names.includes(CURRENT)) return done(ok(FILE))
   const path = `${directory}/${CURRENT}`
+  if (!names.includes(CURRENT)) {
+    if (names.includes(FILE)) return done(ok(FILE))
+    // Do not guess: a copy may be the leftover of an interrupted defragmentation.
+    const copies = names.filter((name) => COMPACTED.test(name)).join(' or ')
+    return done(err(failure('engine-damaged', `${path} is missing; it should name ${copies}`, { file: path })))
+  }
   world.disk.readWhole(path, PAGE_BYTES, (read) => {
     if (!read.ok) return done(read)
     const name = text(read.value).trim()

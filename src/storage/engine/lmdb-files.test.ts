@@ -118,6 +118,25 @@ test('a failed defragmentation leaves no file, and a complete copy is durable be
   }
 })
 
+test('a store that lost its pointer file is refused, and keeps its data', async (context) => {
+  const { directory, open, files } = bench(context)
+  const store = await valueOf(open)
+  await put(store, utf8('kept'))
+  await valueOf((done: Done<void>) => store.compact(done))
+  await close(store)
+  rmSync(join(directory, 'current'))
+
+  const opened = await resultOf(open)
+  assert.ok(!opened.ok)
+  assert.deepEqual([opened.error.code, files()], ['engine-damaged', ['data-1.mdb']])
+  assert.match(opened.error.message, /current is missing; it should name data-1\.mdb$/)
+
+  writeFileSync(join(directory, 'current'), 'data-1.mdb')
+  const repaired = await valueOf(open)
+  assert.equal(text(repaired.get(FIRST_DATA_SLOT, KEY) ?? KEY), 'kept')
+  await close(repaired)
+})
+
 test('reported sizes track each commit, and the in-use size suffices for a defragmented copy', async (context) => {
   const { directory, open } = bench(context)
   const store = await valueOf(open)

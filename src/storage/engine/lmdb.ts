@@ -19,7 +19,7 @@ import { commit, commitsInto, pauseCommits, resumeCommits } from './lmdb-commits
 import { copyFile } from './lmdb-defragment.ts'
 import { CHAIN_KEY, CHAIN_START, type Databases, LOCK, openDatabases, SLOTS, TREES } from './lmdb-databases.ts'
 import { commitFailure } from './lmdb-failure.ts'
-import { checkFile, currentFile, FILE, NEW_FILE, removeOthers } from './lmdb-file.ts'
+import { checkFile, currentFile, FILE, hasStore, NEW_FILE, removeOthers } from './lmdb-file.ts'
 import { PAGE_BYTES } from './lmdb-pages.ts'
 import { EVERYTHING, readHeads, readRun } from './lmdb-reads.ts'
 import { copyStored } from './lmdb-values.ts'
@@ -71,7 +71,7 @@ export function openLmdbStore(world: World, directory: string, done: (result: Re
     if (!prepared.ok) return done(prepared)
     disk.list(directory, (names) => {
       if (!names.ok) return done(names)
-      if (names.value.includes(FILE) || names.value.includes('current')) return open(names.value)
+      if (hasStore(names.value)) return open(names.value)
       create(world, directory, (created) => (created.ok ? open([FILE]) : done(created)))
     })
   })
