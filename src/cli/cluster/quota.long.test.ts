@@ -74,10 +74,10 @@ test('writes are rejected at the quota, and delete, compact, defrag and disarm r
   const defragmented = await skein(['defrag', '--cluster', '--endpoints', endpoints[0] as string])
   assert.equal(defragmented.code, 0, defragmented.stderr)
   assert.match(defragmented.stdout, /^(Finished defragmenting 127\.0\.0\.1:\d+: \d+ bytes, now \d+\n){3}$/)
-  for (const [i, path] of servers(directory.path).entries()) {
-    const now = fileBytes(path)
-    assert.ok(now < (before[i] as number) / 2, `${path} had ${before[i]} bytes, and has ${now}`)
-  }
+  // A snapshot for a lagging follower may still pin the old file.
+  await untilTrue('each engine has halved its files', () =>
+    servers(directory.path).every((path, i) => fileBytes(path) < (before[i] as number) / 2),
+  )
 
   const disarmed = await skein(['alarm', 'disarm', '--json', ...at])
   const { disarmed: alarms } = JSON.parse(disarmed.stdout) as { disarmed: { alarm: string }[] }

@@ -70,7 +70,7 @@ export interface Store {
   inUseBytes(): number
   /**
    * Defragments the file, crash-safely. Reads continue and commits wait. Failures: too-many-requests, disk-full and
-   * other disk errors, none of which changes anything.
+   * other disk errors, none of which changes anything. An open view keeps the old file on disk.
    */
   compact(done: (result: Result<void>) => void): void
   /** Closes the store and its open views. No commit may be in flight. */
