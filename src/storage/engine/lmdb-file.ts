@@ -12,7 +12,7 @@ export const FILE = 'data.mdb'
 /** Temporary name of a new LMDB data file while it is being created. */
 export const NEW_FILE = 'new.mdb'
 
-/** Pointer file that names the current data file. If it is absent, `FILE` is current. */
+/** Pointer file that names the current data file. The first defragmentation creates it. */
 const CURRENT = 'current'
 const COMPACTED = /^data-(\d{1,15})\.mdb$/
 
@@ -32,12 +32,7 @@ export function currentFile(
   done: (result: Result<string>) => void,
 ): void {
   const path = `${directory}/${CURRENT}`
-  if (!names.includes(CURRENT)) {
-    if (names.includes(FILE)) return done(ok(FILE))
-    // Do not guess: a copy may be the leftover of an interrupted defragmentation.
-    const copies = names.filter((name) => COMPACTED.test(name)).join(' or ')
-    return done(err(failure('engine-damaged', `${path} is missing; it should name ${copies}`, { file: path })))
-  }
+  if (!names.includes(CURRENT)) return done(fileWithoutPointer(path, names))
   world.disk.readWhole(path, PAGE_BYTES, (read) => {
     if (!read.ok) return done(read)
     const name = text(read.value).trim()
@@ -45,6 +40,17 @@ export function currentFile(
     return done(
       err(failure('engine-damaged', `${path} does not name an LMDB data file of this engine`, { file: path })),
     )
+  })
+}
+
+/** Refuses if the pointer file must have existed, because a wrong guess would delete the data as a leftover. */
+function fileWithoutPointer(pointer: string, names: readonly string[]): Result<string> {
+  const leftover = names.includes(FILE) ? fileAfter(FILE) : undefined
+  const candidates = names.filter((name) => COMPACTED.test(name))
+  if (candidates.every((name) => name === leftover)) return ok(FILE)
+  return err({
+    ...failure('engine-damaged', `${pointer} is missing; it should name ${candidates.join(' or ')}`, { file: pointer }),
+    hint: 'Copy the data directory, then write that name into the file. Otherwise replace the server: skein member replace',
   })
 }
 

@@ -1,6 +1,6 @@
 /** Which files the LMDB store leaves after open, defragmentation and close, including on disk errors. */
 import assert from 'node:assert/strict'
-import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
@@ -134,7 +134,16 @@ test('a store that lost its pointer file is refused, and keeps its data', async 
   writeFileSync(join(directory, 'current'), 'data-1.mdb')
   const repaired = await valueOf(open)
   assert.equal(text(repaired.get(FIRST_DATA_SLOT, KEY) ?? KEY), 'kept')
+  await valueOf((done: Done<void>) => repaired.compact(done))
   await close(repaired)
+
+  // An interrupted first defragmentation cannot leave these two files.
+  rmSync(join(directory, 'current'))
+  copyFileSync(join(directory, 'data-2.mdb'), join(directory, 'data.mdb'))
+  assert.deepEqual([(await resultOf(open)).ok, files()], [false, ['data-2.mdb', 'data.mdb']])
+  renameSync(join(directory, 'data-2.mdb'), join(directory, 'data-1.mdb'))
+  await close(await valueOf(open))
+  assert.deepEqual(files(), ['data.mdb'])
 })
 
 test('reported sizes track each commit, and the in-use size suffices for a defragmented copy', async (context) => {
