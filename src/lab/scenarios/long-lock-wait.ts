@@ -18,8 +18,6 @@ const MINUTE_MS = 60 * SECOND_MS
 const HOUR_MS = 60 * MINUTE_MS
 const SERVERS = 3
 const ELECTION_TIMEOUT_MS = 20 * SECOND_MS
-/** Lease TTL; longer than any injected partition, so the waiting client keeps its place in the lock's wait queue. */
-const TTL_SECONDS = 600
 const RETENTION_MS = 5 * MINUTE_MS
 /** Range of how long the second client waits for the lock or leadership. */
 const WAIT_MS = [HOUR_MS, 2 * HOUR_MS] as const
@@ -27,6 +25,11 @@ const WAIT_MS = [HOUR_MS, 2 * HOUR_MS] as const
 const PAUSE_MS = [5 * MINUTE_MS, 15 * MINUTE_MS] as const
 /** Maximum time for which the waiting client is partitioned from the servers. */
 const MAX_PARTITION_MS = 7 * MINUTE_MS
+/**
+ * The waiter's lease must outlast a partition and a minute of reconnecting. If the partition begins just before a
+ * keep-alive, only two thirds of the TTL are left.
+ */
+const TTL_SECONDS = (1.5 * (MAX_PARTITION_MS + MINUTE_MS)) / SECOND_MS
 /** Time limit for the waiting client to acquire the lock after its release: two elections and a few retries. */
 const TURN_MS = 6 * ELECTION_TIMEOUT_MS
 const POLL_MS = SECOND_MS
