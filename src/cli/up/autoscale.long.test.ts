@@ -113,7 +113,8 @@ test('the cluster follows --min from 3 to 8 and back under writes, and a removed
     )
     assert.ok(existsSync(join(directory, 'S8', 'identity.json')), 'a stopped server keeps its disk')
     await restart()
-    assert.match(await run('scale'), /has 4 servers and needs no more\.\nPolicy: 4 to 8 servers/)
+    // On a busy machine, a line about its cores stands between the two.
+    assert.match(await run('scale'), /has 4 servers and needs no more\.\n[^]*Policy: 4 to 8 servers/)
     assert.equal((await users.scan().all()).length, state.written)
   })
 })
