@@ -11,3 +11,8 @@ test('an outage of an available space is recorded even if all disks are full', a
   const { problems, tally } = await runScenario(OUTAGE_HISTORY, given, { yieldMacrotask })
   assert.deepEqual([problems, tally?.['outages']], [[], 1])
 })
+
+test('no case crashes all servers while no disk can record the event history', () => {
+  const kinds = OUTAGE_HISTORY.draw(3_942_229_037).plan.map(({ kind }) => kind)
+  assert.deepEqual([kinds.includes('crash'), kinds.includes('full-disk')], [true, false])
+})

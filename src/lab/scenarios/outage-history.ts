@@ -79,6 +79,19 @@ function limitPowerLosses(plan: readonly Fault[], servers: number): readonly Fau
   })
 }
 
+/**
+ * Drops a fault that fills every disk if every server crashes meanwhile. No server could record how long it ran, so the
+ * report dates the outage from the last saved event.
+ */
+function keepHistoryWritable(plan: readonly Fault[], servers: number): readonly Fault[] {
+  const hitsAll = ({ params }: Fault): boolean => 'targets' in params && params.targets.length >= servers
+  const crashes = plan.filter((fault) => fault.kind === 'crash' && hitsAll(fault))
+  return plan.filter((fault) => {
+    if (fault.kind !== 'full-disk' || !hitsAll(fault)) return true
+    return !crashes.some(({ atMs }) => atMs >= fault.atMs && atMs <= (fault.untilMs ?? Infinity))
+  })
+}
+
 export const OUTAGE_HISTORY: Scenario = {
   name: 'outage-history',
   summary: 'servers report write outages: each outage that clients saw, and no other',
@@ -87,7 +100,7 @@ export const OUTAGE_HISTORY: Scenario = {
     const drawn = drawCase(seed, workload, NEVER)
     const hasWrongClock = seed % CLOCK_CASES === 0 && drawn.workload.servers >= 3
     const plan = hasWrongClock ? withWrongClock(seed, drawn.plan) : limitPowerLosses(drawn.plan, drawn.workload.servers)
-    return { ...drawn, plan }
+    return { ...drawn, plan: keepHistoryWritable(plan, drawn.workload.servers) }
   },
   async run(given, runOptions) {
     const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
