@@ -1,10 +1,11 @@
 /** A live migration from a three-member etcd under writes, while it compacts and its leader is killed. */
 import assert from 'node:assert/strict'
+import { randomInt } from 'node:crypto'
 import { test, type TestContext } from 'node:test'
 import { startSkein, untilTrue } from '../../src/cli/cli.testkit.ts'
 import { checkLoad, startLoad } from '../../src/cli/follow/load.testkit.ts'
 import { type Client, Skein } from '../../src/index.ts'
-import { leaseTimes, retry } from '../../src/ops/follow/index.ts'
+import { follow, leaseTimes, retry, startFollowing } from '../../src/ops/follow/index.ts'
 import { SkeinError } from '../../src/platform/base/index.ts'
 import { ALARM_TYPE } from '../../src/protocol/etcd/index.ts'
 import { type EtcdCluster, missing, startEtcd } from '../compatibility/etcd/etcd.testkit.ts'
@@ -136,3 +137,32 @@ test(
     assert.equal(await old.leaseTimeToLive(id + 1n), undefined)
   },
 )
+
+test('a compaction stops a lagging follower only if no other has replicated those changes', { skip }, async (t) => {
+  const etcd = await startEtcd(1)
+  t.after(() => etcd.close())
+  const old = connect(t, etcd.endpoints)
+  await old.put('key', 'first')
+  const servers = await makeCluster(etcd, 1)
+  t.after(() => servers.close())
+  const skein = connect(t, servers.endpoints)
+  const clusters = { etcd: old, skein, pause, draw: () => BigInt(randomInt(1, 2 ** 40)) }
+  const catchUp = async (client: Client) => follow({ ...clusters, skein: client }, (at) => at.revision >= at.etcd)
+  const write = async (): Promise<number> => {
+    await old.put('key', 'superseded')
+    return (await old.put('key', 'current')).revision
+  }
+  const staleStates = [await insist(async () => startFollowing(clusters))]
+  await write()
+  await old.compact((await catchUp(skein)).revision)
+
+  // This follower has read its position before the other one advanced it.
+  const followLate: Client['maintenance']['follow'] = async (entry) =>
+    staleStates.pop() ?? skein.maintenance.follow(entry)
+  const latest = await write()
+  const lagging = { ...skein, maintenance: { ...skein.maintenance, follow: followLate } }
+  assert.equal((await catchUp(lagging)).revision, latest)
+
+  await old.compact(await write())
+  await assert.rejects(catchUp(skein), /compacted changes that the cluster still needs/)
+})

@@ -74,10 +74,30 @@ export async function startFollowing(clusters: MigrationClusters): Promise<Follo
 
 /** Replicates etcd's changes into Skein until `isEnough`, which is called after each poll of etcd, returns true. */
 export async function follow(follower: Follower, isEnough: (progress: Progress) => boolean): Promise<Progress> {
+  const readState = async (): Promise<FollowState> =>
+    retry(follower, async () => follower.skein.maintenance.follow({ type: 'look' }))
+  let state = await readState()
+  for (;;) {
+    try {
+      return await followFrom(state, follower, isEnough)
+    } catch (error) {
+      if (!isCompacted(error)) throw error
+      // Another follower, such as `skein follow finish`, may have replicated what this one's watch has missed.
+      const current = await readState()
+      if (current.revision <= state.revision) throw error
+      state = current
+    }
+  }
+}
+
+async function followFrom(
+  state: FollowState,
+  follower: Follower,
+  isEnough: (progress: Progress) => boolean,
+): Promise<Progress> {
   const { etcd, skein, pause, onProgress } = follower
   const withRetry = <T>(request: () => Promise<T>): Promise<T> => retry(follower, request)
   let quietPolls = 0
-  const state = await withRetry(async () => skein.maintenance.follow({ type: 'look' }))
   const leases = new Set(state.leases.map(({ id }) => id))
   let { revision } = state
   let seen = revision
@@ -216,8 +236,10 @@ async function throwIfCompacted(clusters: MigrationClusters, revision: number): 
   )
 }
 
+const isCompacted = (error: unknown): boolean => error instanceof SkeinError && error.code === 'compacted'
+
 function explained(error: unknown): unknown {
-  if (!(error instanceof SkeinError) || error.code !== 'compacted') return error
+  if (!isCompacted(error)) return error
   const hint =
     'Create a new cluster from a new snapshot. Let the etcd keep its history for longer meanwhile: --auto-compaction-retention.'
   return new SkeinError({
