@@ -95,3 +95,16 @@ clusterTest(
     assert.equal((await client.spaces.drain()).drained.length, 2)
   },
 )
+
+clusterTest('a refused declaration of a lost disk drains no server', { server: FAST }, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  const { copies } = await client.spaces.create('carts', { kind: 'available', copies: 1 })
+  const holder = it.cluster.servers.find(({ name }) => name === copies[0]?.name) as SimServer
+  for (const server of it.cluster.servers) if (server !== holder) await client.spaces.drain(server.member?.id)
+  holder.crash({ keepWrites: true, silent: false })
+  await it.leader()
+  await assert.rejects(client.spaces.drain(holder.member?.id, { diskLost: true }), /last replica of carts/)
+  assert.equal((await client.spaces.drain()).drained.length, 2)
+  holder.start()
+})

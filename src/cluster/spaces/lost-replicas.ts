@@ -36,31 +36,53 @@ type LostReplicasContext = {
   readonly sites: () => readonly PlacementServer[]
 }
 
+type Succession = { readonly space: SpaceRecord; readonly successor: MemberId }
+
+/**
+ * Chooses a new host for the next available space whose only replica is on `server`. Undefined if there is no such
+ * space. Errors: invalid-request if no server may host it.
+ */
+export function planSuccession(
+  { home, member, sites }: LostReplicasContext,
+  server: MemberId,
+): Result<Succession | undefined> {
+  const stranded = home
+    .spaces()
+    .filter(({ kind, copies }) => kind === 'available' && copies.every((replica) => replica.server === server))
+  const [space] = stranded
+  if (space === undefined) return ok(undefined)
+  const others = sites().filter((site) => site.server !== server)
+  const [successor] = placeNew(1, others, home.spaces())
+  if (successor === undefined) return err(lastReplicaFailure(member.directory.nameOf(server), stranded))
+  return ok({ space, successor })
+}
+
 /**
  * Removes a drained server's replicas of available spaces from the catalogue. A space's last replica is replaced by an
  * empty one. Errors: invalid-request if no server may host that, and those of any write.
  */
 export function removeLostReplicas(
-  { home, member: { world, directory }, sites }: LostReplicasContext,
+  context: LostReplicasContext,
   server: MemberId,
   deadlineMs: number,
   done: (result: Result<void>) => void,
 ): void {
+  const { home } = context
+  const { world } = context.member
   const { clock } = world
   const isLost = (replica: SpaceReplica): boolean => replica.server === server
   const step = (): void =>
     home.linearizable(deadlineMs, (barrier) => {
       if (!barrier.ok) return done(barrier)
-      const available = home.spaces().filter(({ kind }) => kind === 'available')
-      const stranded = available.filter(({ copies }) => copies.every(isLost))
-      if (stranded[0] !== undefined) {
+      const succession = planSuccession(context, server)
+      if (!succession.ok) return done(succession)
+      if (succession.value !== undefined) {
         // The catalogue does not record the loss, so a successor that the rebalancer adds later would wait for ever.
-        const others = sites().filter((site) => site.server !== server)
-        const [successor] = placeNew(1, others, home.spaces())
-        if (successor === undefined) return done(err(lastReplicaFailure(directory.nameOf(server), stranded)))
-        const copies = addJoining(stranded[0].copies, successor, 'drained', () => randomReplicaId(world))
-        return place(stranded[0], copies)
+        const { space, successor } = succession.value
+        const copies = addJoining(space.copies, successor, 'drained', () => randomReplicaId(world))
+        return place(space, copies)
       }
+      const available = home.spaces().filter(({ kind }) => kind === 'available')
       for (const space of available) {
         const copies = withoutLost(space, isLost)
         if (copies !== undefined) return place(space, copies)

@@ -5,7 +5,7 @@ import { err, failure, memberId, ok } from '../../platform/base/index.ts'
 import { spaceNameOf } from '../../replication/replica/index.ts'
 import type { ClientSession, SpaceChange, SpaceReplica, SpaceRecord, SpaceView } from '../../protocol/wire/index.ts'
 import { encodeSpaceChange, MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
-import { removeLostReplicas } from './lost-replicas.ts'
+import { planSuccession, removeLostReplicas } from './lost-replicas.ts'
 import { randomReplicaId, planRequestedMove, type PlacementServer } from '../placement/index.ts'
 
 export interface SpaceMoves {
@@ -141,6 +141,11 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
       }
       // At cluster feature level 0 there are no spaces to drain, and reporting a lost disk must not raise the level.
       if (diskLost && home.status().membership.level === 0) return list(deadlineMs, done)
+      if (diskLost) {
+        // A refusal after the drain is committed would leave the server drained.
+        const succession = planSuccession({ home, member, sites }, memberId(id))
+        if (!succession.ok) return done(succession)
+      }
       const drained = (): void => {
         if (!diskLost) return list(deadlineMs, done)
         return removeLostReplicas({ home, member, sites }, memberId(id), limit(deadlineMs), (removed) =>
