@@ -20,8 +20,11 @@ import type { Call, CallOptions } from './rpc/index.ts'
  * `unhealthy-cluster`.
  */
 export interface MemberCalls {
-  /** Lists the cluster's members, running or not, data servers included. */
-  memberList(options?: CallOptions): Promise<MemberListResponse>
+  /**
+   * Lists the cluster's members, running or not, data servers included. The list is one server's local view: it needs no
+   * quorum, and may be stale. Pass `linearizable: true` before you act on it.
+   */
+  memberList(options?: CallOptions & { readonly linearizable?: boolean }): Promise<MemberListResponse>
   /**
    * Adds a member with the given `peerUrls` (`http://HOST:PORT`). Skein promotes it to voter once it has caught up,
    * unless `isLearner` is true. With `replaces` (Skein only), it replaces that member.
@@ -56,7 +59,10 @@ export function createMemberCalls(call: Call): MemberCalls {
       call(
         {
           path: `${PATH}/MemberList`,
-          message: MEMBER_LIST_REQUEST.encode({ all: true }),
+          message: MEMBER_LIST_REQUEST.encode({
+            all: true,
+            ...(options?.linearizable === true && { linearizable: true }),
+          }),
           writes: false,
           decode: MEMBER_LIST_RESPONSE.decode,
         },

@@ -115,7 +115,7 @@ const CLIENT: Table<Client> = {
   readLock: [1, HOLD],
   tryReadLock: [1, HOLD],
   queues: [0, { ...CALL, prefix: true }],
-  memberList: [0, CALL],
+  memberList: [0, { ...CALL, linearizable: true }],
   memberAdd: [1, CALL],
   memberRemove: [1, CALL],
   memberUpdate: [1, CALL],

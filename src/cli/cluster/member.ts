@@ -68,8 +68,11 @@ async function run(form: MemberForm, words: readonly string[], context: MemberCo
     }
     case 'replace': {
       if (words.length < 2 || rest.length > 0) rejectUsage()
+      const address = third ?? second
+      // Rejects a malformed address before --disk-lost gives up any replica.
+      urlOf(context, address)
       const member = await findMember(client, first)
-      const [name, address] = third === undefined ? [member.name, second] : [second, third]
+      const name = third === undefined ? member.name : second
       // Declare the disk lost before adding the new member: if the old server still responds, this fails with nothing
       // changed.
       if (parsed.flag('disk-lost')) await declareDiskLost(context, member)
@@ -103,8 +106,9 @@ async function run(form: MemberForm, words: readonly string[], context: MemberCo
     }
     case 'update': {
       if (words.length !== 2) rejectUsage()
+      const peerUrls = [urlOf(context, second)]
       const moved = await findMember(client, first)
-      const { members } = await client.memberUpdate({ id: moved.id, peerUrls: [urlOf(context, second)] })
+      const { members } = await client.memberUpdate({ id: moved.id, peerUrls })
       if (output.json) output.object({ event: 'updated', member: memberJson(moved), members: members.map(memberJson) })
       else
         output.print(`The other servers now expect ${memberName(moved)} at ${second}: start it with --listen ${second}`)
@@ -132,7 +136,7 @@ async function declareDiskLost({ client, output }: MemberContext, lost: Member):
 }
 
 async function setVoters({ client, output }: MemberContext, count: number): Promise<void> {
-  const { members } = await client.memberList()
+  const { members } = await client.memberList({ linearizable: true })
   const voting = members.filter(
     ({ isData, isLearner, joining }) => isData !== true && !isLearner && joining !== true,
   ).length
@@ -219,12 +223,17 @@ function urlOf({ session }: Pick<MemberContext, 'session'>, address: string): st
   return `${session.options.tls === undefined ? 'http' : 'https'}://${address}`
 }
 
+/** Finds the member that a command will change. In a stale list, its name may be missing or mean its predecessor. */
+export async function findMember(client: Client, word: string): Promise<Member> {
+  const { members } = await client.memberList({ linearizable: true })
+  return selectMember(members, word)
+}
+
 /**
- * Finds a member by name, id or address. If a leaving member and its replacement share a name or address, the
+ * Selects a member by name, id or address. If a leaving member and its replacement share a name or address, the
  * replacement wins, and the leaving one must be given by id.
  */
-export async function findMember(client: Client, word: string): Promise<Member> {
-  const { members } = await client.memberList()
+export function selectMember(members: readonly Member[], word: string): Member {
   const id = /^(?:0x)?([0-9a-f]{1,16})$/i.exec(word)?.[1]
   const matches = members.filter(
     (member) =>

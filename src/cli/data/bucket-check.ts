@@ -1,8 +1,8 @@
 /** `skein bucket check`: reports under-replicated and lost objects, or what would be lost without given servers. */
 import { formatSize } from '../../ops/health/index.ts'
-import type { Client, BucketCheck, UnreadableObject } from '../../client/index.ts'
+import type { BucketCheck, UnreadableObject } from '../../client/index.ts'
 import { withClient } from '../client-session.ts'
-import { findMember } from '../cluster/member.ts'
+import { selectMember } from '../cluster/member.ts'
 import { EXIT, usage } from '../exit.ts'
 import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
@@ -20,8 +20,8 @@ export function checkBucket(parsed: Parsed, output: Output): Promise<number> {
     usage(`usage: ${commandName()} bucket check [BUCKET] [--without S1,S2]`)
   return withClient(parsed, async (client) => {
     if (bucket !== undefined) await requireBucket(client, bucket)
-    const without = await idsOf(client, words)
     const { members } = await client.memberList()
+    const without = words.map((word) => selectMember(members, word).id)
     const nameOf: NameOfMember = (id) => members.find((member) => member.id === id)?.name || id.toString(16)
     const check = await client.buckets.check({ ...(bucket !== undefined && { bucket }), without })
     const isHealthy = without.length > 0 ? !wouldLose(check) : isFullyReplicated(check)
@@ -29,12 +29,6 @@ export function checkBucket(parsed: Parsed, output: Output): Promise<number> {
     else for (const line of describeCheck(check, without, nameOf)) output.print(line)
     return isHealthy ? EXIT.ok : EXIT.refused
   })
-}
-
-async function idsOf(client: Client, words: readonly string[]): Promise<readonly bigint[]> {
-  const ids: bigint[] = []
-  for (const word of words) ids.push((await findMember(client, word)).id)
-  return ids
 }
 
 const isFullyReplicated = ({ files, servers, missing }: BucketCheck): boolean =>

@@ -64,7 +64,7 @@ export async function finish(
 /** Fails if the source etcd is still reachable at its advertised URLs, where clients would write or read stale data. */
 async function requireEtcdUnreachable(etcd: Client, session: CommandSession): Promise<void> {
   const { header } = await etcd.range({ key: 'x', countOnly: true })
-  const { members } = await etcd.memberList()
+  const { members } = await etcd.memberList({ linearizable: true })
   const addresses = new Set(members.flatMap(({ clientUrls }) => clientUrls.map(addressOfUrl)))
   const options = withoutToken(session.options)
   const reached = await Promise.all(

@@ -41,7 +41,7 @@ export function createRepairer(setting: Pick<FaultEnvironment, 'simulation' | 'c
   const step = async (server: SimServer, state: State): Promise<boolean> => {
     const ask = async <T>(call: (admin: Client) => Promise<T>): Promise<T | SkeinError> =>
       admin.ask(server.member?.endpoints ?? [], call)
-    const answer = await ask(async (admin) => admin.memberList())
+    const answer = await ask(async (admin) => admin.memberList({ linearizable: true }))
     const members = answer instanceof SkeinError ? [] : answer.members
     if (members.length === 0) return false
     for (const id of state.lost) {

@@ -53,7 +53,7 @@ function underReplicated({ files, servers }: BucketCheck, all: readonly SimServe
  */
 async function expectedReplicas(client: Client, servers: readonly SimServer[]): Promise<number> {
   const { drained } = await client.spaces.drain()
-  const { members } = await client.memberList()
+  const { members } = await client.memberList({ linearizable: true })
   const barred = new Set([...drained.map(({ memberId }) => memberId), ...members.flatMap((one) => one.replaces ?? [])])
   const able = servers.filter(({ running }) => running === undefined || !barred.has(running.memberId))
   return Math.min(REPLICATION_FACTOR, able.length)

@@ -91,7 +91,7 @@ async function look(client: Client, hasDied: boolean): Promise<SpacesNow | undef
     const { spaces, drained } = await client.spaces.drain()
     // A rejected removal, or a drain whose response was lost, leaves a server drained.
     for (const { memberId } of drained) await allow(client, memberId)
-    return { spaces, members: (await client.memberList()).members }
+    return { spaces, members: (await client.memberList({ linearizable: true })).members }
   } catch (error) {
     if (hasDied && codeOf(error) === 'no-leader') return undefined
     throw error

@@ -67,7 +67,7 @@ export async function restoreSize(restore: SizeRestore, size: ClusterSize): Prom
 
 async function untilVotersAtMost({ world, client }: SizeRestore, max: number): Promise<void> {
   for (let waitedMs = 0; waitedMs < SETTLE_MS; waitedMs += POLL_MS) {
-    const { members } = await client.memberList()
+    const { members } = await client.memberList({ linearizable: true })
     if (members.filter(({ isLearner, isData }) => !isLearner && isData !== true).length <= max) return
     await sleep(world, POLL_MS)
   }

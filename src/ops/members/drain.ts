@@ -67,7 +67,7 @@ export async function drainServer(
  * may.
  */
 export async function hasNoTarget(client: Client, drained: readonly { readonly memberId: bigint }[]): Promise<boolean> {
-  const { members } = await client.memberList()
+  const { members } = await client.memberList({ linearizable: true })
   const closed = new Set([...drained.map(({ memberId }) => memberId), ...members.map(({ replaces }) => replaces)])
   return members.every(({ id, leaves }) => leaves === true || closed.has(id))
 }

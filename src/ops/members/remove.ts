@@ -21,7 +21,7 @@ export async function removeMember(
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
       // A replaced member removes itself once its replicas have moved, which may happen between two retries.
-      if (hasWaited && error.code === 'member-not-found') return client.memberList()
+      if (hasWaited && error.code === 'member-not-found') return client.memberList({ linearizable: true })
       if (!STILL_MOVING.has(error.code) || clock.monotonicMs() >= endMs) throw error
       onRetry?.(error)
     }

@@ -31,7 +31,7 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
       const respond = (): void =>
         done(ok({ members: directory.list(), revision: home.status().revision, withInstance }))
       if (!isLinearizable) return respond()
-      home.linearizable(deadlineMs, (confirmed) => (confirmed.ok ? respond() : done(confirmed)))
+      home.linearizable(capDeadline(deadlineMs), (confirmed) => (confirmed.ok ? respond() : done(confirmed)))
     },
     changeMembers(request, session, deadlineMs, done) {
       const change = (onResult: typeof done): void => {

@@ -34,7 +34,8 @@ function drawMember(
   return [...members.slice(first), ...members.slice(0, first)].find(isEligible)
 }
 
-const membersOf = async ({ client }: OperatorStage): Promise<readonly Member[]> => (await client.memberList()).members
+const membersOf = async ({ client }: OperatorStage): Promise<readonly Member[]> =>
+  (await client.memberList({ linearizable: true })).members
 
 export const DRAIN: MixedOperator = {
   name: 'drain',
