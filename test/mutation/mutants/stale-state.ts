@@ -105,12 +105,36 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'member-list-stale',
+    bug: 'a linearizable member list is served from local state',
+    edits: [{ file: 'src/client/members.ts', text: '{ linearizable: true }', replacement: '{}' }],
+    test: {
+      file: 'src/cluster/member/members/stale-membership.test.ts',
+      name: 'a linearizable member list has every acknowledged change',
+    },
+  },
+  {
+    name: 'refused-disk-loss-drains',
+    bug: 'a refused --disk-lost leaves the server drained',
+    edits: [
+      {
+        file: 'src/cluster/spaces/placement-requests.ts',
+        text: 'if (!succession.ok) return done(succession)',
+        replacement: 'void succession',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/damaged-replicas.test.ts',
+      name: 'a refused declaration of a lost disk drains no server',
+    },
+  },
+  {
     name: 'last-lost-replica-stays',
     bug: 'a disk is declared lost, but a space whose only replica it held keeps waiting for it',
     edits: [
       {
         file: 'src/cluster/spaces/lost-replicas.ts',
-        text: 'copies.every(isLost)',
+        text: 'copies.every((replica) => replica.server === server)',
         replacement: 'copies.length === 0',
       },
     ],
