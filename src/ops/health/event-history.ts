@@ -145,6 +145,8 @@ const isOfConnection = (type: HistoryEvent['type']): boolean => type === 'away' 
 
 /** How much later than a server its peer may record the same new connection. */
 const HANDSHAKE_SKEW_MS = 250
+/** How far behind a restarted server's clock may be, which dates its start before it has learned the cluster's time. */
+const RESTART_SKEW_MS = 2_000
 
 /** A disconnect seen by a peer: when it last heard from `server`, and when the connection had been established. */
 type Disconnect = { readonly server: string; readonly lastHeardMs: number; readonly connectedMs: number }
@@ -183,9 +185,12 @@ export function incarnationsOf(eventHistory: ClusterHistory): ReadonlyMap<string
       // heartbeat back, but not the events, which peers have replicated.
       const lastEventMs = runEvents.at(-1)?.atMs ?? 0
       const aliveMs = Math.max(started?.aliveMs ?? Infinity, lastEventMs + HANDSHAKE_SKEW_MS)
-      const lastSeen = (disconnects.get(server) ?? []).flatMap(({ lastHeardMs, connectedMs }) =>
-        lastHeardMs < nextMs && lastHeardMs > first.atMs && connectedMs <= aliveMs ? [lastHeardMs] : [],
-      )
+      const lastSeen = (disconnects.get(server) ?? []).flatMap(({ lastHeardMs, connectedMs }) => {
+        // A connection to this process cannot outlast it, even if the next one's start is dated earlier.
+        const isOwnConnection = Number.isFinite(connectedMs) && Number.isFinite(aliveMs) && connectedMs < nextMs
+        const untilMs = isOwnConnection ? nextMs + RESTART_SKEW_MS : nextMs
+        return lastHeardMs < untilMs && lastHeardMs > first.atMs && connectedMs <= aliveMs ? [lastHeardMs] : []
+      })
       const signs = [lastEventMs, ...lastSeen, Math.min(started?.aliveMs ?? 0, nextMs)]
       runs.set(run, {
         server,

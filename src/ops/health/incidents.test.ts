@@ -69,6 +69,15 @@ test('a quick failover after a leader is killed is an incident, but no outage', 
   ])
 })
 
+test('a leader that restarts at once with a slow clock adds no outage', () => {
+  const [report = ''] = sentences(`${BEGUN}
+    2     S2 back server=S1
+    10    S2 away server=S1 since=10
+    10.5  S2 leads term=3 spaces=1-2
+    9.7   S1 started alive=5`)
+  assert.match(report, /^Within 500 ms default and orders got another leader/)
+})
+
 test('a leader that was paused through its whole term adds no outage', () => {
   const report = sentences(`${BEGUN}
     10    S1 ends term=2 spaces=1-2 since=10
