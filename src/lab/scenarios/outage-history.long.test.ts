@@ -16,3 +16,8 @@ test('no case crashes all servers while no disk can record the event history', (
   const kinds = OUTAGE_HISTORY.draw(3_942_229_037).plan.map(({ kind }) => kind)
   assert.deepEqual([kinds.includes('crash'), kinds.includes('full-disk')], [true, false])
 })
+
+test('writes that followers commit past the leader’s stalled disk are no outage', async () => {
+  const { problems } = await runScenario(OUTAGE_HISTORY, OUTAGE_HISTORY.draw(4_242_229_005), { yieldMacrotask })
+  assert.deepEqual(problems, [])
+})

@@ -54,11 +54,12 @@ function alarmRejection({ alarms }: ReplicaState['applier']): WriteBlockReason |
 }
 
 function trackWriteAvailability({ writability, raft, applier, term, isLogFull }: ReplicaState): void {
-  const { lastIndex } = raft.basicStatus()
+  const { lastIndex, commit, persisted } = raft.basicStatus()
   writability.turn({
     term,
     lastIndex,
-    appliedIndex: applier.appliedIndex,
+    // A leader applies only what it has fsynced. Followers apply the other committed entries, and acknowledge them.
+    appliedIndex: commit > persisted ? commit : applier.appliedIndex,
     isFull: isLogFull,
     refusal: alarmRejection(applier),
   })

@@ -22,6 +22,7 @@ export type WriteAvailabilityEvent =
 export type LeaderProgress = {
   readonly term: Term
   readonly lastIndex: number
+  /** The last index that a replica can acknowledge to its clients. */
   readonly appliedIndex: number
   /** Whether writes are rejected because this server's disk is full. */
   readonly isFull: boolean
