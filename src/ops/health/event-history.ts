@@ -164,6 +164,23 @@ function disconnectsIn(events: readonly HistoryEvent[]): readonly Disconnect[] {
   })
 }
 
+/** The connections that a peer still had at its last heartbeat. It crashed before it could record their end. */
+function connectionsAtCrashes(events: readonly HistoryEvent[]): readonly Disconnect[] {
+  return [...groupBy(events, ({ by }) => by).values()].flatMap((peerEvents) => {
+    const incarnations = inOrder(groupBy(peerEvents, ({ run }) => run)).map(([, own]) => own)
+    return incarnations.flatMap((own, i) => {
+      const lastHeardMs = incarnations[i + 1]?.find((event) => event.type === 'started')?.aliveMs
+      if (lastHeardMs === undefined) return []
+      const open = new Map<string, number>()
+      for (const event of own) {
+        if (event.type === 'back') open.set(event.server, event.atMs)
+        if (event.type === 'away') open.delete(event.server)
+      }
+      return Array.from(open, ([server, connectedMs]) => ({ server, lastHeardMs, connectedMs }))
+    })
+  })
+}
+
 /**
  * Reconstructs every incarnation (process lifetime) of every server from the event history, keyed by incarnation id.
  */
@@ -171,6 +188,7 @@ export function incarnationsOf(eventHistory: ClusterHistory): ReadonlyMap<string
   const { events, servers, silent } = eventHistory
   const runs = new Map<string, Incarnation>()
   const disconnects = groupBy(disconnectsIn(events), ({ server }) => server)
+  const unclosed = groupBy(connectionsAtCrashes(events), ({ server }) => server)
   for (const [server, serverItems] of groupBy(events, ({ by }) => by)) {
     const reported = inOrder(groupBy(serverItems, ({ run }) => run))
     // A server that was removed from the cluster is missing from `servers`. Treat it like one that did not respond.
@@ -192,6 +210,10 @@ export function incarnationsOf(eventHistory: ClusterHistory): ReadonlyMap<string
         return lastHeardMs < untilMs && lastHeardMs > first.atMs && connectedMs <= aliveMs ? [lastHeardMs] : []
       })
       const signs = [lastEventMs, ...lastSeen, Math.min(started?.aliveMs ?? 0, nextMs)]
+      // If its heartbeat was lost with its disk, those of the peers that crashed with it stand in.
+      if (started?.aliveMs === undefined && lastSeen.every((seenMs) => seenMs <= lastEventMs))
+        for (const { lastHeardMs, connectedMs } of unclosed.get(server) ?? [])
+          if (connectedMs - HANDSHAKE_SKEW_MS <= lastEventMs && lastHeardMs < nextMs) signs.push(lastHeardMs)
       runs.set(run, {
         server,
         fromMs: first.atMs,

@@ -78,6 +78,16 @@ test('a leader that restarts at once with a slow clock adds no outage', () => {
   assert.match(report, /^Within 500 ms default and orders got another leader/)
 })
 
+test('a leader that loses its disk in a crash of all servers was up until its peers’ last heartbeat', () => {
+  const [report = ''] = sentences(`${BEGUN}
+    2   S2 back server=S1
+    70  S1 started
+    70  S2 started alive=50
+    70  S3 started alive=50
+    71  S2 leads term=3 spaces=1-2`)
+  assert.match(report, /\b21 s\b/)
+})
+
 test('a leader that was paused through its whole term adds no outage', () => {
   const report = sentences(`${BEGUN}
     10    S1 ends term=2 spaces=1-2 since=10
