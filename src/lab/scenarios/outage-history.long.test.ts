@@ -21,3 +21,8 @@ test('writes that followers commit past the leader’s stalled disk are no outag
   const { problems } = await runScenario(OUTAGE_HISTORY, OUTAGE_HISTORY.draw(4_242_229_005), { yieldMacrotask })
   assert.deepEqual(problems, [])
 })
+
+test('an outage of an available space is still reported after a replica has moved to a new server', async () => {
+  const { problems } = await runScenario(OUTAGE_HISTORY, OUTAGE_HISTORY.draw(4_250_229_094), { yieldMacrotask })
+  assert.deepEqual(problems, [])
+})

@@ -1,7 +1,7 @@
 /** Finds the write outages of available spaces: times when no replica was running with a writable disk. */
 import type { SpaceRanges } from '../../protocol/wire/index.ts'
 import { type SpaceGroup, groupSpaces } from './space-groups.ts'
-import type { WriteGap, ClusterHistory, Incarnation } from './event-history.ts'
+import { groupBy, type WriteGap, type ClusterHistory, type Incarnation } from './event-history.ts'
 
 /** An interval in which a replica accepted writes. From `toMs` to `ranMs` it was still up, but could not write. */
 type Service = { readonly run: string; readonly fromMs: number; toMs: number; ranMs: number }
@@ -41,13 +41,30 @@ export function gapsOfAvailableSpaces(
       if (event.type === 'serves') services.push({ run, fromMs: atMs, toMs: endMs, ranMs: endMs })
     }
   }
+  const firstStarts = firstStartsOf(eventHistory)
   return Array.from(served).flatMap(([spaces, services]) => {
     const gaps = gapsBetween(spaces, services)
     if (gaps.length === 0) return gaps
     const servers = eventHistory.spaces.get(spaces[0])?.servers ?? []
-    const recordedMs = Math.max(...servers.map((server) => recordedSinceMs(server, services, runs)))
-    return gaps.filter(({ fromMs }) => fromMs >= recordedMs)
+    // A replica may have accepted writes without a record of it, but not before its server existed.
+    const unrecorded = servers
+      .map((server) => ({
+        fromMs: firstStarts.get(server) ?? -Infinity,
+        toMs: recordedSinceMs(server, services, runs),
+      }))
+      .filter(({ fromMs, toMs }) => fromMs < toMs)
+    return gaps.filter((gap) =>
+      unrecorded.every(({ fromMs, toMs }) => gap.fromMs >= toMs || (gap.toMs ?? Infinity) <= fromMs),
+    )
   })
+}
+
+/** When each server first started, if the event history reaches back to that. */
+function firstStartsOf({ events }: ClusterHistory): ReadonlyMap<string, number> {
+  const starts = new Map<string, number>()
+  for (const [server, [oldest]] of groupBy(events, ({ by }) => by))
+    if (oldest.run.endsWith('.1') && oldest.number === 1) starts.set(server, oldest.atMs)
+  return starts
 }
 
 /**
