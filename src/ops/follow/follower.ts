@@ -101,8 +101,7 @@ async function followFrom(
   const leases = new Set(state.leases.map(({ id }) => id))
   let { revision } = state
   let seen = revision
-  const watch = etcd.watch({ prefix: '', startRevision: revision + 1 })
-  const buffer = bufferWatch(watch, pause)
+  const buffer = bufferWatch(etcd.watch({ prefix: '', startRevision: revision + 1 }), pause)
   const propose = async (entry: Omit<Extract<FollowEntry, { type: 'news' }>, 'type'>): Promise<void> => {
     ;({ revision } = await withRetry(async () => skein.maintenance.follow({ type: 'news', ...entry })))
     quietPolls = 0
@@ -143,7 +142,7 @@ async function followFrom(
       if (revision >= etcdRevision) await pause(POLL_MS)
     }
   } finally {
-    watch.close()
+    buffer.close()
   }
 }
 
@@ -152,6 +151,7 @@ type WatchBuffer = {
   readonly problem: unknown
   /** Removes and returns the oldest buffered revisions that fit into one batch for Skein. */
   take(): readonly FollowedRevision[]
+  close(): void
 }
 
 /** Buffers the events of the watch on etcd, so that revisions can be sent to Skein in batches. */
@@ -159,7 +159,8 @@ function bufferWatch(watch: Watch, pause: Follower['pause']): WatchBuffer {
   let waiting: Waiting[] = []
   let waitingBytes = 0
   let problem: unknown
-  const isFull = (): boolean => waitingBytes > MAX_BUFFERED_BYTES
+  let isClosed = false
+  const isFull = (): boolean => !isClosed && waitingBytes > MAX_BUFFERED_BYTES
   const read = async (): Promise<void> => {
     for await (const { events } of watch) {
       for (const { type, kv } of events) {
@@ -193,6 +194,10 @@ function bufferWatch(watch: Watch, pause: Follower['pause']): WatchBuffer {
       waiting = waiting.slice(count)
       waitingBytes -= sizeBytes
       return taken
+    },
+    close() {
+      isClosed = true
+      watch.close()
     },
   }
 }
