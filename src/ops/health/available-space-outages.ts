@@ -24,12 +24,12 @@ export function gapsOfAvailableSpaces(
     const { run, atMs } = event
     const endMs = runs.get(run)?.toMs ?? Infinity
     for (const services of servicesOf(event.spaces)) {
-      // Only a serving replica logs `stuck` (cannot persist writes), so assume that it served since its process's first
-      // known event.
-      if (event.type === 'stuck' && !services.some((service) => service.run === run))
+      // Only a serving replica logs `leaves` or `stuck` (cannot persist writes), so assume that it served since its
+      // process's first known event.
+      if (event.type !== 'serves' && !services.some((service) => service.run === run))
         services.push({
           run,
-          fromMs: Math.min(runs.get(run)?.fromMs ?? atMs, event.sinceMs),
+          fromMs: Math.min(runs.get(run)?.fromMs ?? atMs, event.type === 'stuck' ? event.sinceMs : atMs),
           toMs: endMs,
           ranMs: endMs,
         })

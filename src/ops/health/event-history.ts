@@ -211,7 +211,8 @@ export function incarnationsOf(eventHistory: ClusterHistory): ReadonlyMap<string
       })
       const signs = [lastEventMs, ...lastSeen, Math.min(started?.aliveMs ?? 0, nextMs)]
       // If its heartbeat was lost with its disk, those of the peers that crashed with it stand in.
-      if (started?.aliveMs === undefined && lastSeen.every((seenMs) => seenMs <= lastEventMs))
+      const hasLostHeartbeat = next !== undefined && started?.aliveMs === undefined
+      if (hasLostHeartbeat && lastSeen.every((seenMs) => seenMs <= lastEventMs))
         for (const { lastHeardMs, connectedMs } of unclosed.get(server) ?? [])
           if (connectedMs - HANDSHAKE_SKEW_MS <= lastEventMs && lastHeardMs < nextMs) signs.push(lastHeardMs)
       runs.set(run, {

@@ -218,6 +218,18 @@ test('an outage is reported even if all replicas have moved since', () => {
   ])
 })
 
+test('a replica that left had served, even if that event was evicted', () => {
+  const report = sentences(`${BEGUN}
+    2     S1 serves spaces=3
+    20    S2 away server=S1 since=20
+    20.2  S2 leads term=3 spaces=1-2
+    30    S1 started alive=20
+    31    S1 serves spaces=3
+    41    S2 serves spaces=3
+    42    S3 leaves spaces=3`)
+  assert.doesNotMatch(report.join(), /carts/)
+})
+
 test('a replica on an older version without serving events does not count as down', () => {
   const older = `${BEGUN}
     10    S1 stopping

@@ -75,11 +75,11 @@ export function createWritability(
         if (!isStalled && nowMs - progressMs >= limitMs) stall(term, rejection)
         isWaiting = appliedIndex < lastIndex || isFull || rejection !== undefined
         // Deletes still commit under an alarm, but that does not end the write outage.
-        if (isWaiting && (rejection !== undefined || appliedIndex === applied)) return
+        if (isWaiting && (rejection !== undefined || appliedIndex <= applied)) return
         if (isStalled) report({ type: 'goes-on', term })
         isStalled = false
       }
-      applied = appliedIndex
+      applied = Math.max(applied, appliedIndex)
       progressMs = nowMs
     },
     onLeadershipEnd(ledUntilMs) {
