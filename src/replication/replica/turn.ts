@@ -4,6 +4,7 @@
  * applied.
  */
 import { failure, type MemberId } from '../../platform/base/index.ts'
+import { successor } from './peers.ts'
 import { processReady } from './ready.ts'
 import { isLeaderless, noLeader } from './requests.ts'
 import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
@@ -79,18 +80,19 @@ function forwardToLeader(replica: ReplicaState, leader: MemberId): void {
 }
 
 /**
- * A leader with a full or stalled disk blocks all writes, so it transfers leadership to a voter with a longer durable
- * log. Without one it steps down if log reads stall too, since no follower could catch up.
+ * A leader with a full or stalled disk blocks all writes, so it transfers leadership to a reachable voter with a
+ * longer durable log. Without one it steps down if log reads stall too, since no follower could catch up.
  */
 function leaveLeadershipIfBlocked(replica: ReplicaState): void {
   const { raft, world, isLogFull } = replica
   if (!isLogFull && !replica.logWrites.isStalled()) return
-  const { persisted, progress, config, transferee } = raft.status()
-  const successor = progress.find(({ id, match }) => match > persisted && config.voters.includes(id))
-  if (transferee !== undefined || (successor === undefined && !replica.logReads.isStalled())) return
+  const { persisted, progress, transferee } = raft.status()
+  const notAhead = progress.filter(({ match }) => match <= persisted).map(({ id }) => id)
+  const to = successor(replica, new Set(notAhead))
+  if (transferee !== undefined || (to === undefined && !replica.logReads.isStalled())) return
   world.probe?.('leader-gives-way')
-  world.diagnostics.log('warn', 'gives-way', { to: successor?.id, why: isLogFull ? 'disk-full' : 'disk-stalled' })
-  step(replica, successor === undefined ? { type: 'stepDown' } : { type: 'transferLeadership', to: successor.id })
+  world.diagnostics.log('warn', 'gives-way', { to, why: isLogFull ? 'disk-full' : 'disk-stalled' })
+  step(replica, to === undefined ? { type: 'stepDown' } : { type: 'transferLeadership', to })
 }
 
 /**

@@ -129,6 +129,15 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'transfer-to-dead-voter',
+    bug: 'a leader with a stalled disk keeps transferring leadership to a voter that has crashed',
+    edits: [{ file: 'src/replication/replica/peers.ts', text: 'isReachable(replica, peer),', replacement: 'true,' }],
+    test: {
+      file: 'src/cluster/member/storage/disks.long.test.ts',
+      name: 'a stalled disk at the leader: no transfer waits for a voter that has crashed',
+    },
+  },
+  {
     name: 'last-lost-replica-stays',
     bug: 'a disk is declared lost, but a space whose only replica it held keeps waiting for it',
     edits: [

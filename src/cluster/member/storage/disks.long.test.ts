@@ -193,6 +193,26 @@ clusterTest('a stalled disk at the leader: a healthy server takes over and catch
   await it.until('the stalled one is back', () => leader.running?.status().revision === able.running?.status().revision)
 })
 
+clusterTest(
+  'a stalled disk at the leader: no transfer waits for a voter that has crashed',
+  { servers: 5 },
+  async (it) => {
+    const leader = await it.leader()
+    await it.fill(leader, 3)
+    const byId = (await it.followers()).toSorted((a, b) => Number((a.member?.id ?? 0n) - (b.member?.id ?? 0n)))
+    const [first, healthy] = byId as [SimServer, SimServer]
+    const heal = leader.process.disk.impair({ stalled: true })
+    // Every follower now has a longer durable log than the leader.
+    assert.equal(await it.put(healthy, 'during', 'the stall'), 'ok')
+    await it.simulation.sleep(50)
+    first.crash()
+    await it.until('another server leads', () => byId.some(({ running }) => running?.status().role === 'leader'))
+    assert.equal(await it.put(healthy, 'after', 'the transfer'), 'ok')
+    heal()
+    first.start()
+  },
+)
+
 clusterTest('a stalled disk at a leader that alone has the newest entries: it steps down', {}, async (it) => {
   const leader = await it.leader()
   const [first, second] = (await it.followers()) as [SimServer, SimServer]
