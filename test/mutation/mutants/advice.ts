@@ -27,6 +27,69 @@ export const ADVICE_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'outage-report-trusts-restart-clock',
+    bug: 'a restart with a slow clock is reported as an outage',
+    edits: [{ file: 'src/ops/health/event-history.ts', text: 'nextMs + RESTART_SKEW_MS', replacement: 'nextMs' }],
+    test: {
+      file: 'src/ops/health/incidents.test.ts',
+      name: 'a leader that restarts at once with a slow clock adds no outage',
+    },
+  },
+  {
+    name: 'outage-report-ignores-peer-heartbeats',
+    bug: 'a crash of all servers is dated back to the last event of a leader that lost its disk',
+    edits: [{ file: 'src/ops/health/event-history.ts', text: 'signs.push(lastHeardMs)', replacement: 'signs.push(0)' }],
+    test: {
+      file: 'src/ops/health/incidents.test.ts',
+      name: 'a leader that loses its disk in a crash of all servers was up until its peers’ last heartbeat',
+    },
+  },
+  {
+    name: 'outage-report-ignores-former-replica',
+    bug: 'a replica whose first event was evicted counts as never having served',
+    edits: [
+      {
+        file: 'src/ops/health/available-space-outages.ts',
+        text: "event.type !== 'serves' && !services",
+        replacement: "event.type === 'stuck' && !services",
+      },
+    ],
+    test: {
+      file: 'src/ops/health/incidents.test.ts',
+      name: 'a replica that left had served, even if that event was evicted',
+    },
+  },
+  {
+    name: 'outage-report-reset-by-new-server',
+    bug: 'a replica on a new server hides the earlier outages of its space',
+    edits: [
+      {
+        file: 'src/ops/health/available-space-outages.ts',
+        text: 'firstStarts.get(server) ?? -Infinity',
+        replacement: '-Infinity',
+      },
+    ],
+    test: {
+      file: 'src/lab/scenarios/outage-history.long.test.ts',
+      name: 'an outage of an available space is still reported after a replica has moved to a new server',
+    },
+  },
+  {
+    name: 'outage-report-waits-for-leader-fsync',
+    bug: 'a stalled disk at the leader is reported as an outage while followers commit',
+    edits: [
+      {
+        file: 'src/replication/replica/turn.ts',
+        text: 'commit > persisted ? commit : applier.appliedIndex',
+        replacement: 'applier.appliedIndex',
+      },
+    ],
+    test: {
+      file: 'src/lab/scenarios/outage-history.long.test.ts',
+      name: 'writes that followers commit past the leader’s stalled disk are no outage',
+    },
+  },
+  {
     name: 'etcd-data-hides-own-identity',
     bug: 'skein etcd refuses its own directory once an etcd has run there, and advises restoring the empty store',
     edits: [
