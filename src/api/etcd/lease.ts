@@ -66,6 +66,8 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
           `the lease cannot be granted: the client name is longer than ${MAX_NAME_LENGTH} characters`,
         ),
       )
+    const stale = name === '' ? undefined : requests.staleLevelError('revisionTimes')
+    if (stale !== undefined) return rejectCall(call, stale)
     // Store the lease holder's name only if all members support it: an older one would ignore it at apply time and
     // diverge.
     const named = requests.checkFeature('revisionTimes') === undefined ? { name } : {}

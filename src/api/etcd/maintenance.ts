@@ -116,6 +116,8 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     const request = HASH_KV_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     const revision = request.value.revision
+    const stale = requests.staleLevelError('snapshots')
+    if (stale !== undefined) return rejectCall(call, stale)
     // Use etcd's hash algorithm only if all members support it: older servers have only Skein's, and HashKV results
     // must be comparable.
     const kind = requests.checkFeature('snapshots') === undefined ? 'etcd' : 'own'

@@ -12,6 +12,7 @@ function formatFor(metadata: Readonly<Record<string, string>>, { isUpgraded = tr
   let response = ''
   const requests = {
     storage: () => ({ inUseBytes: 1 }),
+    staleLevelError: () => undefined,
     checkFeature: () => (isUpgraded ? undefined : OLDER),
     backup: (format: string) => (response = format),
   }

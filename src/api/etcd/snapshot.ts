@@ -111,6 +111,8 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
         if (isStopped) return abort()
         if (all.size >= MAX_BACKUPS) return refuse(TOO_MANY)
         const format = formatFor(call.metadata)
+        const stale = format === 'skein' ? undefined : requests.staleLevelError('snapshots')
+        if (stale !== undefined) return refuse(stale)
         const unsupported = format === 'skein' ? undefined : requests.checkFeature('snapshots')
         if (unsupported !== undefined && call.metadata.has(FORMAT_METADATA)) return refuse(unsupported)
         hasRequest = true

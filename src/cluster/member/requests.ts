@@ -198,6 +198,8 @@ export interface Requests {
   awaitJob(queue: Uint8Array, wake: () => void, spare?: number): () => void
   /** Returns an error if the named feature needs a higher cluster feature level. Never raises the level. */
   checkFeature(name: GatedFeature): Failure | undefined
+  /** Returns a retryable error if only this server may lack the feature. Check it before falling back to an older one. */
+  staleLevelError(name: GatedFeature): Failure | undefined
   /**
    * The cluster's current time for the timestamps of key changes, or an error if the cluster feature level is too low
    * for them. `undatedMs` bounds the time of those that have none yet, in the state that is applied when it is called.

@@ -16,6 +16,7 @@ import {
   versionAtLevel,
 } from '../../../platform/base/index.ts'
 import type { Links, LinksOptions } from '../../../replication/transport/index.ts'
+import { HOME_GROUP } from '../groups/home-group.ts'
 import type { Directory } from './directory.ts'
 import type { IdentityStore } from './identity-store.ts'
 import { memberWithId, type GroupLevels, type Membership, type MemberView } from '../../../replication/replica/index.ts'
@@ -34,9 +35,14 @@ export interface Levels {
   readonly need: (name: GatedFeature, deadlineMs: number, done: (result: Result<void>) => void) => void
   /**
    * The `unimplemented` error for a feature above the cluster's level, with the remedy. It is a retryable error instead
-   * while a new cluster is about to reach its level.
+   * while a new cluster is about to reach its level, or this server lags.
    */
   missingFeatureError(name: GatedFeature): Failure
+  /**
+   * A retryable error if this server knows that its level may be stale for this feature: it has not applied its own
+   * join, or a raise that it knows of. Clients take `unimplemented` as final, and fall back to weaker operations.
+   */
+  readonly staleLevelError: (name: GatedFeature) => Failure | undefined
   /** Whether any member has reported a level too low for this feature. */
   isAnyOlder(name: GatedFeature): boolean
   /** Records a peer's handshake protocol, which implies its feature level. */
@@ -115,7 +121,19 @@ export function createLevels(context: LevelsContext): Levels {
 
   const current = (): number => home()?.status().membership.level ?? identity.current.level
 
+  const staleLevelError: Levels['staleLevelError'] = (name) => {
+    if (current() >= LEVELS[name]) return undefined
+    const isJoinUnapplied = identity.current.joined && recordOf(self) === undefined
+    // A data server has no log of the home group, and learns of a raise from announcements.
+    const knownLevel = Math.max(requiredByGroup.get(HOME_GROUP) ?? 0, identity.current.appliedLevel ?? 0)
+    const isRaiseUnapplied = knownLevel >= LEVELS[name]
+    if (!isJoinUnapplied && !isRaiseUnapplied) return undefined
+    const code = home()?.status().leader === undefined ? 'no-leader' : 'too-many-requests'
+    return failure(code, `cannot use ${name}: this server has not caught up with the cluster’s feature level`)
+  }
+
   const levels: Levels = {
+    staleLevelError,
     get current() {
       return current()
     },
@@ -165,6 +183,8 @@ export function createLevels(context: LevelsContext): Levels {
       // The wait is bounded, because a member may never start. Clients have a fallback for `commands`.
       if (isNew && name !== 'commands' && nowMs() - newestPeerMs < requestTimeoutMs)
         return failure('too-many-requests', `cannot use ${name}: the new cluster has not reached its feature level yet`)
+      const stale = staleLevelError(name)
+      if (stale !== undefined) return stale
       const absent = isNew
         ? membership?.members.find(({ id }) => id !== self && reportedLevel(id) === undefined)
         : undefined

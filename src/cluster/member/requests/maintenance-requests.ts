@@ -35,6 +35,7 @@ type ServerMaintenance = Pick<
   | 'defragment'
   | 'commonLevel'
   | 'checkFeature'
+  | 'staleLevelError'
   | 'finishUpgrade'
   | 'identify'
   | 'knownIdentity'
@@ -51,6 +52,7 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
     isDiskFull: () => storage.isFull(),
     commonLevel: () => levels.common,
     checkFeature: (name) => (levels.current >= LEVELS[name] ? undefined : levels.missingFeatureError(name)),
+    staleLevelError: levels.staleLevelError,
     finishUpgrade: (deadlineMs, done) => levels.need(NEWEST_FEATURE, deadlineMs, done),
     identify: (deadlineMs, done) => identify(member, deadlineMs, done),
     knownIdentity: () => member.metadata()?.clusterIdentity()?.id,
