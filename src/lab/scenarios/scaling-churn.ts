@@ -31,7 +31,8 @@ const LIMIT_MS = 100_000
 /** Longer than a round of growth and shrinking, which waits for a few reports. */
 const AT_REST_MS = 20_000
 const OBJECTS = 40
-const OBJECT_BYTES = 100_000
+/** Enough that a small disk's free share holds a checkpoint and the WAL's next preallocated megabyte. */
+const OBJECT_BYTES = 250_000
 /** Just above the share at which the cluster grows. */
 const SMALL_DISK_SHARE = 0.72
 
