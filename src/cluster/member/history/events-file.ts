@@ -14,7 +14,9 @@ const MAX_BYTES = 256 * 1024
 const KEPT_BYTES = MAX_BYTES / 2
 /** The first line holds the liveness heartbeat and is overwritten in place, so its size is fixed. */
 const FIRST_LINE_BYTES = 128
-const RETRY_MS = 60_000
+/** The backoff after write errors. It starts short, because no heartbeat is saved meanwhile. */
+const FIRST_RETRY_MS = 250
+const LONGEST_RETRY_MS = 60_000
 const CHECKSUM_CHARS = 8
 
 /** The last liveness heartbeat of an incarnation. */
@@ -52,7 +54,7 @@ export function openEventsFile(context: EventsFileContext, done: (stored: Stored
   let writtenHeartbeat: LastHeartbeat | undefined
   let needsRewrite = false
   let isBusy = true
-  let hasFailed = false
+  let failures = 0
   let retryAtMs = 0
   let onClosed: (() => void) | undefined
 
@@ -72,9 +74,10 @@ export function openEventsFile(context: EventsFileContext, done: (stored: Stored
     // After a write error the retry rewrites the whole history file, so unsaved events need not stay queued.
     needsRewrite = true
     unsaved = []
-    retryAtMs = clock.monotonicMs() + RETRY_MS
-    if (!hasFailed) diagnostics.log('warn', 'past-not-saved', { message })
-    hasFailed = true
+    if (clock.monotonicMs() > retryAtMs + LONGEST_RETRY_MS) failures = 0
+    retryAtMs = clock.monotonicMs() + Math.min(FIRST_RETRY_MS * 2 ** failures, LONGEST_RETRY_MS)
+    if (failures === 0) diagnostics.log('warn', 'past-not-saved', { message })
+    failures++
   }
 
   const write = (offset: number, parts: readonly Uint8Array[], then: () => void): void => {
@@ -101,7 +104,6 @@ export function openEventsFile(context: EventsFileContext, done: (stored: Stored
     needsRewrite = false
     // Always write the heartbeat line, even if blank, or the first event would be parsed as the heartbeat.
     write(0, [firstLine(), ...lines], () => {
-      hasFailed = false
       sizeBytes = FIRST_LINE_BYTES + bytes
       isBusy = true
       // A crash before this truncation leaves old event lines after the rewritten ones, which is harmless.
