@@ -1,7 +1,7 @@
 /** Finds the write outages of available spaces: times when no replica was running with a writable disk. */
 import type { SpaceRanges } from '../../protocol/wire/index.ts'
 import { type SpaceGroup, groupSpaces } from './space-groups.ts'
-import { groupBy, type WriteGap, type ClusterHistory, type Incarnation } from './event-history.ts'
+import { type WriteGap, type ClusterHistory, type Incarnation } from './event-history.ts'
 
 /** An interval in which a replica accepted writes. From `toMs` to `ranMs` it was still up, but could not write. */
 type Service = { readonly run: string; readonly fromMs: number; toMs: number; ranMs: number }
@@ -59,11 +59,10 @@ export function gapsOfAvailableSpaces(
   })
 }
 
-/** When each server first started, if the event history reaches back to that. */
+/** When the newest member of each name first started, if the event history reaches back to that. */
 function firstStartsOf({ events }: ClusterHistory): ReadonlyMap<string, number> {
   const starts = new Map<string, number>()
-  for (const [server, [oldest]] of groupBy(events, ({ by }) => by))
-    if (oldest.run.endsWith('.1') && oldest.number === 1) starts.set(server, oldest.atMs)
+  for (const { by, run, number, atMs } of events) if (run.endsWith('.1') && number === 1) starts.set(by, atMs)
   return starts
 }
 
