@@ -175,7 +175,8 @@ test('an available space is down only while no replica has a writable disk', () 
     2     S2 serves spaces=3
     21    S1 stuck spaces=3 since=20
     25    S2 stuck spaces=3 since=24`
-  const because = 'because no running replica could persist writes, as happens when disks are full or hang.'
+  const because =
+    'because no running replica could persist writes, as happens when disks are full or hang, or servers are paused.'
   assert.deepEqual(sentences(two), [`For 76 s until now nothing could be written to carts, ${because}`])
   assert.deepEqual(sentences(`${two}\n30 S1 serves spaces=3`), [
     `For 6.0 s nothing could be written to carts, ${because}`,

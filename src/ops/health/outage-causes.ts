@@ -73,7 +73,7 @@ function missingOf(
 const OUTAGE_CAUSES: Readonly<Record<NonNullable<WriteGap['why']>, string>> = {
   quota: 'the quota was reached',
   damage: 'a replica was corrupt',
-  disks: 'no running replica could persist writes, as happens when disks are full or hang',
+  disks: 'no running replica could persist writes, as happens when disks are full or hang, or servers are paused',
 }
 
 /** `gone` are the downtimes that overlap the gaps. */

@@ -18,7 +18,8 @@ export type SpaceRanges = string
  * - `cut`: a shard was split.
  * - `relieved`: the home leader began a step that takes `weight` off the server `from`, which had `load`.
  * - `serves`: the local replicas of these available spaces accept writes. `leaves`: they were deleted.
- * - `stuck`: they have stored no write since `sinceMs`, because the disk is full or hangs. `serves` clears this.
+ * - `stuck`: they have stored no write since `sinceMs`, because the disk is full or hangs, or the process was paused.
+ *   `serves` clears this.
  */
 export type HistoryEventBody =
   | { readonly type: 'started'; readonly aliveMs?: number; readonly wasStopped?: boolean }

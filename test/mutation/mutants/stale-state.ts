@@ -178,4 +178,49 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
       name: 'a lagging server accepts the token of a new user',
     },
   },
+  {
+    name: 'joined-server-denies-feature',
+    bug: 'a server that has just joined takes its empty state for an unfinished upgrade',
+    edits: [
+      {
+        file: 'src/cluster/member/members/feature-levels.ts',
+        text: '!isJoinUnapplied && !isRaiseUnapplied',
+        replacement: '!isRaiseUnapplied',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/stale-level.test.ts',
+      name: 'a joined server denies no feature before it has caught up',
+    },
+  },
+  {
+    name: 'unapplied-raise-denies-feature',
+    bug: 'a server denies a feature that the cluster may already have enabled',
+    edits: [
+      {
+        file: 'src/cluster/member/members/feature-levels.ts',
+        text: '!isJoinUnapplied && !isRaiseUnapplied',
+        replacement: '!isJoinUnapplied',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/stale-level.test.ts',
+      name: 'a server denies no feature whose raise is in its log',
+    },
+  },
+  {
+    name: 'pause-unreported',
+    bug: 'an available space counts as up while all its replicas are paused',
+    edits: [
+      {
+        file: 'src/cluster/member/history/event-history.ts',
+        text: 'nowMs - lastHeartbeatMs >= PAUSE_MS',
+        replacement: 'false',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/history/event-history.long.test.ts',
+      name: 'a pause of the process is a stall of the available spaces that it serves',
+    },
+  },
 ]

@@ -1,7 +1,7 @@
 /** The event history survives crashes, is bounded, and never blocks the server. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { groupId, term, utf8 } from '../../../platform/base/index.ts'
+import { groupId, term, text, utf8 } from '../../../platform/base/index.ts'
 import { createSimulation, type SimProcess } from '../../../lab/index.ts'
 import type { HistoryEvent } from '../../../protocol/wire/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
@@ -142,7 +142,7 @@ stage('a connection that flaps pushes nothing else out, and the file has a bound
   assert.ok((machine.disk.peek(FILE)?.length ?? 0) <= 256 * 1024)
 })
 
-stage('a disk that refuses is asked again a minute later, and nothing is lost until then', async (it) => {
+stage('a failed write is retried within a minute, and nothing is lost until then', async (it) => {
   const { machine, open, sleep } = it
   const eventHistory = open(1)
   await sleep(100)
@@ -192,3 +192,46 @@ stage('servers find out what the other lacks, and tell each event once', async (
   for (const eventHistory of [one, other]) assert.deepEqual(runsIn(eventHistory), ['a.1', 'a.2'])
   assert.deepEqual(one.missing({ sinceMs: Number.MAX_SAFE_INTEGER, runs: [] }), [])
 })
+
+stage('a pause of the process is a stall of the available spaces that it serves', async ({ machine, open, sleep }) => {
+  const eventHistory = open(1)
+  eventHistory.record({ type: 'started' })
+  for (const space of [3, 4, 5]) eventHistory.recordSpaceEvent(groupId(space), { type: 'serves' })
+  eventHistory.recordSpaceEvent(groupId(5), { type: 'leaves' })
+  for (const pauseMs of [500, 3_000]) {
+    await sleep(2_000)
+    const resume = machine.pause()
+    await sleep(pauseMs)
+    resume()
+  }
+  await sleep(2_000)
+  assert.deepEqual(types(eventHistory), ['started', 'serves', 'leaves', 'stuck', 'serves'])
+  const stuck = eventHistory.since().events.find((event) => event.type === 'stuck')
+  assert.equal(stuck?.spaces, '3-4')
+  assert.ok(Math.abs(stuck.atMs - stuck.sinceMs - 3_000) < 250)
+})
+
+stage('heartbeats resume soon after a write error', async ({ machine, open, sleep }) => {
+  machine.disk.capacityBytes = 0
+  open(1).record({ type: 'started' })
+  await sleep(500)
+  machine.disk.capacityBytes = Number.POSITIVE_INFINITY
+  await sleep(2_000)
+  assert.match(text(machine.disk.peek(FILE) ?? utf8('')), /"hasStopped":false/)
+})
+
+stage(
+  'frequent pauses do not flood the history, but a long one is still recorded',
+  async ({ machine, open, sleep }) => {
+    const eventHistory = open(1)
+    eventHistory.record({ type: 'started' })
+    eventHistory.recordSpaceEvent(groupId(3), { type: 'serves' })
+    for (const pauseMs of [...Array.from({ length: 100 }, () => 2_000), 10_000]) {
+      const resume = machine.pause()
+      await sleep(pauseMs)
+      resume()
+      await sleep(500)
+    }
+    assert.equal(types(eventHistory).filter((type) => type === 'stuck').length, 11)
+  },
+)

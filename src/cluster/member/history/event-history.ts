@@ -25,6 +25,11 @@ const CLOCK_WAIT_MS = 3_000
  * when.
  */
 const HEARTBEAT_MS = 250
+/** Heartbeats this far apart mean that the process was paused. */
+const PAUSE_MS = 1_000 + HEARTBEAT_MS
+/** Each further pause within a day doubles that threshold, so that a throttled server does not evict all other events. */
+const PAUSES_PER_DAY = 10
+const DAY_MS = 86_400_000
 
 /**
  * An event about a space, reported by its leader, by a follower if the leader's version keeps no history, or by a
@@ -81,6 +86,10 @@ export function createEventHistory({
   let pending: PendingEvent[] = []
   /** For each space, the index of its last event in the pending batch `waiting`. */
   const lastIndexes = new Map<GroupId, number>()
+  /** The available spaces whose local replicas accept writes. */
+  const serving = new Set<GroupId>()
+  let lastHeartbeatMs = startMs
+  let recentPausesMs: number[] = []
   let lastNumber = 0
   let isLoaded = false
   const loadWaiters: (() => void)[] = []
@@ -147,12 +156,28 @@ export function createEventHistory({
     writeHeartbeat(isStopping)
     file.close(done)
   }
+  /** A leader reports its own pause as a stall. An available space has none, and no write waits while its replica is paused. */
+  const recordPause = (nowMs: number): void => {
+    recentPausesMs = recentPausesMs.filter((atMs) => nowMs - atMs < DAY_MS)
+    const excess = Math.max(0, recentPausesMs.length + 1 - PAUSES_PER_DAY)
+    if (nowMs - lastHeartbeatMs < PAUSE_MS * 2 ** excess) return
+    recentPausesMs.push(nowMs)
+    const sinceMs = lastHeartbeatMs + HEARTBEAT_MS / 2
+    for (const space of Array.from(serving)) {
+      history.recordSpaceEvent(space, { type: 'stuck', sinceMs })
+      history.recordSpaceEvent(space, { type: 'serves' })
+    }
+  }
   let heartbeatTimer = clock.setTimer(HEARTBEAT_MS, function beat() {
     heartbeatTimer = clock.setTimer(HEARTBEAT_MS, beat)
-    writeHeartbeat(false)
+    const nowMs = clock.monotonicMs()
+    // A heartbeat must not be saved before the pause's events: after a crash, the pause would count as uptime.
+    if (nowMs - lastHeartbeatMs >= PAUSE_MS) recordPause(nowMs)
+    else writeHeartbeat(false)
+    lastHeartbeatMs = nowMs
   })
 
-  return {
+  const history: EventHistory = {
     record(body) {
       // Disconnects during shutdown do not mean that the peers are down.
       if (isStopping && body.type === 'away') return
@@ -160,6 +185,8 @@ export function createEventHistory({
       add({ atMs: clock.monotonicMs(), body })
     },
     recordSpaceEvent(space, event) {
+      if (event.type === 'serves') serving.add(space)
+      else serving.delete(space)
       // Equal events of several spaces are merged, but only into one queued after this space's last event, to preserve
       // its event order.
       const after = lastIndexes.get(space) ?? -1
@@ -192,6 +219,7 @@ export function createEventHistory({
       if (isLoaded) finish(done)
     },
   }
+  return history
 }
 
 const termOf = (event: HistoryEventBody | SpaceEvent): number | undefined => ('term' in event ? event.term : undefined)
