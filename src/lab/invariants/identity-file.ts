@@ -7,6 +7,7 @@ export const FILE = 'data/identity.json'
 type Identity = {
   readonly member: string
   readonly instance: string
+  readonly incarnation: string
   readonly founded: boolean
   /** True if the server joined an existing cluster, and so knows its peers from the replicated membership. */
   readonly joined: boolean

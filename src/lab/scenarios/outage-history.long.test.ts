@@ -26,3 +26,12 @@ test('an outage of an available space is still reported after a replica has move
   const { problems } = await runScenario(OUTAGE_HISTORY, OUTAGE_HISTORY.draw(4_250_229_094), { yieldMacrotask })
   assert.deepEqual(problems, [])
 })
+
+for (const [name, seed] of [
+  ['a pause is no uptime if the leader crashes before it has saved its stall', 4_251_429_123],
+  ['an outage is still reported after a replica has moved to a replaced server', 4_251_429_145],
+] as const)
+  test(name, async () => {
+    const { problems } = await runScenario(OUTAGE_HISTORY, OUTAGE_HISTORY.draw(seed), { yieldMacrotask })
+    assert.deepEqual(problems, [])
+  })

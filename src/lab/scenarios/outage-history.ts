@@ -4,11 +4,12 @@
  */
 import { SkeinError } from '../../platform/base/index.ts'
 import { httpGetText, type Client, connectClient } from '../../client/index.ts'
-import { mergeHistories, incidentReportOf } from '../../ops/health/index.ts'
+import { type ClusterHistory, mergeHistories, incidentReportOf } from '../../ops/health/index.ts'
 import { type Interval, checkOutages } from '../checkers/index.ts'
 import { EVENT_HISTORY_PATH, type EventHistoryResponse } from '../../protocol/wire/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Fault, FaultKind } from '../faults/fault.ts'
+import { identityOf } from '../invariants/identity-file.ts'
 import { TOPOLOGIES } from '../topologies.ts'
 import { runCase, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
@@ -28,6 +29,8 @@ const ASK_MS = 5_000
 const MAX_BYTES = 16 * 1024 * 1024
 const MIN_OUTAGE_MS = 1_000
 const MARGIN_MS = 300
+/** A server without a quorum records nothing for this long after its start, as it waits for the cluster's time. */
+const UNRECORDED_MS = 3_000
 
 /**
  * Excluded faults: clock leaps and freezes corrupt all timestamps, and client-side network faults look like outages but
@@ -106,8 +109,16 @@ export const OUTAGE_HISTORY: Scenario = {
     const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
     return runCase(given, runOptions, { electionTimeoutMs }, (stage) => {
       const tried = [...stage.cluster.servers]
-      const seen = SPACES.map((space): WitnessNotes => ({ space, tried, acknowledgedMs: [], lateMs: [], unseenMs: [] }))
+      const seen = SPACES.map((space): WitnessNotes => ({
+        space,
+        tried,
+        acknowledgedMs: [],
+        lateMs: [],
+        unseenMs: [],
+        origins: [],
+      }))
       let reported: ReadonlyMap<string, SpaceReport> = new Map()
+      let events: ClusterHistory['events'] = []
       return {
         clients: Object.fromEntries(
           tried.flatMap((server) =>
@@ -116,14 +127,22 @@ export const OUTAGE_HISTORY: Scenario = {
         ),
         afterHealMs: AFTER_HEAL_MS,
         async settle(members) {
-          reported = await outagesAccordingTo(stage, members)
+          const history = await historyOf(stage, members)
+          reported = outagesIn(history)
+          events = history.events
         },
         check() {
           const limits = { leastMs: MIN_OUTAGE_MS, marginMs: MARGIN_MS, toleranceMs: 1_000 + electionTimeoutMs }
-          const problems = seen.flatMap(({ space, acknowledgedMs, lateMs, unseenMs }) => {
-            const { number, outages = [] } = { ...reported.get(space) }
+          const problems = seen.flatMap((notes) => {
+            const { space, acknowledgedMs, lateMs, unseenMs } = notes
+            const { number, outages = [], leaderCrashesMs = [] } = { ...reported.get(space) }
             const committedMs = number === undefined ? [] : stage.cluster.commitTimesMs(number)
             const observations = { acknowledgedMs, lateMs, committedMs, unseenMs, told: outages, ...limits }
+            const unrecordedMs = new Set(unrecordedWritesMs(notes, events))
+            const recordedMs = acknowledgedMs.filter((ms) => !unrecordedMs.has(ms))
+            // A leader that crashes in the first second of a stall has not recorded it, so the crash divides the gap.
+            const recordable = { acknowledgedMs: recordedMs, committedMs: [...committedMs, ...leaderCrashesMs] }
+            if (checkOutages({ ...observations, ...recordable }).length === 0) return []
             return checkOutages(observations).map((problem) => `${problem} (${space})`)
           })
           const answered = seen.reduce((sum, { acknowledgedMs }) => sum + acknowledgedMs.length, 0)
@@ -141,14 +160,30 @@ type WitnessNotes = {
   readonly acknowledgedMs: number[]
   readonly lateMs: number[]
   readonly unseenMs: number[]
+  /** For an available space: which incarnation sent each acknowledgement, and which were running then. */
+  readonly origins: { readonly atMs: number; readonly by: string | undefined; readonly running: readonly string[] }[]
+}
+
+function incarnationOf(server: SimServer): string | undefined {
+  const identity = server.running && identityOf(server)
+  return identity && `${identity.member}.${identity.incarnation}`
+}
+
+/** The times of the writes that may have been stored by a short incarnation that left no event. */
+function unrecordedWritesMs({ origins }: WitnessNotes, events: ClusterHistory['events']): readonly number[] {
+  const recorded = new Set(events.map(({ run }) => run))
+  const replicas = new Set(events.flatMap(({ type, run }) => (type === 'serves' ? [run] : [])))
+  const unrecorded = new Set(origins.flatMap(({ running }) => running.filter((run) => !recorded.has(run))))
+  return [...unrecorded].flatMap((run) => {
+    const during = origins.filter(({ running }) => running.includes(run))
+    const isShort = (during.at(-1)?.atMs ?? 0) - (during[0]?.atMs ?? 0) < UNRECORDED_MS
+    return isShort ? during.filter(({ by = '' }) => !replicas.has(by)).map(({ atMs }) => atMs) : []
+  })
 }
 
 /** Writes to one server continuously. Records acknowledgement times, and times at which no server was running. */
-async function write(
-  stage: Stage,
-  server: SimServer,
-  { space, tried, acknowledgedMs, lateMs, unseenMs }: WitnessNotes,
-): Promise<void> {
+async function write(stage: Stage, server: SimServer, notes: WitnessNotes): Promise<void> {
+  const { space, tried, lateMs, unseenMs } = notes
   const { simulation } = stage
   const name = `witness-${server.name}-${space}`
   const { world } = simulation.process(name)
@@ -162,7 +197,10 @@ async function write(
     try {
       await put(name, String(number))
       if (simulation.nowMs - sentMs > MARGIN_MS) lateMs.push(simulation.nowMs)
-      acknowledgedMs.push(simulation.nowMs)
+      notes.acknowledgedMs.push(simulation.nowMs)
+      if (space !== AVAILABLE) continue
+      const running = tried.flatMap((one) => incarnationOf(one) ?? [])
+      notes.origins.push({ atMs: simulation.nowMs, by: incarnationOf(server), running })
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
       const isAnyUp = tried.some(({ process, removed }) => process.running && !process.paused && !removed)
@@ -194,13 +232,14 @@ async function make(stage: Stage, client: Client, space: string): Promise<void> 
   }
 }
 
-type SpaceReport = { readonly number: number; readonly outages: readonly Interval[] }
+type SpaceReport = {
+  readonly number: number
+  readonly outages: readonly Interval[]
+  readonly leaderCrashesMs: readonly number[]
+}
 
-/** Merges all servers' event histories and returns each space's outages, in simulated time. */
-async function outagesAccordingTo(
-  { simulation, problems }: Stage,
-  members: readonly SimServer[],
-): Promise<ReadonlyMap<string, SpaceReport>> {
+/** Merges all servers' event histories. */
+async function historyOf({ simulation, problems }: Stage, members: readonly SimServer[]): Promise<ClusterHistory> {
   const { world } = simulation.process('reader')
   const answers = members.map(async ({ name, address }) => {
     const text = await httpGetText(world, { address, path: EVENT_HISTORY_PATH, timeoutMs: ASK_MS, maxBytes: MAX_BYTES })
@@ -209,11 +248,26 @@ async function outagesAccordingTo(
   const reported = new Map(await Promise.all(answers))
   for (const [name, answer] of reported)
     if (answer === undefined) problems.push(`event-history: ${name} returns no event history`)
-  const past = mergeHistories(reported, simulation.nowMs)
-  const gaps = incidentReportOf(past).outages.flatMap((outage) => outage.gaps)
+  return mergeHistories(reported, simulation.nowMs)
+}
+
+/** Each space's outages, in simulated time. */
+function outagesIn(history: ClusterHistory): ReadonlyMap<string, SpaceReport> {
+  const { outages, leaderships, downtimes } = incidentReportOf(history)
+  const crashed = leaderships.filter(({ leader, toMs }) =>
+    downtimes.some(({ server, fromMs }) => server === leader && fromMs === toMs),
+  )
+  const crashesIn = (number: number): readonly number[] =>
+    crashed.filter(({ spaces }) => spaces.includes(number)).map(({ toMs }) => toMs - EPOCH_MS)
+  const gaps = outages.flatMap((outage) => outage.gaps)
   const inSpace = (number: number): readonly Interval[] =>
     gaps
       .filter(({ spaces }) => spaces.includes(number))
-      .map(({ fromMs, toMs = past.toMs }) => ({ fromMs: fromMs - EPOCH_MS, toMs: toMs - EPOCH_MS }))
-  return new Map(Array.from(past.spaces, ([number, { name }]) => [name, { number, outages: inSpace(number) }]))
+      .map(({ fromMs, toMs = history.toMs }) => ({ fromMs: fromMs - EPOCH_MS, toMs: toMs - EPOCH_MS }))
+  return new Map(
+    Array.from(history.spaces, ([number, { name }]) => [
+      name,
+      { number, outages: inSpace(number), leaderCrashesMs: crashesIn(number) },
+    ]),
+  )
 }

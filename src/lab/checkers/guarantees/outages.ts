@@ -72,15 +72,20 @@ export function checkOutages({
     }
     return all
   })
+  const covers = (outer: Interval, inner: Interval): boolean =>
+    outer.fromMs - toleranceMs <= inner.fromMs && inner.toMs <= outer.toMs + toleranceMs
+  /** A reported outage may run on into an adjacent gap whose true end the clients could not see. */
+  const runsIntoUnseen = (one: Interval, silence: Interval): boolean =>
+    one.fromMs < silence.toMs &&
+    silence.fromMs < one.toMs &&
+    covers(one, silence) &&
+    joined.some((whole) => !isSeen(whole) && covers(whole, one))
   const isTrue = (one: Interval, silence: Interval): boolean =>
     isRight(one, silence) ||
+    runsIntoUnseen(one, silence) ||
     joined.some((whole) => whole.fromMs <= silence.fromMs && whole.toMs >= silence.toMs && isRight(one, whole))
   /** While all servers used by clients were down, the cluster may still have been available through other servers. */
-  const isUnseen = (one: Interval): boolean =>
-    perhaps.some(
-      (silence) =>
-        !isSeen(silence) && silence.fromMs - toleranceMs <= one.fromMs && one.toMs <= silence.toMs + toleranceMs,
-    )
+  const isUnseen = (one: Interval): boolean => perhaps.some((silence) => !isSeen(silence) && covers(silence, one))
   return [
     ...silences
       .filter((silence) => !told.some((one) => isTrue(one, silence)))
