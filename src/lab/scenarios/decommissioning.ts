@@ -4,6 +4,7 @@
  */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
+import type { FaultKind } from '../faults/fault.ts'
 import type { Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 import { scenarioFrom, type ScenarioTemplate, type OperationContext } from './scenario-template.ts'
@@ -30,6 +31,11 @@ const STAYING: ReadonlyMap<string, number> = new Map([
 const MOVES = 0.15
 const MADE = 0.05
 const PARTS = 0.02
+/**
+ * Excluded faults. The loss budget admits them by where the replicas are then, but the damaged server keeps running, and
+ * may become one of a space's one or two voters before it fails.
+ */
+const LATENT_DAMAGE: ReadonlySet<FaultKind> = new Set<FaultKind>(['flipped-bits', 'misdirected-writes'])
 
 type State = { readonly stage: Stage; readonly made: Set<string>; readonly problems: string[] }
 
@@ -106,7 +112,8 @@ export const LEAVING: Scenario = {
       {
         draw: (own, more) => {
           const workload = { servers: SERVERS, clients: CLIENTS, durationMs: DURATION_MS, ...more }
-          return drawCase(own, workload, new Set(), CHANGES_MS)
+          const given = drawCase(own, workload, new Set(), CHANGES_MS)
+          return { ...given, plan: given.plan.filter(({ kind }) => !LATENT_DAMAGE.has(kind)) }
         },
       },
       seed,
