@@ -119,6 +119,8 @@ export const OUTAGE_HISTORY: Scenario = {
       }))
       let reported: ReadonlyMap<string, SpaceReport> = new Map()
       let events: ClusterHistory['events'] = []
+      const resumedMs: number[] = []
+      for (const server of tried) noteShortPauses(stage, server, resumedMs)
       return {
         clients: Object.fromEntries(
           tried.flatMap((server) =>
@@ -140,8 +142,11 @@ export const OUTAGE_HISTORY: Scenario = {
             const observations = { acknowledgedMs, lateMs, committedMs, unseenMs, told: outages, ...limits }
             const unrecordedMs = new Set(unrecordedWritesMs(notes, events))
             const recordedMs = acknowledgedMs.filter((ms) => !unrecordedMs.has(ms))
-            // A leader that crashes in the first second of a stall has not recorded it, so the crash divides the gap.
-            const recordable = { acknowledgedMs: recordedMs, committedMs: [...committedMs, ...leaderCrashesMs] }
+            // Servers record no stall or pause under a second, so the crash or resumption that ends one divides the gap.
+            const recordable = {
+              acknowledgedMs: recordedMs,
+              committedMs: [...committedMs, ...leaderCrashesMs, ...resumedMs],
+            }
             if (checkOutages({ ...observations, ...recordable }).length === 0) return []
             return checkOutages(observations).map((problem) => `${problem} (${space})`)
           })
@@ -162,6 +167,18 @@ type WitnessNotes = {
   readonly unseenMs: number[]
   /** For an available space: which incarnation sent each acknowledgement, and which were running then. */
   readonly origins: { readonly atMs: number; readonly by: string | undefined; readonly running: readonly string[] }[]
+}
+
+/** Collects the times at which the server resumes from a pause that is too short to be recorded. */
+function noteShortPauses(stage: Stage, { process }: SimServer, resumedMs: number[]): void {
+  const { simulation } = stage
+  let pausedMs = 0
+  const sample = (): void => {
+    if (!process.paused && pausedMs > 0 && pausedMs < MIN_OUTAGE_MS + MARGIN_MS) resumedMs.push(simulation.nowMs)
+    pausedMs = process.paused ? pausedMs + PAUSE_MS : 0
+    if (stage.running || pausedMs > 0) simulation.at(simulation.nowMs + PAUSE_MS, sample)
+  }
+  sample()
 }
 
 function incarnationOf(server: SimServer): string | undefined {
