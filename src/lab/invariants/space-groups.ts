@@ -120,6 +120,16 @@ export function createSpaceInvariants(
       },
     }),
     *configs() {
+      // A new space's founders count before they have started, when no Raft configuration names their servers.
+      for (const { kind, version, copies } of spaces())
+        if (kind !== 'available' && version === 1)
+          yield {
+            voters: copies.map(({ server }) => server),
+            votersOutgoing: [],
+            learners: [],
+            learnersNext: [],
+            autoLeave: false,
+          }
       for (const { inside } of groups.values())
         for (const config of inside.configs())
           yield {
