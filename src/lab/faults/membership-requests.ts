@@ -83,6 +83,8 @@ export async function changeNewcomer(
   }
   const answer = await ask(orders, async (admin) => admin.memberUpdate({ id, peerUrls: [urlOf(other)] }))
   if (answer === 'refused') free.unshift(other)
+  // After an unknown outcome the member may have either address.
+  else newUrls.delete(id)
   if (typeof answer === 'string') return answer === 'refused' ? newcomer : undefined
   newUrls.set(id, urlOf(other))
   return { id, name: other }
@@ -92,7 +94,7 @@ export async function changeNewcomer(
 export async function differences(orders: MembershipRequests): Promise<readonly string[]> {
   const { removedIds, newUrls } = orders
   if (removedIds.size + newUrls.size === 0) return []
-  const answer = await ask(orders, async (admin) => admin.memberList())
+  const answer = await ask(orders, async (admin) => admin.memberList({ linearizable: true }))
   const problems: string[] = []
   for (const { id, peerUrls } of typeof answer === 'string' ? [] : answer.members) {
     const [name, url] = [id.toString(16), newUrls.get(id)]
