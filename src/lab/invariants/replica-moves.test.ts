@@ -88,7 +88,10 @@ function replaced({
   const moves = createMoves({ tell: (problem) => problems.push(problem), ...options })
   /** Feeds entries to an observer, with only the fields that the invariant reads. */
   const comes = (observer: ReplicaObserver, entries: readonly object[], config: Config = VOTERS, term = 2): void =>
-    observer.ready({ entries } as unknown as Ready, { role: 'leader', term, config } as unknown as RaftBasicStatus)
+    observer.ready(
+      { entries } as unknown as Ready,
+      { role: 'leader', leader: LEADER, term, config } as unknown as RaftBasicStatus,
+    )
   const leader = moves.observer()
   comes(leader, [])
   leader.applied(logIndex(1), engine, undefined as never)

@@ -31,7 +31,12 @@ export interface Moves {
   readonly able: number
 }
 
-type LeaderState = { readonly engine: EngineReader; readonly config: Config; readonly term: Term }
+type LeaderState = {
+  readonly engine: EngineReader
+  readonly config: Config
+  readonly term: Term
+  readonly leader: MemberId | undefined
+}
 
 export type MovesContext = {
   readonly tell: (problem: string) => void
@@ -56,6 +61,8 @@ type MoveContext = {
   readonly before: SpaceRecord
   readonly going: readonly SpaceReplica[]
   readonly command: Command
+  /** Whether a deposed leader proposed it, on counts that its successors may have changed. */
+  readonly isForwarded: boolean
   readonly isDrained: (server: MemberId) => boolean
   /** Number of replicas on a server. */
   readonly load: (server: MemberId) => number
@@ -126,7 +133,10 @@ export function createMoves({
     return reach.awayMs(by, server, 2 * electionTimeoutMs) >= limitMs - 2 * electionTimeoutMs
   }
 
-  const isJustified = (copy: SpaceReplica, { before, going, command, isDrained, load }: MoveContext): boolean => {
+  const isJustified = (
+    copy: SpaceReplica,
+    { before, going, command, isForwarded, isDrained, load }: MoveContext,
+  ): boolean => {
     const staying = before.copies.filter(({ state }) => state !== 'leaving').length
     const isGoing = going.includes(copy)
     const place = going.find(({ reason }) => reason === copy.reason)
@@ -141,7 +151,7 @@ export function createMoves({
       case 'asked':
         return place !== undefined && command.session !== undefined
       case 'balance':
-        return place !== undefined && (isGoing || load(place.server) > load(copy.server))
+        return place !== undefined && (isGoing || isForwarded || load(place.server) > load(copy.server))
       case 'full':
         return place !== undefined && wasFull(place.server, FULL_RETRY_MS + 4 * electionTimeoutMs)
       case 'apart':
@@ -157,7 +167,11 @@ export function createMoves({
     }
   }
 
-  const checkPlacement = (placement: Placement, command: Command, { engine, config, term }: LeaderState): void => {
+  const checkPlacement = (
+    placement: Placement,
+    command: Command,
+    { engine, config, term, leader }: LeaderState,
+  ): void => {
     const catalogue = openCatalogue(engine, HOME)
     const before = catalogue.spaces.find(({ number }) => number === placement.number)
     // A concurrent replica placement changed the space's record first, so this placement is a no-op.
@@ -181,6 +195,7 @@ export function createMoves({
       before,
       going,
       command,
+      isForwarded: command.server !== leader,
       isDrained: (server) =>
         known.some(({ listed, barred }) => !listed.has(server) || barred.has(server)) || wasBarredLately(server),
       load: (server) =>
@@ -202,7 +217,7 @@ export function createMoves({
       let config: Config | undefined
       return {
         started() {},
-        ready({ entries }, { role, term, config: next }) {
+        ready({ entries }, { role, term, leader, config: next }) {
           config = next
           mayHaveSpaces ||= (config.level ?? 0) > 0
           if (role !== 'leader' || engine === undefined || !mayHaveSpaces) return
@@ -212,7 +227,7 @@ export function createMoves({
             if (!command.ok || command.value.kind !== 'space') continue
             const change = decodeSpaceChange(command.value.body)
             if (!change.ok || change.value.type !== 'place') continue
-            checkPlacement(change.value, command.value, { engine, config, term })
+            checkPlacement(change.value, command.value, { engine, config, term, leader })
             written.set(`${term} ${change.value.number}`, change.value)
           }
         },
