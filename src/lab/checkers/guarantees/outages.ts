@@ -86,22 +86,39 @@ export function checkOutages({
     joined.some((whole) => whole.fromMs <= silence.fromMs && whole.toMs >= silence.toMs && isRight(one, whole))
   /** While all servers used by clients were down, the cluster may still have been available through other servers. */
   const isUnseen = (one: Interval): boolean => perhaps.some((silence) => !isSeen(silence) && covers(silence, one))
+  /** Conversely, a recovery that is too brief for any client to notice divides one outage into two reported ones. */
+  const merged = mergeAdjacent(told, marginMs)
+  const isPartOfTrue = (one: Interval): boolean =>
+    merged.some(
+      (whole) =>
+        whole.fromMs <= one.fromMs && one.toMs <= whole.toMs && perhaps.some((silence) => isTrue(whole, silence)),
+    )
   return [
     ...silences
-      .filter((silence) => !told.some((one) => isTrue(one, silence)))
+      .filter((silence) => ![...told, ...merged].some((one) => isTrue(one, silence)))
       .map(
         (silence) =>
           `outage-unreported: ${describe(silence)} no write was acknowledged, but the servers report ${listOf(told)}`,
       ),
     ...told
       .filter((one) => one.toMs > first && one.fromMs < last && !perhaps.some((silence) => isTrue(one, silence)))
-      .filter((one) => !isUnseen(one))
+      .filter((one) => !isUnseen(one) && !isPartOfTrue(one))
       .filter((one) => !withoutLate.some((gap) => gap.toMs - gap.fromMs >= leastMs - marginMs && isRight(one, gap)))
       .map((one) => {
         const waited = `no client waited longer than ${Math.round(longestIn(one))} ms then`
         return `outage-spurious: the servers report an outage ${describe(one)}, and ${waited}; outages were ${listOf(perhaps)}`
       }),
   ]
+}
+
+function mergeAdjacent(intervals: readonly Interval[], withinMs: number): readonly Interval[] {
+  const merged: { fromMs: number; toMs: number }[] = []
+  for (const { fromMs, toMs } of intervals.toSorted((a, b) => a.fromMs - b.fromMs)) {
+    const last = merged.at(-1)
+    if (last !== undefined && fromMs - last.toMs <= withinMs) last.toMs = Math.max(last.toMs, toMs)
+    else merged.push({ fromMs, toMs })
+  }
+  return merged
 }
 
 const gapsBetween = (timesMs: readonly number[]): readonly Interval[] =>
