@@ -136,7 +136,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
     ],
     scenario: 'dense-faults',
     check: 'raft durability',
-    seeds: 15,
+    seeds: 60,
   },
   {
     name: 'compaction-beyond-durable',
