@@ -65,6 +65,13 @@ export function expectedAfter(step: number): Map<string, string> {
 async function open(directory: string): Promise<{ engine: Engine; stop: () => Promise<void> }> {
   const world = openNodeWorld({
     directory,
+    // A checkpoint that the engine's timer began has no caller to report its failure to.
+    diagnostics: {
+      enabled: (level) => level === 'error',
+      log(_level, event, fields) {
+        if (event === 'checkpoint-failed') writeSync(1, `refused ${String(fields?.['code'])}\n`)
+      },
+    },
     onFail(violation) {
       writeSync(1, `failed ${violation.invariant}\n`)
       process.exit(3)
