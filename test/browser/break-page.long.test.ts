@@ -61,7 +61,7 @@ test(
         .getByText(/^S\d at .* and S\d at /)
         .waitFor()
 
-    const client = Skein.connect({ endpoints: [`127.0.0.1:${port}`] })
+    const client = Skein.connect({ endpoints: [`127.0.0.1:${port}`], timeoutMs: BROWSER_TIMEOUT_MS })
     t.after(() => client.close())
     await client.users.add('root', 'a long password')
     await client.users.grant('root', 'root')
