@@ -41,7 +41,7 @@ export function checkOutages({
   lateMs = [],
   committedMs = [],
   unseenMs,
-  told,
+  told: reported,
   leastMs,
   marginMs,
   toleranceMs,
@@ -86,8 +86,8 @@ export function checkOutages({
     joined.some((whole) => whole.fromMs <= silence.fromMs && whole.toMs >= silence.toMs && isRight(one, whole))
   /** While all servers used by clients were down, the cluster may still have been available through other servers. */
   const isUnseen = (one: Interval): boolean => perhaps.some((silence) => !isSeen(silence) && covers(silence, one))
-  /** Conversely, a recovery that is too brief for any client to notice divides one outage into two reported ones. */
-  const merged = mergeAdjacent(told, marginMs)
+  /** A recovery that is too brief for any client to notice divides one outage into two reported ones. */
+  const merged = mergeAdjacent(reported, marginMs)
   const isPartOfTrue = (one: Interval): boolean =>
     merged.some(
       (whole) =>
@@ -95,12 +95,12 @@ export function checkOutages({
     )
   return [
     ...silences
-      .filter((silence) => ![...told, ...merged].some((one) => isTrue(one, silence)))
+      .filter((silence) => ![...reported, ...merged].some((one) => isTrue(one, silence)))
       .map(
         (silence) =>
-          `outage-unreported: ${describe(silence)} no write was acknowledged, but the servers report ${listOf(told)}`,
+          `outage-unreported: ${describe(silence)} no write was acknowledged, but the servers report ${listOf(reported)}`,
       ),
-    ...told
+    ...reported
       .filter((one) => one.toMs > first && one.fromMs < last && !perhaps.some((silence) => isTrue(one, silence)))
       .filter((one) => !isUnseen(one) && !isPartOfTrue(one))
       .filter((one) => !withoutLate.some((gap) => gap.toMs - gap.fromMs >= leastMs - marginMs && isRight(one, gap)))
