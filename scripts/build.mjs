@@ -133,15 +133,15 @@ function buildCommonJs(buildSync) {
 /** The `src/client` modules that operate queues, locks and counters. The console only inspects them and pushes jobs, so it omits these. */
 const WORK = [
   ...[
-    'await-job',
-    'claimed-job',
-    'repeat',
+    'dispatch/await-job',
+    'worker/claimed-job',
+    'schedules/repeat',
     'results',
-    'retry-backoff',
-    'session',
-    'take-jobs',
-    'time-limit',
-    'worker',
+    'worker/retry-backoff',
+    'worker/session',
+    'dispatch/take-jobs',
+    'worker/time-limit',
+    'worker/worker',
   ].map((name) => `queue/${name}`),
   ...['barrier', 'election', 'lock'].map((name) => `locks/${name}`),
   ...['cas-updates', 'counter', 'rate-limiter'].map((name) => `primitives/${name}`),

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { codecs, type Client, type Job, type JobQueue } from '../index.ts'
 import { clusterTest, type Scene } from '../simulated.testkit.ts'
-import { findJob, jobValues, waitingJobs } from './find-job.ts'
+import { findJob, jobValues, waitingJobs } from './inspection/find-job.ts'
 import { queueOf, watched } from './workers.testkit.ts'
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `j${i}`)

@@ -2,7 +2,7 @@
 import type { Operation } from '../keys/transaction.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../store-calls.ts'
-import type { Due } from './read-queue.ts'
+import type { Due } from './dispatch/read-queue.ts'
 import { dueKey, type Records } from './key-layout.ts'
 
 /** Value bytes moved per transaction, well below the request limit. */

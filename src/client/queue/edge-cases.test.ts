@@ -5,9 +5,9 @@ import { failure, messageOf, SkeinError, utf8 } from '../../platform/base/index.
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
 import { codecs, findJob, waitingJobs } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
-import { createServerDispatchState } from './dispatch-state.ts'
+import { createServerDispatchState } from './dispatch/dispatch-state.ts'
 import { recordsOf, DEFAULT_METADATA } from './key-layout.ts'
-import { awaitJobAtServers } from './server-dispatch.ts'
+import { awaitJobAtServers } from './dispatch/server-dispatch.ts'
 import { secondsOf, settingsOf } from './settings.ts'
 import { inEveryDispatchMode, queueOf, watched } from './workers.testkit.ts'
 

@@ -12,29 +12,36 @@ import type { ResponseOp } from '../../protocol/etcd/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { codecs, decodeValue, encodeValue, checkedCodec, type Codec } from '../codec.ts'
 import type { ClusterTime } from '../primitives/cluster-time.ts'
-import type { AwaitJob } from './await-job.ts'
+import type { AwaitJob } from './dispatch/await-job.ts'
 import type { KeyCleanup } from '../leases/key-cleanup.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { Names } from '../primitives/name-collisions.ts'
 import { warnUnknownOptions } from '../unknown-options.ts'
 import { checkTypes, type CallOptions } from '../rpc/index.ts'
 import { doneJob, doneJobs } from './completed-jobs.ts'
-import { cancelJob } from './cancel.ts'
+import { cancelJob } from './producer/cancel.ts'
 import { markOf } from './claims.ts'
 import { configureQueue } from './configure.ts'
 import type { Batching } from './packed.ts'
-import { attemptOf, complete, requeue, reportProgress } from './claimed-job.ts'
-import { fail } from './retry-backoff.ts'
-import { getJob } from './get-job.ts'
+import { attemptOf, complete, requeue, reportProgress } from './worker/claimed-job.ts'
+import { fail } from './worker/retry-backoff.ts'
+import { getJob } from './inspection/get-job.ts'
 import { checkGroup, readFlowStatus } from './groups.ts'
-import { purgeJobs } from './purge.ts'
-import { idleWorkers } from './idle-workers.ts'
-import { limitTime } from './time-limit.ts'
-import { checkDelay, createPusher, type ObservedRevision, type Push, type Pusher, type PushOptions } from './push.ts'
+import { purgeJobs } from './producer/purge.ts'
+import { idleWorkers } from './worker/idle-workers.ts'
+import { limitTime } from './worker/time-limit.ts'
+import {
+  checkDelay,
+  createPusher,
+  type ObservedRevision,
+  type Push,
+  type Pusher,
+  type PushOptions,
+} from './producer/push.ts'
 import { keyIn, recordsOf, SETTINGS, timeText, type Records } from './key-layout.ts'
 import { awaitResult } from './results.ts'
-import { repeatJob } from './repeat.ts'
-import { createSession, type ClaimedJob, type Session } from './session.ts'
+import { repeatJob } from './schedules/repeat.ts'
+import { createSession, type ClaimedJob, type Session } from './worker/session.ts'
 import { changeSettings, settingsOf } from './settings.ts'
 import {
   activeJobs,
@@ -46,10 +53,10 @@ import {
   oldestWaiting,
   repeatedJobs,
   retryDeadJob,
-} from './inspect.ts'
-import { take } from './take-jobs.ts'
+} from './inspection/inspect.ts'
+import { take } from './dispatch/take-jobs.ts'
 import type { Job, JobQueue } from './types.ts'
-import { startWork } from './worker.ts'
+import { startWork } from './worker/worker.ts'
 import { checkHold, type HoldOptions, type ClientEnvironment, type WaitOptions } from '../wait-scope.ts'
 import type { Operation } from '../keys/transaction.ts'
 import { createErrorReporter } from '../background-errors.ts'

@@ -11,7 +11,7 @@ import { createScope, isTransient, nextChange, type ClientEnvironment, type Wait
 import { cannotKeep } from './completed-jobs.ts'
 import { keyIn, type Records } from './key-layout.ts'
 import { isSuperseded, revisionOf } from './reused-ids.ts'
-import type { ClaimedJob, Session } from './session.ts'
+import type { ClaimedJob, Session } from './worker/session.ts'
 import { secondsOf } from './settings.ts'
 
 /** The limit on a job's result as JSON. It shares a size-limited request with the application's writes. */

@@ -4,7 +4,7 @@ import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
 import { MAX_KEY_BYTES } from '../../storage/mvcc/index.ts'
 import { codecs, type JobQueue } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
-import { findJob } from './find-job.ts'
+import { findJob } from './inspection/find-job.ts'
 
 async function kill(queue: JobQueue<string>, value: string, id = 'a'): Promise<void> {
   await queue.push(value, { id, attempts: 1, keepResult: '1h' })

@@ -20,10 +20,14 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
     name: 'live-claim-released-as-orphan',
     bug: 'a worker releases the claim of a job that it took during a read of the queue, so the job runs twice',
     edits: [
-      { file: 'src/client/queue/client-dispatch.ts', text: '    if (inHand.has(id)) continue\n', replacement: '' },
+      {
+        file: 'src/client/queue/dispatch/client-dispatch.ts',
+        text: '    if (inHand.has(id)) continue\n',
+        replacement: '',
+      },
     ],
     test: {
-      file: 'src/client/queue/dispatch-state.test.ts',
+      file: 'src/client/queue/dispatch/dispatch-state.test.ts',
       name: 'a job that was claimed during a read of the queue is no orphan',
     },
   },
@@ -32,7 +36,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
     bug: 'a job stays claimed by a worker that does not know of it, because the response to the claim was lost',
     edits: [
       {
-        file: 'src/client/queue/client-dispatch.ts',
+        file: 'src/client/queue/dispatch/client-dispatch.ts',
         text: 'readClaim(text(value)).mark !== mark) continue',
         replacement: "readClaim(text(value)).mark !== '') continue",
       },

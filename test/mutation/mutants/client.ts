@@ -215,7 +215,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     bug: 'a worker completes a job that it has lost to another one',
     edits: [
       {
-        file: 'src/client/queue/claimed-job.ts',
+        file: 'src/client/queue/worker/claimed-job.ts',
         text: '.if(...all.map(({ hold }) => hold.held))',
         replacement: '.if()',
       },
@@ -235,7 +235,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
         replacement: '',
       },
       {
-        file: 'src/client/queue/read-queue.ts',
+        file: 'src/client/queue/dispatch/read-queue.ts',
         text: '.filter(({ id }) => !taken.has(id))',
         replacement: '.filter(({ id }) => !taken.has(`not ${id}`))',
       },

@@ -10,7 +10,7 @@ const SEGMENTS = 'src/storage/mvcc/segments.ts'
 const BATCHED = { file: 'src/storage/mvcc/batched-queue.test.ts', name: 'a batched queue behaves like a list of jobs' }
 
 const PRIORITIES = {
-  file: 'src/client/queue/priority.test.ts',
+  file: 'src/client/queue/producer/priority.test.ts',
   name: 'a custom id keeps its priority through a requeue, a retry and the dead-letter queue',
 }
 

@@ -222,7 +222,9 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
   {
     name: 'dead-job-replaced',
     bug: 'a dead job replaces an earlier one with the same id',
-    edits: [{ file: 'src/client/queue/retry-backoff.ts', text: ', records.dead.when(id).missing()', replacement: '' }],
+    edits: [
+      { file: 'src/client/queue/worker/retry-backoff.ts', text: ', records.dead.when(id).missing()', replacement: '' },
+    ],
     test: {
       file: 'src/client/queue/reused-ids.test.ts',
       name: 'dead jobs with one id are all kept, and the id names the latest',

@@ -1,0 +1,162 @@
+/**
+ * Client-side job dispatch: picks which unclaimed (free) jobs to claim. Competing clients partition the free jobs among
+ * themselves, so they rarely collide and jobs still start roughly in order.
+ */
+import { text } from '../../../platform/base/index.ts'
+import { claimFirst, readClaim, type ClaimAttempt, type Taken } from '../claims.ts'
+import { promoteDueJobs } from '../delayed-jobs.ts'
+import { releaseClaim } from '../worker/claimed-job.ts'
+import { readQueue, type SeenClaim, type QueueSnapshot } from './read-queue.ts'
+import { isAssignedTo } from './rendezvous-hash.ts'
+import type { Session } from '../worker/session.ts'
+import { acquireSessionLease } from '../worker/session-lease.ts'
+
+/** Re-read the free-job list after this time, since higher-priority jobs may have arrived. */
+const STALE_MS = 1_000
+/** The minimum interval between full reads of the queue, as a multiple of one read's duration. */
+const FULL_READ_PAUSE_FACTOR = 20
+/** Jobs to read beyond the claimed ones: a base number, plus some for each competing client. */
+const FIRST_JOBS = 64
+const JOBS_PER_COMPETITOR = 16
+const MAX_JOBS = 1_024
+/** Refresh the free-job list when it is shorter than this. */
+const REFILL_THRESHOLD = 4
+/** How many candidate jobs a transaction tries for each job that it wants to claim. */
+const TRIES = 2
+const TRIES_WITH_COMPETITORS = 3
+
+export function isListStale({ list, world }: Session): boolean {
+  return list.free.size === 0 || world.clock.monotonicMs() - list.readMs > STALE_MS
+}
+
+/** Whether the cached list of free jobs has one to claim. Refreshes a stale or short list in the background. */
+export function hasFreeJobs(session: Session): boolean {
+  const { list } = session
+  const { free, asked } = list
+  if (list.reading === undefined && (isListStale(session) || free.size - asked.size < REFILL_THRESHOLD)) {
+    list.reading = readFreeJobs(session)
+      // Ignore errors of the background refresh: a worker that finds no cached free job reads the queue itself and sees
+      // them.
+      .catch(() => undefined)
+      .finally(() => (list.reading = undefined))
+  }
+  return free.size > asked.size
+}
+
+export async function readFreeJobs(session: Session): Promise<void> {
+  const { client, records, world, inHand, list } = session
+  list.recent.clear()
+  const known = new Set([...inHand.keys(), ...list.asked])
+  const want = Math.min(MAX_JOBS, FIRST_JOBS + list.claims + JOBS_PER_COMPETITOR * list.competitors)
+  let seen = await readFromCursor(session, want)
+  if (seen.due.some(({ atMs }) => atMs <= world.clock.wallMs())) {
+    await promoteDueJobs(client, records, seen.due, world.clock.wallMs())
+    seen = await readWholeQueue(session, want)
+  }
+  await releaseOrphanedClaims(
+    session,
+    seen.claims.filter(({ id }) => !known.has(id) && !list.recent.has(id)),
+  )
+  list.free = shareOf(session, seen)
+  list.nextDueMs = seen.due[0]?.atMs
+  list.claims = seen.claims.length
+  list.revision = seen.revision
+  list.setAt = seen.setAt
+  list.readMs = world.clock.monotonicMs()
+  session.settings = seen.settings
+}
+
+/**
+ * Reads the queue from the first job seen last time, to skip the tombstones of completed jobs. A full read runs
+ * periodically and before concluding that no job is free, since higher-priority or retried jobs may sort earlier.
+ */
+async function readFromCursor(session: Session, want: number): Promise<QueueSnapshot> {
+  const { client, records, world, list } = session
+  if (world.clock.monotonicMs() >= list.whole.againMs) return readWholeQueue(session, want)
+  const seen = await readQueue(client, records, want, list.whole.first)
+  if (seen.free.length === 0) return readWholeQueue(session, want)
+  list.whole.first = seen.first ?? list.whole.first
+  return seen
+}
+
+async function readWholeQueue(session: Session, want: number): Promise<QueueSnapshot> {
+  const { client, records, world, list } = session
+  const beganMs = world.clock.monotonicMs()
+  const seen = await readQueue(client, records, want, '')
+  const endMs = world.clock.monotonicMs()
+  list.whole.first = seen.first ?? ''
+  list.whole.againMs = endMs + Math.max(STALE_MS, FULL_READ_PAUSE_FACTOR * (endMs - beganMs))
+  return seen
+}
+
+/** Returns this client's share of the free jobs, or all of them if its share is empty. */
+function shareOf({ ground, list, world }: Session, { free: all, claims }: QueueSnapshot): Set<string> {
+  const own = ground?.lease.id ?? 0n
+  const others = new Set<bigint>()
+  // A client that has claimed no job since the last read is busy. Assign it no free jobs, or they would wait for it.
+  for (const { lease, createRevision } of claims) if (createRevision > list.revision && lease !== own) others.add(lease)
+  list.competitors = others.size
+  const free = all.filter((id) => !list.recent.has(id))
+  const part = free.filter(isAssignedTo(own, [...others]))
+  if (part.length > 0) return new Set(part)
+  // Start at a random job, or all clients that were assigned no jobs would contend for the first one.
+  const first = Math.floor(world.random.fraction() * free.length)
+  return new Set([...free.slice(first), ...free.slice(0, first)])
+}
+
+/** Releases this client's orphaned claims: their transaction applied, but the response was lost. */
+async function releaseOrphanedClaims(session: Session, claims: readonly SeenClaim[]): Promise<void> {
+  const { client, records, ground, mark, list, inHand } = session
+  for (const { id, lease, createRevision, value } of claims) {
+    // The job may have been claimed during the read, and a concurrent read has cleared `list.recent` since.
+    if (inHand.has(id)) continue
+    if (lease !== ground?.lease.id || list.asked.has(id) || readClaim(text(value)).mark !== mark) continue
+    const isSame = records.claims.when(id).createRevision.equals(createRevision)
+    const about = await records.about.get(id)
+    await client
+      .txn()
+      .if(isSame)
+      .do(...releaseClaim(records, id, about?.value))
+      .commit()
+  }
+}
+
+/** Builds the operations that claim up to `count` jobs from the cached list of free jobs, which must not be empty. */
+export async function attempt(session: Session, count: number): Promise<ClaimAttempt> {
+  const { records, list, mark, world } = session
+  const { asked } = list
+  const { lease } = await acquireSessionLease(session)
+  const tries = list.competitors === 0 ? TRIES : TRIES_WITH_COMPETITORS
+  const ids: string[] = []
+  for (const id of list.free) {
+    if (ids.length === count * tries) break
+    if (!asked.has(id)) ids.push(id)
+  }
+  const width = Math.min(count, ids.length)
+  const groups = Array.from({ length: width }, (_, first) => ids.filter((_id, i) => i % width === first))
+  for (const id of ids) asked.add(id)
+  const claimant = { mark, lease, nowMs: world.clock.wallMs(), setAt: list.setAt }
+  return {
+    lease,
+    operations: groups.map((group) => claimFirst(records, claimant, group)),
+    settle(answers) {
+      const results = answers as readonly (Taken | undefined)[]
+      for (const id of ids) asked.delete(id)
+      for (const [i, taken] of results.entries())
+        for (const id of groups[i] ?? []) {
+          list.free.delete(id)
+          if (id !== taken?.job.key) continue
+          list.recent.add(id)
+          break
+        }
+      const all = results.filter((taken) => taken !== undefined)
+      // Other clients took jobs assigned to this one, so the free jobs must be re-read and partitioned again.
+      if (all.length < groups.length) list.free.clear()
+      return all
+    },
+    // If the claiming transaction failed but was applied anyway, the next read of the queue releases its claims.
+    giveUp() {
+      for (const id of ids) asked.delete(id)
+    },
+  }
+}

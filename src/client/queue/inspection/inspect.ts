@@ -1,0 +1,273 @@
+/** Queue inspection for operators: counts by state, job listings, and the dead-letter queue. */
+import { failure, SkeinError, text } from '../../../platform/base/index.ts'
+import type { Codec } from '../../codec.ts'
+import { entryOf, type Entry } from '../../keys/entry.ts'
+import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
+import { expected, type Operation } from '../../keys/transaction.ts'
+import type { StoreCalls } from '../../store-calls.ts'
+import type { CallOptions } from '../../rpc/index.ts'
+import type { View } from '../../watches/view-types.ts'
+import { readClaim } from '../claims.ts'
+import { isTick, pushedMs, readDueKey, SETTINGS, type Records, type DeadJobMetadata } from '../key-layout.ts'
+import { countPackedWith, firstPackedJobs, heldJobs } from './packed-listing.ts'
+import { revisionOf } from '../reused-ids.ts'
+import { settingsOf } from '../settings.ts'
+
+/** Dead jobs per page. A page's failure reasons are read in one transaction. */
+const PAGE = 100
+
+/** The number of a queue's jobs in each state. */
+export type JobCounts = {
+  /** Jobs that are ready to run and unclaimed. */
+  readonly waiting: number
+  /** Jobs that a worker has claimed. */
+  readonly active: number
+  /** Jobs scheduled for later, including retries in backoff. */
+  readonly delayed: number
+  /** Jobs in the dead-letter queue. */
+  readonly dead: number
+}
+
+/** A job that a worker has claimed. */
+export type ActiveJob = {
+  /** The job's id. */
+  readonly id: string
+  /** The lease of the worker that claimed the job. */
+  readonly lease: bigint
+  /** The name of the worker's client, if it has one. Clients before 0.3.0 have none. */
+  readonly worker: string | undefined
+  /** When the job was claimed, by the worker's clock. Undefined for 0.1.0 clients. */
+  readonly sinceMs: number | undefined
+  /** The value last passed to `Job.progress`. */
+  readonly progress: unknown
+}
+
+/** A job that is scheduled for later. */
+export type DelayedJob = {
+  /** The job's id. */
+  readonly id: string
+  /** When the job is due, in Unix milliseconds. */
+  readonly atMs: number
+}
+
+/** A job in the dead-letter queue. */
+export type DeadJob<T> = {
+  /** The job's id. */
+  readonly id: string
+  /** The job's value. Throws `codec-failed` if decoding fails. */
+  readonly value: T
+  /** The last attempt's error. */
+  readonly error: string
+  /** When the last attempt failed, in Unix milliseconds. */
+  readonly failedMs: number
+  /** The number of attempts that were made. */
+  readonly attempts: number
+}
+
+/** Counts a queue's jobs by state, without reading their values. */
+export async function countJobs(client: StoreCalls, records: Records, options?: CallOptions): Promise<JobCounts> {
+  const { jobs, claims, later, dead } = records
+  const reads = [countOf(jobs), countOf(claims), countOf(later), countOf(dead)]
+  const { counts, waiting, held } = await countWithPacked(client, records, reads, options)
+  const [ready = 0, active = 0, delayed = 0, failed = 0] = counts
+  return { waiting: Math.max(0, ready - active) + waiting, active: active + held, delayed, dead: failed }
+}
+
+/** Counts the waiting and the active jobs. */
+export async function countReadyJobs(client: StoreCalls, records: Records, options?: CallOptions): Promise<number> {
+  const count = countOf(records.jobs)
+  try {
+    const { counts, waiting, held } = await countWithPacked(client, records, [count], options)
+    return (counts[0] ?? 0) + waiting + held
+  } catch (error) {
+    // A producer's role may cover only `jobs/`, which was enough in older releases.
+    if (!(error instanceof SkeinError && error.code === 'permission-denied')) throw error
+    return (await commitUnconditionally(client, [count], options)).results[0]
+  }
+}
+
+/** Runs `reads` and, in a queue that was ever batched, counts the packed jobs at the same revision. */
+async function countWithPacked(
+  client: StoreCalls,
+  records: Records,
+  reads: readonly Operation<number>[],
+  options?: CallOptions,
+): Promise<{ readonly counts: readonly number[]; readonly waiting: number; readonly held: number }> {
+  const [set, ...counts] = (await commitUnconditionally(client, [records.all.op.get(SETTINGS), ...reads], options))
+    .results
+  const packed =
+    settingsOf(set?.bytes).batched === undefined
+      ? undefined
+      : await countPackedWith(client, records, { reads }, options)
+  return packed ?? { counts, waiting: 0, held: 0 }
+}
+
+function countOf<T>(view: View<T>): Operation<number> {
+  const { request } = view.op.list()
+  return {
+    request: request.type === 'range' ? { type: 'range', range: { ...request.range, countOnly: true } } : request,
+    read: (response) => expected(response, 'range').range.count,
+  }
+}
+
+export async function activeJobs(records: Records, options: CallOptions = {}): Promise<readonly ActiveJob[]> {
+  // By id, because a job may be unpacked between the two reads.
+  const all = new Map<string, ActiveJob>()
+  for (const { id, lease, worker, sinceMs } of await heldJobs(records, options))
+    all.set(id, { id, lease, worker, sinceMs, progress: undefined })
+  for await (const { key, bytes, lease } of records.claims.scan(options)) {
+    const { worker, sinceMs, progress } = readClaim(text(bytes))
+    all.set(key, { id: key, lease, worker, sinceMs, progress })
+  }
+  return [...all.values()]
+}
+
+/** Lists delayed jobs with their due times, earliest first. */
+export async function delayedJobs(
+  { due }: Records,
+  options: CallOptions & { readonly limit?: number } = {},
+): Promise<readonly DelayedJob[]> {
+  return (await due.scan({ ...options, keysOnly: true }).all()).map(({ key }) => readDueKey(key))
+}
+
+export async function* deadJobs<T>(
+  client: StoreCalls,
+  { dead, why }: Records,
+  codec: Codec<T>,
+  options: CallOptions = {},
+): AsyncGenerator<DeadJob<T>, void, void> {
+  for await (const page of dead.scan({ ...options, pageSize: PAGE }).pages()) {
+    const reasons = await commitUnconditionally(
+      client,
+      page.map(({ key }) => why.op.get(key)),
+      options,
+    )
+    for (const [i, job] of page.entries()) {
+      const reason = metadataIn(reasons.results[i])
+      const decoded = entryOf(codec, 0, { ...job, key: job.keyBytes, value: job.bytes })
+      yield {
+        id: job.key,
+        get value() {
+          return decoded.value
+        },
+        error: reason?.error ?? '',
+        failedMs: reason?.failedMs ?? 0,
+        attempts: reason?.tries ?? 0,
+      }
+    }
+  }
+}
+
+/**
+ * The push time (producer's clock) of the oldest waiting job. Ignores jobs with a custom id or a priority, whose ids
+ * have no timestamp.
+ */
+export async function oldestWaiting(records: Records, options: CallOptions = {}): Promise<number | undefined> {
+  const [ownMs, [packed]] = await Promise.all([oldestUnpacked(records, options), firstPackedJobs(records, 1, options)])
+  const times = [ownMs, packed && pushedMs(packed.id)].filter((atMs) => atMs !== undefined)
+  return times.length === 0 ? undefined : Math.min(...times)
+}
+
+async function oldestUnpacked({ jobs, claims }: Records, options: CallOptions): Promise<number | undefined> {
+  const taken = new Set((await claims.scan({ ...options, keysOnly: true }).all()).map(({ key }) => key))
+  const range = { from: '0', to: '1', keysOnly: true, limit: taken.size + 1 }
+  for (const { key } of await jobs.scan({ ...options, ...range }).all()) {
+    const atMs = taken.has(key) ? undefined : pushedMs(key)
+    if (atMs !== undefined) return atMs
+  }
+  return undefined
+}
+
+/** A job that is pushed on a schedule. */
+export type RepeatedJob = {
+  /** The name that was given to `repeat`. */
+  readonly name: string
+  /** The scheduled time of the repeated job's last push, or 0 before the first. */
+  readonly lastMs: number
+  /**
+   * The repeated job's next scheduled time. Undefined if there is none, or a client before 0.3.0 pushed the last job.
+   */
+  readonly nextMs: number | undefined
+}
+
+export async function repeatedJobs(
+  client: StoreCalls,
+  { ticks, next }: Records,
+  options?: CallOptions,
+): Promise<readonly RepeatedJob[]> {
+  const { results } = await commitUnconditionally(client, [ticks.op.list(), next.op.list()], options)
+  const announced = new Map(results[1].entries.map(({ key, value }) => [key, Number(value)]))
+  return results[0].entries.map(({ key, value }) => {
+    const [notedMs, nextMs = 0] = [Number(value), announced.get(key)]
+    return { name: key, lastMs: isTick(value) ? notedMs : 0, nextMs: nextMs > notedMs ? nextMs : undefined }
+  })
+}
+
+/** Requeues a dead job with a fresh attempt count and optionally a new value. Rejects with `not-found` if missing. */
+export async function retryDeadJob(
+  client: StoreCalls,
+  records: Records,
+  { id, value }: { readonly id: string; readonly value: Uint8Array | undefined },
+  options?: CallOptions,
+): Promise<void> {
+  const { jobs, later, about, dead, why } = records
+  const { results } = await commitUnconditionally(client, [dead.op.get(id), why.op.get(id)], options)
+  const [job, reason] = results
+  if (job === undefined) throw missing(id)
+  const known: Omit<DeadJobMetadata, 'writes' | 'tries'> = metadataIn(reason) ?? {
+    attempts: 1,
+    backoffMs: 0,
+    backoffFactor: 1,
+  }
+  const { attempts, maxStalls, backoffMs, backoffFactor, timeLimitMs, keepResult, priority, group } = known
+  const optional = {
+    ...(priority !== undefined && { priority }),
+    ...(group !== undefined && { group }),
+    ...(maxStalls !== undefined && { maxStalls }),
+    ...(timeLimitMs !== undefined && { timeLimitMs }),
+    ...(keepResult !== undefined && { keepResult }),
+  }
+  const outcome = await client
+    .txn()
+    .if(dead.when(id).unchangedSince(job), jobs.when(id).missing(), later.when(id).missing())
+    .do(
+      dead.op.delete(id),
+      why.op.delete(id),
+      jobs.op.put(id, value ?? job.bytes),
+      about.op.put(id, { attempts, backoffMs, backoffFactor, ...optional, writes: 1 }),
+    )
+    .else(revisionOf(jobs, id), revisionOf(later, id))
+    .commit(options)
+  if (outcome.succeeded) return
+  const [readyAt, delayedAt] = outcome.results
+  const state = readyAt > 0 ? 'waiting or active' : 'delayed'
+  const [cause, hint] =
+    readyAt + delayedAt > 0
+      ? [`another job with that id is ${state}`, 'Retry it once that job is done, or cancel that job.']
+      : ['another client changed it at the same time', 'List the dead jobs again.']
+  throw new SkeinError({ ...failure('already-exists', `the dead job ${id} was not requeued: ${cause}`), hint })
+}
+
+/** Deletes a dead job. Resolves with false if it does not exist. */
+export async function deleteDeadJob(
+  client: StoreCalls,
+  { dead, why }: Records,
+  id: string,
+  options?: CallOptions,
+): Promise<boolean> {
+  const { results } = await commitUnconditionally(client, [dead.op.delete(id), why.op.delete(id)], options)
+  return results[0].deleted > 0
+}
+
+/** Damaged metadata must not hide its job, or those after it. */
+function metadataIn(reason: Entry<DeadJobMetadata> | undefined): DeadJobMetadata | undefined {
+  try {
+    return reason?.value
+  } catch {
+    return undefined
+  }
+}
+
+function missing(id: string): SkeinError {
+  return new SkeinError(failure('not-found', `there is no dead-lettered job ${id}`))
+}

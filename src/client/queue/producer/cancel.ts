@@ -1,0 +1,55 @@
+/** Cancels a waiting or delayed job. */
+import { failure, SkeinError } from '../../../platform/base/index.ts'
+import { locateJob } from '../../../protocol/wire/index.ts'
+import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
+import type { StoreCalls } from '../../store-calls.ts'
+import type { CallOptions } from '../../rpc/index.ts'
+import { dueKey, type Records } from '../key-layout.ts'
+import { segmentOf } from '../inspection/packed-listing.ts'
+import { packedOperation } from '../packed.ts'
+import { dropEarlierRecords } from '../reused-ids.ts'
+
+const ATTEMPTS = 16
+
+/** Cancels a job. Resolves with false if a worker has claimed it, or it is neither waiting nor delayed. */
+export async function cancelJob(
+  client: StoreCalls,
+  records: Records,
+  id: string,
+  options?: CallOptions,
+): Promise<boolean> {
+  const { jobs, claims, later, due, about } = records
+  const { results } = await commitUnconditionally(client, [about.op.get(id), segmentOf(records, id)], options)
+  let [known] = results
+  // A job may leave its segment for its own keys but never returns, so look in that order.
+  if (results[1] !== undefined && locateJob(id) !== undefined) {
+    const packed = await commitUnconditionally(client, [packedOperation(records, 'cancel', { ids: [id] })], options)
+    if (packed.results[0].isChanged) return true
+  }
+  for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
+    // A delayed job's due time, from its metadata, is needed to delete its key in the `due/` index.
+    const atMs = known?.value.atMs
+    const outcome = await client
+      .txn()
+      .if(claims.when(id).missing(), about.when(id).unchangedSince(known))
+      .do(
+        jobs.op.delete(id),
+        later.op.delete(id),
+        about.op.delete(id),
+        ...(atMs === undefined ? [] : [due.op.delete(dueKey(atMs, id))]),
+      )
+      .else(claims.op.get(id), about.op.get(id))
+      .commit(options)
+    if (outcome.succeeded) {
+      const [waiting, delayed] = outcome.results
+      if (waiting.deleted + delayed.deleted === 0) return false
+      // The job is cancelled even if this fails, as it does for a role that lacks those keys.
+      await dropEarlierRecords({ client, records }, id, outcome.revision, options).catch(() => undefined)
+      return true
+    }
+    const [claim, now] = outcome.results
+    if (claim !== undefined) return false
+    known = now
+  }
+  throw new SkeinError(failure('contended', `the job ${id} changed before each of ${ATTEMPTS} attempts`))
+}

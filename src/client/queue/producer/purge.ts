@@ -1,0 +1,75 @@
+/** Empties a queue: removes the jobs that are delayed or waiting, page by page, and never one that a worker has. */
+import { utf8 } from '../../../platform/base/index.ts'
+import { decodeSegment, isSegmentName } from '../../../protocol/wire/index.ts'
+import type { Operation } from '../../keys/transaction.ts'
+import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
+import type { CallOptions } from '../../rpc/index.ts'
+import { CURSOR, readDueKey } from '../key-layout.ts'
+import { waitingIn } from '../inspection/packed-listing.ts'
+import { isNested } from '../dispatch/read-queue.ts'
+import { dropEarlierRecords } from '../reused-ids.ts'
+import type { Session } from '../worker/session.ts'
+
+type PurgedQueue = Pick<Session, 'client' | 'records'>
+type Removal = { readonly id: string; readonly operation: Operation<{ readonly succeeded: boolean }> }
+
+const PAGE = 64
+/** Other keys under `due/` are an application's. */
+const DUE_KEY = /^\d{15}-./s
+
+/** Resolves with the number of removed jobs. They move from delayed and packed to `jobs/`, so that comes last. */
+export async function purgeJobs(host: PurgedQueue, options: CallOptions = {}): Promise<number> {
+  const { client, records } = host
+  const { jobs, claims, later, due, about, segments } = records
+  const scan = { ...options, keysOnly: true, pageSize: PAGE }
+  let removed = 0
+  for await (const page of due.scan(scan).pages()) {
+    // A stale entry may name a job a second time, and a transaction changes a key only once.
+    const byId = new Map(page.filter(({ key }) => DUE_KEY.test(key)).map(({ key }) => [readDueKey(key).id, key]))
+    const removals = Array.from(byId, ([id, key]): Removal => {
+      const isDelayed = client.txn().if(later.when(id).exists(), jobs.when(id).missing())
+      return { id, operation: isDelayed.do(due.op.delete(key), later.op.delete(id), about.op.delete(id)).nested() }
+    })
+    removed += await remove(host, removals, options)
+  }
+  for await (const { key } of segments.scan(scan))
+    if (isSegmentName(key)) removed += await removeSegment(host, key, options)
+  for await (const page of jobs.scan(scan).pages()) {
+    const own = page.filter(({ key, lease }) => lease === 0n && !isNested(key))
+    const removals = own.map(({ key: id, createRevision }): Removal => {
+      const isWaiting = client.txn().if(claims.when(id).missing(), jobs.when(id).createRevision.equals(createRevision))
+      return { id, operation: isWaiting.do(jobs.op.delete(id), about.op.delete(id)).nested() }
+    })
+    removed += await remove(host, removals, options)
+  }
+  return removed
+}
+
+async function remove(host: PurgedQueue, removals: readonly Removal[], options: CallOptions): Promise<number> {
+  if (removals.length === 0) return 0
+  const operations = removals.map(({ operation }) => operation)
+  const { results, revision } = await commitUnconditionally(host.client, operations, options)
+  const removed = removals.filter((_, i) => results[i]?.succeeded === true)
+  // As in `cancel`, the jobs are gone even if this fails.
+  await Promise.allSettled(removed.map(async ({ id }) => dropEarlierRecords(host, id, revision, options)))
+  return removed.length
+}
+
+/** Deletes a segment, and the cursor if it points into it. Busy workers keep moving the cursor, so it is not fenced. */
+async function removeSegment({ client, records }: PurgedQueue, name: string, options: CallOptions): Promise<number> {
+  const { all, segments } = records
+  // The cursor is a job's id, which is its segment's name and more hex digits.
+  const { value } = all.when(CURSOR)
+  const isInside = client.txn().if(value.greaterThan(utf8(name)), value.lessThan(utf8(`${name}g`)))
+  const dropCursor = isInside.do(all.op.delete(CURSOR)).nested()
+  for (;;) {
+    const segment = await segments.get(name, options)
+    if (segment === undefined || decodeSegment(segment.bytes) === undefined) return 0
+    const outcome = await client
+      .txn()
+      .if(segments.when(name).unchangedSince(segment))
+      .do(all.op.get(CURSOR), segments.op.delete(name), dropCursor)
+      .commit(options)
+    if (outcome.succeeded) return waitingIn(segment, outcome.results[0]).length
+  }
+}

@@ -1,0 +1,484 @@
+/** Pushes jobs to a queue: immediately, delayed, or as part of a transaction. */
+import { failure, SkeinError } from '../../../platform/base/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET } from '../../../protocol/etcd/index.ts'
+import {
+  DEFAULT_NAMES,
+  isGeneratedId,
+  locateJob,
+  MAX_PACKED_JOB_BYTES,
+  MAX_SEGMENT_JOBS,
+  MAX_TIME_LIMIT_MS,
+} from '../../../protocol/wire/index.ts'
+import { createBatcher } from '../../keys/batcher.ts'
+import { merged } from '../../keys/coalescing.ts'
+import { checkTypes, type CallOptions } from '../../rpc/index.ts'
+import type { ClientEnvironment } from '../../wait-scope.ts'
+import type { Comparison, Operation } from '../../keys/transaction.ts'
+import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
+import type { StoreCalls } from '../../store-calls.ts'
+import { delayOperations } from '../delayed-jobs.ts'
+import { enqueueOperation, splitIntoSegments } from './enqueue.ts'
+import { checkGroup, checkGroupedId, explainRefusal } from '../groups.ts'
+import type { JobMetadata, Records } from '../key-layout.ts'
+import {
+  ascendingParts,
+  isUnclaimable,
+  keyIn,
+  makeId,
+  MAX_PRIORITY,
+  orderOf,
+  DEFAULT_METADATA,
+  SETTINGS,
+} from '../key-layout.ts'
+import { lacksBatches, packedOperation, type Batching } from '../packed.ts'
+import { isPacked } from '../inspection/packed-listing.ts'
+import { pushInOrder, type PushedInOrder } from './push-many.ts'
+import { settingsOf, secondsOf, type KeepTime } from '../settings.ts'
+
+/** A job's id, start time, priority and retry policy. */
+export type PushOptions = {
+  /** A custom job id, for deduplication: while a job with this id exists, further pushes add nothing. */
+  readonly id?: string
+  /** Delays the job by at least this many milliseconds. */
+  readonly delayMs?: number
+  /** Delays the job until this date. */
+  readonly at?: Date
+  /** The job's priority, from -9 to 9; higher runs first. Default: 0. With `id`, it needs servers of 0.5.0. */
+  readonly priority?: number
+  /**
+   * The job's group, such as a tenant or a customer, of up to 256 bytes. Groups take turns, and each has the limits of
+   * `configure({ groups })`.
+   */
+  readonly group?: string
+  /** The maximum number of attempts before the job is dead-lettered. Default: the queue's, or 10. */
+  readonly attempts?: number
+  /** How often the job may lose its worker without using an attempt, like BullMQ's `maxStalledCount`. Default: 0. */
+  readonly maxStalls?: number
+  /** The retry backoff after the job's first failure, in milliseconds. Default: the queue's, or 1,000. */
+  readonly backoffMs?: number
+  /** The backoff multiplier for each further failure; 1 keeps it constant. Default: the queue's, or 2. */
+  readonly backoffFactor?: number
+  /**
+   * The time limit per attempt. At the limit, `job.signal` aborts and the attempt fails. The worker takes its next job
+   * only once the handler returns.
+   */
+  readonly timeLimitMs?: number
+  /** Keeps the handler's result, up to 256 KiB of JSON, for this long after the job completes. See `queue.result`. */
+  readonly keepResult?: KeepTime
+}
+
+/** The options of `pushMany`: those of `push` for all jobs, and `each` for those that differ. */
+export type PushManyOptions<T> = Omit<PushOptions, 'id'> & {
+  /** Returns the options of one job, such as its `id`. They override those for all jobs. */
+  readonly each?: (value: T, index: number) => PushOptions | undefined
+}
+
+/** The result of `push` with `withOutcome`. */
+export type PushOutcome = {
+  /** The job's id. */
+  readonly id: string
+  /** False if a job with this id already existed and nothing was added. */
+  readonly isNew: boolean
+}
+
+/** Push options plus `atMs`, an internal form of the `at` date in Unix milliseconds. */
+type PushTimes = PushOptions & { readonly atMs?: number }
+
+type Host = { readonly client: StoreCalls; readonly records: Records; readonly clock: ClientEnvironment['clock'] }
+
+export type Pusher = {
+  push(value: Uint8Array, options: CallOptions & PushOptions): Promise<PushOutcome>
+  pushMany(pushes: readonly Push[], options: CallOptions): Promise<readonly string[]>
+  operation(value: Uint8Array, options: PushTimes): Operation<PushOutcome>
+}
+
+/** A store revision, and the monotonic time at which this client saw it. */
+export type ObservedRevision = { readonly revision: number; readonly atMs: number }
+
+export type Push = { readonly value: Uint8Array; readonly options: PushOptions }
+type Pushed = PushOutcome | { readonly error: unknown }
+
+const MAX_DELAY_MS = 3_155_760_000_000
+/** Job ids embed a revision. One seen this recently probably includes the last push, so it is used without a read. */
+const FRESH_MS = 100
+/** After a conflict with another producer, read the current revision before each push for this long. */
+const CONTENTION_MS = 1_000
+/** Concurrent small pushes are batched, up to this many per transaction. */
+const MAX_JOBS_PER_TXN = 64
+/** The maximum number of batched pushes in flight; further ones wait. */
+const MAX_JOBS_IN_FLIGHT = 10_000
+const SMALL_BYTES = 4_096
+/** How often a producer checks whether its queue has become batched, and how often once `enqueue` was refused. */
+const RECHECK_MS = 5_000
+const REFUSED_RECHECK_MS = 60_000
+
+/**
+ * Creates a queue's producer. `heard` returns the latest revision that this client has seen, on which job ids are
+ * based.
+ */
+export function createPusher(
+  world: ClientEnvironment,
+  client: StoreCalls,
+  { records, batching }: { readonly records: Records; readonly batching: Batching },
+  observed: () => ObservedRevision,
+): Pusher {
+  const { clock } = world
+  const host = { client, records, clock }
+  let contendedUntilMs = 0
+
+  /** Resolves with whether to use `enqueue`, and with the current revision if finding that out has read it. */
+  const readKind = async (
+    options?: CallOptions,
+  ): Promise<{ readonly isBatched: boolean; readonly revision?: number }> => {
+    if (batching.isOn || clock.monotonicMs() < batching.recheckMs) return { isBatched: batching.isOn }
+    try {
+      const { kvs, header } = await client.range({ key: keyIn(records.all, SETTINGS) }, options)
+      const isBatched = settingsOf(kvs[0]?.value).batched === true
+      if (!isBatched) batching.recheckMs = clock.monotonicMs() + RECHECK_MS
+      return { isBatched, revision: header?.revision ?? 0 }
+    } catch (error) {
+      return { isBatched: refused(error) }
+    }
+  }
+  /** Falls back to ordinary pushes if the servers or the user's permissions rule out `enqueue`. Rethrows otherwise. */
+  const refused = (error: unknown): false => {
+    if (!lacksBatches(error) && !(error instanceof SkeinError && error.code === 'permission-denied')) throw error
+    batching.recheckMs = clock.monotonicMs() + REFUSED_RECHECK_MS
+    return (batching.isOn = false)
+  }
+  const enqueueOne = (value: Uint8Array): Operation<PushOutcome> => {
+    const { request, read } = enqueueOperation(records, batching, [value])
+    return { request, read: (response) => ({ id: read(response)[0] as string, isNew: true }) }
+  }
+  /** Pushes one segment, or one job with options. */
+  const pushRun = async (run: readonly Push[]): Promise<readonly Pushed[]> => {
+    const operation = enqueueOperation(
+      records,
+      batching,
+      run.map(({ value }) => value),
+    )
+    const enqueued = run.every(isPackable) && (await merged(client).write(operation).catch(refused))
+    if (enqueued !== false) return enqueued.result.map((id) => ({ id, isNew: true }))
+    return pushInBatches(run, async (part) => (await pushAfter(observed().revision, part)) ?? [])
+  }
+
+  /**
+   * Pushes jobs with ids based on `revision`. Resolves with undefined if `conditions` fail: another client has pushed
+   * since, and these jobs would jump the queue.
+   */
+  const pushAfter = async (
+    revision: number,
+    pushes: readonly Push[],
+    ...conditions: readonly Comparison[]
+  ): Promise<readonly PushOutcome[] | undefined> => {
+    const additions = pushes.map(({ value, options }) => addition(host, makeId(world, revision, 0), value, options))
+    const all = client
+      .txn()
+      .if(...conditions)
+      .do(...additions)
+    const { result } = await merged(client).write(all.nested())
+    return result.succeeded ? result.results : undefined
+  }
+  const pushTogether = createBatcher(async (pushes: readonly Push[]): Promise<readonly Pushed[]> => {
+    const kind = await readKind()
+    if (kind.isBatched) {
+      const runs = splitIntoSegments(pushes, isPackable)
+      return (
+        await Promise.all(runs.map(async (run) => pushRun(run).catch((error: unknown) => run.map(() => ({ error })))))
+      ).flat()
+    }
+    const nowMs = clock.monotonicMs()
+    const { revision, atMs } = observed()
+    if (
+      kind.revision === undefined &&
+      pushes.length <= MAX_JOBS_PER_TXN &&
+      nowMs - atMs < FRESH_MS &&
+      nowMs >= contendedUntilMs
+    ) {
+      const pushed = await pushAfter(revision, pushes, nothingSince(records, revision))
+      if (pushed !== undefined) return pushed
+      contendedUntilMs = clock.monotonicMs() + CONTENTION_MS
+    }
+    const newest = kind.revision ?? (await readRevision(host))
+    return pushInBatches(pushes, async (part) => (await pushAfter(newest, part)) ?? [])
+  }, MAX_JOBS_IN_FLIGHT)
+
+  const pushAlone = async (value: Uint8Array, options: CallOptions & PushOptions): Promise<PushOutcome> => {
+    if (options.id !== undefined && (await isPackedId(host, options.id, options)))
+      return { id: options.id, isNew: false }
+    const kind = isPackable({ value, options }) ? await readKind(options) : undefined
+    const enqueued =
+      kind?.isBatched === true && (await commitUnconditionally(client, [enqueueOne(value)], options).catch(refused))
+    if (enqueued !== false) return enqueued.results[0]
+    // Delayed jobs are ordered by due time, so a stale revision in their id is harmless.
+    const isNow = startOf(options, clock.wallMs()) === undefined
+    const id =
+      options.id ??
+      makeId(
+        world,
+        isNow ? (kind?.revision ?? (await readRevision(host, options))) : observed().revision,
+        options.priority ?? 0,
+      )
+    const { results } = await client
+      .txn()
+      .do(addition(host, id, value, options))
+      .commit(options)
+    return results[0] as PushOutcome
+  }
+
+  /** Pushes jobs in the given order: as segments if all of them can be packed. */
+  const pushSequence = async (pushes: readonly Push[], options?: CallOptions): Promise<PushedInOrder<PushOutcome>> => {
+    if (pushes.length === 0) return { outcomes: [] }
+    const kind = pushes.every(isPackable) ? await readKind(options) : undefined
+    if (kind?.isBatched === true) {
+      const enqueued = await enqueueInOrder(host, batching, pushes, options)
+      if (enqueued.failure === undefined || enqueued.outcomes.length > 0) return enqueued
+      refused(enqueued.failure.error)
+    }
+    if (clock.monotonicMs() - observed().atMs >= FRESH_MS) await readRevision(host, options)
+    return addInOrder(host, { world, heard: observed }, pushes, options)
+  }
+
+  // Grouped jobs are sent in order, and apart from the others, which must not fail if the servers lack groups.
+  const pushGrouped = createBatcher(async (pushes: readonly Push[]): Promise<readonly Pushed[]> => {
+    const { outcomes, failure: stopped } = await pushSequence(pushes)
+    return pushes.map((_, i) => outcomes[i] ?? { error: stopped?.error })
+  }, MAX_JOBS_IN_FLIGHT)
+
+  const explained = async (error: unknown): Promise<never> => Promise.reject(explainRefusal(records, error))
+  const push: Pusher['push'] = async (value, options) => {
+    const { id, priority, delayMs, at, signal, timeoutMs, group } = options
+    const isPlain = [id, priority, delayMs, at, signal, timeoutMs].every((option) => option === undefined)
+    if (!isPlain || value.length > SMALL_BYTES) return pushAlone(value, options)
+    const pushed = await (group === undefined ? pushTogether : pushGrouped)({ value, options })
+    if ('error' in pushed) throw pushed.error
+    return pushed
+  }
+
+  return {
+    pushMany: async (pushes, options) => pushMany(host, pushes, options, pushSequence),
+    async push(value, options) {
+      checkOptions(options)
+      const pushed = push(value, options)
+      return options.group === undefined ? pushed : pushed.catch(explained)
+    },
+    operation(value, options) {
+      checkOptions(options)
+      if (batching.isOn && isPackable({ value, options })) return enqueueOne(value)
+      if (batching.isOn) rejectPackedId(options)
+      const id = options.id ?? makeId(world, observed().revision, options.priority ?? 0)
+      return addition(host, id, value, options)
+    },
+  }
+}
+
+async function addInOrder(
+  host: Host,
+  { world, heard: observed }: { readonly world: ClientEnvironment; readonly heard: () => ObservedRevision },
+  pushes: readonly Push[],
+  options?: CallOptions,
+): Promise<PushedInOrder<PushOutcome>> {
+  return pushInOrder(pushes, MAX_JOBS_PER_TXN, async (run) => {
+    const parts = ascendingParts(world, run.length)
+    const additions = run.map(({ value, options: own }, i) =>
+      addition(host, own.id ?? makeId(world, observed().revision, own.priority ?? 0, parts[i]), value, own),
+    )
+    return (await commitUnconditionally(host.client, additions, options)).results
+  })
+}
+
+async function enqueueInOrder(
+  { client, records }: Host,
+  batching: Batching,
+  pushes: readonly Push[],
+  options?: CallOptions,
+): Promise<PushedInOrder<PushOutcome>> {
+  return pushInOrder(pushes, MAX_SEGMENT_JOBS, async (run) => {
+    const values = run.map(({ value }) => value)
+    const { results } = await commitUnconditionally(client, [enqueueOperation(records, batching, values)], options)
+    return results[0].map((id) => ({ id, isNew: true }))
+  })
+}
+
+async function readRevision({ client, records }: Host, options?: CallOptions): Promise<number> {
+  return (await client.range({ key: keyIn(records.jobs, ''), countOnly: true }, options)).header?.revision ?? 0
+}
+
+/** Checks every job before the first is sent, and leaves out those whose id is taken by an earlier or a packed one. */
+async function pushMany(
+  host: Host,
+  pushes: readonly Push[],
+  options: CallOptions,
+  pushSequence: (pushes: readonly Push[], options: CallOptions) => Promise<PushedInOrder<PushOutcome>>,
+): Promise<readonly string[]> {
+  const seen = new Set<string>()
+  const fresh: Push[] = []
+  for (const one of pushes) {
+    const { id, group } = one.options
+    checkOptions(one.options)
+    if (id !== undefined) checkClaimable(host.records, id)
+    if (id !== undefined && group !== undefined) checkGroupedId(host.records, id, group)
+    const isDuplicate = id !== undefined && (seen.has(id) || (await isPackedId(host, id, options)))
+    if (id !== undefined) seen.add(id)
+    if (!isDuplicate) fresh.push(one)
+  }
+  const { outcomes, failure: stopped } = await pushSequence(fresh, options)
+  const ids = new Map(outcomes.map(({ id }, i) => [fresh[i], id]))
+  if (stopped === undefined) return pushes.map((one) => one.options.id ?? (ids.get(one) as string))
+  const isGrouped = pushes.some((one) => one.options.group !== undefined)
+  const error = isGrouped ? explainRefusal(host.records, stopped.error) : stopped.error
+  if (!(error instanceof SkeinError) || outcomes.length === 0) throw error
+  const pushed = pushes.indexOf(fresh[outcomes.length] as Push)
+  const { code, hint, details } = error
+  const message = `only the first ${pushed} of ${pushes.length} jobs are known to be pushed: ${error.message}`
+  // Not retryable: repeating the call would push those jobs a second time.
+  throw new SkeinError({ code, message, hint, retryable: false, details: { ...details, pushed } }, { cause: error })
+}
+
+/** Deduplicates against packed jobs, which have no key that a transaction could compare. */
+async function isPackedId({ client, records }: Host, id: string, { signal, timeoutMs }: CallOptions): Promise<boolean> {
+  const options = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
+  return isPacked(client, records, id, options).catch((error: unknown) => {
+    // A producer of an ordinary queue needs no permission for these keys.
+    if (error instanceof SkeinError && error.code === 'permission-denied') return false
+    throw error
+  })
+}
+
+function rejectPackedId({ id }: PushOptions): void {
+  if (id === undefined || locateJob(id) === undefined) return
+  const message = `in a batched queue, op.push cannot deduplicate the generated id ${id}`
+  throw new SkeinError({ ...failure('invalid-request', message), hint: 'Use push, or give the id a prefix.' })
+}
+
+/** Whether a job can share a key with others: it is small, and has no options. */
+function isPackable({ value, options }: { readonly value: Uint8Array; readonly options: PushTimes }): boolean {
+  const { id, priority, delayMs, at, atMs, attempts, backoffMs, backoffFactor, timeLimitMs, keepResult } = options
+  const given =
+    id ?? priority ?? delayMs ?? at ?? atMs ?? attempts ?? backoffMs ?? backoffFactor ?? timeLimitMs ?? keepResult
+  return (given ?? options.maxStalls ?? options.group) === undefined && value.length <= MAX_PACKED_JOB_BYTES
+}
+
+/** Pushes jobs in concurrent, independent batches. Sequential batches would time out one by one in an outage. */
+async function pushInBatches(
+  pushes: readonly Push[],
+  push: (part: readonly Push[]) => Promise<readonly PushOutcome[]>,
+): Promise<readonly Pushed[]> {
+  const parts: Promise<readonly Pushed[]>[] = []
+  for (let i = 0; i < pushes.length; i += MAX_JOBS_PER_TXN) {
+    const part = pushes.slice(i, i + MAX_JOBS_PER_TXN)
+    parts.push(push(part).catch((error: unknown) => part.map(() => ({ error }))))
+  }
+  return (await Promise.all(parts)).flat()
+}
+
+/** A compare that holds if no job id is based on this or a later revision, so that a new id sorts last. */
+function nothingSince({ jobs }: Records, revision: number): Comparison {
+  const interval = { key: keyIn(jobs, orderOf(revision)), rangeEnd: keyIn(jobs, '1') }
+  const operand = { type: 'create', revision: 0 } as const
+  return { compare: { ...interval, result: COMPARE_RESULT.equal, target: COMPARE_TARGET.create, operand } }
+}
+
+/** The operation that adds a job. It is a no-op if a caller-chosen id is in use. */
+function addition(
+  { client, records, clock }: Host,
+  id: string,
+  value: Uint8Array,
+  options: PushTimes,
+): Operation<PushOutcome> {
+  if (options.id !== undefined) checkClaimable(records, id)
+  const { group } = options
+  if (group !== undefined) checkGroupedId(records, id, group)
+  const { jobs, later, about } = records
+  const nowMs = clock.wallMs()
+  const { attempts, maxStalls, backoffMs, backoffFactor, timeLimitMs, keepResult } = options
+  const atMs = startOf(options, nowMs)
+  const added =
+    atMs !== undefined && atMs > nowMs ? delayOperations(records, id, value, atMs) : [jobs.op.put(id, value)]
+  // A generated id encodes its priority. For a custom id, the servers read it from the metadata.
+  const priority = options.id === undefined || options.priority === 0 ? undefined : options.priority
+  const isUsual = [priority, attempts, maxStalls, backoffMs, backoffFactor, timeLimitMs, keepResult, atMs, group].every(
+    (option) => option === undefined,
+  )
+  if (isUsual && options.id === undefined)
+    return { request: jobs.op.put(id, value).request, read: () => ({ id, isNew: true }) }
+  const fromDefaults = DEFAULT_NAMES.filter((name) => typeof options[name] !== 'number')
+  const metadata: JobMetadata = {
+    attempts: attempts ?? DEFAULT_METADATA.attempts,
+    backoffMs: backoffMs ?? DEFAULT_METADATA.backoffMs,
+    backoffFactor: backoffFactor ?? DEFAULT_METADATA.backoffFactor,
+    // Attempts are counted by the metadata key's version, so exclude this first write from the count.
+    writes: 1,
+    ...(typeof maxStalls === 'number' && { maxStalls }),
+    ...(typeof timeLimitMs === 'number' && { timeLimitMs }),
+    ...(priority !== undefined && { priority }),
+    ...(keepResult !== undefined && { keepResult }),
+    ...(atMs !== undefined && { atMs }),
+    ...(group !== undefined && { group }),
+    ...(fromDefaults.length > 0 && { fromDefaults }),
+  }
+  const isNew = options.id === undefined ? [] : [jobs.when(id).missing(), later.when(id).missing()]
+  // Older servers would ignore the group or the priority. They reject this operation instead.
+  const guard =
+    (group ?? priority) === undefined ? [] : [packedOperation(records, group === undefined ? 'check' : 'control')]
+  const stale = keepResult === undefined || options.id === undefined ? [] : [records.results.op.delete(id)]
+  const { request, read } = client
+    .txn()
+    .if(...isNew)
+    // The metadata goes first, so that the servers index the job once, in its final place.
+    .do(...guard, ...(isUsual ? [] : [about.op.put(id, metadata)]), ...added, ...stale)
+    .nested()
+  return { request, read: (response) => ({ id, isNew: read(response).succeeded }) }
+}
+
+/** A job that no worker can claim would wait for ever, although its push has succeeded. */
+function checkClaimable(records: Records, id: string): void {
+  if (!isUnclaimable(records, id)) return
+  const message = 'the id of the job is too long: the key of a worker’s claim on it would exceed the size limit'
+  throw new SkeinError({
+    ...failure('invalid-request', message),
+    hint: 'Use a shorter id, such as a hash of this one.',
+  })
+}
+
+/** The job's earliest wall-clock start time, or undefined if it is not delayed. */
+function startOf({ delayMs, at, atMs }: PushTimes, nowMs: number): number | undefined {
+  if (at !== undefined) return at.getTime()
+  if (atMs !== undefined) return atMs
+  return delayMs === undefined ? undefined : nowMs + delayMs
+}
+
+export function checkDelay(delayMs: number | undefined): void {
+  if (delayMs === undefined || (delayMs >= 0 && delayMs <= MAX_DELAY_MS)) return
+  const message = `delayMs is from 0 to ${MAX_DELAY_MS} (a hundred years), not ${String(delayMs)}`
+  throw new SkeinError(failure('invalid-request', message))
+}
+
+function checkOptions(options: PushOptions): void {
+  checkTypes(options)
+  const { id, delayMs, at, priority, attempts, maxStalls, backoffMs, backoffFactor, timeLimitMs } = options
+  const bad = (message: string): never => {
+    throw new SkeinError(failure('invalid-request', message))
+  }
+  if (id !== undefined && typeof id !== 'string') bad(`the id of a job is a string, not ${String(id)}`)
+  if (id === '') bad('the id of a job must not be empty: leave it out, and the job is given one')
+  if (id !== undefined && Boolean(priority) && isGeneratedId(id))
+    bad(`the id ${id} has the form of a generated one, which sets its priority: choose another`)
+  if (delayMs !== undefined && at !== undefined) bad('a job has either a delay or a date: leave out one of them')
+  checkDelay(delayMs)
+  checkGroup(options.group)
+  if (at !== undefined && !(at.getTime() >= 0)) bad('the date `at` is not valid')
+  if (priority !== undefined && !(Number.isInteger(priority) && Math.abs(priority) <= MAX_PRIORITY))
+    bad(`a priority is a whole number from -${MAX_PRIORITY} to ${MAX_PRIORITY}, not ${String(priority)}`)
+  if (attempts !== undefined && !(Number.isSafeInteger(attempts) && attempts > 0))
+    bad(`a job has at least one attempt, not ${String(attempts)}`)
+  if (maxStalls !== undefined && !(Number.isSafeInteger(maxStalls) && maxStalls >= 0))
+    bad(`maxStalls is a whole number, 0 or more, not ${String(maxStalls)}`)
+  if (timeLimitMs !== undefined && !(timeLimitMs > 0 && timeLimitMs <= MAX_TIME_LIMIT_MS))
+    bad(`timeLimitMs is above 0 and up to ${MAX_TIME_LIMIT_MS} (a week), not ${String(timeLimitMs)}`)
+  if (options.keepResult !== undefined && secondsOf(options.keepResult) === undefined)
+    bad(`keepResult is a time such as 30m, 12h or 1d, up to ten years, not ${options.keepResult}`)
+  if (backoffMs !== undefined && !(backoffMs >= 0)) bad(`backoffMs is 0 or more, not ${String(backoffMs)}`)
+  if (backoffFactor !== undefined && !(backoffFactor >= 1))
+    bad(`backoffFactor is 1 or more, not ${String(backoffFactor)}`)
+}

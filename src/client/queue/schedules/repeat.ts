@@ -1,0 +1,212 @@
+/**
+ * Repeated (cron) jobs. Every application instance runs the same schedule, yet each tick yields one job: the push is a
+ * compare-and-swap on the last recorded tick. All instances thus follow one chain of ticks, even for relative
+ * schedules.
+ *
+ * The first instance records its start time. After downtime, the first instance back catches up on the last missed
+ * tick.
+ */
+import type { ClusterTime } from '../../primitives/cluster-time.ts'
+import type { ClientEnvironment } from '../../wait-scope.ts'
+import type { Entry } from '../../keys/entry.ts'
+import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
+import type { Operation } from '../../keys/transaction.ts'
+import type { ErrorReporter } from '../../background-errors.ts'
+import type { StoreCalls } from '../../store-calls.ts'
+import { beginText, timeText, type Records } from '../key-layout.ts'
+import { tickOf, type Schedule, type TickAfter } from './schedule.ts'
+
+/** This client's part in pushing a repeated job. */
+export interface Repetition {
+  /** Stops scheduling on this client. Other clients that repeat the same job continue. */
+  stop(): void
+}
+
+export type Repeating = {
+  readonly client: StoreCalls
+  readonly records: Records
+  readonly world: ClientEnvironment
+  readonly closed: AbortSignal
+  readonly time: ClusterTime
+  /** Builds the operation that pushes the job for the tick at `atMs`. */
+  readonly jobAt: (atMs: number) => Operation<unknown>
+  /** The catch-up window: missed ticks older than this are skipped. */
+  readonly catchUpMs: number
+  readonly trouble: ErrorReporter
+}
+
+/** A repeated job's stored state, with each key's mod revision (0 if missing). */
+type TickState = {
+  /** The scheduled time of the last pushed job or, before the first, the time at which the schedule started. */
+  readonly lastMs: number | undefined
+  readonly lastAt: number
+  /** The repeated job's next scheduled time, published for operators and alerts. */
+  readonly nextMs: number | undefined
+  readonly nextAt: number
+}
+
+/** While waiting for a scheduled time, re-read the wall clock at least this often, in case it is stepped. */
+const MAX_TIMER_MS = 60_000
+/** Scheduled runs missed by less than this are all pushed; of older ones, only the last. */
+const LATE_MS = 60_000
+/** Retry delay after a failure to push a repeated job. */
+const RETRY_MS = 1_000
+
+export function repeatJob(repeating: Repeating, name: string, schedule: Schedule): Repetition {
+  const { world, closed, time, trouble, catchUpMs } = repeating
+  const { clock } = world
+  const tickAfter = tickOf(schedule, world)
+  // Evaluate the schedule once, so that an invalid one throws to the caller.
+  tickAfter(time.wallMs())
+  const stopping = new AbortController()
+  const { signal } = stopping
+  let timer: { cancel(): void } | undefined
+  let wake = (): void => undefined
+  const stop = (): void => {
+    stopping.abort()
+    timer?.cancel()
+    unsubscribe()
+    wake()
+  }
+  const unsubscribe = world.signals.on(closed, stop)
+  const sleep = async (ms: number): Promise<void> =>
+    new Promise((resolve) => {
+      wake = resolve
+      timer = clock.setTimer(ms, resolve)
+    })
+  const persist = async (step: () => Promise<void>): Promise<void> => {
+    while (!signal.aborted) {
+      try {
+        await step()
+        return trouble.recovered()
+      } catch (error) {
+        if (signal.aborted) return
+        trouble.report(error)
+        await sleep(RETRY_MS)
+      }
+    }
+  }
+  const run = async (): Promise<void> => {
+    await time.synced()
+    const beganMs = time.wallMs()
+    let noted: TickState | undefined
+    let awaitedMs: number | undefined
+    while (!signal.aborted) {
+      await persist(async () => {
+        noted ??= await read(repeating, name)
+        const nowMs = time.wallMs()
+        const fromMs = lastOf(noted, nowMs, beganMs - catchUpMs)
+        const isDue = awaitedMs !== undefined && awaitedMs <= nowMs
+        const atMs = isDue ? awaitedMs : nextOf(tickAfter, fromMs, nowMs, catchUpMs)
+        if (atMs === undefined) return stop()
+        if (atMs <= nowMs) {
+          awaitedMs = undefined
+          noted = await add(repeating, name, noted, { atMs, nextMs: tickAfter(atMs) })
+          return undefined
+        }
+        noted = await announce(repeating, name, noted, { beganMs, atMs })
+        // Sleep until the next run only if its stored time matches: another instance may have advanced the schedule.
+        awaitedMs = noted.nextMs === Math.ceil(atMs) ? atMs : undefined
+        if (awaitedMs !== undefined) await sleep(Math.min(MAX_TIMER_MS, Math.max(0, atMs - time.wallMs())))
+        return undefined
+      })
+    }
+  }
+  if (closed.aborted) stop()
+  else void run()
+  return { stop }
+}
+
+/**
+ * The time from which to find a repeated job's next run. Ignores a stored last run in the future, written by an
+ * instance with a fast clock, which would stall the schedule.
+ */
+function lastOf({ lastMs }: TickState, nowMs: number, earliestMs: number): number {
+  return lastMs === undefined || lastMs > nowMs + LATE_MS ? nowMs : Math.max(lastMs, Math.min(nowMs, earliestMs))
+}
+
+/** Returns the scheduled time of the next job to push after `fromMs`. It is in the past if a run was missed. */
+function nextOf(tickAfter: TickAfter, fromMs: number, nowMs: number, catchUpMs: number): number | undefined {
+  const lateMs = nowMs - LATE_MS
+  const first = tickAfter(fromMs)
+  if (first === undefined || first > lateMs) return first
+  const next = tickAfter(lateMs)
+  if (next !== undefined && next <= nowMs) return next
+  return lastTick(tickAfter, Math.max(fromMs, nowMs - catchUpMs), lateMs) ?? next
+}
+
+/** Binary-searches for the last tick in (`fromMs`, `toMs`]. */
+function lastTick(tickAfter: TickAfter, fromMs: number, toMs: number): number | undefined {
+  const isAnyAfter = (ms: number): boolean => (tickAfter(ms) ?? Number.POSITIVE_INFINITY) <= toMs
+  if (fromMs >= toMs || !isAnyAfter(fromMs)) return undefined
+  let [some, none] = [Math.floor(fromMs), Math.ceil(toMs)]
+  while (none - some > 1) {
+    const middle = Math.floor((some + none) / 2)
+    if (isAnyAfter(middle)) some = middle
+    else none = middle
+  }
+  return tickAfter(some)
+}
+
+async function read({ client, records: { ticks, next } }: Repeating, name: string): Promise<TickState> {
+  const { results } = await commitUnconditionally(client, [ticks.op.get(name), next.op.get(name)])
+  return notedIn(results)
+}
+
+function notedIn([last, next]: readonly (Entry<string> | undefined)[]): TickState {
+  const timeOf = (entry: Entry<string> | undefined): number | undefined =>
+    Number(entry?.value) >= 0 ? Number(entry?.value) : undefined
+  return {
+    lastMs: timeOf(last),
+    lastAt: last?.modRevision ?? 0,
+    nextMs: timeOf(next),
+    nextAt: next?.modRevision ?? 0,
+  }
+}
+
+/**
+ * Pushes the job for one scheduled time, unless another instance did first. Resolves with the schedule's stored state.
+ */
+async function add(
+  repeating: Repeating,
+  name: string,
+  noted: TickState,
+  { atMs, nextMs }: { readonly atMs: number; readonly nextMs: number | undefined },
+): Promise<TickState> {
+  const { ticks, next } = repeating.records
+  const announced = nextMs === undefined ? next.op.delete(name) : next.op.put(name, timeText(nextMs))
+  return write(repeating, name, noted, [ticks.op.put(name, timeText(atMs)), announced, repeating.jobAt(atMs)])
+}
+
+/**
+ * Publishes a repeated job's next run time for operators and alerts; the first instance also records when the schedule
+ * started. Resolves with the schedule's stored state.
+ */
+async function announce(
+  repeating: Repeating,
+  name: string,
+  noted: TickState,
+  { beganMs, atMs }: { readonly beganMs: number; readonly atMs: number },
+): Promise<TickState> {
+  const { ticks, next } = repeating.records
+  if (noted.lastMs !== undefined && noted.nextMs === Math.ceil(atMs)) return noted
+  const begin = noted.lastMs === undefined ? [ticks.op.put(name, beginText(beganMs))] : []
+  return write(repeating, name, noted, [...begin, next.op.put(name, timeText(atMs))])
+}
+
+/** Compare-and-swap on a repeated job's stored last and next run times, which it re-reads in the same transaction. */
+async function write(
+  { client, records: { ticks, next } }: Repeating,
+  name: string,
+  { lastAt, nextAt }: TickState,
+  operations: readonly Operation<unknown>[],
+): Promise<TickState> {
+  const notes = [ticks.op.get(name), next.op.get(name)] as const
+  const { results } = await client
+    .txn()
+    .if(ticks.when(name).modRevision.equals(lastAt), next.when(name).modRevision.equals(nextAt))
+    .do(...operations, ...notes)
+    .else(...notes)
+    .commit()
+  return notedIn(results.slice(-notes.length) as readonly (Entry<string> | undefined)[])
+}

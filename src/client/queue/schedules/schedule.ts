@@ -1,0 +1,62 @@
+/** Schedules of repeated jobs. All instances of an application compute the same run times (ticks) from them. */
+import { failure, SkeinError, unknownOption } from '../../../platform/base/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import { nextTick, parseCron } from './cron.ts'
+import { nextTickIn } from './time-zone.ts'
+
+/**
+ * The schedule of a repeated job. Times are Unix milliseconds.
+ *
+ * - `'0 6 * * *'`: a cron expression in UTC.
+ * - `{ cron: '0 9 * * mon-fri', zone: 'Europe/Berlin' }`: cron in a time zone. With fixed hours, a time that DST
+ *   skips fires right after the gap, and a repeated time fires once.
+ * - `{ everyMs: 90_000 }`: every multiple of an interval of at least a second.
+ * - A function from the previous tick (at first, the start time) to the next one, or undefined to stop.
+ */
+export type Schedule =
+  | string
+  | { readonly cron: string; readonly zone?: string }
+  | { readonly everyMs: number }
+  | ((afterMs: number) => number | undefined)
+
+export type TickAfter = (afterMs: number) => number | undefined
+
+const FIELDS = ['cron', 'zone', 'everyMs'] as const
+const MIN_INTERVAL_MS = 1_000
+const MAX_INTERVAL_MS = 31_622_400_000
+
+/** Compiles a schedule. Throws `invalid-request` if it is malformed. */
+export function tickOf(schedule: Schedule, { zone }: Pick<World, 'zone'>): TickAfter {
+  if (typeof schedule === 'function') return (afterMs) => checked(schedule(afterMs), afterMs)
+  if (typeof schedule === 'string') return tickOf({ cron: schedule }, {})
+  const given: { readonly cron?: unknown; readonly zone?: string; readonly everyMs?: unknown } = schedule ?? {}
+  // Reject unknown options: with a misspelt `zone`, the job would run at the wrong hour.
+  const why = unknownOption('a schedule', given, FIELDS)
+  if (why !== undefined) return reject(why)
+  if (typeof given.cron === 'string' && given.everyMs === undefined) {
+    const cron = parseCron(given.cron)
+    if (given.zone === undefined) return (afterMs) => nextTick(cron, afterMs)
+    const offsetAt = typeof given.zone === 'string' ? zone?.(given.zone) : undefined
+    if (offsetAt === undefined)
+      return reject(
+        `there is no time zone ${JSON.stringify(given.zone)} here: a zone has a name such as "Europe/Berlin"`,
+      )
+    return (afterMs) => nextTickIn(cron, offsetAt, afterMs)
+  }
+  const { everyMs } = given
+  if (given.cron !== undefined || typeof everyMs !== 'number')
+    return reject('a schedule is a cron expression, { cron, zone }, { everyMs } or a function')
+  if (!Number.isInteger(everyMs) || everyMs < MIN_INTERVAL_MS || everyMs > MAX_INTERVAL_MS)
+    return reject(`everyMs is a whole number from ${MIN_INTERVAL_MS} to ${MAX_INTERVAL_MS} (a year), not ${everyMs}`)
+  return (afterMs) => (Math.floor(afterMs / everyMs) + 1) * everyMs
+}
+
+function checked(atMs: unknown, afterMs: number): number | undefined {
+  if (atMs === undefined || (typeof atMs === 'number' && atMs > afterMs)) return atMs
+  const given = typeof atMs === 'number' ? String(atMs) : atMs === null ? 'null' : `another ${typeof atMs}`
+  return reject(`a schedule returns the next tick after ${afterMs}, in milliseconds, or undefined, not ${given}`)
+}
+
+function reject(message: string): never {
+  throw new SkeinError(failure('invalid-request', message))
+}

@@ -1,0 +1,64 @@
+/**
+ * Makes idle workers visible to operators, since an empty queue has no keys. A client with waiting workers writes a
+ * `workers/` key under its session lease, so the key expires with them.
+ */
+import { leaseName } from '../../../protocol/wire/index.ts'
+import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
+import { createScope } from '../../wait-scope.ts'
+import type { StoreCalls } from '../../store-calls.ts'
+import type { CallOptions } from '../../rpc/index.ts'
+import type { Records } from '../key-layout.ts'
+import { heldJobsIn } from '../inspection/packed-listing.ts'
+import type { Session } from './session.ts'
+import { scheduleLeaseRelease, acquireSessionLease } from './session-lease.ts'
+
+/** A worker that is waiting for a job. */
+export type IdleWorker = {
+  /** The name of the worker's client, if it has one. */
+  readonly worker: string | undefined
+  /** The id of the worker's lease. */
+  readonly lease: bigint
+}
+
+/** Registers this client's idle workers under the queue's `workers/` prefix: once, in the background, best effort. */
+export function registerIdleWorker(session: Session): void {
+  const { records, world, options } = session
+  if (session.isIdleShown || options.lease !== undefined) return
+  session.isIdleShown = true
+  const note = async (): Promise<void> => {
+    // Skip the idle-worker registration if the workers stopped waiting while it was being retried.
+    if (session.waiters.size === 0) return void (session.isIdleShown = false)
+    const { lease } = await acquireSessionLease(session)
+    world.signals.on(lease.signal, () => {
+      session.isIdleShown = false
+      // If the lease expires (in an outage, say) while workers still wait for jobs, register them as idle again.
+      if (session.waiters.size > 0) registerIdleWorker(session)
+    })
+    await records.workers.put(leaseName(lease.id), world.name ?? '', { lease })
+  }
+  const scope = createScope(world, `showing that workers wait for jobs of ${records.name}`, {})
+  // Retry the idle-worker registration, but ignore permanent errors such as a missing permission.
+  void scope
+    .retry(note)
+    .catch(() => undefined)
+    .finally(() => {
+      scope.end()
+      scheduleLeaseRelease(session)
+    })
+}
+
+export async function idleWorkers(
+  client: StoreCalls,
+  { workers, claims, held }: Records,
+  options?: CallOptions,
+): Promise<readonly IdleWorker[]> {
+  const { results } = await commitUnconditionally(
+    client,
+    [workers.op.list(), claims.op.list(), held.op.list()],
+    options,
+  )
+  const busy = new Set([...results[1].entries, ...heldJobsIn(results[2].entries)].map(({ lease }) => lease))
+  return results[0].entries
+    .filter(({ lease }) => !busy.has(lease))
+    .map(({ value, lease }) => ({ worker: value === '' ? undefined : value, lease }))
+}
