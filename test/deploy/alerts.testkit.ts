@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { protocolOf, RELEASED } from '../../src/platform/base/index.ts'
+import { protocolOf, MAX_SUPPORTED_LEVEL } from '../../src/platform/base/index.ts'
 import { codecs, connectClient, type Client } from '../../src/client/index.ts'
 import { httpGet } from '../../src/lab/http-get.ts'
 import { createSimCluster, createSimulation, type SimCluster, type Simulation } from '../../src/lab/index.ts'
@@ -38,9 +38,9 @@ export type Scene = {
   readonly upgrade: (name: string) => void
 }
 
-/** A transport that supports only the last release's protocol. */
+/** A transport that lacks the newest feature level. */
 const releasedLinks: CreateLinks = (world, options, handlers) =>
-  createLinks(world, { ...options, highestProtocol: protocolOf(RELEASED.at(-1)?.level ?? 0) }, handlers)
+  createLinks(world, { ...options, highestProtocol: protocolOf(MAX_SUPPORTED_LEVEL - 1) }, handlers)
 
 export type Cast = {
   readonly servers: number

@@ -110,6 +110,17 @@ async function writeBatches(client: Client, round: string): Promise<void> {
   await (await batched.take()).complete()
 }
 
+const knowsFlowControl = ({ version }: Release): boolean => compareVersions(version, '0.6.0') >= 0
+
+/** Writes what came with 0.6.0: a queue with defaults and ordered groups, and a public prefix. */
+async function writeFlowControl(client: Client, round: string): Promise<void> {
+  const grouped = client.space('jobs').queue(`grouped ${round}`, codecs.text)
+  await grouped.configure({ groups: { concurrency: 1 }, defaults: { attempts: 5 } })
+  await grouped.pushMany(BATCH, { group: 'ann' })
+  await (await grouped.take()).complete()
+  await client.buckets.makePublic('photos', { prefix: `small-${round.replaceAll(' ', '-')}` })
+}
+
 async function make(release: Release): Promise<void> {
   const older = buildOlder(release.commit)
   const servers = await serverProcesses(1)
@@ -126,6 +137,7 @@ async function make(release: Release): Promise<void> {
     if (key !== undefined) await writeFiles(client, round, servers.endpoints[0] ?? '', key)
     if (key !== undefined && release.knowsVersions) await writeVersions(client, round, servers.endpoints[0] ?? '', key)
     if (knowsBatches(release)) await writeBatches(client, round)
+    if (knowsFlowControl(release)) await writeFlowControl(client, round)
   }
   await writeAll('in the engine')
   await servers.stop(0)
@@ -289,6 +301,27 @@ async function assertBatches(client: Client): Promise<void> {
   }
 }
 
+async function assertGroups(client: Client): Promise<void> {
+  for (const round of ['in the engine', 'in the log']) {
+    const grouped = client.space('jobs').queue(`grouped ${round}`, codecs.text)
+    const { groups, defaults } = await grouped.settings()
+    assert.deepEqual([groups?.concurrency, defaults?.attempts], [1, 5])
+    for (const value of BATCH.slice(1)) {
+      const job = await grouped.take()
+      assert.deepEqual([job.group, job.value], ['ann', value])
+      await job.complete()
+    }
+    assert.equal(await grouped.size(), 0)
+  }
+}
+
+async function assertPublicPrefixes(endpoint: string): Promise<void> {
+  const isPublic = async (key: string): Promise<boolean> =>
+    (await fetch(`http://${endpoint}/photos/${key}`, { method: 'HEAD' })).ok
+  for (const round of ROUNDS)
+    assert.deepEqual([await isPublic(`small-${round}`), await isPublic(`large-${round}`)], [true, false])
+}
+
 /** Starts a server that is stopped after the test, even on failure. */
 async function open(options: StartOptions): Promise<EmbeddedServer> {
   const server = await Skein.start(options)
@@ -314,6 +347,10 @@ for (const release of RELEASES) {
       await assertJobs(first.client)
     }
     if (knowsBatches(release)) await assertBatches(first.client)
+    if (knowsFlowControl(release)) {
+      await assertGroups(first.client)
+      await assertPublicPrefixes(options.listen)
+    }
     if (knowsVersions) {
       await assertVersions(options.listen, accessKeyIn(directory))
       const rules = await s3Client(options.listen, accessKeyIn(directory))('GET', '/in-the-log?lifecycle')
@@ -373,6 +410,7 @@ for (const release of RELEASES) {
     await assertWide(server.client)
     await assertJobs(server.client)
     if (knowsBatches(release)) await assertBatches(server.client)
+    if (knowsFlowControl(release)) await assertGroups(server.client)
   })
 
   if (!knowsVersions) continue
@@ -396,5 +434,8 @@ for (const release of RELEASES) {
     await assertValues(client)
     await assertWide(client)
     await assertJobs(client)
+    if (!knowsFlowControl(release)) return
+    await assertGroups(client)
+    await assertPublicPrefixes(options.listen)
   })
 }

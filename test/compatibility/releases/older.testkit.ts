@@ -27,6 +27,7 @@ export const RELEASES: readonly Release[] = [
   { version: '0.3.0', commit: '2287e28f', knowsSpaces: true, knowsFiles: true, knowsVersions: false },
   { version: '0.4.0', commit: 'ed8413a5', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
   { version: '0.5.0', commit: '89cf807f', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
+  { version: '0.6.0', commit: 'c73ce2f3', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
 ]
 
 /** Returns why the version cannot be built here, or false if it can. */

@@ -2,7 +2,7 @@
  * Draws a case of `mixed` by swarm testing: a few operators and workloads, the cluster's shape, and faults. Each part
  * has its own random stream. Consecutive seeds take turns at the pairs of operator and workload, so that none is rare.
  */
-import { LEVELS, RELEASED } from '../../../platform/base/index.ts'
+import { LEVELS } from '../../../platform/base/index.ts'
 import type { Fault, FaultKind } from '../../faults/fault.ts'
 import { drawPlan } from '../../faults/plan.ts'
 import { CLOCK_KINDS } from '../../faults/clocks.ts'
@@ -10,7 +10,7 @@ import type { Case, Workload } from '../../scenario.ts'
 import { drawsOf } from '../../sim/keyed-random.ts'
 import type { MixedOperator } from './operator.ts'
 import { OPERATORS } from './operators.ts'
-import { type ClusterShape, levelOfMix, SET_UP_MS } from './shape.ts'
+import { type ClusterShape, levelOfMix, OLDER_LEVELS, SET_UP_MS } from './shape.ts'
 import type { MixedWorkload } from './workload.ts'
 import { WORKLOADS } from './workloads.ts'
 
@@ -125,7 +125,7 @@ function drawShape(
   const mayCompact = workloads.every(({ needsHistory }) => needsHistory !== true)
   let shape: ClusterShape = {
     ...oneOf(seed, 'size', SIZES),
-    ...(isOn(seed, 'release') && { release: oneOf(seed, 'release', RELEASED).version }),
+    ...(isOn(seed, 'release') && { release: oneOf(seed, 'release', OLDER_LEVELS).version }),
     ...(isOn(seed, 'hasUsers') && { hasUsers: true }),
     ...(isOn(seed, 'sharesDefault') && { sharesDefault: true }),
     ...(isOn(seed, 'retention') && mayCompact && { retentionMs: RETENTION_MS }),
