@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { LEVELS } from '../../../platform/base/index.ts'
 import { searchModel } from './replacement-model.testkit.ts'
 
-/** This many states cover every known bug. `replacement-model.long.test.ts` has the exhaustive search. */
+/** This many states cover every known bug. `replacement-model-exhaustive.long.test.ts` has the exhaustive search. */
 const MAX_STATES = 20_000
 
 test('a space whose replicas move during a server replacement keeps its quorum', () => {
