@@ -109,7 +109,15 @@ export function blank(text: string): string {
 }
 
 export function source(path: string, text: string): Source {
-  return { path, text, code: blank(text) }
+  // Blanking all files takes seconds, and most tests need only some of them.
+  let code: string | undefined
+  return {
+    path,
+    text,
+    get code() {
+      return (code ??= blank(text))
+    },
+  }
 }
 
 /** Returns the repository that holds this compiled file: the nearest folder above it that has a package.json. */

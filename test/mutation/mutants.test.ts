@@ -1,20 +1,26 @@
-/** Checks that every mutant still applies and compiles. Otherwise the compiler would kill it instead of the lab. */
+/** Checks that every mutant still applies, and names a check or test that exists. */
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { fileURLToPath } from 'node:url'
-import { mutated, openMutantBuilder, WORKER } from '../../src/cli/lab/mutants.ts'
+import { byFile, mutated, WORKER } from '../../src/cli/lab/mutants.ts'
 import { mutantsTable } from '../../src/cli/lab/mutants-table.ts'
 import { RENAMED_CHECKS } from '../../src/lab/former-names.ts'
 import { scenarioOf } from '../../src/lab/index.ts'
+import { repository } from '../architecture/sources.ts'
 import { MUTANTS } from './mutants.ts'
 
-const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
+const ROOT = `${repository()}/`
 
-test('each mutant’s text occurs exactly once, and the result compiles', () => {
-  const workshop = openMutantBuilder(ROOT, MUTANTS, false)
-  workshop.remove()
-  assert.deepEqual(workshop.complaints, [])
+test('each mutant’s text occurs exactly once', () => {
+  const stale: string[] = []
+  for (const { name, edits } of MUTANTS) {
+    try {
+      for (const [file, ofFile] of byFile(edits)) mutated(readFileSync(`${ROOT}${file}`, 'utf8'), ofFile)
+    } catch (error) {
+      stale.push(`${name}: ${String(error)}`)
+    }
+  }
+  assert.deepEqual(stale, [])
 })
 
 test('the build contains the mutant worker script', () => {

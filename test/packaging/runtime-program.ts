@@ -1,5 +1,5 @@
 /**
- * The application that `runtimes.test.ts` runs on Bun and Deno. It uses an embedded server and a client, prints what it
+ * The application that `runtimes.long.test.ts` runs on Bun and Deno. It uses an embedded server and a client, prints what it
  * saw, and kills itself when its input closes.
  */
 import { once } from 'node:events'

@@ -1,4 +1,4 @@
-/** The planner's decisions at boundaries that `matrix.test.ts` does not build a cluster for. */
+/** The planner's decisions at boundaries that `matrix.long.test.ts` does not build a cluster for. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LEVELS } from '../../platform/base/index.ts'

@@ -8,7 +8,7 @@
  * - tokens from before auth was disabled: Skein's are signed and stay valid, like etcd's JWT tokens
  * - two permissions of a role with the same start key: if one is granted again, etcd may keep its old form too
  * - a reversed range from a user with limited permissions: etcd's response depends on the user's other permissions and
- *   their order (`etcd-reversed-ranges.test.ts`)
+ *   their order (`etcd-reversed-ranges.long.test.ts`)
  * - a watch from exactly the compacted revision: 3.4.23 omits a deletion there
  * - compaction of revisions that etcd has not yet sent to a watch
  * - a delete and a put with ignore_value of one key in one transaction: 3.4.23 can panic

@@ -96,7 +96,7 @@ export const ADVICE_MUTANTS: readonly Mutant[] = [
       { file: 'src/cli/server/etcd.ts', text: 'identity === undefined && hasEtcdData', replacement: 'hasEtcdData' },
     ],
     test: {
-      file: 'src/cli/server/etcd.test.ts',
+      file: 'src/cli/server/etcd.long.test.ts',
       name: 'keeps etcd out of its directory, and serves its data if one ran there',
     },
   },

@@ -2,7 +2,7 @@
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const STARTUP = 'src/cluster/member/storage/startup-check.ts'
-const inDamaged = (name: string) => ({ file: 'src/cluster/spaces/damaged-replicas.test.ts', name })
+const inDamaged = (name: string) => ({ file: 'src/cluster/spaces/damaged-replicas.long.test.ts', name })
 const inSizing = (name: string) => ({ file: 'src/cluster/placement/sizing.test.ts', name })
 
 export const CHURN_MUTANTS: readonly Mutant[] = [

@@ -3,7 +3,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const WATCHES = {
   test: {
-    file: 'src/replication/crdt/watches.test.ts',
+    file: 'src/replication/crdt/watches.long.test.ts',
     name: 'a watcher that moves between replicas converges with them',
   },
 } as const

@@ -6,7 +6,7 @@ const DATA_SERVER = 'src/cluster/member/metadata/data-server.ts'
 const ENTRIES = 'src/replication/replica/members/member-entries.ts'
 const ENTRIES_TEST = 'src/replication/replica/members/member-entries.test.ts'
 const scenario = 'data-servers'
-const file = 'src/cluster/member/metadata/data-servers.test.ts'
+const file = 'src/cluster/member/metadata/data-servers.long.test.ts'
 
 export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
   {
@@ -131,7 +131,7 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/replication/replica/members/data-servers-model.test.ts',
+      file: 'src/replication/replica/members/data-servers-model.long.test.ts',
       name: 'joins do not wait for each other, and cannot starve a change of the configuration',
     },
   },
@@ -164,7 +164,7 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/sparse-links.test.ts',
+      file: 'src/cluster/spaces/sparse-links.long.test.ts',
       name: 'links follow a replica that moves, and leave no events',
     },
   },
@@ -179,7 +179,7 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/absence.test.ts',
+      file: 'src/cluster/spaces/absence.long.test.ts',
       name: 'a lost voter turns one data server into a home server, and no isolated one',
     },
   },

@@ -122,7 +122,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'test/integration/devices.test.ts',
+      file: 'test/integration/devices.long.test.ts',
       name: 'a batch is taken by the server that it names, whichever one passes it on',
     },
   },

@@ -3,7 +3,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const ELECTION = 'src/raft/election.ts'
 const OPTIONS = 'src/cluster/member/groups/replica-options.ts'
-const file = 'src/cluster/member/groups/failover.test.ts'
+const file = 'src/cluster/member/groups/failover.long.test.ts'
 
 export const FAILOVER_MUTANTS: readonly Mutant[] = [
   {

@@ -4,7 +4,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 const PLANNER = 'src/cluster/placement/load-planner.ts'
 const STEPS = 'src/cluster/placement/load-steps.ts'
 const METER = 'src/cluster/spaces/load/load-meter.ts'
-const file = 'src/cluster/placement/load-planner.test.ts'
+const file = 'src/cluster/placement/load-planner.long.test.ts'
 
 export const LOAD_MUTANTS: readonly Mutant[] = [
   {
@@ -61,7 +61,7 @@ export const LOAD_MUTANTS: readonly Mutant[] = [
     bug: 'reads do not count towards the weight of a replica',
     edits: [{ file: METER, text: 'read: 0.75,', replacement: 'read: 0,' }],
     test: {
-      file: 'src/lab/scenarios/offered-load.test.ts',
+      file: 'src/lab/scenarios/offered-load.long.test.ts',
       name: 'the load of reads is attributed to the shard that serves them',
     },
   },
@@ -81,7 +81,7 @@ export const LOAD_MUTANTS: readonly Mutant[] = [
     bug: 'the planner passes a small excess of load from server to server without end',
     edits: [{ file: PLANNER, text: 'const DAMPING = 0.02', replacement: 'const DAMPING = 0' }],
     test: {
-      file: 'src/cluster/placement/load-planner.test.ts',
+      file: 'src/cluster/placement/load-planner.long.test.ts',
       name: 'steps that never relieve a server come to an end, and resume if its requests wait or the load changes',
     },
   },

@@ -39,7 +39,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/objects/s3/versioning/versions.test.ts',
+      file: 'src/objects/s3/versioning/versions.long.test.ts',
       name: 'a bucket whose versioning is enabled and suspended matches the model',
     },
   },
@@ -78,7 +78,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/objects/s3/versioning/versions.test.ts',
+      file: 'src/objects/s3/versioning/versions.long.test.ts',
       name: 'a bucket whose versioning is enabled and suspended matches the model',
     },
   },
@@ -105,7 +105,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/objects/s3/versioning/undelete.test.ts',
+      file: 'src/objects/s3/versioning/undelete.long.test.ts',
       name: 'undelete preserves a concurrent write',
     },
   },
@@ -116,7 +116,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
       { file: 'src/server/object-storage.ts', text: 'clock: server.clock }', replacement: 'clock: world.clock }' },
     ],
     test: {
-      file: 'src/objects/placement-groups/stale-servers.test.ts',
+      file: 'src/objects/placement-groups/stale-servers.long.test.ts',
       name: 'one clock that runs days ahead expires no object',
     },
   },
@@ -131,7 +131,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/objects/s3/versioning/undelete.test.ts',
+      file: 'src/objects/s3/versioning/undelete.long.test.ts',
       name: 'NewerNoncurrentVersions retains that many versions, not counting delete markers',
     },
   },

@@ -58,7 +58,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/objects/placement-groups/stale-servers.test.ts',
+      file: 'src/objects/placement-groups/stale-servers.long.test.ts',
       name: 'a partitioned server never serves an overwritten object',
     },
   },

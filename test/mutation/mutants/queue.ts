@@ -2,7 +2,7 @@
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const TAKEN = {
-  file: 'src/storage/mvcc/dequeue.test.ts',
+  file: 'src/storage/mvcc/dequeue.long.test.ts',
   name: 'take claims the same jobs as a model without an index',
 }
 

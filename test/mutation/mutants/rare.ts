@@ -421,7 +421,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/sharding/slow-watcher.test.ts',
+      file: 'src/cluster/spaces/sharding/slow-watcher.long.test.ts',
       name: 'a watcher that stops reading misses nothing over two splits',
     },
   },
@@ -436,7 +436,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/sharding/slow-watcher.test.ts',
+      file: 'src/cluster/spaces/sharding/slow-watcher.long.test.ts',
       name: 'a watcher that stops reading misses nothing over two splits',
     },
   },
@@ -451,7 +451,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/sharding/slow-watcher.test.ts',
+      file: 'src/cluster/spaces/sharding/slow-watcher.long.test.ts',
       name: 'a watcher that stops reading misses nothing over two splits',
     },
   },
@@ -466,7 +466,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/sharding/slow-watcher.test.ts',
+      file: 'src/cluster/spaces/sharding/slow-watcher.long.test.ts',
       name: 'a watcher on a congested connection drains the parent before it follows the child',
     },
   },
@@ -481,7 +481,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/sharding/slow-watcher.test.ts',
+      file: 'src/cluster/spaces/sharding/slow-watcher.long.test.ts',
       name: 'a watcher on a congested connection drains the parent before it follows the child',
     },
   },
@@ -496,7 +496,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/sharding/slow-watcher.test.ts',
+      file: 'src/cluster/spaces/sharding/slow-watcher.long.test.ts',
       name: 'a watch resumes from its token before, at and after the last revision of a split',
     },
   },
@@ -511,7 +511,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/sharding/slow-watcher.test.ts',
+      file: 'src/cluster/spaces/sharding/slow-watcher.long.test.ts',
       name: 'a watcher that lags until the parent has dropped the moved keys fails, and skips nothing',
     },
   },

@@ -81,7 +81,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/member/storage/quota-compactor.test.ts',
+      file: 'src/cluster/member/storage/quota-compactor.long.test.ts',
       name: 'a retention also compacts object metadata, but keeps its last minute',
     },
   },
@@ -120,7 +120,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/lab/faults/membership.test.ts',
+      file: 'src/lab/faults/membership.long.test.ts',
       name: 'a cluster settles only after answering all join requests',
     },
   },
@@ -188,7 +188,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     name: 'lab-slows-beyond-timeout',
     bug: 'the liveness check demands writes over links that are slower than the request timeout',
     edits: [{ file: 'src/lab/liveness.ts', text: 'requestTimeoutMs / 8', replacement: 'requestTimeoutMs' }],
-    test: { file: 'src/lab/liveness.test.ts', name: 'latency added to a leader stays within the server timeouts' },
+    test: { file: 'src/lab/liveness.long.test.ts', name: 'latency added to a leader stays within the server timeouts' },
   },
   {
     name: 'delayed-clock-reading-believed',

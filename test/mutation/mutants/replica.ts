@@ -231,7 +231,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/member/partitions.test.ts',
+      file: 'src/cluster/member/partitions.long.test.ts',
       name: 'a read through a server that is far from the leader is answered',
     },
   },

@@ -95,7 +95,7 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/ops/restore/matrix.test.ts',
+      file: 'src/ops/restore/matrix.long.test.ts',
       name: 'a restore follows its plan at the level of 0.4.0',
     },
   },
@@ -110,7 +110,7 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/ops/restore/matrix.test.ts',
+      file: 'src/ops/restore/matrix.long.test.ts',
       name: 'a resumed cluster restore reports each space that only an application has filled',
     },
   },

@@ -4,8 +4,8 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 const OWNER = 'src/ops/backup/target-owner.ts'
 const CHANGES = 'src/ops/backup/merge-changes.ts'
 const TARGETS = 'src/cli/backup/target-owner.long.test.ts'
-const TWINS = 'test/integration/cluster-identity.test.ts'
-const MERGE = 'src/ops/restore/available.test.ts'
+const TWINS = 'test/integration/cluster-identity.long.test.ts'
+const MERGE = 'src/ops/restore/available.long.test.ts'
 const LIVE = {
   file: MERGE,
   name: 'a restore keeps the writes that clients make meanwhile, and the last record of each value',

@@ -4,7 +4,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 const SLOTS = 'src/replication/replica/spaces/slots.ts'
 const SIZING = 'src/cluster/placement/sizing.ts'
 const scenario = 'scaling'
-const inLab = (name: string) => ({ file: 'src/lab/scenarios/scaling.test.ts', name })
+const inLab = (name: string) => ({ file: 'src/lab/scenarios/scaling.long.test.ts', name })
 const inSizing = (name: string) => ({ file: 'src/cluster/placement/sizing.test.ts', name })
 
 export const SCALING_MUTANTS: readonly Mutant[] = [
@@ -87,6 +87,6 @@ export const SCALING_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: 'src/cli/server/rejoin.ts', text: 'hosted.list.length > 0', replacement: 'hosted.list.length < 0' },
     ],
-    test: { file: 'src/cli/server/rejoin.test.ts', name: 'files that may hold a replica or a blob are kept' },
+    test: { file: 'src/cli/server/rejoin.long.test.ts', name: 'files that may hold a replica or a blob are kept' },
   },
 ]

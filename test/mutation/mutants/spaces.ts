@@ -4,7 +4,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 const CATALOGUE = { file: 'src/replication/replica/spaces/catalogue.test.ts' } as const
 
 const CHANGES = 'src/replication/replica/members/member-changes.ts'
-const LEAVING = { file: 'src/replication/replica/members/replacement-model.test.ts' } as const
+const LEAVING = { file: 'src/replication/replica/members/replacement-model.long.test.ts' } as const
 
 export const SPACES_MUTANTS: readonly Mutant[] = [
   {
@@ -105,7 +105,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/stale-catalogue.test.ts',
+      file: 'src/cluster/spaces/stale-catalogue.long.test.ts',
       name: 'an unlisted replica’s server is learned from its first message',
     },
   },
@@ -294,7 +294,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/forwarding.test.ts',
+      file: 'src/cluster/spaces/forwarding.long.test.ts',
       name: 'a forwarded write with a lost response is not reported as rejected',
     },
   },

@@ -1,8 +1,8 @@
 /** Mutants in sparse links, absence marks and the limits on moves. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
-const LINKS = 'src/cluster/spaces/sparse-links.test.ts'
-const ABSENCE = 'src/cluster/spaces/absence.test.ts'
+const LINKS = 'src/cluster/spaces/sparse-links.long.test.ts'
+const ABSENCE = 'src/cluster/spaces/absence.long.test.ts'
 const PLAN = 'src/cluster/placement/plan.test.ts'
 const REPORTS = 'src/cluster/spaces/reports.ts'
 const REPAIRED = { file: ABSENCE, name: 'every server learns that a data server is away, and the leader repairs it' }
@@ -81,7 +81,7 @@ export const SPARSE_LINK_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/sparse-links.test.ts',
+      file: 'src/cluster/spaces/sparse-links.long.test.ts',
       name: 'calls are forwarded past replicas that have fallen silent',
     },
   },

@@ -22,7 +22,7 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/stale-catalogue.test.ts',
+      file: 'src/cluster/spaces/stale-catalogue.long.test.ts',
       name: 'a space that is created while a server is drained is placed on the others',
     },
   },
@@ -124,7 +124,7 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/damaged-replicas.test.ts',
+      file: 'src/cluster/spaces/damaged-replicas.long.test.ts',
       name: 'a refused declaration of a lost disk drains no server',
     },
   },
@@ -148,7 +148,7 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/available-replicas.test.ts',
+      file: 'src/cluster/spaces/available-replicas.long.test.ts',
       name: 'spaces whose only replica is declared lost serve again, empty',
     },
   },

@@ -13,7 +13,7 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/replication/transport/framing.test.ts',
+      file: 'src/replication/transport/framing.long.test.ts',
       name: 'every bit flip is detected, and only the intact frames before it are delivered',
     },
   },

@@ -2,9 +2,9 @@
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const UNDO = 'src/client/undo/undo.test.ts'
-const PINS = 'src/client/undo/history-pins.test.ts'
+const PINS = 'src/client/undo/history-pins.long.test.ts'
 const QUEUES = 'src/client/undo/queues.test.ts'
-const TIMES = 'src/cluster/member/storage/change-timestamps.test.ts'
+const TIMES = 'src/cluster/member/storage/change-timestamps.long.test.ts'
 
 export const UNDO_MUTANTS: readonly Mutant[] = [
   {

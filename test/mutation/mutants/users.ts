@@ -159,7 +159,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cli/follow/cutover.test.ts',
+      file: 'src/cli/follow/cutover.long.test.ts',
       name: 'a cluster does not take over if the permissions of a role have changed at the etcd',
     },
   },

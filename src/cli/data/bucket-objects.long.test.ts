@@ -1,4 +1,4 @@
-/** Tests `skein bucket get` and `rm` with servers that fail in the middle. `test/integration/bucket-files.test.ts` has a real server. */
+/** Tests `skein bucket get` and `rm` with servers that fail in the middle. `test/integration/bucket-files.long.test.ts` has a real server. */
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
