@@ -78,10 +78,10 @@ const compiled = (file: string): string => file.replace(/\.ts$/, '.js')
 const LINKED = ['node_modules', 'package.json'] as const
 
 /** A temporary copy of the checkout, which is safe to modify. */
-export type Copy = { readonly folder: string; readonly remove: () => void }
+type Copy = { readonly folder: string; readonly remove: () => void }
 
 /** Copies the checkout's `src` to a temporary directory. With `withBuild`, also copies `dist`, including its tests. */
-export function openCopy(root: string, withBuild: boolean): Copy {
+function openCopy(root: string, withBuild: boolean): Copy {
   const { path: folder, remove } = temporaryDirectory('skein-mutants-')
   try {
     const isProduct = (path: string): boolean => !/\.(test|testkit)\.ts$/.test(path)
