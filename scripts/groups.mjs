@@ -1,30 +1,33 @@
 // Groups test files that can share a process. Each process spends up to a second of CPU time loading the same modules,
 // so sharing halves the duration of a large run.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
 /** Enough processes to keep all cores busy, and few enough to reuse JIT-compiled code across files. */
-const MOST_GROUPS = 6
+const MOST_GROUPS = Math.min(6, availableParallelism() + 1)
+/** Long tests differ more in their duration, so smaller groups keep the cores evenly busy. */
+const MOST_LONG_GROUPS = 12
 /** A few files finish sooner in parallel than in one process. */
 const FEWEST_GROUPS = 3
 const FILES_FOR_A_GROUP = 10
 
 /**
- * Patterns that force a file into its own process: top-level await, global hooks, changes to globals, and real servers
- * or child processes, whose tests wait for real time.
+ * Patterns that force a file into its own process: top-level await, global hooks, changes to globals, measurements of
+ * the heap, and real servers or child processes, whose tests wait for real time.
  */
 const NOTICED = [
   /^(?:const .* = )?await /m,
   /^(?:before|after)(?:Each)?\(/m,
-  /\bmock\.|globalThis/,
+  /\bmock\.|globalThis|memoryUsage|node:v8/,
   /process\.(?:on|once|exit|chdir)\(|process\.env\S* = |delete process\.env/,
   /["']node:(?:child_process|cluster|http2?|net|tls)["']/,
   /\b(?:startCluster|Skein\.start)\b|\bstartServer\b[^]*\bopenNodeWorld\b/,
 ]
 
-/** Tests that patch Node.js or drive real processes, and long tests, which have a longer timeout. */
-const APART = /\/src\/lab\/(?:sandbox|real)\/|\.long\.test\.js$/
+/** Tests that patch Node.js or drive real processes, as long tests of the CLI and of several modules do. */
+const APART = /\/src\/lab\/(?:sandbox|real)\/|\/dist\/(?:test|src\/cli|src\/platform)\/.*\.long\.test\.js$/
 
 function canShare(path) {
   if (APART.test(path)) return false
@@ -54,14 +57,21 @@ export function group(files, dist) {
     writeFileSync(path, urls.map((url) => `import '${url}'\n`).join(''))
     return path
   }
-  const count = Math.min(MOST_GROUPS, Math.max(FEWEST_GROUPS, Math.ceil(shared.length / FILES_FOR_A_GROUP)))
-  // Adjacent files take similar time, so distribute them round-robin.
-  const hands = Array.from({ length: count }, (_, i) =>
-    shared.filter((_file, at) => at % count === i).map(pathToFileURL),
-  )
+  const isLong = (file) => file.endsWith('.long.test.js')
+  const writeGroups = (name, members, most) => {
+    const count = Math.min(most, members.length, Math.max(FEWEST_GROUPS, Math.ceil(members.length / FILES_FOR_A_GROUP)))
+    // Adjacent files take similar time, so distribute them round-robin.
+    const urlsOf = (i) => members.filter((_, at) => at % count === i).map((file) => pathToFileURL(file))
+    return Array.from({ length: count }, (_, i) => write(`${name}-${i + 1}`, urlsOf(i)))
+  }
   return [
     ...longest.map((file) => write(basename(file, '.long.test.js'), [pathToFileURL(file)])),
-    ...hands.filter((urls) => urls.length > 0).map((urls, i) => write(`shared-${i + 1}`, urls)),
+    ...writeGroups(
+      'shared',
+      shared.filter((file) => !isLong(file)),
+      MOST_GROUPS,
+    ),
+    ...writeGroups('long', shared.filter(isLong), MOST_LONG_GROUPS),
     ...files.filter((file) => !shared.includes(file) && !longest.includes(file)),
   ]
 }

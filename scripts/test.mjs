@@ -31,9 +31,13 @@ const longestMs = 60 * 60_000
 const concurrency = process.env.SKEIN_TEST_CONCURRENCY ?? String(availableParallelism() + 1)
 // The CLI names itself by how it was invoked. Pin that name, however the tests are started.
 const { npm_lifecycle_event: _, ...environment } = { ...process.env, SKEIN_COMMAND: 'skein' }
+// Most tests are simulations. GC threads only get in the way when every core is busy.
+const { V8_FLAGS } = await import(new URL('../dist/src/cli/lab/v8-tuning.js', import.meta.url).href)
+const tuning = V8_FLAGS.length === 0 ? [] : [...V8_FLAGS, '--max-semi-space-size=64', '--single-threaded-gc']
 const child = spawn(
   process.execPath,
   [
+    ...tuning,
     '--import',
     new URL('shift-seeds.mjs', import.meta.url).href,
     '--import',

@@ -14,7 +14,7 @@ const isWatched =
 
 if (isWatched) {
   const given = Number(process.env.SKEIN_TEST_LIMIT_MS ?? Infinity)
-  // Shared processes contain no long tests, so they get a shorter limit.
+  // The groups of short tests get a shorter limit.
   const longestMs = Math.min(given, (file.includes('/shared-') ? 4 : 15) * MINUTE_MS)
   const watcher = new Worker(new URL(import.meta.url), { workerData: WATCHES, execArgv: [] })
   watcher.unref()

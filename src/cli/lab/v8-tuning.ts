@@ -28,7 +28,9 @@ const FLAGS: readonly string[] = [
  */
 const TUNED_V8 = '11.3.'
 
+export const V8_FLAGS: readonly string[] = process.versions.v8.startsWith(TUNED_V8) ? FLAGS : []
+
 /** Sets the V8 flags for all worker threads started afterwards. They affect a simulation's speed, not its result. */
 export function tuneForSimulations(): void {
-  if (process.versions.v8.startsWith(TUNED_V8)) setFlagsFromString(FLAGS.join(' '))
+  if (V8_FLAGS.length > 0) setFlagsFromString(V8_FLAGS.join(' '))
 }
