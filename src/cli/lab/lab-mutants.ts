@@ -13,6 +13,7 @@ import { textOf } from './reproducer-file.ts'
 
 export const LAB_MUTANTS_OPTIONS: OptionSpecs = {
   only: option('NAMES', 'only mutants whose name contains one of these comma-separated words (default: all)'),
+  list: option('FILE', 'only the mutants that FILE names, one on each line (default: all)'),
   in: option('FOLDERS', 'only mutants that edit a file below one of these comma-separated folders (default: all)'),
   seeds: option('N', 'maximum number of seeds per mutant (default: each mutant’s own budget)'),
   'search-minutes': option(
@@ -77,9 +78,23 @@ export async function labMutants(parsed: Parsed, output: Output): Promise<number
   }
 }
 
+function listedIn(file: string, all: readonly Mutant[]): readonly Mutant[] {
+  const lines = textOf(file)
+    .split('\n')
+    .map((line) => line.trim())
+  const names = new Set(lines.filter((line) => line !== '' && !line.startsWith('#')))
+  if (names.size === 0) usage(`--list: ${file} names no mutant`)
+  return Array.from(
+    names,
+    (name) => all.find((mutant) => mutant.name === name) ?? usage(`--list: there is no mutant ${JSON.stringify(name)}`),
+  )
+}
+
 function selected(all: readonly Mutant[], parsed: Parsed): readonly Mutant[] {
+  const list = parsed.text('list')
+  const listed = list === undefined ? all : listedIn(list, all)
   const only = parsed.text('only') ?? ''
-  const named = all.filter(({ name }) => only.split(',').some((word) => name.includes(word)))
+  const named = listed.filter(({ name }) => only.split(',').some((word) => name.includes(word)))
   if (named.length === 0) usage(`no mutant has ${JSON.stringify(only)} in its name`)
   const folders = parsed.text('in')?.split(',')
   if (folders === undefined) return named

@@ -1,4 +1,4 @@
-/** Tests the parsing of virtual-hosted-style host names. `test/s3-hosts.test.ts` covers a real server. */
+/** Tests the parsing of virtual-hosted-style host names. `s3-hosts.long.test.ts` covers a real server. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { classifyHost } from './virtual-host.ts'

@@ -25,7 +25,7 @@ export function etcdVersion(): string | undefined {
   try {
     return execFileSync('etcd', ['--version'], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] }).split('\n')[0]
   } catch {
-    if (process.env['CI'] === 'true') throw new Error('etcd is not installed, and CI=true: .ci/run must install it')
+    if (process.env['CI'] === 'true') throw new Error('etcd is not installed, and CI=true: .ci/install must install it')
     return undefined
   }
 }

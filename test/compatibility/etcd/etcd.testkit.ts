@@ -12,7 +12,7 @@ export function missing(program: string): string | false {
     return false
   } catch {
     if (process.env['CI'] === 'true')
-      throw new Error(`${program} is not installed, and CI=true: .ci/run must install it`)
+      throw new Error(`${program} is not installed, and CI=true: .ci/install must install it`)
     return `${program} is not installed`
   }
 }

@@ -27,7 +27,7 @@ function isMissing(): string | false {
   const { status } = spawnSync(PYTHON, ['-c', 'import etcd3gw, oslotest, testtools'])
   if (status === 0) return false
   const why = 'python3-etcd3gw, python3-oslotest or python3-testtools is not installed'
-  if (process.env['CI'] === 'true') throw new Error(`${why}, and CI=true: .ci/run must install it`)
+  if (process.env['CI'] === 'true') throw new Error(`${why}, and CI=true: .ci/install must install it`)
   return why
 }
 
