@@ -104,7 +104,7 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
   'ops/node': [],
   'ops/node/supervisor': [...ON_NODE, 'ops/health'],
   'ops/node/doctor': [...ON_NODE, 'ops/health'],
-  'ops/node/scale': ['ops/scale'],
+  'ops/node/scale': ['ops/node', 'ops/scale'],
   'ops/node/follow': [...ON_NODE, 'ops/follow'],
   'ops/node/sites': [...ON_NODE, 'ops/sites'],
   'ops/node/backup-files': [...ON_NODE, 'ops/node/supervisor', 'cluster/member'],

@@ -174,7 +174,7 @@ export const DATA_COMMANDS: readonly Command[] = [
     options: { ...LOCK_OPTIONS, ...DATA_OPTIONS },
     details: [
       'Acquires the same lock as etcdctl lock NAME and Skein’s client, and prints its key.',
-      'COMMAND runs while the lock is held, and skein lock exits with its exit code. SKEIN_LOCK_KEY holds the lock’s key, and SKEIN_LOCK_TOKEN the fencing token. If the lock is lost, COMMAND receives SIGTERM.',
+      'COMMAND runs while the lock is held, and skein lock exits with its exit code. SKEIN_LOCK_KEY holds the lock’s key, and SKEIN_LOCK_TOKEN the fencing token. If the lock is lost or skein lock is ended, COMMAND’s process tree receives SIGTERM, and later SIGKILL.',
       'lock list shows the holder and the waiters of each lock and election, and when they requested it. NAME filters by prefix. --json adds leases and fencing tokens.',
     ],
     examples: ['lock deploy', 'lock deploy --wait-ms 5000 -- ./deploy.sh', 'lock list'],

@@ -1,14 +1,13 @@
 /** `skein lock` and `skein elect`. They compete for the same locks and elections as etcdctl and as Skein's client. */
-import { spawn } from 'node:child_process'
 import { constants } from 'node:os'
-import { SkeinError } from '../../platform/base/index.ts'
+import { DEFAULT_TTL_SECONDS, SkeinError } from '../../platform/base/index.ts'
 import type { Client, Held } from '../../client/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { listLocks } from './lock-list.ts'
 import { commandName } from '../command-name.ts'
 import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import { onStdoutClosed, type Output } from '../output.ts'
-import { listenForStop, type StopSignals } from '../../ops/node/index.ts'
+import { listenForStop, runGuarded, type StopSignals } from '../../ops/node/index.ts'
 
 const HOLD_OPTIONS: OptionSpecs = {
   ttl: option('SECONDS', 'lease TTL: how long others wait if this command crashes (default 15)'),
@@ -21,6 +20,8 @@ export const ELECT_OPTIONS: OptionSpecs = {
 }
 
 const MAX_TTL_SECONDS = 9_000_000_000
+/** The longest time from SIGTERM to SIGKILL for a program without its lock. */
+const MAX_GRACE_MS = 2_000
 /** Shells report death by a signal as 128 plus the signal number. */
 const SIGNAL_EXIT = 128
 
@@ -41,7 +42,7 @@ export async function lock(client: Client, parsed: Parsed, output: Output): Prom
     output,
     (options) => client.lock(name, options),
     async (held, signals) => {
-      if (command.length > 0) return runHolding(held, command, signals)
+      if (command.length > 0) return runHolding(held, command, signals, ttlOf(parsed))
       printHeld(held, output)
       return untilStoppedOrLost(held, signals)
     },
@@ -76,13 +77,17 @@ function rejectEmptyName(name: string, kind: string): void {
     refuse('invalid-request', `the name of the ${kind} is empty`, 'Give it a name that all participants use.')
 }
 
+function ttlOf(parsed: Parsed): number {
+  return parsed.number('ttl', 1, MAX_TTL_SECONDS) ?? DEFAULT_TTL_SECONDS
+}
+
 async function whileHolding(
   parsed: Parsed,
   output: Output,
   acquire: (options: { signal: AbortSignal; ttlSeconds?: number; timeoutMs?: number }) => Promise<Held>,
   use: (held: Held, signals: StopSignals) => Promise<number>,
 ): Promise<number> {
-  const ttlSeconds = parsed.number('ttl', 1, MAX_TTL_SECONDS)
+  const ttlSeconds = ttlOf(parsed)
   const timeoutMs = parsed.number('wait-ms', 1, Number.MAX_SAFE_INTEGER)
   const signals = listenForStop()
   const stopped = new AbortController()
@@ -94,7 +99,7 @@ async function whileHolding(
   try {
     const held = await acquire({
       signal: stopped.signal,
-      ...(ttlSeconds !== undefined && { ttlSeconds }),
+      ttlSeconds,
       ...(timeoutMs !== undefined && { timeoutMs }),
     })
     try {
@@ -138,39 +143,36 @@ async function untilStoppedOrLost(held: Held, signals: StopSignals): Promise<num
 }
 
 /**
- * Runs a child process while holding the lock, and sends it SIGTERM if the lock is lost. The child may still write
+ * Runs a program while holding the lock, and terminates its process tree if the lock is lost. It may still write
  * before it exits, so the protected resource should check the fencing token.
  */
-async function runHolding(held: Held, command: readonly string[], signals: StopSignals): Promise<number> {
+async function runHolding(
+  held: Held,
+  command: readonly string[],
+  signals: StopSignals,
+  ttlSeconds: number,
+): Promise<number> {
   const [program = '', ...words] = command
   const token = String(held.token)
   const skeinVariables = { SKEIN_LOCK_KEY: held.key, SKEIN_LOCK_TOKEN: token }
   // Also set the environment variables of `etcdctl lock`, so that scripts written for it keep working.
   const etcdVariables = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: token }
-  const child = spawn(program, words, {
-    stdio: 'inherit',
-    env: { ...process.env, ...skeinVariables, ...etcdVariables },
-  })
-  let isLost = false
-  void lossOf(held).then(() => {
-    isLost = true
-    child.kill('SIGTERM')
-  })
-  void signals.requested.then(() => child.kill('SIGTERM'))
-  const code = await new Promise<number>((resolve, reject) => {
-    child.on('error', reject)
-    child.on('close', (status, signal) =>
-      resolve(status ?? (signal === null ? EXIT.refused : SIGNAL_EXIT + constants.signals[signal])),
-    )
-  }).catch((error: NodeJS.ErrnoException) =>
-    refuse(
-      'not-found',
-      `${program} cannot be run: ${SPAWN_ERROR_TEXTS[error.code ?? ''] ?? error.message}`,
-      'Check the command after --.',
-    ),
+  const env = { ...process.env, ...skeinVariables, ...etcdVariables }
+  const stopped = new AbortController()
+  void signals.requested.then(() => stopped.abort())
+  // If this process dies, its lease has two thirds of the TTL left. The program must have ended by then.
+  const graceMs = Math.min(MAX_GRACE_MS, (ttlSeconds * 1_000) / 3)
+  const guard = { lost: held.signal, stopped: stopped.signal, graceMs }
+  const { code, signal } = await runGuarded(program, words, { stdio: 'inherit', env }, guard).catch(
+    (error: NodeJS.ErrnoException) =>
+      refuse(
+        'not-found',
+        `${program} cannot be run: ${SPAWN_ERROR_TEXTS[error.code ?? ''] ?? error.message}`,
+        'Check the command after --.',
+      ),
   )
-  if (isLost && held.signal.reason instanceof SkeinError) throw held.signal.reason
-  return code
+  if (held.signal.reason instanceof SkeinError) throw held.signal.reason
+  return code ?? (signal === null ? EXIT.refused : SIGNAL_EXIT + constants.signals[signal])
 }
 
 async function listen(election: ReturnType<Client['election']>, output: Output): Promise<number> {

@@ -1,10 +1,11 @@
 /**
- * Process-level helpers of the operational tools: temporary files, stop signals and command hints. Start with
- * `temporary.ts`.
+ * Process-level helpers of the operational tools: temporary files, stop signals, child programs and command hints.
+ * Start with `temporary.ts`.
  *
  * Guarantees: (1) temporary files are removed on exit and on stop signals. Never: is loaded by the library.
  */
 export { commandLine, commandName, DEFAULT_DATA, EXIT_REMOVED } from './command.ts'
+export { runGuarded } from './guarded-program.ts'
 export { hangupEnvironment, OUTLIVES_TERMINAL } from './nohup.ts'
 export { listenForStop, STOP_SIGNALS, type StopSignals } from './stop-signals.ts'
 export { makeDirectoryDurably, syncDirectory } from './sync-directory.ts'

@@ -23,7 +23,7 @@ function parentIgnoresHangup(): boolean {
 }
 
 /** Reads a file under /proc. Returns an empty string if it cannot be read, as on systems without /proc. */
-function readProc(file: string): string {
+export function readProc(file: string): string {
   try {
     return readFileSync(`/proc/${file}`, 'latin1')
   } catch {

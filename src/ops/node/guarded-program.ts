@@ -1,0 +1,73 @@
+/** Runs a program whose work must not outlive a lock that this process holds. */
+import { spawn, type SpawnOptions } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { findProcess, terminateTree } from './process-tree.ts'
+
+type Guard = {
+  /** Aborts when the lock no longer protects the program. */
+  readonly lost: AbortSignal
+  /** The time from SIGTERM to SIGKILL if the lock is lost or this process dies. */
+  readonly graceMs: number
+  /** Aborts to stop the program while the lock is still held, so it may take its time. */
+  readonly stopped?: AbortSignal
+}
+
+type Exit = { readonly code: number | null; readonly signal: NodeJS.Signals | null }
+
+/** How long the rest of a tree may outlive a stopped program. */
+const ORPHAN_GRACE_MS = 10_000
+
+/**
+ * Resolves with the program's exit, and rejects if it cannot be started. If it is stopped or dies of a signal, its whole
+ * process tree has ended by then. A program that exits by itself keeps its background processes.
+ */
+export async function runGuarded(
+  program: string,
+  args: readonly string[],
+  options: SpawnOptions,
+  guard: Guard,
+): Promise<Exit> {
+  const marker = `SKEIN_TREE_${randomBytes(12).toString('hex')}`
+  const script = fileURLToPath(new URL('tree-watchdog.js', import.meta.url))
+  // Its own session keeps it alive if this process group is killed.
+  const watchdog = spawn(process.execPath, [script, marker, String(guard.graceMs)], {
+    stdio: ['pipe', 'ignore', 'inherit'],
+    detached: true,
+  })
+  await once(watchdog, 'spawn')
+  watchdog.stdin.on('error', () => undefined)
+  try {
+    const child = spawn(program, args, { ...options, env: { ...options.env, [marker]: '1' } })
+    const root = child.pid === undefined ? undefined : findProcess(child.pid)
+    if (root !== undefined) watchdog.stdin.write(JSON.stringify(root))
+    const exited = once(child, 'exit').then(([code, signal]): Exit => ({ code, signal }) as Exit)
+    const lost = abortOf(guard.lost)
+    await Promise.race([exited, lost, abortOf(guard.stopped)])
+    // Ctrl-C reaches the program too, whose exit may be reported first.
+    await nextTurn()
+    const isInterrupted = guard.lost.aborted || guard.stopped?.aborted === true || child.signalCode !== null
+    if (!isInterrupted) return await exited
+
+    let deadlineMs = Number.POSITIVE_INFINITY
+    const killWithin = (ms: number): void => void (deadlineMs = Math.min(deadlineMs, performance.now() + ms))
+    if (guard.lost.aborted) killWithin(guard.graceMs)
+    else void lost.then(() => killWithin(guard.graceMs))
+    void exited.then(() => killWithin(ORPHAN_GRACE_MS))
+    // Where processes cannot be listed, at least the program ends.
+    if (root === undefined) child.kill('SIGTERM')
+    await terminateTree({ marker, root }, () => performance.now() >= deadlineMs)
+    return await exited
+  } finally {
+    watchdog.kill('SIGKILL')
+  }
+}
+
+function abortOf(signal: AbortSignal | undefined): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal?.aborted === true) resolve()
+    else signal?.addEventListener('abort', () => resolve(), { once: true })
+  })
+}
