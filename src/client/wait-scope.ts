@@ -22,7 +22,10 @@ export type HoldOptions = {
 
 /** How long to wait for a lock, job or barrier. */
 export type WaitOptions = {
-  /** The wait rejects with `timed-out` after this many milliseconds. Default: wait for ever. */
+  /**
+   * The wait rejects with `timed-out` after this many milliseconds. Zero tries once, within the client's timeout for
+   * requests. Default: wait for ever.
+   */
   readonly timeoutMs?: number
   /** Cancels the wait, which rejects with `cancelled`. */
   readonly signal?: AbortSignal
@@ -88,16 +91,7 @@ export function createScope(world: ClientEnvironment, what: string, options: Wai
   const timer =
     typeof timeoutMs !== 'number'
       ? undefined
-      : world.clock.setTimer(timeoutMs, () =>
-          stop(
-            new SkeinError({
-              ...failure('timed-out', `${what} took longer than ${timeoutMs} ms`),
-              // Unlike a timed-out request, a timed-out wait leaves nothing behind, so it is safe to retry.
-              retryable: true,
-              hint: 'Nothing was acquired: retry later, or wait longer.',
-            }),
-          ),
-        )
+      : world.clock.setTimer(timeoutMs, () => stop(timedOut(`${what} took longer than ${timeoutMs} ms`)))
   const unsubscribes = [world.signals.on(options.signal, onSignal)]
   if (options.signal?.aborted === true) onSignal()
   return {
@@ -129,6 +123,35 @@ export function createScope(world: ClientEnvironment, what: string, options: Wai
   }
 }
 
+/** Unlike a timed-out request, a timed-out wait leaves nothing behind, so it is safe to retry. */
+function timedOut(message: string): SkeinError {
+  const hint = 'Nothing was acquired: retry later, or wait longer.'
+  return new SkeinError({ ...failure('timed-out', message), retryable: true, hint })
+}
+
+export interface WaitScope extends Scope {
+  /** False if the caller tries only once. */
+  readonly waits: boolean
+  /** Call it after a try that did not succeed. Throws `timed-out` unless the caller waits. */
+  beforeWaiting(): void
+}
+
+/** The scope of a call that waits for another client. A timeout of zero limits the waiting, and not the first try. */
+export function createWaitScope(world: ClientEnvironment, what: string, options: WaitOptions): WaitScope {
+  const { timeoutMs, ...untimed } = options
+  if (typeof timeoutMs !== 'number' || timeoutMs > 0)
+    return { ...createScope(world, what, options), waits: true, beforeWaiting() {} }
+  return {
+    ...createScope(world, what, untimed),
+    waits: false,
+    // No timer would end the retries.
+    retry: async (read) => read(),
+    beforeWaiting() {
+      throw timedOut(`${what} would take longer than 0 ms`)
+    },
+  }
+}
+
 /** The lease behind a lock or job claim. `giveBack` revokes it, unless the application supplied it. */
 export type HolderLease = { readonly lease: Lease; readonly isOwn: boolean; readonly release: () => Promise<void> }
 
@@ -142,9 +165,9 @@ export async function startHold(
   what: string,
   options: HoldOptions & WaitOptions,
   pooledLease?: Lease,
-): Promise<{ readonly scope: Scope; readonly holderLease: HolderLease }> {
+): Promise<{ readonly scope: WaitScope; readonly holderLease: HolderLease }> {
   checkHold(options)
-  const scope = createScope(world, what, options)
+  const scope = createWaitScope(world, what, options)
   try {
     const holderLease =
       pooledLease === undefined ? await holderLeaseOf(world, client, options, scope.signal) : ownedLease(pooledLease)

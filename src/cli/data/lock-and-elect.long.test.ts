@@ -31,6 +31,14 @@ describe('skein lock and skein elect', () => {
     assert.equal((await skein(['get', 'a/', '--prefix', '--count-only', ...at])).stdout.trim(), '0')
   })
 
+  test('the shortest waits get a free lock, and skip the program if it is held', async () => {
+    await using client = Skein.connect({ endpoints: cluster.endpoints })
+    await using _ = await client.lock('taken')
+    const run = async (name: string, ms: string): Promise<unknown> =>
+      (await skein(['lock', name, '--wait-ms', ms, ...at, '--', 'sh', '-c', 'exit 7'])).code
+    assert.deepEqual([await run('free', '0'), await run('free', '1'), await run('taken', '0')], [7, 7, 1])
+  })
+
   test('lock list shows holders and waiters', async () => {
     assert.match((await skein(['lock', 'list', 'listed', ...at])).stdout, /no locks are held/)
     const first = startSkein(['lock', 'listed', ...at])

@@ -11,7 +11,7 @@ import { listenForStop, runGuarded, type StopSignals } from '../../ops/node/inde
 
 const HOLD_OPTIONS: OptionSpecs = {
   ttl: option('SECONDS', 'lease TTL: how long others wait if this command crashes (default 15)'),
-  'wait-ms': option('MS', 'timeout for acquiring the lock or the leadership (default: no limit)'),
+  'wait-ms': option('MS', 'how long to wait for the lock or the leadership; 0 tries once (default: no limit)'),
 }
 export const LOCK_OPTIONS: OptionSpecs = HOLD_OPTIONS
 export const ELECT_OPTIONS: OptionSpecs = {
@@ -22,6 +22,8 @@ export const ELECT_OPTIONS: OptionSpecs = {
 const MAX_TTL_SECONDS = 9_000_000_000
 /** The longest time from SIGTERM to SIGKILL for a program without its lock. */
 const MAX_GRACE_MS = 2_000
+/** A shorter wait may be over before the command has connected, so a try without a limit precedes it. */
+const SHORT_WAIT_MS = 1_000
 /** Shells report death by a signal as 128 plus the signal number. */
 const SIGNAL_EXIT = 128
 
@@ -88,7 +90,7 @@ async function whileHolding(
   use: (held: Held, signals: StopSignals) => Promise<number>,
 ): Promise<number> {
   const ttlSeconds = ttlOf(parsed)
-  const timeoutMs = parsed.number('wait-ms', 1, Number.MAX_SAFE_INTEGER)
+  const timeoutMs = parsed.number('wait-ms', 0, Number.MAX_SAFE_INTEGER)
   const signals = listenForStop()
   const stopped = new AbortController()
   let isStopped = false
@@ -97,10 +99,11 @@ async function whileHolding(
     stopped.abort()
   })
   try {
-    const held = await acquire({
-      signal: stopped.signal,
-      ttlSeconds,
-      ...(timeoutMs !== undefined && { timeoutMs }),
+    const options = { signal: stopped.signal, ttlSeconds, ...(timeoutMs !== undefined && { timeoutMs }) }
+    const isShort = timeoutMs !== undefined && timeoutMs > 0 && timeoutMs < SHORT_WAIT_MS
+    const held = await acquire(isShort ? { ...options, timeoutMs: 0 } : options).catch(async (error: unknown) => {
+      if (isShort && error instanceof SkeinError && error.code === 'timed-out') return acquire(options)
+      throw error
     })
     try {
       return await use(held, signals)

@@ -10,7 +10,7 @@ import { keyAfter, prefixInterval, toBytes, type Bytes } from '../bytes.ts'
 import { leaseId, type LeaseName } from '../lease-types.ts'
 import { enter, readWaiters, readRanges, stillExists, type CoordinationHost, type WaiterKey } from './wait-queue.ts'
 import type { HoldOptions, ClientEnvironment, WaitOptions } from '../wait-scope.ts'
-import { createScope, nextChange, startHold } from '../wait-scope.ts'
+import { createWaitScope, nextChange, startHold } from '../wait-scope.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 
@@ -45,13 +45,14 @@ export function createBarrier(world: ClientEnvironment, client: StoreCalls, name
       await client.delete(key, options)
     },
     async wait(options = {}) {
-      const scope = createScope(world, `waiting at the barrier ${text(key)}`, options)
+      const scope = createWaitScope(world, `waiting at the barrier ${text(key)}`, options)
       try {
         for (;;) {
           const { kvs, header } = await scope.retry(() =>
             client.range({ key, keysOnly: true }, { signal: scope.signal }),
           )
           if (kvs.length === 0) return
+          scope.beforeWaiting()
           await nextChange(client, { key }, header?.revision ?? 0, scope.signal, true)
         }
       } catch (error) {
@@ -161,7 +162,10 @@ export function createDoubleBarrier(
           const { count, isReady, revision } = await scope.retry(() => countWaiters(scope.signal))
           if (isReady) break
           if (count >= parties) await begin(waiter, scope.signal)
-          else await nextChange(client, everything, revision, scope.signal)
+          else {
+            scope.beforeWaiting()
+            await nextChange(client, everything, revision, scope.signal)
+          }
         }
       } catch (error) {
         // Determine why entering failed before the cleanup, which revokes the lease and would mask the cause.
@@ -179,7 +183,7 @@ export function createDoubleBarrier(
       return {
         signal: holderLease.lease.signal,
         async leave(waiting = {}) {
-          const keyCleanup = createScope(world, `leaving the double barrier ${text(all)}`, waiting)
+          const keyCleanup = createWaitScope(world, `leaving the double barrier ${text(all)}`, waiting)
           try {
             try {
               const { revision: now } = await keyCleanup.retry(() => countWaiters(keyCleanup.signal))
@@ -191,6 +195,7 @@ export function createDoubleBarrier(
               const until = lastOfRound
               const { isAny, revision } = await keyCleanup.retry(() => isAnyLeft(until, keyCleanup.signal))
               if (!isAny) return
+              keyCleanup.beforeWaiting()
               await nextChange(client, waiterRange, revision, keyCleanup.signal, true)
             }
           } catch (error) {

@@ -14,7 +14,7 @@ import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '..
 import { createdAt, firstPage, isWaiterKey, predecessorOf, nextPage } from '../../protocol/wire/index.ts'
 import type { KeyCleanup } from '../leases/key-cleanup.ts'
 import type { LeasePool } from '../leases/lease-pool.ts'
-import { nextChange, type HolderLease, type Scope, type ClientEnvironment } from '../wait-scope.ts'
+import { nextChange, type HolderLease, type WaitScope, type ClientEnvironment } from '../wait-scope.ts'
 import type { Comparison } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
@@ -154,11 +154,12 @@ export async function awaitTurn(
   client: StoreCalls,
   waiter: WaiterKey,
   before: BlockingPrefixes,
-  scope: Scope,
+  scope: WaitScope,
 ): Promise<void> {
   for (;;) {
     const found = await scope.retry(() => readPredecessor(client, waiter, before, scope.signal))
     if (found.kv === undefined) return
+    scope.beforeWaiting()
     await nextChange(client, { key: found.kv.key }, found.revision, scope.signal, true)
   }
 }
