@@ -83,13 +83,14 @@ export function connectClient(world: World, options: ClientOptions): Client {
     ...(warn && { warn }),
     ...(zone && { zone }),
   }
+  const time = createClusterTime(world, calls.connections)
   const client: Client = {
     ...leases.calls,
     ...createCoordination(environment, () => client, {
       ttlLeases,
       warnSparingly: warnThrottled,
       closed: closing.signal,
-      time: createClusterTime(world, calls.connections),
+      time,
       lastObserved: () => ({ revision: calls.cluster.last.revision, atMs: calls.cluster.lastMs }),
       // Workers long-poll the leader: each server wakes one worker per job, so using several would wake too many.
       awaitJob: createJobWaits(streamServersOf(calls, true, true), signals, closing.signal),
@@ -126,7 +127,7 @@ export function connectClient(world: World, options: ClientOptions): Client {
       return Promise.resolve()
     },
   }
-  mergeCalls(world, client)
+  mergeCalls(world, client, time)
   const publicClient = withNameChecks(client, warnThrottled)
   return publicClient
 }

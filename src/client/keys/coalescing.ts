@@ -51,13 +51,19 @@ type Merging = {
   readonly read: Merged
   /** Emits a warning, for helpers that receive only a client. */
   readonly warn?: Warn | undefined
+  /** The cluster's time, for the same helpers. */
+  readonly time?: { wallMs(): number; synced(): Promise<void> } | undefined
 }
 /** The property of a client's `txn` function that holds its coalescing state, so shallow copies share the state. */
 const MERGING: unique symbol = Symbol('merging')
 
 /** Enables call coalescing for a client. */
-export function mergeCalls({ clock, warn }: Pick<World, 'clock' | 'warn'>, { txn }: Pick<KeyCalls, 'txn'>): void {
-  const merging: Merging = { write: createMerged(clock, txn), read: createMerged(clock, txn), warn }
+export function mergeCalls(
+  { clock, warn }: Pick<World, 'clock' | 'warn'>,
+  { txn }: Pick<KeyCalls, 'txn'>,
+  time?: Merging['time'],
+): void {
+  const merging: Merging = { write: createMerged(clock, txn), read: createMerged(clock, txn), warn, time }
   Object.assign(txn, { [MERGING]: merging })
 }
 

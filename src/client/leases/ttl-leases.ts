@@ -8,7 +8,10 @@ import { checkTypes } from '../rpc/index.ts'
 
 /** When a written key expires. Without these options, a write removes the key's TTL. */
 export type TtlOptions = {
-  /** The key expires this many seconds after the put, or up to 10% plus one second later. `touch` extends it. */
+  /**
+   * The key expires this many seconds after the put, or up to 10% plus one second later. A restart or failover can delay
+   * that, and no lease is shorter than the servers' minimum (two seconds by default). `touch` extends it.
+   */
   readonly ttlSeconds?: number
   /**
    * An existing key keeps its TTL or lease, like Redis's `KEEPTTL`; `ttlSeconds` and `lease` then apply only if the key
@@ -26,7 +29,6 @@ export interface TtlLeases {
   withLeases<T>(ttls: readonly number[], put: (byTtl: ReadonlyMap<number, Lease>) => Promise<T>): Promise<T>
 }
 
-const TTL_MARGIN = 1.1
 const MAX_DISTINCT_TTLS = 100
 
 /** Throws `invalid-request` unless a key can have this TTL. */
@@ -37,12 +39,17 @@ export function checkTtl(ttlSeconds: number): void {
   refuse('invalid-request', message)
 }
 
+/** The longest lease, in whole seconds, that outlasts a TTL by no more than a tenth plus one second. */
+export function leaseSecondsFor(ttlSeconds: number): number {
+  return Math.floor(ttlSeconds + ttlSeconds / 10) + 1
+}
+
 export function createTtlLeases(grantLease: LeaseCalls['grantLease']): TtlLeases {
   const leases = new Map<number, Promise<Lease>>()
   const coversTtl = (lease: Lease, ttlSeconds: number): boolean => lease.remainingMs() >= ttlSeconds * 1_000
 
   const grant = (ttlSeconds: number): Promise<Lease> => {
-    const granting = grantLease(Math.ceil(ttlSeconds * TTL_MARGIN) + 1, { keepAlive: false })
+    const granting = grantLease(leaseSecondsFor(ttlSeconds), { keepAlive: false })
     if (leases.size >= MAX_DISTINCT_TTLS) leases.clear()
     leases.set(ttlSeconds, granting)
     granting.catch(() => leases.delete(ttlSeconds))

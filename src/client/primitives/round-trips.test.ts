@@ -218,6 +218,46 @@ clusterTest('a request that only reads its session takes one call, and keeps the
   assert.deepEqual(scene.warnings, [])
 })
 
+clusterTest('a session expires on time although its lease is extended', async ({ clients: [ann], simulation }) => {
+  const sessions = sessionsOf(ann)
+  const data = { cookie: { originalMaxAge: 100_000 } }
+  for (const id of ['idle', 'used', 'legacy']) await sessions.set(id, { ...data })
+  assert.deepEqual(await promisify(sessionStore(Object, ann).get)('idle'), data)
+  await simulation.sleep(90_000)
+  // A new leader does the same.
+  await ann.renewLease((await ann.get('session/idle'))?.lease ?? 0n)
+  await sessions.use('used')
+  // This is how older clients renew a session.
+  await ann.touch('session/legacy', 101)
+  await simulation.sleep(22_000)
+  assert.notEqual(await ann.get('session/idle'), undefined)
+  assert.deepEqual(await Promise.all(['idle', 'used', 'legacy'].map(async (id) => sessions.use(id))), [
+    false,
+    true,
+    true,
+  ])
+})
+
+clusterTest('renewing a session keeps what another request has saved', async ({ clients: [ann, bob], simulation }) => {
+  const cookie = { originalMaxAge: 100_000 }
+  const changed = { cookie, cart: 1 }
+  await sessionsOf(ann).set('eve', { cookie })
+  await sessionsOf(ann).use('eve', async () => {
+    await sessionsOf(bob).set('eve', changed)
+    await simulation.sleep(50_000)
+  })
+  await simulation.sleep(90_000)
+  assert.deepEqual(await promisify(sessionStore(Object, ann).get)('eve'), changed)
+})
+
+clusterTest('a key’s lease outlasts its TTL by at most a tenth and a second', async ({ clients: [ann] }) => {
+  for (const ttlSeconds of [1, 1.5, 2, 9, 10, 11, 50, 3_600]) {
+    await ann.put('key', '', { ttlSeconds })
+    const seconds = (await ann.leaseTimeToLive((await ann.get('key'))?.lease ?? 0n))?.grantedSeconds ?? 0
+    assert.ok(seconds > ttlSeconds && seconds <= ttlSeconds * 1.1 + 1, `${seconds} s for ${ttlSeconds} s`)
+  }
+})
+
 clusterTest('touch ignores a `known` entry of another key', async ({ clients: [ann] }) => {
   await textsOf(ann).put('a', '', { ttlSeconds: 60 })
   const known = await textsOf(ann).get('a')

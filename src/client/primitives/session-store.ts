@@ -1,9 +1,7 @@
 /** A session store for `express-session`. The caller passes the base class, so the client needs no dependency on it. */
 import { callback, type OptionNames } from '../../platform/base/index.ts'
-import { codecs } from '../codec.ts'
-import type { Entry } from '../keys/entry.ts'
 import { merged } from '../keys/coalescing.ts'
-import { createTtlLeases } from '../leases/ttl-leases.ts'
+import { createSessionRecords, dataOf, type SessionEntry } from './session-records.ts'
 import { warnUnknownOptions } from '../unknown-options.ts'
 import type { StoreCalls } from '../store-calls.ts'
 
@@ -74,26 +72,21 @@ export function sessionStore<Store extends object>(
 ): Store & SessionStore {
   const { prefix = 'session/', ttlSeconds = DAY_SECONDS } = options
   warnUnknownOptions(merged(client).warn, 'sessionStore', options, OPTIONS)
-  const sessions = client.with({ codec: codecs.json<SessionData>(), prefix })
-  const leases = createTtlLeases(async (seconds, options) => client.grantLease(seconds, options))
+  const sessions = client.with({ prefix })
+  const records = createSessionRecords(client, prefix)
   /**
    * Sessions known to have been stored. They are saved only if their key still exists, so that a concurrent request
    * cannot undo a logout.
    */
   const stored = new WeakSet<object>()
   /** The key-value entry that each session was read from, so that `touch` need not read the key again. */
-  const entries = new WeakMap<object, Entry<SessionData>>()
+  const entries = new WeakMap<object, SessionEntry>()
 
   const save = async (id: string, data: SessionData): Promise<void> => {
     const ttl = ttlOf(data, ttlSeconds)
     if (ttl === 'over') return destroy(id)
     entries.delete(data)
-    await leases.withLease(ttl, async (lease) => {
-      const put = sessions.op.put(id, data, { lease })
-      if (!stored.has(data)) return merged(client).write(put)
-      const exists = sessions.when(id).exists()
-      return merged(client).write(sessions.txn().if(exists).do(put).nested())
-    })
+    await records.write(id, data, ttl, stored.has(data))
     stored.add(data)
   }
   const destroy = async (id: string): Promise<void> => void (await sessions.delete(id))
@@ -101,9 +94,9 @@ export function sessionStore<Store extends object>(
     const ttl = ttlOf(data, ttlSeconds)
     if (ttl === 'over') return destroy(id)
     const known = entries.get(data)
-    // Forget the session's cached entry: `touch` may attach the key to another lease.
+    // Forget the session's cached entry: the renewal may rewrite it.
     entries.delete(data)
-    await sessions.touch(id, ttl, known && { known })
+    await records.renew(id, ttl, known)
   }
 
   const notify = callback(merged(client).warn, 'a callback of the session store', (done: () => void) => done())
@@ -114,9 +107,10 @@ export function sessionStore<Store extends object>(
     )
   }
   const find = async (id: string): Promise<SessionData | null> => {
-    const { result: entry } = await merged(client).read(sessions.op.get(id))
-    const data = entry?.value ?? null
-    if (entry !== undefined && typeof data === 'object' && data !== null) entries.set(data, entry)
+    const entry = await records.read(id)
+    if (entry === undefined) return null
+    const data = dataOf(entry)
+    entries.set(data, entry)
     return data
   }
   const count = async (): Promise<number> => (await client.range({ prefix, countOnly: true })).count
