@@ -18,6 +18,8 @@ import {
   utf8,
 } from '../platform/base/index.ts'
 import { toBytes } from './bytes.ts'
+import type { WarnOnce } from './pitfalls.ts'
+import { equalAsJson, lacksFields, transformRepeats, type Validate } from './schema-round-trip.ts'
 import { validatorOf, type StandardSchema } from './standard-schema.ts'
 
 /**
@@ -55,8 +57,12 @@ const utf8Text: Codec<string> = {
   },
 }
 
-/** Marks the `encode` function of a schema codec, which takes a `Warn` as `encodeJson` does. */
-const TAKES_WARN: unique symbol = Symbol('takes warn')
+/** The property of a schema codec's `encode` that holds its validator. It takes a `Warn` as `encodeJson` does. */
+const VALIDATE: unique symbol = Symbol('validate')
+
+const NOT_IDEMPOTENT =
+  'the schema has a transform that is not idempotent, so a value changes each time it is read and written back'
+const TRANSFORM_HINT = 'Apply the transform before the write, and give the codec a schema without it.'
 
 function json<T = unknown>(schema?: StandardSchema<T>): Codec<T> {
   if (schema === undefined) return { name: 'json', encode: encodeJson, decode: (raw) => decodeJson(raw) as T }
@@ -65,10 +71,40 @@ function json<T = unknown>(schema?: StandardSchema<T>): Codec<T> {
   const encode = (value: T, warn?: Warn): Uint8Array => {
     const encoded = encodeJson(value, warn)
     // Validate what readers will get. A schema may accept the value, such as a Date, and reject its JSON.
-    decode(encoded)
+    const output = decode(encoded)
+    // Only a warning: this value may be new input, which is transformed once.
+    if (warn !== undefined && transformRepeats(validate, text(encoded), output))
+      warn('transform-repeats', `${NOT_IDEMPOTENT}. ${TRANSFORM_HINT}`)
     return encoded
   }
-  return { name: 'json', encode: Object.assign(encode, { [TAKES_WARN]: true }), decode }
+  return { name: 'json', encode: Object.assign(encode, { [VALIDATE]: validate }), decode }
+}
+
+/**
+ * Checks a read-modify-write, which stores a schema's output as its next input. Throws `codec-failed` if that would
+ * repeat a transform, and warns if it drops fields that the schema does not know.
+ */
+export function checkWriteBack<T>(
+  codec: Codec<T>,
+  read: { readonly keyBytes: Uint8Array; readonly bytes: Uint8Array },
+  value: T,
+  warnOnce: WarnOnce,
+): void {
+  const validate = (codec as { readonly encode: { readonly [VALIDATE]?: Validate } }).encode[VALIDATE]
+  if (validate === undefined) return
+  const stored = decodeJson(read.bytes)
+  const [before, after] = [JSON.stringify(stored), text(encodeValue(codec, read.keyBytes, value))]
+  const [oldOutput, newOutput] = [validate(JSON.parse(before)), validate(JSON.parse(after))]
+  const repeats = transformRepeats(validate, before, oldOutput) || transformRepeats(validate, after, newOutput)
+  if (repeats && !equalAsJson(newOutput, value)) {
+    const key = text(read.keyBytes)
+    const refusal = failure('codec-failed', `cannot update ${JSON.stringify(key)}: ${NOT_IDEMPOTENT}`, {
+      key,
+      codec: codec.name,
+    })
+    throw new SkeinError({ ...refusal, hint: TRANSFORM_HINT })
+  }
+  if (lacksFields(oldOutput, stored) && lacksFields(value, stored)) warnOnce('updateStripsFields')
 }
 
 function decodeJson(raw: Uint8Array): unknown {
@@ -122,7 +158,7 @@ export function checkedCodec<T>(what: string, codec: Codec<T> | undefined, warn:
   return {
     name: codec.name,
     encode(value) {
-      if (codec.encode === encodeJson || TAKES_WARN in codec.encode)
+      if (codec.encode === encodeJson || VALIDATE in codec.encode)
         return (codec.encode as typeof encodeJson)(value, warn)
       const encoded = codec.encode(value)
       // A custom codec may serialize a Map correctly, so warn of lost data only if its output is `{}`.

@@ -9,6 +9,10 @@ const PITFALLS = {
     'ttl-removed',
     'update removed the TTL or lease of a key, which now never expires: pass keepTtl: true to keep it, ttlSeconds to renew it, or keepTtl: false to remove it',
   ],
+  updateStripsFields: [
+    'value-incomplete',
+    'update drops stored fields that the schema strips: use z.looseObject or the like to keep them',
+  ],
   secondDo: ['operation-dropped', 'a second do() dropped the operations of the first: pass them all to one do(a, b)'],
   secondElse: [
     'operation-dropped',

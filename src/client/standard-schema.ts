@@ -35,6 +35,9 @@ export function validatorOf<T>(schema: StandardSchema<T>): (value: unknown) => T
     const message = 'codecs.json takes a Standard Schema, such as a schema of Zod 3.24, Valibot 1 or ArkType 2 or later'
     refuse('invalid-request', message)
   }
+  // Yup's standard `validate` returns a promise even if every check is synchronous.
+  const isYup = 'vendor' in standard && standard.vendor === 'yup' && 'validateSync' in schema
+  if (isYup) return (value) => (schema as { validateSync(value: unknown): T }).validateSync(value)
   return (value) => {
     const returned = standard.validate(value)
     if (isAwaitable(returned)) {

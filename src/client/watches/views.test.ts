@@ -106,3 +106,47 @@ test('a schema may be a function, and must be synchronous', () => {
   assert.throws(() => asynchronous.decode(utf8('"a"')), /the schema is asynchronous/)
   for (const wrong of [{}, null, 'User']) assert.throws(() => codecs.json(wrong as never), { code: 'invalid-request' })
 })
+
+clusterTest(
+  'update refuses to repeat a transform, and other writes warn of it',
+  async ({ clients: [client], warnings }) => {
+    const cases: readonly (readonly [z.ZodType, unknown])[] = [
+      [z.number().transform((euros) => euros * 100), 1],
+      [z.number().transform((cents) => Math.round(cents / 100)), 300],
+      [z.array(z.string().transform((title) => title.replaceAll('&', '&amp;'))), ['a & b']],
+    ]
+    for (const [field, input] of cases) {
+      const posts = client.with({ codec: codecs.json(z.object({ field, likes: z.number() })) })
+      const { revision } = await posts.put('post', { field: input, likes: 0 })
+      const liked = posts.update('post', (post) => post && { ...post, likes: 1 })
+      await assert.rejects(liked, { code: 'codec-failed', message: /"post": .* not idempotent/ })
+      assert.equal((await posts.get('post'))?.modRevision, revision)
+    }
+    assert.match(warnings[0] ?? '', /^transform-repeats: /)
+  },
+)
+
+clusterTest(
+  'update accepts idempotent transforms, and warns of stripped fields',
+  async ({ clients: [client], warnings }) => {
+    let reads = 0
+    const schema = z.object({ name: z.string().trim(), born: z.coerce.date(), tags: z.array(z.string()).default([]) })
+    const users = client.with({ codec: codecs.json(schema) })
+    await client.put('ann', '{"born":1000,"name":" Ann"}')
+    await users.update('ann', (ann) => ann && { ...ann, name: `${ann.name}e ` })
+    assert.deepEqual((await users.get('ann'))?.value, { name: 'Anne', born: new Date(1_000), tags: [] })
+    await client
+      .with({ codec: codecs.json(schema.transform((user) => ({ ...user, read: reads++ }))) })
+      .update('ann', (ann) => ann)
+    assert.equal(warnings.length, 0)
+    await users.update('ann', (ann) => ann)
+    assert.match(warnings.join(), /^value-incomplete: update drops stored fields/)
+  },
+)
+
+test('a schema with Yup’s interface is validated synchronously', () => {
+  const standard = { version: 1, vendor: 'yup', validate: async (value: unknown) => ({ value }) } as const
+  const schema = { '~standard': standard, validateSync: (value: unknown) => z.number().parse(value) }
+  assert.equal(codecs.json(schema).decode(utf8('7')), 7)
+  assert.throws(() => codecs.json(schema).encode('7'), /expected number/)
+})

@@ -2,7 +2,7 @@
 import { failure, handleRejection, isAwaitable, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
-import { checkedCodec } from '../codec.ts'
+import { checkedCodec, checkWriteBack } from '../codec.ts'
 import type { WarnOnce } from '../pitfalls.ts'
 import { entryOf, type Entry } from '../keys/entry.ts'
 import { followKey, followRange, type FollowDependencies } from './follow.ts'
@@ -89,6 +89,7 @@ export function createPartitionView<T>(
         const value = change(current?.value)
         if (isAwaitable(value)) throw asyncChange(value)
         if (value === undefined) return { value: current?.value, revision: current?.modRevision ?? 0 }
+        if (current !== undefined) checkWriteBack(of.codec, current, value, warnOnce)
         const outcome = await client
           .txn()
           .if(view.when(key).unchangedSince(current))
