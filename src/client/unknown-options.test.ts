@@ -123,3 +123,10 @@ test('suggests a name by meaning, and none if nothing matches', () => {
   const [timeout, signal] = ['did you mean timeoutMs?', 'did you mean signal?']
   assert.deepEqual(told, [ttl, ttl, ttl, ttl, ttl, timeout, signal, 'the options are ttlSeconds, timeoutMs, signal'])
 })
+
+clusterTest('one warning names all unknown options of a call', async ({ clients: [client], warnings }) => {
+  await client.queue('mails').push('hello', wrong({ delay: 5, jobId: 'a', backoff: 1 }))
+  assert.deepEqual(warnings, [
+    'unknown-option: queue.push has no option "delay", "jobId", "backoff"; did you mean delayMs, id, backoffMs?',
+  ])
+})

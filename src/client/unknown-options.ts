@@ -51,7 +51,7 @@ export function createNameCheck(warn: Warn): CheckNames {
   }
 }
 
-/** Warns about the first unknown option in `given`. */
+/** Warns about the unknown options in `given`. */
 export function warnUnknownOptions<Options extends object>(
   warn: Warn | undefined,
   owner: string,

@@ -29,15 +29,23 @@ const SYNONYMS: Readonly<Record<string, readonly string[]>> = {
 /** Old option names, which still work but are never suggested. */
 const DEPRECATED: ReadonlySet<string> = new Set(['copies', 'cuts'])
 
-/** Returns an error message for the first unknown option passed to `functionName`, or undefined. */
+/** A value that is passed as options by mistake can have any number of fields. */
+const MAX_NAMED = 10
+
+/** Returns an error message for the unknown options passed to `functionName`, or undefined. */
 export function unknownOption(functionName: string, options: unknown, names: readonly string[]): string | undefined {
   if (typeof options !== 'object' || options === null) return undefined
-  const unknown = Object.keys(options).find((name) => !names.includes(name))
-  if (unknown === undefined) return undefined
+  const unknown = Object.keys(options).filter((name) => !names.includes(name))
+  if (unknown.length === 0) return undefined
+  const named = unknown.slice(0, MAX_NAMED)
   const current = names.filter((name) => !DEPRECATED.has(name))
-  const suggestion = suggestOption(unknown, current)
-  const hint = suggestion === undefined ? `the options are ${current.join(', ')}` : `did you mean ${suggestion}?`
-  return `${functionName} has no option ${JSON.stringify(unknown)}; ${hint}`
+  const suggestions = named.flatMap((name) => suggestOption(name, current) ?? [])
+  const hints = [
+    ...(suggestions.length < named.length ? [`the options are ${current.join(', ')}`] : []),
+    ...(suggestions.length > 0 ? [`did you mean ${suggestions.join(', ')}?`] : []),
+  ]
+  const others = unknown.length > named.length ? ` or ${unknown.length - named.length} others` : ''
+  return `${functionName} has no option ${named.map((name) => JSON.stringify(name)).join(', ')}${others}; ${hints.join('; ')}`
 }
 
 function suggestOption(unknown: string, names: readonly string[]): string | undefined {
