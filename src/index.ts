@@ -12,7 +12,7 @@ import { connect } from './connect.ts'
 import type { EmbeddedServer, ServerHandle, SingleServerOptions, StartOptions } from './server/embedded/index.ts'
 import { startInProcess, startInThread } from './server/embedded/index.ts'
 import { peerTlsOf, type ServerEvent, type ServerOptions } from './cluster/member/index.ts'
-import { checkStartOptions } from './server/embedded/index.ts'
+import { awaitQuorum, checkStartOptions, keyOf, serializable } from './server/embedded/index.ts'
 import { guardExitHandler, warn } from './platform/world/node/index.ts'
 
 export type * from './client.ts'
@@ -60,7 +60,7 @@ function withDefaults(options: StartOptions | SingleServerOptions): StartOptions
  * await server.client.put('greeting', 'hello')
  * ```
  *
- * Resolves once the server accepts clients, possibly before a leader is elected. Rejects with a `SkeinError` such as
+ * Resolves once the server accepts clients, and `ready` then waits for a quorum. Rejects with a `SkeinError` such as
  * `data-in-use`, `address-in-use` or `log-damaged`. A server that is removed from its cluster stops and emits
  * `removed`; one that fails stops and emits `failed`. Neither exits the process. An exception from `onEvent` becomes a
  * process warning, except for these two final events, where it is left uncaught so that the program can exit.
@@ -71,17 +71,30 @@ async function start(
 ): Promise<EmbeddedServer> {
   checkStartOptions(options, warn)
   const { thread, ...server } = withDefaults(options)
+  if (server.clusterKey !== undefined) server.clusterKey = keyOf(server.clusterKey)
   const [onRegularEvent, onFinalEvent] = [callback(warn, 'the function onEvent', onEvent), guardExitHandler(onEvent)]
-  const emit = (event: ServerEvent): void =>
-    event.type === 'failed' || event.type === 'removed' ? onFinalEvent(event) : onRegularEvent(event)
+  let isStopped = false
+  const emit = (event: ServerEvent): void => {
+    if (event.type !== 'failed' && event.type !== 'removed') return onRegularEvent(serializable(event))
+    isStopped = true
+    onFinalEvent(serializable(event))
+  }
   const here = (): Promise<ServerHandle> => startInProcess(server, emit)
   const running = await (thread === false ? here() : startInThread(server, emit, thread ? undefined : here))
   const client = connect(localClientOptions(server, running.address))
   const stop = (): Promise<void> => {
+    isStopped = true
     client.close()
     return running.stop()
   }
-  return { ...running, client, stop, [Symbol.asyncDispose]: stop }
+  return {
+    ...running,
+    client,
+    status: () => serializable(running.status()),
+    ready: async (wait) => awaitQuorum(running, client, () => isStopped, wait),
+    stop,
+    [Symbol.asyncDispose]: stop,
+  }
 }
 
 /** Client options for the embedded server's process. The local server is listed first, as it is the fastest. */

@@ -23,6 +23,9 @@ const CONTENT_TYPES: Readonly<Record<string, string>> = {
   woff2: 'font/woff2',
 }
 
+const NO_FILES =
+  'This server has no console, because its files are missing. If `skein` was bundled, leave it out of the bundle (`external`).\n'
+
 const UNPROTECTED_CONSOLE =
   'The console is off, because this server is reachable from other machines and has no authentication. Enable it (skein user add root, then skein auth enable), require client certificates (--client-cert-auth), or start the server with --console if its network is trusted.'
 
@@ -42,7 +45,9 @@ export function consoleOf(
 
   return {
     answer(method, path, fields) {
-      if (files.size === 0 || (method !== 'GET' && method !== 'HEAD')) return undefined
+      if (method !== 'GET' && method !== 'HEAD') return undefined
+      if (files.size === 0)
+        return path === '/' ? undefined : { status: 404, contentType: PLAIN_TEXT, body: utf8(NO_FILES) }
       // Redirect `/` to the console only for browsers: other clients get the same response as from a server without a
       // console.
       if (path === '/' && fields.get('accept')?.includes('text/html') !== true) return undefined

@@ -23,6 +23,7 @@ async function main() {
   console.log(await client.get('key').catch((error) => error.code))
   client.close()
   const running = await Skein.start({ ...server, ...JSON.parse(options) })
+  if (JSON.parse(options).console) console.log(await (await fetch('http://' + address + '/console/')).text())
   const saving = running.client.put('key', 'value')
   await saving.then(({ revision }) => console.log(revision)).finally(running.stop)
 }
@@ -86,6 +87,10 @@ for (const [format, file] of [
 
     test('connects, and has a server in its own thread', async () => {
       assert.deepEqual(await run({}), ['unreachable', '2'])
+    })
+
+    test('says why it has no console', async () => {
+      assert.match((await run({ console: true }))[1] ?? '', /no console.*bundled/)
     })
 
     test('gets a hint if it requires a server thread', async () => {

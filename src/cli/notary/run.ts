@@ -109,7 +109,7 @@ async function listening({ server }: NotaryApi, listen: string): Promise<string>
         ),
       )
     })
-    server.listen(port, host, () => {
+    server.listen({ port, host, exclusive: true }, () => {
       const { address, port: taken } = server.address() as AddressInfo
       resolve(formatAddress(address, taken))
     })

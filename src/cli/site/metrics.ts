@@ -20,8 +20,13 @@ export async function serveMetrics(
     response.writeHead(200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' })
     return void response.end(exposition(measure(link, agent, startedMs).list))
   })
-  await once(server.listen(port, host), 'listening').catch(({ code, message }: NodeJS.ErrnoException) =>
-    refuse(code === 'EADDRINUSE' ? 'address-in-use' : 'invalid-request', message, 'Choose another --listen HOST:PORT.'),
+  await once(server.listen({ port, host, exclusive: true }), 'listening').catch(
+    ({ code, message }: NodeJS.ErrnoException) =>
+      refuse(
+        code === 'EADDRINUSE' ? 'address-in-use' : 'invalid-request',
+        message,
+        'Choose another --listen HOST:PORT.',
+      ),
   )
   const bound = server.address() as AddressInfo
   return {

@@ -7,7 +7,7 @@
  * and sequence number; (2) a call fails over from a dead or silent server within its deadline.
  * Never: imports a feature of the client.
  */
-export { cancelled, CLOSED, type Signals } from './cancellation.ts'
+export { cancelled, CLOSED, createSignals, type Signals } from './cancellation.ts'
 export { withCallReports } from './call-reporting.ts'
 export { createCalls, streamServersOf, type Call, type Calls, type BorrowedConnection, type CallAt } from './calls.ts'
 export { classifyFailure } from './classify-error.ts'

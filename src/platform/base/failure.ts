@@ -99,7 +99,10 @@ export type FailureCode =
 /** The `retryable` flag and hint of each error code. The meanings are in `failure-meanings.ts`. */
 export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> = {
   'not-leader': kind(true, 'Retry: servers forward requests once they know the leader.'),
-  'no-leader': kind(true, 'Start the servers that `skein status` shows as missing.'),
+  'no-leader': kind(
+    true,
+    'Start the servers that `skein status` shows as missing. After `Skein.start`, await `server.ready()`.',
+  ),
   'timed-out': kind(false, 'Read the key before writing again, or use a session, which deduplicates retries.'),
   'outcome-unknown': kind(false, 'Read the key to find out, or use a session, which deduplicates retries.'),
   'too-many-requests': kind(true, 'Slow down and retry with backoff, or spread the load over more servers.'),

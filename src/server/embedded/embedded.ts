@@ -6,7 +6,7 @@
  */
 import { failure, FAILURES, InvariantViolation, SkeinError } from '../../platform/base/index.ts'
 import type { Failure, FailureCode, Result } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
+import type { Client, WaitOptions } from '../../client/index.ts'
 import { startServer } from '../index.ts'
 import type { RunningServer, ServerEvent, ServerOptions, ServerStatus } from '../../cluster/member/index.ts'
 import {
@@ -43,6 +43,15 @@ export interface EmbeddedServer extends ServerHandle {
    * use, and `stop` closes it.
    */
   readonly client: Client
+  /**
+   * Resolves once a quorum is up and this server knows its leader. Until then, calls can fail at once with `no-leader`.
+   * Rejects with `timed-out`, `cancelled`, or `stopping` if the server stops first.
+   *
+   * ```ts
+   * await server.ready({ timeoutMs: 60_000 })
+   * ```
+   */
+  ready(options?: WaitOptions): Promise<void>
 }
 
 /** A running embedded server, without the `client` of `EmbeddedServer`. */
@@ -74,7 +83,8 @@ type OnEvent = (event: ServerEvent) => void
 const LIBRARY_HINTS: Partial<Readonly<Record<FailureCode, string>>> = {
   'address-in-use': 'Stop it, or choose another port in the option `listen`.',
   'insecure-address': 'Listen on loopback, give the option `tls`, or `insecure: true` if the network is trusted.',
-  'data-in-use': 'Stop that process, or choose another `dataDirectory`.',
+  'data-in-use':
+    'Stop that process, or choose another `dataDirectory`. Processes that share data start one server, and use `Skein.connect`.',
   'data-mismatch': 'Give the `dataDirectory` of this server.',
   'wrong-cluster': 'Check the addresses in the option `join`.',
 }

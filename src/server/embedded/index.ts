@@ -8,4 +8,6 @@
  */
 export type { EmbeddedServer, ServerHandle, SingleServerOptions, StartOptions } from './embedded.ts'
 export { startInProcess, startInThread } from './embedded.ts'
-export { checkStartOptions } from './start-options.ts'
+export { awaitQuorum } from './ready.ts'
+export { serializable } from './serializable.ts'
+export { checkStartOptions, keyOf } from './start-options.ts'

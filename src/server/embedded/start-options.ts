@@ -1,8 +1,5 @@
-/**
- * Warns about unknown options of `Skein.start`: a misspelt `quotaBytes` would silently have no effect. It is only a
- * warning, because existing programs may pass them.
- */
-import { unknownOption, type OptionNames, type Warn } from '../../platform/base/index.ts'
+/** Checks and converts the options of `Skein.start`. */
+import { asBytes, hexKeyOfFile, unknownOption, utf8, type OptionNames, type Warn } from '../../platform/base/index.ts'
 import { checkTlsOptions } from '../../client/index.ts'
 import type { StartOptions } from './embedded.ts'
 
@@ -49,8 +46,15 @@ const START_OPTION_NAMES: OptionNames<StartOptions> = {
   thread: true,
 }
 
+/** Warns about unknown options, such as a misspelt `quotaBytes`. Existing programs may pass them, so it is no error. */
 export function checkStartOptions(options: Partial<StartOptions>, warn: Warn): void {
   const why = unknownOption('Skein.start', options, Object.keys(START_OPTION_NAMES))
   if (why !== undefined) warn('unknown-option', why)
   for (const tls of [options.tls, options.peerTls]) checkTlsOptions(tls, warn)
+}
+
+/** Decodes the content of a key file. Anything else is left to the server's validation. */
+export function keyOf(given: Uint8Array | string): Uint8Array {
+  const bytes = typeof given === 'string' ? utf8(given) : asBytes(given)
+  return (bytes && hexKeyOfFile(bytes)) ?? (given as Uint8Array)
 }

@@ -63,7 +63,8 @@ function followFiles(
 function listenOn(server: net.Server, host: string, port: number, settled: (error: Error | undefined) => void): void {
   const onError = (error: Error): void => settled(error)
   server.once('error', onError)
-  server.listen({ host, port, backlog: BACKLOG }, () => {
+  // Workers of `node:cluster` would otherwise share the port, and clients would alternate between unrelated stores.
+  server.listen({ host, port, backlog: BACKLOG, exclusive: true }, () => {
     server.off('error', onError)
     settled(undefined)
   })
