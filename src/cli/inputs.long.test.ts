@@ -63,10 +63,11 @@ test('AWS variables may end in a line end, and one that cannot be sent is named'
 })
 
 test('the credentials file may have comments, quotes and colons', () => {
-  const signerOf = (content: string | Uint8Array, AWS_PROFILE = ''): unknown =>
+  const signerOf = (content: string | Uint8Array, AWS_PROFILE = '', AWS_DEFAULT_PROFILE = ''): unknown =>
     settingsOf('s3://b', NO_OPTIONS, {
       AWS_REGION: KEY.region,
       AWS_PROFILE,
+      AWS_DEFAULT_PROFILE,
       AWS_SHARED_CREDENTIALS_FILE: saved(content),
     }).signer
   const clean = `[default]\naws_access_key_id = ID\naws_secret_access_key = ${KEY.secret}\n[other]\naws_access_key_id = NO\n`
@@ -82,6 +83,8 @@ test('the credentials file may have comments, quotes and colons', () => {
   ]
   for (const content of variants) assert.deepEqual(signerOf(content), KEY, JSON.stringify(content))
   assert.deepEqual(signerOf(clean.replace('default', 'profile work'), 'work\n'), KEY)
+  assert.deepEqual(signerOf(clean.replace('default', 'work'), '', 'work'), KEY)
+  assert.deepEqual(signerOf(clean, 'default', 'other'), KEY)
   assert.throws(() => signerOf(clean, 'other'), /saved has none for \[other\], which needs aws_secret_access_key/)
 })
 

@@ -6,12 +6,20 @@ import { exposition } from './prometheus.ts'
 import { createProbes } from './probes.ts'
 import { clusterVersion, ETCD_VERSION } from './version.ts'
 
+/** The probes that `mc ready` and health checks written for MinIO use. */
+const MINIO_PROBES: ReadonlyMap<string, string> = new Map([
+  ['/minio/health/live', '/livez'],
+  ['/minio/health/ready', '/readyz'],
+  ['/minio/health/cluster', '/readyz'],
+  ['/minio/health/cluster/read', '/readyz'],
+])
+
 /**
  * Health probes need no client certificate. `/metrics` does: it exposes member names and client activity, and scrapers
  * can present one.
  */
 export function isProbe(path: string): boolean {
-  return /^\/(?:health|version|livez(?:\/\w+)?|readyz(?:\/\w+)?)$/.test(path)
+  return MINIO_PROBES.has(path) || /^\/(?:health|version|livez(?:\/\w+)?|readyz(?:\/\w+)?)$/.test(path)
 }
 
 export function httpResponses(
@@ -31,7 +39,7 @@ export function httpResponses(
         return { status: 200, contentType: 'text/plain; version=0.0.4', body }
       }
       default:
-        return probes.answer(path, query)
+        return probes.answer(MINIO_PROBES.get(path) ?? path, query)
     }
   }
 }

@@ -23,7 +23,7 @@ export function accessKeyOf(file: string | undefined, variables: Variables): Sig
   const path = file ?? shared ?? join(homedir(), '.aws', 'credentials')
   const isRead = file !== undefined || shared !== undefined || existsSync(path)
   const source = file === undefined ? 'AWS_SHARED_CREDENTIALS_FILE' : '--access-key-file'
-  const profile = inEnvironment('AWS_PROFILE') ?? 'default'
+  const profile = inEnvironment('AWS_PROFILE') ?? inEnvironment('AWS_DEFAULT_PROFILE') ?? 'default'
   const fields = profileOf(isRead ? readOptionFile(path, source) : '', profile)
   const stored = keyFrom(
     (name) => fields.get(name),

@@ -138,7 +138,7 @@ class ChunkedDecoder implements BodyDecoder {
       return ok()
     }
     // One chunk may exceed 4 GiB. 13 hex digits is the longest size that a JavaScript number holds exactly.
-    const [, size, , signed = ''] = /^([0-9a-f]{1,13})(;chunk-signature=([0-9a-f]{64}))?$/i.exec(line) ?? []
+    const [, size, , signed = ''] = /^0*([0-9a-f]{1,13})(;chunk-signature=([0-9a-f]{64}))?$/i.exec(line) ?? []
     if (size === undefined) return malformed('a chunk does not begin with its size')
     this.#left = Number.parseInt(size, 16)
     this.#signed = signed

@@ -38,6 +38,7 @@ import {
   range,
   prefixRange,
 } from '../metadata/index.ts'
+import { parseCount } from './scalars.ts'
 
 export type Bucket = { readonly name: string; readonly createdMs: number }
 
@@ -144,8 +145,8 @@ const hasVersions = (bucket: string): Result<never, S3Error> =>
 const MAX_BUCKETS_LISTED = 10_000
 
 export const listBuckets: Operation = ({ store }, { accessKey, user, untilMs, parameters }, reply) => {
-  const maxBuckets = parameters.get('max-buckets') ?? String(MAX_BUCKETS_LISTED)
-  if (!/^\d{1,5}$/.test(maxBuckets) || Number(maxBuckets) < 1 || Number(maxBuckets) > MAX_BUCKETS_LISTED)
+  const maxBuckets = parseCount(parameters.get('max-buckets'), MAX_BUCKETS_LISTED)
+  if (maxBuckets === undefined || maxBuckets < 1 || maxBuckets > MAX_BUCKETS_LISTED)
     return reply(s3Error('InvalidArgument', `max-buckets must be a number from 1 to ${MAX_BUCKETS_LISTED}.`))
   const token = parameters.get('continuation-token')
   const before = token === undefined ? EMPTY : fromBase64(token)
@@ -156,7 +157,7 @@ export const listBuckets: Operation = ({ store }, { accessKey, user, untilMs, pa
   const response = (buckets: Result<readonly Bucket[], S3Error>): void => {
     if (!buckets.ok) return reply(buckets)
     const left = buckets.value.filter(({ name }) => name > latin1(before) && name.startsWith(prefix ?? ''))
-    const page = isPaged ? left.slice(0, Number(maxBuckets)) : left
+    const page = isPaged ? left.slice(0, maxBuckets) : left
     const last = page.length < left.length ? page.at(-1) : undefined
     const list = page.map(({ name, createdMs }): Tree[number] => [
       'Bucket',

@@ -59,11 +59,14 @@ export function httpDate(ms: number): string {
   return `${weekday}, ${padded(day)} ${MONTHS[month - 1]} ${padded(year, 4)} ${timeOf(ofDayMs, ':')} GMT`
 }
 
+/** Parses the three forms of RFC 9110 section 5.6.7, and the one-digit day that Java writes. */
 export function parseHttpDate(text: string): number | undefined {
-  const found = /^\w{3}, (\d\d) (\w{3}) (\d{4}) (\d\d):(\d\d):(\d\d) (?:GMT|UTC|[+-]0000)$/.exec(text)
+  const dayFirst = text.replace(/^(\w{3}) (\w{3}) {1,2}(\d\d?) (\S{8}) (\d{4})$/, '$1, $3 $2 $5 $4 GMT')
+  const found = /^\w{3,9}, (\d\d?)[ -](\w{3})[ -](\d\d|\d{4}) (\d\d):(\d\d):(\d\d) (?:GMT|UTC|[+-]0000)$/.exec(dayFirst)
   if (found === null) return undefined
-  const [, day, month = '', year, ...time] = found
-  return toEpochMs([year, String(MONTHS.indexOf(month) + 1), day, ...time])
+  const [, day, month = '', year = '', ...time] = found
+  const century = Number(year) < 70 ? '20' : '19'
+  return toEpochMs([year.padStart(4, century), String(MONTHS.indexOf(month) + 1), day, ...time])
 }
 
 /** Formats an ISO 8601 timestamp for XML responses: `2013-05-24T00:00:00.000Z`. */

@@ -21,6 +21,7 @@ import {
 } from './write-unversioned.ts'
 import { childOf, readXml, type Tree } from './xml.ts'
 import { contentKey, headKey, listKey, neverVersioned, deleteOp, range, unchanged } from '../metadata/index.ts'
+import { isTrue } from './scalars.ts'
 
 const MAX_OBJECTS = 1000
 /** Objects per transaction: the limit is 128 operations, and each object needs up to four. */
@@ -65,7 +66,7 @@ export const deleteObjects: BodyOperation = (context, req, content, reply) => {
   if (deletions.some(({ version }) => version === '')) return reply(EMPTY_VERSION)
   if (isConditional(req) || req.fields.has('if-unmodified-since'))
     return reply(s3Error('NotImplemented', 'DeleteObjects takes no conditions: delete each object with If-Match.'))
-  const isQuiet = children.some((child) => child.name === 'Quiet' && child.text.trim() === 'true')
+  const isQuiet = children.some((child) => child.name === 'Quiet' && isTrue(child.text))
   const respond = (elements: Tree): void =>
     reply(ok(xmlResponse('DeleteResult', isQuiet ? elements.filter(([kind]) => kind === 'Error') : elements)))
   const isPlain = deletions.every(({ version }) => version === undefined || version === NULL_VERSION)

@@ -13,6 +13,7 @@ import { versionHeaders, requestedVersion } from './versioning/version-ids.ts'
 import { findObject } from './find-object.ts'
 import type { Tree } from './xml.ts'
 import type { ObjectHead } from '../metadata/index.ts'
+import { parseCount } from './scalars.ts'
 
 const KNOWN = ['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'ObjectSize'] as const
 const MAX_PARTS_LISTED = 1000
@@ -49,12 +50,12 @@ type PartsPage = { readonly maxParts: number; readonly after: number }
 
 function pageOf({ fields }: S3Request): Result<PartsPage, S3Error> {
   const [maxParts, after] = [
-    fields.get('x-amz-max-parts') ?? String(MAX_PARTS_LISTED),
-    fields.get('x-amz-part-number-marker') ?? '0',
+    parseCount(fields.get('x-amz-max-parts'), MAX_PARTS_LISTED),
+    parseCount(fields.get('x-amz-part-number-marker'), 0),
   ]
-  if (!/^\d{1,9}$/.test(maxParts) || !/^\d{1,9}$/.test(after))
+  if (maxParts === undefined || after === undefined)
     return s3Error('InvalidArgument', 'x-amz-max-parts and x-amz-part-number-marker must be numbers.')
-  return ok({ maxParts: Math.min(MAX_PARTS_LISTED, Number(maxParts)), after: Number(after) })
+  return ok({ maxParts: Math.min(MAX_PARTS_LISTED, maxParts), after })
 }
 
 /** Builds the `ObjectParts` element. Undefined unless the object came from a multipart upload. */

@@ -10,6 +10,7 @@ import type { Operation } from './context.ts'
 import { isoDate } from './dates.ts'
 import { isWritable, type Tree } from './xml.ts'
 import type { ObjectHead } from '../metadata/index.ts'
+import { isTrue, parseCount } from './scalars.ts'
 
 const MAX_KEYS = 1000
 
@@ -19,7 +20,7 @@ export const listAll: Operation = (context, req, reply) => {
   const find = (name: string): string => latin1(utf8(parameters.get(name) ?? ''))
   const maxKeys = parseMaxKeys(req)
   if (!maxKeys.ok) return reply(maxKeys)
-  const token = parameters.get('continuation-token')
+  const token = parameters.get('continuation-token') || undefined
   const before = token === undefined ? undefined : fromBase64(token)
   if (token !== undefined && before === undefined)
     return reply(s3Error('InvalidArgument', 'The continuation token was not issued by this server.'))
@@ -45,8 +46,9 @@ export const listAll: Operation = (context, req, reply) => {
 }
 
 export function parseMaxKeys({ parameters }: S3Request): Result<number, S3Error> {
-  const parameter = parameters.get('max-keys') ?? String(MAX_KEYS)
-  if (/^\d{1,9}$/.test(parameter)) return ok(Math.min(MAX_KEYS, Number(parameter)))
+  const parameter = parameters.get('max-keys') ?? ''
+  const requested = parseCount(parameter, MAX_KEYS)
+  if (requested !== undefined) return ok(Math.min(MAX_KEYS, requested))
   return s3Error('InvalidArgument', `max-keys must be a number, not ${excerpt(parameter)}.`)
 }
 
@@ -96,8 +98,8 @@ export function keyFormatter({ parameters }: S3Request): (key: string) => string
 
 function entriesOf(entries: readonly Entry[], req: S3Request, isV2: boolean): Tree {
   const written = keyFormatter(req)
-  const hasOwner = !isV2 || req.parameters.get('fetch-owner') === 'true'
-  const hasMetadata = req.parameters.get('metadata') === 'true'
+  const hasOwner = !isV2 || isTrue(req.parameters.get('fetch-owner'))
+  const hasMetadata = isTrue(req.parameters.get('metadata'))
   return entries.map((entry) =>
     'group' in entry
       ? ['CommonPrefixes', [['Prefix', written(entry.group)]]]

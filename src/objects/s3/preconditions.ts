@@ -2,7 +2,7 @@
  * Evaluates HTTP preconditions (`if-match` etc.) and ranges against an object's metadata. For writes this is only an
  * early check: the transaction repeats it. Source: RFC 9110 sections 13.2.2 and 14.
  */
-import { ok, type Result } from '../../platform/base/index.ts'
+import { err, ok, type Result } from '../../platform/base/index.ts'
 import type { S3Request } from './request.ts'
 import { s3Error, type S3Error } from './errors.ts'
 import { parseHttpDate } from './dates.ts'
@@ -71,7 +71,8 @@ export type ByteRange = { readonly from: number; readonly to: number }
  * on an empty object.
  */
 export function parseRange(range: string | undefined, sizeBytes: number): Result<ByteRange | undefined, S3Error> {
-  const [, first = '', last = ''] = /^bytes=(\d{0,15})-(\d{0,15})$/.exec(range ?? '') ?? []
+  // Clients write "to the end" as their largest integer. It loses precision only far beyond any object's size.
+  const [, first = '', last = ''] = /^bytes= *(\d*)-(\d*)$/i.exec(range ?? '') ?? []
   if (first === '' && last === '') return ok(undefined)
   if (first === '') {
     if (Number(last) === 0) return unsatisfiable(sizeBytes)
@@ -83,5 +84,6 @@ export function parseRange(range: string | undefined, sizeBytes: number): Result
 }
 
 function unsatisfiable(sizeBytes: number): Result<never, S3Error> {
-  return s3Error('InvalidRange', `The object has ${sizeBytes} bytes, and the range begins after them.`)
+  const message = `The object has ${sizeBytes} bytes, and the range begins after them.`
+  return err({ code: 'InvalidRange', message, fields: [['content-range', `bytes */${sizeBytes}`]] })
 }

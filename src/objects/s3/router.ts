@@ -104,13 +104,21 @@ const LIST_OBJECTS_PARAMETERS: readonly string[] = [
   'encoding-type',
 ]
 
+/** MinIO's operations whose selecting parameter has a value. Those of AWS have none. */
+const MINIO_SUBRESOURCES: readonly string[] = ['events', 'lambdaArn', 'replication-metrics']
+
+/** A write never ignores an unknown parameter: as the plain operation, it would overwrite or delete its target. */
+function selectsOperation(name: string, value: string, isRead: boolean): boolean {
+  if (SUBRESOURCES.has(name)) return name !== 'partNumber' || !isRead
+  if (isHeaderParameter(name) || supportOf(name) !== undefined) return false
+  return !isRead || value === '' || MINIO_SUBRESOURCES.includes(name)
+}
+
 export function routeRequest(req: S3Request): Result<Route, S3Error> {
   const { method, bucket, key, parameters, fields } = req
   const isRead = method === 'GET' || method === 'HEAD'
-  const subresources = Array.from(parameters.keys()).filter((name) =>
-    SUBRESOURCES.has(name)
-      ? name !== 'partNumber' || !isRead
-      : !isHeaderParameter(name) && supportOf(name) === undefined,
+  const subresources = Array.from(parameters).flatMap(([name, value]) =>
+    selectsOperation(name, value, isRead) ? [name] : [],
   )
   const resourceKind = bucket === '' ? 'all' : key === '' ? 'bucket' : 'object'
   const description = [method, resourceKind, ...subresources.sort()].join(' ')

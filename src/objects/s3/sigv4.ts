@@ -101,7 +101,7 @@ function fromQuery({ fields }: HttpRequest, { parameters }: Target): Result<Sign
   const timeMs = parseBasicDate(time)
   if (timeMs === undefined) return malformed('X-Amz-Date must be a time such as 20130524T000000Z.')
   const expires = find('X-Amz-Expires')
-  if (!/^\d{1,6}$/.test(expires) || Number(expires) > MAX_EXPIRES_S)
+  if (!/^\d+(?:\.\d+)?$/.test(expires) || Number(expires) > MAX_EXPIRES_S)
     return malformed(`X-Amz-Expires must be a number of seconds up to ${MAX_EXPIRES_S}.`)
   const signedFields = find('X-Amz-SignedHeaders').split(';')
   const isHashSigned = signedFields.includes('x-amz-content-sha256')
@@ -196,7 +196,9 @@ export function checkSignature(
   if (unsigned.length > 0)
     return s3Error('AccessDenied', `The request has headers that are not signed: ${unsigned.join(', ')}`)
   const isValid = (path: string): boolean =>
-    constantTimeEqual(signature.signature, signRequest(request, { ...target, path }, signature, key))
+    [byNameAndValue, byName].some((queryOrder) =>
+      constantTimeEqual(signature.signature, signRequest(request, { ...target, path }, signature, key, queryOrder)),
+    )
   // Most clients sign the raw path. Some sign a percent-encoded form of it, so accept both.
   if (isValid(target.path) || isValid(percentEncoded(percentDecoded(target.path), true))) return ok()
   const proxied = signedFields.includes('accept-encoding')
@@ -211,11 +213,22 @@ export function checkSignature(
 
 /** Computes the expected SigV4 signature of a request. */
 export function signatureFor(request: HttpRequest, target: Target, signature: Signature, secret: string): string {
-  return signRequest(request, target, signature, signingKey(signature, secret))
+  return signRequest(request, target, signature, signingKey(signature, secret), byNameAndValue)
 }
 
-function signRequest(request: HttpRequest, target: Target, signature: Signature, key: Uint8Array): string {
-  const hash = toHex(sha256(fromLatin1(canonicalRequest(request, target, signature))))
+type QueryOrder = (a: readonly [string, string], b: readonly [string, string]) => number
+const byNameAndValue: QueryOrder = ([a, x], [b, y]) => order(a, b) || order(x, y)
+/** MinIO's clients sign the values of a repeated parameter in the order in which they send them. */
+const byName: QueryOrder = ([a], [b]) => order(a, b)
+
+function signRequest(
+  request: HttpRequest,
+  target: Target,
+  signature: Signature,
+  key: Uint8Array,
+  queryOrder: QueryOrder,
+): string {
+  const hash = toHex(sha256(fromLatin1(canonicalRequest(request, target, signature, queryOrder))))
   return sign(key, [ALGORITHM, signature.time, signature.scope, hash])
 }
 
@@ -223,11 +236,12 @@ function canonicalRequest(
   { method, fields }: HttpRequest,
   { path, parameters }: Target,
   { signedFields, payload }: Signature,
+  queryOrder: QueryOrder,
 ): string {
   const query = parameters
     .filter(([name]) => latin1(name) !== 'X-Amz-Signature')
     .map(([name, value]) => [percentEncoded(name), percentEncoded(value)] as const)
-    .sort(([a, x], [b, y]) => (a === b ? order(x, y) : order(a, b)))
+    .sort(queryOrder)
     .map(([name, value]) => `${name}=${value}`)
     .join('&')
   const headers = signedFields.map((name) => `${name}:${(fields.get(name) ?? '').trim().replaceAll(/ +/g, ' ')}\n`)

@@ -73,7 +73,7 @@ export class Http1Body {
       if (line === '') this.#end()
       return ++this.#trailers <= MAX_TRAILERS
     }
-    const size = /^([0-9a-f]{1,8})(?:[ \t]*;[\t\x20-\x7e]*)?$/i.exec(line)?.[1]
+    const size = /^0{0,8}([0-9a-f]{1,8})(?:[ \t]*;[\t\x20-\x7e]*)?$/i.exec(line)?.[1]
     if (size === undefined) return false
     this.#left = Number.parseInt(size, 16)
     this.#next = this.#left === 0 ? 'trailer' : 'bytes'

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { Client as Minio } from 'minio'
 import { Skein, type Client } from '../../../src/index.ts'
-import { runHere } from '../../../src/cli/cli.testkit.ts'
+import { runHere, untilTrue } from '../../../src/cli/cli.testkit.ts'
 import { startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
 import { s3Client, type S3Client } from '../../support/s3.testkit.ts'
 
@@ -197,6 +197,11 @@ test('anonymous reads get the Host check, and the own routes of the server win o
   const form = { 'content-type': 'multipart/form-data; boundary=b', origin: 'https://shop.example' }
   assert.match((await unsigned('POST /v3/kv/put', form)).body, /^Web pages of this origin may not/)
   await client.buckets.makePrivate('site')
+})
+
+test('MinIO’s health probes pass', async () => {
+  for (const probe of ['live', 'ready', 'cluster', 'cluster/read'])
+    await untilTrue(probe, async () => (await unsigned(`GET /minio/health/${probe}`)).status === 200)
 })
 
 test('HTTP/2 serves and refuses the same', async (t) => {

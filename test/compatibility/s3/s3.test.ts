@@ -79,7 +79,7 @@ test('ranges and conditions of a read', async () => {
   assert.deepEqual(await asked({ range: 'bytes=-3' }), [206, '789', 'bytes 7-9/10'])
   assert.deepEqual(await asked({ range: 'bytes=8-' }), [206, '89', 'bytes 8-9/10'])
   assert.deepEqual(await asked({ range: 'bytes=4-2' }), [200, '0123456789', undefined])
-  assert.deepEqual(await asked({ range: 'bytes=10-' }), [416, '', undefined])
+  assert.deepEqual(await asked({ range: 'bytes=10-' }), [416, '', 'bytes */10'])
   const etag = String((await s3('HEAD', '/photos/ten')).fields['etag'])
   assert.equal((await asked({ 'if-none-match': etag }))[0], 304)
   assert.equal((await asked({ 'if-match': '"other"' }))[0], 412)

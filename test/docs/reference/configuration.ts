@@ -43,6 +43,7 @@ export const VARIABLES: Readonly<Record<string, string>> = {
   AWS_SESSION_TOKEN: 'Its session token, for temporary credentials.',
   AWS_SHARED_CREDENTIALS_FILE: 'Credentials file. Default: `~/.aws/credentials`.',
   AWS_PROFILE: 'Profile in that file. Default: `default`.',
+  AWS_DEFAULT_PROFILE: 'Used if `AWS_PROFILE` is not set.',
   AWS_ENDPOINT_URL_S3: 'Default of `--endpoint-url`.',
   AWS_ENDPOINT_URL: 'The same, with lower precedence.',
   AWS_REGION: 'Default of `--region`.',

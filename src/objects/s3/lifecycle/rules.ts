@@ -8,6 +8,7 @@ import { s3Error, type S3Error } from '../errors.ts'
 import { parseBasicDate } from '../dates.ts'
 import { childOf, readXml, type Element } from '../xml.ts'
 import { conditionsOf, isUnreadable, prefixesOf } from './filter.ts'
+import { parseCount } from '../scalars.ts'
 
 export type LifecycleRule = {
   readonly id: string
@@ -64,8 +65,9 @@ export function ruleOf(element: Element): Result<LifecycleRule, S3Error> {
     textOf(old, 'NewerNoncurrentVersions'),
   ]
   const uploadDays = textOf(childOf(element, 'AbortIncompleteMultipartUpload'), 'DaysAfterInitiation')
-  const numbers = [...above, ...below, days, noncurrentDays, newerNoncurrentVersions, uploadDays]
-  if (numbers.some((value) => value !== undefined && !/^\d{1,12}$/.test(value)))
+  const numbers = [days, noncurrentDays, newerNoncurrentVersions, uploadDays]
+  const areSizes = [...above, ...below].every((size) => parseCount(size) !== undefined)
+  if (!areSizes || numbers.some((value) => value !== undefined && !/^\d{1,12}$/.test(value)))
     return malformed('Days and sizes must be whole numbers.')
   if ([days, noncurrentDays, uploadDays].some((value) => value !== undefined && Number(value) === 0))
     return invalid('Days, NoncurrentDays and DaysAfterInitiation must be at least 1, not 0.')

@@ -11,6 +11,7 @@ import { isoDate } from '../dates.ts'
 import type { Tree } from '../xml.ts'
 import { decodeUpload, uploadIn, uploadPrefix } from './records.ts'
 import { latin1PrefixEnd, range } from '../../metadata/index.ts'
+import { parseCount } from '../scalars.ts'
 
 const MAX_UPLOADS = 1000
 
@@ -48,9 +49,9 @@ function openIn(bucket: string, { key, value }: KeyValue): OpenUpload | undefine
 export const listUploads: Operation = (context, req, reply) => {
   const { parameters, bucket } = req
   const find = (name: string): string => latin1(utf8(parameters.get(name) ?? ''))
-  const parameter = parameters.get('max-uploads') ?? String(MAX_UPLOADS)
-  if (!/^\d{1,9}$/.test(parameter)) return reply(s3Error('InvalidArgument', 'max-uploads must be a number.'))
-  const maxUploads = Math.min(MAX_UPLOADS, Number(parameter))
+  const requested = parseCount(parameters.get('max-uploads'), MAX_UPLOADS)
+  if (requested === undefined) return reply(s3Error('InvalidArgument', 'max-uploads must be a number.'))
+  const maxUploads = Math.min(MAX_UPLOADS, requested)
   const [prefix, delimiter, marker, idMarker] = [
     find('prefix'),
     find('delimiter'),

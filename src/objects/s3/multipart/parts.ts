@@ -19,6 +19,7 @@ import { partNumberOf } from './part-numbers.ts'
 import { readUpload, stillOpen } from './read-upload.ts'
 import { checksumIn, encodeUploadedPart, type UploadedPart, uploadedPartKey, uploadKey } from './records.ts'
 import { putOp, unchanged } from '../../metadata/index.ts'
+import { parseCount } from '../scalars.ts'
 
 /** An uploaded part not yet committed to its multipart upload. `written` is its blob, undefined for an empty part. */
 type NewPart = {
@@ -156,17 +157,17 @@ const MAX_PARTS_LISTED = 1000
 export const listParts: Operation = (context, req, reply) => {
   const { parameters, bucket, key } = req
   const [maxParts, after] = [
-    parameters.get('max-parts') ?? String(MAX_PARTS_LISTED),
-    parameters.get('part-number-marker') ?? '0',
+    parseCount(parameters.get('max-parts'), MAX_PARTS_LISTED),
+    parseCount(parameters.get('part-number-marker'), 0),
   ]
-  if (!/^\d{1,9}$/.test(maxParts) || !/^\d{1,9}$/.test(after))
+  if (maxParts === undefined || after === undefined)
     return reply(s3Error('InvalidArgument', 'max-parts and part-number-marker must be numbers.'))
   return readUpload(context, req, undefined, (found) => {
     const seen = stillOpen(found)
     if (!seen.ok) return reply(seen)
     const { id, parts } = seen.value
-    const limit = Math.min(MAX_PARTS_LISTED, Number(maxParts))
-    const left = parts.filter(({ number }) => number > Number(after))
+    const limit = Math.min(MAX_PARTS_LISTED, maxParts)
+    const left = parts.filter(({ number }) => number > after)
     const listed = left.slice(0, limit)
     return reply(
       ok(
@@ -178,8 +179,8 @@ export const listParts: Operation = (context, req, reply) => {
           ['Initiator', OWNER],
           ['Owner', OWNER],
           ['StorageClass', 'STANDARD'],
-          ['PartNumberMarker', Number(after)],
-          ['NextPartNumberMarker', listed.at(-1)?.number ?? Number(after)],
+          ['PartNumberMarker', after],
+          ['NextPartNumberMarker', listed.at(-1)?.number ?? after],
           ['MaxParts', limit],
           ['IsTruncated', listed.length < left.length],
           ...listed.map(

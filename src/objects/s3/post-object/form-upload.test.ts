@@ -131,6 +131,18 @@ test('a form that breaks its policy is rejected, and leaves nothing', () => {
   assert.match(post(service).text, /Policy expired/)
 })
 
+test('a size limit may have a fraction or an exponent', () => {
+  const service = Service.withBucket()
+  const outcomeOf = (maxBytes: number, content: string): string => {
+    const { body } = form(service, { conditions: [['content-length-range', 1.5, maxBytes]], content })
+    return service.ask('POST /photos', { fields: TYPE, isUnsigned: true, body }).outcome
+  }
+  assert.deepEqual(
+    [outcomeOf(2.9, 'x'), outcomeOf(2.9, 'xx'), outcomeOf(2.9, 'xxx'), outcomeOf(1e21, 'xxx')],
+    ['400 EntityTooSmall', '204', '400 EntityTooLarge', '204'],
+  )
+})
+
 test('the size limit stops a file while it streams', () => {
   const service = Service.withBucket()
   const { body } = form(service, { conditions: [['content-length-range', 0, 100]], content: 'x'.repeat(10_000) })
@@ -190,7 +202,7 @@ test('a policy is invalid unless all of it is understood', () => {
     },
   })
   const conditions = ['{}', '[]', 'null', '["eq","key","a"]', '["eq","$key"]', '{"key":null}', '{"key":"a","key":"b"}']
-  const ranges = ['-1,0', '2,1', '0.5,1', '0'].map((range) => `["content-length-range",${range}]`)
+  const ranges = ['-1,0', '2,1', '0.2,0.8', '0'].map((range) => `["content-length-range",${range}]`)
   for (const json of [
     '[]',
     '{"conditions":[]}',

@@ -53,10 +53,14 @@ export function parsePostPolicy(base64: string): Result<PostPolicy, S3Error> {
 }
 
 function parseExpiration(value: unknown): number | undefined {
-  const found = typeof value === 'string' ? /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(\.\d+)?(?:Z|\+00:00)$/.exec(value) : null
-  const [, time = '', fraction = '0'] = found ?? []
+  const found =
+    typeof value === 'string'
+      ? /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(\.\d+)?(?:Z|([+-])([01]\d):?([0-5]\d))$/.exec(value)
+      : null
+  const [, time = '', fraction = '0', sign, hours = '0', minutes = '0'] = found ?? []
   const wholeMs = parseBasicDate(`${time.replaceAll(/[-:]/g, '')}Z`)
-  return wholeMs === undefined ? undefined : wholeMs + Number(fraction) * 1000
+  const offsetMs = (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000
+  return wholeMs === undefined ? undefined : wholeMs + Number(fraction) * 1000 - offsetMs
 }
 
 /** Parses one entry of `conditions`. An invalid condition is undefined. `{ "a": "b" }` means `["eq", "$a", "b"]`. */
@@ -71,8 +75,9 @@ function conditionOf(type: string, first: unknown, second: unknown): Condition |
   const [subject, operand] = [scalarOf(first), scalarOf(second)]
   if (subject === undefined || operand === undefined) return undefined
   if (type === 'content-length-range') {
-    const areSizes = /^\d+$/.test(subject) && /^\d+$/.test(operand)
-    const [minBytes, maxBytes] = [Number(subject), Number(operand)]
+    // A limit such as `0.1 * 1024 * 1024` has a fraction. Rounding inwards admits the same sizes.
+    const areSizes = [subject, operand].every((size) => /^\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(size))
+    const [minBytes, maxBytes] = [Math.ceil(Number(subject)), Math.floor(Number(operand))]
     return areSizes && minBytes <= maxBytes ? { type, minBytes, maxBytes } : undefined
   }
   if ((type !== 'eq' && type !== 'starts-with') || !subject.startsWith('$')) return undefined
