@@ -97,6 +97,22 @@ test(
     await page.waitForFunction('document.title !== ""')
     assert.equal(await page.title(), 'null blocked')
 
+    await page.goto(origin)
+    const read = async (path: string, headers = {}): Promise<unknown> =>
+      page.evaluate(`fetch('http://${endpoint}/photos/${path}', ${JSON.stringify({ headers })}).then(async (response) =>
+        [response.status, response.headers.get('content-range'), /<Code>(\\w+)/.exec(await response.text())?.[1]].join())`)
+    for (const caching of ['max-age=600', 'no-cache']) {
+      const path = `avatars/${caching.slice(0, 2)}`
+      await s3Client(endpoint, key)('PUT', `/photos/${path}`, { body: 'hello', fields: { 'cache-control': caching } })
+      assert.equal(await read(path, { range: 'bytes=9-' }), '416,bytes */5,InvalidRange')
+      assert.equal(await read(path), '200,,')
+      // The browser cuts this range from its cached response.
+      assert.equal(await read(path, { range: 'bytes=1-2' }), '206,bytes 1-2/5,')
+      assert.equal(await read(path, { 'if-match': '"other"' }), '412,,PreconditionFailed')
+    }
+    for (const path of ['avatars/missing', 'private', 'avatars/page?versionId=null', '?list-type=2'])
+      for (const headers of [{}, { 'if-none-match': '"a"' }]) assert.equal(await read(path, headers), '404,,NoSuchKey')
+
     await client.buckets.makePrivate('photos')
     await page.goto(done)
     assert.equal(await imageWidth(), 0)

@@ -9,11 +9,15 @@ import { isOwnHost, isWhitelisted } from './host-check.ts'
 import type { SessionContext } from './session.ts'
 import type { Services, UnsignedObjectService } from './types.ts'
 
-const NOT_FOUND: HttpReply = {
+const SERVED =
+  'this port serves /health, /livez, /readyz, /version, /metrics and /v3/... over HTTP, etcd v3 over gRPC, and S3 for signed requests'
+const NOT_FOUND: HttpReply = { status: 404, contentType: 'text/plain', body: utf8(`not found: ${SERVED}\n`) }
+/** The 404 of a path that may be an object's. It is constant, so that private and missing objects look alike. */
+const NO_SUCH_KEY: HttpReply = {
   status: 404,
-  contentType: 'text/plain',
+  contentType: 'application/xml',
   body: utf8(
-    'not found: this port serves /health, /livez, /readyz, /version, /metrics and /v3/... over HTTP, etcd v3 over gRPC, and S3 for signed requests\n',
+    `<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>NoSuchKey</Code><Message>not found: ${SERVED} and public objects</Message></Error>\n`,
   ),
 }
 const WRONG_METHOD: HttpReply = {
@@ -87,7 +91,16 @@ function findReply(context: HttpContext, version: 1 | 2, request: HttpRequest): 
     if (!passesHostCheck(context, request)) return rejectHost(connection, logRejection)
     return findResponse(services, version, request)
   }
-  return { ...reply(), fields: [NO_SNIFFING, ...corsFields(services, request)] }
+  const found = reply()
+  // Pages of any origin may read public objects, and so must be able to see why a read failed.
+  if (found.status >= 400 && isRead(request) && unsignedObjectsFor(services, request) !== undefined)
+    return {
+      ...(found === NOT_FOUND ? NO_SUCH_KEY : found),
+      fields: [NO_SNIFFING, ['access-control-allow-origin', '*']],
+    }
+  // A cache must not serve one origin the response for another.
+  const varies = services.cors?.some((origin) => origin !== '*') === true ? [['vary', 'origin'] as const] : []
+  return { ...found, fields: [NO_SNIFFING, ...varies, ...corsFields(services, request)] }
 }
 
 const isRead = ({ method }: HttpRequest): boolean => method === 'GET' || method === 'HEAD'

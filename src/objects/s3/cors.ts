@@ -24,7 +24,7 @@ export const preflightMethod = ({ method, fields }: HttpRequest): string | undef
 
 /** The path of an object may also be that of an RPC, so a preflight for an anonymous read allows only these headers. */
 const READ_HEADERS =
-  'cache-control, if-match, if-modified-since, if-none-match, if-range, if-unmodified-since, range, x-requested-with'
+  'cache-control, if-match, if-modified-since, if-none-match, if-range, if-unmodified-since, pragma, range, x-requested-with'
 
 export function answerPreflight(request: HttpRequest): HttpReply {
   const isAnonymousRead = !isPreflight(request) && preflightMethod(request) !== 'POST'
@@ -38,5 +38,7 @@ export function answerPreflight(request: HttpRequest): HttpReply {
 
 /** Returns the CORS headers. Every response has them, because a cache may serve it to another origin. */
 export function corsHeaders(headers: HeaderList): HeaderList {
-  return [ALLOW_ANY_ORIGIN, ['access-control-expose-headers', headers.map(([name]) => name).join(', ')]]
+  // The wildcard covers what a browser's cache adds: `content-range` for a slice, and stored headers that a 304 lacks.
+  const exposed = [...headers.map(([name]) => name), '*']
+  return [ALLOW_ANY_ORIGIN, ['access-control-expose-headers', exposed.join(', ')]]
 }

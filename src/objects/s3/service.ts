@@ -21,7 +21,7 @@ import { digestsOf } from './digests.ts'
 import { isAwsChunked } from './aws-chunked.ts'
 import { NO_KEY } from './guard.ts'
 import { isFormPath, isFormUpload, openFormUpload, type FormContext } from './post-object/form-upload.ts'
-import { openAnonymousRead, parseAnonymousRead, type AnonymousContext } from './public/anonymous-read.ts'
+import { openAnonymousRead, type AnonymousContext } from './public/anonymous-read.ts'
 import { bucketInHost, resolveHostBucket, classifyHost } from './virtual-host.ts'
 import { operationName } from './operation-names.ts'
 import { routeRequest } from './router.ts'
@@ -263,7 +263,7 @@ function createUnsignedService(context: AnonymousContext & FormContext): Unsigne
   const isUnsignedPreflight = (request: HttpRequest): boolean => {
     const method = preflightMethod(request)
     if (method === 'POST') return isFormPath(request)
-    return (method === 'GET' || method === 'HEAD') && parseAnonymousRead(context, request) !== undefined
+    return method === 'GET' || method === 'HEAD'
   }
   return {
     isBucketHost: (host) => bucketInHost(host, context.hosts) !== undefined,

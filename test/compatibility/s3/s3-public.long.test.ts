@@ -146,7 +146,8 @@ test('whatever is not public gets the same 404 as an unknown path', async () => 
   for (const at of [endpoint, cluster.endpoints[3]])
     for (const method of ['GET', 'HEAD']) {
       const unknown = await unsigned(`${method} /unknown`, {}, at)
-      assert.equal(unknown.status, 404)
+      assert.deepEqual([unknown.status, unknown.headers['access-control-allow-origin']], [404, '*'])
+      if (method === 'GET') assert.match(unknown.body, /<Code>NoSuchKey</)
       for (const [path, headers] of table)
         assert.deepEqual(
           await unsigned(`${method} ${path}`, headers, at),

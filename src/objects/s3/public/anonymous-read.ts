@@ -36,7 +36,7 @@ const UNAVAILABLE = 'The object cannot be read now: try again.'
  * Parses an unsigned read, or returns undefined if no policy could allow it. A bucket in the host name always counts,
  * unlike in a signed request: a fallback to path style would reveal which buckets exist.
  */
-export function parseAnonymousRead(
+function parseAnonymousRead(
   { hosts, hasTls }: Pick<AnonymousContext, 'hosts' | 'hasTls'>,
   request: HttpRequest,
 ): S3Request | undefined {
