@@ -50,6 +50,7 @@ spec:
                 - secretRef: { name: db-backup }
               resources: &resources
                 requests: { cpu: 250m, memory: 256Mi }
+                limits: { memory: 2Gi }
               securityContext: &restricted
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true

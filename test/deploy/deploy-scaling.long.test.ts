@@ -192,6 +192,7 @@ describe('the chart over time', { skip: missing('helm') }, async () => {
     await assert.rejects(hook('check', {}), { stderr: /set userSecretName/ })
     await hook('check', root)
     await hook('shrink', root)
+    await hook('check-size', root)
 
     pods.get(0)?.kill('SIGKILL')
     await ended(0)

@@ -269,6 +269,42 @@ describe('the chart', { skip: missing('helm') }, () => {
     assert.equal(at(find(autoscaled, 'StatefulSet', 'db-skein'), 'spec.replicas'), undefined)
   })
 
+  test('a rollback is refused if its size would stop members', () => {
+    const listing = (size: number): string =>
+      `echo '${JSON.stringify(Array.from({ length: size }, (_, i) => ({ name: `db-skein-${i}` })))}'`
+    for (const setting of ['replicas=3', 'requireFailureMargin=false', 'autoscale.max=9']) {
+      const job = find(render(['insecure=true', setting]), 'Job', 'db-skein-check-size')
+      assert.equal(at(job, 'metadata.annotations', 'helm.sh/hook'), 'pre-rollback')
+      const script = at(job, 'spec.template.spec.containers.0.command.2') as string
+      for (const size of [2, 3]) assert.deepEqual(runScript(script, {}, listing(size)), [])
+      assert.throws(() => runScript(script, {}, listing(4)), { stderr: /would stop the member db-skein-3/ })
+      assert.throws(() => runScript(script, {}, 'false'))
+    }
+  })
+
+  test('a rollback from a fixed size does not remove spec.replicas', () => {
+    const job = find(
+      render(['insecure=true', 'autoscale.max=9', 'autoscale.omitReplicas=true']),
+      'Job',
+      'db-skein-check-size',
+    )
+    const script = at(job, 'spec.template.spec.containers.0.command.2') as string
+    assert.deepEqual(runScript(script, {}, `echo '{"policy":{"min":3,"max":9}}'`), [])
+    assert.throws(() => runScript(script, {}, 'echo {}'), { stderr: /all servers but one/ })
+  })
+
+  test('every container names the resources that a ResourceQuota counts', () => {
+    for (const setting of ['replicas=3', 'autoscale.max=5']) {
+      const containers = render(['insecure=true', 'resources.limits.cpu=2', setting]).flatMap((manifest) =>
+        ['containers', 'initContainers'].flatMap((list) => at(manifest, 'spec.template.spec', list) ?? []),
+      )
+      assert.ok(containers.length >= 5)
+      for (const container of containers)
+        for (const path of ['requests.cpu', 'requests.memory', 'limits.cpu', 'limits.memory'])
+          assert.ok(at(container, `resources.${path}`), `${String(at(container, 'name'))} lacks ${path}`)
+    }
+  })
+
   test('scaling down first removes exactly the last members', () => {
     const script = (replicas: number): string =>
       at(

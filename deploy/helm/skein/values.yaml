@@ -20,7 +20,7 @@ userSecretName: ''
 requireFailureMargin: true
 
 # Before there are fewer servers, a job removes the last ones from the membership. Like the check above it fails, and nothing is
-# changed, if no server answers. False turns both off, to correct a cluster that has never started.
+# changed, if no server answers. False turns all hooks off, to correct a cluster that has never started.
 removeMembers: true
 
 image:
@@ -52,6 +52,8 @@ logLevel: info
 resources:
   requests: { cpu: 500m, memory: 512Mi }
   limits: { memory: 2Gi }
+# For the hook jobs and the scaler. If empty: 10m and 96Mi, limited to 256Mi, and to 500m if the servers have a CPU limit.
+helperResources: {}
 
 persistence:
   size: 10Gi

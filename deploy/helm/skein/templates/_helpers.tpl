@@ -169,3 +169,38 @@ while [ "$ordinal" -ge {{ .Values.replicas }} ]; do
   ordinal=$((ordinal - 1))
 done
 {{- end }}
+
+{{/*
+Fails a rollback that would stop members. Unlike an upgrade it removes none: this script was rendered long before it runs,
+and the servers of a later revision may rejoin by themselves.
+*/}}
+{{- define "skein.checkSize" -}}
+{{- $name := include "skein.name" . -}}
+{{- $replicas := include "skein.replicas" . -}}
+{{ include "skein.hookStart" . }}
+{{- if not $replicas }}
+# A release of a fixed size has spec.replicas, and removing that field resets it to 1.
+scaling=$(skein scale --json $ask)
+case "$scaling" in *'"policy":{'*) exit 0 ;; esac
+echo "This rollback from a fixed size could stop all servers but one. Set autoscale.max with helm upgrade instead." >&2
+exit 1
+{{- else }}
+members=$(skein member list --json $ask)
+ordinal=999
+while [ "$ordinal" -ge {{ $replicas }} ]; do
+  case "$members" in
+    *"\"{{ $name }}-$ordinal\""*)
+      echo "This rollback would stop the member {{ $name }}-$ordinal. First scale to {{ $replicas }} servers with helm upgrade." >&2
+      exit 1 ;;
+  esac
+  ordinal=$((ordinal - 1))
+done
+{{- end }}
+{{- end }}
+
+{{/* A ResourceQuota refuses a pod that omits a resource which it counts, so the hooks and the scaler name what the servers name. */}}
+{{- define "skein.helperResources" -}}
+{{- $resources := dict "requests" (dict "cpu" "10m" "memory" "96Mi") "limits" (dict "memory" "256Mi") -}}
+{{- if ((.Values.resources | default dict).limits | default dict).cpu }}{{ $_ := set $resources.limits "cpu" "500m" }}{{ end -}}
+{{- toYaml (.Values.helperResources | default $resources) -}}
+{{- end }}

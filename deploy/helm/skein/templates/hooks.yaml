@@ -12,6 +12,7 @@ installation, when nothing else of this chart is there. helm upgrade --reuse-val
 {{- $back := include "skein.checkMargin" (dict "root" . "replacedFirst" "last") }}
 {{- $jobs = append $jobs (dict "name" "check-rollback" "hook" "pre-rollback" "weight" -1 "script" $back) }}
 {{- end }}
+{{- $jobs = append $jobs (dict "name" "check-size" "hook" "pre-rollback" "weight" 0 "script" (include "skein.checkSize" .)) }}
 {{- if not (include "skein.autoscaleMax" .) }}
 {{- $jobs = append $jobs (dict "name" "shrink" "hook" "pre-upgrade" "weight" 0 "script" (include "skein.shrink" .)) }}
 {{- /* Fewer members have a smaller margin. */}}
@@ -63,6 +64,7 @@ spec:
               {{- $job.script | nindent 14 }}
           {{- with include "skein.userEnv" . }}{{ . | nindent 10 }}{{ end }}
           securityContext: {{- include "skein.containerSecurity" . | nindent 12 }}
+          resources: {{- include "skein.helperResources" . | nindent 12 }}
           {{- if .Values.tls.secretName }}
           volumeMounts:
             - { name: tls, mountPath: /etc/skein/tls, readOnly: true }

@@ -70,9 +70,7 @@ spec:
             - { name: STATEFUL_SET, value: {{ $name }} }
             - { name: MIN, value: {{ .Values.replicas | quote }} }
           securityContext: {{- include "skein.containerSecurity" . | nindent 12 }}
-          resources:
-            requests: { cpu: 10m, memory: 96Mi }
-            limits: { memory: 256Mi }
+          resources: {{- include "skein.helperResources" . | nindent 12 }}
       containers:
         - name: scaler
           image: {{ include "skein.image" . }}
@@ -90,9 +88,7 @@ spec:
             {{- end }}
           {{- with include "skein.userEnv" . }}{{ . | nindent 10 }}{{ end }}
           securityContext: {{- include "skein.containerSecurity" . | nindent 12 }}
-          resources:
-            requests: { cpu: 10m, memory: 96Mi }
-            limits: { memory: 256Mi }
+          resources: {{- include "skein.helperResources" . | nindent 12 }}
           {{- if .Values.tls.secretName }}
           volumeMounts:
             - { name: tls, mountPath: /etc/skein/tls, readOnly: true }
