@@ -15,6 +15,7 @@ import { createLeaseManager, type LeaseManager } from './leases/lease-manager.ts
 import { createMemberChanges, type MemberChanges } from './members/member-changes.ts'
 import { createProposalRouting } from './proposals/proposal-routing.ts'
 import { createProposals } from './proposals/proposals.ts'
+import { SendWindow } from './proposals/send-window.ts'
 import { createReads } from './reads.ts'
 import { syncFeatureLevel, send } from './ready.ts'
 import { recover } from './recovery.ts'
@@ -91,7 +92,7 @@ function createState(
   const { electionTimeoutMs } = options.raft
   const { name, maxPendingProposals: maxPending, maxPendingBytes: maxBytes } = options
   const raft = createRaft(raftOptionsOf(world, options, environment), start, nowMs())
-  const proposals = createProposals({ maxPending, maxBytes }, name)
+  const proposals = createProposals({ maxPending, maxBytes }, new SendWindow(nowMs, electionTimeoutMs / 4), name)
   const reads = createReads(options.maxPendingReads, electionTimeoutMs / 2, name)
   const transfers = createTransfers()
   const applier = openApplier(() => state, start, { world, options, environment, raft, proposals, reads })

@@ -45,6 +45,7 @@ export function runTurn(replica: ReplicaState): void {
   replica.revisionTimestamps.turn(isEstablishedLeader ? replica.term : undefined)
   if (isEstablishedLeader) trackWriteAvailability(replica)
   if (replica.reads.release(READS_PER_TURN)) replica.schedule()
+  if (replica.leader !== undefined && replica.proposals.hasWindowOpened()) replica.schedule()
   startTimer(replica)
   armDelayedAppendTimer(replica)
 }

@@ -72,8 +72,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: PROPOSALS,
-        text: 'entry.unresolvedSends === 0\n              ? error\n              : failure(',
-        replacement: 'entry.unresolvedSends < 1e9\n              ? error\n              : failure(',
+        text: 'entry.unresolvedSends === 0) return error',
+        replacement: 'entry.unresolvedSends < 1e9) return error',
       },
     ],
     test: {

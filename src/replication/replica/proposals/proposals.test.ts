@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, ok, type Result } from '../../../platform/base/index.ts'
 import { createProposals } from './proposals.ts'
+import { SendWindow } from './send-window.ts'
 import type { Answer } from '../types.ts'
 
 const ANSWER = ok({ body: new Uint8Array(0), revision: 2 })
@@ -14,7 +15,7 @@ function start(
   seen: string[]
   add: (bytes?: number, deadlineMs?: number) => number
 } {
-  const proposals = createProposals({ maxPending, maxBytes })
+  const proposals = createProposals({ maxPending, maxBytes }, new SendWindow(() => 0, 250))
   const seen: string[] = []
   const add = (bytes = 1, deadlineMs = 1000): number => {
     const sequence = proposals.nextSequence()

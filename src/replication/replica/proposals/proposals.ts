@@ -11,6 +11,7 @@ import { err, failure, type Failure, type Result } from '../../../platform/base/
 import { WINDOW_SIZE } from './dedup-window.ts'
 import type { Answer } from '../types.ts'
 import type { PendingRequests } from './pending-requests.ts'
+import type { Flight, SendWindow } from './send-window.ts'
 
 export type NewProposal = {
   readonly sequence: number
@@ -22,8 +23,8 @@ export type NewProposal = {
 export type Pending = NewProposal & {
   /** Number of sends of this proposal not known to be rejected. While it is above 0, the proposal may take effect. */
   unresolvedSends: number
-  /** True until the proposal is sent to the current leader. */
-  waiting: boolean
+  /** Undefined until the proposal is sent to the current leader. */
+  flight: Flight | undefined
   /** Why the proposal was last rejected, for the error returned at its deadline. */
   rejection: Failure | undefined
 }
@@ -41,8 +42,10 @@ export interface Proposals extends PendingRequests {
   admit(sizeBytes: number): Failure | undefined
   nextSequence(): number
   add(proposal: NewProposal): void
-  /** Returns the proposals that the current leader has not received yet, oldest first. Paused ones are left out. */
+  /** Takes the unsent proposals that fit the send window, oldest first. Paused ones are left out. */
   waiting(): readonly Pending[]
+  /** Whether the send window has room again for proposals that it held back. */
+  hasWindowOpened(): boolean
   /** Marks the proposal as sent to the current leader. */
   markSent(entry: Pending): void
   /** Marks the proposal as unsent, to be retried after a pause. */
@@ -58,6 +61,7 @@ export interface Proposals extends PendingRequests {
 
 export function createProposals(
   limits: { readonly maxPending: number; readonly maxBytes: number },
+  window: SendWindow,
   space = 'default',
 ): Proposals {
   const pending = new Map<number, Pending>()
@@ -70,8 +74,16 @@ export function createProposals(
   let paused: Pending[] = []
   /** Lower bound on the deadlines of pending proposals: the earliest one may have been answered since. */
   let nextDeadline = Number.POSITIVE_INFINITY
+  /** The newest proposal that has waited for the send window. */
+  let lastThrottled = 0
+
+  const markUnsent = (entry: Pending): void => {
+    if (entry.flight !== undefined) window.release(entry.flight)
+    entry.flight = undefined
+  }
 
   const remove = (entry: Pending): void => {
+    markUnsent(entry)
     pending.delete(entry.sequence)
     sizeBytes -= entry.command.length
   }
@@ -87,18 +99,10 @@ export function createProposals(
     failed: () => failed,
     completedBelow: () => oldest(),
     admit(commandBytes) {
-      if (pending.size >= limits.maxPending || next - oldest() >= WINDOW_SIZE - 1) {
-        return failure(
-          'too-many-requests',
-          `${pending.size} writes of this server are waiting to be committed, the limit is ${limits.maxPending}`,
-        )
-      }
-      if (pending.size > 0 && sizeBytes + commandBytes > limits.maxBytes) {
-        return failure(
-          'too-many-requests',
-          `${sizeBytes} bytes of writes are waiting to be committed, the limit is ${limits.maxBytes}`,
-        )
-      }
+      if (pending.size >= limits.maxPending || next - oldest() >= WINDOW_SIZE - 1)
+        return overLimit(`${pending.size} writes of this server`, limits.maxPending)
+      if (pending.size > 0 && sizeBytes + commandBytes > limits.maxBytes)
+        return overLimit(`${sizeBytes} bytes of writes`, limits.maxBytes)
       return undefined
     },
     nextSequence() {
@@ -111,7 +115,7 @@ export function createProposals(
         deadlineMs,
         done,
         unresolvedSends: 0,
-        waiting: true,
+        flight: undefined,
         rejection: undefined,
       }
       pending.set(sequence, entry)
@@ -121,13 +125,25 @@ export function createProposals(
     },
     waiting() {
       if (unsent.length === 0) return unsent
-      const unsentNow = unsent.filter((entry) => entry.waiting && pending.has(entry.sequence))
-      unsent = []
-      return unsentNow
+      const sendable: Pending[] = []
+      let freeBytes = window.freeBytes()
+      let taken = 0
+      for (const entry of unsent) {
+        if (freeBytes <= 0) break
+        taken++
+        if (entry.flight !== undefined || !pending.has(entry.sequence)) continue
+        if (entry.sequence <= lastThrottled && !window.canCommitBy(entry.deadlineMs)) continue
+        sendable.push(entry)
+        freeBytes -= entry.command.length
+      }
+      unsent.splice(0, taken)
+      lastThrottled = unsent.at(-1)?.sequence ?? lastThrottled
+      return sendable
     },
+    hasWindowOpened: () => (unsent[0]?.sequence ?? next) <= lastThrottled && window.freeBytes() > 0,
     markSent(entry) {
       entry.unresolvedSends++
-      entry.waiting = false
+      if (pending.has(entry.sequence)) entry.flight ??= window.onSent(entry.command.length)
     },
     pause(entry) {
       if (pending.has(entry.sequence)) paused.push(entry)
@@ -139,13 +155,14 @@ export function createProposals(
     },
     hasPaused: () => paused.length > 0,
     rewind() {
-      for (const entry of pending.values()) entry.waiting = true
+      for (const entry of pending.values()) markUnsent(entry)
       unsent = [...pending.values()]
       paused = []
     },
     complete(sequence, result) {
       const entry = pending.get(sequence)
       if (entry === undefined) return
+      if (entry.flight !== undefined) window.onCommitted(entry.flight)
       remove(entry)
       entry.done(result)
     },
@@ -158,8 +175,8 @@ export function createProposals(
         remove(entry)
         failed++
         entry.done(err(error))
-      } else if (!entry.waiting) {
-        entry.waiting = true
+      } else if (entry.flight !== undefined) {
+        markUnsent(entry)
         paused.push(entry)
       }
     },
@@ -175,7 +192,7 @@ export function createProposals(
       }
       for (const entry of overdue) remove(entry)
       failed += overdue.length
-      for (const entry of overdue) entry.done(err(expired(entry, space)))
+      for (const entry of overdue) entry.done(err(expired(entry, space, entry.sequence <= lastThrottled)))
     },
     failWithoutLeader(error) {
       // A proposal that was sent to a leader may still take effect, so it waits for its deadline.
@@ -187,27 +204,31 @@ export function createProposals(
     failAll(error) {
       const all = [...pending.values()]
       failed += all.length
-      pending.clear()
+      for (const entry of all) remove(entry)
       unsent = []
       paused = []
-      sizeBytes = 0
-      for (const entry of all) {
-        entry.done(
-          err(
-            entry.unresolvedSends === 0
-              ? error
-              : failure('outcome-unknown', `${error.message}; the write had been sent to a leader and may take effect`),
-          ),
-        )
-      }
+      for (const entry of all) entry.done(err(aborted(entry, error)))
     },
   }
 }
 
+const overLimit = (what: string, limit: number): Failure =>
+  failure('too-many-requests', `${what} are waiting to be committed, the limit is ${limit}`)
+
+function aborted(entry: Pending, error: Failure): Failure {
+  if (entry.unresolvedSends === 0) return error
+  return failure('outcome-unknown', `${error.message}; the write had been sent to a leader and may take effect`)
+}
+
 /** The error for a timed-out proposal: no effect if no leader accepted it, otherwise an unknown outcome. */
-function expired(entry: Pending, space: string): Failure {
+function expired(entry: Pending, space: string, wasThrottled: boolean): Failure {
   if (entry.unresolvedSends === 0) {
     if (entry.rejection?.code === 'config-change-refused') return entry.rejection
+    if (wasThrottled)
+      return failure(
+        'too-many-requests',
+        `the write waited behind others to the space ${space} until its deadline; it has no effect`,
+      )
     return failure('no-leader', `no leader of the space ${space} took the write before the deadline; it has no effect`)
   }
   const overdue = `the space ${space} did not commit the write before the deadline`
