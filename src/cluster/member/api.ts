@@ -3,7 +3,13 @@ import { EMPTY, err, failure, latin1, LEVELS, type ClusterId, type Failure } fro
 import { EMPTY_STORE_BYTES } from '../../platform/world/index.ts'
 import { proveKey } from '../../replication/transport/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
-import { holdsOldVersions, isMisplacedWrite, oldestPin, versionsFrom } from '../../replication/replica/index.ts'
+import {
+  bytesOf,
+  holdsOldVersions,
+  isMisplacedWrite,
+  oldestPin,
+  versionsFrom,
+} from '../../replication/replica/index.ts'
 import { COMPACTION_REQUEST } from '../../protocol/etcd/index.ts'
 import { OBJECT_METADATA_SPACE, FREES_METADATA } from '../../protocol/wire/index.ts'
 import { startCompactor, type AutoCompaction, type CompactorHost } from './storage/compactor.ts'
@@ -27,7 +33,9 @@ import type { Requests } from './requests.ts'
 import { createSessionCheck } from './requests/session-check.ts'
 import { Traffic } from './requests/traffic.ts'
 import type { ServedSpace } from './served-space.ts'
-import { createStoredBytes, type StoredBytes } from './storage/stored-bytes.ts'
+import { startGarbageCompactor } from './storage/shard-garbage.ts'
+import { type SpaceSize, trackSpaceSize } from './storage/space-size.ts'
+import { countStored, withoutInterval } from './storage/stored-bytes.ts'
 import { createTokens, TOKEN_TTL_MS } from './users/tokens.ts'
 import type { ServerStatus } from './types.ts'
 import { createUsers, type Users, type UsersContext } from './users/users.ts'
@@ -53,7 +61,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const leases = createLeaseRequests(world, requestTimeoutMs, replica, users)
   const jobs = createJobWaiters(world, replica)
   const stored = trackStoredBytes(member, copy)
-  const ownSize = (): StoredBytes | undefined => (home.spaces().length === 0 ? undefined : stored)
+  const ownSize = (): SpaceSize | undefined => (home.spaces().length === 0 ? undefined : stored)
   const autoCompaction = startAutoCompaction(member, copy, ownSize)
   const quota = openQuota(member, copy, { stored, own: ownSize }, autoCompaction.history)
   const forecastHost = createForecastHost(member, copy, ownSize, autoCompaction.history)
@@ -182,7 +190,7 @@ const usedBytesOf = ({ settings, storage }: Pick<MemberState, 'settings' | 'stor
 function createForecastHost(
   member: MemberState,
   { space, replica }: ServedSpace,
-  ownSize: () => StoredBytes | undefined,
+  ownSize: () => SpaceSize | undefined,
   compactor: QuotaCompactor | undefined,
 ): QuotaForecastHost {
   return {
@@ -196,13 +204,15 @@ function createForecastHost(
 }
 
 /** Tracks the space's stored bytes, excluding keys that a shard has split off but not yet deleted. */
-function trackStoredBytes({ world, storage }: MemberState, { space, replica }: ServedSpace): StoredBytes {
-  return createStoredBytes(world, storage.engine, {
-    space,
-    excluded() {
+function trackStoredBytes({ world, options, storage }: MemberState, { space, replica }: ServedSpace): SpaceSize {
+  return trackSpaceSize(world, {
+    quotaBytes: quotaOf(options.quotaBytes),
+    scan(done) {
       const { end } = replica.bounds ?? {}
-      return end === undefined || end.length === 0 ? undefined : versionsFrom(space, end)
+      const splitOff = end === undefined || end.length === 0 ? undefined : versionsFrom(space, end)
+      return countStored(world, withoutInterval(storage.engine, splitOff), space, done)
     },
+    appliedBytes: () => replica.store.addedBytes,
     removalEpoch() {
       const { store, bounds, splits } = replica
       // While compaction is removing old versions, earlier size measurements are invalid. A shard split pauses that
@@ -216,7 +226,7 @@ function trackStoredBytes({ world, storage }: MemberState, { space, replica }: S
 function openQuota(
   { world, options, settings, storage, self }: MemberState,
   { name, replica, hasFullPartitionKey }: Pick<ServedSpace, 'name' | 'replica' | 'hasFullPartitionKey'>,
-  { stored, own: ownSize }: { readonly stored: StoredBytes; readonly own: () => StoredBytes | undefined },
+  { stored, own: ownSize }: { readonly stored: SpaceSize; readonly own: () => SpaceSize | undefined },
   compactor: QuotaCompactor | undefined,
 ): Quota {
   const sizeBytes = (): number => Math.max(0, storage.engine.sizeBytes() - uncountedBytesOf(settings))
@@ -281,8 +291,8 @@ const MIN_OBJECT_METADATA_RETENTION_MS = 60_000
 /** Starts auto-compaction as configured. By default, the oldest history is compacted when space runs low. */
 function startAutoCompaction(
   { world, options, settings, storage, levels }: MemberState,
-  { name, replica, sizeBytes }: ServedSpace,
-  ownSize: () => StoredBytes | undefined,
+  { name, replica, sizeBytes, hasFullPartitionKey }: ServedSpace,
+  ownSize: () => SpaceSize | undefined,
 ): { readonly history: QuotaCompactor | undefined; readonly stop: () => void } {
   const arePinsEnforced = (): boolean => levels.current >= LEVELS.historyPins
   const host: CompactorHost = {
@@ -315,17 +325,22 @@ function startAutoCompaction(
     usedBytes: () => (ownSize() === undefined ? storage.sizes().inUseBytes : (sizeBytes() ?? 0)),
     whenRemoved: (revision, callback) => replica.whenOldVersionsRemoved(revision, callback),
   })
-  if (autoCompaction?.mode !== 'periodic' || keepsAll(autoCompaction)) return { history, stop: history.close }
-  // A retention only shortens the history of object metadata, which holds the content of small objects.
-  const retentionMs = Math.max(autoCompaction.retentionMs, MIN_OBJECT_METADATA_RETENTION_MS)
-  const stopCompactor = startCompactor(world, { mode: 'periodic', retentionMs }, host)
-  return {
-    history,
-    stop() {
-      history.close()
-      stopCompactor()
-    },
+  const stops = [history.close]
+  const isShard = hasFullPartitionKey !== undefined
+  if (isShard) {
+    const storedBytes = (): number => sizeBytes() ?? 0
+    const liveBytes = (): number =>
+      replica.bounds === undefined
+        ? storedBytes()
+        : bytesOf(replica.store.sample(replica.bounds, () => world.random.fraction()))
+    stops.push(startGarbageCompactor(world, host, { quotaBytes: quotaOf(options.quotaBytes), storedBytes, liveBytes }))
   }
+  if (autoCompaction?.mode === 'periodic' && !keepsAll(autoCompaction)) {
+    // A retention only shortens the history of object metadata, which holds the content of small objects.
+    const retentionMs = Math.max(autoCompaction.retentionMs, MIN_OBJECT_METADATA_RETENTION_MS)
+    stops.push(startCompactor(world, { mode: 'periodic', retentionMs }, host))
+  }
+  return { history, stop: () => stops.forEach((stop) => stop()) }
 }
 
 /** As in etcd, a retention of 0 keeps all history. */

@@ -76,8 +76,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/api.ts',
-        text: "if (autoCompaction?.mode !== 'periodic' || keepsAll(autoCompaction))",
-        replacement: "if (autoCompaction?.mode !== 'periodic' || !keepsAll(autoCompaction))",
+        text: "if (autoCompaction?.mode === 'periodic' && !keepsAll(autoCompaction))",
+        replacement: "if (autoCompaction?.mode === 'periodic' && keepsAll(autoCompaction))",
       },
     ],
     test: {

@@ -23,6 +23,8 @@ export type CompactorHost = {
   readonly pinned?: () => number | undefined
   /** Whether replicas check the pins when they apply a compaction. A follower's own view of them may be stale. */
   readonly arePinsEnforced: () => boolean
+  /** Can put off a compaction that is due. */
+  readonly isWanted?: (revision: number) => boolean
   /** Compacts history before `revision`. Also succeeds if it was already compacted. */
   readonly compact: (revision: number, done: (problem: Failure | undefined) => void) => void
 }
@@ -44,6 +46,7 @@ export function startCompactor(world: World, options: AutoCompaction, host: Comp
       policy.compactIfDue((revision, kept) => {
         // The compaction stays due, and so follows soon after the pin's release.
         if (revision > (host.pinned?.() ?? revision)) return
+        if (host.isWanted?.(revision) === false) return
         host.compact(revision, (problem) => {
           const errorFields = problem === undefined ? {} : { code: problem.code, message: problem.message }
           world.diagnostics.log(problem === undefined ? 'info' : 'warn', 'auto-compaction', {

@@ -18,7 +18,7 @@
  */
 import { failure, type Failure, type MemberId } from '../../../platform/base/index.ts'
 import type { QuotaCompactor } from './quota-compactor.ts'
-import type { StoredBytes } from './stored-bytes.ts'
+import { MAX_OVERSHOOT_FACTOR, type SpaceSize } from './space-size.ts'
 import { createWaitingWrites, type Admitted, type Fit, type WaitingHost } from './quota-wait-queue.ts'
 import { describePin, type HistoryPin } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
@@ -32,10 +32,11 @@ const TIGHT_FRACTION = 15 / 16
 /** Fraction of the quota available to ordinary writes in a space that reserves the rest for deletes. */
 const ORDINARY_FRACTION = 15 / 16
 /**
- * Fraction of the quota available to writes that lead to a later deletion. The rest is reserved for writes that free
- * space at once.
+ * The limits of writes that lead to a later deletion, and of those that free space at once. Both lie beyond what ordinary
+ * writes can reach during a slow scan.
  */
-const FREES_LATER_FRACTION = 31 / 32
+const FREES_LATER_FRACTION = MAX_OVERSHOOT_FACTOR
+const FREES_NOW_FRACTION = MAX_OVERSHOOT_FACTOR + 1 / 32
 /** Allowed ratio of file size to quota. The file can grow while a backup pins free pages. */
 const MAX_FILE_FACTOR = 5 / 4
 
@@ -74,7 +75,7 @@ export type QuotaHost = {
     | (Pick<WaitingHost, 'makeRoom' | 'flush'> & Pick<QuotaCompactor, 'compactIfDue'> & Pick<World, 'clock'>)
     | undefined
   /** The size tracker of this space, or undefined if it is the only space. */
-  readonly own: () => Pick<StoredBytes, 'measure'> | undefined
+  readonly own: () => Pick<SpaceSize, 'measure'> | undefined
   /** The pin that holds back automatic compaction, if any. */
   readonly pin?: () => HistoryPin | undefined
   readonly alarms: () => readonly AlarmMember[]
@@ -168,7 +169,7 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
   const fullGate = createGate(limitBytes)
   const gate = (fraction: number): typeof fullGate =>
     host.reservesForDeletes === true ? createGate(limitBytes * fraction) : fullGate
-  const gates = { now: fullGate, later: gate(FREES_LATER_FRACTION), never: gate(ORDINARY_FRACTION) }
+  const gates = { now: gate(FREES_NOW_FRACTION), later: gate(FREES_LATER_FRACTION), never: gate(ORDINARY_FRACTION) }
   return {
     limitBytes,
     admit: (costBytes, done, write) => gates[write?.frees ?? 'never'].admit(costBytes, done),

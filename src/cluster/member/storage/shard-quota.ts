@@ -7,14 +7,14 @@
  */
 import type { Failure } from '../../../platform/base/index.ts'
 import { quotaOf, type Quota, type QuotaHost } from './quota.ts'
-import type { StoredBytes } from './stored-bytes.ts'
+import type { SpaceSize } from './space-size.ts'
 import { createWaitingWrites, type Admitted, type WaitingWrites } from './quota-wait-queue.ts'
 
 /** Quota fraction from which growing writes are rejected. */
 const GROWTH_FRACTION = 9 / 10
 
 export type ShardQuotaHost = Pick<QuotaHost, 'sizeBytes' | 'history'> & {
-  readonly own: Pick<StoredBytes, 'measure'>
+  readonly own: Pick<SpaceSize, 'measure'>
   /** Builds the error for a full shard. `sizes` describes its size and quota. */
   readonly refusal: (sizes: string) => Failure
 }

@@ -5,34 +5,18 @@
 import { compareBytes, concatBytes, type SpaceId } from '../../../platform/base/index.ts'
 import type { EngineReader } from '../../../storage/engine/index.ts'
 import { restoredInterval } from '../../../replication/replica/index.ts'
-import type { Timer, World } from '../../../platform/world/index.ts'
+import type { World } from '../../../platform/world/index.ts'
 
 /** Records scanned per turn. */
 const RECORDS_PER_TURN = 1_000
 /** Pause between batches of the scan that measures a space's size, to throttle it. */
 const PAUSE_MS = 5
-/** How long writes wait for the first measurement of a space's size before they are admitted without it. */
-const FIRST_SCAN_WAIT_MS = 500
-/**
- * A full space is measured again once this fraction of its quota has been written, because write sizes are
- * overestimated.
- */
-const RESCAN_FRACTION = 1 / 100
-
-export interface StoredBytes {
-  /**
-   * Calls back with the space's last scanned size plus the writes admitted since. If that exceeds the limit and may be
-   * outdated, rescans first.
-   */
-  measure(limitBytes: number, addedBytes: number, done: (sizeBytes: number) => void): void
-  close(): void
-}
 
 type Interval = ReturnType<typeof restoredInterval>
 type Scanned = Pick<EngineReader, 'scan'>
 
 /** Wraps the storage engine so that its cursors skip one key interval. */
-function without(engine: Scanned, excluded: Interval | undefined): Scanned {
+export function withoutInterval(engine: Scanned, excluded: Interval | undefined): Scanned {
   if (excluded === undefined) return engine
   return {
     scan(start, end, options) {
@@ -84,81 +68,4 @@ export function countStored(
     timer = clock.setTimer(PAUSE_MS, () => count(next, sizeBytes))
   }
   return () => timer.cancel()
-}
-
-type StoredSpace = {
-  readonly space: SpaceId
-  /** The interval to exclude: keys that the shard has split off but not yet deleted. */
-  readonly excluded?: () => Interval | undefined
-  /**
-   * Returns a string that changes whenever data is removed from the space, which invalidates the last measured size.
-   */
-  readonly removalEpoch?: () => string
-}
-
-/** The result of the last size scan. `addedBytes` is the size of the writes admitted since. */
-type ScanResult = { readonly sizeBytes: number; readonly removalEpoch: string; addedBytes: number }
-
-export function createStoredBytes(
-  world: Pick<World, 'clock'>,
-  engine: Scanned,
-  { space, excluded = () => undefined, removalEpoch = () => '' }: StoredSpace,
-): StoredBytes {
-  let lastScan: ScanResult | undefined
-  let waiting: (() => void)[] = []
-  /** Bytes of writes admitted before the first size scan finished. */
-  let earlyBytes = 0
-  let firstScanTimer: Timer | undefined
-  let isFirstScanOverdue = false
-  let cancelScan: (() => void) | undefined
-
-  const notifyWaiters = (): void => {
-    firstScanTimer?.cancel()
-    firstScanTimer = undefined
-    const waiters = waiting
-    waiting = []
-    for (const waiter of waiters) waiter()
-  }
-
-  const count = (): void => {
-    const startEpoch = removalEpoch()
-    cancelScan = countStored(world, without(engine, excluded()), space, (sizeBytes) => {
-      cancelScan = undefined
-      lastScan = { sizeBytes, removalEpoch: startEpoch, addedBytes: earlyBytes }
-      earlyBytes = 0
-      notifyWaiters()
-    })
-  }
-
-  return {
-    measure(limitBytes, addedBytes, done): void {
-      const respond = (): void => {
-        const sizeBytes = lastScan === undefined ? earlyBytes : lastScan.sizeBytes + lastScan.addedBytes
-        if (sizeBytes + addedBytes < limitBytes) {
-          if (lastScan === undefined) earlyBytes += addedBytes
-          else lastScan.addedBytes += addedBytes
-        }
-        done(sizeBytes)
-      }
-      if (lastScan !== undefined && waiting.length === 0) {
-        const isFitting = lastScan.sizeBytes + lastScan.addedBytes + addedBytes < limitBytes
-        const isScanCurrent =
-          lastScan.removalEpoch === removalEpoch() && lastScan.addedBytes <= limitBytes * RESCAN_FRACTION
-        if (isFitting || isScanCurrent) return respond()
-      }
-      if (lastScan === undefined && isFirstScanOverdue) return respond()
-      waiting.push(respond)
-      if (cancelScan !== undefined) return
-      if (lastScan === undefined)
-        firstScanTimer = world.clock.setTimer(FIRST_SCAN_WAIT_MS, () => {
-          isFirstScanOverdue = true
-          notifyWaiters()
-        })
-      count()
-    },
-    close() {
-      cancelScan?.()
-      firstScanTimer?.cancel()
-    },
-  }
 }

@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { createSimulation } from '../../../lab/index.ts'
+import { yieldMacrotask } from '../../../platform/world/node/index.ts'
+import { trackSpaceSize } from './space-size.ts'
+
+const QUOTA = 100_000
+const COST = 100
+
+/** Writes ten times a second to a space that `grow` changes, until one is refused. */
+async function load(
+  scanMs: number,
+  writes: number,
+  grow: (space: { size: number; applied: number; epoch: number }) => void,
+) {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  const { world } = simulation.process('server')
+  const space = { size: 0, applied: 0, epoch: 0 }
+  const size = trackSpaceSize(world, {
+    quotaBytes: QUOTA,
+    appliedBytes: () => space.applied,
+    removalEpoch: () => String(space.epoch),
+    scan(done) {
+      const seen = space.size
+      const timer = world.clock.setTimer(scanMs, () => done(seen))
+      return () => timer.cancel()
+    },
+  })
+  const result = { admitted: 0, refused: 0, longestWaitMs: 0 }
+  await simulation.runAsync(async () => {
+    for (let i = 0; i < writes && result.refused === 0; i++) {
+      const startMs = simulation.nowMs
+      size.measure(QUOTA, COST, (sizeBytes) => {
+        result.longestWaitMs = Math.max(result.longestWaitMs, simulation.nowMs - startMs)
+        if (sizeBytes + COST >= QUOTA) return void result.refused++
+        result.admitted++
+        grow(space)
+      })
+      await simulation.sleep(100)
+    }
+  })
+  return { ...result, sizeBytes: space.size }
+}
+
+const growBy = (bytes: number) => (space: { size: number; applied: number }) => {
+  space.size += bytes
+  space.applied += bytes
+}
+
+test('overwrites of a half-full space do not wait for a slow scan', async () => {
+  const { admitted, longestWaitMs } = await load(30_000, 3_000, (space) => {
+    space.size = QUOTA / 2
+    space.applied += COST
+    space.epoch++
+  })
+  assert.equal(admitted, 3_000)
+  assert.ok(longestWaitMs < 1_000, `${longestWaitMs} simulated ms`)
+})
+
+test('a space with slow scans takes its whole quota, and at most a quarter more', async () => {
+  const { refused, sizeBytes } = await load(60_000, 5_000, growBy(COST))
+  assert.ok(refused > 0)
+  assert.ok(sizeBytes >= QUOTA - COST && sizeBytes <= QUOTA * 1.25, String(sizeBytes))
+})
+
+test('a space with quick scans stops at its quota, also if other servers write most of it', async () => {
+  const { refused, sizeBytes } = await load(10, 5_000, growBy(10 * COST))
+  assert.deepEqual([refused, sizeBytes], [1, QUOTA])
+})

@@ -1,0 +1,111 @@
+/**
+ * Tracks a space's size for its quota: the last scan, plus an upper bound on the growth since. Scans run in the
+ * background, and take minutes for a large space. So a write waits for a slow one only if the last scan found the space
+ * full, or if the bound is a quarter above the limit.
+ */
+import type { Timer, World } from '../../../platform/world/index.ts'
+
+/** Writes wait this long for a scan, which keeps the quota of a small space exact. */
+const MAX_WAIT_MS = 500
+/** A scan starts once this fraction of the room that the last one found is used. */
+const HEADROOM_FRACTION = 1 / 4
+/** A scan stays current until this fraction of the limit has been written. */
+const CURRENT_FRACTION = 1 / 100
+/** How far a space can exceed its limit during a slow scan. */
+export const MAX_OVERSHOOT_FACTOR: number = 5 / 4
+
+export interface SpaceSize {
+  /** Calls back with the size that decides a write: it is admitted if size plus `costBytes` is below `limitBytes`. */
+  measure(limitBytes: number, costBytes: number, done: (sizeBytes: number) => void): void
+  close(): void
+}
+
+export type SpaceSizeHost = {
+  readonly quotaBytes: number
+  /** Starts a scan, and returns a function that cancels it. */
+  readonly scan: (done: (sizeBytes: number) => void) => () => void
+  /** Total bytes that the replica has applied, for all servers. A Raft snapshot resets it. */
+  readonly appliedBytes: () => number
+  /** Changes whenever data is removed from the space. */
+  readonly removalEpoch: () => string
+}
+
+/** The counters at the start of a scan, which may or may not see later writes. */
+type Baseline = { readonly admittedBytes: number; readonly appliedBytes: number; readonly removalEpoch: string }
+type FinishedScan = Baseline & { readonly sizeBytes: number }
+type Write = { readonly limitBytes: number; readonly costBytes: number; readonly done: (sizeBytes: number) => void }
+type RunningScan = {
+  readonly waiting: Write[]
+  readonly timer: Timer
+  readonly cancel: () => void
+}
+
+export function trackSpaceSize({ clock }: Pick<World, 'clock'>, host: SpaceSizeHost): SpaceSize {
+  /** Total cost of this server's writes, including those in flight and those that `appliedBytes` omits. */
+  let admittedBytes = 0
+  let last: FinishedScan | undefined
+  let running: RunningScan | undefined
+  /** Whether the latest scan has outlasted `MAX_WAIT_MS`. */
+  let isSlow = false
+
+  const respond = ({ limitBytes, costBytes, done }: Write, sizeBytes: number): void => {
+    if (sizeBytes + costBytes < limitBytes) admittedBytes += costBytes
+    done(sizeBytes)
+  }
+
+  const startScan = (cause: 'background' | 'write'): RunningScan => {
+    const baseline: Baseline = { admittedBytes, appliedBytes: host.appliedBytes(), removalEpoch: host.removalEpoch() }
+    const startMs = clock.monotonicMs()
+    const waiting: Write[] = []
+    const timer = clock.setTimer(MAX_WAIT_MS, () => {
+      isSlow = true
+      for (const write of waiting.splice(0)) decide(write)
+    })
+    const cancel = host.scan((sizeBytes) => {
+      timer.cancel()
+      running = undefined
+      last = { ...baseline, sizeBytes }
+      isSlow = clock.monotonicMs() - startMs >= MAX_WAIT_MS
+      const admittedBefore = admittedBytes
+      for (const write of waiting) {
+        // A background scan may predate a compaction, and must not raise an alarm for data that is gone.
+        if (cause === 'background') decide(write)
+        else respond(write, sizeBytes + admittedBytes - admittedBefore)
+      }
+    })
+    return { waiting, timer, cancel }
+  }
+
+  const growthSince = (scan: FinishedScan): number =>
+    Math.max(admittedBytes - scan.admittedBytes, host.appliedBytes() - scan.appliedBytes)
+
+  const decide = (write: Write): void => {
+    const { limitBytes, costBytes } = write
+    const scannedBytes = last?.sizeBytes ?? 0
+    const grownBytes = last === undefined ? admittedBytes : growthSince(last)
+    const boundBytes = scannedBytes + grownBytes
+    const hasGrown = grownBytes > limitBytes * CURRENT_FRACTION
+
+    if (last !== undefined && boundBytes + costBytes < limitBytes) {
+      const isScanDue = hasGrown && grownBytes >= (limitBytes - scannedBytes) * HEADROOM_FRACTION
+      if (isScanDue) running ??= startScan('background')
+      return respond(write, boundBytes)
+    }
+    if (!hasGrown && last?.removalEpoch === host.removalEpoch()) return respond(write, boundBytes)
+
+    const wasFull = scannedBytes + costBytes >= limitBytes
+    const ceilingBytes = Math.min(limitBytes, host.quotaBytes) * MAX_OVERSHOOT_FACTOR
+    const mayOvershoot = isSlow && !wasFull && boundBytes + costBytes < ceilingBytes
+    running ??= startScan(mayOvershoot ? 'background' : 'write')
+    if (mayOvershoot) return respond(write, scannedBytes)
+    running.waiting.push(write)
+  }
+
+  return {
+    measure: (limitBytes, costBytes, done) => decide({ limitBytes, costBytes, done }),
+    close() {
+      running?.cancel()
+      running?.timer.cancel()
+    },
+  }
+}
