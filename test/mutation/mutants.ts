@@ -36,6 +36,7 @@ import { SITE_MUTANTS } from './mutants/sites.ts'
 import { CHURN_MUTANTS } from './mutants/churn.ts'
 import { SCALING_MUTANTS } from './mutants/scaling.ts'
 import { SPACES_MUTANTS } from './mutants/spaces.ts'
+import { CAPACITY_MUTANTS } from './mutants/capacity.ts'
 import { STORE_MUTANTS } from './mutants/store.ts'
 import { UNDO_MUTANTS } from './mutants/undo.ts'
 import { USERS_MUTANTS } from './mutants/users.ts'
@@ -46,6 +47,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...RAFT_MUTANTS,
   ...LEASE_READ_MUTANTS,
   ...FAILOVER_MUTANTS,
+  ...CAPACITY_MUTANTS,
   ...WAL_MUTANTS,
   ...ENGINE_MUTANTS,
   ...ASSERTION_MUTANTS,

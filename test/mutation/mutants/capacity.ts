@@ -1,0 +1,50 @@
+/** Mutants that only show with much data or under a burst. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const SIZE = 'src/cluster/member/storage/space-size.ts'
+const SIZE_TESTS = 'src/cluster/member/storage/space-size.test.ts'
+
+export const CAPACITY_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'writes-wait-for-size-scan',
+    bug: 'writes that fit the quota wait for a scan of the whole space',
+    edits: [{ file: SIZE, text: 'isSlow && !wasFull', replacement: 'isSlow && last === undefined && !wasFull' }],
+    test: { file: SIZE_TESTS, name: 'overwrites of a half-full space do not wait for a slow scan' },
+  },
+  {
+    name: 'quota-overshoot-unbounded',
+    bug: 'a space grows without limit during a slow scan',
+    edits: [{ file: SIZE, text: ' && boundBytes + costBytes < ceilingBytes', replacement: '' }],
+    test: { file: SIZE_TESTS, name: 'a space with slow scans takes its whole quota, and at most a quarter more' },
+  },
+  {
+    name: 'survivor-keeps-shard-garbage',
+    bug: 'one live key keeps an emptied shard from being compacted',
+    edits: [
+      {
+        file: 'src/cluster/member/storage/shard-garbage.ts',
+        text: 'liveBytes < storedBytes * MAX_LIVE_FRACTION',
+        replacement: 'liveBytes === 0',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/storage/shard-garbage.long.test.ts',
+      name: 'under a sliding window of keys, the stored bytes of a sharded space level off',
+    },
+  },
+  {
+    name: 'proposals-without-flow-control',
+    bug: 'a burst of proposals queues ahead of heartbeat responses',
+    edits: [
+      {
+        file: 'src/replication/replica/proposals/send-window.ts',
+        text: 'MIN_WINDOW_BYTES = 262_144',
+        replacement: 'MIN_WINDOW_BYTES = 2 ** 30',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/groups/bursts.long.test.ts',
+      name: 'a burst beyond what the links carry is refused in part, and costs no lease',
+    },
+  },
+]
