@@ -209,6 +209,7 @@ function begin<Listener extends MemberListener>(
     if (!opened.ok) return abort(opened)
     const home = opened.value
     onFirstMembership(member, home)
+    removeLeftovers(member)
     // A single-member cluster elects its leader before it serves.
     if (home.status().role === 'leader') raiseInitialLevel(member)
     return done(ok({ member, home, listener }))
@@ -234,6 +235,15 @@ function saveNewKey(
   if (!isKeyNew) return done(ok())
   if (hasPeers && fetchKey === undefined) return done(err(keyMissing()))
   return saveClusterKey(world, options.dataDirectory, options.clusterKey, done)
+}
+
+const LEFTOVERS_MS = 10_000
+
+/** Call only after recovery has succeeded. Later runs retry what a defragmentation has failed to remove. */
+function removeLeftovers({ storage, tasks }: MemberState): void {
+  const { leftovers } = storage.engine
+  if (leftovers === undefined) return
+  tasks.begin({ name: 'remove-old-data-files', everyMs: LEFTOVERS_MS, step: (ended) => leftovers.remove(ended) }).wake()
 }
 
 function onFirstMembership(member: MemberState, home: Metadata): void {

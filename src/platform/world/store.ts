@@ -45,6 +45,13 @@ export interface StoreTransaction {
   clear(slot: number): void
 }
 
+/** Files that a store does not use. Opening removes none: only recovery shows that it has picked the right one. */
+export interface Leftovers {
+  /** Their names, without those of lock files. */
+  dataFiles(): readonly string[]
+  remove(done: (result: Result<void>) => void): void
+}
+
 /**
  * An ordered key-value store on disk. Reads see every commit that has called back. The caller owns the returned bytes.
  */
@@ -52,6 +59,7 @@ export interface Store {
   readonly maxKeyBytes: number
   /** Number of slots (LMDB databases), which are numbered from 0. */
   readonly slots: number
+  readonly leftovers?: Leftovers
   get(slot: number, key: Uint8Array, view?: StoreView): Uint8Array | undefined
   /**
    * Reads up to `limit` key-value pairs starting at `from`. Returns fewer only at the slot's end, at `until`, or

@@ -126,6 +126,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
 
   const engine: Writable<Engine> = {
     maxKeyBytes: store.maxKeyBytes,
+    leftovers: store.leftovers,
     get: (key) => reader.get(key),
     scan: (start, end, scanOptions) => reader.scan(start, end, scanOptions),
     applyBatch(group, index, write) {

@@ -43,7 +43,7 @@ export function currentFile(
   })
 }
 
-/** Refuses if the pointer file must have existed, because a wrong guess would delete the data as a leftover. */
+/** Refuses if the pointer file must have existed, because a wrong guess would serve outdated data. */
 function fileWithoutPointer(pointer: string, names: readonly string[]): Result<string> {
   const leftover = names.includes(FILE) ? fileAfter(FILE) : undefined
   const candidates = names.filter((name) => COMPACTED.test(name))
@@ -69,23 +69,12 @@ export function fileAfter(name: string): string {
   return `data-${Number(COMPACTED.exec(name)?.[1] ?? 0) + 1}.mdb`
 }
 
-/**
- * Removes all data files but the current one, with their locks: leftovers of interrupted or completed defragmentation.
- */
-export function removeOthers(
-  world: World,
-  directory: string,
-  names: readonly string[],
-  current: string,
-  done: () => void,
-): void {
-  const isOther = (name: string): boolean => {
+/** The data files and locks among `names` that do not belong to `current`. */
+export function otherFiles(names: readonly string[], current: string): readonly string[] {
+  return names.filter((name) => {
     const file = name.replace(/-lock$/, '')
     return file !== current && (file === FILE || COMPACTED.test(file))
-  }
-  const [first, ...rest] = names.filter(isOther)
-  if (first === undefined) return done()
-  world.disk.remove(`${directory}/${first}`, () => removeOthers(world, directory, rest, current, done))
+  })
 }
 
 /** Concurrent disk reads during the LMDB file check, so that I/O overlaps with verification. */

@@ -58,6 +58,7 @@ function bench(context: TestContext) {
 
 const put = (store: Store, value: Uint8Array): Promise<void> =>
   valueOf((done) => store.commit((transaction) => transaction.put(FIRST_DATA_SLOT, KEY, value), done))
+const removeLeftovers = (store: Store): Promise<void> => valueOf((done) => store.leftovers?.remove(done))
 const close = (store: Store): Promise<void> => valueOf((done) => store.close(done))
 
 test('a disk error at any step of opening is reported, and the next open creates a valid file', async (context) => {
@@ -105,8 +106,10 @@ test('a failed defragmentation leaves no file, and a complete copy is durable be
   assert.equal((await resultOf(open)).ok, false)
   const again = await valueOf(open)
   assert.equal(text(again.get(FIRST_DATA_SLOT, KEY) ?? KEY), 'replace current')
+  assert.deepEqual(again.leftovers?.dataFiles().toSorted(), ['data-2.mdb', 'data.mdb'])
+  await removeLeftovers(again)
   await close(again)
-  assert.deepEqual(files(), ['current', 'data-1.mdb', 'notes.txt'], 'a start removes what a crash has left of its own')
+  assert.deepEqual(files(), ['current', 'data-1.mdb', 'notes.txt'])
 
   for (const [named, code] of [
     ['notes.txt', 'engine-damaged'],
@@ -143,7 +146,22 @@ test('a store that lost its pointer file is refused, and keeps its data', async 
   assert.deepEqual([(await resultOf(open)).ok, files()], [false, ['data-2.mdb', 'data.mdb']])
   renameSync(join(directory, 'data-2.mdb'), join(directory, 'data-1.mdb'))
   await close(await valueOf(open))
-  assert.deepEqual(files(), ['data.mdb'])
+  assert.deepEqual(files(), ['data-1.mdb', 'data.mdb'])
+})
+
+test('a file that cannot be removed is retried, unless a defragmentation has reused its name', async (context) => {
+  const { directory, disk, open, files } = bench(context)
+  await close(await valueOf(open))
+  writeFileSync(join(directory, 'data-1.mdb'), 'half a copy')
+  const store = await valueOf(open)
+  disk.failing = 'remove data-1.mdb'
+  await assert.rejects(removeLeftovers(store))
+  disk.failing = 'remove data.mdb'
+  await valueOf((done: Done<void>) => store.compact(done))
+  assert.ok(files().includes('data.mdb'))
+  await removeLeftovers(store)
+  await close(store)
+  assert.deepEqual(files(), ['current', 'data-1.mdb'])
 })
 
 test('reported sizes track each commit, and the in-use size suffices for a defragmented copy', async (context) => {

@@ -19,10 +19,11 @@ import { commit, commitsInto, pauseCommits, resumeCommits } from './lmdb-commits
 import { copyFile } from './lmdb-defragment.ts'
 import { CHAIN_KEY, CHAIN_START, type Databases, LOCK, openDatabases, SLOTS, TREES } from './lmdb-databases.ts'
 import { commitFailure } from './lmdb-failure.ts'
-import { checkFile, currentFile, FILE, hasStore, NEW_FILE, removeOthers } from './lmdb-file.ts'
+import { checkFile, currentFile, FILE, fileAfter, hasStore, NEW_FILE, otherFiles } from './lmdb-file.ts'
 import { PAGE_BYTES } from './lmdb-pages.ts'
 import { EVERYTHING, readHeads, readRun } from './lmdb-reads.ts'
 import { copyStored } from './lmdb-values.ts'
+import { createLeftoverFiles, type LeftoverFiles } from './lmdb-leftovers.ts'
 
 const MAX_NEW_FILE_BYTES = 16 * 1024 * 1024
 
@@ -59,12 +60,7 @@ export function openLmdbStore(world: World, directory: string, done: (result: Re
         path,
         TREES,
         wasCleanShutdown ? MAX_ALWAYS_VERIFIED_BYTES : Number.POSITIVE_INFINITY,
-        (checked) => {
-          if (!checked.ok) return done(checked)
-          removeOthers(world, directory, names, name, () => {
-            done(openFile(world, directory, name))
-          })
-        },
+(checked) => done(checked.ok ? openFile(world, directory, name, otherFiles(names, name)) : checked),
       )
     })
   prepareDirectory(disk, directory, (prepared) => {
@@ -77,12 +73,12 @@ export function openLmdbStore(world: World, directory: string, done: (result: Re
   })
 }
 
-function openFile(world: World, directory: string, name: string): Result<Store> {
+function openFile(world: World, directory: string, name: string, others: readonly string[]): Result<Store> {
   try {
     const databases = openDatabases(world, directory, name)
     // Read the engine's metadata records now, so that corruption in them is reported at startup.
     readRun(databases, META_SLOT, EVERYTHING)
-    return ok(storeOver(world, directory, databases))
+    return ok(storeOver(world, directory, databases, createLeftoverFiles(world.disk, directory, others)))
   } catch (error) {
     const path = `${directory}/${name}`
     return err(failure('engine-damaged', `${path} cannot be opened: ${String(error)}`, { file: path }))
@@ -106,7 +102,7 @@ function create(world: World, directory: string, done: (result: Result<void>) =>
   })
 }
 
-function storeOver(world: World, directory: string, databases: Databases): Store {
+function storeOver(world: World, directory: string, databases: Databases, leftovers: LeftoverFiles): Store {
   const commits = commitsInto(world, directory, databases)
   const views = new Map<StoreView, { readonly pinned: Transaction; readonly of: Databases }>()
   let isCompacting = false
@@ -116,9 +112,11 @@ function storeOver(world: World, directory: string, databases: Databases): Store
   const removeIfUnused = (file: Databases, done: () => void): void => {
     if (file === commits.live) return done()
     if ([...views.values()].some(({ of }) => of === file)) return done()
-    const { root, path } = file
-    const remove = (): void => world.disk.remove(path, () => world.disk.remove(`${path}${LOCK}`, done))
-    root.close().then(
+    const remove = (): void => {
+      leftovers.add(file.name)
+      leftovers.remove(done)
+    }
+    file.root.close().then(
       () => world.endOfTurn(remove),
       (error: unknown) => world.endOfTurn(() => invariant(false, 'lmdb-closes', String(error))),
     )
@@ -127,6 +125,7 @@ function storeOver(world: World, directory: string, databases: Databases): Store
   return {
     maxKeyBytes: MAX_STORE_KEY_BYTES,
     slots: SLOTS,
+    leftovers,
     get(slot, key, view) {
       const pin = view && views.get(view)
       const { slots, verify } = pin?.of ?? commits.live
@@ -190,11 +189,11 @@ function storeOver(world: World, directory: string, databases: Databases): Store
               ),
             ),
           )
-        return copyFile(world, directory, commits.live, (copied) => {
+        return leftovers.reuse(fileAfter(original.name), () => copyFile(world, directory, commits.live, (copied) => {
           if (!copied.ok) return end(copied)
           commits.live = copied.value
           return end(ok())
-        })
+        }))
       })
     },
     close(done) {
@@ -209,7 +208,7 @@ function storeOver(world: World, directory: string, databases: Databases): Store
         )
       }
       if (isCompacting) closeWanted = end
-      else end()
+      else leftovers.whenIdle(end)
     },
   }
 }

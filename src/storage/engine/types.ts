@@ -2,6 +2,7 @@
  * The interface of a storage engine, which maps ordered keys to values, both bytes. All groups of one server share it.
  */
 import type { Failure, GroupId, HistogramReader, LogIndex, Result } from '../../platform/base/index.ts'
+import type { Leftovers } from '../../platform/world/index.ts'
 
 /**
  * Synchronous reads, which see every batch that was applied before. The caller must not change the returned bytes, but
@@ -115,6 +116,7 @@ export interface Engine extends EngineReader {
    * too-many-requests, and errors of the disk. None of them changes anything.
    */
   defragment(done: (result: Result<void>) => void): void
+  readonly leftovers?: Leftovers | undefined
   /** The engine's total size on disk and in memory. Cheap, unlike `stats`. */
   sizeBytes(): number
   /** Size and checkpoint metrics. */

@@ -29,11 +29,14 @@ export function checkStoredState(
       ...failure('identity-damaged', `${hosted.path} is missing, which lists the replicas of this server`),
       hint: 'Put the file back as it was when the server stopped. Otherwise replace the server: skein member replace',
     }
-  if (identity.isData !== true) return undefined
 
   const groups: GroupId[] = hosted.list.filter(({ isLeaving }) => !isLeaving).map(({ space }) => space)
   if (identity.founded) groups.push(HOME_GROUP)
-  if (groups.length === 0) return undefined
+  const otherFiles = engine.leftovers?.dataFiles() ?? []
+  const hasGap = (group: GroupId): boolean => engine.appliedIndex(group) < (recovered.get(group)?.base.index ?? 0)
+  // One group suffices: a start would give its replica up, and remove the file that may have it.
+  if (otherFiles.length > 0 && [HOME_GROUP, ...groups].some(hasGap)) return outdatedFile(`${directory}/engine`, otherFiles)
+  if (identity.isData !== true || groups.length === 0) return undefined
   if (!groups.some((group) => recovered.has(group))) return lostLog
   const isEngineEmpty = groups.every((group) => engine.appliedIndex(group) === 0)
   const isLogCompacted = groups.some((group) => (recovered.get(group)?.base.index ?? 0) > 0)
@@ -42,4 +45,12 @@ export function checkStoredState(
     'engine-damaged',
     `${directory}/engine holds nothing of this server's replicas, and the log no longer has everything: the engine has lost data`,
   )
+}
+
+function outdatedFile(directory: string, otherFiles: readonly string[]): Failure {
+  const message = `the current data file in ${directory} lacks entries that the log no longer has; ${otherFiles.join(' or ')} may have them`
+  return {
+    ...failure('engine-damaged', message),
+    hint: `Copy the data directory, then write that name into ${directory}/current. Otherwise replace the server: skein member replace`,
+  }
 }
