@@ -226,6 +226,7 @@ const SPACES: Table<Client['spaces']> = {
   move: [3, CALL],
   lead: [2, CALL],
   drain: [1, { ...CALL, undo: true, diskLost: true }],
+  checkDiskLost: [1, CALL],
   allow: [3, CALL],
   disallow: [2, CALL],
   users: [1, SERIALIZABLE],

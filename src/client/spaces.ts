@@ -181,6 +181,8 @@ export interface SpaceCalls {
       member?: bigint,
       options?: CallOptions & { readonly undo?: boolean; readonly diskLost?: boolean },
     ): Promise<DrainInfo>
+    /** Rejects if `drain` with `diskLost` would, and changes nothing. Servers before 0.7.0 check nothing. @internal */
+    checkDiskLost(member: bigint, options?: CallOptions): Promise<void>
     /**
      * Sets the permission on an available space for a user of the `default` space; it applies once authentication is
      * enabled there. Rejects with `space-kind` for strong spaces, which have their own users and roles.
@@ -263,6 +265,10 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
       const rpc = { path: SPACE_PATHS.drain, message, writes: member !== undefined, decode: SPACES_RESPONSE.decode }
       const response = await call(rpc, options)
       return { spaces: infosOf(response), drained: response.drained }
+    },
+    async checkDiskLost(member, options) {
+      const message = DRAIN_REQUEST.encode({ member: 0n, undo: false, diskLost: false, checkDiskLost: member })
+      await call({ path: SPACE_PATHS.drain, message, writes: false, decode: SPACES_RESPONSE.decode }, options)
     },
     async allow(name, user, permission, options) {
       const number = permissionToNumber(permission)

@@ -32,7 +32,10 @@ for (const space of ['default', 'orders'])
     await withServer(async ({ client }) => client.space(space).put('last', 'kept'))
     writeFileSync(file('data.mdb'), outdated)
     rmSync(file('current'))
-    await assert.rejects(withServer(async () => Promise.resolve()), { code: 'engine-damaged', message: /data-1\.mdb may have them/, hint: /current/ })
+    await assert.rejects(
+      withServer(async () => Promise.resolve()),
+      { code: 'engine-damaged', message: /data-1\.mdb may have them/, hint: /current/ },
+    )
 
     writeFileSync(file('current'), 'data-1.mdb')
     await withServer(async ({ client }) =>

@@ -7,7 +7,7 @@ import { quote } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { addressOfUrl, isLoopback } from '../../platform/world/index.ts'
 import { countReplicasOn } from '../../ops/health/index.ts'
-import { removeMember } from '../../ops/members/index.ts'
+import { removeMember, declareLostForRemoval, replaceLostMember } from '../../ops/members/index.ts'
 import type { Member } from '../../protocol/etcd/index.ts'
 import { CLIENT_OPTIONS, withClient, type CommandSession } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
@@ -69,20 +69,15 @@ async function run(form: MemberForm, words: readonly string[], context: MemberCo
     case 'replace': {
       if (words.length < 2 || rest.length > 0) rejectUsage()
       const address = third ?? second
-      // Rejects a malformed address before --disk-lost gives up any replica.
-      urlOf(context, address)
       const member = await findMember(client, first)
       const name = third === undefined ? member.name : second
-      // Declare the disk lost before adding the new member: if the old server still responds, this fails with nothing
-      // changed.
-      if (parsed.flag('disk-lost')) await declareDiskLost(context, member)
       await add(context, name, address, member, false)
       return EXIT.ok
     }
     case 'remove': {
       if (words.length !== 1) rejectUsage()
       const member = await findMember(client, first)
-      if (parsed.flag('disk-lost')) await declareDiskLost(context, member)
+      if (parsed.flag('disk-lost')) await declareLostForRemoval(client, member.id, warnEmptied(output, member))
       const { members } = await removeMember(context.session.world, client, member.id, ({ message }) =>
         output.progress(message),
       )
@@ -123,17 +118,12 @@ async function run(form: MemberForm, words: readonly string[], context: MemberCo
   }
 }
 
-async function declareDiskLost({ client, output }: MemberContext, lost: Member): Promise<void> {
-  const spaces = await client.spaces.list()
-  await client.spaces.drain(lost.id, { diskLost: true })
-  for (const { name, kind, copies } of spaces) {
-    const hasOtherReplica = copies.some(({ memberId, state }) => memberId !== lost.id && state !== 'joining')
-    if (kind === 'available' && !hasOtherReplica)
-      output.progress(
-        `${memberName(lost)} had the only complete replica of ${name}, which continues without its data. Restore it from a backup.`,
-      )
-  }
-}
+const warnEmptied =
+  (output: Output, lost: Member) =>
+  (space: string): void =>
+    output.progress(
+      `${memberName(lost)} had the only complete replica of ${space}, which continues without its data. Restore it from a backup.`,
+    )
 
 async function setVoters({ client, output }: MemberContext, count: number): Promise<void> {
   const { members } = await client.memberList({ linearizable: true })
@@ -155,12 +145,12 @@ async function add(
   replaces: Member | undefined,
   isLearner: boolean,
 ): Promise<void> {
-  const { client, output } = context
-  const response = await client.memberAdd({
-    peerUrls: [urlOf(context, address)],
-    isLearner,
-    ...(replaces !== undefined && { replaces: replaces.id }),
-  })
+  const { client, output, parsed } = context
+  const url = urlOf(context, address)
+  const response =
+    replaces !== undefined && parsed.flag('disk-lost')
+      ? await replaceLostMember(client, replaces.id, url, warnEmptied(output, replaces))
+      : await client.memberAdd({ peerUrls: [url], isLearner, ...(replaces !== undefined && { replaces: replaces.id }) })
   const added = response.member
   if (added === undefined) refuse('protocol-error', 'the response to member add lacks the new member')
   const memberName = name === undefined || name === '' ? 'NAME' : name

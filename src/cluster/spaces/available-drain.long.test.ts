@@ -19,6 +19,9 @@ type Left = {
   readonly heal: () => void
 }
 
+/** At the feature levels of 0.3.0, an unlisted replica still hands its writes over. */
+const OLDER = { ...FOUR, server: { beginsAsOlder: true } }
+
 const copiesOf = async (client: Client): Promise<readonly string[]> =>
   (await client.spaces.list()).find(({ name }) => name === 'carts')?.copies.map(({ name }) => name) ?? []
 
@@ -95,7 +98,7 @@ clusterTest('a server that only clients reach stays a member until its writes ar
   assert.deepEqual(await items(it, having), ['pen'])
 })
 
-clusterTest('a drained server replicates its isolated writes before deleting its replica', FOUR, async (it) => {
+clusterTest('a drained server replicates its isolated writes before deleting its replica', OLDER, async (it) => {
   const left = await writeAtUnlisted(it)
   const { away, others, holders, heal } = left
   const awayNow = async (): Promise<readonly string[]> => {
@@ -115,7 +118,7 @@ clusterTest('a drained server replicates its isolated writes before deleting its
   assert.deepEqual(await awayNow(), [])
 })
 
-clusterTest('a server that is reassigned a replica reuses its existing data', FOUR, async (it) => {
+clusterTest('a server that is reassigned a replica reuses its existing data', OLDER, async (it) => {
   const left = await writeAtUnlisted(it)
   const { away, holders, heal } = left
   const client = await healToOneWithout(it, left)

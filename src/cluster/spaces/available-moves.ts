@@ -5,8 +5,7 @@
  * - A leaving replica rejects writes, and is removed once the remaining replicas have acknowledged all its data.
  *
  * An unreachable server does not know that it should leave and still accepts writes. So its replica stays listed until
- * it returns or an operator declares its disk lost (lost-replicas.ts). Even an unlisted replica is kept until its writes
- * are replicated (`isHandedOver`).
+ * it returns or an operator declares its disk lost (lost-replicas.ts).
  */
 import { ok, type MemberId } from '../../platform/base/index.ts'
 import { markCaughtUp } from '../placement/index.ts'
@@ -89,7 +88,13 @@ export function moveAvailableReplicas({ member, home, available }: SpacesContext
       const next =
         nextReplicas(space, self, available.replicationStateOf(space.number), isReachable) ??
         (home.status().role === 'leader' ? withoutLost(space, isGone) : undefined)
-      if (next !== undefined) return propose(space, next, ended)
+      if (next === undefined) continue
+      const isLeaving = space.copies.some(({ server, state }) => server === self && state === 'leaving')
+      if (!isLeaving) return propose(space, next, ended)
+      // After a crash, an older catalogue would let this replica accept writes that no peer takes any more.
+      return member.storage.engine.checkpoint((saved) =>
+        saved.ok && !member.isClosed ? propose(space, next, ended) : ended(saved),
+      )
     }
     return ended()
   }

@@ -21,6 +21,7 @@ import { generationIdOf, LIMITS, quotaOf, Traffic } from '../member/index.ts'
 import { createDeviceTokens, type DeviceTokens } from './offline-tokens.ts'
 import { createValueReads, type ValueReads } from './available-reads.ts'
 import type { RefusalOfValues } from './available-auth.ts'
+import { mayUnlistedHandOver } from './lost-replicas.ts'
 
 /** The interface of a local replica of an available space. */
 export type AvailableReplica = Pick<CrdtReplica, 'write' | 'watch' | 'confirm' | 'waitFor' | 'devices' | 'attach'> &
@@ -113,7 +114,6 @@ type OpenReplica = {
 export function createAvailableReplicas(context: AvailableReplicasContext): AvailableReplicas {
   const { world, options, storage, self, cluster, groups, transport, home, directory, eventHistory, sizeOf } = context
   const { nameOf } = directory
-  const { log, engine } = storage
   const quotaBytes = quotaOf(options.quotaBytes)
   const readsOf = createValueReads(world)
   const deviceTokens = createDeviceTokens(options.clusterKey)
@@ -161,11 +161,12 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
       }
       const environment = {
         world,
-        log,
-        engine,
+        log: storage.log,
+        engine: storage.engine,
         recovered: groups.recovered(number),
         ...(beforeStart && { beforeStart }),
         peers: () => peersOf(number),
+        acceptsDataFrom: (peer: MemberId) => acceptsDataFrom(home(), peersOf(number), peer),
         onStall: (sinceMs: number | undefined) => recordStall(eventHistory, number, copies.get(number), sinceMs),
         send: (to: MemberId, message: Extract<PeerFrame, { type: 'causal' }>['message']) =>
           sendBulk(to, { type: 'causal', group: number, message }),
@@ -269,6 +270,10 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
   }
   return replicas
 }
+
+/** The receiver decides, because a lost replica returns with a catalogue that still lists it. */
+const acceptsDataFrom = (home: Metadata | undefined, peers: readonly MemberId[], sender: MemberId): boolean =>
+  peers.includes(sender) || (home !== undefined && mayUnlistedHandOver(home))
 
 function readSiteMarkers(crdt: CrdtReplica, done: (markers: Result<readonly Dot[]>) => void): void {
   crdt.read(SITE_MARKER_KEY, (values) => done(values.ok ? ok(values.value.map(({ dot }) => dot)) : values))

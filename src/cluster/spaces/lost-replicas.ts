@@ -2,8 +2,8 @@
  * Removes replicas of available spaces whose disk is lost. Only an operator can declare that: a server that peers
  * cannot reach may still accept client writes.
  */
-import { err, ok, type MemberId, type Result } from '../../platform/base/index.ts'
-import { lastReplicaFailure, type MemberState, type Metadata } from '../member/index.ts'
+import { err, ok, type MemberId, type Result, failure, LEVELS } from '../../platform/base/index.ts'
+import { lastReplicaFailure, type MemberState, type Metadata, isConnected, strandedOn } from '../member/index.ts'
 import { addJoining, placeNew, randomReplicaId, type PlacementServer } from '../placement/index.ts'
 import { encodeSpaceChange, type SpaceReplica, type SpaceRecord } from '../../protocol/wire/index.ts'
 
@@ -32,7 +32,7 @@ export function withoutLost(
 
 type LostReplicasContext = {
   readonly home: Metadata
-  readonly member: Pick<MemberState, 'world' | 'directory'>
+  readonly member: MemberState
   readonly sites: () => readonly PlacementServer[]
 }
 
@@ -42,7 +42,7 @@ type Succession = { readonly space: SpaceRecord; readonly successor: MemberId }
  * Chooses a new host for the next available space whose only replica is on `server`. Undefined if there is no such
  * space. Errors: invalid-request if no server may host it.
  */
-export function planSuccession(
+function planSuccession(
   { home, member, sites }: LostReplicasContext,
   server: MemberId,
 ): Result<Succession | undefined> {
@@ -56,6 +56,23 @@ export function planSuccession(
   if (successor === undefined) return err(lastReplicaFailure(member.directory.nameOf(server), stranded))
   return ok({ space, successor })
 }
+
+/** Every refusal of a lost disk, so that none comes after a replica has been given up. */
+export function checkDiskLost(context: LostReplicasContext, server: MemberId): Result<unknown> {
+  const { home, member } = context
+  const name = member.directory.nameOf(server)
+  if (isConnected(member, server))
+    return err(failure('invalid-request', `cannot declare the disk of ${name} lost: that server is still reachable`))
+  const stranded = strandedOn(home, server, new Set([...home.drained(), server]))
+  return stranded.length > 0 ? err(lastReplicaFailure(name, stranded)) : planSuccession(context, server)
+}
+
+/**
+ * Whether a replica that the catalogue does not list may still hand its writes over. Releases up to 0.3.0 drop the
+ * replica of an unreachable server. Later ones drop only one that has handed over or is declared lost, and the data of
+ * a lost one would add to what the operator has restored since.
+ */
+export const mayUnlistedHandOver = (home: Metadata): boolean => home.status().membership.level <= LEVELS.checksums
 
 /**
  * Removes a drained server's replicas of available spaces from the catalogue. A space's last replica is replaced by an

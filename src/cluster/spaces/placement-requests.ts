@@ -1,11 +1,18 @@
 /** Operator requests on replica placement: change the replication factor, move a replica, drain a server. */
 import type { Done, Failure, MemberId, Result } from '../../platform/base/index.ts'
-import { isConnected, type MemberState, type Metadata } from '../member/index.ts'
+import type { MemberState, Metadata } from '../member/index.ts'
 import { err, failure, memberId, ok } from '../../platform/base/index.ts'
 import { spaceNameOf } from '../../replication/replica/index.ts'
-import type { ClientSession, SpaceChange, SpaceReplica, SpaceRecord, SpaceView } from '../../protocol/wire/index.ts'
+import type {
+  ClientSession,
+  SpaceChange,
+  SpaceReplica,
+  SpaceRecord,
+  SpaceView,
+  DrainRequest,
+} from '../../protocol/wire/index.ts'
 import { encodeSpaceChange, MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
-import { planSuccession, removeLostReplicas } from './lost-replicas.ts'
+import { checkDiskLost, removeLostReplicas } from './lost-replicas.ts'
 import { randomReplicaId, planRequestedMove, type PlacementServer } from '../placement/index.ts'
 
 export interface SpaceMoves {
@@ -34,7 +41,7 @@ export interface SpaceMoves {
    * reachable server, or no server may replace a space's last replica.
    */
   drain(
-    request: { readonly member: bigint; readonly undo: boolean; readonly diskLost: boolean },
+    request: DrainRequest,
     session: ClientSession | undefined,
     deadlineMs: number,
     done: Done<readonly SpaceView[]>,
@@ -129,39 +136,40 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
       change({ type: 'place', number, version, wanted, copies }, undefined, deadlineMs, done),
     move: ({ name, from, to }, session, deadlineMs, done) =>
       changeReplicas(name, session, deadlineMs, done, (space) => planMove(space, memberId(from), memberId(to))),
-    drain({ member: id, undo, diskLost }, session, deadlineMs, done) {
+    drain(request, session, deadlineMs, done) {
+      const id = request.member || (request.checkDiskLost ?? 0n)
       if (id === 0n) return list(deadlineMs, done)
-      const isMember = home.status().membership.members.some((member) => member.id === id)
-      if (!isMember) return done(err(failure('member-not-found', `there is no member ${id.toString(16)}`)))
-      if (diskLost && (undo || isConnected(member, memberId(id)))) {
-        const why = undo
-          ? 'cannot undo a drain and declare the disk lost at once: a server whose disk is lost gets no replicas'
-          : `cannot declare the disk of ${directory.nameOf(memberId(id))} lost: that server is still reachable`
-        return done(err(failure('invalid-request', why)))
-      }
-      // At cluster feature level 0 there are no spaces to drain, and reporting a lost disk must not raise the level.
-      if (diskLost && home.status().membership.level === 0) return list(deadlineMs, done)
-      if (diskLost) {
+      const { undo, diskLost } = request
+      if (undo && diskLost) return done(err(UNDO_WITH_DISK_LOST))
+      const server = memberId(id)
+      const context = { home, member, sites }
+      const respond: Done<unknown> = (result) => (result.ok ? list(deadlineMs, done) : done(result))
+      return home.linearizable(limit(deadlineMs), (barrier) => {
+        if (!barrier.ok) return done(barrier)
+        const isMember = home.status().membership.members.some((member) => member.id === id)
+        if (!isMember) return done(err(failure('member-not-found', `there is no member ${id.toString(16)}`)))
+        if (request.member === 0n) return respond(checkDiskLost(context, server))
         // A refusal after the drain is committed would leave the server drained.
-        const succession = planSuccession({ home, member, sites }, memberId(id))
-        if (!succession.ok) return done(succession)
-      }
-      const drained = (): void => {
-        if (!diskLost) return list(deadlineMs, done)
-        return removeLostReplicas({ home, member, sites }, memberId(id), limit(deadlineMs), (removed) =>
-          removed.ok ? list(deadlineMs, done) : done(removed),
-        )
-      }
-      return levels.need('spaces', deadlineMs, (allowed) => {
-        if (!allowed.ok) return done(allowed)
-        const bytes = encodeSpaceChange({ type: 'drain', server: memberId(id), isDrained: !undo })
-        return home.propose({ kind: 'space', bytes, session, deadlineMs: limit(deadlineMs) }, (result) =>
-          result.ok ? drained() : done(result),
-        )
+        const checked = diskLost ? checkDiskLost(context, server) : ok()
+        if (!checked.ok) return done(checked)
+        // At cluster feature level 0 there are no spaces to drain, and reporting a lost disk must not raise the level.
+        if (diskLost && levels.current === 0) return respond(ok())
+        return levels.need('spaces', deadlineMs, (allowed) => {
+          if (!allowed.ok) return done(allowed)
+          const bytes = encodeSpaceChange({ type: 'drain', server, isDrained: !undo })
+          return home.propose({ kind: 'space', bytes, session, deadlineMs: limit(deadlineMs) }, (drained) =>
+            drained.ok && diskLost ? removeLostReplicas(context, server, limit(deadlineMs), respond) : respond(drained),
+          )
+        })
       })
     },
   }
 }
+
+const UNDO_WITH_DISK_LOST = failure(
+  'invalid-request',
+  'cannot undo a drain and declare the disk lost at once: a server whose disk is lost gets no replicas',
+)
 
 type RequestedPlan = Pick<SpaceRecord, 'wanted' | 'copies'>
 

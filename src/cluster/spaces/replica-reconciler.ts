@@ -5,8 +5,8 @@
  * linearizable read of the catalogue: a stale one could list a deleted replica, which must never vote again, or omit
  * one that holds acknowledged writes.
  *
- * An unlisted replica of an available space may have unreplicated writes. It stays open, without serving clients, until
- * its peers have them.
+ * A replica of an available space that an older release has unlisted may have unreplicated writes. It stays open,
+ * without serving clients, until its peers have them.
  */
 import { spaceNumbered, spacesOn, type Replica } from '../../replication/replica/index.ts'
 import { spaceId, type GroupId, type Result } from '../../platform/base/index.ts'
@@ -18,6 +18,7 @@ import type { SpacesContext } from './context.ts'
 import { createLocalReplicas, type LocalReplicas, type LocalReplicasContext } from './local-replicas.ts'
 import { spaceGroupOptions, type AssignedReplica } from './group-options.ts'
 import { createDamagedReplicas, type DamagedReplicas } from './damaged-replicas.ts'
+import { mayUnlistedHandOver } from './lost-replicas.ts'
 
 /** Retry delay after a failed linearizable read of the catalogue, or a failure to open a replica. */
 const RETRY_MS = 500
@@ -158,7 +159,8 @@ function noteHosting({ identity }: SpacesContext['member']): void {
 
 /** Deletes a local replica of an available space that the catalogue no longer lists, once its writes are replicated. */
 function handOver(reconciler: ReconcilerState, replica: HostedReplica, space: SpaceRecord): void {
-  const { available } = reconciler.context
+  const { available, home } = reconciler.context
+  if (!mayUnlistedHandOver(home)) return deleteReplica(reconciler, replica)
   const copy = available.replicationStateOf(replica.space)
   if (copy !== undefined)
     return isHandedOver(space, copy) ? deleteReplica(reconciler, replica) : reconcileLater(reconciler)

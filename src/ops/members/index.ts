@@ -6,4 +6,5 @@
  */
 export { allServersIn } from './all-servers.ts'
 export { drainServer } from './drain.ts'
+export { declareLostForRemoval, replaceLostMember } from './lost-disk.ts'
 export { removeMember } from './remove.ts'

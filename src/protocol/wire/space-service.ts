@@ -122,7 +122,13 @@ export type LeadSpaceRequest = { readonly name: string; readonly zone: string }
  * Drains all replicas from `member` (0: changes nothing), or with `undo` lets it host replicas again. `diskLost`
  * declares its data unrecoverable, so the drain does not wait for its replicas.
  */
-export type DrainRequest = { readonly member: bigint; readonly undo: boolean; readonly diskLost: boolean }
+export type DrainRequest = {
+  readonly member: bigint
+  readonly undo: boolean
+  readonly diskLost: boolean
+  /** A dry run of `diskLost` for this member. `member` is 0 then, so that an older server changes nothing either. */
+  readonly checkDiskLost?: bigint
+}
 /** Sets the permission of a user of `default` on an available space. `right` is a number from space-permission.ts. */
 export type AllowRequest = { readonly name: string; readonly user: string; readonly right: number }
 /** Lists a space's users. With `serializable`, the server reads its local, possibly stale state. */
@@ -226,6 +232,7 @@ export const DRAIN_REQUEST: MessageCodec<DrainRequest> = message('DrainRequest',
   member: bigUint64Field(1),
   undo: boolField(2),
   diskLost: boolField(3),
+  checkDiskLost: optional(bigUint64Field(4)),
 })
 
 export const ALLOW_REQUEST: MessageCodec<AllowRequest> = message('AllowRequest', {

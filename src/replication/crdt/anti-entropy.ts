@@ -41,6 +41,8 @@ export interface AntiEntropy {
    * Sends a sync request to every peer, including those that contacted this replica but are not in the catalogue yet.
    */
   requestFromAll(): void
+  /** The same after a delay, for a response that was discarded. */
+  requestLater(): void
   hasAllOf(peer: MemberId): boolean
   /** Whether the given peers together have every write that is durable on this replica. */
   isHeldBy(peers: readonly MemberId[]): boolean
@@ -176,6 +178,7 @@ export function createAntiEntropy(context: AntiEntropyContext): AntiEntropy {
       responder.onDown(peer)
     },
     requestFromAll,
+    requestLater: () => scheduleOnce(state, 'ask again', RETRY_MS, requestFromAll),
     hasAllOf(peer) {
       const peerVector = peerVectors.get(peer)
       return peerVector !== undefined && covers(state.vector, peerVector)

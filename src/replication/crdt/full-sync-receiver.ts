@@ -147,6 +147,7 @@ export function createFullSyncReceiver({ state, writes, onEnd }: FullSyncReceive
       if (message.sequence === 0) {
         if (current !== undefined && current.from !== from) return
         abort()
+        if (state.environment.acceptsDataFrom?.(from) === false) return onEnd(false)
         current = beginMerge(state, from, message)
         if (current === undefined) return onEnd(false)
       }

@@ -196,6 +196,8 @@ function dispatch(handlers: MessageHandlers, from: MemberId, message: CrdtMessag
       writeAcks.onPeerVector(from, message.vector)
       return antiEntropy.onSyncRequest(from, message.vector)
     case 'changes':
+      // The sender may be a new replica that the local catalogue does not list yet, so ask again.
+      if (state.environment.acceptsDataFrom?.(from) === false) return antiEntropy.requestLater()
       lag.onChanges(from, message.changes)
       return antiEntropy.onChanges(from, message.changes)
     case 'cells':

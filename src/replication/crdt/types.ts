@@ -26,6 +26,8 @@ export type CrdtEnvironment = {
   readonly beforeStart?: (start: () => void) => void
   /** Returns the other servers that have, or may have, a replica of this space. */
   readonly peers: () => readonly MemberId[]
+  /** Whether this server's writes may be merged now. Default: those of any server. */
+  readonly acceptsDataFrom?: (peer: MemberId) => boolean
   /** Sends a message to a peer, in order. On `full` it was not sent: retry after `onDrain`. */
   readonly send: (to: MemberId, message: CrdtMessage) => 'sent' | 'full' | 'down'
   /**

@@ -64,7 +64,8 @@ export function copyFile(world: World, directory: string, from: Databases, done:
     const fail = (why: Failure): void => closeAndAbort(copy, why)
     chain.put(CHAIN_KEY, CHAIN_KEY, sequence).then(
       () => world.endOfTurn(() => switchTo(copy)),
-      (error: unknown) => causeOf(world, error, whenReported, (cause) => classifyFailure(world, directory, cause, fail)),
+      (error: unknown) =>
+        causeOf(world, error, whenReported, (cause) => classifyFailure(world, directory, cause, fail)),
     )
   }
 

@@ -60,7 +60,7 @@ export function openLmdbStore(world: World, directory: string, done: (result: Re
         path,
         TREES,
         wasCleanShutdown ? MAX_ALWAYS_VERIFIED_BYTES : Number.POSITIVE_INFINITY,
-(checked) => done(checked.ok ? openFile(world, directory, name, otherFiles(names, name)) : checked),
+        (checked) => done(checked.ok ? openFile(world, directory, name, otherFiles(names, name)) : checked),
       )
     })
   prepareDirectory(disk, directory, (prepared) => {
@@ -189,11 +189,13 @@ function storeOver(world: World, directory: string, databases: Databases, leftov
               ),
             ),
           )
-        return leftovers.reuse(fileAfter(original.name), () => copyFile(world, directory, commits.live, (copied) => {
-          if (!copied.ok) return end(copied)
-          commits.live = copied.value
-          return end(ok())
-        }))
+        return leftovers.reuse(fileAfter(original.name), () =>
+          copyFile(world, directory, commits.live, (copied) => {
+            if (!copied.ok) return end(copied)
+            commits.live = copied.value
+            return end(ok())
+          }),
+        )
       })
     },
     close(done) {

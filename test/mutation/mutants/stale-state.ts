@@ -119,8 +119,8 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/placement-requests.ts',
-        text: 'if (!succession.ok) return done(succession)',
-        replacement: 'void succession',
+        text: 'if (!checked.ok) return done(checked)',
+        replacement: 'void checked',
       },
     ],
     test: {
@@ -221,6 +221,21 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     test: {
       file: 'src/cluster/member/history/event-history.long.test.ts',
       name: 'a pause of the process is a stall of the available spaces that it serves',
+    },
+  },
+  {
+    name: 'lost-replica-merged',
+    bug: 'a replica that was declared lost returns, and its counters add to the restored ones',
+    edits: [
+      {
+        file: 'src/replication/crdt/replica.ts',
+        text: 'state.environment.acceptsDataFrom?.(from) === false',
+        replacement: 'false',
+      },
+    ],
+    test: {
+      file: 'src/ops/members/lost-disk.long.test.ts',
+      name: 'a lost replica sends its peers no changes when it returns',
     },
   },
 ]

@@ -26,9 +26,13 @@ const lostDiskAdvice = (name: string, id: MemberId): string =>
   `${name} is unreachable, and may have writes that no other server has. If its disk is gone: skein member remove ${id.toString(16)} --disk-lost`
 
 /** The spaces whose last replica cannot leave the server, because every member is drained or being replaced. */
-export function strandedOn(home: Metadata, server: MemberId): readonly SpaceRecord[] {
+export function strandedOn(
+  home: Metadata,
+  server: MemberId,
+  drained: ReturnType<Metadata['drained']> = home.drained(),
+): readonly SpaceRecord[] {
   const { members } = home.status().membership
-  const drainStateOf = drainStates(members, home.drained())
+  const drainStateOf = drainStates(members, drained)
   if (members.some((member) => drainStateOf(member) === 'open')) return []
   return spacesOn(home.spaces(), server).filter(({ copies }) =>
     copies.every((replica) => (replica.server === server) === (replica.state !== 'leaving')),

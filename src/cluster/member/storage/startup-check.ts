@@ -35,7 +35,8 @@ export function checkStoredState(
   const otherFiles = engine.leftovers?.dataFiles() ?? []
   const hasGap = (group: GroupId): boolean => engine.appliedIndex(group) < (recovered.get(group)?.base.index ?? 0)
   // One group suffices: a start would give its replica up, and remove the file that may have it.
-  if (otherFiles.length > 0 && [HOME_GROUP, ...groups].some(hasGap)) return outdatedFile(`${directory}/engine`, otherFiles)
+  if (otherFiles.length > 0 && [HOME_GROUP, ...groups].some(hasGap))
+    return outdatedFile(`${directory}/engine`, otherFiles)
   if (identity.isData !== true || groups.length === 0) return undefined
   if (!groups.some((group) => recovered.has(group))) return lostLog
   const isEngineEmpty = groups.every((group) => engine.appliedIndex(group) === 0)
