@@ -41,6 +41,7 @@ function slowOrFailingTask({ name, runningMs = 0, failingMs = 0, lastFailure }: 
       runningMs: Math.round(runningMs),
       failingMs: problem === '' ? 0 : Math.round(failingMs),
       problem,
+      ...(problem !== '' && lastFailure && { code: lastFailure.code }),
     },
   ]
 }

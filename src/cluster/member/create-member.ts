@@ -30,6 +30,7 @@ import { createGracefulShutdown } from './groups/graceful-shutdown.ts'
 import { createTransport } from './groups/transport.ts'
 import type { ServerOptions } from './types.ts'
 import { createEtcdGuard } from './storage/etcd-guard.ts'
+import type { OnSaved } from './history/rows-file.ts'
 
 /**
  * Constructs a member's components in dependency order. Their callbacks may use the variable `member`, as they run only
@@ -39,7 +40,9 @@ export function createMember(context: MemberContext, initialIdentity: Identity):
   const { world, options, settings, storage } = context
   const self = initialIdentity.member
   const { requestTimeoutMs, electionTimeoutMs } = settings
-  const identity = createIdentityStore(world, options.dataDirectory, initialIdentity)
+  const tasks = createTasks(world)
+  storage.reportTo(tasks.record)
+  const identity = createIdentityStore(world, tasks, options.dataDirectory, initialIdentity)
   const { links, accept } = openLinks(context, initialIdentity, () => member)
   const directory = createDirectory({ world, self, links, identity: () => identity.current, ...dialOptions(context) })
   const transport = createTransport(world, links, () => directory.peers)
@@ -47,7 +50,6 @@ export function createMember(context: MemberContext, initialIdentity: Identity):
   const nowMs = (): number => world.clock.monotonicMs()
   const peers = { self, links, identity, directory }
   const levels = createLevels({ ...peers, isFounder: isFounder({ options, identity }), home, requestTimeoutMs, nowMs })
-  const tasks = createTasks(world)
   const clocks = createMemberClocks({ world, tasks, self, home, directory, levels, transport })
   const histories = openHistory(context, initialIdentity, { tasks, transport, clocks, directory })
   const groups = createGroups(world, storage, transport, levels.ofGroup, {
@@ -94,7 +96,7 @@ export function createMember(context: MemberContext, initialIdentity: Identity):
       directory.perMember,
     ),
     leaderless: createLeaderless(world, electionTimeoutMs),
-    ...initialState(context, directory),
+    ...initialState(context, directory, tasks),
   }
   if (initialIdentity.isData === true) member.dataServer = createDataServer(member)
   return member
@@ -115,8 +117,12 @@ type InitialState = Pick<
   'rejectedHandshakes' | 'rejectedPeers' | 'disconnectedPeers' | 'isLeaving' | 'isClosed' | 'guardAgainstEtcd'
 >
 
-const initialState = ({ world, options }: MemberContext, { perMember }: MemberState['directory']): InitialState => ({
-  guardAgainstEtcd: options.listeners && createEtcdGuard(world, options.dataDirectory),
+const initialState = (
+  { world, options }: MemberContext,
+  { perMember }: MemberState['directory'],
+  tasks: MemberState['tasks'],
+): InitialState => ({
+  guardAgainstEtcd: options.listeners && createEtcdGuard(world, tasks, options.dataDirectory),
   rejectedHandshakes: 0,
   rejectedPeers: perMember(new Map()),
   disconnectedPeers: perMember(new Set()),
@@ -182,8 +188,10 @@ function openHistory(
     directory,
     eventHistory: () => eventHistory,
   })
+  const onSaved: OnSaved = (path, result) => tasks.record('save-history', result, path)
   const eventHistory = createEventHistory({
     world,
+    onSaved,
     directory: options.dataDirectory,
     name: settings.name,
     run: `${member.toString(16)}.${incarnation}`,
@@ -192,6 +200,7 @@ function openHistory(
   })
   const fileContext = {
     world,
+    onSaved,
     directory: options.dataDirectory,
     owner: member.toString(16),
     wallMs: clocks.agreed.clock.wallMs,

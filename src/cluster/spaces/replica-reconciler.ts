@@ -195,9 +195,10 @@ function startReplica(reconciler: ReconcilerState, replica: AssignedReplica): vo
  * WAL and cannot be created twice.
  */
 function persistReplica(reconciler: ReconcilerState, replica: AssignedReplica, then: () => void): void {
-  const { groups, world } = reconciler.context.member
+  const { groups, world, tasks } = reconciler.context.member
   reconciler.hostedReplicas.put({ space: replica.space.number, copy: replica.copy, isLeaving: false }, (saved) => {
     if (reconciler.isClosed) return groups.close(replica.space.number)
+    tasks.record('save-replica-list', saved)
     if (saved.ok) noteHosting(reconciler.context.member)
     if (saved.ok) return then()
     world.clock.setTimer(RETRY_MS, () => {
@@ -241,7 +242,7 @@ function serve(reconciler: ReconcilerState, { space, copy }: AssignedReplica, st
 
 function deleteReplica(reconciler: ReconcilerState, replica: HostedReplica): void {
   const { context, hostedReplicas, busy, locals } = reconciler
-  const { groups, world, eventHistory } = context.member
+  const { groups, world, eventHistory, tasks } = context.member
   const { space } = replica
   busy.add(space)
   reconciler.damaged.delete(space)
@@ -254,6 +255,7 @@ function deleteReplica(reconciler: ReconcilerState, replica: HostedReplica): voi
   groups.close(space)
   world.diagnostics.log('info', 'copy-leaves', { space, copy: replica.copy })
   hostedReplicas.put({ ...replica, isLeaving: true }, (saved) => {
+    tasks.record('save-replica-list', saved)
     if (!saved.ok || reconciler.isClosed) return retryLater(reconciler, space)
     return groups.erase(space, spaceId(space), () => hostedReplicas.remove(space, () => done(reconciler, space)))
   })

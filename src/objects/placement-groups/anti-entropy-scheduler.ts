@@ -6,6 +6,7 @@ import { createSemaphore, type ChunkStore } from '../../storage/blobs/index.ts'
 import { reconcileGroup, type AntiEntropyResult, type AntiEntropyContext, type RepairLimit } from './anti-entropy.ts'
 import { MAX_CONCURRENT_FETCHES } from './fetch-chunks.ts'
 import { batchReads } from '../metadata/index.ts'
+import type { Tasks } from '../../platform/tasks/index.ts'
 
 const MAX_CONCURRENT = 32
 const DAY_MS = 86_400_000
@@ -24,6 +25,7 @@ export interface AntiEntropyScheduler {
 
 export type SchedulerContext = AntiEntropyContext & {
   readonly chunks: ChunkStore
+  readonly tasks: Pick<Tasks, 'record'>
   /** Returns all placement groups, for the daily pass. */
   readonly all: () => readonly number[]
   /** Whether the placement map lists the group without this server. */
@@ -88,6 +90,7 @@ export function createAntiEntropyScheduler(options: SchedulerContext): AntiEntro
       comparing.delete(group)
       if (isClosed) return
       world.endOfTurn(next)
+      options.tasks.record('repair-blobs', result, group)
       if (!result.ok) return later(group, RETRY_MS)
       const compared = result.value
       const lostBefore = lost.get(group) ?? 0

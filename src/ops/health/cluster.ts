@@ -22,6 +22,7 @@ import { type Probes, examineReachability, isClusterUnreachable, unreachableFind
 import { examineRestore } from './unfinished-restore.ts'
 import { canFinishUpgrade, commonLevelIn, levelIn, versionsIn } from './versions.ts'
 import { examineBlockedReplicas } from './blocked-replicas.ts'
+import { examineTasks } from './failing-tasks.ts'
 
 export type LiveState = Probes & {
   /** Each server's scraped Prometheus metrics, in the order of the servers in `cluster.probes`. */
@@ -43,6 +44,7 @@ export function examineCluster(live: LiveState, nowMs: number): readonly Finding
     ...partitionedServers(cluster),
     ...laggingServers(cluster),
     ...alarms(cluster),
+    ...examineTasks(cluster),
     ...alarmsOfSpaces(live),
     ...mixedVersions(live),
     ...unfinishedUpgrade(live),

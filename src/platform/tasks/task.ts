@@ -43,12 +43,27 @@ export type TaskCounts = {
   /** For each running task, the monotonic time at which its current run began. */
   readonly running: Map<Task, number>
   /** For each currently failing task, the time of its first failure. */
-  readonly failing: Map<Task, number>
+  readonly failing: Map<unknown, number>
   steps: number
   failures: number
   /** Total duration of the tasks' completed runs. */
   busyMs: number
   lastFailure: (AnyFailure & { readonly atMs: number }) | undefined
+}
+
+/** Counts a completed run. `instance` tells apart the tasks of one name. */
+export function countStep(
+  counts: TaskCounts,
+  instance: unknown,
+  result: Result<unknown, AnyFailure>,
+  nowMs: number,
+): void {
+  counts.steps++
+  if (result.ok) return void counts.failing.delete(instance)
+  const { code, message } = result.error
+  counts.failures++
+  counts.lastFailure = { code, message, atMs: nowMs }
+  if (!counts.failing.has(instance)) counts.failing.set(instance, nowMs)
 }
 
 export function beginTask(
@@ -75,17 +90,12 @@ export function beginTask(
       hasEnded = true
       const nowMs = clock.monotonicMs()
       running.delete(task)
-      counts.steps++
+      countStep(counts, task, result, nowMs)
       counts.busyMs += nowMs - startedMs
       if (result.ok) {
         failures = 0
-        failing.delete(task)
         return scheduleNext(isWakePending ? 0 : delayMs)
       }
-      const { code, message } = result.error
-      counts.failures++
-      counts.lastFailure = { code, message, atMs: nowMs }
-      if (!failing.has(task)) failing.set(task, nowMs)
       return scheduleNext(jitteredBackoffMs(backoff, failures++, random.fraction()))
     })
   }

@@ -1,7 +1,7 @@
 /** The registry of a server's background tasks, and their status. */
-import type { AnyFailure } from '../base/index.ts'
+import type { AnyFailure, Result } from '../base/index.ts'
 import type { World } from '../world/index.ts'
-import { beginTask, type Task, type TaskCounts, type TaskSpec } from './task.ts'
+import { beginTask, countStep, type Task, type TaskCounts, type TaskSpec } from './task.ts'
 
 /** The status of all tasks with one name. */
 export type TaskStatus = {
@@ -20,6 +20,11 @@ export type TaskStatus = {
 
 export interface Tasks {
   begin(spec: TaskSpec): Task
+  /**
+   * Records a run of work that schedules its own retries, so that its failures show like a task's. It counts as failing
+   * until a success is recorded for the same `instance`.
+   */
+  readonly record: (name: string, result: Result<unknown, AnyFailure>, instance?: string | number) => void
   /** Returns the status of the background tasks, sorted by name. */
   status(): readonly TaskStatus[]
   /** Stops all tasks. Tasks started afterwards never run. */
@@ -45,9 +50,10 @@ export function createTasks(world: Pick<World, 'clock' | 'random'>): Tasks {
       if (isClosed) task.end()
       return task
     },
+    record: (name, result, instance) => countStep(countsOf(name), instance, result, world.clock.monotonicMs()),
     status() {
       const nowMs = world.clock.monotonicMs()
-      const longestMs = (times: ReadonlyMap<Task, number>): number | undefined =>
+      const longestMs = (times: ReadonlyMap<unknown, number>): number | undefined =>
         times.size === 0 ? undefined : nowMs - Math.min(...times.values())
       const all = Array.from(kinds, ([name, { running, failing, steps, failures, busyMs, lastFailure }]) => ({
         name,

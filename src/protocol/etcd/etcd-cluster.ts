@@ -86,6 +86,7 @@ const BACKGROUND_TASK: MessageCodec<BackgroundTask> = message('BackgroundTask', 
   runningMs: int64Field(2),
   failingMs: int64Field(3),
   problem: stringField(4),
+  code: optional(stringField(5)),
 })
 
 const FOLLOWING: MessageCodec<MigrationStatus> = message('Following', {

@@ -411,6 +411,8 @@ export type BackgroundTask = {
   readonly failingMs: number
   /** The task's last error. */
   readonly problem: string
+  /** That error's code. Servers before 0.7.0 leave it out. */
+  readonly code?: string
 }
 
 export type MoveLeaderRequest = { readonly targetId: bigint }

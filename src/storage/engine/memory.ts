@@ -237,6 +237,7 @@ function checkpoint(memory: Memory, done?: (result: Result<void>) => void): void
     replaceWithin(world.disk, `${options.directory}/${FILE}`, parts, memory.limitBytes, (result) => {
       memory.isRunning = false
       memory.hasFailed = !result.ok
+      options.onCheckpoint?.(result)
       if (result.ok) {
         for (const swap of swaps) swapInto(content, swap)
         memory.durable = image.applied

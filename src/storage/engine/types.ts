@@ -143,4 +143,6 @@ export type EngineOptions = {
   readonly onPressure: (underPressure: boolean) => void
   /** Called after each successful checkpoint, when durable indexes may have changed. */
   readonly onDurable: () => void
+  /** The outcome of each checkpoint of the in-memory engine, which retries after any disk error. */
+  readonly onCheckpoint?: (result: Result<void>) => void
 }

@@ -3,13 +3,14 @@
  * when more than half of the WAL, and at least a few segments, is garbage, and piggybacks on regular batches. Each pass
  * frees more than it writes, so write amplification stays below about 2.
  */
-import { type GroupId, invariant, labChecksEnabled } from '../../platform/base/index.ts'
+import { type GroupId, invariant, labChecksEnabled, ok, type Result } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { GroupLog, Extent, Segment } from './group-log.ts'
 import { readExtent } from './read-entries.ts'
 import { type LogRecord, recordBytes } from './records.ts'
 import type { Segments } from './segments.ts'
-import type { LogEntry } from './types.ts'
+import type { LogEntry, LogOptions } from './types.ts'
+import { createRetry, type Retry } from './retry.ts'
 
 /** Maximum relocated bytes per batch. The first extent may exceed it. */
 const CHUNK_BYTES = 256 * 1024
@@ -24,8 +25,8 @@ export class Cleaner {
   private readonly groups: ReadonlyMap<GroupId, GroupLog>
   private readonly segmentBytes: number
   private readonly onReady: () => void
+  private readonly retry: Retry
   private isReading = false
-  private isBroken = false
   private target: Segment | undefined
   private extents: { readonly log: GroupLog; readonly place: Extent }[] = []
   private chunk: Piece[] = []
@@ -34,7 +35,7 @@ export class Cleaner {
     world: World,
     segments: Segments,
     groups: ReadonlyMap<GroupId, GroupLog>,
-    segmentBytes: number,
+    { segmentBytes, onReclaim }: LogOptions,
     onReady: () => void,
   ) {
     this.world = world
@@ -42,6 +43,15 @@ export class Cleaner {
     this.groups = groups
     this.segmentBytes = segmentBytes
     this.onReady = onReady
+    this.retry = createRetry(world, {
+      run: () => this.step(),
+      log: (message) => world.diagnostics.log('error', 'log-not-cleaned', { message }),
+      report: (result) => onReclaim?.('clean-wal', result),
+    })
+  }
+
+  close(): void {
+    this.retry.close()
   }
 
   /**
@@ -49,12 +59,13 @@ export class Cleaner {
    * batch.
    */
   step(): void {
-    if (this.isReading || this.isBroken || this.chunk.length > 0) return
+    if (this.isReading || this.retry.isWaiting() || this.chunk.length > 0) return
     const oldest = this.segments.list[0]
-    if (oldest === undefined || oldest === this.segments.last || oldest.liveBytes === 0 || !this.isWorthIt()) return
+    if (oldest === undefined || oldest === this.segments.last || oldest.liveBytes === 0 || !this.isWorthIt())
+      return this.retry.clear()
     if (this.target !== oldest || this.extents.length === 0) this.choose(oldest)
     this.isReading = true
-    this.read(0)
+    this.read(0, ok())
   }
 
   private isWorthIt(): boolean {
@@ -72,11 +83,12 @@ export class Cleaner {
     this.extents.sort((a, b) => b.place.offset - a.place.offset)
   }
 
-  private read(bytes: number): void {
+  private read(bytes: number, outcome: Result<unknown>): void {
     let next = bytes < CHUNK_BYTES ? this.extents.pop() : undefined
     while (next !== undefined && !this.isLive(next)) next = this.extents.pop()
     if (next === undefined) {
       this.isReading = false
+      this.retry.settle(outcome)
       if (this.chunk.length > 0) this.onReady()
       return
     }
@@ -85,14 +97,10 @@ export class Cleaner {
     readExtent(this.world, this.segments, log.group, extent, (read) => {
       if (read.ok) {
         this.chunk.push({ log, place: extent, entries: read.value })
-        return this.read(bytes + extent.liveBytes)
+        return this.read(bytes + extent.liveBytes, outcome)
       }
-      if (this.isLive(chosen)) {
-        // Live entries are unreadable. Keep the segment; later readers of those entries get the error too.
-        this.isBroken = true
-        this.world.diagnostics.log('error', 'log-not-cleaned', { message: read.error.message })
-      }
-      this.read(bytes)
+      // Unreadable live entries keep their segment, and the next pass over it finds them again.
+      this.read(bytes, this.isLive(chosen) ? read : outcome)
     })
   }
 

@@ -16,6 +16,7 @@ import type { RecoveredLog } from './recovery.ts'
 import { Segments } from './segments.ts'
 import type { LogBase, LogEntry, LogOptions, LogWrite, WriteAheadLog } from './types.ts'
 import { type Outcome, Writer } from './writer.ts'
+import { createRetry, type Retry } from './retry.ts'
 
 /** Size limit of one group commit batch, so that no sync takes too long. A single larger append is allowed. */
 const MAX_BATCH_BYTES = 8 * 1024 * 1024
@@ -54,6 +55,7 @@ export class Log implements WriteAheadLog {
   private readonly segments: Segments
   private readonly writer: Writer
   private readonly cleaner: Cleaner
+  private readonly removal: Retry
   private queue: Item[] = []
   /** Number of queued appends and group removals. Unlike compactions, they trigger a WAL write. */
   private urgent = 0
@@ -93,7 +95,12 @@ export class Log implements WriteAheadLog {
     this.ends = new AppendValidator(found.groups.values())
     this.segments = new Segments(world, options.directory, found.segments)
     this.writer = new Writer(world, options.directory, options.segmentBytes, file)
-    this.cleaner = new Cleaner(world, this.segments, this.groups, options.segmentBytes, () => this.idle())
+    this.cleaner = new Cleaner(world, this.segments, this.groups, options, () => this.idle())
+    this.removal = createRetry(world, {
+      run: () => this.trim(),
+      log: (message) => world.diagnostics.log('warn', 'log-segment-not-removed', { message }),
+      report: (result) => options.onReclaim?.('remove-wal-segments', result),
+    })
     this.nextBatch = found.lastBatch + 1
     this.syncedBatch = found.lastBatch
     this.recordedSynced = found.isMarked ? found.lastBatch : found.lastBatch - 1
@@ -401,7 +408,10 @@ export class Log implements WriteAheadLog {
 
   private trim(): void {
     if (labChecksEnabled()) this.checkOldestSegment()
-    this.segments.trim(() => this.trim())
+    this.segments.trim((removed) => {
+      this.removal.settle(removed)
+      if (removed.ok) this.trim()
+    })
   }
 
   /** Lab check: a segment is deleted by its count of live bytes, so no group may have entries in one that counts none. */
@@ -450,6 +460,8 @@ export class Log implements WriteAheadLog {
   private finish(): void {
     this.isClosed = true
     this.marker?.cancel()
+    this.cleaner.close()
+    this.removal.close()
     this.segments.close(() => this.writer.close(() => this.closing?.()))
   }
 }

@@ -89,21 +89,21 @@ export class Segments {
   }
 
   /**
-   * Removes the oldest segment if no group needs it, and calls `onRemoved` after that. The last segment always stays.
+   * Removes the oldest segment if no group needs it, and then calls `done`. The last segment always stays.
    */
-  trim(onRemoved: () => void): void {
+  trim(done: (result: Result<void>) => void): void {
     const oldest = this.list[0]
     if (this.isRemoving || oldest === undefined || this.list.length < 2 || oldest.liveBytes > 0) return
     this.isRemoving = true
-    const stop = (message: string): void => {
+    const stop = (failed: Result<never>): void => {
       this.isRemoving = false
-      this.world.diagnostics.log('warn', 'log-segment-not-removed', { file: this.path(oldest.number), message })
+      done(failed)
       this.notifyIdle()
     }
     this.world.disk.remove(this.path(oldest.number), (removed) => {
-      if (!removed.ok && removed.error.code !== 'not-found') return stop(removed.error.message)
+      if (!removed.ok && removed.error.code !== 'not-found') return stop(removed)
       this.world.disk.syncDirectory(this.directory, (synced) => {
-        if (!synced.ok) return stop(synced.error.message)
+        if (!synced.ok) return stop(synced)
         this.isRemoving = false
         this.list.shift()
         const reader = this.readers.get(oldest.number)
@@ -111,7 +111,7 @@ export class Segments {
           reader.isDeleted = true
           if (reader.users === 0) this.closeReader(oldest.number, reader)
         }
-        onRemoved()
+        done(ok())
         this.notifyIdle()
       })
     })

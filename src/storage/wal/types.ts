@@ -110,4 +110,6 @@ export type LogOptions = {
   readonly fullRetryMs: number
   /** Called with true when the disk is full, and with false once the waiting batch is durable. */
   readonly onFull: (full: boolean) => void
+  /** Called with the outcome of each attempt to free a segment. A failed one is retried. */
+  readonly onReclaim?: (work: 'clean-wal' | 'remove-wal-segments', result: Result<unknown>) => void
 }

@@ -182,4 +182,10 @@ export const WAL_MUTANTS: readonly Mutant[] = [
       name: 'a batch that is compacted in part does not pin its segment',
     },
   },
+  {
+    name: 'wal-cleaning-not-retried',
+    bug: 'one read error stops WAL cleaning until a restart',
+    edits: [{ file: 'src/storage/wal/retry.ts', text: '      timer = undefined\n', replacement: '' }],
+    test: { file: 'test/integration/failing-tasks.long.test.ts', name: 'WAL cleaning resumes after a read error' },
+  },
 ]

@@ -3,7 +3,7 @@
  * computed from.
  */
 import type { World } from '../../../platform/world/index.ts'
-import { openRowsFile, type RowsFile } from './rows-file.ts'
+import { openRowsFile, type RowsFile, type OnSaved } from './rows-file.ts'
 
 const FILE = 'past.days'
 const DAY_MS = 86_400_000
@@ -37,18 +37,19 @@ export interface DailyDowntime {
 type DowntimeContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
   readonly directory: string
+  readonly onSaved?: OnSaved
   /** This server's permanent id. Rows of the file that another server wrote are ignored. */
   readonly owner: string
   /** The cluster's median wall time. */
   readonly wallMs: () => number
 }
 
-export function createDailyDowntime({ world, directory, owner, wallMs }: DowntimeContext): DailyDowntime {
+export function createDailyDowntime({ world, directory, onSaved, owner, wallMs }: DowntimeContext): DailyDowntime {
   const rowOf = new Map<number, number>()
   let isLoaded = false
   const rowBytes = CELLS * CELL_BYTES
   const file: RowsFile = openRowsFile(
-    { world, path: `${directory}/${FILE}`, rowBytes, rows: ROWS, owner: `days 1 of ${owner}` },
+    { world, onSaved, path: `${directory}/${FILE}`, rowBytes, rows: ROWS, owner: `days 1 of ${owner}` },
     () => {
       for (let row = 0; row < ROWS; row++) {
         const space = cells[row * CELLS + SPACE]

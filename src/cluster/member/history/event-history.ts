@@ -12,6 +12,7 @@ import { rangesOf, type HistoryEvent, type HistoryEventBody } from '../../../pro
 import type { Timer, World } from '../../../platform/world/index.ts'
 import { openEventsFile, type EventsFile } from './events-file.ts'
 import { createEventBuffer, type EventSummary } from './event-buffer.ts'
+import type { OnSaved } from './rows-file.ts'
 
 /** Batching window for events: a server may become leader of hundreds of spaces at once. */
 const BATCH_MS = 50
@@ -61,6 +62,7 @@ export interface EventHistory {
 export type EventHistoryContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics'>
   readonly directory: string
+  readonly onSaved?: OnSaved
   readonly name: string
   /** Unique id of this server's current incarnation. */
   readonly run: string
@@ -75,6 +77,7 @@ type PendingEvent = { readonly atMs: number; readonly body: HistoryEventBody; re
 export function createEventHistory({
   world,
   directory,
+  onSaved,
   name,
   run,
   agreedMs,
@@ -136,7 +139,7 @@ export function createEventHistory({
     timer ??= clock.setTimer(BATCH_MS, flushPeriodically)
   }
 
-  const file: EventsFile = openEventsFile({ world, directory, all: buffer.all }, (stored) => {
+  const file: EventsFile = openEventsFile({ world, onSaved, directory, all: buffer.all }, (stored) => {
     buffer.restore(stored)
     isLoaded = true
     const { lastHeartbeat } = stored

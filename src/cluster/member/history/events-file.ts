@@ -7,6 +7,7 @@
 import { strictText, utf8 } from '../../../platform/base/index.ts'
 import { decodeHistoryEvent, encodeHistoryEvent, type HistoryEvent } from '../../../protocol/wire/index.ts'
 import type { DiskFile, World } from '../../../platform/world/index.ts'
+import type { OnSaved } from './rows-file.ts'
 
 const FILE = 'past.events'
 const MAX_BYTES = 256 * 1024
@@ -38,6 +39,7 @@ export interface EventsFile {
 type EventsFileContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics'>
   readonly directory: string
+  readonly onSaved?: OnSaved | undefined
   /** All known events, for rewriting the file. */
   readonly all: () => readonly HistoryEvent[]
 }
@@ -54,6 +56,7 @@ export function openEventsFile(context: EventsFileContext, done: (stored: Stored
   let writtenHeartbeat: LastHeartbeat | undefined
   let needsRewrite = false
   let isBusy = true
+  let isClosing = false
   let failures = 0
   let retryAtMs = 0
   let onClosed: (() => void) | undefined
@@ -80,10 +83,22 @@ export function openEventsFile(context: EventsFileContext, done: (stored: Stored
     failures++
   }
 
+  const open = (): void => {
+    isBusy = true
+    disk.open(path, { create: true }, (opened) => {
+      isBusy = false
+      context.onSaved?.(path, opened)
+      if (opened.ok) file = opened.value
+      else onFailure(opened.error.message)
+      writeNext()
+    })
+  }
+
   const write = (offset: number, parts: readonly Uint8Array[], then: () => void): void => {
     isBusy = true
     file?.write(offset, parts, (written) => {
       isBusy = false
+      context.onSaved?.(path, written)
       if (written.ok) then()
       else onFailure(written.error.message)
       writeNext()
@@ -116,7 +131,9 @@ export function openEventsFile(context: EventsFileContext, done: (stored: Stored
 
   const writeNext = (): void => {
     if (isBusy) return
-    const mayWrite = file !== undefined && clock.monotonicMs() >= retryAtMs
+    const isDue = clock.monotonicMs() >= retryAtMs
+    if (isDue && file === undefined && !isClosing) return open()
+    const mayWrite = isDue && file !== undefined
     if (mayWrite && needsRewrite) return writeAll()
     if (mayWrite && unsaved.length > 0) {
       const lines = unsaved.map(lineOf)
@@ -146,12 +163,7 @@ export function openEventsFile(context: EventsFileContext, done: (stored: Stored
     const isDamaged = texts.slice(1).includes(undefined)
     writtenHeartbeat = texts[0] === undefined ? undefined : parseHeartbeat(texts[0])
     done({ events, isDamaged, lastHeartbeat: writtenHeartbeat })
-    disk.open(path, { create: true }, (opened) => {
-      isBusy = false
-      if (opened.ok) file = opened.value
-      else onFailure(opened.error.message)
-      writeNext()
-    })
+    open()
   })
 
   return {
@@ -165,6 +177,7 @@ export function openEventsFile(context: EventsFileContext, done: (stored: Stored
       writeNext()
     },
     close(then) {
+      isClosing = true
       onClosed = then
       writeNext()
     },

@@ -6,7 +6,7 @@ import { strictText, utf8, type GroupId } from '../../../platform/base/index.ts'
 import type { JobSeries } from '../../../protocol/wire/index.ts'
 import type { JobOutcomes } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import { openRowsFile, type RowsFile } from './rows-file.ts'
+import { openRowsFile, type RowsFile, type OnSaved } from './rows-file.ts'
 
 /** The ring buffers of one file, `past.NAME`: `steps` intervals of `stepMs`. */
 type Resolution = { readonly name: string; readonly stepMs: number; readonly steps: number }
@@ -49,6 +49,7 @@ type CountsAtResolution = Omit<JobCounts, 'hours' | 'minutes'> & { series(): rea
 type JobsContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
   readonly directory: string
+  readonly onSaved?: OnSaved
   /** This server's permanent id. Rows of the file that another server wrote are ignored. */
   readonly owner: string
   /** The cluster's median wall time. */
@@ -74,7 +75,7 @@ export function createJobCounts(context: JobsContext): JobCounts {
 }
 
 function openCounts(
-  { world, directory, owner, wallMs }: JobsContext,
+  { world, directory, onSaved, owner, wallMs }: JobsContext,
   { name: fileName, stepMs, steps }: Resolution,
 ): CountsAtResolution {
   const failedColumn = DONE + steps
@@ -87,7 +88,7 @@ function openCounts(
   let isLoaded = false
   const rowBytes = rowCells * CELL_BYTES
   const file: RowsFile = openRowsFile(
-    { world, path: `${directory}/past.${fileName}`, rowBytes, rows: ROWS, owner: `${fileName} 1 of ${owner}` },
+    { world, onSaved, path: `${directory}/past.${fileName}`, rowBytes, rows: ROWS, owner: `${fileName} 1 of ${owner}` },
     () => {
       for (let row = 0; row < ROWS; row++)
         if (cells[row * rowCells + SPACE]) rowOf.set(keyOf(spaceIn(row), nameIn(row)), row)

@@ -13,7 +13,7 @@ import {
   LATENCY_BUCKETS,
 } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import { openRowsFile, type RowsFile } from './rows-file.ts'
+import { openRowsFile, type RowsFile, type OnSaved } from './rows-file.ts'
 
 /** The metrics of one file, `past.NAME`. The first is always `ranMs`. */
 type Layout = { readonly name: string; readonly metrics: readonly HistoryMetric[] }
@@ -63,6 +63,7 @@ export interface MetricsHistory {
 type MetricsHistoryContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
   readonly directory: string
+  readonly onSaved?: OnSaved
   /** This server's permanent id. Rows of the file that another server wrote are ignored. */
   readonly owner: string
   /** This server's incarnation. */
@@ -107,13 +108,17 @@ interface Table {
   close(done: () => void): void
 }
 
-function openTable({ world, directory, owner, run, wallMs }: MetricsHistoryContext, { name, metrics }: Layout): Table {
+function openTable(
+  { world, directory, onSaved, owner, run, wallMs }: MetricsHistoryContext,
+  { name, metrics }: Layout,
+): Table {
   const rowCells = FIRST + metrics.length
   const aggregations = metrics.map(aggregationOf)
   let isLoaded = false
   const file: RowsFile = openRowsFile(
     {
       world,
+      onSaved,
       path: `${directory}/past.${name}`,
       rowBytes: rowCells * CELL_BYTES,
       rows: ROWS,

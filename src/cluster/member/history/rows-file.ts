@@ -5,7 +5,7 @@
  * as empty; (3) a process kill loses less than a minute of changes; (4) after an I/O error the server continues and
  * retries a minute later. It is never fsynced, as no client guarantee depends on it.
  */
-import { utf8 } from '../../../platform/base/index.ts'
+import { utf8, type Result } from '../../../platform/base/index.ts'
 import type { DiskFile, World } from '../../../platform/world/index.ts'
 
 /**
@@ -27,7 +27,11 @@ export interface RowsFile {
   close(done: () => void): void
 }
 
+/** Receives the outcome of each attempt to open or write a history file. */
+export type OnSaved = (path: string, result: Result<unknown>) => void
+
 type RowsFileContext = {
+  readonly onSaved?: OnSaved | undefined
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
   readonly path: string
   readonly rowBytes: number
@@ -80,6 +84,7 @@ export function openRowsFile(context: RowsFileContext, onLoaded: () => void): Ro
     for (let row = from; row < end; row++) checksums.setUint32(row * rowBytes, checksumOf(row), true)
     file.write(from * rowBytes, [bytes.slice(from * rowBytes, end * rowBytes)], (written) => {
       isBusy = false
+      context.onSaved?.(path, written)
       if (written.ok) {
         hasFailed = false
         return save()
@@ -115,6 +120,7 @@ export function openRowsFile(context: RowsFileContext, onLoaded: () => void): Ro
       if (onClosed !== undefined) save()
     }
     disk.open(path, { create: true }, (opened) => {
+      context.onSaved?.(path, opened)
       if (!opened.ok) return onOpenDone(opened.error.message)
       file = opened.value
       return file.truncate(sizeBytes, (truncated) => onOpenDone(truncated.ok ? undefined : truncated.error.message))

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { LEVELS, ok, type Done } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { createEtcdGuard } from './etcd-guard.ts'
+import { createTasks } from '../../../platform/tasks/index.ts'
 
 function filesWrittenAt(levels: readonly number[], existing: string[]): readonly string[] {
   const written: string[] = []
@@ -14,7 +15,8 @@ function filesWrittenAt(levels: readonly number[], existing: string[]): readonly
       done(ok())
     },
   }
-  const guard = createEtcdGuard({ disk } as unknown as World, 'data')
+  const world = { disk, clock: { monotonicMs: () => 0 } } as unknown as World
+  const guard = createEtcdGuard(world, createTasks(world), 'data')
   for (const level of levels) guard(level)
   return written
 }

@@ -4,27 +4,23 @@
  */
 import { LEVELS, utf8 } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
+import { UNTIL_WOKEN, type StepDone, type Task, type Tasks } from '../../../platform/tasks/index.ts'
 
 const FILE = 'member'
 const CONTENT = 'This is a data directory of Skein. This file keeps etcd from starting here with an empty store.\n'
 
 /** Returns a function to call with each applied feature level. Earlier releases refuse a directory with the file. */
-export function createEtcdGuard({ disk, diagnostics }: World, directory: string): (level: number) => void {
-  let isPlaced = false
-  const onFailure = (message: string): void => {
-    isPlaced = false
-    diagnostics.log('warn', 'etcd-guard-not-placed', { message })
-  }
-  return (level) => {
-    if (isPlaced || level < LEVELS.etcdGuard) return
-    isPlaced = true
+export function createEtcdGuard({ disk }: World, tasks: Tasks, directory: string): (level: number) => void {
+  let task: Task | undefined
+  const step = (ended: StepDone): void =>
     disk.list(directory, (listed) => {
-      if (!listed.ok) return onFailure(listed.error.message)
       // An existing entry is the guard, or data that an etcd has left.
-      if (listed.value.includes(FILE)) return
-      disk.replace(`${directory}/${FILE}`, [utf8(CONTENT)], (written) => {
-        if (!written.ok) onFailure(written.error.message)
-      })
+      if (!listed.ok || listed.value.includes(FILE)) ended(listed)
+      else disk.replace(`${directory}/${FILE}`, [utf8(CONTENT)], ended)
     })
+  return (level) => {
+    if (task !== undefined || level < LEVELS.etcdGuard) return
+    task = tasks.begin({ name: 'place-etcd-guard', everyMs: UNTIL_WOKEN, step })
+    task.wake()
   }
 }

@@ -8,6 +8,7 @@ import { openLog, type WriteAheadLog } from '../../../storage/wal/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { LIMITS } from '../limits.ts'
 import type { ServerOptions } from '../types.ts'
+import type { Tasks } from '../../../platform/tasks/index.ts'
 
 export type StorageListener = {
   /** The WAL's disk became full, or has space again. */
@@ -23,6 +24,8 @@ export interface Storage {
   readonly engine: Engine
   /** Adds a listener and returns an unsubscribe function. A disk that is already full is reported at once. */
   listen(listener: StorageListener): () => void
+  /** Sets the receiver of the outcomes of the WAL's and the engine's background work. */
+  reportTo(record: Tasks['record']): void
   /** The database's total and in-use size, including unflushed writes. */
   sizes(): { readonly sizeBytes: number; readonly inUseBytes: number }
   /** Whether the WAL's disk is full. */
@@ -42,6 +45,7 @@ export function openStorage(
   const { dataDirectory, tuning } = options
   const listeners = new Set<StorageListener>()
   let isLogFull = false
+  let record: Tasks['record'] = () => undefined
   const engineOptions = {
     directory: `${dataDirectory}/engine`,
     checkpointBytes: tuning?.checkpointBytes ?? LIMITS.checkpointBytes,
@@ -52,6 +56,7 @@ export function openStorage(
         world.diagnostics.log(isUnderPressure ? 'warn' : 'info', 'engine-pressure', { under: isUnderPressure })
       for (const listener of listeners) listener.onEnginePressure(isUnderPressure)
     },
+    onCheckpoint: (result: Result<void>) => record('checkpoint', result),
     onDurable() {
       for (const listener of listeners) listener.onEngineDurable()
     },
@@ -61,6 +66,7 @@ export function openStorage(
     segmentBytes: tuning?.segmentBytes ?? LIMITS.segmentBytes,
     markerDelayMs: LIMITS.markerDelayMs,
     fullRetryMs: LIMITS.fullRetryMs,
+    onReclaim: (work: string, result: Result<unknown>) => record(work, result),
     onFull(isFull: boolean) {
       world.diagnostics.log(isFull ? 'error' : 'info', isFull ? 'disk-full' : 'disk-has-space')
       isLogFull = isFull
@@ -72,22 +78,24 @@ export function openStorage(
     if (isLogFull) listener.onLogFull(true)
     return () => listeners.delete(listener)
   }
+  const events: StorageEvents = { listen, isFull: () => isLogFull, reportTo: (receiver) => void (record = receiver) }
   openEngine(engineKind, world, engineOptions, (engine) => {
     if (!engine.ok) return done(engine)
     openLog(world, logOptions, (log) => {
-      if (log.ok) return done(ok(storageOf(log.value, engine.value, listen, () => isLogFull)))
+      if (log.ok) return done(ok(storageOf(log.value, engine.value, events)))
       engine.value.close(() => done(log))
     })
   })
 }
 
-function storageOf(log: WriteAheadLog, engine: Engine, listen: Storage['listen'], isFull: Storage['isFull']): Storage {
+type StorageEvents = Pick<Storage, 'listen' | 'isFull' | 'reportTo'>
+
+function storageOf(log: WriteAheadLog, engine: Engine, events: StorageEvents): Storage {
   const abandon = (done: () => void): void => log.close(() => engine.close(done))
   return {
     log,
     engine,
-    listen,
-    isFull,
+    ...events,
     abandon,
     sizes() {
       const { diskBytes, inUseBytes, overlayBytes } = engine.stats()
