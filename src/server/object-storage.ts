@@ -169,8 +169,9 @@ const clusterContextOf = (
   | ClusterStateField
   | 'needVersions'
   | 'needPublicAccess'
-  | 'lacksPublicAccess'
-  | 'checkPinsSupported'
+  | 'hasPublicAccess'
+  | 'confirmPublicAccess'
+  | 'confirmPins'
   | 'hosts'
   | 'hasTls'
 > => ({
@@ -182,8 +183,9 @@ const clusterContextOf = (
   users: createS3Users(world, server),
   needVersions: (untilMs, done) => server.need('bucketVersioning', untilMs, done),
   needPublicAccess: (untilMs, done) => server.need('publicAccess', untilMs, done),
-  lacksPublicAccess: () => server.requests.checkFeature('publicAccess'),
-  checkPinsSupported: () => server.requests.checkFeature('backupPins'),
+  hasPublicAccess: () => server.requests.hasFeature('publicAccess'),
+  confirmPublicAccess: (untilMs, done) => server.requests.confirmFeature('publicAccess', untilMs, done),
+  confirmPins: (untilMs, done) => server.requests.confirmFeature('backupPins', untilMs, done),
   hosts: knownHosts(options, server.requests),
   hasTls: clientTlsOf(options) !== undefined,
 })

@@ -5,7 +5,7 @@ import type { UnaryHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { HISTORY_REQUEST, QUOTA_FORECAST, HISTORY_PATH } from '../../protocol/wire/index.ts'
-import { respondWith, rejectCall } from './call.ts'
+import { respondWith, rejectCall, withFeature } from './call.ts'
 
 export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
   const history: UnaryHandler = (bytes, call) => {
@@ -14,6 +14,8 @@ export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
     const { key, rangeEnd, addedBytes = 0, pinnedRevision = 0 } = request.value
     const valid = validateRange({ ...RANGE_DEFAULTS, key, rangeEnd })
     if (!valid.ok) return rejectCall(call, valid.error)
+    if (!requests.hasFeature('revisionTimes'))
+      return withFeature(requests, 'revisionTimes', call, () => history(bytes, call))
     const now = requests.timeOfChanges()
     if (!now.ok) return rejectCall(call, now.error)
     return requests.read(

@@ -23,7 +23,7 @@ import {
   usesFlowControl,
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH } from '../../protocol/wire/index.ts'
-import { respondWith, rejectCall, sessionOf } from './call.ts'
+import { respondWith, rejectCall, sessionOf, withFeature } from './call.ts'
 import { costOfPut, costOfTxn, costsNothing } from './quota-cost.ts'
 import { checkRequestSize } from './request-size.ts'
 import { readOf, serveRange } from './range.ts'
@@ -99,12 +99,12 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   const writeDoControlled = writing('doControlled', costOfTxn)
   const doAll: Use<TxnRequest> = (request, bytes, call) => {
     const older = usesBatches(request) ? 'batches' : 'commands'
-    const unsupported = requests.checkFeature(usesFlowControl(request) ? 'flowControl' : older)
-    if (unsupported !== undefined) rejectCall(call, unsupported)
-    else if (requests.checkFeature('batches') !== undefined) writeDo(request, bytes, call)
+    const feature = usesFlowControl(request) ? 'flowControl' : older
+    if (!requests.hasFeature(feature)) withFeature(requests, feature, call, () => doAll(request, bytes, call))
+    else if (!requests.hasFeature('batches')) writeDo(request, bytes, call)
     else if (isReadOnlyTxn(request))
       requests.read(readOf(call, request, false), (result) => respondWith(requests, call, result))
-    else if (requests.checkFeature('flowControl') !== undefined) writeDoBatched(request, bytes, call)
+    else if (!requests.hasFeature('flowControl')) writeDoBatched(request, bytes, call)
     else writeDoControlled(request, bytes, call)
   }
 

@@ -70,7 +70,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
     if (stale !== undefined) return rejectCall(call, stale)
     // Store the lease holder's name only if all members support it: an older one would ignore it at apply time and
     // diverge.
-    const named = requests.checkFeature('revisionTimes') === undefined ? { name } : {}
+    const named = requests.hasFeature('revisionTimes') ? { name } : {}
     const least = BigInt(requests.minLeaseTtl)
     const ttl = request.ttl < least ? least : request.ttl
     // The quota check may start a compaction, which would remove the very revision that a pin is for.

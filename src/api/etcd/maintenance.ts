@@ -121,7 +121,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     if (stale !== undefined) return rejectCall(call, stale)
     // Use etcd's hash algorithm only if all members support it: older servers have only Skein's, and HashKV results
     // must be comparable.
-    const kind = requests.checkFeature('snapshots') === undefined ? 'etcd' : 'own'
+    const kind = requests.hasFeature('snapshots') ? 'etcd' : 'own'
     requests.hashKeys(kind, Math.max(0, revision), (result) => {
       if (!result.ok) return rejectCall(call, result.error)
       const { hash, compactedRevision } = result.value

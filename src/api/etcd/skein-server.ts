@@ -26,7 +26,7 @@ import {
   shardedSpaceNameOf,
   SPACE_METADATA,
 } from '../../protocol/wire/index.ts'
-import { rejectCall } from './call.ts'
+import { rejectCall, withFeature } from './call.ts'
 
 export function skeinHandlers(requests: Requests, clockMs: () => number): ReadonlyMap<string, UnaryHandler> {
   const describe: UnaryHandler = (_bytes, call) => {
@@ -83,8 +83,7 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
   const follow: UnaryHandler = (bytes, call) => {
     const entry = decodeFollowEntry(bytes)
     if (!entry.ok) return rejectCall(call, entry.error)
-    const unsupported = requests.checkFeature('follow')
-    if (unsupported !== undefined) return rejectCall(call, unsupported)
+    if (!requests.hasFeature('follow')) return withFeature(requests, 'follow', call, () => follow(bytes, call))
     const { deadlineMs } = call
     return requests.write({ kind: 'follow', caller: call, bytes, session: undefined, deadlineMs }, (result) => {
       if (result.ok) call.respond([result.value.body])
@@ -100,8 +99,7 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
         call,
         failure('invalid-request', 'a restore cannot reserve an existing space: only a new space can be reserved'),
       )
-    const unsupported = requests.checkFeature('restores')
-    if (unsupported !== undefined) return rejectCall(call, unsupported)
+    if (!requests.hasFeature('restores')) return withFeature(requests, 'restores', call, () => restore(bytes, call))
     const { deadlineMs } = call
     const costBytes = type === 'records' ? bytes.length : 0
     return requests.write(

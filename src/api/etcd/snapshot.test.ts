@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { failure } from '../../platform/base/index.ts'
 import { gatewayRoute } from './gateway.ts'
 import { createSnapshotService } from './snapshot.ts'
+import type { Requests } from '../../cluster/member/index.ts'
 
 const OLDER = failure('unimplemented', 'not every server knows it')
 
@@ -13,7 +14,9 @@ function formatFor(metadata: Readonly<Record<string, string>>, { isUpgraded = tr
   const requests = {
     storage: () => ({ inUseBytes: 1 }),
     staleLevelError: () => undefined,
-    checkFeature: () => (isUpgraded ? undefined : OLDER),
+    hasFeature: () => isUpgraded,
+    confirmFeature: ((_name, _deadlineMs, done) =>
+      done({ ok: false, error: OLDER })) satisfies Requests['confirmFeature'],
     backup: (format: string) => (response = format),
   }
   const { handler } = createSnapshotService({} as never, requests as never, new Set())

@@ -104,6 +104,14 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
       isBlocked = !call.send(SNAPSHOT_RESPONSE.encode({ remainingBytes, blob: part.bytes }))
       return isBlocked
     }
+    const begin = (format: ReturnType<typeof formatFor>): void =>
+      requests.backup(format, (opened) => {
+        // The client may have disconnected while opening the backup waited for a long write to finish.
+        if (isClosed) return opened.ok ? opened.value.close() : undefined
+        if (!opened.ok) return refuse(opened.error)
+        backup = opened.value
+        return pump()
+      })
 
     return {
       onMessage() {
@@ -113,17 +121,14 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
         const format = formatFor(call.metadata)
         const stale = format === 'skein' ? undefined : requests.staleLevelError('snapshots')
         if (stale !== undefined) return refuse(stale)
-        const unsupported = format === 'skein' ? undefined : requests.checkFeature('snapshots')
-        if (unsupported !== undefined && call.metadata.has(FORMAT_METADATA)) return refuse(unsupported)
         hasRequest = true
         open.add(abort)
         all.add(abort)
-        requests.backup(unsupported === undefined ? format : 'skein', (opened) => {
-          // The client may have disconnected while opening the backup waited for a long write to finish.
-          if (isClosed) return opened.ok ? opened.value.close() : undefined
-          if (!opened.ok) return refuse(opened.error)
-          backup = opened.value
-          return pump()
+        if (format === 'skein' || requests.hasFeature('snapshots')) return begin(format)
+        if (!call.metadata.has(FORMAT_METADATA)) return begin('skein')
+        return requests.confirmFeature('snapshots', call.deadlineMs, (confirmed) => {
+          if (isClosed) return undefined
+          return confirmed.ok ? begin(format) : refuse(confirmed.error)
         })
       },
       onHalfClose() {

@@ -25,8 +25,8 @@ export interface ShardMap {
   before(rangeEnd: Uint8Array, options: CallOptions | undefined): Promise<Shard>
   /** Fetches all shards in key order. Falls back to the cached map if no server responds. */
   all(options: CallOptions | undefined): Promise<readonly Shard[]>
-  /** The same without the fallback. */
-  fetchFresh(options: CallOptions | undefined): Promise<readonly Shard[]>
+  /** The same after a read barrier: only this proves that a shard does not exist. */
+  fetchLinearizable(options: CallOptions | undefined): Promise<readonly Shard[]>
   /** Invalidates the cached shard map, unless it has been refreshed since this shard was looked up. */
   invalidate(shard: Shard): void
   /** Records a split learned from a redirect, which servers may not list yet. */
@@ -58,13 +58,13 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
   /** Each endpoint's role (leader, follower or none) by shard name, cached from the shard map. */
   const roles = new Map<string, readonly Role[]>()
 
-  const fetchShards = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
-    const fresh = isStale
+  const fetchShards = async (options: CallOptions | undefined, linearizable = false): Promise<readonly Shard[]> => {
+    const fresh = isStale || linearizable
     isStale = false
     const before = listed
     // After a shard has rejected a key, do not trust a hash.
     const fingerprint = known === undefined ? 0 : before.fingerprint
-    const message = SHARDS_REQUEST.encode({ name: space, fresh, fingerprint })
+    const message = SHARDS_REQUEST.encode({ name: space, fresh, fingerprint, ...(linearizable && { linearizable }) })
     const rpc = { path: SPACE_PATHS.parts, message, writes: false, decode: SPACES_RESPONSE.decode }
     try {
       const response = await call(rpc, options)
@@ -118,17 +118,13 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
     return true
   }
 
-  const fetchFresh: ShardMap['fetchFresh'] = async (options) => {
-    isStale = true
-    return refresh(options)
-  }
-
   /**
    * Fetches a fresh shard map, since a watch fails on a shard that no longer exists. Uses the cached map in an outage.
    */
   const all = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
     try {
-      return await fetchFresh(options)
+      isStale = true
+      return await refresh(options)
     } catch (error) {
       if (known === undefined || !isTransient(error)) throw error
       return known
@@ -140,7 +136,7 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
 
   return {
     all,
-    fetchFresh,
+    fetchLinearizable: async (options) => fetchShards(options, true),
     async at(key, options) {
       const shards = known ?? (await refresh(options))
       return shards[indexOfKey(shards, key)] ?? nothing(space)

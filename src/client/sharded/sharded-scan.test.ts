@@ -49,7 +49,7 @@ function spaceOf(
   }
   const map: ShardMap = {
     all: () => Promise.resolve(parts),
-    fetchFresh: () => Promise.resolve(parts),
+    fetchLinearizable: () => Promise.resolve(parts),
     at: (key) => Promise.resolve(parts.findLast(({ start }) => compareBytes(start, key) <= 0) as Shard),
     before: (end) =>
       Promise.resolve(parts.findLast(({ start }) => end[0] === 0 || compareBytes(start, end) < 0) as Shard),

@@ -46,7 +46,7 @@ export interface ShardedWatch<Batch> extends AsyncIterable<Batch> {
 
 type ShardedWatchDependencies = {
   readonly world: Pick<World, 'clock'>
-  readonly map: Pick<ShardMap, 'all' | 'fetchFresh' | 'learn'>
+  readonly map: Pick<ShardMap, 'all' | 'fetchLinearizable' | 'learn'>
   readonly routing: Pick<Routing, 'watch'>
 }
 
@@ -193,8 +193,9 @@ async function findShards(
     try {
       const shards = await map.all(options)
       if (areListed(shards, positions)) return shards
-      // `all` may have fallen back to the cached map, which proves nothing about a new shard.
-      if (retries === MAX_MAP_RETRIES) return await map.fetchFresh(options)
+      // `all` may be a cached map, or that of a lagging server, which proves nothing about a new shard.
+      const confirmed = await map.fetchLinearizable(options)
+      if (areListed(confirmed, positions) || retries === MAX_MAP_RETRIES) return confirmed
       retries++
     } catch (error) {
       if (!isTransient(error) || signal?.aborted === true) throw error

@@ -48,7 +48,7 @@ export function createMember(context: MemberContext, initialIdentity: Identity):
   const transport = createTransport(world, links, () => directory.peers)
   const home = (): Metadata | undefined => metadataOf(member)
   const nowMs = (): number => world.clock.monotonicMs()
-  const peers = { self, links, identity, directory }
+  const peers = { self, links, identity, directory, electionTimeoutMs }
   const levels = createLevels({ ...peers, isFounder: isFounder({ options, identity }), home, requestTimeoutMs, nowMs })
   const clocks = createMemberClocks({ world, tasks, self, home, directory, levels, transport })
   const histories = openHistory(context, initialIdentity, { tasks, transport, clocks, directory })

@@ -22,6 +22,7 @@ import type { ReadyCondition } from './members/readiness.ts'
 import type { ServerStatus } from './types.ts'
 import type { Credentials, Users } from './users/users.ts'
 import type { QuotaForecast, QuotaQuery } from './storage/quota-forecast.ts'
+import type { Levels } from './members/feature-levels.ts'
 
 export type WriteKind =
   | 'put'
@@ -196,13 +197,14 @@ export interface Requests {
   commonLevel(): number
   /** Calls `wake` once when the queue may have a job. Returns a cancel function. */
   awaitJob(queue: Uint8Array, wake: () => void, spare?: number): () => void
-  /** Returns an error if the named feature needs a higher cluster feature level. Never raises the level. */
-  checkFeature(name: GatedFeature): Failure | undefined
+  /** Whether this server knows that the cluster uses a feature. It may lag, so only `confirmFeature` may refuse a call. */
+  hasFeature(name: GatedFeature): boolean
+  readonly confirmFeature: Levels['confirm']
   /** Returns a retryable error if only this server may lack the feature. Check it before falling back to an older one. */
   staleLevelError(name: GatedFeature): Failure | undefined
   /**
-   * The cluster's current time for the timestamps of key changes, or an error if the cluster feature level is too low
-   * for them. `undatedMs` bounds the time of those that have none yet, in the state that is applied when it is called.
+   * The cluster's current time for the timestamps of key changes, which need the feature `revisionTimes`.
+   * `undatedMs` bounds the time of those that have none yet, in the state that is applied when it is called.
    */
   timeOfChanges(): Result<{ readonly nowMs: number; readonly undatedMs: () => number }>
   /** Predicts the space's size after writes that are made while its history is pinned. */

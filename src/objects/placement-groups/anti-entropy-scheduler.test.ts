@@ -61,6 +61,7 @@ function begin() {
     }),
   }
   const comparisons = createAntiEntropyScheduler({
+    tasks: { record() {} },
     world: around.world,
     self: SELF,
     metadata,

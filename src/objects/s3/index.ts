@@ -7,7 +7,7 @@
  * writes are atomic; (4) unsupported features are rejected by name. Never: knows which servers store the blobs. Source:
  * AWS, "Amazon S3 API Reference".
  */
-import type { Failure, Result } from '../../platform/base/index.ts'
+import type { Result } from '../../platform/base/index.ts'
 import type { Blobs } from '../../storage/blobs/index.ts'
 import type { ObjectService, StreamHandler, UnaryHandler } from '../../api/listener/index.ts'
 import { OBJECT_PATHS, OBJECT_BACKUP_PATHS } from '../../protocol/wire/index.ts'
@@ -26,13 +26,14 @@ import type { OperationContext } from './context.ts'
 import { createVersionedBuckets } from './versioning/versioned-buckets.ts'
 import { createObjectLocks } from './versioning/object-locks.ts'
 import { versioningHandlers } from './versioning/admin-handlers.ts'
-import { featureLevelError, type S3Error } from './errors.ts'
+import { featureLevelError } from './errors.ts'
 import { publicAccessHandlers } from './public/admin-handlers.ts'
 import type { RequestCounts } from './request-metrics.ts'
 import type { BackupRpcContext } from './backup-restore/context.ts'
 import { backupHandlers } from './backup-restore/handlers.ts'
 import { restoreBlobHandler } from './backup-restore/restore-blob.ts'
 import type { Store } from './store.ts'
+import type { FormsFeature } from './post-object/form-upload.ts'
 
 export { ownerOf } from './access-keys.ts'
 export { readLastBackup } from './backup-restore/last-backup.ts'
@@ -64,8 +65,6 @@ export type S3Context = {
   readonly users: S3Users
   /** Succeeds once the cluster feature level supports object versioning. */
   readonly needVersions: (untilMs: number, done: (known: Result<void>) => void) => void
-  /** Returns a failure until the cluster feature level supports POST uploads. */
-  readonly lacksPublicAccess: () => Failure | undefined
   /** The length of a day for lifecycle rules. Tests shorten it. */
   readonly dayMs?: number
   readonly rules: RuleCache
@@ -73,7 +72,8 @@ export type S3Context = {
   readonly hosts: () => readonly string[]
   readonly hasTls: boolean
 } & Pick<OperationContext, 'pageRecords'> &
-  Pick<BackupRpcContext, 'checkPinsSupported' | 'needPublicAccess'> &
+  FormsFeature &
+  Pick<BackupRpcContext, 'confirmPins' | 'needPublicAccess'> &
   Pick<CheckObjectsContext, 'inspect' | 'nameCopies' | 'missingNameCopies' | 'refresh'>
 
 export type S3Api = {
@@ -95,10 +95,6 @@ export function createS3Api(context: S3Context): S3Api {
     context.needPublicAccess(untilMs, (supported) =>
       done(supported.ok ? supported : featureLevelError(supported.error, 'policies')),
     )
-  const checkFormsSupported = (): Result<never, S3Error> | undefined => {
-    const unsupported = context.lacksPublicAccess()
-    return unsupported && featureLevelError(unsupported, 'POST uploads')
-  }
   const { world, store, blobs, users, rules, pageRecords, dayMs = DAY_MS } = context
   const { clock, random } = world
   const versions = {
@@ -120,7 +116,7 @@ export function createS3Api(context: S3Context): S3Api {
   }
   return {
     applyRules: (by) => runLifecycle({ ...by, world, context: operationContext }),
-    objects: createObjectService({ ...context, dayMs, needVersions, needPublicAccess, checkFormsSupported }),
+    objects: createObjectService({ ...context, dayMs, needVersions, needPublicAccess }),
     unary: new Map([
       ...adminHandlers(context),
       ...backupHandlers({ ...context, dayMs }),

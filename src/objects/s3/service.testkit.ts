@@ -3,7 +3,7 @@
  * response, metadata requests within limits and deadlines, and no leaked resources.
  */
 import assert from 'node:assert/strict'
-import { concatBytes, EMPTY, ok, type Result, text, utf8 } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY, ok, type Result, text, utf8, err } from '../../platform/base/index.ts'
 import { decodeBlobList, GARBAGE, BLOB_LISTS, VERSION_BLOB_LISTS } from '../metadata/index.ts'
 import type { HttpExchange, HttpReply } from '../../protocol/http/index.ts'
 import type { Call, HttpOutput } from '../../api/listener/index.ts'
@@ -84,11 +84,13 @@ export class Service extends FakeEnvironment {
       users: this.fileUsers,
       needVersions: (_untilMs, done) => done(this.unless('versions')),
       needPublicAccess: (_untilMs, done) => done(this.unless('publicAccess')),
-      lacksPublicAccess: () => this.failures.publicAccess,
+      hasPublicAccess: () => this.failures.publicAccess === undefined,
+      confirmPublicAccess: (_untilMs, done) =>
+        done(this.failures.publicAccess ? err(this.failures.publicAccess) : ok()),
       rules: createRuleCache(),
       hosts: () => [HOST],
       hasTls: false,
-      checkPinsSupported: () => this.failures.holds,
+      confirmPins: (_untilMs, done) => done(this.failures.holds ? err(this.failures.holds) : ok()),
       inspect: () => assert.fail(),
       nameCopies: () => [],
       missingNameCopies: () => 0,

@@ -75,7 +75,8 @@ export type ObjectsContext = {
   readonly hasTls: boolean
   readonly needVersions: OperationContext['needVersions']
   readonly needPublicAccess: OperationContext['needPublicAccess']
-  readonly checkFormsSupported: FormContext['checkFormsSupported']
+  readonly hasPublicAccess: FormContext['hasPublicAccess']
+  readonly confirmPublicAccess: FormContext['confirmPublicAccess']
   readonly dayMs: number
   readonly rules: RuleCache
   readonly counts: RequestCounts

@@ -150,6 +150,8 @@ export type ShardsRequest = {
   readonly name: string
   /** The client's shard map is stale, so the server must get a newer one from a leader. */
   readonly fresh: boolean
+  /** With `fresh`: fail without a leader, instead of answering from the local catalogue. Ignored before 0.7.0. */
+  readonly linearizable?: boolean
   /** The `fingerprint` of the client's shard map. If it still matches, the response lists no shards. */
   readonly fingerprint?: number
 }
@@ -264,6 +266,7 @@ export const SHARDS_REQUEST: MessageCodec<ShardsRequest> = message('PartsRequest
   name: stringField(1),
   fresh: boolField(2),
   fingerprint: optional(uint64Field(3)),
+  linearizable: optional(boolField(4)),
 })
 
 export const SPACES_RESPONSE: MessageCodec<SpacesResponse> = message('SpacesResponse', {

@@ -175,8 +175,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/requests/maintenance-requests.ts',
-        text: 'levels.current >= LEVELS[name] ? undefined',
-        replacement: 'levels.current >= 0 ? undefined',
+        text: 'levels.current >= LEVELS[name]',
+        replacement: 'levels.current >= 0',
       },
     ],
     test: {

@@ -238,4 +238,19 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
       name: 'a lost replica sends its peers no changes when it returns',
     },
   },
+  {
+    name: 'stale-shard-map-refuses-token',
+    bug: 'the shard map of a lagging server makes a valid resume token look foreign',
+    edits: [
+      {
+        file: 'src/cluster/spaces/sharding/sharded-spaces.ts',
+        text: ' && request.linearizable !== true',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/stale-level.test.ts',
+      name: 'a partitioned server refuses nothing finally that it has missed',
+    },
+  },
 ]

@@ -170,6 +170,7 @@ test('a peer’s version is the last reported one, or else derived from its feat
     self: memberId(1n),
     isFounder: false,
     home: () => undefined,
+    electionTimeoutMs: 1_000,
     requestTimeoutMs: 1,
     nowMs: () => 0,
     links: { requireProtocol: () => undefined, isUp: () => false },

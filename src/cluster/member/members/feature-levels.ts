@@ -34,8 +34,13 @@ export interface Levels {
    */
   readonly need: (name: GatedFeature, deadlineMs: number, done: (result: Result<void>) => void) => void
   /**
-   * The `unimplemented` error for a feature above the cluster's level, with the remedy. It is a retryable error instead
-   * while a new cluster is about to reach its level, or this server lags.
+   * Succeeds if the cluster uses a feature, at once if this server knows so. Never raises the level. Clients do not fail
+   * over after `unimplemented`, so that error follows a read barrier. All others are retryable.
+   */
+  readonly confirm: Levels['need']
+  /**
+   * The `unimplemented` error for a feature above the cluster's level, with the remedy. Call it only after a read
+   * barrier. It is a retryable error instead while the cluster is about to reach that level.
    */
   missingFeatureError(name: GatedFeature): Failure
   /**
@@ -62,6 +67,7 @@ export type LevelsContext = {
   readonly home: () => Metadata | undefined
   readonly directory: Pick<Directory, 'perMember' | 'isRemoved'>
   readonly requestTimeoutMs: number
+  readonly electionTimeoutMs: number
   readonly nowMs: () => number
 }
 
@@ -73,9 +79,26 @@ export function protocols(level: number): Pick<LinksOptions, 'lowestProtocol' | 
   return { lowestProtocol: protocolOf(level), highestProtocol: protocolOf(MAX_SUPPORTED_LEVEL) }
 }
 
+const STOPPING = failure('stopping', 'cannot check the feature level: this server is shutting down')
+
 function notStarted(level: number, { id, name }: MemberView): Failure {
   const text = `a new cluster uses ${describeLevel(level)} once every server has started, and ${name || id.toString(16)} has not`
   return failure('unimplemented', text)
+}
+
+/** A read barrier on the home group. It gives up after about one election, so that the client has time to fail over. */
+function catchUp(
+  context: LevelsContext,
+  name: GatedFeature,
+  deadlineMs: number,
+  done: (result: Result<void>) => void,
+): void {
+  const home = context.home()
+  if (home === undefined) return done(err(STOPPING))
+  const untilMs = Math.min(deadlineMs, context.nowMs() + 2 * context.electionTimeoutMs)
+  // Not the barrier's own error: after `timed-out` a client must assume that its write may have been applied.
+  const message = `cannot use ${name}: no leader has confirmed the cluster’s feature level`
+  return home.linearizable(untilMs, (barrier) => done(barrier.ok ? ok() : err(failure('no-leader', message))))
 }
 
 export function createLevels(context: LevelsContext): Levels {
@@ -144,12 +167,17 @@ export function createLevels(context: LevelsContext): Levels {
     need(name, deadlineMs, done) {
       const level = LEVELS[name]
       const replica = home()
-      if (replica === undefined)
-        return done(err(failure('stopping', 'cannot check the feature level: this server is shutting down')))
+      if (replica === undefined) return done(err(STOPPING))
       if (replica.status().membership.level >= level) return done(ok())
       // Fail locally if a member is too old: it may be the leader, which would not understand the proposal.
       const outdated = outdatedMembers(replica.status().membership, level)
-      if (outdated.length > 0) return done(err(needsUpgrade(level, outdated)))
+      if (outdated.length > 0)
+        return catchUp(context, name, deadlineMs, (barrier) => {
+          if (!barrier.ok || current() >= level) return done(barrier)
+          return levels.isAnyOlder(name)
+            ? done(err(levels.missingFeatureError(name)))
+            : levels.need(name, deadlineMs, done)
+        })
       const waiters = raising.get(level)
       // Raft allows one configuration change at a time, so concurrent requests for the same feature level wait for the
       // first.
@@ -169,6 +197,13 @@ export function createLevels(context: LevelsContext): Levels {
           done(err(needsUpgrade(level, outdatedMembers(replica.status().membership, level))))
         else done(result)
         for (const retry of waiting) retry()
+      })
+    },
+    confirm(name, deadlineMs, done) {
+      if (current() >= LEVELS[name]) return done(ok())
+      return catchUp(context, name, deadlineMs, (barrier) => {
+        if (current() >= LEVELS[name]) return done(ok())
+        return done(barrier.ok ? err(levels.missingFeatureError(name)) : barrier)
       })
     },
     isAnyOlder(name) {

@@ -44,10 +44,11 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
         })
       }
       if (request.type === 'voters') {
-        const missingFeature =
-          member.levels.current < LEVELS.dataServers ? member.levels.missingFeatureError('dataServers') : undefined
-        const rejection = checkVoters(request.count) ?? missingFeature
+        const rejection = checkVoters(request.count)
         if (rejection !== undefined) return done(err(rejection))
+        return member.levels.confirm('dataServers', deadlineMs, (confirmed) =>
+          confirmed.ok ? change(done) : done(confirmed),
+        )
       }
       // Reject the promotion of a replaced member at once: the leader would do so only at the deadline, as most
       // membership rejections are transient.

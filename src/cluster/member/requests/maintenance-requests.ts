@@ -34,7 +34,8 @@ type ServerMaintenance = Pick<
   | 'isDiskFull'
   | 'defragment'
   | 'commonLevel'
-  | 'checkFeature'
+  | 'hasFeature'
+  | 'confirmFeature'
   | 'staleLevelError'
   | 'finishUpgrade'
   | 'identify'
@@ -51,7 +52,8 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
     storage: () => storage.sizes(),
     isDiskFull: () => storage.isFull(),
     commonLevel: () => levels.common,
-    checkFeature: (name) => (levels.current >= LEVELS[name] ? undefined : levels.missingFeatureError(name)),
+    hasFeature: (name) => levels.current >= LEVELS[name],
+    confirmFeature: levels.confirm,
     staleLevelError: levels.staleLevelError,
     finishUpgrade: (deadlineMs, done) => levels.need(NEWEST_FEATURE, deadlineMs, done),
     identify: (deadlineMs, done) => identify(member, deadlineMs, done),
@@ -93,10 +95,7 @@ export function createMaintenanceRequests(
       replica.linearizable(Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs), done),
     clusterRestore: () => replica.clusterRestore(),
     following: () => followingOf(replica.following(), () => replica.timeMs()),
-    timeOfChanges: () =>
-      levels.current >= LEVELS.revisionTimes
-        ? ok({ nowMs: replica.timeMs(), undatedMs })
-        : err(levels.missingFeatureError('revisionTimes')),
+    timeOfChanges: () => ok({ nowMs: replica.timeMs(), undatedMs }),
     backup(format, done) {
       // Wait for partly applied writes to finish, or the backup would restore them half done.
       const open = (): void =>

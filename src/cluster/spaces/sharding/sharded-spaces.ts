@@ -121,11 +121,12 @@ export function createShardedSpaces(context: ShardedSpacesContext): ShardedSpace
     parts(request, credentials, deadlineMs, done) {
       const isKnown = refusalOf(request.name, credentials) === undefined
       if (isKnown && !request.fresh) return done(localShardMap(request, credentials))
+      const mayBeStale = isKnown && request.linearizable !== true
       // If the local lookup failed, wait the full deadline for a linearizable read: the space or permission may be too
       // new for the local catalogue.
-      const untilMs = isKnown ? Math.min(limit(deadlineMs), clock.monotonicMs() + FRESH_MS) : limit(deadlineMs)
+      const untilMs = mayBeStale ? Math.min(limit(deadlineMs), clock.monotonicMs() + FRESH_MS) : limit(deadlineMs)
       return home.linearizable(untilMs, (confirmed) =>
-        done(confirmed.ok || isKnown ? localShardMap(request, credentials) : confirmed),
+        done(confirmed.ok || mayBeStale ? localShardMap(request, credentials) : confirmed),
       )
     },
   }

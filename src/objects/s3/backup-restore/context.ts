@@ -1,5 +1,5 @@
 /** The context shared by the backup and restore RPCs. */
-import type { Done, Failure } from '../../../platform/base/index.ts'
+import type { Done } from '../../../platform/base/index.ts'
 import type { Blobs } from '../../../storage/blobs/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { S3Users } from '../authorization.ts'
@@ -17,6 +17,6 @@ export type BackupRpcContext = Pick<HandlersContext, 'prepare'> & {
   readonly needVersions: (untilMs: number, done: Done<void>) => void
   /** Succeeds once the cluster feature level supports bucket policies. */
   readonly needPublicAccess: (untilMs: number, done: Done<void>) => void
-  /** Returns a failure until the cluster feature level supports backup pins. */
-  readonly checkPinsSupported: () => Failure | undefined
+  /** Fails until the cluster feature level supports backup pins. */
+  readonly confirmPins: (untilMs: number, done: Done<void>) => void
 }

@@ -1,5 +1,5 @@
 /** The unary RPCs behind `skein backup --files` and `skein restore`. */
-import { EMPTY, failure, latin1, writeU32, type Done, type Failure, type Result } from '../../../platform/base/index.ts'
+import { EMPTY, failure, latin1, writeU32, type Done, type Result } from '../../../platform/base/index.ts'
 import { PLACEMENT_GROUPS } from '../../../storage/blobs/index.ts'
 import { toStatus } from '../../../api/etcd/index.ts'
 import type { Call, UnaryHandler } from '../../../api/listener/index.ts'
@@ -27,16 +27,20 @@ import type { RestoreOutcome } from './restore-version.ts'
 const TIMEOUT_MS = 10_000
 
 export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, UnaryHandler> {
-  const { world, store, blobs, checkPinsSupported } = context
+  const { world, store, blobs, confirmPins } = context
   const untilOf = ({ deadlineMs }: Pick<Call, 'deadlineMs'>): number =>
     Math.min(deadlineMs, world.clock.monotonicMs() + TIMEOUT_MS)
 
+  const withPins = (call: Call, serve: () => void): void =>
+    confirmPins(untilOf(call), (confirmed) => (confirmed.ok ? serve() : call.fail(toStatus(confirmed.error))))
+
   const hold: UnaryHandler = (message, call) => {
     const request = PIN_REQUEST.decode(message)
-    const problem = request.ok ? checkPinsSupported() : request.error
-    if (!request.ok || problem !== undefined) return call.fail(toStatus(problem as Failure))
-    return changePin(store, request.value, untilOf(call), (changed) =>
-      changed.ok ? call.respond([PIN_RESPONSE.encode(changed.value)]) : call.fail(toStatus(changed.error)),
+    if (!request.ok) return call.fail(toStatus(request.error))
+    return withPins(call, () =>
+      changePin(store, request.value, untilOf(call), (changed) =>
+        changed.ok ? call.respond([PIN_RESPONSE.encode(changed.value)]) : call.fail(toStatus(changed.error)),
+      ),
     )
   }
 
@@ -104,11 +108,11 @@ export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, U
     const untilMs = untilOf(call)
     const end = (recorded: Result<void>): void =>
       recorded.ok ? call.respond([EMPTY]) : call.fail(toStatus(recorded.error))
-    const problem = checkPinsSupported()
-    if (problem !== undefined) return call.fail(toStatus(problem))
     // A cluster without buckets has no object metadata space yet.
-    return context.prepare(untilMs, (ready) =>
-      ready.ok ? recordBackup(world, store, { madeMs, untilMs }, end) : end(ready),
+    return withPins(call, () =>
+      context.prepare(untilMs, (ready) =>
+        ready.ok ? recordBackup(world, store, { madeMs, untilMs }, end) : end(ready),
+      ),
     )
   }
 
