@@ -8,6 +8,7 @@ import { isOwed } from './problems.ts'
 import type { CrashOptions, SimProcess, Simulation } from './sim/simulation.ts'
 
 export const PORT = 2379
+export const SIM_CLUSTER_KEY: Uint8Array = new Uint8Array(32).fill(9)
 /** Retryable errors with which a joining server may fail to start. */
 const REFUSED_JOINS: ReadonlySet<string> = new Set([
   'unreachable',
@@ -238,7 +239,7 @@ function settingsOf(server: ServerState): ServerOptions {
     name,
     dataDirectory: 'data',
     listen: server.address,
-    clusterKey: new Uint8Array(32).fill(9),
+    clusterKey: SIM_CLUSTER_KEY,
     // Without TLS a server otherwise accepts only loopback addresses, which simulated machines lack.
     insecure: true,
     ...shared.watched(server.messages, name, server.hasLostDisk ? server.id : undefined),

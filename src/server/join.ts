@@ -13,7 +13,7 @@ import {
   type ServerConnection,
 } from '../client/rpc/index.ts'
 import { equalProofs, INSTANCE_BYTES, proveKey } from '../replication/transport/index.ts'
-import { rootToken, type JoinCluster, type BootstrapInfo } from '../cluster/member/index.ts'
+import { rootToken, type JoinCluster, type BootstrapInfo, type Keyring } from '../cluster/member/index.ts'
 import type { Member } from '../protocol/etcd/index.ts'
 import {
   MEMBER_ADD_RESPONSE,
@@ -71,15 +71,15 @@ export function askToJoin(
   warn: (message: string) => void,
   wrap = (connection: ServerConnection, _clusterKey: Uint8Array): ServerConnection => connection,
 ): JoinCluster {
-  return ({ endpoints, address, name, clusterKey }, done) => {
+  return ({ endpoints, address, name, keys }, done) => {
     let lastBusyMs = world.clock.monotonicMs()
     let callMs = FIRST_CALL_TIMEOUT_MS
     const memory: JoinMemory = { predecessors: undefined }
     const attempt = (attemptIndex: number): void => {
       const endpoint = endpoints[attemptIndex % endpoints.length] as Address
-      const connection = wrap(createServerConnection(world, endpoint, tls, DIAL_MS), clusterKey)
+      const connection = wrap(createServerConnection(world, endpoint, tls, DIAL_MS), keys.signing)
       const scheme = tls === undefined ? 'http' : 'https'
-      joinVia(world, connection, { endpoint, address, name, scheme, clusterKey, callMs, memory }, (response) => {
+      joinVia(world, connection, { endpoint, address, name, scheme, keys, callMs, memory }, (response) => {
         connection.close()
         if ('ok' in response) return done(response)
         const { code, message } = response.again
@@ -114,7 +114,7 @@ type JoinRequest = {
   readonly address: Address
   readonly name: string
   readonly scheme: string
-  readonly clusterKey: Uint8Array
+  readonly keys: Keyring
   readonly callMs: number
   readonly memory: JoinMemory
 }
@@ -125,7 +125,7 @@ function joinVia(
   request: JoinRequest,
   done: (response: JoinOutcome) => void,
 ): void {
-  const { endpoint, address, name, scheme, clusterKey, callMs, memory } = request
+  const { endpoint, address, name, scheme, keys, callMs, memory } = request
   let server: ServerIdentity
   let authMetadata: ReadonlyMap<string, string> = NO_METADATA
   /** The root token by the endpoint's clock. Of that and the own one, at most one is wrong. */
@@ -255,14 +255,25 @@ function joinVia(
     const { clusterId: cluster, wallMs = 0 } = server
     const decoded = PROVE_KEY_RESPONSE.decode(bytes)
     if (!decoded.ok) return done(decoded)
-    if (equalProofs(decoded.value.proof, proveKey(clusterKey, nonce, cluster))) {
+    if (acceptEachOther(keys, decoded.value, (key) => proveKey(key, nonce, cluster))) {
       // The cluster key grants root. Send the root token only after the peer has proved that it has the key.
-      authMetadata = new Map([['token', rootToken(world, clusterKey)]])
-      if (wallMs > 0) fallbackToken = rootToken({ clock: { wallMs: () => wallMs } }, clusterKey)
+      authMetadata = new Map([['token', rootToken(world, keys.signing)]])
+      if (wallMs > 0) fallbackToken = rootToken({ clock: { wallMs: () => wallMs } }, keys.signing)
       return listMembers(cluster)
     }
     return done(err(failure('authentication-failed', `${endpoint} has another cluster key than this server`)))
   })
+}
+
+/** Whether this server and the one that sent the proofs accept each other's signing key. */
+function acceptEachOther(
+  keys: Keyring,
+  { proof, acceptedProof }: Readonly<Record<'proof' | 'acceptedProof', Uint8Array>>,
+  prove: (key: Uint8Array) => Uint8Array,
+): boolean {
+  const acceptsPeer = keys.all.some((key) => equalProofs(proof, prove(key)))
+  const isAccepted = [proof, acceptedProof].some((each) => equalProofs(each, prove(keys.signing)))
+  return acceptsPeer && isAccepted
 }
 
 /**

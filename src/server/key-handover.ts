@@ -42,20 +42,28 @@ export function withEtcdHint(error: Failure): Failure {
   return { ...error, hint: HINT_BY_CODE[error.code] ?? error.hint }
 }
 
-export function createKeyHandler({ diagnostics }: World, { requests, clusterKey }: Server): UnaryHandler {
+/** With one of two keys, the new member would reject some of its peers. */
+const ROTATING = failure(
+  'invalid-request',
+  'cannot hand over the cluster key while it is being rotated: give the new member --cluster-key-file and --accept-cluster-key-file',
+)
+
+export function createKeyHandler({ diagnostics }: World, { requests, keys }: Server): UnaryHandler {
   return (bytes, call) => {
     const request = GET_KEY_REQUEST.decode(bytes)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { address } = request.value
     // The local member list has to do: a new cluster may have no quorum until the caller has the key.
     return requests.members(false, call.deadlineMs, (list) => {
-      const refusal = list.ok ? checkKeyRequest(call, address, list.value.members) : list.error
+      const refusal = list.ok
+        ? (checkKeyRequest(call, address, list.value.members) ?? (keys.accepted && ROTATING))
+        : list.error
       if (refusal !== undefined) {
         diagnostics.log('warn', 'cluster-key-refused', { message: refusal.message })
         return call.fail(toStatus(refusal))
       }
       diagnostics.log('info', 'cluster-key-given', { address })
-      return call.respond([GET_KEY_RESPONSE.encode({ key: clusterKey })])
+      return call.respond([GET_KEY_RESPONSE.encode({ key: keys.signing })])
     })
   }
 }

@@ -78,7 +78,7 @@ export function startObjectStorage(
   const token = spaces.serverToken
   const store = createStore({ world, calls, token })
   // A dedicated connection pool, so that blob transfers never delay other calls.
-  const pool = createPool(world, options, server.clusterKey, supportsChecksums)
+  const pool = createPool(world, options, server.keys.signing, supportsChecksums)
   const leads = (): boolean => {
     const location = spaces.locate(OBJECT_METADATA_SPACE)
     return location.type === 'here' && location.requests.status().role === 'leader'
@@ -157,7 +157,14 @@ function confirmMembers({ clock }: World, server: Server, done: Done<void>): voi
   else server.spaces.refresh(clock.monotonicMs() + REFRESH_AFTER_MS, done)
 }
 
-type ClusterStateField = 'nameCopies' | 'missingNameCopies' | 'refresh' | 'secretOf' | 'prepare' | 'users'
+type ClusterStateField =
+  | 'nameCopies'
+  | 'missingNameCopies'
+  | 'refresh'
+  | 'secretOf'
+  | 'acceptedKey'
+  | 'prepare'
+  | 'users'
 
 /** The cluster state that the S3 API needs. */
 const clusterContextOf = (
@@ -178,7 +185,8 @@ const clusterContextOf = (
   nameCopies: () => server.spaces.caughtUpMembers(OBJECT_METADATA_SPACE),
   missingNameCopies: () => server.spaces.missingReplicas(OBJECT_METADATA_SPACE),
   refresh: server.spaces.refresh,
-  secretOf: (accessKey) => accessKeySecret(server.clusterKey, accessKey),
+  secretOf: (accessKey) => accessKeySecret(server.keys.signing, accessKey),
+  acceptedKey: acceptedKeyOf(server.keys),
   prepare: server.spaces.createObjectMetadataSpace,
   users: createS3Users(world, server),
   needVersions: (untilMs, done) => server.need('bucketVersioning', untilMs, done),
@@ -189,6 +197,12 @@ const clusterContextOf = (
   hosts: knownHosts(options, server.requests),
   hasTls: clientTlsOf(options) !== undefined,
 })
+
+const acceptedKeyOf = ({ accepted, acceptedUses }: Server['keys']) =>
+  accepted && {
+    secretOf: (accessKey: string) => accessKeySecret(accepted, accessKey),
+    onUse: () => void acceptedUses.s3++,
+  }
 
 type ExpirationContext = Parameters<S3Api['applyRules']>[0] & { readonly store: Parameters<typeof expireUploads>[2] }
 

@@ -17,7 +17,9 @@ const NAMES = ['A', 'B', 'C']
 const certificateOf = (host: string): TlsOptions => ({ cert: `sim-cert:${host};${host}`, requestClientCert: true })
 const peerAddress = (name: string): string => `${name}:2380`
 
-type Start = Partial<Pick<ServerOptions, 'cluster' | 'join' | 'clusterKey'>> & { readonly keyHandover?: KeyHandover }
+type Start = Partial<Pick<ServerOptions, 'cluster' | 'join' | 'clusterKey' | 'acceptClusterKey'>> & {
+  readonly keyHandover?: KeyHandover
+}
 
 /** Starts a server whose peer port has mTLS if it takes part in the handover. */
 function start(simulation: Simulation, name: string, { keyHandover, ...more }: Start): Promise<RunningServer> {
@@ -153,6 +155,25 @@ simulated('a peer port without TLS serves members only, and gives no key', async
     for await (const { bytes } of orders.maintenance.snapshot()) sizeBytes += bytes.length
     assert.ok(sizeBytes > 0)
   }
+})
+
+simulated('during a rotation, peer ports serve both keys and hand over none', async (simulation) => {
+  const [old, next] = [new Uint8Array(32).fill(9), new Uint8Array(32).fill(8)]
+  await start(simulation, 'A', { ...listed('A'), clusterKey: old, acceptClusterKey: next })
+  await start(simulation, 'B', { ...listed('B'), clusterKey: next, acceptClusterKey: old })
+  await assert.rejects(start(simulation, 'C', listed('C')), /while it is being rotated/)
+  await start(simulation, 'C', { ...listed('C'), clusterKey: next, acceptClusterKey: old })
+  await simulation.sleep(5_000)
+  await connect(simulation, 'A').spaces.create('orders', { replicas: 1 })
+  for (const name of NAMES) await connect(simulation, name).space('orders').put(name, 'forwarded')
+  assert.equal(
+    (
+      await connect(simulation, 'A')
+        .space('orders')
+        .range({ key: utf8('A'), rangeEnd: utf8('Z') })
+    ).kvs.length,
+    NAMES.length,
+  )
 })
 
 simulated('a peer port tells only members which spaces exist', async (simulation) => {

@@ -38,9 +38,9 @@ export function peerServices(
   { tls, keyHandover }: PeerListener,
   services: Services,
 ): Services {
-  const token = utf8(memberToken(server.clusterKey))
+  const tokens = server.keys.all.map((key) => utf8(memberToken(key)))
   const isMember = ({ metadata }: Pick<Call, 'metadata'>): boolean =>
-    equalProofs(utf8(metadata.get(MEMBER_METADATA) ?? ''), token)
+    tokens.some((token) => equalProofs(utf8(metadata.get(MEMBER_METADATA) ?? ''), token))
   const unary = new Map<string, UnaryHandler>()
   for (const [path, handler] of services.unary) {
     const isHandshake = path === DESCRIBE_PATH || path === PROVE_KEY_PATH

@@ -82,7 +82,7 @@ export function startServer(
     // Whether connections between servers may use checksums. They stay off until the cluster feature level allows them;
     // read-only calls never raise it.
     const supportsChecksums = (): boolean => server.requests.status().level >= LEVELS.checksums
-    const pool = createPool(world, options, server.clusterKey, supportsChecksums)
+    const pool = createPool(world, options, server.keys.signing, supportsChecksums)
     const forwarder = createForwarder(world.clock, pool, server.relayed, (address) => server.spaces.isDown(address))
     const home = routeDefault({ world, server, forwarder }, local)
     const services = routeSpaces({

@@ -185,6 +185,23 @@ describe('the chart', { skip: missing('helm') }, () => {
   const startScript = (manifests: readonly Manifest[]): string =>
     String(at(find(manifests, 'ConfigMap', 'db-skein-start'), 'data', 'start.sh'))
 
+  test('a pod accepts a second cluster key only if it has mounted one', () => {
+    const manifests = render(['insecure=true', 'clusterKey.secretName=old', 'clusterKey.acceptSecretName=new'])
+    const entry = (list: string, name: string): unknown =>
+      (at(find(manifests, 'StatefulSet', 'db-skein'), `spec.template.spec.${list}`) as unknown[]).find(
+        (one) => at(one, 'name') === name,
+      )
+    const file = `${String(at(entry('containers.0.volumeMounts', 'accepted-key'), 'mountPath'))}/cluster-key`
+    assert.equal(at(entry('volumes', 'accepted-key'), 'secret.secretName'), 'new')
+    assert.equal(at(entry('containers.0.env', 'ACCEPTED_KEY_FILE'), 'value'), file)
+    const flagWith = (more: Record<string, string>): string | undefined => {
+      const environment = { POD_NAME: 'db-skein-0', POD_IP: '10.1.2.3', DATA: '/nowhere', ...more }
+      const skein = `case "$1" in member) false ;; *) printf '%s\\n' "$@" ;; esac`
+      return understand(runScript(startScript(manifests), environment, skein)).text('accept-cluster-key-file')
+    }
+    assert.deepEqual([flagWith({ ACCEPTED_KEY_FILE: file }), flagWith({})], [file, undefined])
+  })
+
   test('the first servers bootstrap a cluster and later ones join, with valid options', () => {
     let [isRunning, podAddress] = [false, '10.1.2.3']
     const started = (

@@ -44,6 +44,8 @@ insecure: false
 # helm upgrade can do: Argo CD and helm template need a name here.
 clusterKey:
   secretName: ''
+  # During a rotation: a second such secret, whose key verifies but does not sign.
+  acceptSecretName: ''
 
 # More options of skein server, for instance [--auto-compaction-retention, 8h].
 extraArgs: []

@@ -52,6 +52,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     const storage = requests.storage()
     const follows = requests.following()
     const restore = requests.clusterRestore()
+    const [signingKey = '', acceptedKey] = requests.keyFingerprints()
     const body = STATUS_RESPONSE.encode({
       version: ETCD_VERSION,
       dbSize: storage.sizeBytes,
@@ -71,6 +72,8 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
       level: current.level,
       knownLevel: MAX_SUPPORTED_LEVEL,
       skeinVersion: VERSION,
+      signingKey,
+      ...(acceptedKey !== undefined && { acceptedKey }),
       tasks: requests.tasks().flatMap(slowOrFailingTask),
       ...(restore && { restore }),
       ...(follows && { following: { ...follows.record, lastsMs: follows.lastsMs, silentMs: follows.silentMs } }),

@@ -58,7 +58,8 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
           `the nonce of a request for the cluster key must have ${KEY_NONCE_BYTES} bytes, not ${nonce.length}`,
         ),
       )
-    call.respond([PROVE_KEY_RESPONSE.encode({ proof: requests.proveKey(nonce) })])
+    const [proof = EMPTY, acceptedProof = EMPTY] = requests.proveKeys(nonce)
+    call.respond([PROVE_KEY_RESPONSE.encode({ proof, acceptedProof })])
   }
   const finishUpgrade: UnaryHandler = (_bytes, call) =>
     requests.finishUpgrade(call.deadlineMs, (result) => {

@@ -40,7 +40,7 @@ export function peeringOf(server: Pick<Translated, 'name' | 'address' | 'setting
     address,
     settings: { values },
   } = server
-  const keyWords = word('cluster-key-file', textOf(values, 'cluster-key-file'))
+  const keyWords = ['cluster-key-file', 'accept-cluster-key-file'].flatMap((flag) => word(flag, textOf(values, flag)))
   const alone = { words: [`--cluster=${name}=${address}`, ...keyWords], warnings: [] }
   const listsOthers = initialNames(values).size > 1
   if (textOf(values, 'listen-peer-urls') === undefined)

@@ -70,6 +70,10 @@ export const ETCD_OPTIONS: OptionSpecs = {
     'FILE',
     'not a flag of etcd: the members’ secret, from skein keygen (required for several members without --peer-client-cert-auth)',
   ),
+  'accept-cluster-key-file': option(
+    'FILE',
+    'not a flag of etcd: a second cluster key during a rotation (default: none)',
+  ),
   'heartbeat-interval': option('MS', 'Raft heartbeat interval (default 100)'),
   'election-timeout': option('MS', 'Raft election timeout (default 1000)'),
 }

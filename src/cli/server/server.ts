@@ -34,6 +34,10 @@ export const SERVER_OPTIONS: OptionSpecs = {
     'FILE',
     'shared secret of the members, from skein keygen (default: cluster-key in --data, which a single server on loopback generates)',
   ),
+  'accept-cluster-key-file': option(
+    'FILE',
+    'during a rotation: a second cluster key, which verifies but does not sign (default: none)',
+  ),
   data: option('DIR', 'data directory (default ./skein-data/NAME)'),
   listen: option(
     'HOST:PORT',
@@ -210,12 +214,14 @@ function serverOptions(parsed: Parsed, etcdMode: EtcdModeOptions | undefined): S
   const keepsKey =
     etcdMode !== undefined || (cluster.length === 1 && isLoopback(listen)) || existsSync(joinPath(data, 'cluster-key'))
   const keyFile = keepsKey ? parsed.text('cluster-key-file') : requiredOption('cluster-key-file', './cluster-key')
+  const acceptedFile = parsed.text('accept-cluster-key-file')
   return {
     name,
     dataDirectory: data,
     listen,
     ...(join === undefined ? { cluster } : { join }),
     ...(keyFile !== undefined && { clusterKey: readClusterKey(keyFile) }),
+    ...(acceptedFile !== undefined && { acceptClusterKey: readClusterKey(acceptedFile, '--accept-cluster-key-file') }),
     engine,
     insecure: parsed.flag('insecure'),
     ...(cors !== undefined && { cors: cors.split(',').map((origin) => origin.trim()) }),
@@ -259,8 +265,8 @@ function dialOverrides(
 }
 
 /** Reads the cluster key from a file, which has 64 hex digits. */
-export function readClusterKey(path: string): Uint8Array {
-  const bytes = readOptionBytes(path, '--cluster-key-file')
+export function readClusterKey(path: string, flagName: string = '--cluster-key-file'): Uint8Array {
+  const bytes = readOptionBytes(path, flagName)
   const key = hexKeyOfFile(bytes)
   if (key !== undefined) return key
   const { length } = fileText(bytes).trim()

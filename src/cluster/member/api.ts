@@ -1,7 +1,6 @@
 /** Assembles one space's `Requests` interface, which the client APIs call, from the modules in `requests/`. */
 import { EMPTY, err, failure, latin1, LEVELS, type ClusterId, type Failure } from '../../platform/base/index.ts'
 import { EMPTY_STORE_BYTES } from '../../platform/world/index.ts'
-import { proveKey } from '../../replication/transport/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
 import {
   bytesOf,
@@ -50,7 +49,7 @@ export type SpaceApi = Api & {
 
 /** Creates the API of a space with a local replica. Membership requests go to the home group. */
 export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Metadata): SpaceApi {
-  const { world, options, settings, self, identity, storage } = member
+  const { world, settings, self, identity, storage } = member
   const { electionTimeoutMs, heartbeatIntervalMs, requestTimeoutMs } = settings
   const { clusterId, replica, leaderless, isJoining } = copy
   const readiness = createReadiness(world, settings, isJoining, replica)
@@ -71,7 +70,6 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
     clusterId,
     memberId: self,
     contact: member.contact,
-    proveKey: (nonce) => proveKey(options.clusterKey, nonce, identity.current.cluster),
     write: (write, done) =>
       checkSession(write.session, write.deadlineMs, (stale) => {
         if (stale !== undefined) return done(err(stale))
@@ -148,7 +146,7 @@ export function createApi(member: MemberState, home: Replica, sizeBytes: ServedS
 export function openUsers(member: MemberState, replica: UsersContext['replica'], generation: ClusterId): Users {
   const { world, options, settings, passwords, levels, jwt, identity, clocks } = member
   const clock = { ...clocks.agreed.clock, readings: clocks.readings }
-  const ownSize = createTokens(clock, options.clusterKey, generation, options.authTokenTtlMs ?? TOKEN_TTL_MS)
+  const ownSize = createTokens(clock, member.keys, generation, options.authTokenTtlMs ?? TOKEN_TTL_MS)
   const space = generation === identity.current.cluster ? undefined : generation
   return createUsers({
     replica,

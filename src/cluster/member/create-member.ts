@@ -107,7 +107,8 @@ function openLinks(
   { cluster, member: self, instance, level }: Identity,
   member: () => MemberState,
 ): ReturnType<typeof createLinks> {
-  const credentials = { cluster, self, instance, clusterKey: options.clusterKey, tls: settings.peerTls }
+  const { clusterKey, acceptClusterKey } = options
+  const credentials = { cluster, self, instance, clusterKey, acceptClusterKey, tls: settings.peerTls }
   const open = options.createLinks ?? createLinks
   return open(world, { ...credentials, ...LIMITS.links, ...protocols(level) }, linksHandlers(member))
 }

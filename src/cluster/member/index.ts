@@ -16,6 +16,7 @@ export type { PerMember } from './members/directory.ts'
 export { lastReplicaFailure, strandedOn } from './members/drain.ts'
 export type { TokenClock } from './users/token-time.ts'
 export { hasExpired } from './users/token-time.ts'
+export type { Keyring } from './users/keyring.ts'
 export { rootToken, rootTokenCheck, issueToken } from './users/tokens.ts'
 // Re-exported: permission checks and their errors are defined in `replication/replica`.
 export { authorizeRoot, unknownRole, unknownUser } from '../../replication/replica/index.ts'

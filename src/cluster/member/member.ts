@@ -27,10 +27,12 @@ import type { Storage } from './storage/storage.ts'
 import type { ServerTransport } from './groups/transport.ts'
 import type { ServerTraffic } from './requests/traffic.ts'
 import type { MemberOptions, ServerEvent } from './types.ts'
+import type { Keyring } from './users/keyring.ts'
 
 export type MemberContext = {
   readonly world: World
   readonly options: MemberOptions
+  readonly keys: Keyring
   readonly settings: Settings
   readonly storage: Storage
   readonly onEvent: (event: ServerEvent) => void

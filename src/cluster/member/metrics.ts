@@ -29,6 +29,7 @@ export type Measurements = {
   readonly engine: ReturnType<Engine['stats']>
   readonly links: ReturnType<Links['stats']>
   readonly tasks: readonly TaskStatus[]
+  readonly acceptedKeyUses: Readonly<Record<string, number>>
   readonly names: ReadonlyMap<MemberId, string>
   readonly versionOf: (peer: MemberId) => string | undefined
 }
@@ -48,6 +49,7 @@ export function measureServer(member: MemberState, server: ServerStatus, { chang
     engine: storage.engine.stats(),
     links: links.stats().filter(({ peer, up }) => up || !directory.isOptional(peer)),
     tasks: tasks.status(),
+    acceptedKeyUses: member.keys.acceptedUses,
     names: directory.names,
     versionOf: (peer) => levels.versionOf(peer),
   }
@@ -59,6 +61,7 @@ export function dataServerMetrics(measured: ServerMeasurements): readonly Metric
   addLevels(metrics, measured)
   addDisk(metrics, measured)
   addPeers(metrics, measured)
+  addKeys(metrics, measured)
   addTasks(metrics, measured.tasks)
   return metrics.list
 }
@@ -69,6 +72,7 @@ export function serverMetrics(measured: Measurements): readonly Metric[] {
   addDisk(metrics, measured)
   addStore(metrics, measured)
   addPeers(metrics, measured)
+  addKeys(metrics, measured)
   addTasks(metrics, measured.tasks)
   return metrics.list
 }
@@ -83,6 +87,16 @@ function addRole(metrics: Metrics, { server, leaderChanges }: ServerMeasurements
     server_id: server.memberId.toString(16),
   })
   metrics.counter('etcd_server_leader_changes_seen_total', 'Leader changes that this server has seen.', leaderChanges)
+}
+
+function addKeys(metrics: Metrics, { acceptedKeyUses }: ServerMeasurements): void {
+  for (const [credential, uses] of Object.entries(acceptedKeyUses))
+    metrics.counter(
+      'skein_accepted_key_uses_total',
+      'Credentials that only the second cluster key has verified.',
+      uses,
+      { credential },
+    )
 }
 
 function addLevels(metrics: Metrics, { server }: ServerMeasurements): void {

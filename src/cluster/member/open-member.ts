@@ -2,7 +2,7 @@
  * Opens and closes a member: data directory, identity, storage, peer connections and home group. It serves only once
  * all are open, and a failed step rolls back the earlier ones.
  */
-import { err, failure, ok, type Result } from '../../platform/base/index.ts'
+import { err, failure, ok, type Result, equalBytes } from '../../platform/base/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
 import { raiseInitialLevel } from './members/initial-feature-level.ts'
 import { openIdentity, type BootstrapInfo, type Identity } from './members/identity.ts'
@@ -18,10 +18,18 @@ import { openHomeReplica } from './metadata/home-events.ts'
 import type { Metadata } from './metadata/metadata.ts'
 import { BCRYPT_COST, createPasswords } from './users/passwords.ts'
 import { openStorage, type Storage } from './storage/storage.ts'
-import { findClusterKey, saveClusterKey, keyMissing, type ClusterKey, type FetchKey } from './storage/cluster-key.ts'
+import {
+  findClusterKey,
+  saveClusterKey,
+  keyMissing,
+  SAME_KEYS,
+  type ClusterKey,
+  type FetchKey,
+} from './storage/cluster-key.ts'
 import type { MemberOptions, ServerEvent, ServerOptions } from './types.ts'
 import { forgetFormerPeers, pinPublishedInstances } from './members/known-peers.ts'
 import { checkStoredState } from './storage/startup-check.ts'
+import { createKeyring, type Keyring } from './users/keyring.ts'
 
 /** Asks a running cluster to add this server, and calls back with its bootstrap information. */
 export type JoinCluster = (
@@ -29,7 +37,7 @@ export type JoinCluster = (
     readonly endpoints: readonly Address[]
     readonly address: Address
     readonly name: string
-    readonly clusterKey: Uint8Array
+    readonly keys: Keyring
   },
   done: (result: Result<BootstrapInfo>) => void,
 ) => void
@@ -164,8 +172,10 @@ function loadClusterKey(
   { bootstrapInfo }: Settings,
   done: (result: Result<ClusterKey>) => void,
 ): void {
-  const sources = { configured: options.clusterKey, fetchKey, isAlone: bootstrapInfo?.members.length === 1 }
+  const accepted = options.acceptClusterKey
+  const sources = { configured: options.clusterKey, accepted, fetchKey, isAlone: bootstrapInfo?.members.length === 1 }
   findClusterKey(world, options.dataDirectory, sources, (found) => {
+    if (found.ok && accepted !== undefined && equalBytes(found.value.key, accepted)) return done(err(SAME_KEYS))
     const warning = found.ok ? found.value.warning : undefined
     if (warning !== undefined) {
       world.diagnostics.log('warn', 'other-cluster-key-kept', { message: warning })
@@ -182,7 +192,7 @@ function loadIdentity(
   const { name, address, bootstrapInfo } = settings
   const begin = (begun: (result: Result<BootstrapInfo>) => void): void => {
     if (bootstrapInfo !== undefined) begun(ok(bootstrapInfo))
-    else join({ endpoints: settings.join, address, name, clusterKey: options.clusterKey }, begun)
+    else join({ endpoints: settings.join, address, name, keys: createKeyring(options) }, begun)
   }
   const token = bootstrapInfo === undefined ? undefined : (options.clusterToken ?? '')
   openIdentity(world, options.dataDirectory, { name, address, token }, begin, done)
@@ -198,7 +208,8 @@ function begin<Listener extends MemberListener>(
 ): void {
   const { world, options, settings, onEvent, jwt, listen } = resolvedOptions
   const passwords = createPasswords(world, options.bcryptCost ?? BCRYPT_COST.usual)
-  const context = { world, options, settings, storage, onEvent, passwords, jwt, listener: () => listener }
+  const keys = createKeyring(options)
+  const context = { world, options, keys, settings, storage, onEvent, passwords, jwt, listener: () => listener }
   const member = createMember(context, identity)
   const listener = listen(member)
   const abort = (result: Result<never>): void => {

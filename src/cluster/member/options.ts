@@ -170,6 +170,8 @@ function checkOptions(options: ServerOptions): Failure | undefined {
     return invalidOption('the option join must be a list of HOST:PORT')
   if (options.clusterKey !== undefined && asBytes(options.clusterKey) === undefined)
     return invalidOption(`the option clusterKey must be a Uint8Array of ${CLUSTER_KEY_BYTES} bytes`)
+  if (options.acceptClusterKey !== undefined && asBytes(options.acceptClusterKey)?.length !== CLUSTER_KEY_BYTES)
+    return invalidOption(`the option acceptClusterKey must be a Uint8Array of ${CLUSTER_KEY_BYTES} bytes`)
   const founders = options.cluster ?? []
   const names = founders.map((member) => member.name)
   if (options.cluster !== undefined && !names.includes(options.name)) {

@@ -118,8 +118,9 @@ export interface Requests {
   readonly memberId: MemberId
   /** Where clients can dial this server, and the id by which they recognise its process. */
   readonly contact: { readonly address: string; readonly processId: bigint }
-  /** Returns proof, for a joining server's nonce of `KEY_NONCE_BYTES`, that this server has the cluster key. */
-  proveKey(nonce: Uint8Array): Uint8Array
+  /** Proves each cluster key to a joining server. Here and in the fingerprints, the signing key is first. */
+  proveKeys(nonce: Uint8Array): readonly Uint8Array[]
+  keyFingerprints(): readonly string[]
   write(write: Write, done: (result: Result<Answer>) => void): void
   read(read: Read, done: (result: Result<Answer>) => void): void
   /** Authentication and authorization for this space. */

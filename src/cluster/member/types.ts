@@ -38,6 +38,8 @@ export type ServerOptions = {
    * server generates at first start.
    */
   readonly clusterKey?: Uint8Array
+  /** A second cluster key during a rotation, which verifies members and credentials but issues none. Default: none. */
+  readonly acceptClusterKey?: Uint8Array
   /**
    * Distinguishes the ids of clusters with the same server names, like etcd's `--initial-cluster-token`. Default:
    * empty.

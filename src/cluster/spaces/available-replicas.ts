@@ -89,7 +89,7 @@ export interface AvailableReplicas {
   closeAll(): void
 }
 
-export type AvailableReplicasContext = Pick<MemberContext, 'world' | 'options' | 'storage'> & {
+export type AvailableReplicasContext = Pick<MemberContext, 'world' | 'options' | 'keys' | 'storage'> & {
   readonly traffic: MemberState['traffic']
   readonly self: MemberId
   readonly cluster: ClusterId
@@ -116,7 +116,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
   const { nameOf } = directory
   const quotaBytes = quotaOf(options.quotaBytes)
   const readsOf = createValueReads(world)
-  const deviceTokens = createDeviceTokens(options.clusterKey)
+  const deviceTokens = createDeviceTokens(context.keys)
   const copies = new Map<GroupId, OpenReplica>()
   /** New replicas that have not started yet: empty, with no known peers. */
   const unstarted = new Set<GroupId>()

@@ -7,6 +7,7 @@
 import { concatBytes, fromBase64, toBase64 } from '../../platform/base/index.ts'
 import { equalProofs, signOfflineToken } from '../../replication/transport/index.ts'
 import { SIGNED_DEVICE_TOKEN, type DeviceToken } from '../../protocol/wire/index.ts'
+import type { Keyring } from '../member/index.ts'
 
 const SIGNATURE_BYTES = 32
 
@@ -16,17 +17,19 @@ export interface DeviceTokens {
   open(token: string): DeviceToken | undefined
 }
 
-export function createDeviceTokens(clusterKey: Uint8Array): DeviceTokens {
+export function createDeviceTokens(keys: Keyring): DeviceTokens {
   return {
     sign(token) {
       const claims = SIGNED_DEVICE_TOKEN.encode(token)
-      return toBase64(concatBytes([signOfflineToken(clusterKey, claims), claims]))
+      return toBase64(concatBytes([signOfflineToken(keys.signing, claims), claims]))
     },
     open(token) {
       const bytes = fromBase64(token)
       if (bytes === undefined || bytes.length <= SIGNATURE_BYTES) return undefined
       const claims = bytes.subarray(SIGNATURE_BYTES)
-      if (!equalProofs(bytes.subarray(0, SIGNATURE_BYTES), signOfflineToken(clusterKey, claims))) return undefined
+      const signature = bytes.subarray(0, SIGNATURE_BYTES)
+      if (!keys.verify('offline-token', (key) => equalProofs(signature, signOfflineToken(key, claims))))
+        return undefined
       const decoded = SIGNED_DEVICE_TOKEN.decode(claims)
       return decoded.ok ? decoded.value : undefined
     },

@@ -14,14 +14,14 @@ export type ServerTokens = {
   readonly isServer: (token: string | undefined) => boolean
 }
 
-export function createServerTokens({ options, clocks }: Pick<MemberState, 'options' | 'clocks'>): ServerTokens {
-  const isRootToken = rootTokenCheck(clocks, options.clusterKey)
+export function createServerTokens({ keys, clocks }: Pick<MemberState, 'keys' | 'clocks'>): ServerTokens {
+  const isRootToken = rootTokenCheck(clocks, keys)
   let current = { token: '', issuedMs: Number.NEGATIVE_INFINITY }
   return {
     serverToken() {
       const nowMs = clocks.agreed.clock.wallMs()
       if (Math.abs(nowMs - current.issuedMs) > REUSE_MS)
-        current = { token: rootToken(clocks.agreed, options.clusterKey), issuedMs: nowMs }
+        current = { token: rootToken(clocks.agreed, keys.signing), issuedMs: nowMs }
       return current.token
     },
     isServer: (token) => token !== undefined && isRootToken(token),

@@ -26,6 +26,7 @@ import {
   type ServerStatus,
   type TokenClock,
   type Traffic,
+  type Keyring,
 } from '../member/index.ts'
 import { moveAvailableReplicas } from './available-moves.ts'
 import { createReplicaReconciler } from './replica-reconciler.ts'
@@ -50,8 +51,7 @@ import { shardHistoryOf } from './sharding/shard-history.ts'
 /** A server without its listener. The API handlers call it, and the listener hands it peer connections. */
 export interface Server {
   readonly memberId: MemberId
-  /** The secret that all servers of the cluster share. */
-  readonly clusterKey: Uint8Array
+  readonly keys: Keyring
   /** The API of the space `default`. */
   readonly requests: Requests
   /** On a data server, where to forward calls for `default`, in order of preference. Undefined on a home server. */
@@ -164,7 +164,7 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
   onSpaces()
   return {
     memberId: member.self,
-    clusterKey: member.options.clusterKey,
+    keys: member.keys,
     requests: api.requests,
     homeServers: () =>
       member.homeReplica() === undefined

@@ -34,6 +34,7 @@ import { backupHandlers } from './backup-restore/handlers.ts'
 import { restoreBlobHandler } from './backup-restore/restore-blob.ts'
 import type { Store } from './store.ts'
 import type { FormsFeature } from './post-object/form-upload.ts'
+import type { AcceptedKey } from './signing-keys.ts'
 
 export { ownerOf } from './access-keys.ts'
 export { readLastBackup } from './backup-restore/last-backup.ts'
@@ -57,6 +58,7 @@ export type S3Context = {
   /** Objects up to this size are stored inline in the object metadata space. */
   readonly inlineBytes?: number
   readonly secretOf: (accessKey: string) => string
+  readonly acceptedKey?: AcceptedKey | undefined
   readonly counts: RequestCounts
   /** Called when an S3 upload fails with a server error rather than a client error. */
   readonly onRefusedUpload: (code: string) => void

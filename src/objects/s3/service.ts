@@ -3,7 +3,7 @@
  * certain to fail is rejected before its body arrives, and before `100 Continue`. Unsigned requests take paths of their
  * own: `public/anonymous-read.ts` and `post-object/form-upload.ts`.
  */
-import { memoizeRecent, ok, type Result } from '../../platform/base/index.ts'
+import { ok, type Result } from '../../platform/base/index.ts'
 import type { Blobs } from '../../storage/blobs/index.ts'
 import type { HttpExchange, HttpRequest } from '../../protocol/http/index.ts'
 import type { ObjectService, UnsignedObjectService } from '../../api/listener/index.ts'
@@ -28,7 +28,7 @@ import { routeRequest } from './router.ts'
 import { STATUS_OF, type S3Error } from './errors.ts'
 import { restoringError } from './backup-restore/restoring-bucket.ts'
 import type { CountedRequest, RequestCounts } from './request-metrics.ts'
-import { checkSignature, checkTime, isSigned, readSignature, signingKey, targetOf } from './sigv4.ts'
+import { checkSignature, checkTime, isSigned, readSignature, targetOf } from './sigv4.ts'
 import { CLIENT_READ_TIMEOUT_MS } from './send-content.ts'
 import { createBodyReceiver, MAX_PART_BYTES, tooLarge, type BodyMemory } from './request-body.ts'
 import { checksumIn } from './multipart/records.ts'
@@ -39,6 +39,7 @@ import { createObjectLocks } from './versioning/object-locks.ts'
 import { bufferExchange } from './buffered-exchange.ts'
 import { precheckWrite } from './write-unversioned.ts'
 import type { Store } from './store.ts'
+import { createFindSecret, type AcceptedKey } from './signing-keys.ts'
 
 /** Size limits by kind of request body. `text` is XML, such as a DeleteObjects list. */
 const MAX_BYTES = {
@@ -57,9 +58,6 @@ const PRECHECK_BYTES = 1_048_576
  */
 const MAX_INLINE_BYTES = 65_536
 
-/** Signing keys are cached, because deriving one takes five HMACs. Revocation is checked in the metadata (`guard.ts`). */
-const MAX_SIGNING_KEYS = 256
-
 export type ObjectsContext = {
   readonly world: World
   /** Every time that may be the right one, while the voters' clocks have no clear median. Default: the world's. */
@@ -69,6 +67,7 @@ export type ObjectsContext = {
   /** Objects up to this size are stored inline in the object metadata space. */
   readonly inlineBytes?: number
   readonly secretOf: (id: string) => string
+  readonly acceptedKey?: AcceptedKey | undefined
   readonly users: S3Users
   /** Returns the cluster's host names, for virtual-hosted-style requests. */
   readonly hosts: () => readonly string[]
@@ -94,18 +93,17 @@ export function createObjectService(context: ObjectsContext): ObjectService {
 
   const storeOf = ({ accessKey, user }: S3Request): Store => authorizedStore(store, users, accessKey, user)
   const contextFor = (req: S3Request): OperationContext => ({ ...unrestricted, store: storeOf(req) })
-  const keysOf = cachedKeys(context)
+  const findSecret = createFindSecret(context.secretOf, context.acceptedKey)
 
   const accept = (request: HttpRequest): Result<AcceptedRequest, S3Error> => {
     const target = targetOf(request)
     const signature = readSignature(request, target)
     if (!signature.ok) return signature
-    const { keyId, scope } = signature.value
+    const { keyId } = signature.value
     const inTime = checkTime(signature.value, world.clock.wallMs())
     if (!inTime.ok && context.clockReadings?.().some((nowMs) => checkTime(signature.value, nowMs).ok) !== true)
       return inTime
-    const { secret, key } = keysOf(keyId, scope)
-    const signed = checkSignature(request, target, signature.value, key)
+    const signed = findSecret(signature.value, (key) => checkSignature(request, target, signature.value, key))
     // An access key id not in Skein's format suggests credentials for another service, so report an unknown key, not a
     // bad signature.
     if (!signed.ok) return isKeyId(keyId) ? signed : NO_KEY
@@ -115,7 +113,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
     if (!user.ok) return user
     const untilMs = world.clock.monotonicMs() + OPERATION_TIMEOUT_MS
     const req = parseRequest(request, target, context.hasTls, { accessKey: keyId, user: user.value, untilMs })
-    return req.ok ? ok({ request: req.value, proof: { signature: signature.value, secret } }) : req
+    return req.ok ? ok({ request: req.value, proof: { signature: signature.value, secret: signed.value } }) : req
   }
 
   const execute = (
@@ -235,7 +233,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
       inlineBytes,
       held,
       openForms: new Set(),
-      keysOf,
+      findSecret,
       contextFor,
     }),
   }
@@ -280,15 +278,4 @@ function createUnsignedService(context: AnonymousContext & FormContext): Unsigne
       )
     },
   }
-}
-
-/** Looks up the secret and signing key for an access key id and a scope. */
-function cachedKeys({ secretOf }: ObjectsContext): FormContext['keysOf'] {
-  // No access key id has a line feed.
-  const lookUp = memoizeRecent(MAX_SIGNING_KEYS, (credential: string) => {
-    const end = credential.indexOf('\n')
-    const secret = secretOf(credential.slice(0, end))
-    return { secret, key: signingKey({ scope: credential.slice(end + 1) }, secret) }
-  })
-  return (keyId, scope) => lookUp(`${keyId}\n${scope}`)
 }

@@ -5,6 +5,7 @@ import type { Commands, Finding, OnsetSources, LargeCluster, LiveState } from '.
 import {
   examineCluster,
   examineGrowth,
+  examineKeyRotation,
   examineLeaving,
   examineObjectGroups,
   examineScaling,
@@ -67,6 +68,7 @@ export async function diagnose(examiner: Examiner, queriesAll: boolean): Promise
   const findings = [
     ...(largeCluster === undefined ? [] : examineUnexamined(largeCluster, commands.line)),
     ...examineCluster(live, clock.wallMs()),
+    ...examineKeyRotation(cluster, largeCluster === undefined, commands.line),
     ...history.findings,
     ...unreadMetrics(cluster, scrapes),
     ...(await examineSpacesOf(examiner, live)),

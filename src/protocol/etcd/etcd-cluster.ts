@@ -123,6 +123,8 @@ export const STATUS_RESPONSE: MessageCodec<StatusResponse> = message('StatusResp
   following: messageField(1004, FOLLOWING),
   restore: messageField(1010, CLUSTER_RESTORE),
   isData: optional(boolField(1011)),
+  signingKey: optional(stringField(1020)),
+  acceptedKey: optional(stringField(1021)),
 })
 
 export const MOVE_LEADER_REQUEST: MessageCodec<MoveLeaderRequest> = message('MoveLeaderRequest', {

@@ -367,6 +367,10 @@ export type StatusResponse = {
   readonly isData?: boolean
   /** The version of Skein that the server runs. etcd, 0.1.0 and 0.2.0 leave it out. */
   readonly skeinVersion?: string
+  /** The fingerprint of the cluster key that it signs with. Servers before 0.7.0 leave it out. */
+  readonly signingKey?: string
+  /** The fingerprint of the second cluster key that it accepts during a rotation. */
+  readonly acceptedKey?: string
   /** Background tasks that are long-running or failing. */
   readonly tasks?: readonly BackgroundTask[]
   /** Set only while the cluster replicates from an etcd and rejects clients. */

@@ -39,6 +39,8 @@ export type LocalMember = {
   readonly lowest: number
   readonly highest: number
   readonly key: Uint8Array
+  /** During a rotation. A connection uses the acceptor's signing key, so only the dialler needs this one. */
+  readonly acceptedKey?: Uint8Array | undefined
 }
 
 /** A peer that has proved possession of the cluster key. */
@@ -199,7 +201,8 @@ export function createDiallerHandshake(
   attempt: number,
   nonce: Uint8Array,
 ): DiallerHandshake {
-  const { cluster, key } = localMember
+  const { cluster, acceptedKey } = localMember
+  let { key } = localMember
   const hello = encodeMessage({ type: 'hello', lane, cluster, to, attempt, ...introduce(localMember, nonce) })
   const inbox = createInbox()
   let transcript: readonly Uint8Array[] = [hello]
@@ -222,6 +225,7 @@ export function createDiallerHandshake(
           claimed: { member, lowest, highest },
           bytes: encodeRefusal(localMember, reason),
         })
+        if (acceptedKey !== undefined && isProven(acceptedKey, LABEL.challenge, transcript, raw)) key = acceptedKey
         if (!isProven(key, LABEL.challenge, transcript, raw)) return refuse('proof')
         if (member !== to) return refuse('wrong-member')
         if (negotiateProtocol(localMember, message) !== protocol) return refuse('version')

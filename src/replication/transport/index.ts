@@ -18,5 +18,13 @@ export { createLinks } from './links.ts'
 export { INSTANCE_BYTES } from './handshake-messages.ts'
 export { createPassiveDecoder } from './passive-decoder.ts'
 export { detectPeer } from './detect-peer.ts'
-export { accessKeySecret, equalProofs, memberToken, proveKey, signOfflineToken, signToken } from './secrets.ts'
+export {
+  accessKeySecret,
+  equalProofs,
+  keyFingerprint,
+  memberToken,
+  proveKey,
+  signOfflineToken,
+  signToken,
+} from './secrets.ts'
 export type { CreateLinks, Lane, Links, LinksHandlers, LinksOptions, Peer } from './types.ts'

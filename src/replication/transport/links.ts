@@ -39,6 +39,7 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
     lowest: options.lowestProtocol,
     highest: options.highestProtocol,
     key: options.clusterKey,
+    acceptedKey: options.acceptClusterKey,
   }
   const flushAll = (): void => {
     const sessions = unwritten

@@ -16,6 +16,7 @@ export const TAG_BYTES = 16
 
 /** Length of an S3 secret key before hex encoding. AWS secret keys have 40 characters, and some clients check that. */
 const SECRET_BYTES = 20
+const FINGERPRINT_BYTES = 6
 const SEPARATOR: Uint8Array = Uint8Array.of(0)
 
 /** HMAC of a label and `parts`, which must be self-delimiting. */
@@ -50,6 +51,11 @@ export function signOfflineToken(key: Uint8Array, token: Uint8Array): Uint8Array
 /** Derives the secret of an S3 access key. Every server can compute it, so it is never stored. */
 export function accessKeySecret(key: Uint8Array, id: string): string {
   return toHex(prove(key, 'skein access key', [utf8(id)]).subarray(0, SECRET_BYTES))
+}
+
+/** Names a key without revealing it: the start of what `sha256sum` prints for its file from `skein keygen`. */
+export function keyFingerprint(key: Uint8Array): string {
+  return toHex(sha256(utf8(`${toHex(key)}\n`)).subarray(0, FINGERPRINT_BYTES))
 }
 
 /** Constant-time comparison, to prevent timing attacks. */

@@ -28,6 +28,7 @@ export type LinksOptions = {
   readonly instance: Uint8Array
   /** The shared secret of the cluster, 32 bytes. */
   readonly clusterKey: Uint8Array
+  readonly acceptClusterKey?: Uint8Array | undefined
   readonly tls: TlsOptions | undefined
   readonly lowestProtocol: number
   readonly highestProtocol: number

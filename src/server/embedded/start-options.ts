@@ -12,6 +12,7 @@ const START_OPTION_NAMES: OptionNames<StartOptions> = {
   cluster: true,
   join: true,
   clusterKey: true,
+  acceptClusterKey: true,
   clusterToken: true,
   engine: true,
   electionTimeoutMs: true,

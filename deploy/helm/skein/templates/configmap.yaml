@@ -48,6 +48,8 @@ data:
     else
       set -- --join "$running"{{ if include "skein.autoscaleMax" . }} --rejoin{{ end }} "$@"
     fi
+    # Each pod decides by its own environment: during a rollout, pods of the previous revision run this script too.
+    if [ -n "${ACCEPTED_KEY_FILE:-}" ]; then set -- --accept-cluster-key-file "$ACCEPTED_KEY_FILE" "$@"; fi
     exec skein server --name "$POD_NAME" --data "$DATA" \
       --listen "$any:{{ .Values.service.port }}" \
       --advertise "$POD_NAME.{{ $name }}-peers.{{ .Release.Namespace }}.svc:{{ .Values.service.port }}" \

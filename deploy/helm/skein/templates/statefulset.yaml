@@ -80,6 +80,9 @@ spec:
             {{- end }}
           {{- end }}
           env:
+            {{- if .Values.clusterKey.acceptSecretName }}
+            - { name: ACCEPTED_KEY_FILE, value: /etc/skein/accepted-key/cluster-key }
+            {{- end }}
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_UID
@@ -117,6 +120,9 @@ spec:
             - { name: data, mountPath: /var/lib/skein }
             - { name: start, mountPath: /etc/skein/start, readOnly: true }
             - { name: key, mountPath: /etc/skein/key, readOnly: true }
+            {{- if .Values.clusterKey.acceptSecretName }}
+            - { name: accepted-key, mountPath: /etc/skein/accepted-key, readOnly: true }
+            {{- end }}
             {{- if .Values.tls.secretName }}
             - { name: tls, mountPath: /etc/skein/tls, readOnly: true }
             {{- end }}
@@ -125,6 +131,10 @@ spec:
           configMap: { name: {{ $name }}-start }
         - name: key
           secret: { secretName: {{ include "skein.keySecret" . }}, defaultMode: 0440 }
+        {{- with .Values.clusterKey.acceptSecretName }}
+        - name: accepted-key
+          secret: { secretName: {{ . }}, defaultMode: 0440 }
+        {{- end }}
         {{- if .Values.tls.secretName }}
         - name: tls
           secret: { secretName: {{ .Values.tls.secretName }}, defaultMode: 0440 }

@@ -3,7 +3,6 @@
  * the space's keys are forwarded before they get here. Once the server has a home replica, that replica's API takes over.
  */
 import { err, failure, InvariantViolation, type Done, type Result } from '../../../platform/base/index.ts'
-import { proveKey } from '../../../replication/transport/index.ts'
 import { createApi, openUsers, type SpaceApi } from '../api.ts'
 import type { MemberState } from '../member.ts'
 import { createMemberRequests } from '../members/member-requests.ts'
@@ -46,7 +45,7 @@ function delegate<T extends object>(current: () => T): T {
 }
 
 function createDataServerApi(member: MemberState, metadata: Metadata): SpaceApi {
-  const { world, options, settings, self, identity, levels, leaderless } = member
+  const { world, settings, self, identity, levels, leaderless } = member
   const { cluster } = identity.current
   const users = openUsers(member, metadata, cluster)
   const readiness = createReadiness(world, settings, () => false, metadata)
@@ -60,7 +59,6 @@ function createDataServerApi(member: MemberState, metadata: Metadata): SpaceApi 
     clusterId: cluster,
     memberId: self,
     contact: member.contact,
-    proveKey: (nonce) => proveKey(options.clusterKey, nonce, cluster),
     users,
     clusterUsers: users,
     onLeaderless: (lost) => leaderless.on(lost),

@@ -13,6 +13,7 @@ import { identify } from '../members/cluster-identity.ts'
 import type { Readiness } from '../members/readiness.ts'
 import type { Requests } from '../requests.ts'
 import type { ServedSpace } from '../served-space.ts'
+import { keyFingerprint, proveKey } from '../../../replication/transport/index.ts'
 
 export type MaintenanceRequests = Pick<
   Requests,
@@ -40,13 +41,15 @@ type ServerMaintenance = Pick<
   | 'finishUpgrade'
   | 'identify'
   | 'knownIdentity'
+  | 'proveKeys'
+  | 'keyFingerprints'
 >
 
 const UNFINISHED_RESTORE = failure('invalid-request', 'the cluster cannot be backed up until its restore is complete')
 
 /** The maintenance requests that concern the server, not a replica. */
 export function createServerMaintenance(member: MemberState): ServerMaintenance {
-  const { world, storage, levels } = member
+  const { world, storage, levels, keys, identity } = member
   const { engine } = storage
   return {
     storage: () => storage.sizes(),
@@ -58,6 +61,8 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
     finishUpgrade: (deadlineMs, done) => levels.need(NEWEST_FEATURE, deadlineMs, done),
     identify: (deadlineMs, done) => identify(member, deadlineMs, done),
     knownIdentity: () => member.metadata()?.clusterIdentity()?.id,
+    proveKeys: (nonce) => keys.all.map((key) => proveKey(key, nonce, identity.current.cluster)),
+    keyFingerprints: () => keys.all.map(keyFingerprint),
     defragment(done) {
       const beforeBytes = engine.stats().diskBytes
       engine.defragment((result) => {

@@ -25,6 +25,7 @@ export type FetchKey = (done: (key: Result<Uint8Array>) => void) => void
 
 type KeySources = {
   readonly configured: Uint8Array | undefined
+  readonly accepted?: Uint8Array | undefined
   readonly fetchKey?: FetchKey | undefined
   readonly isAlone: boolean
 }
@@ -36,7 +37,7 @@ type KeySources = {
 export function findClusterKey(
   { disk, random }: Pick<World, 'disk' | 'random'>,
   directory: string,
-  { configured, fetchKey, isAlone }: KeySources,
+  { configured, accepted, fetchKey, isAlone }: KeySources,
   done: (result: Result<ClusterKey>) => void,
 ): void {
   const path = `${directory}/${FILE}`
@@ -44,8 +45,9 @@ export function findClusterKey(
     if (!read.ok && read.error.code !== 'not-found')
       return done(configured === undefined ? read : ok(useConfigured(configured)))
     const stored = read.ok ? hexKeyOfFile(read.value) : undefined
+    const isAccepted = stored !== undefined && accepted !== undefined && equalBytes(stored, accepted)
     if (configured !== undefined)
-      return done(ok(useConfigured(configured, stored === undefined ? undefined : { path, stored })))
+      return done(ok(useConfigured(configured, stored === undefined || isAccepted ? undefined : { path, stored })))
     if (stored !== undefined) return done(ok({ key: stored, isNew: false }))
     if (read.ok) return done(err(damaged(path)))
     if (fetchKey !== undefined) return fetchKey((key) => done(key.ok ? ok({ key: key.value, isNew: true }) : key))
@@ -64,6 +66,11 @@ export function saveClusterKey(
   disk.replace(`${directory}/${FILE}`, [utf8(`${toHex(key)}\n`)], done)
 }
 
+export const SAME_KEYS: Failure = {
+  ...failure('invalid-request', 'the accepted cluster key is the one that this server signs with'),
+  hint: 'A rotation first signs with the old key and accepts the new one, then swaps both.',
+}
+
 /** The error for a server of a multi-member cluster that has no key. */
 export function keyMissing(): Failure {
   return {
@@ -80,7 +87,7 @@ function useConfigured(key: Uint8Array, file?: { readonly path: string; readonly
   if (file === undefined || equalBytes(file.stored, key)) return { key, isNew: false }
   const warning =
     `${file.path} has another cluster key than the configured one, which takes precedence: access keys, auth tokens and tokens of offline clients ` +
-    'that were made with the stored key are refused. Give the key in that file to all servers to use them again. Delete the file only if none of them is needed.'
+    'that were made with the stored key are refused. Give the key in that file to all servers to use them again. Delete the file only if none of them is needed, as after a rotation.'
   return { key, isNew: false, warning }
 }
 

@@ -13,6 +13,7 @@ import { concatBytes, fromHex, memoizeRecent, ok, strictText, toHex, utf8 } from
 import { equalProofs, signToken } from '../../../replication/transport/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { TokenClock } from './token-time.ts'
+import type { Keyring } from './keyring.ts'
 
 /** The default of etcd's `--auth-token-ttl`. */
 export const TOKEN_TTL_MS = 300_000
@@ -50,13 +51,13 @@ const isRecent = (issuedMs: number, ttlMs: number, clock: Pick<TokenClock, 'read
 
 export function createTokens(
   clock: TokenClock & Pick<World['clock'], 'monotonicMs'>,
-  clusterKey: Uint8Array,
+  keys: Keyring,
   generation: ClusterId,
   ttlMs: number,
 ): Tokens {
   const lastUses = new Map<string, { readonly holder: Holder; readonly usedMs: number }>()
   return {
-    issue: (holder) => ok(issueToken({ clock }, clusterKey, generation, holder)),
+    issue: (holder) => ok(issueToken({ clock }, keys.signing, generation, holder)),
     holderOf(token) {
       const nowMs = clock.monotonicMs()
       const cached = lastUses.get(token)
@@ -66,7 +67,7 @@ export function createTokens(
         lastUses.set(token, { holder: cached.holder, usedMs: nowMs })
         return cached.holder
       }
-      const opened = openToken(clusterKey, generation, token)
+      const opened = openToken(keys, generation, token)
       if (opened === undefined || !isRecent(opened.issuedMs, ttlMs, clock)) return undefined
       if (lastUses.size >= MAX_CACHED) for (const oldest of lastUses.keys()) if (lastUses.delete(oldest)) break
       lastUses.set(token, { holder: opened.holder, usedMs: nowMs })
@@ -81,12 +82,9 @@ export function rootToken(clocks: Clocks, clusterKey: Uint8Array): string {
 }
 
 /** Returns a check for unexpired root tokens signed with the cluster key. It verifies each token's signature once. */
-export function rootTokenCheck(
-  clock: Pick<TokenClock, 'readings'>,
-  clusterKey: Uint8Array,
-): (token: string) => boolean {
+export function rootTokenCheck(clock: Pick<TokenClock, 'readings'>, keys: Keyring): (token: string) => boolean {
   const issuedMsOf = memoizeRecent(MAX_ROOT_TOKENS, (token: string) => {
-    const opened = openToken(clusterKey, ALL_SPACES as ClusterId, token)
+    const opened = openToken(keys, ALL_SPACES as ClusterId, token)
     return opened?.holder.name === 'root' ? opened.issuedMs : undefined
   })
   return (token) => {
@@ -105,15 +103,17 @@ export function issueToken({ clock }: Clocks, clusterKey: Uint8Array, generation
 }
 
 function openToken(
-  clusterKey: Uint8Array,
+  keys: Keyring,
   generation: ClusterId,
   token: string,
 ): { readonly holder: Holder; readonly issuedMs: number } | undefined {
   const bytes = fromHex(token)
   if (bytes === undefined || bytes.length <= SIGNATURE_BYTES + HEADER_BYTES) return undefined
   const body = bytes.subarray(SIGNATURE_BYTES)
-  const signature = signToken(clusterKey, body).subarray(0, SIGNATURE_BYTES)
-  if (!equalProofs(signature, bytes.subarray(0, SIGNATURE_BYTES))) return undefined
+  const signature = bytes.subarray(0, SIGNATURE_BYTES)
+  const isSignedBy = (key: Uint8Array): boolean =>
+    equalProofs(signToken(key, body).subarray(0, SIGNATURE_BYTES), signature)
+  if (!keys.verify('token', isSignedBy)) return undefined
   const header = new DataView(body.buffer, body.byteOffset, HEADER_BYTES)
   const name = strictText(body.subarray(HEADER_BYTES))
   const tokenGeneration = header.getBigUint64(0)

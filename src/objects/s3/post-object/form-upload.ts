@@ -27,6 +27,7 @@ import { precheckWrite } from '../write-unversioned.ts'
 import { asPutObject, effectiveFields, successResponse, type FormFields } from './form-fields.ts'
 import { boundaryOf, FormParser, type Form } from './form-parser.ts'
 import { checkFields, EXPIRED, parsePostPolicy, type PostPolicy } from './post-policy.ts'
+import type { FindSecret } from '../signing-keys.ts'
 
 /**
  * The limit on forms in progress, each of which has a parser's buffer. It is apart from the memory of request bodies,
@@ -55,7 +56,7 @@ export type FormContext = FormsFeature & {
   readonly held: BodyMemory
   readonly openForms: Set<object>
   readonly clockReadings?: () => readonly number[]
-  readonly keysOf: (keyId: string, scope: string) => { readonly secret: string; readonly key: Uint8Array }
+  readonly findSecret: FindSecret
   readonly contextFor: (req: S3Request) => OperationContext
   readonly onRefusedUpload?: (code: string) => void
 }
@@ -87,11 +88,10 @@ function parseFormRequest({ hosts, hasTls }: FormContext, request: HttpRequest):
 function acceptForm(context: FormContext, post: S3Request, form: Form): Result<AcceptedForm, S3Error> {
   const signature = readFormSignature(form.fields)
   if (!signature.ok) return signature
-  const { keyId, scope } = signature.value
+  const { keyId } = signature.value
   if (!isKeyId(keyId)) return NO_KEY
-  const { secret, key } = context.keysOf(keyId, scope)
   const document = form.fields.get('policy') ?? ''
-  const signed = checkFormSignature(document, signature.value, key)
+  const signed = context.findSecret(signature.value, (key) => checkFormSignature(document, signature.value, key))
   if (!signed.ok) return signed
   if (!context.hasPublicAccess()) return LAGGING
   const policy = parsePostPolicy(document)
@@ -110,7 +110,7 @@ function acceptForm(context: FormContext, post: S3Request, form: Form): Result<A
     req: req.value,
     fields: fields.value,
     policy: policy.value,
-    proof: { signature: signature.value, secret },
+    proof: { signature: signature.value, secret: signed.value },
   })
 }
 
