@@ -253,4 +253,58 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
       name: 'a partitioned server refuses nothing finally that it has missed',
     },
   },
+  {
+    name: 'mixed-lagging-server-denies-feature',
+    bug: 'a server that has missed the end of the upgrade answers with a final error',
+    edits: [
+      {
+        file: 'src/cluster/member/members/feature-levels.ts',
+        text: 'done(barrier.ok ? err(levels.missingFeatureError(name)) : barrier)',
+        replacement: 'done(barrier && err(levels.missingFeatureError(name)))',
+      },
+    ],
+    scenario: 'mixed',
+    check: 'stale-refusal',
+    seeds: 200,
+    needs: ({ workload: { mix } }) => mix?.operators.includes('upgrade') === true,
+  },
+  {
+    name: 'mixed-lagging-server-denies-token',
+    bug: 'a client takes the shard map of a lagging server as proof against its resume token',
+    edits: [
+      {
+        file: 'src/client/sharded/shard-map.ts',
+        text: 'fetchShards(options, true)',
+        replacement: 'fetchShards(options)',
+      },
+    ],
+    scenario: 'mixed',
+    check: 'stale-refusal',
+    seeds: 200,
+    needs: ({ workload: { mix } }) => mix?.operators.includes('upgrade') === true,
+  },
+  {
+    name: 'mixed-dialler-ignores-accepted-key',
+    bug: 'servers that have swapped their cluster keys reject those that have not',
+    edits: [
+      {
+        file: 'src/replication/transport/links.ts',
+        text: 'acceptedKey: options.acceptClusterKey',
+        replacement: 'acceptedKey: undefined',
+      },
+    ],
+    scenario: 'mixed',
+    check: 'peers',
+    seeds: 200,
+    needs: ({ workload: { mix } }) => mix?.operators.includes('rotate-key') === true,
+  },
+  {
+    name: 'mixed-rotation-safe-too-early',
+    bug: 'doctor calls the next step of a key rotation safe while servers have different keys',
+    edits: [{ file: 'src/ops/health/key-rotation.ts', text: 'namesByKeys.size > 1 || ', replacement: '' }],
+    scenario: 'mixed',
+    check: 'rotation-advice',
+    seeds: 200,
+    needs: ({ workload: { mix } }) => mix?.operators.includes('rotate-key') === true,
+  },
 ]

@@ -12,7 +12,7 @@ import { LEVELS, SkeinError } from '../../../platform/base/index.ts'
 import { isDataServer, type SimCluster, type SimServer } from '../../cluster.ts'
 import type { CommandProcess } from './command-process.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
-import { hasCode } from './retry.ts'
+import { unless } from './retry.ts'
 import { withSecondCluster } from './second-cluster.ts'
 
 const LASTING_FAULTS = ['stopped', 'no-quorum', 'full-disks', 'partition', 'unfinished-restore', 'lost-disks'] as const
@@ -40,7 +40,10 @@ export const DOCTOR: MixedOperator = {
   }),
 }
 
-async function examine({ world, options }: CommandProcess, addresses: readonly string[]): Promise<readonly Finding[]> {
+export async function examine(
+  { world, options }: CommandProcess,
+  addresses: readonly string[],
+): Promise<readonly Finding[]> {
   const examiner: Parameters<typeof diagnose>[0] = {
     world,
     options,
@@ -161,12 +164,6 @@ async function inject(
       return name satisfies never
   }
 }
-
-const unless =
-  (code: SkeinError['code']) =>
-  (error: unknown): void => {
-    if (!hasCode(error, code)) throw error
-  }
 
 /** Larger than the space that a log has reserved, so that a few such writes find a full disk. */
 const PROBE = 'x'.repeat(60_000)

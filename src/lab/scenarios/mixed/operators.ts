@@ -7,6 +7,7 @@ import { DRAIN, REMOVE, REPLACE, RESIZE } from './operator-members.ts'
 import { RESTORE_BUCKET } from './operator-restore-bucket.ts'
 import { RESTORE_CLUSTER } from './operator-restore-cluster.ts'
 import { RESTORE } from './operator-restore.ts'
+import { ROTATE_KEY } from './operator-rotate-key.ts'
 import { SCALE } from './operator-scaling.ts'
 import { UNDO } from './operator-undo.ts'
 import { UPGRADE } from './operator-upgrade.ts'
@@ -29,4 +30,5 @@ export const OPERATORS: readonly MixedOperator[] = [
   RESTORE_BUCKET,
   RESTORE_CLUSTER,
   DOCTOR,
+  ROTATE_KEY,
 ]

@@ -12,6 +12,14 @@ export const isTransient = (error: SkeinError): boolean => error.retryable || is
 export const hasCode = (error: unknown, ...codes: readonly SkeinError['code'][]): error is SkeinError =>
   error instanceof SkeinError && codes.includes(error.code)
 
+/** A rejection handler that ignores one error code. */
+export const unless =
+  (code: SkeinError['code']) =>
+  (error: unknown): undefined => {
+    if (!hasCode(error, code)) throw error
+    return undefined
+  }
+
 /** Repeats an idempotent call while it fails with a transient error. */
 export async function insist<T>({ simulation, workloadEndMs }: Stage, call: () => Promise<T>): Promise<T> {
   const endMs = Math.max(simulation.nowMs, workloadEndMs) + LIMIT_MS

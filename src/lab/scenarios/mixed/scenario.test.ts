@@ -10,14 +10,17 @@ import { COMPACT } from './operator-compaction.ts'
 import type { OperatorStage } from './operator.ts'
 import { overlapsOf } from './pairs.ts'
 import { MIXED } from './scenario.ts'
+import { OPERATORS } from './operators.ts'
+import { WORKLOADS } from './workloads.ts'
 
 const saved = (given: Case): string =>
   formatReproducer({ build: 'test', scenario: MIXED.name, given, problem: '', traceHash: undefined })
 
 // Whether a drawn pair also overlaps is known only from its run, and shown by a campaign.
-test('any 128 seeds from a multiple of 128 draw every possible pair, and no impossible one', () => {
-  for (const first of [0, 128, 128 * 9_999_999]) {
-    const drawn = Array.from({ length: 128 }, (_, i) => {
+test('each cycle of seeds draws every possible pair, and no impossible one', () => {
+  const cycle = OPERATORS.length * Math.ceil(WORKLOADS.length / 2)
+  for (const first of [0, cycle, cycle * 9_999_999]) {
+    const drawn = Array.from({ length: cycle }, (_, i) => {
       const { workloads, operators } = MIXED.draw(first + i).workload.mix ?? assert.fail()
       return { overlaps: workloads.flatMap((workload) => operators.map((operator) => `${workload}+${operator}`)) }
     })
