@@ -3,7 +3,7 @@
  * paused or partitioned server costs milliseconds instead of a timeout.
  */
 import { statSync } from 'node:fs'
-import { SkeinError, tlsHintFor } from '../platform/base/index.ts'
+import { SkeinError, tlsHintFor, PHRASE } from '../platform/base/index.ts'
 import type { AvailableSpace, Client, ClientOptions, ShardedSpace } from '../client/index.ts'
 import { codecs, connectClient } from '../client/index.ts'
 import type { TlsOptions, World } from '../platform/world/index.ts'
@@ -214,13 +214,13 @@ async function throwUnreachable({ endpoints, options }: CommandSession, error: S
   const reason = shortReason(error)
   const tls = tlsHint(reason, options.tls !== undefined)
   if (tls !== undefined) refuse('unreachable', `no server could be reached ${endpointsText}: ${reason}`, tls)
-  if (TIMEOUT_PATTERN.test(reason)) {
+  if (hasAny(reason, TIMEOUTS)) {
     const withinTimeout = options.timeoutMs === undefined ? '' : ` within ${options.timeoutMs} ms`
     const hint = 'If they are busy, wait longer with --timeout-ms N. skein status shows their state.'
     refuse('unreachable', `no server answered ${endpointsText}${withinTimeout}`, hint)
   }
   // Omit the reason if the connection was simply refused: "is it running?" already says that.
-  const why = reason === NOTHING_LISTENS ? '' : ` (${reason})`
+  const why = reason === PHRASE.nothingListens ? '' : ` (${reason})`
   const { directory } = endpoints
   const supervised =
     directory === undefined
@@ -241,23 +241,26 @@ export function howToReach({ from, directory }: Endpoints): string {
     : `Start one with: ${howToStart(directory)}`
 }
 
-const NOTHING_LISTENS = 'nothing listens there'
-const TIMEOUT_PATTERN = /did not answer in time|does not answer|no answer within/
+const TIMEOUTS: readonly string[] = [PHRASE.callTimeout, PHRASE.silent, PHRASE.dialTimeout]
+/** Besides the phrase, these are the words of Node.js and OpenSSL. */
+const CLOSED: readonly string[] = [PHRASE.connectionEnded, 'reset']
+const CLOSED_IN_HANDSHAKE: readonly string[] = [...CLOSED, 'TLS', 'ECONNRESET', 'closed before']
+
+const hasAny = (reason: string, phrases: readonly string[]): boolean =>
+  phrases.some((phrase) => reason.includes(phrase))
 
 /** Returns a hint if a connection error suggests a TLS misconfiguration. */
 export function tlsHint(reason: string, usesTls: boolean): string | undefined {
   const knownHint = tlsHintFor(reason)
   if (knownHint !== undefined) return withFlags(knownHint)
   if (!usesTls) {
-    return /ended the connection|reset/.test(reason)
-      ? 'Something listens there. If it uses TLS, give its CA: --tls-ca ca.pem'
-      : undefined
+    return hasAny(reason, CLOSED) ? 'Something listens there. If it uses TLS, give its CA: --tls-ca ca.pem' : undefined
   }
-  if (reason.startsWith('the key is not'))
+  if (reason.startsWith(PHRASE.keyMismatch))
     return 'Give --tls-key the key that belongs to the certificate of --tls-cert.'
-  if (reason.startsWith('the client'))
+  if (reason.startsWith(PHRASE.untrustedClient))
     return 'Present a certificate that the servers accept: --tls-cert FILE --tls-key FILE'
-  return /TLS|ECONNRESET|reset|ended the connection|closed before/.test(reason)
+  return hasAny(reason, CLOSED_IN_HANDSHAKE)
     ? 'Something listens there, but perhaps without TLS: leave out --tls-ca and --tls-cert, or check the address.'
     : undefined
 }

@@ -1,5 +1,5 @@
 /** skein.v1.Available/Watch: streams the changes of an available space from the local replica. */
-import { EMPTY, err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, ok, type Failure, type Result, PHRASE } from '../../platform/base/index.ts'
 import type { Watching, WatchUpdate, WatchSpec } from '../../replication/crdt/index.ts'
 import { MAX_ENTRY_KEY_BYTES, decodeEntryKey, prefixesOf, latestFirst, sumOf } from '../../replication/crdt/index.ts'
 import type { StreamHandler } from '../listener/index.ts'
@@ -98,7 +98,7 @@ function specOf(message: Uint8Array): Result<WatchSpec & { readonly own: readonl
   const sizeBytes = Math.max(...prefixes.map(({ length }) => length))
   if (sizeBytes > MAX_ENTRY_KEY_BYTES)
     return err(
-      failure('invalid-request', `the watched names have ${sizeBytes} bytes, the limit is ${MAX_ENTRY_KEY_BYTES}`),
+      failure('invalid-request', `${PHRASE.watchTooLong} ${sizeBytes} bytes, the limit is ${MAX_ENTRY_KEY_BYTES}`),
     )
   return ok({ prefixes, after: after?.value, withExisting: existing, own })
 }

@@ -2,7 +2,7 @@
  * Serves clients with a missing or rejected TLS certificate: their calls get the reason instead of a bare disconnect.
  * Health probes are answered normally, since kubelet and load balancers have no certificate.
  */
-import { utf8 } from '../../platform/base/index.ts'
+import { utf8, PHRASE } from '../../platform/base/index.ts'
 import { GRPC_STATUS, type GrpcStatus, type HttpReply } from '../../protocol/http/index.ts'
 import { replyAfterBody } from './http-router.ts'
 import type { LogRejection } from './rejection-log.ts'
@@ -31,7 +31,7 @@ function s3ForbiddenReply(reason: string): HttpReply {
 export function createUntrustedClients(services: Services, logRejection: LogRejection): UntrustedClients {
   return {
     servicesFor(client, problem) {
-      const reason = `the client ${problem}`
+      const reason = `${PHRASE.untrustedClient} ${problem}`
       const status: GrpcStatus = {
         code: GRPC_STATUS.unauthenticated,
         message: `skein: refused: ${reason}`,

@@ -1,5 +1,5 @@
 /** Groups of jobs: their names, the operation that guards their use, and their listing. */
-import { failure, refuse, SkeinError, utf8 } from '../../platform/base/index.ts'
+import { failure, refuse, SkeinError, utf8, PHRASE } from '../../platform/base/index.ts'
 import type { GroupSummary } from '../../protocol/etcd/index.ts'
 import type { QueueLimits } from '../../protocol/wire/index.ts'
 import { escapeGroup, isGroupName, MAX_GROUP_BYTES, MAX_GROUPED_KEY_BYTES } from '../../protocol/wire/index.ts'
@@ -55,7 +55,7 @@ export function checkGroupedId({ all }: Records, id: string, group: string): voi
 
 /** Whether the servers rejected a request because they do not know flow control. Nothing was written then. */
 function lacksFlowControl(error: unknown): error is SkeinError {
-  return lacksBatches(error) || (error instanceof SkeinError && error.message.includes('there is no action'))
+  return lacksBatches(error) || (error instanceof SkeinError && error.message.includes(PHRASE.unknownAction))
 }
 
 /** Explains a rejection of the `control` operation by servers that do not know it. Returns other errors as they are. */

@@ -21,7 +21,16 @@
  * 0.1.0 clients know only `jobs/` and `claims/`, and take the smallest unclaimed id. So a job must not be in `jobs/`
  * before it is due, and creating the claim must confer ownership in every version.
  */
-import { DEFAULT_ATTEMPTS, concatBytes, EMPTY, SkeinError, text, toHex, utf8 } from '../../platform/base/index.ts'
+import {
+  DEFAULT_ATTEMPTS,
+  concatBytes,
+  EMPTY,
+  SkeinError,
+  text,
+  toHex,
+  utf8,
+  KEY_TOO_LONG,
+} from '../../platform/base/index.ts'
 import type { JobDefaults } from '../../protocol/wire/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { codecs, type Codec } from '../codec.ts'
@@ -142,7 +151,7 @@ export function recordsOf(client: StoreCalls, name: Bytes): Records {
 
 /** Whether the servers rejected a key as too long. An id can fit `jobs/`, but not `due/` or `results/`. */
 export function isKeyTooLong(error: unknown): boolean {
-  return error instanceof SkeinError && error.code === 'invalid-request' && /the key has \d+ bytes/.test(error.message)
+  return error instanceof SkeinError && error.code === 'invalid-request' && KEY_TOO_LONG.test(error.message)
 }
 
 /** A key's length as the servers count it. */

@@ -1,5 +1,5 @@
 /** Operations on the packed jobs of a batched queue, which share keys (protocol/wire/packed-jobs.ts). */
-import { SkeinError } from '../../platform/base/index.ts'
+import { SkeinError, PHRASE } from '../../platform/base/index.ts'
 import { PACKED_ACTION, type PackedRequest, type PackedResponse } from '../../protocol/etcd/index.ts'
 import { expected, type Operation } from '../keys/transaction.ts'
 import type { Records } from './key-layout.ts'
@@ -27,5 +27,5 @@ export function packedOperation(
 export function lacksBatches(error: unknown): boolean {
   if (!(error instanceof SkeinError)) return false
   // Servers of 0.3.0 and 0.4.0 know the call, and reject its new fields.
-  return error.code === 'unimplemented' || error.message.includes('which this version does not know')
+  return error.code === 'unimplemented' || error.message.includes(PHRASE.unknownField)
 }

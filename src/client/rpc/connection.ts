@@ -2,7 +2,7 @@
  * A lazy, shared, reconnecting connection to one server. Each new connection starts with a handshake
  * (`handshake.ts`). If that times out, the server is unreachable and all calls, being unsent, can fail over.
  */
-import { failure, type Failure } from '../../platform/base/index.ts'
+import { failure, type Failure, PHRASE } from '../../platform/base/index.ts'
 import { GRPC_STATUS, type GrpcStatus, type Metadata } from '../../protocol/http/index.ts'
 import { SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { Address, Timer, TlsOptions, World } from '../../platform/world/index.ts'
@@ -142,7 +142,7 @@ function call(endpoint: Endpoint, request: UnaryRequest, done: (ended: CallResul
     const searching = wasSent ? undefined : stillSearching(endpoint)
     if (searching !== undefined) return settle(searching)
     return settle({
-      status: { code: GRPC_STATUS.deadlineExceeded, message: 'it did not answer in time' },
+      status: { code: GRPC_STATUS.deadlineExceeded, message: `it ${PHRASE.callTimeout}` },
       outcome: wasSent ? 'unknown' : 'not-processed',
       message: undefined,
     })
@@ -218,7 +218,7 @@ function stream(
     if (settle()) handlers.onEnd(unsent(cause, instead))
   }
   const timer = world.clock.setTimer(Math.max(0, request.deadlineMs - world.clock.monotonicMs()), () =>
-    fail(failure('unreachable', `${address} did not answer in time`)),
+    fail(failure('unreachable', `${address} ${PHRASE.callTimeout}`)),
   )
   const start = (transport: Transport): boolean => {
     if (isSettled) return true

@@ -38,6 +38,8 @@ export interface Credentials {
 
 /** etcd's error text for a login while authentication is disabled. Calls then need no auth token. */
 const NOT_ENABLED = 'authentication is not enabled'
+/** etcd's error text for a wrong user or password. */
+const WRONG_PASSWORD = 'authentication failed'
 /**
  * etcd's errors for an unknown token (expired, or the server restarted) and for a missing one (auth was just enabled).
  */
@@ -66,7 +68,7 @@ export function createCredentials(
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
       if (error.message.includes(NOT_ENABLED)) return base
-      if (!error.message.includes('authentication failed') || error.details['maybeProxy'] === true) throw error
+      if (!error.message.includes(WRONG_PASSWORD) || error.details['maybeProxy'] === true) throw error
       const text = `the servers reject the user ${JSON.stringify(of.username)} with this password`
       throw new SkeinError({
         ...failure('authentication-failed', text),

@@ -1,5 +1,5 @@
 /** Dials an endpoint, runs the handshake, and queues calls until it is ready. `connection.ts` sends the calls. */
-import { failure, TLS_CAUSES, type Failure, type Result } from '../../platform/base/index.ts'
+import { failure, TLS_CAUSES, type Failure, type Result, PHRASE } from '../../platform/base/index.ts'
 import { GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
 import { SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { Address, Connection, TlsOptions, World } from '../../platform/world/index.ts'
@@ -10,8 +10,14 @@ import { createTransport, type CallResult, type Transport } from './transport.ts
 /** The server counts as unreachable after this many consecutive connections close before any call. */
 const MAX_REJECTED_CONNECTIONS = 3
 
-/** The suffix of the transport's error message for an orderly close by the peer. */
-const ENDED = 'ended the connection'
+/** Errors of a TLS handshake that the server has taken part in. */
+const CERTIFICATE_CAUSES: readonly string[] = [
+  TLS_CAUSES.expired,
+  TLS_CAUSES.notYetValid,
+  TLS_CAUSES.otherNames,
+  TLS_CAUSES.notTrusted,
+  TLS_CAUSES.refusesOurs,
+]
 
 /** A queued call or stream. `instead` is the proxy's or server's status that failed the handshake. */
 export type Waiting = {
@@ -147,7 +153,8 @@ function onRejected(endpoint: Endpoint, transport: Transport): void {
 
 /** Fails the queued calls. If the very first connection was closed silently, checks for a TLS mismatch first. */
 function lose(endpoint: Endpoint, cause: Failure, instead?: GrpcStatus): void {
-  if (instead === undefined && !endpoint.hasServed && cause.message.endsWith(ENDED)) giveUp(endpoint, cause)
+  if (instead === undefined && !endpoint.hasServed && cause.message.endsWith(PHRASE.connectionEnded))
+    giveUp(endpoint, cause)
   else failWaiting(endpoint, cause, instead)
 }
 
@@ -164,7 +171,7 @@ function giveUp(endpoint: Endpoint, cause: Failure): void {
     if (endpoint.state.type !== 'dialling') return undefined
     endpoint.state = { type: 'idle' }
     // A certificate error also proves that the server speaks TLS.
-    const speaksTls = result.ok || result.error.message.includes('TLS certificate')
+    const speaksTls = result.ok || CERTIFICATE_CAUSES.some((text) => result.error.message.includes(text))
     failWaiting(endpoint, speaksTls ? failure('unreachable', `${address}: ${TLS_CAUSES.speaksTls}`) : cause)
     return undefined
   })

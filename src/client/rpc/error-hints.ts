@@ -1,5 +1,5 @@
 /** Specific hints for errors whose code's default hint is too general, matched by etcd's and Skein's error texts. */
-import type { FailureCode } from '../../platform/base/index.ts'
+import { KEY_TOO_LONG, PHRASE, type FailureCode } from '../../platform/base/index.ts'
 
 export const FEWER_KEYS = 'Ask for fewer keys at once: `scan` reads page by page.'
 
@@ -9,7 +9,7 @@ const AUTH_HINTS: readonly (readonly [said: RegExp, way: string])[] = [
   [/permission denied/, 'Use another user, or let root give this one a role that allows it: skein user grant.'],
 ]
 
-const HINTS: readonly (readonly [said: RegExp, way: string])[] = [
+const HINTS: readonly (readonly [said: RegExp | string, way: string])[] = [
   [/key is not provided/, 'Give a key of at least one byte; all keys are those with an empty prefix.'],
   [/duplicate key given in txn/, 'Write each key at most once per transaction; a deleted range counts as a write.'],
   [
@@ -23,27 +23,25 @@ const HINTS: readonly (readonly [said: RegExp, way: string])[] = [
     'Put the key with a value and a lease first: `ignoreValue` and `ignoreLease` keep what is there.',
   ],
   [/too large lease TTL/, 'Ask for at most 9,000,000,000 seconds.'],
-  [/the key has \d+ bytes/, 'Use a shorter key, and put the long data in the value.'],
-  [/the watched names have \d+ bytes/, 'Watch a shorter prefix: this one exceeds the limit for names.'],
+  [KEY_TOO_LONG, 'Use a shorter key, and put the long data in the value.'],
+  [PHRASE.watchTooLong, 'Watch a shorter prefix: this one exceeds the limit for names.'],
   [/user name not found/, 'List the users: skein user list.'],
-  [/has no permission on the space/, 'See who may use it: skein space users.'],
-  [/is no name of a space/, 'Choose a name like `orders` or `orders-2`.'],
+  [PHRASE.noSpacePermission, 'See who may use it: skein space users.'],
+  [PHRASE.badSpaceName, 'Choose a name like `orders` or `orders-2`.'],
 ]
-
-/** Matches the quota error of an available space. Strong spaces raise an alarm instead, which must be disarmed. */
-const FULL_REPLICA = /the replica on this server has \d+ bytes/
-
-const USERS_OF_STRONG = /is strong, and has users/
 
 /** Returns a hint specific to this error message, or undefined to use the error code's default hint. */
 export function hintFor(code: FailureCode, message: string, writes: boolean): string | undefined {
   if (code === 'request-too-large') return writes ? undefined : FEWER_KEYS
+  // An available space raises no alarm that would have to be disarmed.
   if (code === 'quota-exceeded')
-    return FULL_REPLICA.test(message) ? 'Delete values that are not needed, or raise --quota-bytes.' : undefined
+    return message.includes(PHRASE.replicaFull)
+      ? 'Delete values that are not needed, or raise --quota-bytes.'
+      : undefined
   if (code === 'authentication-failed' || code === 'permission-denied')
     return AUTH_HINTS.find(([pattern]) => pattern.test(message))?.[1]
-  if (code === 'space-kind' && USERS_OF_STRONG.test(message))
+  if (code === 'space-kind' && message.includes(PHRASE.hasOwnUsers))
     return 'Give its users roles: skein user and skein role, with --space.'
   if (code !== 'invalid-request') return undefined
-  return HINTS.find(([pattern]) => pattern.test(message))?.[1]
+  return HINTS.find(([said]) => (typeof said === 'string' ? message.includes(said) : said.test(message)))?.[1]
 }

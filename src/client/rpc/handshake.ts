@@ -3,7 +3,7 @@
  * After any other response, an invalid `Range` call tells a proxy in front of etcd from one with no backend. A write is
  * thus never sent to a dead proxy, whose error would leave its outcome unknown.
  */
-import { EMPTY, failure, type Failure } from '../../platform/base/index.ts'
+import { EMPTY, failure, type Failure, PHRASE } from '../../platform/base/index.ts'
 import { DESCRIBE_RESPONSE, DESCRIBE_PATH, SPACE_METADATA, type DescribeResponse } from '../../protocol/wire/index.ts'
 import { GRPC_STATUS, type GrpcStatus, type Metadata } from '../../protocol/http/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
@@ -40,7 +40,7 @@ export function handshake(
   { address, timeoutMs, metadata, onSilent }: HandshakeOptions,
   done: (result: HandshakeResult) => void,
 ): boolean {
-  const timeoutResult = unreachable(`${address} accepts connections but does not answer`, notFound(address, metadata))
+  const timeoutResult = unreachable(`${address} accepts connections but ${PHRASE.silent}`, notFound(address, metadata))
   const send = (path: string, onResponse: (ended: CallResult) => void): boolean => {
     const timer = world.clock.setTimer(timeoutMs, () => {
       cancel?.()

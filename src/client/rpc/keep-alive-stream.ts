@@ -6,7 +6,7 @@
  * longer here than in the cluster; (2) a lost lease is reported once, when a server says so or it expires locally; (3)
  * one message per renewal, one timer for all leases. Source: etcd 3.4 `clientv3/lease.go`.
  */
-import { failure, type Failure } from '../../platform/base/index.ts'
+import { failure, type Failure, PHRASE } from '../../platform/base/index.ts'
 import type { LeaseKeepAliveResponse } from '../../protocol/etcd/index.ts'
 import { LEASE_KEEP_ALIVE_RESPONSE, LEASE_KEEP_ALIVE_REQUEST } from '../../protocol/etcd/index.ts'
 import type { Clock, Timer } from '../../platform/world/index.ts'
@@ -188,7 +188,7 @@ function onResponse({ stream, leases, unanswered, ignored }: KeepAliveState, res
   if (isOtherCluster(lease.clusterId, answering))
     return lose(leases, lease, otherCluster(`lease ${id.toString(16)}`, lease.clusterId, answering))
   if (ttlSeconds <= 0)
-    return lose(leases, lease, failure('lease-not-found', `lease ${id.toString(16)} has expired or was revoked`))
+    return lose(leases, lease, failure('lease-not-found', `lease ${id.toString(16)} ${PHRASE.leaseEnded}`))
   lease.ttlMs = ttlSeconds * 1_000
   lease.validUntilMs = requestedMs + lease.ttlMs
   lease.dueMs = requestedMs + lease.ttlMs * RENEWAL_FRACTION

@@ -1,5 +1,5 @@
 /** One HTTP/2 connection and its open calls. Output is flushed once per turn, and respects socket backpressure. */
-import { failure, type Failure } from '../../platform/base/index.ts'
+import { failure, type Failure, PHRASE } from '../../platform/base/index.ts'
 import type { GrpcClientConnection, GrpcStatus, Metadata } from '../../protocol/http/index.ts'
 import { createGrpcClient, GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { Address, Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
@@ -188,7 +188,7 @@ function handlersOf(open: TransportState): ConnectionHandlers {
       http2.release()
       flush(open)
     },
-    onClose: (reason) => end(open, reason ?? failure('connection-lost', `${address} ended the connection`)),
+    onClose: (reason) => end(open, reason ?? failure('connection-lost', `${address} ${PHRASE.connectionEnded}`)),
   }
 }
 

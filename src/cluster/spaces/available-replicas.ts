@@ -3,7 +3,7 @@
  * messages and events to each. `replica-reconciler.ts` opens and closes them.
  */
 import type { ClusterId, Failure, GroupId, MemberId, Result } from '../../platform/base/index.ts'
-import { err, failure, ok, spaceId } from '../../platform/base/index.ts'
+import { err, failure, ok, spaceId, PHRASE } from '../../platform/base/index.ts'
 import { openCrdtReplica, type CrdtReplica, type ReplicaLag } from '../../replication/crdt/index.ts'
 import { authorizeValues, restoredInterval, spaceNumbered } from '../../replication/replica/index.ts'
 import type { Dot, ReplicaLagView, PeerFrame, SpaceRecord } from '../../protocol/wire/index.ts'
@@ -311,7 +311,7 @@ function recordStall(
 
 function overQuota(sizeBytes: number, addedBytes: number, quotaBytes: number): Failure | undefined {
   if (sizeBytes + addedBytes < quotaBytes) return undefined
-  const text = `the replica on this server has ${sizeBytes} bytes, the write may add ${addedBytes}`
+  const text = `${PHRASE.replicaFull} ${sizeBytes} bytes, the write may add ${addedBytes}`
   return failure('quota-exceeded', `${text}, and the quota of a space is ${quotaBytes}`)
 }
 

@@ -1,5 +1,5 @@
 /** Grants and lists user permissions on available and sharded spaces. The catalogue stores them. */
-import { err, failure, ok, type Done, type GroupId, type Result } from '../../platform/base/index.ts'
+import { err, failure, ok, type Done, type GroupId, type Result, PHRASE } from '../../platform/base/index.ts'
 import { spaceNameOf } from '../../replication/replica/index.ts'
 import type { AllowRequest, ClientSession, SpaceUsersRequest, SpaceUserView } from '../../protocol/wire/index.ts'
 import { permissionToNumber, permissionFromNumber } from '../../protocol/wire/index.ts'
@@ -38,7 +38,7 @@ export function createSpacePermissions({ home, levels, limit, change }: SpacePer
     if (space?.kind === 'available' || space?.part !== undefined) return ok(space.part?.first ?? space.number)
     if (space === undefined && name !== 'default')
       return err(failure('space-unknown', `there is no space ${JSON.stringify(name)}`))
-    return err(failure('space-kind', `the space ${name} is strong, and has users and roles of its own`))
+    return err(failure('space-kind', `the space ${name} ${PHRASE.hasOwnUsers} and roles of its own`))
   }
   const usersOf = (space: GroupId): readonly SpaceUserView[] =>
     Array.from(home.permissionsIn(space), ([name, right]) => ({ name, right: permissionToNumber(right) })).sort(

@@ -9,6 +9,7 @@ import {
   ok,
   DEFAULT_REPLICAS,
   METADATA_REPLICAS,
+  PHRASE,
 } from '../../platform/base/index.ts'
 import { spaceNameOf, spaceNamed, shardsOfSpace, spacesOn } from '../../replication/replica/index.ts'
 import {
@@ -386,7 +387,7 @@ export function unknownSpace(name: string, names: readonly string[]): ReturnType
 function checkNewSpace(name: string, copies: number): Result<never> | undefined {
   if (!isSpaceName(name)) {
     const rule = 'names have lower-case letters and digits, also "-" between them, and at most 63 characters'
-    return err(failure('invalid-request', `${JSON.stringify(name)} is no name of a space: ${rule}`))
+    return err(failure('invalid-request', `${JSON.stringify(name)} ${PHRASE.badSpaceName}: ${rule}`))
   }
   return validateReplicationFactor(copies)
 }

@@ -1,5 +1,5 @@
 /** Simulates the TCP handshake between two processes: after one round trip, each has its end of the connection. */
-import { err, failure, ok } from '../../platform/base/index.ts'
+import { err, failure, ok, PHRASE } from '../../platform/base/index.ts'
 import type { Address, Network } from '../../platform/world/index.ts'
 import { identityOf } from './fake-tls.ts'
 import type { SimLink } from './link.ts'
@@ -43,7 +43,7 @@ export function dial(
     return soon(network, station, 'dialled', opened, err(error))
   }
   const timer = scheduler.at(scheduler.nowMs + options.timeoutMs, () =>
-    refuse(dialling, `no answer within ${options.timeoutMs} ms`),
+    refuse(dialling, `${PHRASE.dialTimeout} ${options.timeoutMs} ms`),
   )
   const there = linkOf(network, name, target)
   const back = linkOf(network, target, name)
@@ -78,7 +78,7 @@ function arrive(
   const target = network.stations.get(at.target)
   const listener = target?.listeners.get(at.port)
   if (target === undefined || listener === undefined || !target.host.alive)
-    return back.carry(0, () => refuse(dialling, 'nothing listens there'))
+    return back.carry(0, () => refuse(dialling, PHRASE.nothingListens))
   const listenTls = listener.options.tls
   const dialTls = options.tls
   if ((listenTls === undefined) !== (dialTls === undefined))

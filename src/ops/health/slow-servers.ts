@@ -1,12 +1,17 @@
 /** Distinguishes slow servers from dead ones, so that operators do not restart a server that is merely overloaded. */
-import { SkeinError } from '../../platform/base/index.ts'
+import { SkeinError, PHRASE } from '../../platform/base/index.ts'
 import type { ServerProbe, ClusterState } from './cluster-state.ts'
 
 /** True for a timeout, as opposed to a refused or lost connection. */
 export function isTimeout(error: unknown): boolean {
   if (!(error instanceof SkeinError)) return false
   const { code, message } = error
-  return code === 'timed-out' || code === 'outcome-unknown' || /did not answer in time$|does not answer$/.test(message)
+  return (
+    code === 'timed-out' ||
+    code === 'outcome-unknown' ||
+    message.endsWith(PHRASE.callTimeout) ||
+    message.endsWith(PHRASE.silent)
+  )
 }
 
 /**

@@ -3,7 +3,7 @@
  * occurrences of a message merge, and repeated scalars may be packed or not. A known field with the wrong wire type is
  * rejected. Encoding omits zero values and writes fields in order.
  */
-import { EMPTY, err, ok, type Result } from '../../platform/base/index.ts'
+import { EMPTY, err, ok, type Result, PHRASE } from '../../platform/base/index.ts'
 import { ProtobufReader, WIRE_TYPE } from './protobuf-reader.ts'
 import { ProtobufWriter } from './protobuf-writer.ts'
 
@@ -217,7 +217,7 @@ export function wrongType(reader: ProtobufReader, where: string, expected: numbe
 
 /** Rejects an unknown field that must not be skipped. */
 export function unknownField(reader: ProtobufReader, where: string): void {
-  reader.refuse('protocol-error', where, `the field ${reader.fieldNumber}, which this version does not know`)
+  reader.refuse('protocol-error', where, `the field ${reader.fieldNumber}, ${PHRASE.unknownField}`)
 }
 
 function readRepeated(reader: ProtobufReader, codec: ValueCodec<unknown>, where: string, into: unknown[]): void {

@@ -7,6 +7,7 @@ import {
   VERSION,
   versionAtLevel,
   withTlsHint,
+  PHRASE,
 } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Claimed, LocalMember } from './handshake.ts'
@@ -67,7 +68,7 @@ export function rejectedByUs(
       return toFailure(`${address}, which says it is member ${member}, does not have this cluster's key`)
     case 'instance':
       return toFailure(
-        `member ${member} at ${address} has another instance id than before: it runs on another data directory`,
+        `member ${member} at ${address} ${PHRASE.otherInstance} than before: it runs on another data directory`,
       )
     default:
       return reason satisfies never
@@ -103,7 +104,7 @@ export function rejectedByPeer(
     case 'proof':
       return toFailure("this server does not have that cluster's key")
     case 'instance':
-      return toFailure('this server has another instance id than before: it runs on another data directory')
+      return toFailure(`${PHRASE.ownOtherInstance} than before: it runs on another data directory`)
     default:
       return reason satisfies never
   }

@@ -3,7 +3,17 @@
  * etcd's error. Two limits are stricter: `MAX_KEY_BYTES` for a put, and `MAX_TOTAL_TXN_OPS` for a transaction with its
  * nested ones. Source: etcd 3.4 `etcdserver/api/v3rpc/key.go`.
  */
-import { concatBytes, err, excerpt, failure, ok, utf8, type Failure, type Result } from '../../platform/base/index.ts'
+import {
+  concatBytes,
+  err,
+  excerpt,
+  failure,
+  ok,
+  utf8,
+  type Failure,
+  type Result,
+  PHRASE,
+} from '../../platform/base/index.ts'
 import type {
   CompactionRequest,
   DeleteRangeRequest,
@@ -85,7 +95,7 @@ function checkPut(request: PutRequest): Failure | undefined {
 
 export function checkKeyLength(key: Uint8Array): Failure | undefined {
   if (keyFits(key)) return undefined
-  const text = `the key has ${escapedLength(key)} bytes (zero bytes count twice), the limit is ${MAX_KEY_BYTES}`
+  const text = `${PHRASE.keyTooLong} ${escapedLength(key)} bytes (zero bytes count twice), the limit is ${MAX_KEY_BYTES}`
   return failure('invalid-request', text, { limit: MAX_KEY_BYTES })
 }
 
@@ -150,7 +160,7 @@ function checkEnqueue({ queue, jobs }: EnqueueRequest): Failure | undefined {
 function checkPacked({ queue, action, batch, ids }: PackedRequest): Failure | undefined {
   const { count, complete, unpack, release, cancel, groups } = PACKED_ACTION
   if (action < count || action > groups)
-    return failure('invalid-request', `there is no action ${action} on packed jobs`)
+    return failure('invalid-request', `${PHRASE.unknownAction} ${action} on packed jobs`)
   if ((action === complete || action === unpack || action === release) && parseBatchName(batch) === undefined)
     return failure('invalid-request', `the name of a job batch must be LEASE/MARK, not ${excerpt(batch)}`)
   if (ids.length > MAX_SEGMENT_JOBS || (action === cancel && ids.length !== 1))

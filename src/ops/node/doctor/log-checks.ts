@@ -1,5 +1,5 @@
 /** Pure functions that diagnose server logs: failed starts, rejected peers, slow disks and more. */
-import { FAILURES, type FailureCode } from '../../../platform/base/index.ts'
+import { FAILURES, type FailureCode, PHRASE } from '../../../platform/base/index.ts'
 import { isPeerRejection, peerRejection, seconds, WALL_CLOCK_METRIC } from '../../health/index.ts'
 import type { Finding, Scrape } from '../../health/index.ts'
 import type { LogLine, ServerLog } from './read-logs.ts'
@@ -132,8 +132,8 @@ function rejectedPeersOf(log: ServerLog): Finding[] {
     const code = textOf(line, 'code')
     const peer = textOf(line, 'peer')
     const message = textOf(line, 'message')
-    const subject = /(this server|member \w+ at \S+) has another instance id/.exec(message)?.[1]
-    const changed = subject === undefined ? undefined : subject === 'this server' ? log.server : peer || undefined
+    const isOwn = message.includes(PHRASE.ownOtherInstance)
+    const changed = isOwn ? log.server : message.includes(PHRASE.otherInstance) ? peer || undefined : undefined
     const evidence = [evidenceLine(line, message)]
     return peerRejection({ server: log.server, peer: peer === '' ? undefined : peer, code, changed, evidence })
   })

@@ -1,5 +1,13 @@
 /** Turns Node.js's system errors into failures whose messages say what was tried, on what, and what went wrong. */
-import { failure, messageOf, TLS_CAUSES, type Failure, type FailureCode, withTlsHint } from '../../base/index.ts'
+import {
+  failure,
+  messageOf,
+  TLS_CAUSES,
+  type Failure,
+  type FailureCode,
+  withTlsHint,
+  PHRASE,
+} from '../../base/index.ts'
 
 /** Returns the name of a system error, such as `ENOSPC`, or `UNKNOWN`. */
 export function errnoOf(error: unknown): string {
@@ -89,7 +97,7 @@ export function dialFailure(address: string, error: unknown): Failure {
   const errno = errnoOf(error)
   const why =
     errno === 'ECONNREFUSED'
-      ? 'nothing listens there'
+      ? PHRASE.nothingListens
       : errno === 'ENOTFOUND' || errno === 'EAI_AGAIN'
         ? 'the name cannot be resolved'
         : (tlsProblem(error) ?? messageOf(error))

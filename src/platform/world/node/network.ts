@@ -4,7 +4,7 @@
  */
 import net from 'node:net'
 import tls from 'node:tls'
-import { err, failure, ok } from '../../base/index.ts'
+import { err, failure, ok, PHRASE } from '../../base/index.ts'
 import { parseAddress, type Diagnostics, type DialOptions, type Network, type TlsOptions } from '../index.ts'
 import { adoptSocket } from './connection.ts'
 import { createCredentials, type Credentials } from './tls-credentials.ts'
@@ -65,7 +65,7 @@ export function createNetwork(turns: Turns, diagnostics: Diagnostics): Network {
       })
       // If this process stalled, the dial may have succeeded before its timeout. Poll for I/O once more before failing.
       const timer = time().setTimeout(
-        () => time().setImmediate(() => failDial(new Error(`no answer within ${options.timeoutMs} ms`))),
+        () => time().setImmediate(() => failDial(new Error(`${PHRASE.dialTimeout} ${options.timeoutMs} ms`))),
         Math.min(options.timeoutMs, MAX_TIMEOUT_MS),
       )
       connect(destination, options, credentialsOf, (connecting, revocations) => {

@@ -9,6 +9,7 @@ import type { Diagnostics, TlsOptions, Validity } from '../index.ts'
 import { cipherList } from './ciphers.ts'
 import { pemOf, pemProblem, readableCertificates, tidyPem } from './pem.ts'
 import { NO_REVOCATIONS, readRevocations, type Revocations } from './crl.ts'
+import { PHRASE } from '../../base/index.ts'
 
 type Texts = Pick<TlsOptions, 'cert' | 'key' | 'ca' | 'crl'>
 const PARTS = ['cert', 'key', 'ca', 'crl'] as const satisfies readonly (keyof Texts)[]
@@ -149,7 +150,7 @@ function make(texts: Texts, given: TlsOptions): Loaded | Error {
   } catch (thrown) {
     const error = thrown instanceof Error ? thrown : new Error(String(thrown))
     return /KEY_VALUES_MISMATCH/.test(String((error as NodeJS.ErrnoException).code))
-      ? new Error('the key is not the private key of the certificate')
+      ? new Error(PHRASE.keyMismatch)
       : error
   }
 }

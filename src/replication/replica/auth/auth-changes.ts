@@ -1,6 +1,6 @@
 /** Changes to a space's users and roles. Each applies atomically or is rejected with etcd's error. */
 import type { Failure, Result, SpaceId } from '../../../platform/base/index.ts'
-import { compareBytes, EMPTY, err, equalBytes, failure, ok, utf8 } from '../../../platform/base/index.ts'
+import { compareBytes, EMPTY, err, equalBytes, failure, ok, utf8, PHRASE } from '../../../platform/base/index.ts'
 import type { EngineWriter } from '../../../storage/engine/index.ts'
 import { MAX_KEY_BYTES } from '../../../storage/mvcc/index.ts'
 import type { AuthChange, RoleRecord, UserRecord } from '../../../protocol/wire/index.ts'
@@ -114,7 +114,7 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
     if (permission === undefined) return reject('ErrPermissionNotGiven', 'the request has no permission')
     const longest = Math.max(permission.key.length, permission.rangeEnd.length)
     if (longest > MAX_KEY_BYTES)
-      return err(failure('invalid-request', `the key has ${longest} bytes, the limit is ${MAX_KEY_BYTES}`))
+      return err(failure('invalid-request', `${PHRASE.keyTooLong} ${longest} bytes, the limit is ${MAX_KEY_BYTES}`))
     if (!isValidPermission(permission))
       return reject('ErrInvalidAuthMgmt', 'the permission is for no key: its range is empty')
     const role = auth.roles.get(name)

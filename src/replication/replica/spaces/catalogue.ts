@@ -6,7 +6,18 @@
  * Space numbers are never reused, so leftover data of a deleted space is never mistaken for a new one's.
  */
 import type { GroupId, MemberId, Result, SpaceId } from '../../../platform/base/index.ts'
-import { EMPTY, err, failure, groupId, invariant, memberId, ok, text, utf8 } from '../../../platform/base/index.ts'
+import {
+  EMPTY,
+  err,
+  failure,
+  groupId,
+  invariant,
+  memberId,
+  ok,
+  text,
+  utf8,
+  PHRASE,
+} from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { ClusterIdentity, SpaceChange, SpaceReplica, SpaceRecord } from '../../../protocol/wire/index.ts'
 import {
@@ -315,13 +326,11 @@ function spaceFor(
   const found = spaces.find((space) => space.number === number)
   if (found === undefined) return err(failure('space-unknown', `there is no space with the number ${number}`))
   if (found.kind !== 'available' && found.part === undefined)
-    return err(failure('space-kind', `the space ${found.name} is strong, and has users and roles of its own`))
+    return err(failure('space-kind', `the space ${found.name} ${PHRASE.hasOwnUsers} and roles of its own`))
   if (right !== undefined && users.user(user) === undefined) return unknownUser(user)
   // Fail rather than no-op: after a mistyped user name, the caller must learn that nothing was revoked.
   if (right === undefined && !permissions.has(user))
-    return err(
-      failure('invalid-request', `the user ${JSON.stringify(user)} has no permission on the space ${found.name}`),
-    )
+    return err(failure('invalid-request', `the user ${JSON.stringify(user)} ${PHRASE.noSpacePermission} ${found.name}`))
   return ok(found)
 }
 

@@ -1,0 +1,28 @@
+/**
+ * The parts of error messages that a program reads, where one code has several causes. The writer and the reader both
+ * take them from here. Released servers, clients and log files have the same words, so **never reword one**. A new
+ * decision gets an error code instead.
+ */
+export const PHRASE = {
+  unknownField: 'which this version does not know',
+  unknownAction: 'there is no action',
+  keyTooLong: 'the key has',
+  watchTooLong: 'the watched names have',
+  replicaFull: 'the replica on this server has',
+  noSpacePermission: 'has no permission on the space',
+  badSpaceName: 'is no name of a space',
+  hasOwnUsers: 'is strong, and has users',
+  otherInstance: 'has another instance id',
+  ownOtherInstance: 'this server has another instance id',
+  untrustedClient: 'the client',
+  leaseEnded: 'has expired or was revoked',
+  connectionEnded: 'ended the connection',
+  nothingListens: 'nothing listens there',
+  dialTimeout: 'no answer within',
+  callTimeout: 'did not answer in time',
+  silent: 'does not answer',
+  keyMismatch: 'the key is not the private key of the certificate',
+} as const
+
+/** Matches the error for a key over the size limit. */
+export const KEY_TOO_LONG: RegExp = /* @__PURE__ */ new RegExp(`${PHRASE.keyTooLong} \\d+ bytes`)
