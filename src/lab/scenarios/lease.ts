@@ -7,7 +7,7 @@
  * - Exactly a lease's keys are deleted with it, in one revision and in key order.
  * - No key is attached to an expired or revoked lease.
  */
-import { SkeinError, utf8 } from '../../platform/base/index.ts'
+import { SkeinError, utf8, PHRASE } from '../../platform/base/index.ts'
 import { connectClient, type Client, type Lease, type WatchEvent } from '../../client/index.ts'
 import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 import type { FaultKind } from '../faults/fault.ts'
@@ -239,7 +239,7 @@ async function sample(held: Held, state: State): Promise<void> {
     await simulation.sleep(SAMPLE_MS)
   }
   const why = signal.reason instanceof SkeinError ? signal.reason.message : String(signal.reason)
-  if (why.endsWith('is gone')) checkNotEarly(held, simulation.nowMs, 'it could not be kept alive', state)
+  if (why.endsWith(PHRASE.leaseEnded)) checkNotEarly(held, simulation.nowMs, 'it could not be kept alive', state)
 }
 
 /** Reports a problem if a lease that was seen to be gone at `atMs` expired early. `what` describes the observation. */
