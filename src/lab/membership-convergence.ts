@@ -34,6 +34,7 @@ export async function awaitStableMembership(
     const leader = cluster.leader()
     const members = leader === undefined ? undefined : await listOf(world, cluster, leader.address)
     if (members === undefined) continue
+    if (simulation.nowMs > end - CONVERGENCE_TIMEOUT_MS / 2) await cancelAbandonedReplacement(world, cluster, members)
     const names = new Set(members.map(({ name }) => name))
     const joining = members.filter(isJoining).flatMap((member) => nameOf(member, cluster) ?? [])
     for (const server of cluster.servers) {
@@ -72,6 +73,27 @@ export async function awaitStableMembership(
     ]
   }
   return { servers, problems }
+}
+
+/**
+ * A replaced server keeps its replicas until another can take them, which may be a replacement that the operator never
+ * started, because the response was lost.
+ */
+async function cancelAbandonedReplacement(
+  world: World,
+  cluster: SimCluster,
+  members: readonly Member[],
+): Promise<void> {
+  const abandoned = members.find((member) => member.replaces !== undefined && nameOf(member, cluster) === undefined)
+  if (abandoned === undefined) return
+  const client = connectClient(world, { ...cluster.access, endpoints: cluster.endpoints, timeoutMs: CALL_MS })
+  try {
+    await client.memberRemove(abandoned.id)
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+  } finally {
+    client.close()
+  }
 }
 
 /** Restarts the data servers that faults kept from joining, and waits for them. */

@@ -59,6 +59,10 @@ test('leadership moves before a replica does, and only after 30 seconds of overl
   assert.deepEqual(stepsIn(cluster), ['leader 2: 1 to 2'])
 })
 
+test('a server that is not overloaded is not relieved', () => {
+  assert.deepEqual(stepsIn({ spaces: TWO_SHARDS, reports: [report({ 2: 0.2, 3: 0.2 }), IDLE] }), [])
+})
+
 test('a replica does not move if it would only move the overload', () => {
   assert.deepEqual(stepsIn({ spaces: TWO_SHARDS, reports: [report({ 2: 0.9, 3: 0.01 }), IDLE] }), [])
 })

@@ -182,6 +182,24 @@ test('shrinking never gives up a replica that has no successor', () => {
   }
 })
 
+test('a replaced server gives up a replica without a successor only if the cluster has shrunk', () => {
+  const replaced = site(1, { isDrained: true, isReplaced: true })
+  const plan = (sites: readonly PlacementServer[], of = space(2, [1, 2, 3])): string | undefined =>
+    planMove({ ...context([...sites, site(2), site(3)], [of]), ageMs: () => 1e6 })
+      ?.copies.map(({ state }) => state)
+      .join()
+  assert.equal(plan([{ ...replaced, awaitsSuccessor: true }]), undefined)
+  assert.equal(plan([replaced, site(4)]), 'leaving,stays,stays,joining')
+  const copies = planMove(context([replaced, site(2), site(3), site(4)], [space(2, [1, 2, 3])]))?.copies ?? []
+  const lostAndReplaced = { isDrained: true, awaitsSuccessor: true }
+  for (const unusable of [{ isFull: true }, { awayMs: 70_000 }, lostAndReplaced]) {
+    assert.equal(plan([replaced, site(4, unusable)]), undefined)
+    assert.equal(plan([replaced, site(4, unusable)], space(2, [1, 2, 3], { copies })), undefined)
+  }
+  assert.equal(plan([replaced]), 'leaving,stays,stays')
+  assert.equal(plan([site(1, lostAndReplaced)]), 'leaving,stays,stays')
+})
+
 test('a drain never leaves blobs on a single disk because other servers are full', () => {
   const stays = (server: number): SpaceReplica => space(2, [server]).copies[0] as SpaceReplica
   const plan = (
@@ -320,4 +338,8 @@ test('a server with twelve partners prefers them to a stranger that has as many 
   const targetWith = (partners: number) =>
     targetsOf(planMoves(context(sites, [space(2, [1, 40]), ...others(partners)]), 1))
   assert.deepEqual([targetWith(10), targetWith(11)], [[2n], [29n]])
+})
+
+test('no replica moves between servers that have equally many', () => {
+  assert.equal(planMove(context([site(1), site(2)], [space(2, [1]), space(3, [2])])), undefined)
 })

@@ -212,6 +212,7 @@ function planRepair(space: SpaceRecord, context: PlacementContext, loads: Loads,
     // one, and the space stays under-replicated until a server is available.
     const mustLeave = reason === 'drained' || isBlockingDrain(replica, space, context)
     if (!mustLeave || outlastsShrink(replica, sites) || !canStartMove(reason)) continue
+    if (outlastsReplacement(replica, space, sites)) continue
     const fewest = minRemainingReplicas(replica, reason, space, context)
     if (staying.length > fewest && !isServerExpected(space, context, loads)) return markLeaving(copies, replica, reason)
   }
@@ -241,6 +242,26 @@ function planRepair(space: SpaceRecord, context: PlacementContext, loads: Loads,
 function outlastsShrink({ server, state }: SpaceReplica, sites: readonly PlacementServer[]): boolean {
   const site = siteOf(sites, server)
   return site?.isSurplus === true && (state === 'stays' || (site.awayMs === 0 && !site.isFull))
+}
+
+/** Whether the replica stays until it has a successor, because a replacement must not lower the failure margin. */
+function outlastsReplacement(
+  replica: SpaceReplica,
+  { copies }: SpaceRecord,
+  sites: readonly PlacementServer[],
+): boolean {
+  const site = siteOf(sites, replica.server)
+  if (site?.awaitsSuccessor === true) {
+    // Without the target of a move, its source would leave unreplaced.
+    const isTargetOfMove = replica.state === 'joining' && copies.some(({ state }) => state === 'leaving')
+    return site.isReplaced === true || isTargetOfMove
+  }
+  if (site?.isReplaced !== true) return false
+  // The successor may be down or full. Only if an operator has shrunk the cluster since is there nothing to wait for.
+  return sites.some(
+    ({ server, isDrained, awaitsSuccessor }) =>
+      (!isDrained || awaitsSuccessor === true) && canHostReplica(server, copies, true),
+  )
 }
 
 /** Whether the replica leaves only after its replacement has taken over (see `spaces/reconfigure.ts`). */
@@ -292,10 +313,10 @@ function isBlockingDrain(
   { copies }: SpaceRecord,
   { sites }: PlacementContext,
 ): boolean {
-  const isAwaited = copies.some(
-    (replica) =>
-      replica.state === 'leaving' && replica.reason === 'drained' && siteOf(sites, replica.server)?.isSurplus !== true,
-  )
+  const isAwaited = copies.some((replica) => {
+    const { isSurplus = false, isReplaced = false, isDrained = true } = { ...siteOf(sites, replica.server) }
+    return replica.state === 'leaving' && replica.reason === 'drained' && isDrained && !isSurplus && !isReplaced
+  })
   const site = siteOf(sites, server)
   return state === 'joining' && isAwaited && (site?.isFull === true || (site?.awayMs ?? 0) >= RESTART_MS)
 }

@@ -18,6 +18,12 @@ export type PlacementServer = {
   readonly isDrained: boolean
   /** Drained only to shrink the cluster, which is never worth a replica: each waits for its successor. */
   readonly isSurplus?: boolean
+  /** Drained only because it is replaced, so no operator has asked for fewer servers. */
+  readonly isReplaced?: boolean
+  /** Its replacement has been added, and cannot take replicas yet. */
+  readonly awaitsSuccessor?: boolean
+  /** Its replacement has never started. It takes a replica of a new space that would otherwise have too few. */
+  readonly isLastResort?: boolean
   /** True if the server's disk is full: existing replicas stay, but no new one can catch up there. */
   readonly isFull: boolean
   /** Only its partners reach it. It keeps its replicas, but would not learn of a new one. */
@@ -72,6 +78,7 @@ export function createPlacer(
       if (count !== undefined && replica === copies[0]) count.firsts++
     }
   const candidates = [...counts.values()].sort((a, b) => compareIds(a.site.server, b.site.server))
+  const lastResorts = sites.filter((site) => site.isLastResort === true && penalty(site) === 0)
   return (wanted) => {
     const chosen: typeof candidates = []
     while (chosen.length < wanted) {
@@ -100,8 +107,9 @@ export function createPlacer(
       candidate.replicas++
       candidate.lists.push(list)
     }
-    if (chosen[0] !== undefined) chosen[0].firsts++
-    return chosen.map(({ site }) => site.server)
+    if (chosen[0] === undefined) return []
+    chosen[0].firsts++
+    return [...list, ...lastResorts].slice(0, wanted).map(({ server }) => server)
   }
 }
 

@@ -18,7 +18,7 @@ test('a leaving replica is removed only once the remaining ones have all its dat
   const copies = [copy(ONE, 'leaving'), copy(TWO, 'stays'), copy(THREE, 'joining')]
   const next = (...holders: readonly MemberId[]): readonly SpaceReplica[] | undefined =>
     nextReplicas(
-      { copies },
+      { copies, wanted: 1 },
       ONE,
       {
         vector: new Map(),
@@ -35,7 +35,12 @@ test('a leaving replica is removed only once the remaining ones have all its dat
 test('the only replica of an empty space stays until its successor has joined', () => {
   const copies = [copy(ONE, 'leaving'), copy(TWO, 'joining')]
   assert.equal(
-    nextReplicas({ copies }, ONE, { vector: new Map(), hasAllOf: () => true, canBeDeleted: () => true }, () => true),
+    nextReplicas(
+      { copies, wanted: 1 },
+      ONE,
+      { vector: new Map(), hasAllOf: () => true, canBeDeleted: () => true },
+      () => true,
+    ),
     undefined,
   )
 })
@@ -79,7 +84,7 @@ test('a joining replica is not complete by catching up with an empty leaving one
     const completes = (covered: readonly MemberId[], writes: number, isReachable: boolean): boolean => {
       const vector = new Map(writes === 0 ? [] : [[1n, writes]])
       const here = { vector, hasAllOf: (server: MemberId) => covered.includes(server), canBeDeleted: () => false }
-      return nextReplicas({ copies }, THREE, here, () => isReachable) !== undefined
+      return nextReplicas({ copies, wanted: 1 }, THREE, here, () => isReachable) !== undefined
     }
     assert.equal(completes([], 5, false), false)
     assert.equal(completes([TWO], 0, false), false)
@@ -88,4 +93,13 @@ test('a joining replica is not complete by catching up with an empty leaving one
     assert.equal(completes([ONE, TWO], 0, true), true)
     assert.equal(completes([ONE], 0, true), state === 'stays')
   }
+})
+
+test('a leaving replica stays until its successor has caught up', () => {
+  const handedOver = { vector: new Map(), hasAllOf: () => true, canBeDeleted: () => true }
+  const remaining = (successor: SpaceReplica['state']): number | undefined => {
+    const copies = [copy(ONE, 'leaving'), copy(TWO, 'stays'), copy(THREE, successor)]
+    return nextReplicas({ copies, wanted: 2 }, ONE, handedOver, () => true)?.length
+  }
+  assert.deepEqual([remaining('joining'), remaining('stays')], [undefined, 2])
 })

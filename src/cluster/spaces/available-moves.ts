@@ -17,7 +17,7 @@ import type { SpacesContext } from './context.ts'
 
 /** The space's replica list once this server's replica has finished joining or leaving, or undefined if it has not. */
 export function nextReplicas(
-  { copies }: Pick<SpaceRecord, 'copies'>,
+  { copies, wanted }: Pick<SpaceRecord, 'copies' | 'wanted'>,
   self: MemberId,
   localState: Omit<ReplicationState, 'requestFromAll'> | undefined,
   isReachable: (server: MemberId) => boolean,
@@ -28,6 +28,9 @@ export function nextReplicas(
     return markCaughtUp(copies, own)
   // An empty replica has nothing to hand over, but the joining ones complete only by catching up with it.
   if (others.every(({ state }) => state === 'joining')) return undefined
+  // Leaving before the successor has caught up would lower the failure margin.
+  const joining = others.filter(({ state }) => state === 'joining')
+  if (joining.length > 0 && others.length - joining.length < wanted) return undefined
   if (own?.state === 'leaving' && localState?.canBeDeleted(staying(others))) return others
   return undefined
 }

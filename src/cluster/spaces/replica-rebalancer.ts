@@ -7,7 +7,7 @@
  */
 import { hasPartialView, isConnected } from '../member/index.ts'
 import { ok, whenAll, memoize, type MemberId } from '../../platform/base/index.ts'
-import { spaceNumbered, type MemberView } from '../../replication/replica/index.ts'
+import { spaceNumbered, withUnstartedSuccessor, type MemberView } from '../../replication/replica/index.ts'
 import { encodeSpaceChange, type SpaceChange, type SpaceRecord } from '../../protocol/wire/index.ts'
 import { UNTIL_WOKEN, type StepDone } from '../../platform/tasks/index.ts'
 import { createPeerDowntime } from './peer-downtime.ts'
@@ -69,6 +69,7 @@ export function createReplicaRebalancer(
   const sites = (): readonly PlacementServer[] => {
     const { members } = home.status().membership
     const replaced = new Set(members.map(({ replaces }) => replaces))
+    const unsucceeded = withUnstartedSuccessor(members)
     const voters = members.filter(({ role }) => role === 'voter')
     const drained = home.drained()
     const surplus = new Set(home.scaling().slots?.draining)
@@ -86,11 +87,14 @@ export function createReplicaRebalancer(
         (member) =>
           ((member.role !== 'joining' && member.role !== 'leaving') || isSuccessor(member)) && hasStarted(member),
       )
-      .map(({ id, leaves }) => ({
+      .map(({ id, leaves, isEmptied }) => ({
         server: id,
         awayMs: downtime.awayMs(id),
         isDrained: drained.has(id) || replaced.has(id) || leaves,
         isSurplus: surplus.has(id) && !leaves,
+        isReplaced: (replaced.has(id) || leaves) && !drained.has(id),
+        awaitsSuccessor: replaced.has(id) && !leaves,
+        isLastResort: unsucceeded.has(id) && !leaves && !drained.has(id) && isEmptied !== true,
         isFull: served.isFull(id),
         isIsolated: isIsolated(id),
         zone: served.siteOf(id).zone,

@@ -14,6 +14,8 @@ const REPLICATION_FACTOR = 3
 /** Waiting for garbage collection doubles a run's length, so only one in this many runs does. */
 const RUNS = 8
 
+type Bounds = { readonly min: number; readonly max: number }
+
 export type RepairContext = { readonly seed: number; readonly sleep: (ms: number) => Promise<void> }
 
 /** Waits until all blobs are fully replicated, and returns the problems that remain on timeout. */
@@ -48,19 +50,19 @@ function underReplicated({ files, servers }: BucketCheck, all: readonly SimServe
 }
 
 /**
- * Returns the expected number of replicas per chunk, not counting servers that are drained or being replaced. The
- * request to undo a drain may have failed, and an operator that lost a response never starts the replacement.
+ * Returns the allowed numbers of replicas per chunk. A server may still be drained, if the request to undo that failed.
+ * One whose replacement never started keeps its replicas, as `failure-margin` checks, but is no target of repairs.
  */
-async function expectedReplicas(client: Client, servers: readonly SimServer[]): Promise<number> {
-  const { drained } = await client.spaces.drain()
-  const { members } = await client.memberList({ linearizable: true })
-  const barred = new Set([...drained.map(({ memberId }) => memberId), ...members.flatMap((one) => one.replaces ?? [])])
-  const able = servers.filter(({ running }) => running === undefined || !barred.has(running.memberId))
-  return Math.min(REPLICATION_FACTOR, able.length)
+async function expectedReplicas(client: Client, servers: readonly SimServer[]): Promise<Bounds> {
+  const drained = (await client.spaces.drain()).drained.map(({ memberId }) => memberId)
+  const replaced = (await client.memberList({ linearizable: true })).members.flatMap((one) => one.replaces ?? [])
+  const without = (barred: readonly bigint[]): number =>
+    Math.min(REPLICATION_FACTOR, servers.filter(({ running }) => !barred.includes(running?.memberId ?? 0n)).length)
+  return { min: without([...drained, ...replaced]), max: without(drained) }
 }
 
 /** Reports chunks whose replicas differ, or whose replica count is not `wanted` (if given). */
-function differing(servers: readonly SimServer[], wanted: number | undefined): readonly string[] {
+function differing(servers: readonly SimServer[], wanted: Bounds | undefined): readonly string[] {
   const replicas = new Map<string, Uint8Array[]>()
   for (const { process } of servers)
     for (const { path } of process.disk.files()) {
@@ -69,8 +71,8 @@ function differing(servers: readonly SimServer[], wanted: number | undefined): r
       if (name !== undefined && bytes !== undefined) replicas.set(name, [...(replicas.get(name) ?? []), bytes])
     }
   return Array.from(replicas).flatMap(([name, [first, ...others]]) => {
-    if (wanted !== undefined && others.length + 1 !== wanted)
-      return [`replicas: the chunk ${name} is on ${others.length + 1} disks instead of ${wanted}`]
+    if (wanted !== undefined && (others.length + 1 < wanted.min || others.length + 1 > wanted.max))
+      return [`replicas: the chunk ${name} is on ${others.length + 1} disks instead of ${wanted.max}`]
     return others.every((bytes) => first !== undefined && equalBytes(first, bytes))
       ? []
       : [`replicas: the chunk ${name} differs between servers`]

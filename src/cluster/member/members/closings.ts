@@ -4,7 +4,7 @@
  */
 import { LEVELS, type Done, type MemberId } from '../../../platform/base/index.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
-import { drainStates } from '../../../replication/replica/index.ts'
+import { drainStates, withUnstartedSuccessor } from '../../../replication/replica/index.ts'
 import type { MemberState } from '../member.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 
@@ -27,9 +27,14 @@ export function createClosings({ world, settings }: MemberState, home: Metadata)
       const { members, level } = home.status().membership
       if (level < LEVELS.dataServers) return []
       const drainStateOf = drainStates(members, home.drained())
-      return members
-        .filter((member) => drainStateOf(member) === 'closed')
-        .map(({ id, reopenings = 0 }) => ({ id, reopenings }))
+      const unsucceeded = withUnstartedSuccessor(members)
+      return (
+        members
+          .filter((member) => drainStateOf(member) === 'closed')
+          // A server that is still the last resort of new placement groups might not stay empty.
+          .filter(({ id, leaves }) => leaves || home.drained().has(id) || !unsucceeded.has(id))
+          .map(({ id, reopenings = 0 }) => ({ id, reopenings }))
+      )
     },
     noteEmptied(closing, done) {
       const bytes = encodeMemberChange({ type: 'emptied', ...closing })

@@ -132,3 +132,10 @@ export function drainStates(
     return isEmptied === true ? 'emptied' : 'closed'
   }
 }
+
+/** The members whose replacement has never started. They are closed, except as the last resort of a new space. */
+export function withUnstartedSuccessor(
+  members: readonly Pick<MemberRecord, 'replaces' | 'instance'>[],
+): ReadonlySet<MemberId> {
+  return new Set(members.flatMap(({ replaces, instance }) => (instance === undefined ? (replaces ?? []) : [])))
+}
