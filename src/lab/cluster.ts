@@ -15,9 +15,9 @@ import { createRaftInvariants, type RaftInvariants } from './invariants/raft-saf
 import { createServingReplicas } from './invariants/serving-replicas.ts'
 import { createSpaceInvariants } from './invariants/space-groups.ts'
 import { createMetadataFeedInvariants, type MetadataFeedInvariants } from './invariants/metadata-feed.ts'
-import { createMoves, type MovesContext } from './invariants/replica-moves.ts'
+import { createMarginInvariant } from './invariants/failure-margin.ts'
 import { createIdentityDurability } from './invariants/identity-durability.ts'
-import { createConnectivity } from './invariants/connectivity.ts'
+import { countTargets, trackHomeState } from './invariants/home-state.ts'
 import { allObservers } from './sim/run-observer.ts'
 import { createSimServer, MOVED_PORT, PORT, type SharedCluster, type SimServer } from './sim-server.ts'
 import { createFaultTriggers, type FaultTriggers } from './fault-triggers.ts'
@@ -29,8 +29,6 @@ export const STRANGER = 'stranger'
 /** One seed in this many runs the in-memory engine. The others run the default one. */
 const MEMORY_ENGINE_ODDS = 8
 const LEVEL_POLL_MS = 20
-/** How long a busy spell can show in a server's load: its moving average, and the age of a report. */
-const BUSY_WITHIN_MS = 45_000
 
 /** The servers' addresses after a `move` fault. Clients are configured with them from the start of the run. */
 export const movedAddresses = (count: number): readonly string[] =>
@@ -112,11 +110,12 @@ export function createSimCluster(
     simulation.announce(problem)
   }
   const raftInvariants = createRaftInvariants(report)
-  const { electionTimeoutMs = 1_000, replaceAfterMs = 600_000, engine = engineOf(simulation) } = options
-  const reach = createConnectivity(2 * electionTimeoutMs)
-  const machines = machineFacts(simulation, servers)
-  const moves = createMoves({ tell: report, reach, ...machines, replaceAfterMs, electionTimeoutMs })
-  const spaceInvariants = createSpaceInvariants(report, () => moves.spaces)
+  const { engine = engineOf(simulation) } = options
+  const margins = createMarginInvariant(report, (id) =>
+    servers.some(({ member, process }) => process.disk.losses > 0 && member?.id === id),
+  )
+  const home = trackHomeState(report, margins.onHomeState)
+  const spaceInvariants = createSpaceInvariants(report, () => home.current().spaces)
   const [moments, homeMoments] = [createFaultTriggers(), createFaultTriggers()]
   const holders = createServingReplicas()
   const commitTimes = createCommitTimes(simulation)
@@ -170,7 +169,7 @@ export function createSimCluster(
           raftInvariants.observer(name, lost),
           moments.observer(name),
           homeMoments.observer(name),
-          moves.observer(),
+          home.observer(),
           holder,
           commitTimes.observer(HOME_GROUP),
           feed?.observer,
@@ -179,6 +178,7 @@ export function createSimCluster(
         witnessOf: (space, self) =>
           allObservers([
             spaceInvariants.observer(name, space, self),
+            margins.observer(space),
             moments.observer(name),
             commitTimes.observer(space),
           ]),
@@ -188,7 +188,7 @@ export function createSimCluster(
             holder.fed(records, engine)
           },
         }),
-        createLinks: memory.watch(name, reach.watch(messages.createLinks)),
+        createLinks: memory.watch(name, messages.createLinks),
       }
     },
     listen(name, world) {
@@ -220,9 +220,9 @@ export function createSimCluster(
     feed,
     misplacedCopies: () => spaceInvariants.differences(),
     isFoundingShard: () => spaceInvariants.isFoundingShard(),
-    strandedSpaces: () => spaceInvariants.stranded(moves.removed, lost),
-    catalogue: () => moves.spaces,
-    ableServers: () => moves.able,
+    strandedSpaces: () => spaceInvariants.stranded(home.current().removed, lost),
+    catalogue: () => home.current().spaces,
+    ableServers: () => countTargets(home.current()),
     copyAt: (name, space) => holders.replicaAt(name, space),
     writesAt: (name, space) => holders.versionVectorAt(name, space),
     moments,
@@ -232,20 +232,6 @@ export function createSimCluster(
 
 const engineOf = (simulation: Simulation): EngineKind =>
   simulation.draws('swarm', 'engine').integer(0, MEMORY_ENGINE_ODDS) === 0 ? 'memory' : 'lmdb'
-
-/** The time, and what has happened to the servers' disks and CPUs. */
-function machineFacts(
-  simulation: Simulation,
-  servers: readonly SimServer[],
-): Pick<MovesContext, 'nowMs' | 'wasFull' | 'hasLostFiles' | 'wasBusy'> {
-  const processesOf = (id: MemberId) => servers.filter(({ member }) => member?.id === id).map(({ process }) => process)
-  return {
-    nowMs: () => simulation.nowMs,
-    wasFull: (server, withinMs) => processesOf(server).some(({ disk }) => disk.fullAtMs >= simulation.nowMs - withinMs),
-    hasLostFiles: (server) => processesOf(server).some(({ disk }) => disk.losses > 0),
-    wasBusy: (server) => processesOf(server).some(({ cpu }) => cpu.busyAtMs() >= simulation.nowMs - BUSY_WITHIN_MS),
-  }
-}
 
 const memberNamed = (name: string) => ({ name, address: `${name}:${PORT}` })
 

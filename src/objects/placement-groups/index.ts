@@ -10,3 +10,4 @@
 export type { BlobStorage } from './blob-storage.ts'
 export type { BlobMetrics } from './metrics.ts'
 export { createBlobStorage } from './blob-storage.ts'
+export { decodePlacementGroup } from './records.ts'

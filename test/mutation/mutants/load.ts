@@ -72,9 +72,10 @@ export const LOAD_MUTANTS: readonly Mutant[] = [
       { file: PLANNER, text: 'report.waitMs > WAITING_MS ? OVERLOADED : threshold', replacement: 'OVERLOADED / 50' },
       { file: STEPS, text: 'const MARGIN = 0.1', replacement: 'const MARGIN = -0.3' },
     ],
-    scenario: 'hot-shard',
-    check: 'moves',
-    seeds: 1,
+    test: {
+      file: 'src/cluster/placement/load-planner.test.ts',
+      name: 'a server that is not overloaded is not relieved',
+    },
   },
   {
     name: 'load-steps-undamped',

@@ -155,21 +155,6 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     test: WRONG_CLOCK,
   },
   {
-    name: 'lab-counts-deposed-placements',
-    bug: 'the checker of replica moves counts the placements that a deposed leader appended',
-    edits: [
-      {
-        file: 'src/lab/invariants/replica-moves.ts',
-        text: 'written.get(`${term} ${number}`)',
-        replacement: 'Array.from(written.values()).findLast((one) => one.number === number)',
-      },
-    ],
-    test: {
-      file: 'src/lab/invariants/replica-moves.test.ts',
-      name: 'moves that a deposed leader appended do not count against those of the next',
-    },
-  },
-  {
     name: 'lab-wants-replica-on-replaced-server',
     bug: 'the checker of placement waits for a replica on a server that is being replaced',
     edits: [

@@ -190,9 +190,10 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
         replacement: "if (site.awayMs > limitMs / 1e6) return 'away'",
       },
     ],
-    scenario: 'spaces',
-    check: 'moves',
-    seeds: 10,
+    test: {
+      file: 'src/cluster/placement/plan.test.ts',
+      name: 'replicas move only after their server has been unreachable beyond the limit',
+    },
   },
   {
     name: 'space-copies-moved-for-nothing',
@@ -204,9 +205,10 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
         replacement: 'full.load < load',
       },
     ],
-    scenario: 'spaces',
-    check: 'moves',
-    seeds: 5,
+    test: {
+      file: 'src/cluster/placement/plan.test.ts',
+      name: 'no replica moves between servers that have equally many',
+    },
   },
   {
     name: 'space-size-not-told',
