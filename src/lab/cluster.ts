@@ -2,14 +2,13 @@
  * A cluster of real servers, started with the production `startServer` on a simulated World. A server that fails to
  * start or exits unexpectedly is reported as a problem.
  */
-import { HOME_GROUP, type ServerEvent, type ServerOptions } from '../cluster/member/index.ts'
+import type { ServerEvent, ServerOptions } from '../cluster/member/index.ts'
 import type { ClientOptions } from '../client/index.ts'
 import { LEVELS, type Failure, type MemberId } from '../platform/base/index.ts'
 import type { SpaceRecord } from '../protocol/wire/index.ts'
 import type { Config } from '../raft/index.ts'
 import type { EngineKind } from '../storage/engine/index.ts'
 import { checkElections } from './checkers/index.ts'
-import { createCommitTimes } from './invariants/commit-times.ts'
 import { withAlarms } from './invariants/false-corruption-alarms.ts'
 import { createRaftInvariants, type RaftInvariants } from './invariants/raft-safety.ts'
 import { createServingReplicas } from './invariants/serving-replicas.ts'
@@ -62,8 +61,6 @@ export interface SimCluster {
   configs(): Iterable<Config>
   /** Ground truth about the servers' Raft state, independent of what they report. */
   readonly facts: Pick<RaftInvariants, 'highestCommitted' | 'durableOf' | 'isBetween'>
-  /** @internal Ground truth about when writes took effect in the strong space with this number. */
-  commitTimesMs(space: number): readonly number[]
   /** Ground truth about the metadata of data servers. Undefined if the cluster starts without any. */
   readonly feed: Pick<MetadataFeedInvariants, 'updates' | 'promoted' | 'isCurrent'> | undefined
   /** The space records of the server with the highest applied index. */
@@ -118,7 +115,6 @@ export function createSimCluster(
   const spaceInvariants = createSpaceInvariants(report, () => home.current().spaces)
   const [moments, homeMoments] = [createFaultTriggers(), createFaultTriggers()]
   const holders = createServingReplicas()
-  const commitTimes = createCommitTimes(simulation)
   const memory = createIdentityDurability(report, (name) => simulation.process(name))
   const feed = founders.length < count ? createMetadataFeedInvariants(report, simulation) : undefined
   /** Servers that lost their disks. Peers reject them, and for a while mistake a replacement for the old member. */
@@ -171,17 +167,11 @@ export function createSimCluster(
           homeMoments.observer(name),
           home.observer(),
           holder,
-          commitTimes.observer(HOME_GROUP),
           feed?.observer,
           simulation.onlooker?.observer(name),
         ]),
         witnessOf: (space, self) =>
-          allObservers([
-            spaceInvariants.observer(name, space, self),
-            margins.observer(space),
-            moments.observer(name),
-            commitTimes.observer(space),
-          ]),
+          allObservers([spaceInvariants.observer(name, space, self), margins.observer(space), moments.observer(name)]),
         ...(witness && {
           metadataWitness(index, records, engine) {
             witness(index, records)
@@ -216,7 +206,6 @@ export function createSimCluster(
     },
     configs: () => [...raftInvariants.configs(), ...spaceInvariants.configs()],
     facts: raftInvariants,
-    commitTimesMs: (space) => commitTimes.of(space),
     feed,
     misplacedCopies: () => spaceInvariants.differences(),
     isFoundingShard: () => spaceInvariants.isFoundingShard(),

@@ -1,37 +1,54 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
+import type { Fault } from '../faults/fault.ts'
+import { withMembers, type ScenarioRun } from '../scenario.ts'
 import { runScenario } from '../scenario-registry.ts'
 import { OUTAGE_HISTORY } from './outage-history.ts'
 
-test('an outage of an available space is recorded even if all disks are full', async () => {
-  const params = { targets: [2, 0, 1], spareBytes: 23_607, copiesOnWrite: false }
-  const plan = [{ kind: 'full-disk', atMs: 1_500, untilMs: 4_500, params }] as const
-  const given = { ...OUTAGE_HISTORY.draw(39_001_001, { durationMs: 4_500 }), plan }
-  const { problems, tally } = await runScenario(OUTAGE_HISTORY, given, { yieldMacrotask })
-  assert.deepEqual([problems, tally?.['outages']], [[], 1])
+const LONG = { atMs: 4_000, untilMs: 10_000 } as const
+const targets = [0, 1, 2]
+const CRASH: Fault = { kind: 'crash', ...LONG, params: { targets, keepWrites: true, silent: false } }
+
+/** The run must pass, and `longGaps` of the three spaces must have had a gap to report. */
+async function pass(longGaps: number, ...plan: readonly Fault[]): Promise<ScenarioRun> {
+  const workload = {
+    servers: 3,
+    clients: 1,
+    durationMs: Math.max(...plan.map(({ atMs, untilMs = atMs }) => untilMs)) + 1_000,
+  }
+  const run = await runScenario(OUTAGE_HISTORY, withMembers({ seed: 1, workload, plan }), { yieldMacrotask })
+  assert.deepEqual([run.problems, run.tally['longGaps']], [[], longGaps])
+  for (const { kind } of plan) assert.ok(kind in run.faults, `${kind} was not injected`)
+  return run
+}
+
+test('a crash of all servers is reported', async () => {
+  await pass(3, CRASH)
 })
 
-test('no case crashes all servers while no disk can record the event history', () => {
-  const kinds = OUTAGE_HISTORY.draw(3_942_229_037).plan.map(({ kind }) => kind)
-  assert.deepEqual([kinds.includes('crash'), kinds.includes('full-disk')], [true, false])
+test('a pause of all servers is reported, although they crash as it ends', async () => {
+  await pass(3, { kind: 'pause', ...LONG, params: { targets } }, { ...CRASH, atMs: 10_020, untilMs: 10_100 })
+})
+
+test('an outage of an available space is recorded even if all disks are full', async () => {
+  await pass(3, {
+    kind: 'full-disk',
+    ...LONG,
+    untilMs: 12_000,
+    params: { targets, spareBytes: 0, copiesOnWrite: true },
+  })
 })
 
 test('writes that followers commit past the leader’s stalled disk are no outage', async () => {
-  const { problems } = await runScenario(OUTAGE_HISTORY, OUTAGE_HISTORY.draw(4_242_229_005), { yieldMacrotask })
-  assert.deepEqual(problems, [])
+  await pass(0, { kind: 'stalled-disk', ...LONG, params: { target: 'leader' } })
 })
 
 test('an outage of an available space is still reported after a replica has moved to a new server', async () => {
-  const { problems } = await runScenario(OUTAGE_HISTORY, OUTAGE_HISTORY.draw(4_250_229_094), { yieldMacrotask })
-  assert.deepEqual(problems, [])
+  const { tally } = await pass(3, CRASH, { kind: 'replace-member', atMs: 13_000, params: { target: 0 } })
+  assert.equal(tally['replaced'], 1)
 })
 
-for (const [name, seed] of [
-  ['a pause is no uptime if the leader crashes before it has saved its stall', 4_251_429_123],
-  ['an outage is still reported after a replica has moved to a replaced server', 4_251_429_145],
-] as const)
-  test(name, async () => {
-    const { problems } = await runScenario(OUTAGE_HISTORY, OUTAGE_HISTORY.draw(seed), { yieldMacrotask })
-    assert.deepEqual(problems, [])
-  })
+test('an outage is still reported after a replica has moved to a replaced server', async () => {
+  await pass(3, CRASH, { kind: 'lost-disk', atMs: 13_000, untilMs: 13_100, params: { target: 0 } })
+})

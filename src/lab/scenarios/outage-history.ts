@@ -1,6 +1,6 @@
 /**
- * Checks the servers' outage history against what clients saw. Each server has one client per space writing
- * continuously; a space is in an outage while none of them succeeds.
+ * Checks what the outage history promises: each gap of 5 s in a space's writes overlaps a report, and no prompt
+ * acknowledgement lies more than 2 s inside one. Every server has a witness for each space, which writes continuously.
  */
 import { SkeinError } from '../../platform/base/index.ts'
 import { httpGetText, type Client, connectClient } from '../../client/index.ts'
@@ -12,25 +12,27 @@ import type { Fault, FaultKind } from '../faults/fault.ts'
 import { identityOf } from '../invariants/identity-file.ts'
 import { TOPOLOGIES } from '../topologies.ts'
 import { runCase, type Stage } from '../run-case.ts'
-import { drawCase, type Scenario } from '../scenario.ts'
+import { drawCase, type Scenario, type Workload } from '../scenario.ts'
 import { EPOCH_MS } from '../sim/clock.ts'
 import { drawsOf } from '../sim/keyed-random.ts'
+import { createSpaceWithRetries } from './space-plan.ts'
 
 /** No single-server clusters: with a full disk, no peer would record its outage. */
 const SIZES = [3, 5, 3] as const
 /** `orders` is a strong space with its own Raft group; `carts` is an available space, without a leader. */
 const SPACES = ['default', 'orders', 'carts'] as const
 const AVAILABLE = 'carts'
-const DURATION_MS = 12_000
+const DURATION_MS = 15_000
 const AFTER_HEAL_MS = 3_000
-const PAUSE_MS = 50
-const CALL_MS = 1_000
+const PAUSE_MS = 200
+/** Long enough for slow writes, and too short for a lost connection to look like an outage. */
+const CALL_MS = 2_500
 const ASK_MS = 5_000
 const MAX_BYTES = 16 * 1024 * 1024
-const MIN_OUTAGE_MS = 1_000
-const MARGIN_MS = 300
-/** A server without a quorum records nothing for this long after its start, as it waits for the cluster's time. */
-const UNRECORDED_MS = 3_000
+const PROMISE = { leastMs: 5_000, toleranceMs: 2_000 } as const
+const PROMPT_MS = 300
+/** The other faults seldom cause a gap that must be reported, so each case has one that lasts this long. */
+const LONG_FAULT_MS = 6_000
 
 /**
  * Excluded faults: clock leaps and freezes corrupt all timestamps, and client-side network faults look like outages but
@@ -95,138 +97,111 @@ function keepHistoryWritable(plan: readonly Fault[], servers: number): readonly 
   })
 }
 
+/** Kills or pauses all servers or a majority, or fills their disks. */
+function drawLongFault(seed: number, { servers, durationMs }: Workload): Fault {
+  const draws = drawsOf(seed, 'past', 'long fault')
+  const atMs = Math.round((0.3 + 0.3 * draws.fraction(0)) * durationMs)
+  const span = { atMs, untilMs: atMs + LONG_FAULT_MS }
+  const length = draws.fraction(1) < 0.6 ? servers : Math.floor(servers / 2) + 1
+  const targets = Array.from({ length }, (_, i) => i)
+  const which = draws.fraction(2)
+  if (which < 0.5) return { kind: 'crash', ...span, params: { targets, keepWrites: true, silent: which < 0.2 } }
+  if (which < 0.8) return { kind: 'pause', ...span, params: { targets } }
+  return { kind: 'full-disk', ...span, params: { targets, spareBytes: 0, copiesOnWrite: false } }
+}
+
 export const OUTAGE_HISTORY: Scenario = {
   name: 'outage-history',
-  summary: 'servers report write outages: each outage that clients saw, and no other',
+  summary: 'servers report each write outage of 5 s, and none while clients write',
   draw(seed, changes) {
     const workload = { servers: SIZES[seed % SIZES.length] as number, clients: 1, durationMs: DURATION_MS, ...changes }
     const drawn = drawCase(seed, workload, NEVER)
-    const hasWrongClock = seed % CLOCK_CASES === 0 && drawn.workload.servers >= 3
-    const plan = hasWrongClock ? withWrongClock(seed, drawn.plan) : limitPowerLosses(drawn.plan, drawn.workload.servers)
-    return { ...drawn, plan: keepHistoryWritable(plan, drawn.workload.servers) }
+    const faults = [...drawn.plan, drawLongFault(seed, workload)].sort((a, b) => a.atMs - b.atMs)
+    const hasWrongClock = seed % CLOCK_CASES === 0 && workload.servers >= 3
+    const plan = hasWrongClock ? withWrongClock(seed, faults) : limitPowerLosses(faults, workload.servers)
+    return { ...drawn, plan: keepHistoryWritable(plan, workload.servers) }
   },
   async run(given, runOptions) {
     const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
     return runCase(given, runOptions, { electionTimeoutMs }, (stage) => {
-      const tried = [...stage.cluster.servers]
-      const seen = SPACES.map((space): WitnessNotes => ({
-        space,
-        tried,
-        acknowledgedMs: [],
-        lateMs: [],
-        unseenMs: [],
-        origins: [],
-      }))
-      let reported: ReadonlyMap<string, SpaceReport> = new Map()
-      let events: ClusterHistory['events'] = []
-      const resumedMs: number[] = []
-      for (const server of tried) noteShortPauses(stage, server, resumedMs)
+      const writes: Write[] = []
+      let history: ClusterHistory | undefined
       return {
-        clients: Object.fromEntries(
-          tried.flatMap((server) =>
-            seen.map((notes) => [`witness-${server.name}-${notes.space}`, async () => write(stage, server, notes)]),
-          ),
-        ),
+        clients: {},
+        observers: {
+          'set-up': async () => createSpaces(stage),
+          witnesses: async () => witnessEveryServer(stage, writes),
+        },
         afterHealMs: AFTER_HEAL_MS,
-        async settle(members) {
-          const history = await historyOf(stage, members)
-          reported = outagesIn(history)
-          events = history.events
-        },
-        check() {
-          const limits = { leastMs: MIN_OUTAGE_MS, marginMs: MARGIN_MS, toleranceMs: 1_000 + electionTimeoutMs }
-          const problems = seen.flatMap((notes) => {
-            const { space, acknowledgedMs, lateMs, unseenMs } = notes
-            const { number, outages = [], leaderCrashesMs = [] } = { ...reported.get(space) }
-            const committedMs = number === undefined ? [] : stage.cluster.commitTimesMs(number)
-            const observations = { acknowledgedMs, lateMs, committedMs, unseenMs, told: outages, ...limits }
-            const unrecordedMs = new Set(unrecordedWritesMs(notes, events))
-            const recordedMs = acknowledgedMs.filter((ms) => !unrecordedMs.has(ms))
-            // Servers record no stall or pause under a second, so the crash or resumption that ends one divides the gap.
-            const recordable = {
-              acknowledgedMs: recordedMs,
-              committedMs: [...committedMs, ...leaderCrashesMs, ...resumedMs],
-            }
-            if (checkOutages({ ...observations, ...recordable }).length === 0) return []
-            return checkOutages(observations).map((problem) => `${problem} (${space})`)
-          })
-          const answered = seen.reduce((sum, { acknowledgedMs }) => sum + acknowledgedMs.length, 0)
-          return { answered, problems, tally: { outages: reported.get('default')?.outages.length ?? 0 } }
-        },
+        settle: async (members) => void (history = await historyOf(stage, members)),
+        check: () => ({ answered: writes.length, ...(history && checkHistory(history, writes)) }),
       }
     })
   },
 }
 
-type WitnessNotes = {
+/** An acknowledged write. In an available space, `running` are the incarnations that may have stored it. */
+type Write = {
   readonly space: string
-  /** The servers that clients call; excludes those that join later. */
-  readonly tried: readonly SimServer[]
-  readonly acknowledgedMs: number[]
-  readonly lateMs: number[]
-  readonly unseenMs: number[]
-  /** For an available space: which incarnation sent each acknowledgement, and which were running then. */
-  readonly origins: { readonly atMs: number; readonly by: string | undefined; readonly running: readonly string[] }[]
+  readonly sentMs: number
+  readonly atMs: number
+  readonly running: readonly string[]
 }
 
-/** Collects the times at which the server resumes from a pause that is too short to be recorded. */
-function noteShortPauses(stage: Stage, { process }: SimServer, resumedMs: number[]): void {
-  const { simulation } = stage
-  let pausedMs = 0
-  const sample = (): void => {
-    if (!process.paused && pausedMs > 0 && pausedMs < MIN_OUTAGE_MS + MARGIN_MS) resumedMs.push(simulation.nowMs)
-    pausedMs = process.paused ? pausedMs + PAUSE_MS : 0
-    if (stage.running || pausedMs > 0) simulation.at(simulation.nowMs + PAUSE_MS, sample)
-  }
-  sample()
-}
-
-function incarnationOf(server: SimServer): string | undefined {
-  const identity = server.running && identityOf(server)
-  return identity && `${identity.member}.${identity.incarnation}`
-}
-
-/** The times of the writes that may have been stored by a short incarnation that left no event. */
-function unrecordedWritesMs({ origins }: WitnessNotes, events: ClusterHistory['events']): readonly number[] {
-  const recorded = new Set(events.map(({ run }) => run))
-  const replicas = new Set(events.flatMap(({ type, run }) => (type === 'serves' ? [run] : [])))
-  const unrecorded = new Set(origins.flatMap(({ running }) => running.filter((run) => !recorded.has(run))))
-  return [...unrecorded].flatMap((run) => {
-    const during = origins.filter(({ running }) => running.includes(run))
-    const isShort = (during.at(-1)?.atMs ?? 0) - (during[0]?.atMs ?? 0) < UNRECORDED_MS
-    return isShort ? during.filter(({ by = '' }) => !replicas.has(by)).map(({ atMs }) => atMs) : []
+function checkHistory(
+  history: ClusterHistory,
+  writes: readonly Write[],
+): { problems: string[]; tally: Record<string, number> } {
+  const recorded = new Set(history.events.map(({ run }) => run))
+  // A server without a quorum records nothing in its first seconds, as it waits for the cluster's time.
+  const isLate = ({ sentMs, atMs, running }: Write): boolean =>
+    atMs - sentMs > PROMPT_MS || running.some((run) => !recorded.has(run))
+  const tally = { outages: 0, longGaps: 0 }
+  const problems = SPACES.flatMap((space) => {
+    const own = writes.filter((write) => write.space === space)
+    const acknowledgedMs = own.map(({ atMs }) => atMs)
+    const lateMs = own.filter(isLate).map(({ atMs }) => atMs)
+    const told = outagesOf(space, history)
+    tally.outages += told.length
+    tally.longGaps += acknowledgedMs.filter((ms, i) => ms - (acknowledgedMs[i - 1] ?? ms) >= PROMISE.leastMs).length
+    return checkOutages({ acknowledgedMs, lateMs, told, ...PROMISE }).map((problem) => `${problem} (${space})`)
   })
+  return { problems, tally }
 }
 
-/** Writes to one server continuously. Records acknowledgement times, and times at which no server was running. */
-async function write(stage: Stage, server: SimServer, notes: WitnessNotes): Promise<void> {
-  const { space, tried, lateMs, unseenMs } = notes
-  const { simulation } = stage
+function incarnationOf(server: SimServer): readonly string[] {
+  const identity = server.running && identityOf(server)
+  return identity === undefined ? [] : [`${identity.member}.${identity.incarnation}`]
+}
+
+/** Also starts witnesses for the servers that join, which may become a quorum by themselves. */
+async function witnessEveryServer(stage: Stage, writes: Write[]): Promise<void> {
+  const witnesses: Promise<unknown>[] = []
+  while (stage.running) {
+    for (const server of stage.cluster.servers.slice(witnesses.length))
+      witnesses.push(Promise.all(SPACES.map(async (space) => witness(stage, server, space, writes))))
+    await stage.simulation.sleep(PAUSE_MS)
+  }
+  await Promise.all(witnesses)
+}
+
+async function witness(stage: Stage, server: SimServer, space: string, writes: Write[]): Promise<void> {
+  const { simulation, cluster } = stage
   const name = `witness-${server.name}-${space}`
-  const { world } = simulation.process(name)
-  const whole = connectClient(world, { endpoints: [server.address], timeoutMs: CALL_MS })
-  if (space !== 'default') await make(stage, whole, space)
-  const put = writerOf(whole, space)
+  const client = connectClient(simulation.process(name).world, { endpoints: [server.address], timeoutMs: CALL_MS })
+  const put = writerOf(client, space)
   for (let number = 1; stage.running; number++) {
     await simulation.sleep(PAUSE_MS)
-    if (!stage.does(name, number)) continue
     const sentMs = simulation.nowMs
     try {
       await put(name, String(number))
-      if (simulation.nowMs - sentMs > MARGIN_MS) lateMs.push(simulation.nowMs)
-      notes.acknowledgedMs.push(simulation.nowMs)
-      if (space !== AVAILABLE) continue
-      const running = tried.flatMap((one) => incarnationOf(one) ?? [])
-      notes.origins.push({ atMs: simulation.nowMs, by: incarnationOf(server), running })
+      const running = space === AVAILABLE ? cluster.servers.flatMap(incarnationOf) : []
+      writes.push({ space, sentMs, atMs: simulation.nowMs, running })
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
-      const isAnyUp = tried.some(({ process, removed }) => process.running && !process.paused && !removed)
-      // Servers that joined later have no witnesses, and may be a quorum by themselves.
-      const leader = stage.cluster.leader()
-      if (!isAnyUp || (leader !== undefined && !tried.includes(leader))) unseenMs.push(simulation.nowMs)
     }
   }
-  whole.close()
+  client.close()
 }
 
 function writerOf(client: Client, space: string): (name: string, value: string) => Promise<unknown> {
@@ -238,21 +213,13 @@ function writerOf(client: Client, space: string): (name: string, value: string) 
   return async (name, value) => strong.put(name, value)
 }
 
-/** Creates the space, retrying until it exists. All clients race to do so. */
-async function make(stage: Stage, client: Client, space: string): Promise<void> {
-  for (let isThere = false; stage.running && !isThere;) {
-    isThere = await client.spaces.create(space, { kind: space === AVAILABLE ? 'available' : 'strong' }).then(
-      () => true,
-      (error: unknown) => error instanceof SkeinError && error.code === 'space-exists',
+async function createSpaces({ simulation, cluster }: Stage): Promise<void> {
+  const client = connectClient(simulation.process('set-up').world, { endpoints: cluster.endpoints, timeoutMs: CALL_MS })
+  for (const space of SPACES.slice(1))
+    await createSpaceWithRetries(client, space, { kind: space === AVAILABLE ? 'available' : 'strong' }, async (ms) =>
+      simulation.sleep(ms),
     )
-    await stage.simulation.sleep(PAUSE_MS)
-  }
-}
-
-type SpaceReport = {
-  readonly number: number
-  readonly outages: readonly Interval[]
-  readonly leaderCrashesMs: readonly number[]
+  client.close()
 }
 
 /** Merges all servers' event histories. */
@@ -268,23 +235,10 @@ async function historyOf({ simulation, problems }: Stage, members: readonly SimS
   return mergeHistories(reported, simulation.nowMs)
 }
 
-/** Each space's outages, in simulated time. */
-function outagesIn(history: ClusterHistory): ReadonlyMap<string, SpaceReport> {
-  const { outages, leaderships, downtimes } = incidentReportOf(history)
-  const crashed = leaderships.filter(({ leader, toMs }) =>
-    downtimes.some(({ server, fromMs }) => server === leader && fromMs === toMs),
-  )
-  const crashesIn = (number: number): readonly number[] =>
-    crashed.filter(({ spaces }) => spaces.includes(number)).map(({ toMs }) => toMs - EPOCH_MS)
-  const gaps = outages.flatMap((outage) => outage.gaps)
-  const inSpace = (number: number): readonly Interval[] =>
-    gaps
-      .filter(({ spaces }) => spaces.includes(number))
-      .map(({ fromMs, toMs = history.toMs }) => ({ fromMs: fromMs - EPOCH_MS, toMs: toMs - EPOCH_MS }))
-  return new Map(
-    Array.from(history.spaces, ([number, { name }]) => [
-      name,
-      { number, outages: inSpace(number), leaderCrashesMs: crashesIn(number) },
-    ]),
-  )
+/** The space's reported outages, in simulated time. */
+function outagesOf(space: string, history: ClusterHistory): readonly Interval[] {
+  return incidentReportOf(history)
+    .outages.flatMap(({ gaps }) => gaps)
+    .filter(({ spaces }) => spaces.some((number) => history.spaces.get(number)?.name === space))
+    .map(({ fromMs, toMs = history.toMs }) => ({ fromMs: fromMs - EPOCH_MS, toMs: toMs - EPOCH_MS }))
 }

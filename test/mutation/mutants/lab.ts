@@ -173,7 +173,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'returning-servers',
-    check: 'members',
+    check: 'members-converge',
     seeds: 10,
   },
   {
@@ -222,13 +222,11 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'short-outage-untold',
-    bug: 'an outage is reported only if it is longer than five seconds',
+    bug: 'an outage is reported only if it is longer than ten seconds',
     edits: [
-      { file: 'src/ops/health/incidents.ts', text: 'const OUTAGE_MS = 1_000', replacement: 'const OUTAGE_MS = 5_000' },
+      { file: 'src/ops/health/incidents.ts', text: 'const OUTAGE_MS = 1_000', replacement: 'const OUTAGE_MS = 10_000' },
     ],
-    scenario: 'outage-history',
-    check: 'outage-unreported',
-    seeds: 6,
+    test: { file: 'src/lab/scenarios/outage-history.long.test.ts', name: 'a crash of all servers is reported' },
   },
   {
     name: 'outage-ends-late',
@@ -241,8 +239,6 @@ export const LAB_MUTANTS: readonly Mutant[] = [
           "number: ++lastNumber, atMs: Math.round(atMs + clockOffsetMs) + (body.type === 'leads' ? 3_000 : 0) }",
       },
     ],
-    scenario: 'outage-history',
-    check: 'outage-unreported',
-    seeds: 6,
+    test: { file: 'src/lab/scenarios/outage-history.long.test.ts', name: 'a crash of all servers is reported' },
   },
 ]
