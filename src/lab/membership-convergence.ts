@@ -21,7 +21,7 @@ export async function awaitStableMembership(
   const { world } = simulation.process('settle')
   const end = simulation.nowMs + CONVERGENCE_TIMEOUT_MS
   let servers: readonly SimServer[] = []
-  let problems: readonly string[] = ['members: no server returns the member list']
+  let problems: readonly string[] = ['members-converge: no server returns the member list']
   const hasAskedOthers = new Set<string>()
   /**
    * Servers that are not cluster members. This loop has started each once, and leaves it down if the cluster rejected
@@ -55,21 +55,21 @@ export async function awaitStableMembership(
     outside = cluster.servers.filter(({ name, removed }) => !removed && !names.has(name) && !joining.includes(name))
     problems = [
       ...(leader?.member?.id !== undefined && cluster.facts.isBetween(leader.member.id)
-        ? [`members: ${leader.name} leads, but a membership change does not complete`]
+        ? [`members-converge: ${leader.name} leads, but a membership change does not complete`]
         : []),
-      ...joining.map((name) => `members: ${name} is still joining`),
+      ...joining.map((name) => `members-converge: ${name} is still joining`),
       ...outside
         .filter(({ up, running }) => up && running === undefined)
-        .map(({ name }) => `members: ${name} still asks to join`),
+        .map(({ name }) => `members-converge: ${name} still asks to join`),
       ...members
         .filter(({ leaves }) => leaves === true)
-        .map(({ name }) => `members: ${name} was replaced, and does not leave`),
+        .map(({ name }) => `members-converge: ${name} was replaced, and does not leave`),
       ...outside
         .filter(({ running }) => running !== undefined)
-        .map(({ name }) => `members: ${name} is not a member, but is running`),
+        .map(({ name }) => `members-converge: ${name} is not a member, but is running`),
       ...servers
         .filter((server) => server.running?.status().leader !== leader?.running?.memberId)
-        .map(({ name }) => `members: ${name} does not follow`),
+        .map(({ name }) => `members-converge: ${name} does not follow`),
     ]
   }
   return { servers, problems }

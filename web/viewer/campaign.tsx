@@ -14,7 +14,7 @@ const count = (amount: number, one: string): string =>
   `${amount.toLocaleString('en-US')} ${one}${amount === 1 ? '' : 's'}`
 
 function Campaign({ campaign }: { readonly campaign: CampaignPicture }): JSX.Element {
-  const { runs, failed, wallSeconds, build, scenarios, checks, failures, pairs } = campaign
+  const { runs, failed, failureClasses, wallSeconds, build, scenarios, checks, failures, pairs } = campaign
   const simulated = scenarios.reduce((sum, { seconds }) => sum + seconds.reduce((all, one) => all + one, 0), 0)
   return (
     <>
@@ -24,6 +24,13 @@ function Campaign({ campaign }: { readonly campaign: CampaignPicture }): JSX.Ele
         <p class="verdict" data-verdict={failed === 0 ? 'holds' : 'fails'}>
           {failed === 0 ? 'None failed' : `${failed.toLocaleString('en-US')} failed`}
         </p>
+        {failed > 0 && failureClasses && (
+          <p class="facts">
+            {Object.entries(failureClasses)
+              .map(([name, some]) => `${name} ${some}`)
+              .join(', ')}
+          </p>
+        )}
         <p class="facts">
           {count(scenarios.length, 'scenario')}, {count(Math.round(simulated), 'simulated second')} in{' '}
           {count(Math.round(wallSeconds), 'second')}, build {build}

@@ -17,6 +17,7 @@ import { isOutcome, type Campaign, type FailedSeed } from './lab-campaign.ts'
 import { DEFAULT_OUT } from './save-reproducers.ts'
 import { campaignPageOf } from './render-trace.ts'
 import { writeTrace } from './lab-show.ts'
+import { countByClass } from './lab-summary.ts'
 import type { Result } from './lab-thread.ts'
 import type { Outcome } from './lab-worker.ts'
 
@@ -136,6 +137,7 @@ function reportDataOf(
   return {
     runs: runs.length,
     failed: failures.length,
+    failureClasses: countByClass(failures),
     wallSeconds,
     build,
     again: `${commandName()} lab run --scenario SCENARIO --seed SEED --seeds 1 --keep`,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { describePairs } from './lab-summary.ts'
+import { countByClass, describePairs } from './lab-summary.ts'
 
 test('the summary has a table of overlaps, and says why a pair cannot occur', () => {
   const pairs = [
@@ -18,4 +18,10 @@ test('the summary has a table of overlaps, and says why a pair cannot occur', ()
   ])
   assert.match(describePairs([{ workload: 'bank', operator: 'undo', runs: 0 }])[0] ?? '', /0 of 1 .* operator$/)
   assert.deepEqual(describePairs([]), [])
+})
+
+test('a failed run counts once, by its gravest problem, and an unknown check as safety', () => {
+  const runs = [['outage-spurious'], ['reports', 'alive'], ['ends'], ['alive', 'lost'], ['invariant log-gap'], ['new']]
+  const failures = runs.map((checks) => ({ problems: checks.map((check) => `${check}: details`) }))
+  assert.deepEqual(countByClass(failures), { safety: 3, liveness: 2, reporting: 1 })
 })

@@ -1,5 +1,5 @@
 /** Statistics of a simulation campaign (`skein lab run`): the progress line, and the final summary as text or JSON. */
-import { checkOf, type PairCoverage, pairCoverageOf } from '../../lab/index.ts'
+import { checkOf, type FailureClass, failureClassOf, type PairCoverage, pairCoverageOf } from '../../lab/index.ts'
 import { type Campaign, type FailedSeed, traceHashOf } from './lab-campaign.ts'
 import type { Outcome } from './lab-worker.ts'
 import { type ProbeName, PROBES } from '../../platform/world/index.ts'
@@ -11,9 +11,12 @@ export type Summary = {
   readonly scenarios: Readonly<Record<string, number>>
   /** The number of runs per storage engine. `layered` is the default engine, over a simulated store in place of LMDB. */
   readonly engines: { readonly layered: number; readonly memory: number }
+  /** The number of failed runs, each in the class of its gravest problem. */
+  readonly failureClasses: Readonly<Record<FailureClass, number>>
   readonly failures: readonly {
     readonly scenario: string
     readonly seed: number
+    readonly class: FailureClass
     readonly check: string
     readonly problem: string
     readonly replay: string
@@ -58,6 +61,12 @@ function faultsOf(outcomes: readonly Outcome[]): Readonly<Record<string, number>
   return faults
 }
 
+export function countByClass(failures: readonly Pick<FailedSeed, 'problems'>[]): Summary['failureClasses'] {
+  const counts = { safety: 0, liveness: 0, reporting: 0 }
+  for (const { problems } of failures) counts[failureClassOf(problems)]++
+  return counts
+}
+
 function probesOf(outcomes: readonly Outcome[]): Readonly<Record<ProbeName, number>> {
   const reached = (name: ProbeName): number => outcomes.filter(({ probes }) => probes.includes(name)).length
   return Object.fromEntries(PROBES.map((name) => [name, reached(name)])) as Record<ProbeName, number>
@@ -81,10 +90,18 @@ export function summaryOf(
     runs: outcomes.length,
     scenarios: perScenario,
     engines: { layered, memory: outcomes.length - layered },
+    failureClasses: countByClass(failures),
     failures: failures.map((failed) => {
       const { scenario, seed, problems } = failed
       const [problem = ''] = problems
-      return { scenario, seed, check: checkOf(problem), problem, replay: replayOf(failed) }
+      return {
+        scenario,
+        seed,
+        class: failureClassOf(problems),
+        check: checkOf(problem),
+        problem,
+        replay: replayOf(failed),
+      }
     }),
     simulatedSeconds: Math.round(totalOf(outcomes, 'simulatedMs')) / 1_000,
     wallSeconds: Math.round(wallSeconds * 1_000) / 1_000,
@@ -140,6 +157,8 @@ export function printSummary(summary: Summary, output: Output, plannedRuns?: num
   const isBounded = plannedRuns !== undefined && plannedRuns < Number.POSITIVE_INFINITY
   const runsText = `${plannedRuns === undefined ? '' : 'interrupted after '}${isBounded ? `${runs} of ${plannedRuns} runs` : runsOf(runs)}`
   output.print(`${runsText} in ${wallSeconds.toFixed(0)} s, ${outcomeText}`)
+  const { safety, liveness, reporting } = summary.failureClasses
+  if (failures.length > 0) output.print(`  failures    safety ${safety}, liveness ${liveness}, reporting ${reporting}`)
   output.print(`  seeds       ${seedsOf(scenarios)}`)
   output.print(`  engines     ${formatCounts(summary.engines)}`)
   output.print(

@@ -20,7 +20,7 @@ async function problemsWith(replaces: bigint | undefined): Promise<readonly stri
 
 test('a space counts as fully replicated without a server that is being replaced', async () => {
   assert.deepEqual(await problemsWith(3n), [])
-  assert.match((await problemsWith(undefined)).join(), /^replicas: .* wants 3, has S1, S2$/)
+  assert.match((await problemsWith(undefined)).join(), /^repairs: .* wants 3, has S1, S2$/)
 })
 
 /** Checks the object metadata space on four servers that all store blobs, of which `servers` have a replica. */

@@ -56,7 +56,7 @@ export async function awaitStablePlacement(
     if (isLate())
       return wrong.length === 0
         ? [
-            `replicas: replicas still move ${REPAIR_TIMEOUT_MS} ms after the end of all faults, although every space is fully replicated`,
+            `repairs: replicas still move ${REPAIR_TIMEOUT_MS} ms after the end of all faults, although every space is fully replicated`,
           ]
         : wrong.map((space) => complaint(space, dead))
     await sleep(POLL_MS)
@@ -155,5 +155,5 @@ function complaint({ name, wanted, copies }: SpaceInfo, dead: string | undefined
     .map((replica) => `${replica.name} ${replica.state ?? ''} ${replica.reason ?? ''}`.trim())
     .join(', ')
   const since = dead === undefined ? 'the end of all faults' : `the crash of ${dead}`
-  return `replicas: ${REPAIR_TIMEOUT_MS} ms after ${since} space ${name}, which wants ${wanted}, has ${there}`
+  return `repairs: ${REPAIR_TIMEOUT_MS} ms after ${since} space ${name}, which wants ${wanted}, has ${there}`
 }

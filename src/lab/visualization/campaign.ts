@@ -44,6 +44,8 @@ export type PairCoverage = {
 export type CampaignPicture = {
   readonly runs: number
   readonly failed: number
+  /** How many of them failed in safety, liveness and reporting. */
+  readonly failureClasses?: Readonly<Record<string, number>>
   readonly wallSeconds: number
   readonly build: string
   /** A command template that reruns and saves any seed, with the placeholders `SCENARIO` and `SEED`. */

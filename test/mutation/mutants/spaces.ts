@@ -177,7 +177,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'spaces',
-    check: 'replicas',
+    check: 'repairs',
     seeds: 5,
   },
   {
