@@ -7,6 +7,7 @@ import type { Client } from '../../client/index.ts'
 import type { FaultKind } from '../faults/fault.ts'
 import type { Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
+import { drawsOf } from '../sim/keyed-random.ts'
 import { scenarioFrom, type ScenarioTemplate, type OperationContext } from './scenario-template.ts'
 import { createSpaceWithRetries, drawWithSpaces } from './space-plan.ts'
 import { awaitStablePlacement } from './stable-placement.ts'
@@ -32,10 +33,14 @@ const MOVES = 0.15
 const MADE = 0.05
 const PARTS = 0.02
 /**
- * Excluded faults. The loss budget admits them by where the replicas are then, but the damaged server keeps running, and
- * may become one of a space's one or two voters before it fails.
+ * A damaged server keeps running, and may become one of a space's one or two voters before it fails, which no quorum
+ * survives. So a seed has either these faults, or spaces with fewer than three replicas.
  */
 const LATENT_DAMAGE: ReadonlySet<FaultKind> = new Set<FaultKind>(['flipped-bits', 'misdirected-writes'])
+const SEEDS_WITH_DAMAGE = 0.35
+
+const hasDamage = (seed: number): boolean => drawsOf(seed, 'leaving', 'damage').fraction(0) < SEEDS_WITH_DAMAGE
+const replicasFor = ({ seed }: Stage, drawn: number): number => (hasDamage(seed) ? Math.max(3, drawn) : drawn)
 
 type State = { readonly stage: Stage; readonly made: Set<string>; readonly problems: string[] }
 
@@ -44,16 +49,17 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   summary: 'servers are replaced, removed and drained while spaces are created, moved and split: each keeps its quorum',
   server: { replaceAfterMs: REPLACE_AFTER_MS },
   begin: (stage) => ({ stage, made: new Set(STAYING.keys()), problems: [] }),
-  async prepare(client, _state, sleep) {
-    for (const [name, copies] of STAYING) await createSpaceWithRetries(client, name, { copies }, sleep)
+  async prepare(client, { stage }, sleep) {
+    for (const [name, copies] of STAYING)
+      await createSpaceWithRetries(client, name, { copies: replicasFor(stage, copies) }, sleep)
     await untilMade(async () => client.spaces.createWide(SHARDED, { cuts: SPLIT_KEYS }), sleep)
   },
-  async act(turn, { made }) {
+  async act(turn, { stage, made }) {
     const kind = turn.fraction(20)
-    if (kind < MOVES) return changeReplicas(turn)
+    if (kind < MOVES) return changeReplicas(stage, turn)
     if (kind < MOVES + MADE) {
       const name = `of-${turn.id}`
-      await turn.client.spaces.create(name, { copies: 1 + turn.integer(21, 3) })
+      await turn.client.spaces.create(name, { copies: replicasFor(stage, 1 + turn.integer(21, 3)) })
       return void made.add(name)
     }
     if (kind < MOVES + MADE + PARTS) return splitRandomShard(turn, SHARDED)
@@ -84,10 +90,10 @@ async function untilMade(make: () => Promise<unknown>, sleep: (ms: number) => Pr
 }
 
 /** Changes a permanent space's replication factor, or moves one of its replicas. */
-async function changeReplicas({ client, fraction, integer }: OperationContext): Promise<void> {
+async function changeReplicas(stage: Stage, { client, fraction, integer }: OperationContext): Promise<void> {
   const names = Array.from(STAYING.keys())
   const name = names[integer(24, names.length)] ?? 'three'
-  if (fraction(25) < 0.3) return void (await client.spaces.resize(name, 2 + integer(26, 3)))
+  if (fraction(25) < 0.3) return void (await client.spaces.resize(name, replicasFor(stage, 2 + integer(26, 3))))
   const [from, to] = await routeOf(client, name, (count) => integer(27, count))
   if (from !== undefined && to !== undefined) await client.spaces.move(name, from, to)
 }
@@ -113,7 +119,7 @@ export const LEAVING: Scenario = {
         draw: (own, more) => {
           const workload = { servers: SERVERS, clients: CLIENTS, durationMs: DURATION_MS, ...more }
           const given = drawCase(own, workload, new Set(), CHANGES_MS)
-          return { ...given, plan: given.plan.filter(({ kind }) => !LATENT_DAMAGE.has(kind)) }
+          return { ...given, plan: given.plan.filter(({ kind }) => hasDamage(own) || !LATENT_DAMAGE.has(kind)) }
         },
       },
       seed,

@@ -5,13 +5,15 @@ import type { MemberId, SkeinError } from '../../../platform/base/index.ts'
 import type { Member } from '../../../protocol/etcd/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
 import { addressOf } from '../../faults/membership-requests.ts'
+import { drawsOf } from '../../sim/keyed-random.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
 import { eventually, hasCode } from './retry.ts'
 import type { ClusterShape } from './shape.ts'
 
 const NEW_SERVER = 'N1'
 const MAX_DRAINED_MS = 2_000
-const REPLICATION_FACTORS = [2, 3, 4] as const
+const MIN_REPLICAS = 2
+const MAX_REPLICAS = 4
 
 /** Leaves room for three replicas without one server. */
 const withSpareServer = (drawn: ClusterShape): ClusterShape => ({ ...drawn, servers: Math.max(4, drawn.servers) })
@@ -139,11 +141,15 @@ export const REPLACE: MixedOperator = {
   }),
 }
 
+/** The replication factor that `resize` asks for in the run with this seed. */
+export const resizeTargetOf = (seed: number): number =>
+  MIN_REPLICAS + drawsOf(seed, 'operator resize', 'replicas').integer(0, MAX_REPLICAS - MIN_REPLICAS + 1)
+
 export const RESIZE: MixedOperator = {
   name: 'resize',
   // `default` is on every home server.
   shape: (drawn) => ({ ...drawn, sharesDefault: false }),
-  start: ({ client, shared, workloads, pick, insist, perform }) => ({
+  start: ({ stage, client, shared, workloads, pick, insist, perform }) => ({
     async act() {
       const names = [shared.name, ...workloads.flatMap(({ kind, name }) => (kind === 'bucket' ? [] : [name]))]
       const list = async () => insist(async () => client.spaces.list())
@@ -153,7 +159,7 @@ export const RESIZE: MixedOperator = {
       )
       if (candidates.length === 0) return
       const { name, part } = pick('space', candidates)
-      const replicas = pick('replicas', REPLICATION_FACTORS)
+      const replicas = resizeTargetOf(stage.seed)
       await perform({
         title: `space resize ${name} --replicas ${replicas}`,
         steps: 1,

@@ -8,6 +8,7 @@ import { SkeinError } from '../../../platform/base/index.ts'
 import type { Stage } from '../../run-case.ts'
 import { awaitFixedPoint, followScalingAdvice, lowerReplicationFactors, replaceMachine } from '../scaling-churn.ts'
 import { applyToSlots } from '../sim-slots.ts'
+import { resizeTargetOf } from './operator-members.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
 import { eventually } from './retry.ts'
 
@@ -56,7 +57,7 @@ async function growAndShrink(operator: OperatorStage): Promise<void> {
   }
   await stage.simulation.sleep(draw('grown') * MAX_GROWN_MS)
   // A space that is resized to two replicas would lose its quorum with the machine.
-  const mayLose = !operator.mix.operators.includes('resize')
+  const mayLose = !operator.mix.operators.includes('resize') || resizeTargetOf(stage.seed) > 2
   if (draw('loss') < LOSS_CHANCE && mayLose && stage.budget.take(id)) {
     count('lostMachines')
     await replaceMachine({ stage, client }, server, 0)
