@@ -106,8 +106,12 @@ test('Skein takes over from three members that compact, and lose their leader in
   t.diagnostic(`${compactions()} compactions; ${finish.stdout().split('\n', 2).join('; ')}`)
   assert.equal((await follower.ended()).code, 0, follower.stderr())
 
-  for (const endpoint of etcd.endpoints.toSpliced(leader, 1)) {
+  // etcd never reports healthy while an alarm is raised.
+  etcd.launch(leader)
+  for (const endpoint of etcd.endpoints) {
     const member = connect(t, [endpoint])
+    // The member that was down learns of the alarm as it catches up, which a linearizable read waits for.
+    await insist(async () => member.get('leased'))
     await assert.rejects(member.put('late', 'x'), /corrupt/)
     // `short` expires in the new cluster.
     const sides = await Promise.all(

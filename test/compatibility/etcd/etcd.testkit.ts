@@ -23,6 +23,8 @@ export type EtcdCluster = {
   kill(member: number, signal?: NodeJS.Signals): Promise<void>
   /** Restarts a killed member with its data, and waits until it is healthy. */
   start(member: number): Promise<void>
+  /** Like `start`, without waiting. */
+  launch(member: number): void
   close(): Promise<void>
 }
 
@@ -99,6 +101,7 @@ export async function startEtcd(count: number, flags: readonly string[] = []): P
   return {
     endpoints,
     kill,
+    launch: (member) => void (children[member] = run(member)),
     async start(member) {
       children[member] = run(member)
       await healthy([endpoints[member] as string])
