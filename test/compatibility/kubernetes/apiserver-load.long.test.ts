@@ -38,6 +38,7 @@ test('no acknowledged object or watch event is lost while leaders are killed', {
   const { resourceVersion } = (await uncached.list(CONFIG_MAPS, 100)).metadata
   const fromStore = await follow(uncached, CONFIG_MAPS, resourceVersion)
   const fromCache = await follow(cached, CONFIG_MAPS, resourceVersion)
+  const fromCacheAtFirst = await follow(cached, CONFIG_MAPS, resourceVersion)
   const created: KubeObject[] = []
   const writing = new AbortController()
   const write = async (writer: number): Promise<void> => {
@@ -52,6 +53,8 @@ test('no acknowledged object or watch event is lost while leaders are killed', {
       await eventually(async () => created.length >= wanted)
       servers.start(killed)
       await servers.healthy(killed)
+      if (kills === 0)
+        assert.ok((await fromCacheAtFirst(wanted)).length >= wanted, 'one election ended the cached watch')
     }
   }
   await Promise.all([...Array.from({ length: WRITERS }, (_, i) => write(i)), kill().finally(() => writing.abort())])
@@ -61,12 +64,18 @@ test('no acknowledged object or watch event is lost while leaders are killed', {
     .map(entryOf)
   const storeEvents = (await fromStore(expected.length)).map(({ object }) => entryOf(object))
   assert.deepEqual(storeEvents, expected)
-  // As in etcd, a slow election cancels the cache's watch. If that recurs, the cache relists, and its watches expire.
+  // As in etcd, a slow election cancels the cache's watch. Only if that recurs does the cache relist, and expire its own.
   const cacheEvents = (await fromCache(expected.length)).map(({ object }) => entryOf(object))
   assert.deepEqual(cacheEvents, expected.slice(0, cacheEvents.length))
   t.diagnostic(`the watch cache delivered ${cacheEvents.length} of ${expected.length} events`)
   for (const apiserver of [cached, uncached])
     assert.deepEqual((await apiserver.list(CONFIG_MAPS, 100)).items.map(entryOf).sort(), expected.toSorted())
+  const relisted = await follow(cached, CONFIG_MAPS, (await cached.list(CONFIG_MAPS, 100)).metadata.resourceVersion)
+  const last = await create(uncached, CONFIG_MAPS, configMap('last', ''))
+  assert.deepEqual(
+    (await relisted(1)).map(({ object }) => entryOf(object)),
+    [entryOf(last)],
+  )
 })
 
 const needsLinux = { skip: skip || (process.platform !== 'linux' && 'it needs prlimit') }
