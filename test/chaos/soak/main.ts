@@ -19,17 +19,31 @@ import { createTimeline } from '../../../src/lab/real/recorder.ts'
 import type { InjectedFault } from '../../../src/lab/real/report.ts'
 import { buildOlder, missing, type Release, RELEASES } from '../../compatibility/releases/older.testkit.ts'
 import { createTestCa } from '../../support/certificates.testkit.ts'
+import { CLIENT_CHURN, fillSessions } from './client-churn.ts'
 import { createCluster, type Site, type SoakCluster } from './cluster.ts'
 import { populate, restoreAndCompare } from './data.ts'
 import { injectFaults, takeBackups } from './operations.ts'
 import { renderSoak, type SoakReport } from './report.ts'
-import { checkGrowth, sample, type Sample } from './resources.ts'
+import { checkGrowth, sample, type Sample, WARM_UP_MS } from './resources.ts'
 import { CRDTS, OBJECTS, SHARDS, VERSIONS } from './space-workloads.ts'
 import { COUNTERS, ELECTIONS, KEYS, LOCKS, QUEUES, RATE_LIMITS, UNDOS } from './strong-workloads.ts'
 import { runWindows, type Soak } from './windows.ts'
 
 const SERVERS = 5
-const WORKLOADS = [KEYS, LOCKS, ELECTIONS, QUEUES, RATE_LIMITS, COUNTERS, UNDOS, SHARDS, CRDTS, OBJECTS, VERSIONS]
+const WORKLOADS = [
+  KEYS,
+  LOCKS,
+  ELECTIONS,
+  QUEUES,
+  RATE_LIMITS,
+  COUNTERS,
+  UNDOS,
+  SHARDS,
+  CRDTS,
+  OBJECTS,
+  VERSIONS,
+  CLIENT_CHURN,
+]
 const PREVIOUS = RELEASES.at(-1) as Release
 const SAMPLE_INTERVAL_MS = 10_000
 const REPORT_INTERVAL_MS = 60_000
@@ -68,6 +82,8 @@ async function runSoak(site: Site, directory: string, { durationMs, seed, out }:
   const previous = buildOlder(PREVIOUS.commit)
   for (const [i, server] of cluster.processes.entries()) server.start(cluster.commandOf(i, previous))
   await cluster.awaitHealthy()
+  // A run that ends within the warm-up checks no growth.
+  if (durationMs > WARM_UP_MS) await fillSessions(cluster)
   const signers = await populate(cluster)
   const ending = new AbortController()
   const timeline = createTimeline(durationMs)

@@ -21,7 +21,7 @@ const UNDO_KEYS = 20
 /** Sorts after every character of the workloads' keys. */
 const LAST = '~'
 
-const clearScopes = async ({ client, firstScope, scope }: WindowContext): Promise<unknown> =>
+export const clearScopes = async ({ client, firstScope, scope }: WindowContext): Promise<unknown> =>
   client.deleteRange({ key: firstScope, rangeEnd: scope + LAST })
 
 /** Serialises a checker's state, with its maps and sets. */

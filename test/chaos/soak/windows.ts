@@ -1,7 +1,7 @@
 /**
  * Runs a workload in windows. Each has keys of its own, is checked when it closes, and is then deleted. So the amount of
- * data stays constant, and no checker needs more than a minute of history. The clients last for the whole run: each new
- * one would add a session to the servers' data, up to `MAX_SESSIONS`.
+ * data stays constant, and no checker needs more than a minute of history. The clients last for the whole run;
+ * `client-churn.ts` adds short-lived ones.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
