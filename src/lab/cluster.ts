@@ -65,6 +65,8 @@ export interface SimCluster {
   readonly feed: Pick<MetadataFeedInvariants, 'updates' | 'promoted' | 'isCurrent'> | undefined
   /** The space records of the server with the highest applied index. */
   catalogue(): readonly SpaceRecord[]
+  /** @internal Ground truth about whether a placement group has a replica on the server. */
+  hasBlobReplicas(server: MemberId): boolean
   /** Reports spaces whose Raft voters differ from the catalogue although no replica is moving. */
   misplacedCopies(): readonly string[]
   /** @internal Whether the catalogue lists a child shard whose group has not started yet. */
@@ -211,6 +213,7 @@ export function createSimCluster(
     isFoundingShard: () => spaceInvariants.isFoundingShard(),
     strandedSpaces: () => spaceInvariants.stranded(home.current().removed, lost),
     catalogue: () => home.current().spaces,
+    hasBlobReplicas: margins.hasBlobReplicas,
     ableServers: () => countTargets(home.current()),
     copyAt: (name, space) => holders.replicaAt(name, space),
     writesAt: (name, space) => holders.versionVectorAt(name, space),

@@ -47,6 +47,7 @@ async function assertReplicasOn(client: Client, servers: string): Promise<void> 
 
 async function assertSurvivesAFailure(b: Harness, client: Client): Promise<void> {
   const [first = assert.fail(), , old = assert.fail()] = b.cluster.servers
+  assert.deepEqual(b.cluster.problems, [])
   await assertReplicasOn(client, 'S1,S2,S3')
   first.crash()
   await client.space('orders').put('after', '1')

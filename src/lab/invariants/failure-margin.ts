@@ -14,6 +14,8 @@ import { NO_HOME_STATE, remainingMembers, type HomeState } from './home-state.ts
 
 export interface MarginInvariant {
   readonly onHomeState: (state: HomeState) => void
+  /** Whether the committed record of some placement group lists the server. */
+  readonly hasBlobReplicas: (server: MemberId) => boolean
   /** Returns an observer for a replica of a strong space. */
   observer(space: GroupId): ReplicaObserver
 }
@@ -116,6 +118,10 @@ export function createMarginInvariant(
       for (const group of groups.values()) noteRequests(group)
       for (const space of state.spaces) place(space.number, space, space.kind !== 'available')
     },
+    hasBlobReplicas: (id) =>
+      Array.from(groups).some(
+        ([key, { placement }]) => typeof key === 'string' && placement.copies.some(({ server }) => server === id),
+      ),
     observer: (space) => ({
       started() {},
       ready(_ready, { config, configIndex, commit }) {

@@ -15,7 +15,7 @@ const SAFE_REPLICAS = 2
 const EMPTIED_MS = 10_000
 /** Size of the checksum at the start of a chunk. */
 const CHECK_BYTES = 4
-const CHUNK = /\/files\/.*\/[0-9a-f]{32}-\d+$/
+export const CHUNK: RegExp = /\/files\/.*\/[0-9a-f]{32}-\d+$/
 
 export interface DurabilityCheck {
   readonly count: number

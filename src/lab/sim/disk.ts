@@ -15,6 +15,7 @@ import {
   normalizePath,
   removeAll,
   removeNewest,
+  setDurable,
   usedBytes,
 } from './disk-state.ts'
 import type { Seed } from './keyed-random.ts'
@@ -75,6 +76,8 @@ export interface SimDisk {
   lie(): () => void
   /** Deletes all files below the directory, like a disk replacement. The process must be down. */
   lose(directory: string): void
+  /** @internal Deletes a file that the cluster claims not to need. That counts as no loss, so it excuses nothing. */
+  discard(path: string): void
   /**
    * Deletes the files below the directory, or only the `newest` WAL segment if there are several. The disk counts as
    * damaged until `lose`. Returns false if nothing was deleted.
@@ -151,6 +154,10 @@ export function createSimDisk(core: SimCore, seed: Seed, owner: Traced, start: D
     lose(directory) {
       removeAll(state, directory)
       state.lacksFiles = false
+    },
+    discard(path) {
+      files.delete(normalizePath(path))
+      setDurable(state, normalizePath(path))
     },
     misplace(directory, newest = false) {
       if (newest && !removeNewest(state, directory)) return false

@@ -4,6 +4,7 @@ import { equalBytes, text, utf8 } from '../../platform/base/index.ts'
 import { connectClient, type Client } from '../../client/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import type { SimServer } from '../../lab/index.ts'
+import { drainServer } from '../../ops/members/index.ts'
 import { contentOf, filesOf, clusterTest, until, type Harness } from './sim-cluster.testkit.ts'
 
 const operatorOf = ({ simulation, cluster }: Harness): Client =>
@@ -38,6 +39,29 @@ clusterTest(
     client.close()
   },
 )
+
+clusterTest('every object can be read once drained disks are wiped', { servers: 7, seed: 34 }, async (b) => {
+  const client = operatorOf(b)
+  const bodies = Array.from({ length: 12 }, (_, salt) => contentOf(2_000, salt))
+  const upload = async (body: Uint8Array, i: number) => b.ask(0, { method: 'PUT', path: `/photos/${i}`, body })
+  for (const { status } of await Promise.all(bodies.map(upload))) assert.equal(status, 200)
+  const { servers } = b.cluster
+  await until(b, 'three replicas', () => servers.flatMap(filesOf).length === 3 * bodies.length)
+  // All holders of one object, or its other replicas would hide a drain that completes too early.
+  const [chunk = assert.fail()] = servers.flatMap(filesOf)
+  const holders = servers.filter((server) => filesOf(server).includes(chunk))
+  const drainAndWipe = async (server: SimServer): Promise<void> => {
+    assert.equal((await drainServer(b.simulation.process('operator').world, client, idOf(server))).type, 'drained')
+    server.crash()
+    server.process.disk.lose('data')
+  }
+  await Promise.all(holders.map(drainAndWipe))
+  assert.equal(servers.flatMap(filesOf).length, 3 * bodies.length)
+  const survivor = servers.findIndex(({ up }) => up)
+  for (const [i, body] of bodies.entries())
+    assert.ok(equalBytes((await b.ask(survivor, { method: 'GET', path: `/photos/${i}` })).body, body), `object ${i}`)
+  client.close()
+})
 
 /** Drains two of the three servers that receive a slow upload, and takes all three away once it is acknowledged. */
 async function uploadWhileDraining(b: Harness, path: string, body: Uint8Array): Promise<void> {

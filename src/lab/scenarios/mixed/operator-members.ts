@@ -1,11 +1,11 @@
 /** `skein drain`, `member replace`, `member remove` and `space resize`: the commands that move replicas. */
-import type { SpaceInfo } from '../../../client/index.ts'
 import { drainServer, removeMember } from '../../../ops/members/index.ts'
 import type { MemberId, SkeinError } from '../../../platform/base/index.ts'
 import type { Member } from '../../../protocol/etcd/index.ts'
-import { OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
+import type { SimCluster } from '../../cluster.ts'
 import { addressOf } from '../../faults/membership-requests.ts'
 import { drawsOf } from '../../sim/keyed-random.ts'
+import { CHUNK } from '../s3-durability.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
 import { eventually, hasCode } from './retry.ts'
 import type { ClusterShape } from './shape.ts'
@@ -39,12 +39,26 @@ function drawMember(
 const membersOf = async ({ client }: OperatorStage): Promise<readonly Member[]> =>
   (await client.memberList({ linearizable: true })).members
 
+/**
+ * Reads the committed placement, not the listing by which the drain decided. It also wipes the server's blobs, so that
+ * the object workload's reads and its durability check fail if any was still needed.
+ */
+function checkDrained(cluster: SimCluster, { name, id }: NamedMember, isAway: boolean): readonly string[] {
+  const disk = cluster.servers.find(({ member }) => member?.id === id)?.process.disk
+  for (const { path } of disk?.files() ?? []) if (CHUNK.test(path)) disk?.discard(path)
+  const hosted = cluster.catalogue().filter(({ copies }) => copies.some(({ server }) => server === id))
+  // The command has said that a server that is away keeps its replicas of available spaces.
+  const unreported = hosted.filter(({ kind }) => !isAway || kind !== 'available').map((space) => space.name)
+  if (cluster.hasBlobReplicas(id)) unreported.push('a placement group')
+  return unreported.map((what) => `${name} still has a replica of ${what}`)
+}
+
 export const DRAIN: MixedOperator = {
   name: 'drain',
   shape: withSpareServer,
   start: (operator) => ({
     async act() {
-      const { stage, client, draw, insist, perform } = operator
+      const { stage, draw, perform } = operator
       const member = drawMember(operator)
       if (member === undefined) return
       const { name, id } = member
@@ -54,18 +68,7 @@ export const DRAIN: MixedOperator = {
         allows: (error) => hasCode(error, 'member-not-found') && 'race',
         async checkDone(result) {
           if (result.type !== 'drained') return [`it gives up (${result.type}), although other servers have room`]
-          const isHosted = (space: SpaceInfo): boolean =>
-            space.name !== 'default' && space.copies.some(({ memberId }) => memberId === id)
-          const hosted = async () => (await client.spaces.drain()).spaces.filter(isHosted)
-          const isBlobs = (space: SpaceInfo): boolean => space.name === OBJECT_METADATA_SPACE
-          if (result.spaces.filter(isHosted).some(isBlobs)) return [`it ends while ${name} still has blobs`]
-          let left = await insist(hosted)
-          // While its watch of the placement map is down, a server lists blobs on every member.
-          if (left.some(isBlobs) && (await eventually(stage, async () => !(await hosted()).some(isBlobs))))
-            left = left.filter((space) => !isBlobs(space))
-          // It has said that a server that is away keeps its replicas of available spaces.
-          const unreported = left.filter(({ kind }) => !result.isAway || kind !== 'available')
-          return unreported.map((space) => `${name} still has a replica of ${space.name}`)
+          return checkDrained(stage.cluster, member, result.isAway)
         },
       })
       await stage.simulation.sleep(draw('drained') * MAX_DRAINED_MS)
