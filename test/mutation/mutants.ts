@@ -7,6 +7,7 @@ import { CRDT_MUTANTS } from './mutants/crdt.ts'
 import { CLIENT_MUTANTS } from './mutants/client.ts'
 import { ENGINE_MUTANTS } from './mutants/engine.ts'
 import { FAILOVER_MUTANTS } from './mutants/failover.ts'
+import { FAILURE_MARGIN_MUTANTS } from './mutants/failure-margin.ts'
 import { LEASE_READ_MUTANTS } from './mutants/lease-reads.ts'
 import { CRDT_REPLICA_MUTANTS } from './mutants/crdt-replicas.ts'
 import { STALE_STATE_MUTANTS } from './mutants/stale-state.ts'
@@ -62,6 +63,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TRANSPORT_MUTANTS,
   ...CLIENT_MUTANTS,
   ...SPACES_MUTANTS,
+  ...FAILURE_MARGIN_MUTANTS,
   ...DATA_SERVER_MUTANTS,
   ...SPARSE_LINK_MUTANTS,
   ...STALE_STATE_MUTANTS,
