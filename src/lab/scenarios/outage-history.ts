@@ -107,7 +107,7 @@ function drawLongFault(seed: number, { servers, durationMs }: Workload): Fault {
   const which = draws.fraction(2)
   if (which < 0.5) return { kind: 'crash', ...span, params: { targets, keepWrites: true, silent: which < 0.2 } }
   if (which < 0.8) return { kind: 'pause', ...span, params: { targets } }
-  return { kind: 'full-disk', ...span, params: { targets, spareBytes: 0, copiesOnWrite: false } }
+  return { kind: 'full-disk', ...span, params: { targets, spareBytes: 0, copiesOnWrite: true } }
 }
 
 export const OUTAGE_HISTORY: Scenario = {
@@ -188,7 +188,7 @@ async function witnessEveryServer(stage: Stage, writes: Write[]): Promise<void> 
 async function witness(stage: Stage, server: SimServer, space: string, writes: Write[]): Promise<void> {
   const { simulation, cluster } = stage
   const name = `witness-${server.name}-${space}`
-  const client = connectClient(simulation.process(name).world, { endpoints: [server.address], timeoutMs: CALL_MS })
+  const client = connectClient(simulation.process('witnesses').world, { endpoints: [server.address], timeoutMs: CALL_MS })
   const put = writerOf(client, space)
   for (let number = 1; stage.running; number++) {
     await simulation.sleep(PAUSE_MS)
