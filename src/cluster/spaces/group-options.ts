@@ -1,8 +1,9 @@
 /** Raft timing for the groups of spaces. A server may host hundreds, most of them idle. */
 import { spaceId } from '../../platform/base/index.ts'
-import type { Replica, ReplicaOptions } from '../../replication/replica/index.ts'
+import { spaceNumbered, type Replica, type ReplicaOptions } from '../../replication/replica/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
 import { replicaOptions, type MemberState, type Metadata } from '../member/index.ts'
+import { isSpareVoter } from './reconfigure.ts'
 
 /** Spaces use longer timeouts than the home group. Timers are aligned to a grid, so that heartbeats share one frame. */
 const TIMEOUT_FACTOR = 2
@@ -36,6 +37,7 @@ export function spaceGroupOptions(
     ...common,
     name: space.name,
     isReserved: home.isReserved(number),
+    isSpareVoter: (voter) => isSpareVoter(spaceNumbered(home.spaces(), number) ?? space, voter),
     ...(part && { bounds: part, isChild: part.cutFrom !== undefined }),
     raft: { ...common.raft, electionTimeoutMs, heartbeatIntervalMs, alignHeartbeats: true },
     timerGridMs: heartbeatIntervalMs * TIMER_GRID,

@@ -54,12 +54,18 @@ export function nextStep(
     const replaces = leavingVoter?.id
     return { type: 'change', change: { type: 'add', id: next.id, peerUrls: [], isLearner: false, replaces } }
   }
-  if (leavingVoter === undefined || joining.length > 0) return undefined
+  if (leavingVoter === undefined || !isSpareVoter({ copies, wanted }, leavingVoter.id)) return undefined
+  return { type: 'change', change: { type: 'remove', id: leavingVoter.id } }
+}
+
+/** Whether a voter may be removed without passing its vote to a successor. */
+export function isSpareVoter({ copies, wanted }: Pick<SpaceRecord, 'copies' | 'wanted'>, voter: MemberId): boolean {
+  const replica = copies.find(({ id }) => id === voter)
+  if (replica?.state !== 'leaving' || copies.some(({ state }) => state === 'joining')) return false
   // If a leaving voter's replacement was lost, keep the voter until the catalogue names another: the quorum may depend
   // on it.
-  const isSpare =
-    copies.length - leaving.length >= wanted || leavingVoter.reason === 'drained' || leavingVoter.reason === 'number'
-  return isSpare ? { type: 'change', change: { type: 'remove', id: leavingVoter.id } } : undefined
+  const staying = copies.filter(({ state }) => state === 'stays')
+  return staying.length >= wanted || replica.reason === 'drained' || replica.reason === 'number'
 }
 
 const inState = (replica: SpaceReplica, state: SpaceReplica['state']): SpaceReplica => ({ ...replica, state })

@@ -1,4 +1,4 @@
-/** A replacement lowers no failure margin, however long its server takes to start. */
+/** Replacing a server or a replica lowers no failure margin, however long the successor takes. */
 import assert from 'node:assert/strict'
 import { connectClient, type Client } from '../../client/index.ts'
 import {
@@ -75,3 +75,34 @@ clusterTest('so do spaces and objects that are created meanwhile', { seed: 2 }, 
   await populate(b, client)
   await assertSurvivesAFailure(b, client)
 })
+
+clusterTest(
+  'a replica that is moved on while it is being promoted keeps its vote',
+  { servers: 5, seed: 3 },
+  async (b) => {
+    await using client = operatorOf(b)
+    const { cluster } = b
+    const { copies } = await client.spaces.create('orders', { replicas: 1 })
+    await client.spaces.resize('orders', 2)
+    const replicas = () => cluster.catalogue().find(({ name }) => name === 'orders')?.copies ?? []
+    const isAtRest = (): boolean => replicas().length === 2 && replicas().every(({ state }) => state === 'stays')
+    await until(b, 'two voters', isAtRest)
+    const from = replicas().find(({ server }) => server !== copies[0]?.memberId)?.server ?? assert.fail()
+    const isFree = (id: bigint): boolean => replicas().every(({ server }) => server !== id)
+    const [first = assert.fail(), second = assert.fail()] = cluster.servers
+      .flatMap(({ member }) => member?.id ?? [])
+      .filter(isFree)
+    // The promotion cannot commit without the outgoing voter.
+    const outgoing = cluster.servers.find(({ member }) => member?.id === from) ?? assert.fail()
+    let resume: (() => void) | undefined
+    cluster.moments.await('joint', () => void (resume ??= outgoing.process.disk.impair({ stalled: true })))
+    await client.spaces.move('orders', from, first)
+    await until(b, 'the promotion begins', () => resume !== undefined)
+    await client.spaces.move('orders', first, second)
+    await b.simulation.sleep(100)
+    assert.ok(Array.from(cluster.configs()).some(({ votersOutgoing }) => votersOutgoing.includes(from)))
+    resume?.()
+    await until(b, 'the second move completes', isAtRest)
+    assert.deepEqual(cluster.problems, [])
+  },
+)

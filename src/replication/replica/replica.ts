@@ -214,6 +214,7 @@ function openMemberChanges(
     levelOf: (member) => environment.levels?.of(member),
     hasReportedLevel: (member) => environment.levels?.hasReported(member) === true,
     isSpaceGroup: environment.levels === undefined,
+    isSpareVoter: options.isSpareVoter,
     mayHaveBlobs: (server) => environment.mayHaveBlobs?.(server) === true,
     step: (input) => step(replica(), input),
     proposeOwn: (bytes, deadlineMs, done) =>

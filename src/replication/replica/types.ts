@@ -83,6 +83,8 @@ export type ReplicaOptions = {
    * replicas.
    */
   readonly isReserved?: boolean | undefined
+  /** Whether the space can do without this voter. Asked as its removal enters the log. Default: it can. */
+  readonly isSpareVoter?: (replica: MemberId) => boolean
   /** How many entries the log keeps below the engine's durable index, for followers that are a little behind. */
   readonly keepEntries: number
   /** Above this size in bytes, the log no longer retains entries for lagging followers. */

@@ -12,7 +12,7 @@ export const FAILURE_MARGIN_MUTANTS: readonly Mutant[] = [
     name: 'margin-lost-in-replacement',
     bug: 'a replaced server gives up its replicas before its successor has started',
     edits: [{ file: PLAN, text: 'site.isReplaced === true || isTargetOfMove', replacement: 'isTargetOfMove' }],
-    scenario: 'spaces',
+    scenario: 'objects',
     check: 'failure-margin',
     seeds: 100,
     needs: ({ workload, plan }) => workload.servers === 3 && plan.some(({ kind }) => kind === 'replace-member'),
@@ -49,6 +49,12 @@ export const FAILURE_MARGIN_MUTANTS: readonly Mutant[] = [
     scenario: 'crdt-replica-changes',
     check: 'failure-margin',
     seeds: 20,
+  },
+  {
+    name: 'margin-lost-to-late-removal',
+    bug: 'the removal of a learner takes effect after that has replaced a voter',
+    edits: [{ file: 'src/replication/replica/replica.ts', text: 'options.isSpareVoter', replacement: 'undefined' }],
+    test: { file: REPLACEMENT, name: 'a replica that is moved on while it is being promoted keeps its vote' },
   },
   {
     name: 'drain-loses-objects',

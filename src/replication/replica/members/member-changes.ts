@@ -22,7 +22,7 @@ import { countVoting, MAX_MEMBERS, nextMemberStep, planChange, serversOf, type H
 import { isMemberEntry, mayHoldBlobs } from './member-entries.ts'
 import type { Membership } from './members.ts'
 import { spacesOn } from '../spaces/space-records.ts'
-import type { ReplicaEnvironment } from '../types.ts'
+import type { ReplicaEnvironment, ReplicaOptions } from '../types.ts'
 import type { PendingRequests } from '../proposals/pending-requests.ts'
 
 /** Interval for checking whether a joining member has caught up, as a fraction of the election timeout. */
@@ -43,6 +43,7 @@ export type MemberChangesContext = {
   readonly hasReportedLevel: (member: MemberId) => boolean
   /** Whether the group's members are replicas of a space rather than servers of the cluster. */
   readonly isSpaceGroup: boolean
+  readonly isSpareVoter?: ReplicaOptions['isSpareVoter']
   readonly mayHaveBlobs: NonNullable<ReplicaEnvironment['mayHaveBlobs']>
   readonly step: (input: RaftInput) => Result<Proposed | undefined>
   /** Proposes a membership change initiated by the leader itself. `done` is called on success or failure. */
@@ -169,6 +170,13 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
     // A scaling policy in the log would decide whether a server may join.
     if (!knowsMembers || ((mayRemove || change.type === 'join') && !knowsCatalogue()))
       return retryLater('the leader cannot validate the membership change before it has applied its log')
+    // A replica that was a learner when its removal was proposed may have taken another's vote since.
+    if (
+      change.type === 'remove' &&
+      status.config.voters.includes(change.id) &&
+      context.isSpareVoter?.(change.id) === false
+    )
+      return err(failure('not-enough-started', 'cannot remove the voter before its successor has caught up'))
     const plan = planChange(change, applier.members, healthOf(status, requestedMs))
     if (plan.ok && change.type === 'remove' && hasReplicas(change.id))
       return retryLater('replicas on this member have to move first')
