@@ -8,11 +8,13 @@ import type { Scenario } from '../scenario.ts'
 import { createLedger, type Ledger } from './crdt-history.ts'
 import { createCrdtWorkload, type CrdtWorkload } from './crdt-operations.ts'
 import { checkReplicaMoves } from './crdt-replica-moves.ts'
+import { hasCode } from './mixed/retry.ts'
 import { scenarioFrom, type ScenarioTemplate, type OperationContext } from './scenario-template.ts'
 import { createSpaceWithRetries, drawWithSpaces } from './space-plan.ts'
 
 const SERVERS = 5
 const DURATION_MS = 5_000
+const RETRY_MS = 1_000
 const SPACE = 'carts'
 const REPLICATION_FACTOR = 3
 /** Fraction of operations that move replicas or change the replication factor. */
@@ -43,7 +45,13 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
     createSpaceWithRetries(client, SPACE, { kind: 'available', copies: REPLICATION_FACTOR }, sleep),
   act: async (turn, { visits }) => (turn.fraction(20) < CHANGES ? changeReplicas(turn) : visits.act(turn)),
   async settle(client, { stage, ledger, problems }) {
-    await client.spaces.resize(SPACE, REPLICATION_FACTOR)
+    // A move that is still under way may change the space's record first.
+    const resize = async (): Promise<unknown> =>
+      client.spaces.resize(SPACE, REPLICATION_FACTOR).catch(async (error: unknown) => {
+        if (!hasCode(error, 'config-change-refused')) throw error
+        return stage.simulation.sleep(RETRY_MS).then(resize)
+      })
+    await resize()
     problems.push(...(await checkReplicaMoves({ stage, ledger, spaces: [SPACE], client, doMove: true })))
     ledger.close()
   },
