@@ -28,6 +28,6 @@ test('an address update with an unknown outcome may take effect', async () => {
     removedIds: new Set(),
     newUrls: new Map([[1n, 'http://N1:2379']]),
   }
-  await changeNewcomer(requests, { id: 1n, name: 'N1' }, 'update')
+  await changeNewcomer(requests, { id: 1n, name: 'N1' }, 'readdress')
   assert.deepEqual([requests.newUrls.size, requests.free], [0, []])
 })

@@ -244,13 +244,24 @@ test('queue, with groups and limits', async () => {
   assert.ok((tally['limitedClaims'] ?? 0) > 0, JSON.stringify(tally))
 })
 
-for (const [seed, what] of [
-  [47_000_054, 'the leader’s monotonic clock leaps'],
-  [47_000_058, 'all servers crash early on a slow network'],
+const LEAP = { kind: 'clock-leap', atMs: 5_400, params: { targets: ['leader'], byMs: 7_600 } } as const
+const CRASH = {
+  kind: 'crash',
+  atMs: 6_900,
+  untilMs: 8_500,
+  params: { targets: [0, 1, 2, 3, 4], keepWrites: true, silent: false },
+} as const
+
+// The seed chooses only the kind of queue.
+for (const [seed, planet, fault, what] of [
+  [47_000_054, 'lan', LEAP, 'the leader’s monotonic clock leaps'],
+  [47_000_058, 'regions', CRASH, 'all servers crash early on a slow network'],
 ] as const)
   test(`the queue’s checks hold if ${what}`, async () => {
     const scenario = scenarioOf('queue') ?? assert.fail()
-    assert.deepEqual((await runScenario(scenario, scenario.draw(seed), { yieldMacrotask })).problems, [])
+    const given = { ...scenario.draw(seed, { planet, servers: 5 }), plan: [fault] }
+    const { problems, faults } = await runScenario(scenario, given, { yieldMacrotask })
+    assert.deepEqual([problems, faults], [[], { [fault.kind]: 1 }])
   })
 
 test('a batched queue runs where its cluster can reach the feature level', () => {
