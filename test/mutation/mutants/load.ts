@@ -73,7 +73,7 @@ export const LOAD_MUTANTS: readonly Mutant[] = [
       { file: STEPS, text: 'const MARGIN = 0.1', replacement: 'const MARGIN = -0.3' },
     ],
     test: {
-      file: 'src/cluster/placement/load-planner.test.ts',
+      file,
       name: 'a server that is not overloaded is not relieved',
     },
   },
