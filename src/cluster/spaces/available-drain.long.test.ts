@@ -126,11 +126,14 @@ clusterTest('a server that is reassigned a replica reuses its existing data', OL
   assert.ok(from?.running && stays && away.running)
   await client.spaces.drain(away.running.memberId, { undo: true })
   await client.spaces.move('carts', from.running.memberId, away.running.memberId)
-  await it.until('the other copy is deleted', () => it.count('copy-leaves') > 0)
-  assert.ok(it.logged.some(({ process, event }) => process === from.name && event === 'copy-leaves'))
-  const moves = it.count('copy-moved')
+  await it.simulation.sleep(5_000)
+  assert.equal(it.count('copy-leaves'), 0, 'the old replica stays until its successor has caught up')
   heal()
-  await it.until('the copy has everything', () => it.count('copy-moved') > moves)
+  await it.until('the old replica is deleted', () => it.count('copy-leaves') > 0)
+  assert.deepEqual(
+    it.logged.flatMap(({ process, event }) => (event === 'copy-leaves' ? [process] : [])),
+    [from.name],
+  )
   assert.deepEqual(await items(it, [away, stays]), ['pen'])
 })
 
