@@ -35,7 +35,7 @@ type Requests = {
   readonly givenUp: Set<MemberId>
 }
 
-type Group = { placement: Placement; replicas: number; requests: Requests }
+type TrackedGroup = { placement: Placement; replicas: number; requests: Requests }
 
 const noRequests = (replicasAtRest: number): Requests => ({
   replicasAtRest,
@@ -55,20 +55,20 @@ export function createMarginInvariant(
   hasLostFiles: (server: MemberId) => boolean,
 ): MarginInvariant {
   /** By space number, or by the key of a placement group's record. */
-  const groups = new Map<GroupId | string, Group>()
+  const groups = new Map<GroupId | string, TrackedGroup>()
   const configIndexes = new Map<GroupId, number>()
   let home = NO_HOME_STATE
   let servers = 0
   let objectsRevision = 0
 
-  const noteRequests = ({ placement, requests }: Group): void => {
+  const noteRequests = ({ placement, requests }: TrackedGroup): void => {
     requests.wanted = Math.min(requests.wanted, placement.wanted)
     requests.servers = Math.min(requests.servers, servers)
     for (const { id, server } of placement.copies)
       if (home.drained.has(server) || home.removed.has(server) || hasLostFiles(server)) requests.givenUp.add(id)
   }
 
-  const count = (group: Group, replicas: number): void => {
+  const count = (group: TrackedGroup, replicas: number): void => {
     const fewest = fewestAllowed(group.requests)
     if (replicas < group.replicas && replicas < fewest)
       report(
