@@ -38,6 +38,7 @@ import { RATE_LIMIT } from './scenarios/rate-limit.ts'
 import { NOTARY } from './scenarios/notary.ts'
 import { OUTAGE_REPLAYS } from './scenarios/outage-replays.ts'
 import { OUTAGE_HISTORY } from './scenarios/outage-history.ts'
+import { withWorkers } from './scenarios/queue-workers.ts'
 import { QUEUE } from './scenarios/queue.ts'
 import { REGISTER } from './scenarios/register.ts'
 import { SITES } from './scenarios/sites.ts'
@@ -68,7 +69,7 @@ export const SCENARIOS: readonly Scenario[] = [
   scenarioFrom(SET),
   scenarioFrom(COUNTER),
   scenarioFrom(ELECTION),
-  scenarioFrom(QUEUE),
+  scenarioFrom(QUEUE, (stage, hooks) => withWorkers(stage, hooks, { kind: hooks.state.kind })),
   scenarioFrom(RATE_LIMIT),
   LOST,
   LYING,

@@ -84,7 +84,11 @@ const POLL_INTERVAL_MS = 20
 /** Maximum problems to report, since one bug often shows many times. */
 const SHOWN_PROBLEMS = 5
 
-export function scenarioFrom<State>(template: ScenarioTemplate<State, readonly [stage: Stage]>): Scenario {
+/** `extend` adds other processes and their checks to those of the template. */
+export function scenarioFrom<State>(
+  template: ScenarioTemplate<State, readonly [stage: Stage]>,
+  extend: (stage: Stage, hooks: ScenarioHooks & { readonly state: State }) => ScenarioHooks = (_stage, hooks) => hooks,
+): Scenario {
   const { name, summary } = template
   return {
     name,
@@ -101,7 +105,7 @@ export function scenarioFrom<State>(template: ScenarioTemplate<State, readonly [
       const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
       const own = typeof template.server === 'function' ? template.server(given.seed) : template.server
       return runCase(given, runOptions, { electionTimeoutMs, ...own }, (stage) =>
-        startTemplate(template, stage, given.workload.clients, 'client'),
+        extend(stage, startTemplate(template, stage, given.workload.clients, 'client')),
       )
     },
   }

@@ -2,7 +2,7 @@
  * A slow worker that also pushes a backlog. Without it the queue is mostly empty and jobs are held for milliseconds, so
  * that an operator's command would find nothing to get wrong.
  */
-import { codecs } from '../../../client/index.ts'
+import { codecs, type Job } from '../../../client/index.ts'
 import type { QUEUE } from '../queue.ts'
 import type { ScenarioTemplate } from '../scenario-template.ts'
 
@@ -32,10 +32,15 @@ export function slowWorkerOf(state: QueueState): ScenarioTemplate<QueueState> {
         for (const job of jobs) acknowledged.add(job)
         return
       }
-      const job = await queue.tryTake({ ttlSeconds: 2 })
-      if (job === undefined) return
-      await sleep(fraction(0) * MAX_HOLD_MS)
-      await job.complete(client.with({ codec: codecs.text, prefix: RESULT_PREFIX }).op.put(job.value, ''))
+      const results = client.with({ codec: codecs.text, prefix: RESULT_PREFIX })
+      const holdMs = fraction(0) * MAX_HOLD_MS
+      const handle = async ({ value }: Job<string>): Promise<unknown> => {
+        await sleep(holdMs)
+        return results.op.put(value, '')
+      }
+      const worker = queue.work(handle, { ttlSeconds: 2, onError: () => undefined })
+      await sleep(holdMs)
+      await worker.stop()
     },
     settle: async () => undefined,
     check: () => [],

@@ -2,6 +2,7 @@
 import { type Client, codecs } from '../../../client/index.ts'
 import { LEVELS } from '../../../platform/base/index.ts'
 import { checkOf } from '../../problems.ts'
+import { withWorkers } from '../queue-workers.ts'
 import { QUEUE } from '../queue.ts'
 import { startTemplate } from '../scenario-template.ts'
 import { RESULT_PREFIX, slowWorkerOf } from './queue-backlog.ts'
@@ -50,7 +51,8 @@ export const JOBS: MixedWorkload = {
         done: (revision, untilRevision) => void undone.push({ older, revision, untilRevision }),
       }
     }
-    return { ...hooks, clients: { ...hooks.clients, ...slow.clients }, revertible: { prefix: 'jobs/', mark } }
+    const worked = withWorkers(stage, hooks, { kind: hooks.state.kind, isSmall: mix.operators.includes('quota') })
+    return { ...worked, clients: { ...worked.clients, ...slow.clients }, revertible: { prefix: 'jobs/', mark } }
   },
 }
 
