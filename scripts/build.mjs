@@ -132,17 +132,9 @@ function buildCommonJs(buildSync) {
 
 /** The `src/client` modules that operate queues, locks and counters. The console only inspects them and pushes jobs, so it omits these. */
 const WORK = [
-  ...[
-    'dispatch/await-job',
-    'worker/claimed-job',
-    'schedules/repeat',
-    'results',
-    'worker/retry-backoff',
-    'worker/session',
-    'dispatch/take-jobs',
-    'worker/time-limit',
-    'worker/worker',
-  ].map((name) => `queue/${name}`),
+  ...['dispatch/await-job', 'dispatch/dispatcher', 'results', 'schedules/repeat', 'worker/job', 'worker/worker'].map(
+    (name) => `queue/${name}`,
+  ),
   ...['barrier', 'election', 'lock'].map((name) => `locks/${name}`),
   ...['cas-updates', 'counter', 'rate-limiter'].map((name) => `primitives/${name}`),
 ]

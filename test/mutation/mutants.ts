@@ -26,6 +26,7 @@ import { WAL_MUTANTS } from './mutants/wal.ts'
 import { MIGRATION_MUTANTS } from './mutants/migration.ts'
 import { NOTARY_MUTANTS } from './mutants/notary.ts'
 import { QUEUE_FLOW_MUTANTS } from './mutants/queue-flow.ts'
+import { WORKER_MUTANTS } from './mutants/worker.ts'
 import { QUEUE_MUTANTS } from './mutants/queue.ts'
 import { RAFT_MUTANTS } from './mutants/raft.ts'
 import { RARE_MUTANTS } from './mutants/rare.ts'
@@ -58,6 +59,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...RARE_MUTANTS,
   ...STORE_MUTANTS,
   ...QUEUE_MUTANTS,
+  ...WORKER_MUTANTS,
   ...QUEUE_FLOW_MUTANTS,
   ...UNDO_MUTANTS,
   ...TRANSPORT_MUTANTS,

@@ -10,8 +10,7 @@ const nothing = (): undefined => undefined
 export { missing as createBarrier, missing as createDoubleBarrier, missing as createElection }
 export { missing as lock, missing as tryLock }
 export { missing as createCounter, missing as createCasUpdater, missing as createRateLimiter }
-export { missing as attemptOf, missing as complete, missing as fail, missing as requeue, missing as reportProgress }
-export { missing as createSession, missing as limitTime, missing as repeatJob }
-export { missing as awaitResult, missing as startWork, missing as take }
+export { missing as Dispatcher, missing as jobOf, missing as startWork }
+export { missing as awaitResult, missing as repeatJob }
 /** Every queue handle calls this on creation, but uses the result only to process jobs. */
 export { nothing as createJobWaits }

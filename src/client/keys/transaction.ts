@@ -95,6 +95,9 @@ export function createTransaction(call: TxnCall, warnOnce: WarnOnce): Transactio
   return transactionOf({ call, warnOnce }, { compare: [], done: [], otherwise: [] }, () => undefined) as Transaction
 }
 
+const IS_COMMITTED: unique symbol = Symbol('isCommitted')
+type Tracked = { readonly [IS_COMMITTED]: () => boolean }
+
 type TransactionHost = { readonly call: TxnCall; readonly warnOnce: WarnOnce }
 
 /** `onUse` is called when this transaction, or one that was built from it, is committed or nested. */
@@ -119,11 +122,12 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
       onUse()
     }) as never
   }
+  let isCommitted = false
   const use = (): void => {
     if (isExtended && !isExtensionUsed) warnOnce('discardedStep')
     onUse()
   }
-  const transaction: Transaction<readonly unknown[], readonly unknown[]> = {
+  const transaction: Transaction<readonly unknown[], readonly unknown[]> & Tracked = {
     if: (...more) => extend({ compare: [...steps.compare, ...more] }),
     do(...done) {
       if (dropsAny(steps.done, done)) warnOnce('secondDo')
@@ -139,11 +143,22 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
     },
     async commit(options) {
       use()
+      isCommitted = true
       const response = await call(request, options)
       return { ...read(response), revision: response.header?.revision ?? 0 }
     },
+    [IS_COMMITTED]: () => isCommitted,
   }
   return transaction
+}
+
+/** If `given` is a transaction on which `commit` was not called, returns it as an operation. Never throws. */
+export function uncommittedOperation(given: object): Operation<unknown> | undefined {
+  try {
+    return (given as Partial<Tracked>)[IS_COMMITTED]?.() === false ? (given as Transaction).nested() : undefined
+  } catch {
+    return undefined
+  }
 }
 
 function dropsAny(before: readonly Operation<unknown>[], after: readonly Operation<unknown>[]): boolean {

@@ -2,14 +2,24 @@
  * Job claims. A worker claims a job by creating a key with its lease. One nested transaction tries several jobs and
  * claims the first free one, which saves a round trip under contention.
  */
-import { EMPTY, text, utf8 } from '../../platform/base/index.ts'
+import { EMPTY, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Compare, RequestOp, ResponseOp, TxnRequest } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
+import type { JobDefaults } from '../../protocol/wire/index.ts'
 import { codecs } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease-types.ts'
-import { expected, type Operation } from '../keys/transaction.ts'
-import { keyIn, SETTINGS, DEFAULT_METADATA, type JobMetadata, type Records } from './key-layout.ts'
+import { expected, type Comparison, type Operation } from '../keys/transaction.ts'
+import { stillExists } from '../locks/wait-queue.ts'
+import {
+  attemptsOf,
+  keyIn,
+  plainMetadata,
+  SETTINGS,
+  DEFAULT_METADATA,
+  type JobMetadata,
+  type Records,
+} from './key-layout.ts'
 
 const DEFAULT_METADATA_BYTES = codecs.json<JobMetadata>().encode(DEFAULT_METADATA)
 
@@ -19,7 +29,7 @@ export type StoredJob = Pick<Entry<Uint8Array>, 'key' | 'keyBytes' | 'bytes' | '
 /** A claimed job, as read by the claiming transaction. */
 export type Taken = {
   readonly job: StoredJob
-  readonly about: Entry<JobMetadata> | undefined
+  readonly about: Pick<Entry<JobMetadata>, 'value' | 'version'> | undefined
   /** The name of the job's batch, if it is packed. */
   readonly batch?: string | undefined
 }
@@ -33,13 +43,44 @@ export type Claimant = {
   readonly setAt: number
 }
 
-/** The operations that claim jobs in a transaction. Call either `settle` or `giveUp` afterwards. */
-export type ClaimAttempt = {
+/** A job that this client has claimed. */
+export type Claim = Taken & {
   readonly lease: Lease
+  /** The revision of the claim. */
+  readonly token: number
+  readonly sinceMs: number
+  /** The queue's default options at the claim. They apply if the job has no metadata. */
+  readonly defaults: JobDefaults | undefined
+  /** Holds as long as the claim does. */
+  readonly held: Comparison
+}
+
+/** The operations that claim jobs in a transaction. Call either `settle` or `giveUp` afterwards. */
+export type ClaimRequest<Claimed> = {
   readonly operations: readonly Operation<unknown>[]
-  /** Extracts the claimed jobs from the results of the claiming transaction. */
-  settle(results: readonly unknown[]): readonly Taken[]
-  giveUp(): void
+  readonly settle: (results: readonly unknown[], revision: number) => Claimed
+  /** Without an error, the transaction's compares have failed. */
+  readonly giveUp: (error?: unknown) => void
+}
+
+export function claimOf(
+  records: Records,
+  { job, about, batch }: Taken,
+  { lease, token, sinceMs, defaults }: Omit<Claim, keyof Taken | 'held'>,
+): Claim {
+  const exists = stillExists({ key: keyIn(records.claims, job.key), token })
+  const held = batch === undefined ? exists : { compare: { ...exists.compare, batch } }
+  return { job, about, batch, lease, token, sinceMs, defaults, held }
+}
+
+/** The job's metadata, or what it would be for a plain job. */
+export const metadataOf = ({ about, defaults }: Claim): JobMetadata => about?.value ?? plainMetadata(defaults)
+
+/** The number of the claim's attempt, from 1. */
+export const attemptOf = ({ about }: Claim): number => (about === undefined ? 1 : attemptsOf(about))
+
+export function lost(id: string): SkeinError {
+  return new SkeinError(failure('lease-lost', `the job ${id} is not this worker's any more`))
 }
 
 /** Builds an operation that claims the first of the given jobs (at least one) that still exists and is unclaimed. */

@@ -5,13 +5,12 @@
 import { concatBytes, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Codec } from '../codec.ts'
 import { entryOf, type Entry } from '../keys/entry.ts'
-import type { Operation } from '../keys/transaction.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { CallOptions } from '../rpc/index.ts'
-import type { ClaimedJob, Session } from './worker/session.ts'
-import { attemptsOf, isKeyTooLong, type Records } from './key-layout.ts'
+import { attemptOf, type Claim } from './claims.ts'
+import type { Records } from './key-layout.ts'
 import { revisionOf } from './reused-ids.ts'
-import { secondsOf } from './settings.ts'
+import type { Session } from './session.ts'
 
 /** A completed job that the queue retains. */
 export type DoneJob<T> = {
@@ -30,39 +29,11 @@ export type DoneJob<T> = {
  */
 const MAX_RETAINED_BYTES = 262_144
 const LINE_END = 0x0a
-/** Error codes on which a job is completed without a `done/` record. Completing jobs frees space in a full store. */
-const CANNOT_KEEP: readonly string[] = ['quota-exceeded', 'request-too-large', 'lease-not-found', 'permission-denied']
 
-export function cannotKeep(error: unknown): boolean {
-  return isKeyTooLong(error) || (error instanceof SkeinError && CANNOT_KEEP.includes(error.code))
-}
-
-/** Completes jobs through `commit`, which gets the operations that retain them, if any. */
-export async function retainWith<T>(
-  session: Session,
-  holds: readonly ClaimedJob[],
-  commit: (retained: readonly Operation<unknown>[]) => Promise<T>,
-): Promise<T> {
-  const { records, ttlLeases, world } = session
-  const seconds = secondsOf(session.settings.keepDone)
-  if (seconds === undefined) return commit([])
-  const doneMs = Math.round(world.clock.wallMs())
-  let isSent = false
-  try {
-    return await ttlLeases.withLease(seconds, async (lease) => {
-      isSent = true
-      return commit(holds.map((hold) => records.done.op.put(hold.job.key, recordOf(hold, doneMs), { lease })))
-    })
-  } catch (error) {
-    if (isSent && !cannotKeep(error)) throw error
-    return commit([])
-  }
-}
-
-function recordOf({ job: { bytes }, about }: ClaimedJob, doneMs: number): Uint8Array {
-  const attempts = about === undefined ? 1 : attemptsOf(about)
+export function doneRecordOf(claim: Claim, nowMs: number): Uint8Array {
+  const { bytes } = claim.job
   const isKept = bytes.length <= MAX_RETAINED_BYTES
-  const line = JSON.stringify({ doneMs, attempts, ...(!isKept && { cut: true }) })
+  const line = JSON.stringify({ doneMs: Math.round(nowMs), attempts: attemptOf(claim), ...(!isKept && { cut: true }) })
   return concatBytes([utf8(`${line}\n`), ...(isKept ? [bytes] : [])])
 }
 

@@ -5,9 +5,8 @@ import { failure, messageOf, SkeinError, utf8 } from '../../platform/base/index.
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
 import { codecs, findJob, waitingJobs } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
-import { createServerDispatchState } from './dispatch/dispatch-state.ts'
 import { recordsOf, DEFAULT_METADATA } from './key-layout.ts'
-import { awaitJobAtServers } from './dispatch/server-dispatch.ts'
+import { ServerDispatch } from './dispatch/server-dispatch.ts'
 import { secondsOf, settingsOf } from './settings.ts'
 import { inEveryDispatchMode, queueOf, watched } from './workers.testkit.ts'
 
@@ -284,15 +283,14 @@ test('falls back to client-side dispatch if servers reject the wait, and passes 
     ['permission-denied', 'ok'],
     ['connection-lost', 'connection-lost'],
   ] as const) {
-    const served = { ...createServerDispatchState(), isOn: true }
     const awaitJob = async (): Promise<void> => Promise.reject(new SkeinError(failure(code, 'no')))
     const session = {
-      served,
       awaitJob,
       records: {},
-      batching: { isOn: false },
       world: { clock: { monotonicMs: () => 0 } },
     }
-    assert.deepEqual([await codeOf(awaitJobAtServers(session as never)), served.isOn], [outcome, outcome !== 'ok'])
+    const servers = new ServerDispatch(session as never)
+    const waited = await codeOf(servers.awaitJob(new AbortController().signal, 0))
+    assert.deepEqual([waited, servers.isWorthAsking()], [outcome, outcome !== 'ok'])
   }
 })

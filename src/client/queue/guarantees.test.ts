@@ -5,7 +5,7 @@ import { SkeinError } from '../../platform/base/index.ts'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
 import { codecs, connectClient, type Job, type Operation } from '../index.ts'
 import { type Scene, clusterTest } from '../simulated.testkit.ts'
-import { createFreeList } from './dispatch/dispatch-state.ts'
+import { createFreeList } from './dispatch/free-list.ts'
 import { parseCron } from './schedules/cron.ts'
 import { readFreeJobs } from './dispatch/client-dispatch.ts'
 import { isAssignedTo } from './dispatch/rendezvous-hash.ts'
@@ -154,8 +154,9 @@ function reading({ simulation, clients: [client] }: Scene): () => Promise<readon
     },
   })
   const { world } = simulation.process('ann')
-  const session = { client: { txn }, records: recordsOf(client, 'q'), world, inHand: new Map(), list: createFreeList() }
-  return async () => (await readFreeJobs(session as never), froms.splice(0))
+  const session = { client: { txn }, records: recordsOf(client, 'q'), world }
+  const list = createFreeList()
+  return async () => (await readFreeJobs(session as never, list), froms.splice(0))
 }
 
 clusterTest('client-side dispatch skips completed jobs, and reads the whole queue once a second', async (scene) => {

@@ -10,10 +10,9 @@ import type { OptionNames, Warn } from '../../platform/base/index.ts'
 import { failure, latin1, refuse, SkeinError, text, toHex } from '../../platform/base/index.ts'
 import type { ResponseOp } from '../../protocol/etcd/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
-import { codecs, decodeValue, encodeValue, checkedCodec, type Codec } from '../codec.ts'
+import { codecs, encodeValue, checkedCodec, type Codec } from '../codec.ts'
 import type { ClusterTime } from '../primitives/cluster-time.ts'
 import type { AwaitJob } from './dispatch/await-job.ts'
-import type { KeyCleanup } from '../leases/key-cleanup.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { Names } from '../primitives/name-collisions.ts'
 import { warnUnknownOptions } from '../unknown-options.ts'
@@ -22,26 +21,15 @@ import { doneJob, doneJobs } from './completed-jobs.ts'
 import { cancelJob } from './producer/cancel.ts'
 import { markOf } from './claims.ts'
 import { configureQueue } from './configure.ts'
-import type { Batching } from './packed.ts'
-import { attemptOf, complete, requeue, reportProgress } from './worker/claimed-job.ts'
-import { fail } from './worker/retry-backoff.ts'
 import { getJob } from './inspection/get-job.ts'
 import { checkGroup, readFlowStatus } from './groups.ts'
 import { purgeJobs } from './producer/purge.ts'
 import { idleWorkers } from './worker/idle-workers.ts'
-import { limitTime } from './worker/time-limit.ts'
-import {
-  checkDelay,
-  createPusher,
-  type ObservedRevision,
-  type Push,
-  type Pusher,
-  type PushOptions,
-} from './producer/push.ts'
-import { keyIn, recordsOf, SETTINGS, timeText, type Records } from './key-layout.ts'
+import { createPusher, type ObservedRevision, type Push, type Pusher, type PushOptions } from './producer/push.ts'
+import { keyIn, recordsOf, SETTINGS, timeText } from './key-layout.ts'
 import { awaitResult } from './results.ts'
 import { repeatJob } from './schedules/repeat.ts'
-import { createSession, type ClaimedJob, type Session } from './worker/session.ts'
+import { createSession, type Session } from './session.ts'
 import { changeSettings, settingsOf } from './settings.ts'
 import {
   activeJobs,
@@ -54,12 +42,14 @@ import {
   repeatedJobs,
   retryDeadJob,
 } from './inspection/inspect.ts'
-import { take } from './dispatch/take-jobs.ts'
+import { Dispatcher } from './dispatch/dispatcher.ts'
 import type { Job, JobQueue } from './types.ts'
+import { jobOf } from './worker/job.ts'
+import { Pacer } from './worker/pacer.ts'
 import { startWork } from './worker/worker.ts'
 import { checkHold, type HoldOptions, type ClientEnvironment, type WaitOptions } from '../wait-scope.ts'
 import type { Operation } from '../keys/transaction.ts'
-import { createErrorReporter } from '../background-errors.ts'
+import { createErrorReporter, type ErrorReporter } from '../background-errors.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 
@@ -67,7 +57,6 @@ import { encodeWritableName } from '../well-formed-names.ts'
 export type QueueDependencies = {
   readonly world: ClientEnvironment
   readonly client: StoreCalls
-  readonly leaving: KeyCleanup
   readonly ttlLeases: TtlLeases
   readonly warnSparingly: Warn
   readonly names: Names
@@ -79,12 +68,10 @@ export type QueueDependencies = {
 }
 
 /** Cached per-queue state, shared by all handles for the same queue name. */
-type KnownQueue = {
-  readonly records: Records
+type KnownQueue = Pick<Session, 'records' | 'batching' | 'warnings' | 'pacer'> & {
   readonly pusher: Pusher
-  readonly batching: Batching
-  /** The queue's consumer sessions (workers that share a lease), keyed by lease id or TTL. */
-  readonly sessions: Map<string, Session>
+  /** By lease id or TTL. */
+  readonly dispatchers: Map<string, Dispatcher>
 }
 
 /** Beyond this many cached queues, those without workers or claimed jobs are evicted. */
@@ -96,7 +83,6 @@ const MARK_BYTES = 8
  */
 const CATCH_UP_MS = 3_600_000
 
-const REQUEUE: OptionNames<NonNullable<Parameters<Job<unknown>['requeue']>[0]>> = { delayMs: true }
 const CONFIGURE: OptionNames<Parameters<JobQueue<unknown>['configure']>[0]> = {
   keepDone: true,
   batched: true,
@@ -112,14 +98,15 @@ export type Queues = <T, R>(name: Bytes, codec?: Codec<T>) => JobQueue<T, R>
 
 export function createQueues(given: QueueDependencies): Queues {
   const parts = { ...given, world: withClusterTime(given) }
+  const pacer = new Pacer(parts.world.clock)
   const all = new Map<string, KnownQueue>()
   return <T, R>(name: Bytes, codec: Codec<T> = codecs.json<T>()): JobQueue<T, R> => {
     const sound = checkedCodec('a queue', codec, parts.warnSparingly)
     const key = latin1(toBytes('the name', name))
     parts.names.useQueue(text(toBytes('the name', name)))
-    const known = all.get(key) ?? knownOf(parts, name)
+    const known = all.get(key) ?? knownOf(parts, name, pacer)
     if (all.size >= MAX_CACHED_QUEUES)
-      for (const [other, { sessions }] of all) if (sessions.size === 0) all.delete(other)
+      for (const [other, { dispatchers }] of all) if (dispatchers.size === 0) all.delete(other)
     all.set(key, known)
     return queueOf(parts, known, sound)
   }
@@ -138,39 +125,37 @@ function withClusterTime({ world, time }: QueueDependencies): ClientEnvironment 
   }
 }
 
-function knownOf({ world, client, heard }: QueueDependencies, name: Bytes): KnownQueue {
+function knownOf({ world, client, heard }: QueueDependencies, name: Bytes, pacer: Pacer): KnownQueue {
   const records = recordsOf(client, name)
   const batching = { isOn: false, recheckMs: 0 }
-  return { records, batching, pusher: createPusher(world, client, { records, batching }, heard), sessions: new Map() }
+  const warning = (what: string): ErrorReporter =>
+    createErrorReporter(world, `the queue ${records.name} ${what}`, undefined)
+  const warnings = {
+    failed: warning('has a failing job'),
+    dead: warning('has a dead-lettered job'),
+    dropped: warning('has discarded a handler’s outcome'),
+    hung: warning('has a hung handler'),
+  }
+  const pusher = createPusher(world, client, { records, batching }, heard)
+  return { records, batching, warnings, pacer, pusher, dispatchers: new Map() }
 }
 
-/** Returns the session shared by this client's workers with the same lease TTL, or the same caller-supplied lease. */
-function sessionFor(
+/** Returns the dispatcher shared by this client's consumers with the same lease TTL, or the same lease of their own. */
+function dispatcherFor(
   parts: QueueDependencies,
-  { records, batching, sessions }: KnownQueue,
+  { dispatchers, ...queue }: KnownQueue,
   options: HoldOptions,
-): Session {
-  const { world, client, leaving, ttlLeases, warnSparingly, awaitJob } = parts
+): Dispatcher {
   checkHold(options)
   const { lease, ttlSeconds } = options
   const name = lease === undefined ? `for ${ttlSeconds ?? ''}` : `on ${lease.id}`
-  const known = sessions.get(name)
+  const known = dispatchers.get(name)
   if (known !== undefined) return known
-  const made = createSession({
-    world,
-    client,
-    leaving,
-    ttlLeases,
-    warnSparingly,
-    records,
-    batching,
-    options,
-    awaitJob,
-    mark: markOf(world.name, toHex(world.random.bytes(MARK_BYTES))),
-    forget: () => void (sessions.get(name) === made && sessions.delete(name)),
-  })
-  sessions.set(name, made)
-  return made
+  const mark = markOf(parts.world.name, toHex(parts.world.random.bytes(MARK_BYTES)))
+  const forget = (): void => void (dispatchers.get(name) === created && dispatchers.delete(name))
+  const created = new Dispatcher(createSession({ ...parts, ...queue, options, mark, forget }))
+  dispatchers.set(name, created)
+  return created
 }
 
 function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec<T>): JobQueue<T, R> {
@@ -178,13 +163,9 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
   const { records, pusher } = known
   const encode = (value: T): Uint8Array => encodeValue(codec, keyIn(records.jobs, ''), value)
   const taking = async (options: HoldOptions & WaitOptions, waits: boolean): Promise<Job<T> | undefined> => {
-    const session = sessionFor(parts, known, options)
-    const hold = await take(session, options, waits)
-    if (hold === undefined) return undefined
-    limitTime(session, hold, (error, isDead) => {
-      if (isDead) session.deadJobReporter.report(error)
-    })
-    return jobOf(session, hold, codec, warnSparingly)
+    const [attempt] = await dispatcherFor(parts, known, options).take(options, waits)
+    attempt?.startTimeLimit()
+    return attempt && jobOf(attempt, codec)
   }
   return {
     async push(value: T, options: CallOptions & PushOptions & WithOutcome = {}) {
@@ -219,8 +200,8 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
     tryTake: async (options = {}) => taking(options, false),
     work(handle, options = {}) {
       const { ttlSeconds } = options
-      const session = (): Session => sessionFor(parts, known, ttlSeconds === undefined ? {} : { ttlSeconds })
-      return startWork(session, async (hold, of) => handle(jobOf(of, hold, codec, warnSparingly)), options)
+      const dispatcher = (): Dispatcher => dispatcherFor(parts, known, ttlSeconds === undefined ? {} : { ttlSeconds })
+      return startWork(dispatcher, async (attempt) => handle(jobOf(attempt, codec)), options)
     },
     async size(options) {
       return countReadyJobs(client, records, options)
@@ -275,59 +256,6 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
         const made = { request, read: (response: ResponseOp | undefined) => read(response).id }
         return (options.withOutcome === true ? { request, read } : made) as never
       },
-    },
-  }
-}
-
-async function requeueJob(
-  session: Session,
-  hold: ClaimedJob,
-  method: string,
-  options: { readonly delayMs?: number },
-): Promise<void> {
-  const { delayMs } = options
-  warnUnknownOptions(session.warnSparingly, method, options, REQUEUE)
-  checkTypes({ delayMs })
-  checkDelay(delayMs)
-  await (hold.overtime ?? requeue(session, hold, { delayMs }))
-}
-
-function jobOf<T>(session: Session, hold: ClaimedJob, codec: Codec<T>, warn: Warn): Job<T> {
-  const { job, place, held } = hold
-  let decoded: { readonly value: T } | undefined
-  return {
-    id: job.key,
-    token: place.token,
-    attempt: attemptOf(hold),
-    group: hold.about?.value.group,
-    held,
-    async complete(...operations) {
-      await complete(session, [{ hold, operations }])
-    },
-    async completeWith(result, ...operations) {
-      await complete(session, [{ hold, operations, result }])
-    },
-    requeue: async (options = {}) => requeueJob(session, hold, 'job.requeue', options),
-    giveBack: async (options = {}) => requeueJob(session, hold, 'job.giveBack', options),
-    async fail(error) {
-      if (hold.overtime !== undefined) return hold.overtime
-      await fail(session, hold, error)
-    },
-    async progress(progress) {
-      const json = checkedCodec('progress', codecs.json(), warn)
-      await reportProgress(
-        session,
-        hold,
-        progress === undefined ? undefined : text(encodeValue(json, place.key, progress)),
-      )
-    },
-    // Getters come last: V8 adds each property after one through a slow path.
-    get value() {
-      decoded ??= { value: decodeValue(codec, job.keyBytes, job.modRevision, job.bytes) }
-      return decoded.value
-    },
-    get signal() {
-      return hold.signal()
     },
   }
 }

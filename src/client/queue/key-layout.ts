@@ -13,6 +13,7 @@
  *   ticks/NAME     a repeated job's last tick or, before the first, its start time
  *   next/NAME      a repeated job's next tick
  *   workers/LEASE  the name of a client with idle workers, attached to its lease
+ *   hung/LEASE     the slots of a worker that hung handlers occupy (`worker/hung-handlers.ts`)
  *   settings       queue-wide settings (`settings.ts`)
  *
  * A queue with groups or a rate also has `groups/`, which only servers write (protocol/wire/queue-flow.ts).
@@ -61,6 +62,8 @@ export type JobMetadata = {
   /** The last attempt's error, and its time by the worker's clock. */
   readonly error?: string
   readonly failedMs?: number
+  /** More about the failure at its own `failedMs` (`job-failure.ts`). */
+  readonly trace?: Partial<Record<'failedMs' | 'attempt' | 'worker' | 'stack' | 'cause', unknown>>
   /** How often the job was requeued, without counting an attempt, because its worker stopped. */
   readonly interruptions?: number
   /** How many attempts that lose their worker do not count. With it, `failures` counts the attempts that failed. */
@@ -101,6 +104,7 @@ export type Records = {
   readonly ticks: View<string>
   readonly next: View<string>
   readonly workers: View<string>
+  readonly hung: View<string>
   readonly segments: View<Uint8Array>
   readonly held: View<Uint8Array>
 }
@@ -144,6 +148,7 @@ export function recordsOf(client: StoreCalls, name: Bytes): Records {
     ticks: view(codecs.text, 'ticks/'),
     next: view(codecs.text, 'next/'),
     workers: view(codecs.text, 'workers/'),
+    hung: view(codecs.text, 'hung/'),
     segments: view(codecs.bytes, 'segments/'),
     held: view(codecs.bytes, 'held/'),
   }

@@ -2,55 +2,21 @@
  * Job results. If a job was pushed with `keepResult`, its completing transaction also writes `results/ID` with a TTL:
  * JSON that has the handler's result, or why it could not be kept.
  */
-import { concatBytes, failure, messageOf, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import { concatBytes, failure, messageOf, SkeinError, text, utf8, type Warn } from '../../platform/base/index.ts'
 import { checkedCodec, codecs } from '../codec.ts'
-import { isOperation, type Operation } from '../keys/transaction.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../store-calls.ts'
-import { createScope, isTransient, nextChange, type ClientEnvironment, type WaitOptions } from '../wait-scope.ts'
-import { cannotKeep } from './completed-jobs.ts'
+import { createScope, nextChange, type ClientEnvironment, type WaitOptions } from '../wait-scope.ts'
 import { keyIn, type Records } from './key-layout.ts'
 import { isSuperseded, revisionOf } from './reused-ids.ts'
-import type { ClaimedJob, Session } from './worker/session.ts'
-import { secondsOf } from './settings.ts'
 
 /** The limit on a job's result as JSON. It shares a size-limited request with the application's writes. */
 export const MAX_RESULT_BYTES = 262_144
 
 type StoredResult = { readonly result?: unknown; readonly problem?: string }
 
-/** The result in a handler's return value. In a list with operations, it is the first item that is not one. */
-export function resultIn(outcome: unknown): unknown {
-  const items = Array.isArray(outcome) ? (outcome as readonly unknown[]) : [outcome]
-  return items.some(isOperation) ? items.find((item) => !isOperation(item)) : outcome
-}
-
-/** Completes jobs through `commit`, which gets the operations that store their results. */
-export async function withResults<T>(
-  session: Session,
-  [first, ...rest]: readonly { readonly hold: ClaimedJob; readonly result?: unknown }[],
-  commit: (puts: readonly Operation<unknown>[]) => Promise<T>,
-): Promise<T> {
-  if (first === undefined) return commit([])
-  const seconds = secondsOf(first.hold.about?.value.keepResult)
-  if (seconds === undefined) return withResults(session, rest, commit)
-  const record = recordOf(session, first.result)
-  let isSent = false
-  try {
-    return await session.ttlLeases.withLease(seconds, async (lease) => {
-      isSent = true
-      const put = session.records.results.op.put(first.hold.job.key, record, { lease })
-      return withResults(session, rest, async (puts) => commit([put, ...puts]))
-    })
-  } catch (error) {
-    // After a transient error the worker retries the completion, and so keeps the result.
-    if (!cannotKeep(error) && (isSent || isTransient(error))) throw error
-    return withResults(session, rest, commit)
-  }
-}
-
 /** A result that cannot be kept does not fail the job, whose side effects have already happened. */
-function recordOf({ warnSparingly }: Session, result: unknown): Uint8Array {
+export function resultRecordOf(warnSparingly: Warn, result: unknown): Uint8Array {
   const record = (stored: StoredResult): Uint8Array => utf8(JSON.stringify(stored))
   if (result === undefined) return record({})
   try {

@@ -127,7 +127,7 @@ export interface JobQueue<T, R = unknown> {
   tryTake(options?: HoldOptions & WaitOptions): Promise<Job<T, R> | undefined>
   /**
    * Starts a worker that processes jobs until stopped. A job completes when `handle` resolves; operations that it
-   * returns (one or an array) are committed in the same transaction, and any other result needs `keepResult`. If `handle`
+   * returns (up to 120) are committed in the same transaction, and any other result needs `keepResult`. If `handle`
    * rejects, the attempt fails: see `Job.fail`.
    *
    * ```ts

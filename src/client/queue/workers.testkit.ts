@@ -1,6 +1,15 @@
 /** Test helpers: run a test with server-side dispatch, client-side dispatch and a batched queue, and count a client's calls. */
 import assert from 'node:assert/strict'
-import { codecs, connectClient, type Client, type ClientOptions, type JobQueue } from '../index.ts'
+import { messageOf } from '../../platform/base/index.ts'
+import {
+  codecs,
+  connectClient,
+  type Client,
+  type ClientOptions,
+  type Job,
+  type JobQueue,
+  type WorkOptions,
+} from '../index.ts'
 import { type Scene, clusterTest } from '../simulated.testkit.ts'
 
 export function inEveryDispatchMode(name: string, tell: (scene: Scene) => Promise<void>): void {
@@ -57,3 +66,23 @@ export function watched({ simulation, cluster }: Scene, options: Partial<ClientO
     },
   }
 }
+
+/** Runs a worker until the queue `q` has only dead jobs, and resolves with the messages that `onError` got. */
+export async function workOff(
+  { clients: [ann, bob], simulation }: Scene,
+  handle: (job: Job<string>) => Promise<unknown>,
+  options: WorkOptions = {},
+): Promise<readonly string[]> {
+  const errors: string[] = []
+  const worker = queueOf(ann).work(handle, { onError: (error) => void errors.push(messageOf(error)), ...options })
+  for (let polls = 0; ; polls++) {
+    const { waiting, active, delayed } = await queueOf(bob).counts()
+    if (waiting + active + delayed === 0) break
+    assert.ok(polls < 200, `the queue does not drain: ${errors.join()}`)
+    await simulation.sleep(250)
+  }
+  await worker.stop()
+  return errors
+}
+
+export const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i))

@@ -69,7 +69,7 @@ export { compareVersions, firstVersionWith, RELEASED, versionAtLevel } from './r
 export { err, ok, type Done, type Err, type Result } from './result.ts'
 export { createSlab } from './slab.ts'
 export { workSlice } from './time-slice.ts'
-export { isError, messageOf } from './thrown.ts'
+export { isError, messageOf, stackOf } from './thrown.ts'
 export { KEY_TOO_LONG, PHRASE } from './error-phrases.ts'
 export { TLS_CAUSES, tlsHintFor, withTlsHint } from './tls-hints.ts'
 export { VERSION } from './version.ts'

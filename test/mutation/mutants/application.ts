@@ -18,17 +18,17 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'live-claim-released-as-orphan',
-    bug: 'a worker releases the claim of a job that it took during a read of the queue, so the job runs twice',
+    bug: 'after a lost response, a worker also releases the claims of its running jobs',
     edits: [
       {
-        file: 'src/client/queue/dispatch/client-dispatch.ts',
-        text: '    if (inHand.has(id)) continue\n',
+        file: 'src/client/queue/dispatch/orphaned-claims.ts',
+        text: ' || !marks.has(readClaim(text(claim.bytes)).mark)',
         replacement: '',
       },
     ],
     test: {
-      file: 'src/client/queue/dispatch/dispatch-state.test.ts',
-      name: 'a job that was claimed during a read of the queue is no orphan',
+      file: 'src/client/queue/worker/outages.test.ts',
+      name: 'a claim whose response was lost is released, at no attempt',
     },
   },
   {
@@ -36,9 +36,9 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
     bug: 'a job stays claimed by a worker that does not know of it, because the response to the claim was lost',
     edits: [
       {
-        file: 'src/client/queue/dispatch/client-dispatch.ts',
-        text: 'readClaim(text(value)).mark !== mark) continue',
-        replacement: "readClaim(text(value)).mark !== '') continue",
+        file: 'src/client/queue/dispatch/dispatcher.ts',
+        text: 'if (!hadNoEffect) this.#orphans.add(lease, mark)',
+        replacement: '',
       },
     ],
     scenario: 'application',

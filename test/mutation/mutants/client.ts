@@ -215,8 +215,8 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     bug: 'a worker completes a job that it has lost to another one',
     edits: [
       {
-        file: 'src/client/queue/worker/claimed-job.ts',
-        text: '.if(...all.map(({ hold }) => hold.held))',
+        file: 'src/client/queue/commit/completion.ts',
+        text: '.if(...jobs.map(({ claim }) => claim.held))',
         replacement: '.if()',
       },
     ],

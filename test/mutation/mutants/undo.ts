@@ -223,7 +223,7 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
     name: 'dead-job-replaced',
     bug: 'a dead job replaces an earlier one with the same id',
     edits: [
-      { file: 'src/client/queue/worker/retry-backoff.ts', text: ', records.dead.when(id).missing()', replacement: '' },
+      { file: 'src/client/queue/commit/retry-backoff.ts', text: ', records.dead.when(id).missing()', replacement: '' },
     ],
     test: {
       file: 'src/client/queue/reused-ids.test.ts',

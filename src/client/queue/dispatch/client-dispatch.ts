@@ -2,14 +2,14 @@
  * Client-side job dispatch: picks which unclaimed (free) jobs to claim. Competing clients partition the free jobs among
  * themselves, so they rarely collide and jobs still start roughly in order.
  */
-import { text } from '../../../platform/base/index.ts'
-import { claimFirst, readClaim, type ClaimAttempt, type Taken } from '../claims.ts'
+import { claimFirst, type ClaimRequest, type Taken } from '../claims.ts'
 import { promoteDueJobs } from '../delayed-jobs.ts'
-import { releaseClaim } from '../worker/claimed-job.ts'
-import { readQueue, type SeenClaim, type QueueSnapshot } from './read-queue.ts'
+import type { Session } from '../session.ts'
+import type { ClaimSource, Demand } from './claim-source.ts'
+import { createFreeList, type FreeList } from './free-list.ts'
+import { readQueue, type QueueSnapshot } from './read-queue.ts'
 import { isAssignedTo } from './rendezvous-hash.ts'
-import type { Session } from '../worker/session.ts'
-import { acquireSessionLease } from '../worker/session-lease.ts'
+import { awaitQueueChange } from './watch-queue.ts'
 
 /** Re-read the free-job list after this time, since higher-priority jobs may have arrived. */
 const STALE_MS = 1_000
@@ -25,39 +25,38 @@ const REFILL_THRESHOLD = 4
 const TRIES = 2
 const TRIES_WITH_COMPETITORS = 3
 
-export function isListStale({ list, world }: Session): boolean {
-  return list.free.size === 0 || world.clock.monotonicMs() - list.readMs > STALE_MS
-}
-
-/** Whether the cached list of free jobs has one to claim. Refreshes a stale or short list in the background. */
-export function hasFreeJobs(session: Session): boolean {
-  const { list } = session
-  const { free, asked } = list
-  if (list.reading === undefined && (isListStale(session) || free.size - asked.size < REFILL_THRESHOLD)) {
-    list.reading = readFreeJobs(session)
-      // Ignore errors of the background refresh: a worker that finds no cached free job reads the queue itself and sees
-      // them.
-      .catch(() => undefined)
-      .finally(() => (list.reading = undefined))
+export function createClientDispatch(session: Session): ClaimSource {
+  const list = createFreeList()
+  const isStale = (): boolean => list.free.size === 0 || session.world.clock.monotonicMs() - list.readMs > STALE_MS
+  return {
+    async findJobs() {
+      if (isStale()) await readFreeJobs(session, list)
+      return list.free.size > 0
+    },
+    readAhead() {
+      if (list.reading !== undefined || (!isStale() && list.free.size - list.asked.size >= REFILL_THRESHOLD)) return
+      list.reading = readFreeJobs(session, list)
+        // A slot that gets no job from the list reads the queue itself, and sees the error.
+        .catch(() => undefined)
+        .finally(() => (list.reading = undefined))
+    },
+    request: (demand) => claimFromList(session, list, demand),
+    isEmpty: () => false,
+    awaitJob: async (signal) => awaitQueueChange(session, list, signal),
+    invalidate: () => list.free.clear(),
   }
-  return free.size > asked.size
 }
 
-export async function readFreeJobs(session: Session): Promise<void> {
-  const { client, records, world, inHand, list } = session
+export async function readFreeJobs(session: Session, list: FreeList): Promise<void> {
+  const { client, records, world } = session
   list.recent.clear()
-  const known = new Set([...inHand.keys(), ...list.asked])
   const want = Math.min(MAX_JOBS, FIRST_JOBS + list.claims + JOBS_PER_COMPETITOR * list.competitors)
-  let seen = await readFromCursor(session, want)
+  let seen = await readFromCursor(session, list, want)
   if (seen.due.some(({ atMs }) => atMs <= world.clock.wallMs())) {
     await promoteDueJobs(client, records, seen.due, world.clock.wallMs())
-    seen = await readWholeQueue(session, want)
+    seen = await readWholeQueue(session, list, want)
   }
-  await releaseOrphanedClaims(
-    session,
-    seen.claims.filter(({ id }) => !known.has(id) && !list.recent.has(id)),
-  )
-  list.free = shareOf(session, seen)
+  list.free = shareOf(session, list, seen)
   list.nextDueMs = seen.due[0]?.atMs
   list.claims = seen.claims.length
   list.revision = seen.revision
@@ -70,17 +69,17 @@ export async function readFreeJobs(session: Session): Promise<void> {
  * Reads the queue from the first job seen last time, to skip the tombstones of completed jobs. A full read runs
  * periodically and before concluding that no job is free, since higher-priority or retried jobs may sort earlier.
  */
-async function readFromCursor(session: Session, want: number): Promise<QueueSnapshot> {
-  const { client, records, world, list } = session
-  if (world.clock.monotonicMs() >= list.whole.againMs) return readWholeQueue(session, want)
+async function readFromCursor(session: Session, list: FreeList, want: number): Promise<QueueSnapshot> {
+  const { client, records, world } = session
+  if (world.clock.monotonicMs() >= list.whole.againMs) return readWholeQueue(session, list, want)
   const seen = await readQueue(client, records, want, list.whole.first)
-  if (seen.free.length === 0) return readWholeQueue(session, want)
+  if (seen.free.length === 0) return readWholeQueue(session, list, want)
   list.whole.first = seen.first ?? list.whole.first
   return seen
 }
 
-async function readWholeQueue(session: Session, want: number): Promise<QueueSnapshot> {
-  const { client, records, world, list } = session
+async function readWholeQueue(session: Session, list: FreeList, want: number): Promise<QueueSnapshot> {
+  const { client, records, world } = session
   const beganMs = world.clock.monotonicMs()
   const seen = await readQueue(client, records, want, '')
   const endMs = world.clock.monotonicMs()
@@ -90,8 +89,8 @@ async function readWholeQueue(session: Session, want: number): Promise<QueueSnap
 }
 
 /** Returns this client's share of the free jobs, or all of them if its share is empty. */
-function shareOf({ ground, list, world }: Session, { free: all, claims }: QueueSnapshot): Set<string> {
-  const own = ground?.lease.id ?? 0n
+function shareOf({ holderLease, world }: Session, list: FreeList, { free: all, claims }: QueueSnapshot): Set<string> {
+  const own = holderLease?.lease.id ?? 0n
   const others = new Set<bigint>()
   // A client that has claimed no job since the last read is busy. Assign it no free jobs, or they would wait for it.
   for (const { lease, createRevision } of claims) if (createRevision > list.revision && lease !== own) others.add(lease)
@@ -104,40 +103,24 @@ function shareOf({ ground, list, world }: Session, { free: all, claims }: QueueS
   return new Set([...free.slice(first), ...free.slice(0, first)])
 }
 
-/** Releases this client's orphaned claims: their transaction applied, but the response was lost. */
-async function releaseOrphanedClaims(session: Session, claims: readonly SeenClaim[]): Promise<void> {
-  const { client, records, ground, mark, list, inHand } = session
-  for (const { id, lease, createRevision, value } of claims) {
-    // The job may have been claimed during the read, and a concurrent read has cleared `list.recent` since.
-    if (inHand.has(id)) continue
-    if (lease !== ground?.lease.id || list.asked.has(id) || readClaim(text(value)).mark !== mark) continue
-    const isSame = records.claims.when(id).createRevision.equals(createRevision)
-    const about = await records.about.get(id)
-    await client
-      .txn()
-      .if(isSame)
-      .do(...releaseClaim(records, id, about?.value))
-      .commit()
-  }
-}
-
-/** Builds the operations that claim up to `count` jobs from the cached list of free jobs, which must not be empty. */
-export async function attempt(session: Session, count: number): Promise<ClaimAttempt> {
-  const { records, list, mark, world } = session
+function claimFromList(
+  { records, world }: Session,
+  list: FreeList,
+  { lease, mark, most: count }: Demand,
+): ClaimRequest<readonly Taken[]> | undefined {
   const { asked } = list
-  const { lease } = await acquireSessionLease(session)
   const tries = list.competitors === 0 ? TRIES : TRIES_WITH_COMPETITORS
   const ids: string[] = []
   for (const id of list.free) {
     if (ids.length === count * tries) break
     if (!asked.has(id)) ids.push(id)
   }
+  if (ids.length === 0) return undefined
   const width = Math.min(count, ids.length)
   const groups = Array.from({ length: width }, (_, first) => ids.filter((_id, i) => i % width === first))
   for (const id of ids) asked.add(id)
   const claimant = { mark, lease, nowMs: world.clock.wallMs(), setAt: list.setAt }
   return {
-    lease,
     operations: groups.map((group) => claimFirst(records, claimant, group)),
     settle(answers) {
       const results = answers as readonly (Taken | undefined)[]
@@ -152,9 +135,9 @@ export async function attempt(session: Session, count: number): Promise<ClaimAtt
       const all = results.filter((taken) => taken !== undefined)
       // Other clients took jobs assigned to this one, so the free jobs must be re-read and partitioned again.
       if (all.length < groups.length) list.free.clear()
+      if (all.length > 0) list.jitterMs = Math.floor(list.jitterMs / 4)
       return all
     },
-    // If the claiming transaction failed but was applied anyway, the next read of the queue releases its claims.
     giveUp() {
       for (const id of ids) asked.delete(id)
     },

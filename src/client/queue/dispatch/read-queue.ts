@@ -12,11 +12,10 @@ import { hasFlowSettings, settingsOf, type QueueSettings } from '../settings.ts'
 
 export type Due = { readonly atMs: number; readonly id: string }
 
-export type SeenClaim = {
+type SeenClaim = {
   readonly id: string
   readonly lease: bigint
   readonly createRevision: number
-  readonly value: Uint8Array
 }
 
 export type QueueSnapshot = {
@@ -90,8 +89,8 @@ export async function readQueue(
 
 type Listed<T> = { readonly found: readonly T[]; readonly more: boolean }
 
-function claimOf(id: string, { lease, createRevision, value }: KeyValue): SeenClaim {
-  return { id, lease, createRevision, value }
+function claimOf(id: string, { lease, createRevision }: KeyValue): SeenClaim {
+  return { id, lease, createRevision }
 }
 
 type ListedJob = { readonly id: string; readonly priority: number; readonly created: number; readonly lease: bigint }

@@ -19,7 +19,7 @@ import {
 } from '../key-layout.ts'
 import { heldJobsIn, segmentOf, waitingIn } from './packed-listing.ts'
 import { isSuperseded } from '../reused-ids.ts'
-import type { Session } from '../worker/session.ts'
+import type { Session } from '../session.ts'
 import { settingsOf } from '../settings.ts'
 
 /** What `JobQueue.get` reports about a job that has not completed. */

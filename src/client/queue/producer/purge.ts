@@ -8,7 +8,7 @@ import { CURSOR, readDueKey } from '../key-layout.ts'
 import { waitingIn } from '../inspection/packed-listing.ts'
 import { isNested } from '../dispatch/read-queue.ts'
 import { dropEarlierRecords } from '../reused-ids.ts'
-import type { Session } from '../worker/session.ts'
+import type { Session } from '../session.ts'
 
 type PurgedQueue = Pick<Session, 'client' | 'records'>
 type Removal = { readonly id: string; readonly operation: Operation<{ readonly succeeded: boolean }> }

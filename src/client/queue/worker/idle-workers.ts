@@ -9,8 +9,7 @@ import type { StoreCalls } from '../../store-calls.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { Records } from '../key-layout.ts'
 import { heldJobsIn } from '../inspection/packed-listing.ts'
-import type { Session } from './session.ts'
-import { scheduleLeaseRelease, acquireSessionLease } from './session-lease.ts'
+import { acquireSessionLease, type Session } from '../session.ts'
 
 /** A worker that is waiting for a job. */
 export type IdleWorker = {
@@ -21,18 +20,18 @@ export type IdleWorker = {
 }
 
 /** Registers this client's idle workers under the queue's `workers/` prefix: once, in the background, best effort. */
-export function registerIdleWorker(session: Session): void {
+export function registerIdleWorker(session: Session, isWaiting: () => boolean): void {
   const { records, world, options } = session
   if (session.isIdleShown || options.lease !== undefined) return
   session.isIdleShown = true
   const note = async (): Promise<void> => {
     // Skip the idle-worker registration if the workers stopped waiting while it was being retried.
-    if (session.waiters.size === 0) return void (session.isIdleShown = false)
+    if (!isWaiting()) return void (session.isIdleShown = false)
     const { lease } = await acquireSessionLease(session)
     world.signals.on(lease.signal, () => {
       session.isIdleShown = false
       // If the lease expires (in an outage, say) while workers still wait for jobs, register them as idle again.
-      if (session.waiters.size > 0) registerIdleWorker(session)
+      if (isWaiting()) registerIdleWorker(session, isWaiting)
     })
     await records.workers.put(leaseName(lease.id), world.name ?? '', { lease })
   }
@@ -41,10 +40,7 @@ export function registerIdleWorker(session: Session): void {
   void scope
     .retry(note)
     .catch(() => undefined)
-    .finally(() => {
-      scope.end()
-      scheduleLeaseRelease(session)
-    })
+    .finally(() => scope.end())
 }
 
 export async function idleWorkers(

@@ -106,3 +106,18 @@ clusterTest(
   },
   { beginsAsOlder: true },
 )
+
+clusterTest(
+  'a claim whose response was lost is released, at no attempt',
+  async ({ simulation, cluster, clients: [ann, bob] }) => {
+    await queueOf(bob).pushMany(['running', 'orphan'], { attempts: 1 })
+    const running = await queueOf(ann).take({ ttlSeconds: 60 })
+    for (const { name } of cluster.servers) simulation.partition(name, 'ann', { oneWay: true })
+    assert.notEqual(await codeOf(queueOf(ann).take({ ttlSeconds: 60, timeoutMs: 8_000 })), 'ok')
+    assert.equal((await queueOf(bob).counts()).active, 2)
+    for (const { name } of cluster.servers) simulation.heal(name, 'ann')
+    const job = await queueOf(bob).take({ timeoutMs: 20_000 })
+    assert.deepEqual([job.value, job.attempt], ['orphan', 1])
+    await running.complete()
+  },
+)

@@ -1,13 +1,8 @@
 /** Tests client-side job dispatch, as used on etcd and before an upgrade is finished. */
 import assert from 'node:assert/strict'
-import { text } from '../../../platform/base/index.ts'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import { codecs, type Client } from '../../index.ts'
 import { clusterTest, type Scene } from '../../simulated.testkit.ts'
-import { readClaim } from '../claims.ts'
-import { readFreeJobs } from './client-dispatch.ts'
-import { recordsOf } from '../key-layout.ts'
-import { createSession } from '../worker/session.ts'
 
 const queueOf = (client: Client) => client.queue('q', codecs.text)
 const choosing = (name: string, tell: (scene: Scene) => Promise<void>): void =>
@@ -30,26 +25,6 @@ choosing('each job is begun once, however many workers take jobs at the same tim
   while ((await queueOf(clients[0]).size()) > 0) await simulation.sleep(200)
   for (const worker of workers) await worker.stop()
   assert.deepEqual([begun.length, new Set(begun).size, errors], [150, 150, []])
-})
-
-choosing('a job that was claimed during a read of the queue is no orphan', async ({ simulation, clients: [ann] }) => {
-  const id = await queueOf(ann).push('mail')
-  const lease = await ann.grantLease(60)
-  await queueOf(ann).take({ lease })
-  const records = recordsOf(ann, 'q')
-  const claim = (await ann.range({ prefix: '' })).kvs.find((kv) => kv.lease === lease.id)
-  const { mark } = readClaim(text(claim?.value ?? assert.fail()))
-  const session = createSession({ world: simulation.process('reader').world, client: ann, records, mark } as never)
-  session.ground = { lease } as never
-  const activeAfterRead = async (meanwhile: () => void): Promise<number> => {
-    const reading = readFreeJobs(session)
-    meanwhile()
-    await reading
-    return (await queueOf(ann).counts()).active
-  }
-  assert.equal(await activeAfterRead(() => session.inHand.set(id, {} as never)), 1)
-  session.inHand.clear()
-  assert.equal(await activeAfterRead(() => {}), 0)
 })
 
 choosing(

@@ -1,0 +1,180 @@
+/**
+ * Every write of an attempt goes through here. Each is fenced by the claim, so a worker that was paused past its lease
+ * cannot affect a job that another worker now has.
+ *
+ * Guarantees: (1) the writes of one attempt commit in the order of the calls; (2) completions share a transaction only
+ * if the result is that of committing them one after the other; (3) no job fails because of another's operations.
+ */
+import { latin1, utf8 } from '../../../platform/base/index.ts'
+import { footprintOf, WriteSet, type Footprint } from '../../keys/footprint.ts'
+import { claimText, lost, type Claim, type ClaimRequest } from '../claims.ts'
+import { packedOperation } from '../packed.ts'
+import { commitFenced, hasCode, type Session } from '../session.ts'
+import type { Completion, Ending } from '../worker/attempt.ts'
+import { completeAlone, finishedJobOf, writeCompletions, type FinishedJob } from './completion.ts'
+import { writeRequeue } from './requeue.ts'
+import { writeFailure } from './retry-backoff.ts'
+
+/** Of a transaction's 128 operations, the rest is for retained records and the next claims. */
+const MAX_SHARED_OPERATIONS = 104
+const MAX_SHARED_BYTES = 262_144
+/** Those that remove an unpacked job, and claim another. */
+const OWN_OPERATIONS = 4
+/** The keys that a completion may change by itself. */
+const OWN_SECTIONS = ['jobs', 'claims', 'about', 'results', 'done'] as const
+
+/** The writes of one attempt. */
+export class ClaimWriter {
+  /** Resolves when the writes so far have been answered. */
+  lastWrite: Promise<unknown> | undefined
+  readonly #session: Session
+  readonly #claim: Claim
+  #packedIn: string | undefined
+  /** The backoff counts from the first try to record a failure. */
+  #failedMs: number | undefined
+  #unsentProgress: { json: string | undefined; readonly written: Promise<boolean> } | undefined
+
+  constructor(session: Session, claim: Claim) {
+    this.#session = session
+    this.#claim = claim
+    this.#packedIn = claim.batch
+  }
+
+  /** Resolves with whether the job was dead-lettered. Rejects with `lease-lost`, writing nothing, if the claim is lost. */
+  async end(ending: Ending): Promise<boolean> {
+    const [session, claim] = [this.#session, this.#claim]
+    return this.#inOrder(async () => {
+      if (ending.type === 'complete') {
+        if (!(await completeAlone(session, finishedJobOf(session, claim, ending)))) throw lost(claim.job.key)
+        return false
+      }
+      await this.#unpack()
+      if (ending.type === 'requeue') return writeRequeue(session, claim, ending).then(() => false)
+      this.#failedMs ??= session.world.clock.wallMs()
+      return writeFailure(session, claim, ending, this.#failedMs)
+    })
+  }
+
+  /** Writes progress into the claim, and resolves with false if that is lost. A newer report replaces an unsent one. */
+  async progress(json: string | undefined): Promise<boolean> {
+    this.#unsentProgress ??= { json, written: this.#inOrder(async () => this.#writeProgress()) }
+    this.#unsentProgress.json = json
+    return this.#unsentProgress.written
+  }
+
+  async #writeProgress(): Promise<boolean> {
+    const { mark, records, warnSparingly } = this.#session
+    const { job, lease, sinceMs } = this.#claim
+    const put = records.claims.op.put(job.key, claimText(mark, sinceMs, this.#unsentProgress?.json), { lease })
+    this.#unsentProgress = undefined
+    await this.#unpack()
+    try {
+      return await commitFenced(this.#session, this.#claim, [put])
+    } catch (error) {
+      if (!hasCode(error, 'quota-exceeded')) throw error
+      // Rejecting would fail the jobs whose completion frees the store.
+      warnSparingly('quota-exceeded', `the store is full, so the queue ${records.name} shows no progress of its jobs`)
+      return commitFenced(this.#session, this.#claim, [])
+    }
+  }
+
+  async #inOrder<T>(write: () => Promise<T>): Promise<T> {
+    const written = Promise.resolve(this.lastWrite).then(write)
+    this.lastWrite = written.catch(() => undefined)
+    return written
+  }
+
+  /** Gives a packed job its own keys and claim, which everything but completion needs. */
+  async #unpack(): Promise<void> {
+    const { client, records } = this.#session
+    if (this.#packedIn === undefined) return
+    const unpack = packedOperation(records, 'unpack', { batch: this.#packedIn, ids: [this.#claim.job.key] })
+    await client.txn().do(unpack).commit()
+    this.#packedIn = undefined
+  }
+}
+
+/** A completion that may share a transaction. The committer calls exactly one of its functions. */
+export type PendingCompletion = {
+  readonly claim: Claim
+  readonly completion: Completion
+  readonly onCommitted: () => void
+  /** Commits it through its `ClaimWriter`, with retries. Never rejects. */
+  readonly commitAlone: () => Promise<void>
+}
+
+type SharedTxn = {
+  readonly pending: PendingCompletion[]
+  readonly jobs: FinishedJob[]
+  operations: number
+  sizeBytes: number
+}
+
+/** Commits completions in order, in few transactions. The last may also claim jobs, and resolves with them. */
+export async function commitInOrder<Claimed>(
+  session: Session,
+  completions: readonly PendingCompletion[],
+  claimNext?: () => ClaimRequest<Promise<Claimed>> | undefined,
+): Promise<Claimed | undefined> {
+  const transactions = splitIntoTransactions(session, completions)
+  let claimed: Promise<Claimed> | undefined
+  for (const transaction of transactions) {
+    const { pending, jobs } = transaction
+    const next = transaction === transactions.at(-1) && fits(transaction) ? claimNext?.() : undefined
+    const isShared = pending.length > 1 || next !== undefined
+    const outcome = isShared
+      ? await writeCompletions(session, jobs, next?.operations).catch((error: unknown) => void next?.giveUp(error))
+      : undefined
+    if (outcome?.succeeded === true) {
+      claimed = next?.settle(outcome.results.slice(-next.operations.length), outcome.revision)
+      for (const { onCommitted } of pending) onCommitted()
+      continue
+    }
+    if (outcome !== undefined) next?.giveUp()
+    // The response does not say which job, or which of the next claims, is at fault.
+    for (const { commitAlone } of pending) await commitAlone()
+  }
+  return claimed
+}
+
+const fits = ({ operations, sizeBytes }: Pick<Footprint, 'operations' | 'sizeBytes'>): boolean =>
+  operations <= MAX_SHARED_OPERATIONS && sizeBytes <= MAX_SHARED_BYTES
+
+function splitIntoTransactions(session: Session, completions: readonly PendingCompletion[]): readonly SharedTxn[] {
+  const mayConflict = completions.length > 1 && completions.some(({ completion }) => completion.operations.length > 0)
+  const transactions: SharedTxn[] = []
+  let written = new WriteSet()
+  for (const pending of completions) {
+    const job = finishedJobOf(session, pending.claim, pending.completion)
+    const footprint = footprintOfJob(session, job, mayConflict)
+    let open = transactions.at(-1)
+    const operations = (open?.operations ?? 0) + footprint.operations
+    const sizeBytes = (open?.sizeBytes ?? 0) + footprint.sizeBytes
+    if (open === undefined || !fits({ operations, sizeBytes }) || written.conflictsWith(footprint)) {
+      open = { pending: [], jobs: [], operations: 0, sizeBytes: 0 }
+      transactions.push(open)
+      written = new WriteSet()
+    }
+    open.pending.push(pending)
+    open.jobs.push(job)
+    open.operations += footprint.operations
+    open.sizeBytes += footprint.sizeBytes
+    written.add(footprint)
+  }
+  return transactions
+}
+
+function footprintOfJob(
+  { records }: Session,
+  { claim, operations, kept }: FinishedJob,
+  withOwnKeys: boolean,
+): Footprint {
+  const footprint = footprintOf(operations.map(({ request }) => request))
+  if (claim.batch === undefined) footprint.operations += OWN_OPERATIONS
+  for (const { value } of kept) footprint.sizeBytes += value.length
+  if (!withOwnKeys) return footprint
+  // Another handler may push a job with this id, or compare this claim.
+  const [queue, id] = [latin1(records.nameBytes), latin1(utf8(claim.job.key))]
+  for (const section of OWN_SECTIONS) footprint.writes.push({ key: `${queue}/${section}/${id}`, end: '' })
+  return footprint
+}

@@ -1,0 +1,137 @@
+/** The transaction that completes jobs: it removes them, keeps their records, and commits their handlers' operations. */
+import { SkeinError } from '../../../platform/base/index.ts'
+import type { Operation } from '../../keys/transaction.ts'
+import type { Lease } from '../../lease-types.ts'
+import { isTransient } from '../../wait-scope.ts'
+import type { Claim } from '../claims.ts'
+import { doneRecordOf } from '../completed-jobs.ts'
+import { isKeyTooLong } from '../key-layout.ts'
+import { packedOperation } from '../packed.ts'
+import { resultRecordOf } from '../results.ts'
+import { withEarlierRecords } from '../reused-ids.ts'
+import { hasCode, type Session } from '../session.ts'
+import { secondsOf } from '../settings.ts'
+import type { Completion } from '../worker/attempt.ts'
+import { withSuccessor } from './successor.ts'
+
+/** A nested transaction may have only as many operations as its parent has left. */
+const OPERATIONS_PER_NESTED_TXN = 16
+
+type KeptRecord = { readonly section: 'results' | 'done'; readonly value: Uint8Array; readonly ttlSeconds: number }
+
+export type FinishedJob = {
+  readonly claim: Claim
+  readonly operations: readonly Operation<unknown>[]
+  /** If true, the operations replace or delete the job's metadata. */
+  readonly hasSuccessor: boolean
+  /** The more important first. */
+  readonly kept: readonly KeptRecord[]
+}
+
+type CompletionOutcome = { readonly succeeded: boolean; readonly revision: number; readonly results: readonly unknown[] }
+
+export function finishedJobOf(session: Session, claim: Claim, { operations, result }: Completion): FinishedJob {
+  const kept: KeptRecord[] = []
+  const [resultSeconds, doneSeconds] = [secondsOf(claim.about?.value.keepResult), secondsOf(session.settings.keepDone)]
+  if (resultSeconds !== undefined)
+    kept.push({ section: 'results', value: resultRecordOf(session.warnSparingly, result), ttlSeconds: resultSeconds })
+  if (doneSeconds !== undefined)
+    kept.push({ section: 'done', value: doneRecordOf(claim, session.world.clock.wallMs()), ttlSeconds: doneSeconds })
+  const rewritten = withSuccessor(session, claim, operations)
+  return { claim, operations: rewritten ?? operations, hasSuccessor: rewritten !== undefined, kept }
+}
+
+/** Writes nothing if any claim is lost. The results of `claiming` come last. */
+export async function writeCompletions(
+  session: Session,
+  jobs: readonly FinishedJob[],
+  claiming: readonly Operation<unknown>[] = [],
+): Promise<CompletionOutcome> {
+  const { client, records, ttlLeases } = session
+  const commit = async (written: readonly Operation<unknown>[]): Promise<CompletionOutcome> =>
+    withEarlierRecords(session, { ids: jobs.map(({ claim }) => claim.job.key), written }, async (stale) =>
+      client
+        .txn()
+        .if(...jobs.map(({ claim }) => claim.held))
+        .do(...removalsOf(session, jobs, [...written, ...stale]), ...jobs.flatMap((job) => job.operations), ...claiming)
+        .commit(),
+    )
+  if (jobs.every(({ kept }) => kept.length === 0)) return commit([])
+  const all = jobs.flatMap(({ claim, kept }) => kept.map((record) => ({ ...record, id: claim.job.key })))
+  return ttlLeases.withLeases([...new Set(all.map(({ ttlSeconds }) => ttlSeconds))], async (leases) =>
+    commit(
+      all.map(({ section, id, value, ttlSeconds }) =>
+        records[section].op.put(id, value, { lease: leases.get(ttlSeconds) as Lease }),
+      ),
+    ),
+  )
+}
+
+/**
+ * Completes one job, without the records that cannot be kept: its side effects have happened, and completing jobs frees a
+ * full store. Resolves with false if the claim is lost.
+ */
+export async function completeAlone(session: Session, job: FinishedJob): Promise<boolean> {
+  const subsets = job.kept.length > 1 ? [job.kept, ...job.kept.map((record) => [record])] : job.kept.map(() => job.kept)
+  for (const kept of subsets) {
+    let hasLeases = false
+    try {
+      for (const { ttlSeconds } of kept) await session.ttlLeases.leaseFor(ttlSeconds)
+      hasLeases = true
+      return (await writeCompletions(session, [{ ...job, kept }])).succeeded
+    } catch (error) {
+      const isRefused = hasCode(error, 'quota-exceeded', 'request-too-large', 'lease-not-found', 'permission-denied')
+      if (!isRefused && !isKeyTooLong(error) && (hasLeases || isTransient(error))) throw error
+    }
+  }
+  return (await writeCompletions(session, [{ ...job, kept: [] }])).succeeded
+}
+
+/** The operations that remove completed jobs, and write their `retained` records. */
+function removalsOf(
+  { client, records }: Session,
+  jobs: readonly FinishedJob[],
+  retained: readonly Operation<unknown>[],
+): readonly Operation<unknown>[] {
+  const removals: Operation<unknown>[] = []
+  const batches = new Map<string, string[]>()
+  for (const { claim, hasSuccessor } of jobs) {
+    const { job, about, batch } = claim
+    // The job goes before its claim, or the servers would index it as free in between.
+    if (batch === undefined) removals.push(records.jobs.op.delete(job.key), records.claims.op.delete(job.key))
+    else if (batches.has(batch)) batches.get(batch)?.push(job.key)
+    else batches.set(batch, [job.key])
+    if (about !== undefined && !hasSuccessor) removals.push(records.about.op.delete(job.key))
+  }
+  for (const [batch, ids] of batches) removals.push(packedOperation(records, 'complete', { batch, ids }))
+  // Nest the records, the first ones with a removal, to leave the transaction's limit to the application.
+  const nested = retained.length === 0 ? [] : [...removals.splice(0, 1), ...retained]
+  for (let at = 0; at < nested.length; at += OPERATIONS_PER_NESTED_TXN) {
+    const some = nested.slice(at, at + OPERATIONS_PER_NESTED_TXN)
+    removals.unshift(
+      client
+        .txn()
+        .do(...some)
+        .nested(),
+    )
+  }
+  return removals
+}
+
+/** If no state of the store would accept the completion, returns an error with a remedy that a handler can follow. */
+export function explainMalformed({ operations }: Completion, error: unknown): SkeinError | undefined {
+  // A call with a hundred thousand arguments overflows the stack before any server can count them.
+  const isOverflow = error instanceof RangeError
+  if (!isOverflow && !hasCode(error, 'invalid-request', 'request-too-large')) return undefined
+  const { code = 'invalid-request', message: cause } = error as Partial<SkeinError> & Error
+  // The key that `ignoreValue` or `ignoreLease` needs may exist at the next attempt.
+  if (/key not found|key does not exist/.test(cause)) return undefined
+  const isOversized =
+    isOverflow || code === 'request-too-large' || /too many operations|operations in one list/.test(cause)
+  const problem = isOversized ? 'exceed one transaction, which has room for 120 and 1.5 MiB' : `are invalid: ${cause}`
+  const hint = isOversized
+    ? 'Write them inside the handler, jobs by pushMany with ids, or return a job that continues with the rest.'
+    : 'Correct the handler, and retry the dead job.'
+  const message = `the handler’s operations (${operations.length}) ${problem}. ${hint}`
+  return new SkeinError({ code, message, hint, retryable: false })
+}

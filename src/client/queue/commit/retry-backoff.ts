@@ -1,0 +1,74 @@
+/** Handles a failed attempt at a job: a retry with exponential backoff, or the dead-letter queue after the last one. */
+import type { Operation } from '../../keys/transaction.ts'
+import { attemptOf, lost, metadataOf, type Claim } from '../claims.ts'
+import { delayOperations } from '../delayed-jobs.ts'
+import { describeThrown } from '../job-failure.ts'
+import { freeStallsOf, isKeyTooLong } from '../key-layout.ts'
+import { renameDeadJob, withEarlierRecords } from '../reused-ids.ts'
+import { commitFenced, hasCode, type Session } from '../session.ts'
+import type { FailedEnding } from '../worker/attempt.ts'
+
+const MAX_BACKOFF_MS = 86_400_000
+
+/** Schedules a retry with backoff, or dead-letters the job and resolves with true. */
+export async function writeFailure(
+  session: Session,
+  claim: Claim,
+  ending: FailedEnding,
+  failedMs: number,
+): Promise<boolean> {
+  const { world, records } = session
+  const { jobs, claims, about, dead, why } = records
+  const { key: id, bytes } = claim.job
+  const known = metadataOf(claim)
+  const attempt = attemptOf(claim)
+  const counted = attempt - freeStallsOf(known, attempt)
+  // A claim made after all attempts are used up only serves to dead-letter the job, and does not count.
+  const tries = Math.min(counted, known.attempts)
+  const { error, ...details } = describeThrown(ending.error)
+  const trace = counted > tries ? {} : { failedMs, attempt, worker: world.name, ...details }
+  const failures = known.maxStalls === undefined ? {} : { failures: (known.failures ?? 0) + 1 }
+  const withError = { ...known, ...failures, error, failedMs, trace }
+  const removal = [jobs.op.delete(id), claims.op.delete(id)]
+  if (tries >= known.attempts || ending.isFinal === true) {
+    const move = [...removal, about.op.delete(id), dead.op.put(id, bytes), why.op.put(id, { ...withError, tries })]
+    if (!(await deadLetter(session, claim, move))) throw lost(id)
+    return true
+  }
+
+  const atMs = failedMs + Math.min(MAX_BACKOFF_MS, known.backoffMs * known.backoffFactor ** (tries - 1))
+  // Attempts are counted by the metadata key's version, so exclude this write of the retry time from the count.
+  const again = { ...withError, atMs, writes: claim.about === undefined ? 0 : known.writes + 1 }
+  const withoutDelay = async (rejection: unknown): Promise<boolean> => {
+    if (isKeyTooLong(rejection))
+      return commitFenced(session, claim, [claims.op.delete(id), about.op.put(id, { ...again, atMs: 0 })])
+    // In a full store the claim stands in for the backoff. Deleting it retries the job, if the claim has counted the
+    // attempt. A job that failed for lack of space would only use up its attempts.
+    const isCounted = claim.about !== undefined && known.maxStalls === undefined
+    const mayRetry = isCounted && atMs <= world.clock.wallMs() && !hasCode(ending.error, 'quota-exceeded')
+    if (!hasCode(rejection, 'quota-exceeded') || !mayRetry) throw rejection
+    return commitFenced(session, claim, [claims.op.delete(id)])
+  }
+  const retry = [...removal, about.op.put(id, again), ...delayOperations(records, id, bytes, atMs)]
+  if (!(await commitFenced(session, claim, retry).catch(withoutDelay))) throw lost(id)
+  return false
+}
+
+/** Commits `written` without replacing an earlier dead job with the same id. Resolves with false if the claim is lost. */
+async function deadLetter(session: Session, claim: Claim, written: readonly Operation<unknown>[]): Promise<boolean> {
+  const { client, records } = session
+  const { key: id } = claim.job
+  for (;;) {
+    const outcome = await withEarlierRecords(session, { ids: [id], written }, async (removals) =>
+      client
+        .txn()
+        .if(claim.held, records.dead.when(id).missing())
+        .do(...written, ...removals)
+        .else(records.dead.op.get(id))
+        .commit(),
+    )
+    if (outcome.succeeded) return true
+    const [earlier] = outcome.results
+    if (earlier === undefined || !(await renameDeadJob(session, earlier, claim.held))) return false
+  }
+}

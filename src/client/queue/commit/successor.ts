@@ -1,0 +1,67 @@
+/**
+ * Lets a completion push a job with its own id. As `op.push` builds it, that push would be deduplicated against the very
+ * job that the transaction removes, and a transaction cannot delete and recreate a key. So the successor is written as a
+ * delayed job, which joins the back when it is due, and its metadata replaces the old.
+ */
+import { equalBytes } from '../../../platform/base/index.ts'
+import type { PutRequest, RequestOp, TxnRequest } from '../../../protocol/etcd/index.ts'
+import { DEFAULT_NAMES, jsonObjectIn } from '../../../protocol/wire/index.ts'
+import type { Operation } from '../../keys/transaction.ts'
+import type { Claim } from '../claims.ts'
+import { delayOperations } from '../delayed-jobs.ts'
+import { DEFAULT_METADATA, keyIn, type JobMetadata } from '../key-layout.ts'
+import type { Session } from '../session.ts'
+
+/** Returns the rewritten operations, or undefined if they push no successor. */
+export function withSuccessor(
+  session: Session,
+  claim: Claim,
+  operations: readonly Operation<unknown>[],
+): readonly Operation<unknown>[] | undefined {
+  const requests = operations.map(({ request }) => request)
+  return rewriteBranch(session, claim, requests)?.map((request) => ({ request, read: () => undefined }))
+}
+
+/** Every path through the returned branch replaces or deletes the job's metadata. */
+function rewriteBranch(session: Session, claim: Claim, branch: readonly RequestOp[]): readonly RequestOp[] | undefined {
+  const rewritten = branch.map((request) =>
+    request.type === 'txn' ? rewriteTxn(session, claim, request.txn) : undefined,
+  )
+  if (rewritten.every((txn) => txn === undefined)) return undefined
+  return rewritten.map((txn, i) => (txn === undefined ? (branch[i] as RequestOp) : { type: 'txn', txn }))
+}
+
+function rewriteTxn(session: Session, claim: Claim, txn: TxnRequest): TxnRequest | undefined {
+  const successor = successorIn(session, claim, txn)
+  if (successor !== undefined) return { compare: [], success: successor, failure: [] }
+  const success = rewriteBranch(session, claim, txn.success)
+  const failure = rewriteBranch(session, claim, txn.failure)
+  if (success === undefined && failure === undefined) return undefined
+  const removal = session.records.about.op.delete(claim.job.key).request
+  return { ...txn, success: success ?? [...txn.success, removal], failure: failure ?? [...txn.failure, removal] }
+}
+
+/** Recognises the push by its keys (`addition` in producer/push.ts), so it may come from any client or queue handle. */
+function successorIn(
+  { records, world }: Session,
+  { job, about }: Claim,
+  { compare: [first], success }: TxnRequest,
+): readonly RequestOp[] | undefined {
+  if (first === undefined || !equalBytes(first.key, job.keyBytes)) return undefined
+  const puts = success.flatMap((request) => (request.type === 'put' ? request.put : []))
+  const putOf = (key: Uint8Array): PutRequest | undefined => puts.find((put) => equalBytes(put.key, key))
+  const pushed = putOf(job.keyBytes) ?? putOf(keyIn(records.later, job.key))
+  if (pushed === undefined) return undefined
+  const options = putOf(keyIn(records.about, job.key))
+  const given = options && (jsonObjectIn(options.value) as JobMetadata | undefined)
+  const metadata = given ?? { ...DEFAULT_METADATA, fromDefaults: DEFAULT_NAMES }
+  const atMs = metadata.atMs ?? Math.floor(world.clock.wallMs())
+  // The key's version counts attempts, and none of its writes so far is one of the successor's.
+  const writes = (about?.version ?? 0) + 1
+  const added = [
+    records.about.op.put(job.key, { ...metadata, atMs, writes }),
+    ...delayOperations(records, job.key, pushed.value, atMs),
+  ]
+  const featureChecks = success.filter(({ type }) => type === 'packed')
+  return [...featureChecks, ...added.map(({ request }) => request)]
+}

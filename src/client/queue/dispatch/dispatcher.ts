@@ -1,0 +1,297 @@
+/**
+ * Claims jobs for a client's slots and `take` calls, several in one transaction, and hands them out in the order of the
+ * calls. A claim that no handler starts is requeued, and costs no attempt.
+ */
+import { allowsPrefetch, MAX_BATCH_JOBS } from '../../../protocol/wire/index.ts'
+import { isTxnRejection } from '../../keys/coalescing.ts'
+import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
+import { createScope, isTransient, type WaitOptions } from '../../wait-scope.ts'
+import { attemptOf, claimOf, type Claim, type ClaimRequest } from '../claims.ts'
+import { freeStallsOf } from '../key-layout.ts'
+import { acquireSessionLease, backoffMs, hasCode, pause, release, releaseLeaseIfIdle, retain } from '../session.ts'
+import type { Session } from '../session.ts'
+import { hasFlowSettings } from '../settings.ts'
+import { AttemptDriver } from '../worker/attempt-driver.ts'
+import { isReleased, type FailedEnding, type Requeue } from '../worker/attempt.ts'
+import { registerIdleWorker } from '../worker/idle-workers.ts'
+import { MAX_JOBS_PER_TAKE, type ClaimSource, type Demand } from './claim-source.ts'
+import { createClientDispatch } from './client-dispatch.ts'
+import { OrphanedClaims } from './orphaned-claims.ts'
+import { ServerDispatch } from './server-dispatch.ts'
+
+/** With fewer free jobs than this, workers do not prefetch, so each job goes to the first available worker. */
+export const PREFETCH_THRESHOLD = 20
+const BACKOFF = { firstMs: 20, longestMs: 500 } as const
+/** How long a stopping worker waits for an in-flight request for jobs, which in an outage gets no response. */
+const PENDING_CLAIMS_MS = 2_000
+
+type Attempts = readonly AttemptDriver[]
+
+/** A pending request for a job. */
+type Waiter = {
+  /** If false, it resolves with no job when none is free. */
+  readonly waits: boolean
+  /** How many packed jobs it would prefetch. Undefined if it takes only one. */
+  readonly spare: (() => number) | undefined
+  /** Whether the queue has been read since it asked. */
+  wasQueueRead: boolean
+  readonly resolve: (attempts: Attempts) => void
+  readonly reject: (error: unknown) => void
+}
+
+export class Dispatcher {
+  readonly session: Session
+  readonly #servers: ServerDispatch
+  readonly #fallback: ClaimSource
+  readonly #orphans: OrphanedClaims
+  readonly #waiters = new Set<Waiter>()
+  #requests = 0
+  #isServing = false
+  /** Settles once each job of the request in flight is handed out or requeued. */
+  #claiming: Promise<void> | undefined
+  #draining: Promise<void> | undefined
+  /** Interrupts the wait for a free job. */
+  #sleep: AbortController | undefined
+
+  constructor(session: Session) {
+    this.session = session
+    this.#servers = new ServerDispatch(session)
+    this.#fallback = createClientDispatch(session)
+    this.#orphans = new OrphanedClaims(session)
+    session.onJobFreed = () => {
+      this.#servers.invalidate()
+      this.#fallback.invalidate()
+      if (session.parked.size > 0) this.#sleep?.abort()
+    }
+  }
+
+  /** How many free jobs the servers have last reported, up to a limit. */
+  backlog(): number {
+    return this.#servers.isOn ? this.#servers.backlog : 0
+  }
+
+  /** Claims a job, and with `spare` perhaps more. Resolves with none only if `waits` is false. */
+  async take(options: WaitOptions, waits: boolean, spare?: () => number): Promise<Attempts> {
+    const { session } = this
+    const scope = createScope(session.world, `waiting for a job of ${session.records.name}`, options)
+    if (session.options.lease !== undefined) scope.abortOnLeaseLoss(session.options.lease)
+    let unsubscribe = (): void => undefined
+    try {
+      return await new Promise<Attempts>((resolve, reject) => {
+        const waiter: Waiter = { waits, spare, wasQueueRead: false, resolve, reject }
+        const giveUp = (): void => {
+          this.#remove(waiter)
+          this.#sleep?.abort()
+          reject(scope.signal.reason)
+        }
+        if (scope.signal.aborted) return giveUp()
+        unsubscribe = session.world.signals.on(scope.signal, giveUp)
+        retain(session, waiter)
+        this.#waiters.add(waiter)
+        this.#sleep?.abort()
+        void this.#serve()
+      })
+    } finally {
+      unsubscribe()
+      scope.end()
+    }
+  }
+
+  /** The claims to add to a completing transaction. Undefined if the slots should get in line instead. */
+  piggyback(most: number, spare: number): ClaimRequest<Promise<Attempts>> | undefined {
+    const lease = this.session.holderLease?.lease
+    if (lease === undefined || lease.signal.aborted) return undefined
+    // Waiters go first, unless there are jobs for all: quick slots would keep yielding, and never share a transaction.
+    if (this.#waiters.size > 0 && this.backlog() < (spare > 0 ? PREFETCH_THRESHOLD : 1)) return undefined
+    const source: ClaimSource = this.#servers.isOn ? this.#servers : this.#fallback
+    source.readAhead?.()
+    const request = this.#request(source, { lease, most, spare })
+    // The slots' next `take` meets the same error, and reports it.
+    return (
+      request && { ...request, settle: async (results, revision) => request.settle(results, revision).catch(() => []) }
+    )
+  }
+
+  /**
+   * Waits until the jobs of requests in flight, or with a lost response, are handed out or requeued. If the client closed
+   * before that, each would lose an attempt without running, and stay claimed until the lease expires.
+   */
+  async awaitPendingClaims(): Promise<void> {
+    if (this.#claiming === undefined && !this.#orphans.mayExist) return
+    this.#draining ??= this.#drain().finally(() => (this.#draining = undefined))
+    await this.#draining
+  }
+
+  async #drain(): Promise<void> {
+    const drained = new AbortController()
+    const sweep = async (): Promise<void> => this.#orphans.sweep()
+    const finish = (): void => drained.abort()
+    Promise.resolve(this.#claiming).then(sweep, sweep).then(finish, finish)
+    await pause(this.session.world, PENDING_CLAIMS_MS, drained.signal)
+  }
+
+  #remove(waiter: Waiter): boolean {
+    release(this.session, waiter)
+    return this.#waiters.delete(waiter)
+  }
+
+  async #serve(): Promise<void> {
+    const { world, closed } = this.session
+    if (this.#isServing) return
+    this.#isServing = true
+    let failures = 0
+    while (this.#waiters.size > 0) {
+      try {
+        await this.#serveOnce()
+        failures = 0
+      } catch (error) {
+        this.#rejectWaiters(error)
+        if (this.#waiters.size > 0) await pause(world, backoffMs(world, failures++, BACKOFF), closed)
+      }
+    }
+    this.#isServing = false
+  }
+
+  /** A transient error reaches only new waiters, so that an election does not cost the others their place in line. */
+  #rejectWaiters(error: unknown): void {
+    const { session } = this
+    if (hasCode(error, 'lease-not-found') && session.holderLease?.isOwn === true) {
+      session.holderLease = undefined
+      return
+    }
+    for (const waiter of this.#waiters) {
+      if (waiter.wasQueueRead && isTransient(error) && !session.closed.aborted) continue
+      this.#remove(waiter)
+      waiter.reject(error)
+    }
+  }
+
+  async #serveOnce(): Promise<void> {
+    const { session } = this
+    const asking = [...this.#waiters]
+    const source = this.#servers.isWorthAsking() ? this.#servers : this.#fallback
+    if (source.isEmpty() && asking.every(({ waits }) => waits)) return this.#awaitJob(source)
+    const hasJobs = await source.findJobs()
+    if (hasJobs) {
+      this.#claiming = this.#claim(source)
+      await this.#claiming.finally(() => (this.#claiming = undefined))
+    }
+    // Servers that have declined to dispatch have not read the queue.
+    if (source === this.#servers && !this.#servers.isOn) return undefined
+    for (const waiter of asking) waiter.wasQueueRead = true
+    if (hasJobs && !source.isEmpty()) return undefined
+    // Only servers hand out packed jobs, and apply defaults and limits.
+    if (!hasJobs && (session.settings.batched === true || hasFlowSettings(session.settings)))
+      return this.#servers.insist()
+    const leaving = asking.filter((waiter) => !waiter.waits && this.#remove(waiter))
+    if (leaving.length > 0) await releaseLeaseIfIdle(session)
+    for (const { resolve } of leaving) resolve([])
+    // A waiter that came during the read needs another.
+    const isAnyNew = [...this.#waiters].some(({ wasQueueRead }) => !wasQueueRead)
+    return this.#waiters.size > 0 && !isAnyNew ? this.#awaitJob(source) : undefined
+  }
+
+  async #awaitJob(source: ClaimSource): Promise<void> {
+    registerIdleWorker(this.session, () => this.#waiters.size > 0)
+    this.#sleep = new AbortController()
+    await source.awaitJob(this.#sleep.signal, this.#spareBeside(1)).finally(() => (this.#sleep = undefined))
+  }
+
+  #spareBeside(most: number): number {
+    const { batching, settings } = this.session
+    if (!batching.isOn || !allowsPrefetch(settings)) return 0
+    let least = MAX_BATCH_JOBS - most
+    for (const { spare } of this.#waiters) least = Math.min(least, spare?.() ?? 0)
+    return least
+  }
+
+  async #claim(source: ClaimSource): Promise<void> {
+    const { session } = this
+    // An orphan may be first in the queue.
+    if (this.#orphans.mayExist) await this.#orphans.sweep()
+    const { lease } = await acquireSessionLease(session)
+    const most = Math.min(this.#waiters.size, MAX_JOBS_PER_TAKE)
+    if (most === 0) return undefined
+    const request = this.#request(source, { lease, most, spare: this.#spareBeside(most) })
+    if (request === undefined) return pause(session.world, 1, session.closed)
+    const response = await commitUnconditionally(session.client, request.operations).catch((error: unknown) => {
+      request.giveUp(error)
+      if (source !== this.#servers || !this.#servers.fallBackOn(error)) throw error
+    })
+    return response === undefined ? undefined : this.#handOut(await request.settle(response.results, response.revision))
+  }
+
+  /** Gives each job to the oldest waiter. The last one also gets the prefetched jobs, and any others are requeued. */
+  async #handOut(attempts: Attempts): Promise<void> {
+    const left = [...attempts]
+    for (const waiter of this.#waiters) {
+      if (left.length === 0) break
+      this.#remove(waiter)
+      const takesAll =
+        this.#waiters.size === 0 &&
+        waiter.spare !== undefined &&
+        left.slice(1).every(({ claim }) => claim.about === undefined)
+      waiter.resolve(left.splice(0, takesAll ? left.length : 1))
+    }
+    for (const attempt of left) attempt.dispatch({ type: 'declined', ending: { type: 'requeue' } })
+    for (const attempt of left) await attempt.until(isReleased)
+  }
+
+  /** A request that resolves with the attempts that may start. */
+  #request(
+    source: ClaimSource,
+    { lease, most, spare }: Omit<Demand, 'mark'>,
+  ): ClaimRequest<Promise<Attempts>> | undefined {
+    const { session } = this
+    const mark = `${session.mark}-${this.#requests++}`
+    const request = source.request({ lease, mark, most, spare })
+    if (request === undefined) return undefined
+    retain(session, request)
+    const giveUp = (error?: unknown): void => {
+      request.giveUp(error)
+      const hadNoEffect = error === undefined || isTxnRejection(error) || hasCode(error, 'unreachable')
+      if (!hadNoEffect) this.#orphans.add(lease, mark)
+      release(session, request)
+    }
+    const settle = async (results: readonly unknown[], token: number): Promise<Attempts> => {
+      const nowMs = session.world.clock.wallMs()
+      try {
+        const taken = request.settle(results, token)
+        const terms = { lease, token, sinceMs: nowMs, defaults: session.settings.defaults }
+        const claims = taken.map((one) => claimOf(session.records, one, terms))
+        return admit(
+          session,
+          claims,
+          claims.map((claim) => obstacleTo(claim, nowMs)),
+        )
+      } catch (error) {
+        this.#orphans.add(lease, mark)
+        throw error
+      } finally {
+        release(session, request)
+      }
+    }
+    return { operations: request.operations, settle, giveUp }
+  }
+}
+
+async function admit(
+  session: Session,
+  claims: readonly Claim[],
+  obstacles: readonly (FailedEnding | Requeue | undefined)[],
+): Promise<Attempts> {
+  const attempts = claims.map((claim) => new AttemptDriver(session, claim))
+  for (const [i, ending] of obstacles.entries())
+    if (ending !== undefined) attempts[i]?.dispatch({ type: 'declined', ending })
+  for (const attempt of attempts) if (attempt.state.type !== 'held') await attempt.until(isReleased)
+  return attempts.filter((_, i) => obstacles[i] === undefined)
+}
+
+/** How to end a claim whose job must not start: a client with a fast clock made it ready, or it has no attempt left. */
+function obstacleTo(claim: Claim, nowMs: number): FailedEnding | Requeue | undefined {
+  const about = claim.about?.value
+  if (about === undefined) return undefined
+  if (about.atMs !== undefined && about.atMs > nowMs) return { type: 'requeue', atMs: about.atMs }
+  if (attemptOf(claim) <= about.attempts + freeStallsOf(about, attemptOf(claim))) return undefined
+  return { type: 'fail', error: 'each time the worker that had the job was lost' }
+}

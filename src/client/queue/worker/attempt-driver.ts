@@ -1,0 +1,211 @@
+/** Drives one attempt: turns timers, the lease and the store's answers into events, and carries out the effects. */
+import { failure, SkeinError } from '../../../platform/base/index.ts'
+import { isTransient } from '../../wait-scope.ts'
+import { lost, metadataOf, type Claim } from '../claims.ts'
+import { ClaimWriter, type PendingCompletion } from '../commit/committer.ts'
+import { explainMalformed } from '../commit/completion.ts'
+import { backoffMs, hasCode, pause, release, retain, type Session } from '../session.ts'
+import { CLAIMED, isReleased, transition } from './attempt.ts'
+import type { AttemptEffect, AttemptEvent, AttemptNotice, AttemptState, Ending } from './attempt.ts'
+import { warnOf } from './reporting.ts'
+
+/** The slot that runs an attempt. A job from `take` has none. */
+export interface AttemptOwner {
+  readonly stopping: AbortSignal
+  onNotice(attempt: AttemptDriver, notice: AttemptNotice): void
+  onHandlerChange(attempt: AttemptDriver): void
+  /** Takes over a completion, which may then share a transaction. */
+  defer(completion: PendingCompletion): void
+}
+
+/** How long a handler has to react to its signal before it counts as hung. */
+const GRACE_MS = 1_000
+const DISOWNED = { complete: 'the job is done', fail: 'the job has failed', requeue: 'the job was requeued' } as const
+
+export class AttemptDriver {
+  readonly session: Session
+  readonly claim: Claim
+  readonly writer: ClaimWriter
+  owner: AttemptOwner | undefined
+  #state: AttemptState = CLAIMED
+  /** The signal and its reason are created on demand: that is slow, and most handlers never read it. */
+  #controller: AbortController | undefined
+  #abortReason: (() => unknown) | undefined
+  #lastWrite: Promise<unknown> | undefined
+  #waiters: { readonly isMet: (state: AttemptState) => boolean; readonly resolve: () => void }[] = []
+  #cancelTimer: (() => void) | undefined
+  readonly #unsubscribe: () => void
+
+  constructor(session: Session, claim: Claim) {
+    this.session = session
+    this.claim = claim
+    this.writer = new ClaimWriter(session, claim)
+    const { signal } = claim.lease
+    retain(session, this)
+    // The store hands a job out again only if the earlier claim is gone, which its holder may not know yet.
+    const other = session.attempts.get(claim.job.key)
+    if (other === undefined || other.claim.token < claim.token) {
+      session.attempts.set(claim.job.key, this)
+      other?.lose(lost(claim.job.key))
+    }
+    this.#unsubscribe = session.world.signals.on(signal, () => this.lose(signal.reason))
+    if (signal.aborted) this.lose(signal.reason)
+  }
+
+  get state(): AttemptState {
+    return this.#state
+  }
+
+  signal(): AbortSignal {
+    this.#controller ??= new AbortController()
+    const { signal } = this.#controller
+    if (this.#abortReason !== undefined && !signal.aborted) this.#controller.abort(this.#abortReason())
+    return signal
+  }
+
+  dispatch(event: AttemptEvent): void {
+    const before = this.#state
+    const [state, ...effects] = transition(before, event)
+    this.#state = state
+    if (state.type !== before.type) this.#onClaimChange()
+    if (state.handler !== before.handler) this.#onHandlerChange()
+    for (const effect of effects) this.#perform(effect)
+    for (const waiter of this.#waiters.splice(0)) {
+      if (waiter.isMet(this.#state)) waiter.resolve()
+      else this.#waiters.push(waiter)
+    }
+  }
+
+  /** Resolves once the condition holds. It is checked now, and after each event. */
+  async until(isMet: (state: AttemptState) => boolean): Promise<void> {
+    if (!isMet(this.#state)) await new Promise<void>((resolve) => void this.#waiters.push({ isMet, resolve }))
+  }
+
+  lose(reason: unknown): void {
+    this.dispatch({ type: 'claim-lost', by: hasCode(reason, 'connection-lost') ? 'closing' : 'loss', reason })
+  }
+
+  /** Ends the attempt as the application asks. Calls take effect in their order. */
+  async call(ending: Ending): Promise<void> {
+    while (this.#state.type === 'requested') await this.until(({ type }) => type !== 'requested')
+    const before = this.#state
+    this.dispatch({ type: 'called', ending })
+    const isAccepted = this.#state !== before
+    if (isAccepted && ending.type !== 'requeue') return void (await this.#lastWrite)
+    const hasTimedOut = ending.type === 'fail' && hasCode(this.#abortReason?.(), 'timed-out')
+    if (ending.type !== 'requeue' && !hasTimedOut) throw lost(this.claim.job.key)
+    return this.until(isReleased)
+  }
+
+  async reportProgress(json: string | undefined): Promise<void> {
+    if (await this.writer.progress(json)) return
+    const error = lost(this.claim.job.key)
+    this.lose(error)
+    throw error
+  }
+
+  startTimeLimit(): void {
+    const { timeLimitMs } = metadataOf(this.claim)
+    if (timeLimitMs === undefined || this.#state.type !== 'held') return
+    this.#setTimer(timeLimitMs, () => {
+      const message = `the job ${this.claim.job.key} took longer than its limit of ${timeLimitMs} ms`
+      const hint = 'Pass job.signal to what the handler waits for, or raise timeLimitMs.'
+      const error = new SkeinError({ ...failure('timed-out', message), hint })
+      this.dispatch({ type: 'timed-out', ending: { type: 'fail', error }, reason: error })
+    })
+  }
+
+  #setTimer(delayMs: number, callback: () => void): void {
+    const { world, closed } = this.session
+    if (closed.aborted) return
+    const timer = world.clock.setTimer(delayMs, callback)
+    // A closed client keeps no timer, so nothing else would stop the wait for this handler.
+    const unsubscribe = world.signals.on(closed, () => this.dispatch({ type: 'grace-expired' }))
+    this.#cancelTimer = () => {
+      timer.cancel()
+      unsubscribe()
+    }
+  }
+
+  #onHandlerChange(): void {
+    const { handler } = this.#state
+    this.#cancelTimer?.()
+    this.#cancelTimer = undefined
+    if (handler === 'running') this.startTimeLimit()
+    if (handler === 'aborted') this.#setTimer(GRACE_MS, () => this.dispatch({ type: 'grace-expired' }))
+    this.owner?.onHandlerChange(this)
+  }
+
+  #onClaimChange(): void {
+    const { session, claim } = this
+    if (this.#state.type === 'parked') {
+      session.parked.add(claim)
+      session.onJobFreed()
+    }
+    if (this.#state.type !== 'ended') return
+    if (this.#state.handler === 'none') this.#cancelTimer?.()
+    this.#unsubscribe()
+    session.parked.delete(claim)
+    if (session.attempts.get(claim.job.key) === this) session.attempts.delete(claim.job.key)
+    release(session, this)
+  }
+
+  #perform(effect: AttemptEffect): void {
+    if (effect.type === 'write') this.#scheduleWrite(effect.ending, effect.rejections)
+    else if (effect.type === 'abort') this.#abort(() => effect.reason)
+    else if (effect.type === 'disown')
+      this.#abort(() => new SkeinError(failure('cancelled', DISOWNED[effect.ending.type])))
+    else if (this.owner === undefined) warnOf(this.session, this.claim, effect)
+    else this.owner.onNotice(this, effect)
+  }
+
+  #abort(reason: () => unknown): void {
+    this.#abortReason ??= reason
+    if (this.#controller !== undefined) this.signal()
+  }
+
+  #scheduleWrite(ending: Ending, rejections: number): void {
+    if (rejections > 0) return void this.#retry(ending, rejections)
+    if (ending.type !== 'complete' || this.#state.type === 'requested' || this.owner === undefined)
+      return this.#write(ending)
+    return this.owner.defer({
+      claim: this.claim,
+      completion: ending,
+      onCommitted: () => this.dispatch({ type: 'committed', isDead: false }),
+      commitAlone: async () => {
+        this.#write(ending)
+        await this.until(isReleased)
+      },
+    })
+  }
+
+  async #retry(ending: Ending, rejections: number): Promise<void> {
+    const { world, closed } = this.session
+    const dueInMs = ending.type === 'requeue' ? (ending.atMs ?? 0) - world.clock.wallMs() : 0
+    const delayMs = backoffMs(world, rejections - 1)
+    await pause(world, dueInMs > 0 ? Math.min(dueInMs, delayMs) : delayMs, closed)
+    // Even if the lease was lost meanwhile: it lasts longer in the store than here.
+    this.#write(ending)
+  }
+
+  #write(ending: Ending): void {
+    const written = this.writer.end(ending)
+    this.#lastWrite = written
+    written.then(
+      (isDead) => this.dispatch({ type: 'committed', isDead }),
+      (error: unknown) => this.dispatch(this.#rejection(ending, error)),
+    )
+  }
+
+  #rejection(ending: Ending, error: unknown): AttemptEvent {
+    const type = 'rejected'
+    if (this.session.closed.aborted) return { type, kind: 'closing', error }
+    if (this.claim.lease.signal.aborted || hasCode(error, 'lease-lost')) return { type, kind: 'loss', error }
+    if (isTransient(error)) return { type, kind: 'transient', error }
+    // Only the handler's own operations fail a job. Without any, its work is done, and another attempt would repeat it.
+    if (ending.type !== 'complete' || ending.operations.length === 0)
+      return { type, kind: this.owner?.stopping.aborted === true ? 'refused' : 'transient', error }
+    const malformed = explainMalformed(ending, error)
+    return malformed === undefined ? { type, kind: 'refused', error } : { type, kind: 'malformed', error: malformed }
+  }
+}

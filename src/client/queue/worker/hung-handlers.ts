@@ -1,0 +1,80 @@
+/**
+ * Tracks a worker's handlers that run on after their attempt has timed out or lost its claim. Each keeps its slot, so the
+ * worker must not spend more slots on the same job. Those that hang are published under `hung/`, for `skein doctor`.
+ */
+import { DEFAULT_TTL_SECONDS } from '../../../platform/base/index.ts'
+import { leaseName } from '../../../protocol/wire/index.ts'
+import type { Lease } from '../../lease-types.ts'
+import { pause, type Session } from '../session.ts'
+import type { AttemptDriver } from './attempt-driver.ts'
+import { isAbandoned } from './attempt.ts'
+
+const MIN_DELAY_MS = 100
+const MAX_DELAY_MS = 30_000
+const PUBLISH_INTERVAL_MS = 1_000
+const MAX_PUBLISHED_IDS = 10
+
+export class HungHandlers {
+  /** Each attempt, with the monotonic time at which its handler was told to stop. */
+  readonly #abandoned = new Map<AttemptDriver, number>()
+  readonly #concurrency: number
+  readonly #stopping: AbortSignal
+  #isPublishing = false
+  /** Resolves once the published key is gone again. */
+  published: Promise<void> | undefined
+
+  constructor(concurrency: number, stopping: AbortSignal) {
+    this.#concurrency = concurrency
+    this.#stopping = stopping
+  }
+
+  update(attempt: AttemptDriver): void {
+    const { state, session, claim } = attempt
+    if (!isAbandoned(state)) return void this.#abandoned.delete(attempt)
+    if (!this.#abandoned.has(attempt)) this.#abandoned.set(attempt, session.world.clock.monotonicMs())
+    if (state.handler !== 'hung' || session.closed.aborted || this.#stopping.aborted) return undefined
+    const problem = `${claim.job.key} ignores job.signal after its time limit or the loss of its claim`
+    session.warnings.hung.report(new Error(`${problem}, and keeps one of the worker’s ${this.#concurrency} slots`))
+    if (!this.#isPublishing) this.published = this.#publish(session)
+    return undefined
+  }
+
+  /** How long to put off a job whose earlier attempt, or whose ordered group, still runs here. It grows with that run. */
+  delayMsFor({ claim, session }: AttemptDriver): number | undefined {
+    const group = session.settings.groups?.concurrency === 1 ? claim.about?.value.group : undefined
+    for (const [{ claim: other }, sinceMs] of this.#abandoned) {
+      const isRelated = other.job.key === claim.job.key || (group !== undefined && other.about?.value.group === group)
+      if (isRelated) return Math.min(MAX_DELAY_MS, MIN_DELAY_MS + (session.world.clock.monotonicMs() - sinceMs) / 2)
+    }
+    return undefined
+  }
+
+  #hungIds(): readonly string[] {
+    return [...this.#abandoned.keys()].flatMap(({ state, claim }) => (state.handler === 'hung' ? claim.job.key : []))
+  }
+
+  /** The key has a lease of its own: a worker whose slots all hang has no claims, and so no other. */
+  async #publish({ client, records, world }: Session): Promise<void> {
+    this.#isPublishing = true
+    const signal = this.#stopping
+    let lease: Lease | undefined
+    let published = ''
+    for (let ids = this.#hungIds(); ids.length > 0 && !signal.aborted; ids = this.#hungIds()) {
+      const jobs = ids.slice(0, MAX_PUBLISHED_IDS)
+      const record = JSON.stringify({ worker: world.name, concurrency: this.#concurrency, hung: ids.length, jobs })
+      try {
+        if (lease === undefined || lease.signal.aborted) {
+          published = ''
+          lease = await client.grantLease(DEFAULT_TTL_SECONDS, { signal })
+        }
+        if (record !== published) await records.hung.put(leaseName(lease.id), record, { lease, signal })
+        published = record
+      } catch {
+        // The next round retries, and the process has its warning.
+      }
+      await pause(world, PUBLISH_INTERVAL_MS, signal)
+    }
+    this.#isPublishing = false
+    await lease?.revoke({ timeoutMs: PUBLISH_INTERVAL_MS }).catch(() => undefined)
+  }
+}
