@@ -84,6 +84,7 @@ export type {
 export type { DoneJob } from './queue/completed-jobs.ts'
 export type { QueueConfiguration } from './queue/configure.ts'
 export type { JobDetails, JobStatus } from './queue/inspection/get-job.ts'
+export type { JobFailure } from './queue/job-failure.ts'
 export type { JobGroup } from './queue/groups.ts'
 export type { IdleWorker } from './queue/worker/idle-workers.ts'
 export type { ActiveJob, DeadJob, DelayedJob, JobCounts, RepeatedJob } from './queue/inspection/inspect.ts'

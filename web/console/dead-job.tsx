@@ -7,7 +7,7 @@ import { Action } from './action.tsx'
 import { Command } from './command.tsx'
 import { editableText } from './format.ts'
 import { Formatted } from './formatted-value.tsx'
-import { escapeText, escapeLines } from './escape.ts'
+import { escapeText } from './escape.ts'
 import { JobRow } from './job-row.tsx'
 import { useClient, usePage } from './page.tsx'
 import { count, formatTimestamp } from './units.ts'
@@ -42,7 +42,14 @@ export function DeadJobRow({ queue, job, isTicked, onTick, onDone }: RowProps): 
     </>
   )
   return (
-    <JobRow id={id} value={value} detail={detail} time={formatTimestamp(failedMs)} before={checkbox}>
+    <JobRow
+      id={id}
+      value={value}
+      detail={detail}
+      time={formatTimestamp(failedMs)}
+      failure={job.failure}
+      before={checkbox}
+    >
       <Opened queue={queue} job={job} onDone={onDone} />
     </JobRow>
   )
@@ -54,7 +61,7 @@ function Opened({ queue, job, onDone }: Props): JSX.Element {
   const { ask } = usePage()
   const { dead } = useClient().queue(queue, codecs.bytes)
   const [isChanged, setChanged] = useState(false)
-  const { id, error, value } = job
+  const { id, value } = job
   const at = utf8(`${queue}/dead/${id}`)
   const retry = async (): Promise<void> => {
     await dead.retry(id)
@@ -68,7 +75,6 @@ function Opened({ queue, job, onDone }: Props): JSX.Element {
   }
   return (
     <>
-      <p>{escapeLines(error)}</p>
       {isChanged ? (
         <Changed queue={queue} job={job} onDone={onDone} onCancel={() => setChanged(false)} />
       ) : (

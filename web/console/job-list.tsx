@@ -53,10 +53,17 @@ const SOURCES = {
       })),
   },
   delayed: {
-    columns: { time: 'Due at' },
+    columns: { detail: 'Last error', time: 'Due at' },
     list: async (client, queue, options) =>
-      (await client.queue(queue, codecs.bytes).delayed(options)).map(({ id, atMs }) => ({
+      (await client.queue(queue, codecs.bytes).delayed(options)).map(({ id, atMs, failure }) => ({
         id,
+        failure,
+        detail: failure && (
+          <>
+            <bdi class="error">{escapeText(failure.error)}</bdi>
+            {failure.attempt !== undefined && <small>after {count(failure.attempt, 'attempt')}</small>}
+          </>
+        ),
         time: formatTimestamp(atMs),
       })),
   },

@@ -2,7 +2,8 @@
 import type { ComponentChildren, JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { strictText, toHex } from '../../src/platform/base/index.ts'
-import { escapeText } from './escape.ts'
+import type { JobFailure } from '../../src/client/index.ts'
+import { escapeLines, escapeText } from './escape.ts'
 import { Formatted } from './formatted-value.tsx'
 
 const PREVIEW_BYTES = 300
@@ -30,6 +31,7 @@ export type JobSummary = {
   readonly value: Uint8Array | undefined
   readonly detail?: ComponentChildren
   readonly time: string
+  readonly failure?: JobFailure | undefined
 }
 
 type RowProps = JobSummary & {
@@ -41,7 +43,7 @@ type RowProps = JobSummary & {
   readonly children?: ComponentChildren
 }
 
-export function JobRow({ id, value, detail, time, note = '', before, children }: RowProps): JSX.Element {
+export function JobRow({ id, value, detail, time, failure, note = '', before, children }: RowProps): JSX.Element {
   const [isOpen, setOpen] = useState(false)
   return (
     <li>
@@ -68,11 +70,27 @@ export function JobRow({ id, value, detail, time, note = '', before, children }:
                 <bdi>{escapeText(id)}</bdi>
               </code>
             </p>
+            {failure !== undefined && <LastFailure {...failure} />}
             {children ?? (value !== undefined && <Formatted bytes={value} />)}
           </div>
         )}
       </details>
     </li>
+  )
+}
+
+function LastFailure({ error, stack, cause, attempt, worker }: JobFailure): JSX.Element {
+  return (
+    <>
+      <p>{escapeLines(error)}</p>
+      {cause !== undefined && <p>Caused by: {escapeLines(cause)}</p>}
+      {attempt !== undefined && (
+        <p class="dim">
+          Attempt {attempt} failed{worker !== undefined && <bdi> on {escapeText(worker)}</bdi>}.
+        </p>
+      )}
+      {stack !== undefined && <samp class="stack">{escapeLines(stack)}</samp>}
+    </>
   )
 }
 

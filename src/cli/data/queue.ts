@@ -1,6 +1,15 @@
 /** `skein queue`: shows a queue's waiting, active and dead jobs, and retries, deletes, cancels, pauses or limits. */
 import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import type { ActiveJob, Client, DelayedJob, IdleWorker, JobGroup, JobQueue, RepeatedJob } from '../../client/index.ts'
+import type {
+  ActiveJob,
+  Client,
+  DeadJob,
+  DelayedJob,
+  IdleWorker,
+  JobGroup,
+  JobQueue,
+  RepeatedJob,
+} from '../../client/index.ts'
 import { codecs, describeFlow, flowStatus, WAIT_REASONS, waitReason } from '../../client/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandName } from '../command-name.ts'
@@ -8,12 +17,14 @@ import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { table, type Column } from '../table.ts'
+import { printLatestFailure, showJob } from './queue-failure.ts'
 import { FLOW_OPTIONS, flowChangeOf } from './queue-flow.ts'
 
 export const QUEUE_OPTIONS: OptionSpecs = {
   retry: option('ID', 'requeue a job from the dead-letter queue, or every job with --retry all (default: none)'),
   value: option('TEXT', 'with --retry ID: replace the job’s value (default: unchanged)'),
   forget: option('ID', 'delete a job from the dead-letter queue, or every job with --forget all (default: none)'),
+  job: option('ID', 'show a job’s state and last failure, with its stack and cause (default: none)'),
   cancel: option('ID', 'cancel a waiting or delayed job (default: none)'),
   pause: flag('stop delivering jobs; active jobs continue'),
   resume: flag('resume delivering jobs'),
@@ -37,6 +48,12 @@ const IDLE: readonly Column[] = [{ title: 'IDLE WORKER', leaveOut: 0 }]
 const DELAYED: readonly Column[] = [
   { title: 'DELAYED', leaveOut: 0 },
   { title: 'AT', leaveOut: 0 },
+]
+const RETRYING: readonly Column[] = [
+  { title: 'RETRYING', leaveOut: 0 },
+  { title: 'ATTEMPTS', leaveOut: 2, right: true },
+  { title: 'AT', leaveOut: 1 },
+  { title: 'ERROR', leaveOut: 0 },
 ]
 const DEAD: readonly Column[] = [
   { title: 'DEAD', leaveOut: 0 },
@@ -74,22 +91,24 @@ export async function queue(client: Client, parsed: Parsed, output: Output): Pro
   const retried = parsed.text('retry')
   const forgotten = parsed.text('forget')
   const cancelled = parsed.text('cancel')
+  const shown = parsed.text('job')
   const [pauses, resumes] = [parsed.flag('pause'), parsed.flag('resume')]
   const [batches, unbatches] = [parsed.flag('batched'), parsed.flag('unbatched')]
   const flow = flowChangeOf(parsed)
-  const actions = [retried, forgotten, cancelled, pauses, resumes, batches, unbatches, flow].filter(
+  const actions = [shown, retried, forgotten, cancelled, pauses, resumes, batches, unbatches, flow].filter(
     (given) => given !== undefined && given !== false,
   ).length
   const value = parsed.text('value')
   const isMisplaced = value !== undefined && (retried === undefined || retried === 'all')
   if (extra.length > 0 || isMisplaced || actions > (name === undefined ? 0 : 1))
     usage(
-      `usage: ${commandName()} queue [NAME] [--retry ID [--value TEXT] | --forget ID | --cancel ID | --pause | --resume | --batched | --unbatched | LIMITS AND DEFAULTS]`,
+      `usage: ${commandName()} queue [NAME] [--job ID | --retry ID [--value TEXT] | --forget ID | --cancel ID | --pause | --resume | --batched | --unbatched | LIMITS AND DEFAULTS]`,
     )
   if (name === undefined) return list(client, output)
   // It is probably an unset shell variable, unless a program has made such a queue.
   if (name === '' && !(await hasUnnamedQueue(client))) usage('the name of a queue cannot be empty')
   const jobs = client.queue(name, codecs.bytes)
+  if (shown !== undefined) return showJob(jobs, shown, output)
   const isOne = cancelled !== undefined || [retried, forgotten].some((id) => id !== undefined && id !== 'all')
   // A queue may be configured before its first job.
   if (!isOne && !batches && flow === undefined) await checkName(client, name, output)
@@ -254,6 +273,7 @@ async function show(client: Client, name: string, output: Output): Promise<void>
     [group.name, group.waiting, group.active, group.delayed, group.blockedBy ?? ''].map(String)
   print(output, GROUPS, largest.map(rowOf))
   printJobs(output, { active, idle, delayed, repeated, dead })
+  printLatestFailure(output, [...delayed, ...dead])
 }
 
 type Listings = {
@@ -261,7 +281,7 @@ type Listings = {
   readonly idle: readonly IdleWorker[]
   readonly delayed: readonly DelayedJob[]
   readonly repeated: readonly RepeatedJob[]
-  readonly dead: readonly DeadRow[]
+  readonly dead: readonly DeadJob<string>[]
 }
 
 function printJobs(output: Output, { active, idle, delayed, repeated, dead }: Listings): void {
@@ -286,7 +306,14 @@ function printJobs(output: Output, { active, idle, delayed, repeated, dead }: Li
   print(
     output,
     DELAYED,
-    delayed.map(({ id, atMs }) => [id, timeOf(atMs)]),
+    delayed.flatMap(({ id, atMs, failure }) => (failure === undefined ? [[id, timeOf(atMs)]] : [])),
+  )
+  print(
+    output,
+    RETRYING,
+    delayed.flatMap(({ id, atMs, failure }) =>
+      failure === undefined ? [] : [[id, String(failure.attempt ?? ''), timeOf(atMs), failure.error]],
+    ),
   )
   print(
     output,
@@ -310,13 +337,8 @@ function print(output: Output, columns: readonly Column[], rows: readonly (reado
   for (const line of ['', ...table(output, columns, cells)]) output.print(line)
 }
 
-type DeadRow = { readonly id: string; readonly attempts: number; readonly failedMs: number; readonly error: string }
-
-async function deadJobs(jobs: JobQueue<Uint8Array>, most: number): Promise<readonly (DeadRow & { value: string })[]> {
-  const found: (DeadRow & { value: string })[] = []
-  for await (const { id, attempts, failedMs, error, value } of jobs.dead.list()) {
-    if (found.length === most) break
-    found.push({ id, attempts, failedMs, error, value: text(value) })
-  }
+async function deadJobs(jobs: JobQueue<Uint8Array>, most: number): Promise<readonly DeadJob<string>[]> {
+  const found: DeadJob<string>[] = []
+  for await (const job of jobs.dead.list()) if (found.push({ ...job, value: text(job.value) }) === most) break
   return found
 }

@@ -211,7 +211,7 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
     repeated: async (options) => repeatedJobs(client, records, options),
     active: async (options) => activeJobs(records, options),
     idle: async (options) => idleWorkers(client, records, options),
-    delayed: async (options) => delayedJobs(records, options),
+    delayed: async (options) => delayedJobs(client, records, options),
     dead: {
       list: (options) => deadJobs(client, records, codec, options),
       async retry(id, { value, ...options } = {}) {

@@ -6,6 +6,7 @@ import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { readClaim } from '../claims.ts'
 import { doneJob } from '../completed-jobs.ts'
+import { failureIn, type JobFailure } from '../job-failure.ts'
 import type { JobMetadata } from '../key-layout.ts'
 import {
   attemptsOf,
@@ -38,6 +39,8 @@ export type JobDetails<T> = {
   readonly maxAttempts: number
   /** The error of the last failed attempt, if any. */
   readonly error: string | undefined
+  /** The last failed attempt, with its stack and cause. Absent if there is none. */
+  readonly failure?: JobFailure
 }
 
 /** A job and its state, as `JobQueue.get` reports it. */
@@ -104,6 +107,7 @@ export async function getJob<T>(
     attempts,
     maxAttempts: policy.attempts + freeStallsOf(policy, attempts),
     error: policy.error,
+    ...failureIn(policy),
   })
   const plain = plainMetadata(settingsOf(set?.bytes).defaults)
   const started = known === undefined ? 0 : Math.max(0, attemptsOf(known))

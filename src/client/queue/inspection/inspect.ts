@@ -8,12 +8,13 @@ import type { StoreCalls } from '../../store-calls.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { View } from '../../watches/view-types.ts'
 import { readClaim } from '../claims.ts'
+import { failureIn, type JobFailure } from '../job-failure.ts'
 import { isTick, pushedMs, readDueKey, SETTINGS, type Records, type DeadJobMetadata } from '../key-layout.ts'
 import { countPackedWith, firstPackedJobs, heldJobs } from './packed-listing.ts'
 import { revisionOf } from '../reused-ids.ts'
 import { settingsOf } from '../settings.ts'
 
-/** Dead jobs per page. A page's failure reasons are read in one transaction. */
+/** Jobs per page. A page's failure reasons are read in one transaction. */
 const PAGE = 100
 
 /** The number of a queue's jobs in each state. */
@@ -48,6 +49,8 @@ export type DelayedJob = {
   readonly id: string
   /** When the job is due, in Unix milliseconds. */
   readonly atMs: number
+  /** The last failed attempt, with its stack and cause. Absent if there is none. */
+  readonly failure?: JobFailure
 }
 
 /** A job in the dead-letter queue. */
@@ -62,6 +65,8 @@ export type DeadJob<T> = {
   readonly failedMs: number
   /** The number of attempts that were made. */
   readonly attempts: number
+  /** The last failed attempt, with its stack and cause. Absent if there is none. */
+  readonly failure?: JobFailure
 }
 
 /** Counts a queue's jobs by state, without reading their values. */
@@ -124,10 +129,23 @@ export async function activeJobs(records: Records, options: CallOptions = {}): P
 
 /** Lists delayed jobs with their due times, earliest first. */
 export async function delayedJobs(
-  { due }: Records,
+  client: StoreCalls,
+  { due, about }: Records,
   options: CallOptions & { readonly limit?: number } = {},
 ): Promise<readonly DelayedJob[]> {
-  return (await due.scan({ ...options, keysOnly: true }).all()).map(({ key }) => readDueKey(key))
+  const { limit: _, ...callOptions } = options
+  const keys = await due.scan({ ...options, keysOnly: true }).all()
+  const jobs: DelayedJob[] = []
+  while (jobs.length < keys.length) {
+    const page = keys.slice(jobs.length, jobs.length + PAGE).map(({ key }) => readDueKey(key))
+    const reads = page.map(({ id }) => about.op.get(id))
+    const read = await commitUnconditionally(client, reads, callOptions).catch((error: unknown) => {
+      // A role may cover only `due/`.
+      if (!(error instanceof SkeinError && error.code === 'permission-denied')) throw error
+    })
+    jobs.push(...page.map((job, i) => ({ ...job, ...failureIn(metadataIn(read?.results[i])) })))
+  }
+  return jobs
 }
 
 export async function* deadJobs<T>(
@@ -153,6 +171,7 @@ export async function* deadJobs<T>(
         error: reason?.error ?? '',
         failedMs: reason?.failedMs ?? 0,
         attempts: reason?.tries ?? 0,
+        ...failureIn(reason),
       }
     }
   }
@@ -260,7 +279,7 @@ export async function deleteDeadJob(
 }
 
 /** Damaged metadata must not hide its job, or those after it. */
-function metadataIn(reason: Entry<DeadJobMetadata> | undefined): DeadJobMetadata | undefined {
+function metadataIn<Metadata>(reason: Entry<Metadata> | undefined): Metadata | undefined {
   try {
     return reason?.value
   } catch {
