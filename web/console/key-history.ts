@@ -92,7 +92,7 @@ async function* newestFirst(histories: readonly AsyncIterable<PastChange>[]): As
 
 /** A key of the queue with the captured name, if there is such a queue (`src/client/queue/key-layout.ts`). */
 const IN_QUEUE =
-  /^(.*?)\/(?:(?:jobs|claims|later|due|about|dead|why|done|results|ticks|next|workers|segments|held|groups)\/(.+)|settings|cursor)$/s
+  /^(.*?)\/(?:(?:jobs|claims|later|due|about|dead|why|done|results|ticks|next|workers|hung|segments|held|groups)\/(.+)|settings|cursor)$/s
 const GENERATED_JOB_ID = /^(?:[!~]\d)?\d{16}-[0-9a-f]{16}$/
 
 /** Recognises queues as their own page does, so that `site/about/team` or `app/settings` alone is never hidden. */

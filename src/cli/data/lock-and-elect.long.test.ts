@@ -84,6 +84,21 @@ describe('skein lock and skein elect', () => {
     await (await alone).release()
   })
 
+  test('a hung handler is reported by doctor, and its job’s failure by the queue', async () => {
+    await using client = Skein.connect({ endpoints: cluster.endpoints, name: 'hooks-1' })
+    const queue = client.queue('hooks', codecs.text)
+    await queue.push('silent', { id: 'h', timeLimitMs: 1, backoffMs: 3_600_000 })
+    await using _ = queue.work(async () => new Promise(() => undefined), { onError: () => undefined })
+    const isShown = async (): Promise<boolean> =>
+      (await client.range({ prefix: 'hooks/hung/' })).count + (await queue.counts()).delayed === 2
+    while (!(await isShown())) await new Promise((resolve) => setTimeout(resolve, 100))
+    assert.match((await skein(['doctor', '--json', ...at])).stdout, /hung-handlers.*hooks/s)
+    assert.match((await skein(['queue', 'hooks', ...at])).stdout, /^RETRYING.*\nh +1 .*took longer/m)
+    const { stdout } = await skein(['queue', 'hooks', '--job', 'h', ...at])
+    assert.match(stdout, /^h is delayed\n\nh failed in attempt 1 on hooks-1:\n.*took longer.*\n +at /)
+    await queue.purge()
+  })
+
   test('a queue is shown, and its dead jobs are retried', async () => {
     await using client = Skein.connect({ endpoints: cluster.endpoints })
     const queue = client.queue('shown', codecs.text)

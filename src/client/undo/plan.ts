@@ -52,7 +52,8 @@ function isOfProcess(kv: KeyValue): boolean {
   if (!hasLease(kv)) return false
   const name = latin1(kv.key)
   const prefix = kv.key.subarray(0, kv.key.lastIndexOf(SLASH) + 1)
-  return isWaiterKey(prefix, kv) || name.endsWith(`/workers/${leaseName(kv.lease)}`)
+  const isOfWorker = ['workers', 'hung'].some((section) => name.endsWith(`/${section}/${leaseName(kv.lease)}`))
+  return isWaiterKey(prefix, kv) || isOfWorker
 }
 
 /** Whether a key is a worker's claim on a job. Its name cannot tell: an application may have `insurance/claims/7`. */

@@ -60,6 +60,10 @@ function addQueues(metrics: Metrics, labels: { readonly space: string }, { queue
     const help = 'Groups of a queue that have jobs or recent starts. Only the leader reports it.'
     metrics.gauge('skein_queue_groups', help, groups, { ...labels, queue })
   }
+  for (const { name: queue, hungHandlers } of figures) {
+    const help = 'Handlers that run on after their time limit or a lost claim. Only the leader reports it.'
+    metrics.gauge('skein_queue_hung_handlers', help, hungHandlers, { ...labels, queue })
+  }
   for (const { name: queue, ticks } of figures)
     for (const { name, dueMs } of ticks) {
       const help = 'How long the next run of a repeating job is overdue, or 0. Only the leader reports it.'

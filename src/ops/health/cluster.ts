@@ -19,6 +19,7 @@ import type { Scrape } from './prometheus.ts'
 import { peerRejection } from './root-causes.ts'
 import { examineMetrics } from './server-metrics.ts'
 import { type Probes, examineReachability, isClusterUnreachable, unreachableFinding } from './server-reachability.ts'
+import { examineHungHandlers } from './hung-handlers.ts'
 import { examineRestore } from './unfinished-restore.ts'
 import { canFinishUpgrade, commonLevelIn, levelIn, versionsIn } from './versions.ts'
 import { examineBlockedReplicas } from './blocked-replicas.ts'
@@ -54,6 +55,7 @@ export function examineCluster(live: LiveState, nowMs: number): readonly Finding
     ...examineBackups(scrapes, live.commands.line, nowMs),
     ...examineBlockedReplicas(cluster, scrapes, live.commands.line),
     ...examineRestore(cluster, scrapes, live.commands.line),
+    ...examineHungHandlers(scrapes),
     ...examineUnfinishedMigration(cluster, live.commands.line),
     ...examineMigration(cluster, live.commands.line),
     ...examineClocks(

@@ -50,8 +50,8 @@ function metricsWith(jobs: number): { readonly figures: readonly QueueMetrics[];
 
 test('queue metrics report the next job’s wait and when repeating jobs are due', () => {
   assert.deepEqual(metricsWith(5).figures, [
-    { name: 'idle', waitsSinceMs: undefined, groups: 0, ticks: [] },
-    { name: 'mails', waitsSinceMs: 2_000, groups: 0, ticks: [{ name: 'nightly', dueMs: 5_000 }] },
+    { name: 'idle', waitsSinceMs: undefined, groups: 0, hungHandlers: 0, ticks: [] },
+    { name: 'mails', waitsSinceMs: 2_000, groups: 0, hungHandlers: 0, ticks: [{ name: 'nightly', dueMs: 5_000 }] },
   ])
 })
 

@@ -3,11 +3,12 @@
  * and the schedule keys, so the cost does not depend on the backlog.
  */
 import { concatBytes, text, utf8, type SpaceId } from '../../platform/base/index.ts'
+import { jsonObjectIn, leaseName } from '../../protocol/wire/index.ts'
 import type { EngineReader } from '../engine/index.ts'
 import { queueKey, queuePrefix, queuesEnd } from './key-layout.ts'
 import { QueueIndex } from './queue-index.ts'
 import type { MvccStore } from './store.ts'
-import { storedKey, storedValue } from './version-encoding.ts'
+import { storedKey, storedLease, storedValue } from './version-encoding.ts'
 import { versionInterval, visitLive } from './versions.ts'
 
 export type QueueMetrics = {
@@ -16,6 +17,8 @@ export type QueueMetrics = {
   readonly waitsSinceMs: number | undefined
   /** The number of groups that have jobs, or starts within the window of their rate. */
   readonly groups: number
+  /** The handlers that ignore their signal, and so occupy slots of their workers. */
+  readonly hungHandlers: number
   /** The next scheduled run of each repeating job. */
   readonly ticks: readonly { readonly name: string; readonly dueMs: number }[]
 }
@@ -61,8 +64,22 @@ export function readQueueMetrics(
     const waitsSinceMs = next === undefined ? undefined : (notes.timeOf(next)?.timeMs ?? nowMs)
     const queue = index.find(prefix.subarray(0, -1))
     const groups = queue?.isControlled === true ? index.groups.totals(queue).groups : 0
-    return { name: text(prefix.subarray(0, -1)), waitsSinceMs, groups, ticks }
+    const hungHandlers = countHungHandlers(reader, space, revision, prefix)
+    return { name: text(prefix.subarray(0, -1)), waitsSinceMs, groups, hungHandlers, ticks }
   })
+}
+
+/** Adds up what workers publish as `hung/LEASE` (client/queue/worker/hung-handlers.ts). */
+function countHungHandlers(reader: EngineReader, space: SpaceId, revision: number, prefix: Uint8Array): number {
+  const [from, to] = [concatBytes([prefix, utf8('hung/')]), concatBytes([prefix, utf8('hung0')])]
+  let count = 0
+  visitLive(reader, versionInterval(space, from, to), revision, { left: MAX_SCAN_STEPS }, (stored) => {
+    const isOfWorker = text(storedKey(stored).subarray(from.length)) === leaseName(storedLease(stored))
+    const hung = isOfWorker ? jsonObjectIn(storedValue(stored))?.['hung'] : undefined
+    if (typeof hung === 'number' && Number.isSafeInteger(hung) && hung > 0) count += hung
+    return true
+  })
+  return count
 }
 
 /** Counts the clients whose workers recently waited for a job from this queue, up to a thousand. */
