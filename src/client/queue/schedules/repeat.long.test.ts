@@ -202,3 +202,20 @@ clusterTest('a dead-lettered job causes a warning if there is no onError', async
   assert.deepEqual(warnings, [`error: the queue reports has a dead-lettered job: ${id}: no such address`])
   client.close()
 })
+
+for (const [before, after, minutes] of [
+  ['1 * * * *', '2,5 * * * *', [1, 5]],
+  ['1 * * * *', '* * * * *', [1, 5]],
+  ['1,2 * * * *', '3,5 * * * *', [1, 5]],
+  ['1,3 * * * *', '2,3,5 * * * *', [1, 3, 5]],
+] as const)
+  clusterTest(`a change from ${before} to ${after} catches up only on ticks that were scheduled`, async (scene) => {
+    const [ann, bob] = scene.clients
+    const old = repeat(ann, before)
+    await untilMinute(scene, 1.5)
+    old.stop()
+    await untilMinute(scene, 4.5)
+    repeat(bob, after)
+    await untilMinute(scene, 5.5)
+    assert.deepEqual(await minutesAdded(ann), minutes)
+  })

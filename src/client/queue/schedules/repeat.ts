@@ -95,7 +95,8 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
       await persist(async () => {
         noted ??= await read(repeating, name)
         const nowMs = time.wallMs()
-        const fromMs = lastOf(noted, nowMs, beganMs - catchUpMs)
+        const lastMs = lastOf(noted, nowMs, beganMs - catchUpMs)
+        const fromMs = skipUnscheduled(tickAfter, noted, lastMs, Math.min(beganMs, nowMs))
         const isDue = awaitedMs !== undefined && awaitedMs <= nowMs
         const atMs = isDue ? awaitedMs : nextOf(tickAfter, fromMs, nowMs, catchUpMs)
         if (atMs === undefined) return stop()
@@ -123,6 +124,20 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
  */
 function lastOf({ lastMs }: TickState, nowMs: number, earliestMs: number): number {
   return lastMs === undefined || lastMs > nowMs + LATE_MS ? nowMs : Math.max(lastMs, Math.min(nowMs, earliestMs))
+}
+
+/**
+ * Moves `fromMs` past the ticks that were never scheduled. A tick from before this instance began was missed only if the
+ * announced one was, and that is a tick of this schedule. Otherwise the schedule has changed, and starts at `beganMs`.
+ */
+function skipUnscheduled(tickAfter: TickAfter, { lastMs, nextMs }: TickState, fromMs: number, beganMs: number): number {
+  // Clients before 0.3.0 announce nothing.
+  if (lastMs === undefined || nextMs === undefined || nextMs <= lastMs || fromMs >= beganMs) return fromMs
+  const firstMs = tickAfter(fromMs)
+  if (firstMs === undefined || firstMs > beganMs) return fromMs
+  const leadsToAnnounced = (afterMs: number): boolean => Math.ceil(tickAfter(afterMs) ?? 0) === nextMs
+  if (leadsToAnnounced(lastMs)) return fromMs
+  return nextMs <= beganMs && leadsToAnnounced(nextMs - 1) ? Math.max(fromMs, nextMs - 1) : beganMs
 }
 
 /** Returns the scheduled time of the next job to push after `fromMs`. It is in the past if a run was missed. */
