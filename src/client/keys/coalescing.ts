@@ -4,9 +4,10 @@
  *
  * Coalesced calls stay independent: if the transaction is rejected, each call is retried on its own.
  */
-import { latin1, SkeinError, type Warn } from '../../platform/base/index.ts'
+import { SkeinError, type Warn } from '../../platform/base/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
 import type { World, Timer } from '../../platform/world/index.ts'
+import { footprintOf, WriteSet, type Footprint } from './footprint.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { Operation } from './transaction.ts'
 
@@ -18,8 +19,7 @@ export type Merged = {
 type MergedCall = {
   readonly operation: Operation<unknown>
   readonly sizeBytes: number
-  /** The keys that the operation may change. A transaction may change a key only once. */
-  readonly keys: readonly string[]
+  readonly footprint: Footprint
   readonly resolve: (done: { readonly result: unknown; readonly revision: number }) => void
   readonly reject: (error: unknown) => void
 }
@@ -99,9 +99,9 @@ function createMerged(clock: World['clock'], txn: KeyCalls['txn']): Merged {
   }
   return async (operation) =>
     new Promise((resolve, reject) => {
-      const keys: string[] = []
-      const sizeBytes = requestBytes(operation.request, keys)
-      waiting.push({ operation, sizeBytes, keys, resolve: resolve as MergedCall['resolve'], reject })
+      const footprint = footprintOf([operation.request])
+      const sizeBytes = footprint.sizeBytes + OPERATION_BYTES * footprint.operations
+      waiting.push({ operation, sizeBytes, footprint, resolve: resolve as MergedCall['resolve'], reject })
       if (isFlushScheduled) return
       isFlushScheduled = true
       // Flush in a microtask, so that calls from the same tick are coalesced.
@@ -112,49 +112,26 @@ function createMerged(clock: World['clock'], txn: KeyCalls['txn']): Merged {
     })
 }
 
-/** Picks the calls for the next transaction. Later writes to the same key are deferred, in order. */
+/** Picks the calls for the next transaction. One that reads or writes what an earlier one writes is deferred. */
 function selectBatch(waiting: readonly MergedCall[]): {
   readonly chosen: readonly MergedCall[]
   readonly left: MergedCall[]
 } {
   const chosen: MergedCall[] = []
   const deferred: MergedCall[] = []
-  const changed = new Set<string>()
+  const changed = new WriteSet()
   let sizeBytes = 0
   for (const call of waiting) {
     const isFull =
       chosen.length === MAX_CALLS_PER_TXN || (chosen.length > 0 && sizeBytes + call.sizeBytes > MAX_TXN_BYTES)
-    if (isFull || call.keys.some((key) => changed.has(key))) deferred.push(call)
+    if (isFull || changed.conflictsWith(call.footprint)) deferred.push(call)
     else {
       chosen.push(call)
       sizeBytes += call.sizeBytes
     }
-    for (const key of call.keys) changed.add(key)
+    changed.add(call.footprint)
   }
   return { chosen, left: deferred }
-}
-
-/** Returns the size of an operation's writes, and appends the written keys to `keys`. */
-function requestBytes(request: RequestOp, keys: string[]): number {
-  switch (request.type) {
-    case 'put':
-      keys.push(latin1(request.put.key))
-      return OPERATION_BYTES + request.put.key.length + request.put.value.length
-    case 'deleteRange':
-      keys.push(latin1(request.deleteRange.key))
-      return OPERATION_BYTES + request.deleteRange.key.length
-    case 'txn':
-      return [...request.txn.success, ...request.txn.failure].reduce((sum, item) => sum + requestBytes(item, keys), 0)
-    case 'enqueue':
-      return request.enqueue.jobs.reduce((sum, job) => sum + job.length, OPERATION_BYTES)
-    case 'none':
-    case 'packed':
-    case 'range':
-    case 'take':
-      return 0
-    default:
-      return request satisfies never
-  }
 }
 
 /**
@@ -164,9 +141,7 @@ function requestBytes(request: RequestOp, keys: string[]): number {
  */
 export function keysIfMergeable(requests: readonly RequestOp[]): readonly string[] | undefined {
   if (!requests.every(onlyWrites)) return undefined
-  const keys: string[] = []
-  for (const request of requests) requestBytes(request, keys)
-  return keys
+  return footprintOf(requests).writes.map(({ key }) => key)
 }
 
 function onlyWrites(request: RequestOp): boolean {

@@ -158,14 +158,13 @@ async function changeAll(
   changes: Changes,
 ): Promise<readonly ChangeOutcome[]> {
   const { client, nowMs, pause } = dependencies
-  const settings = changes.find(({ ttlSeconds }) => ttlSeconds !== undefined) ?? {}
   const read = async (): Promise<void> => {
     cachedKey.known = (await merged(client).read(view.op.get(''))).result
     cachedKey.readMs = nowMs()
   }
   if (cachedKey.known === undefined) await read()
   for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
-    const { value, done, operations } = runSteps(cachedKey.known?.value, changes)
+    const { value, settings, done, operations } = runSteps(cachedKey.known?.value, changes)
     if (value === undefined) {
       if (nowMs() - cachedKey.readMs < FRESH_MS) return done
       await read()
@@ -183,12 +182,16 @@ async function changeAll(
 function runSteps(
   current: unknown,
   changes: Changes,
-): { readonly value: unknown; readonly done: readonly ChangeOutcome[]; readonly operations: OperationsOfEach } {
+): Omit<NewValue, 'operations'> & { readonly done: readonly ChangeOutcome[]; readonly operations: OperationsOfEach } {
   let value: unknown
+  let settings: NewValue['settings'] = {}
   const toRun: (readonly Operation<unknown>[])[] = changes.map(() => [])
-  const done = changes.map(({ step, operations }, i): ChangeOutcome => {
+  const done = changes.map((change, i): ChangeOutcome => {
+    const { step, operations } = change
     try {
       const { next, result } = step(value ?? current)
+      // As without batching, the update that creates the key sets its TTL, unless a later one renews it.
+      if (next !== undefined && (value === undefined || change.isRenewed === true)) settings = change
       value = next ?? value
       if (next !== undefined && operations !== undefined) toRun[i] = operations
       return { result, results: [] }
@@ -196,7 +199,7 @@ function runSteps(
       return { error }
     }
   })
-  return { value, done, operations: toRun }
+  return { value, settings, done, operations: toRun }
 }
 
 type OperationsOfEach = readonly (readonly Operation<unknown>[])[]

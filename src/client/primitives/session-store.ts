@@ -89,7 +89,8 @@ export function sessionStore<Store extends object>(
     await records.write(id, data, ttl, stored.has(data))
     stored.add(data)
   }
-  const destroy = async (id: string): Promise<void> => void (await sessions.delete(id))
+  // In line with the saves, or it would overtake one that waits for a shared transaction.
+  const destroy = async (id: string): Promise<void> => void (await merged(client).write(sessions.op.delete(id)))
   const renew = async (id: string, data: SessionData): Promise<void> => {
     const ttl = ttlOf(data, ttlSeconds)
     if (ttl === 'over') return destroy(id)

@@ -291,7 +291,7 @@ clusterTest('a producer whose role covers only jobs/ still pushes and counts', a
   await users.grant('eve', 'producers')
   await users.enable()
   const { queue, close } = watched(scene, { auth: { username: 'eve', password: 'password' } })
-  await queue.push('a')
+  await Promise.all([queue.push('a'), assert.rejects(queue.push('b', { attempts: 2 }), { code: 'permission-denied' })])
   assert.equal(await queue.size(), 1)
   await close()
 })

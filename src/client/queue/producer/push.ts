@@ -142,7 +142,7 @@ export function createPusher(
   }
   /** Falls back to ordinary pushes if the servers or the user's permissions rule out `enqueue`. Rethrows otherwise. */
   const refused = (error: unknown): false => {
-    if (!lacksBatches(error) && !(error instanceof SkeinError && error.code === 'permission-denied')) throw error
+    if (!lacksBatches(error) && !isDenied(error)) throw error
     batching.recheckMs = clock.monotonicMs() + REFUSED_RECHECK_MS
     return (batching.isOn = false)
   }
@@ -171,7 +171,10 @@ export function createPusher(
     pushes: readonly Push[],
     ...conditions: readonly Comparison[]
   ): Promise<readonly PushOutcome[] | undefined> => {
-    const additions = pushes.map(({ value, options }) => addition(host, makeId(world, revision, 0), value, options))
+    const parts = ascendingParts(world, pushes.length)
+    const additions = pushes.map(({ value, options }, i) =>
+      addition(host, makeId(world, revision, 0, parts[i]), value, options),
+    )
     const all = client
       .txn()
       .if(...conditions)
@@ -250,9 +253,12 @@ export function createPusher(
     const { id, priority, delayMs, at, signal, timeoutMs, group } = options
     const isPlain = [id, priority, delayMs, at, signal, timeoutMs].every((option) => option === undefined)
     if (!isPlain || value.length > SMALL_BYTES) return pushAlone(value, options)
-    const pushed = await (group === undefined ? pushTogether : pushGrouped)({ value, options })
-    if ('error' in pushed) throw pushed.error
-    return pushed
+    const batcher = group === undefined ? pushTogether : pushGrouped
+    const pushed = await batcher({ value, options }).catch((error: unknown) => ({ error }))
+    if (!('error' in pushed)) return pushed
+    // A role may cover `jobs/`, but not the metadata that another push of the batch writes.
+    if (isDenied(pushed.error) && isPackable({ value, options })) return pushAlone(value, options)
+    throw pushed.error
   }
 
   return {
@@ -271,6 +277,8 @@ export function createPusher(
     },
   }
 }
+
+const isDenied = (error: unknown): boolean => error instanceof SkeinError && error.code === 'permission-denied'
 
 async function addInOrder(
   host: Host,
@@ -340,7 +348,7 @@ async function isPackedId({ client, records }: Host, id: string, { signal, timeo
   const options = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
   return isPacked(client, records, id, options).catch((error: unknown) => {
     // A producer of an ordinary queue needs no permission for these keys.
-    if (error instanceof SkeinError && error.code === 'permission-denied') return false
+    if (isDenied(error)) return false
     throw error
   })
 }
