@@ -21,6 +21,7 @@ import {
   isReadOnlyTxn,
   usesBatches,
   usesFlowControl,
+  usesParkedClaims,
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH } from '../../protocol/wire/index.ts'
 import { respondWith, rejectCall, sessionOf, withFeature } from './call.ts'
@@ -99,7 +100,8 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   const writeDoControlled = writing('doControlled', costOfTxn)
   const doAll: Use<TxnRequest> = (request, bytes, call) => {
     const older = usesBatches(request) ? 'batches' : 'commands'
-    const feature = usesFlowControl(request) ? 'flowControl' : older
+    const newer = usesFlowControl(request) ? 'flowControl' : older
+    const feature = usesParkedClaims(request) ? 'parkedClaims' : newer
     if (!requests.hasFeature(feature)) withFeature(requests, feature, call, () => doAll(request, bytes, call))
     else if (!requests.hasFeature('batches')) writeDo(request, bytes, call)
     else if (isReadOnlyTxn(request))

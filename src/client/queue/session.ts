@@ -5,6 +5,7 @@
 import { DEFAULT_TTL_SECONDS, jitteredBackoffMs, SkeinError } from '../../platform/base/index.ts'
 import type { BackoffLimits, FailureCode, Warn } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
+import { MAX_PARKED_JOBS } from '../../protocol/wire/index.ts'
 import type { ErrorReporter } from '../background-errors.ts'
 import type { Operation } from '../keys/transaction.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
@@ -20,7 +21,6 @@ import type { Pacer } from './worker/pacer.ts'
 const DEFAULT_BACKOFF: BackoffLimits = { firstMs: 100, longestMs: 5_000 }
 /** How long the lease is kept while nothing needs it. */
 const LINGER_MS = 1_000
-const MAX_PARKED_JOBS = 1_000
 const MAX_PARKED_BYTES = 128 * 1024 * 1024
 
 type SessionParts = {
@@ -47,7 +47,7 @@ export type Session = SessionParts & {
   /** The attempts that have not ended, by job id. */
   readonly attempts: Map<string, { readonly claim: Claim; lose(reason: unknown): void }>
   /** Claims without a slot, whose failure or delay the store has not accepted yet. */
-  readonly parked: Set<Claim>
+  readonly parked: Map<Claim, { readonly isStoreFull: boolean }>
   /** The waiters, requests and attempts that need the lease. */
   readonly leaseUsers: Set<object>
   holderLease: HolderLease | undefined
@@ -65,7 +65,7 @@ export function createSession(parts: SessionParts): Session {
   return {
     ...parts,
     attempts: new Map(),
-    parked: new Set(),
+    parked: new Map(),
     leaseUsers: new Set(),
     holderLease: undefined,
     granting: undefined,
@@ -79,7 +79,7 @@ export function createSession(parts: SessionParts): Session {
 /** Parked jobs stay in memory, so beyond a limit each keeps its slot. */
 export function mayParkMore({ parked }: Session): boolean {
   let sizeBytes = 0
-  for (const { job } of parked) sizeBytes += job.bytes.length
+  for (const { job } of parked.keys()) sizeBytes += job.bytes.length
   return parked.size < MAX_PARKED_JOBS && sizeBytes < MAX_PARKED_BYTES
 }
 

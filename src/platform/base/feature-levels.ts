@@ -103,6 +103,8 @@ const FEATURES = {
   publicAccess: 31,
   /** Default options, groups and limits of queues: `doControlled` commands. No call raises the cluster to this level. */
   flowControl: 32,
+  /** Claims that a `take` exempts from a queue's concurrency in a full store. No call raises the cluster to this level. */
+  parkedClaims: 33,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES

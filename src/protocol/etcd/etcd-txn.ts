@@ -41,6 +41,7 @@ import {
   optional,
   messageField,
   repeatedField,
+  STRING,
   stringField,
   unknownField,
   wrongType,
@@ -140,6 +141,12 @@ function typed(reader: ProtobufReader, where: string, wireType: number): boolean
   return false
 }
 
+const PARKED_CLAIMS: MessageCodec<NonNullable<TakeRequest['parked']>> = message(
+  'ParkedClaims',
+  { ids: repeatedField(1, STRING) },
+  { refusesUnknown: true },
+)
+
 const TAKE_REQUEST: MessageCodec<TakeRequest> = message(
   'TakeRequest',
   {
@@ -151,6 +158,7 @@ const TAKE_REQUEST: MessageCodec<TakeRequest> = message(
     spare: int64Field(6),
     packs: optional(boolField(7)),
     appliesDefaults: optional(boolField(8)),
+    parked: messageField(9, PARKED_CLAIMS),
   },
   // Reject unknown fields of a `take`: replicas that skipped them would diverge from those that know them.
   { refusesUnknown: true },

@@ -205,6 +205,11 @@ export type TakeRequest = {
   readonly packs?: boolean
   /** Whether the worker applies the queue's default options to plain jobs. Otherwise the server writes their records. */
   readonly appliesDefaults?: boolean
+  /** Jobs that stay claimed under `lease` only because the store is full. They do not count for `concurrency`. */
+  readonly parked?: {
+    /** The ids of the jobs. */
+    readonly ids: readonly string[]
+  }
 }
 
 /** A claimed job. `about` is the record that counts its attempts, if there is one. A packed job has no keys of its own. */

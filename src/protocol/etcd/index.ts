@@ -65,4 +65,4 @@ export type {
   PackedResponse,
 } from './batched-queue-ops.ts'
 export { ENQUEUE_RESPONSE, isReadOnlyAction, PACKED_ACTION, PACKED_RESPONSE } from './batched-queue-ops.ts'
-export { usesBatches, usesFlowControl } from './uses-batches.ts'
+export { usesBatches, usesFlowControl, usesParkedClaims } from './uses-batches.ts'

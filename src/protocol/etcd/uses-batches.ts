@@ -20,3 +20,11 @@ function isFlowOp(op: RequestOp): boolean {
   if (op.type === 'take') return op.take.appliesDefaults === true
   return op.type === 'packed' && op.packed.action >= PACKED_ACTION.control
 }
+
+export function usesParkedClaims({ success, failure }: TxnRequest): boolean {
+  return success.some(hasParkedClaims) || failure.some(hasParkedClaims)
+}
+
+function hasParkedClaims(op: RequestOp): boolean {
+  return op.type === 'txn' ? usesParkedClaims(op.txn) : op.type === 'take' && op.take.parked !== undefined
+}

@@ -119,6 +119,9 @@ export function flowIn(flow: unknown): FlowSettings | undefined {
 export const hasLimits = (flow: FlowSettings | undefined): boolean =>
   (flow?.concurrency ?? flow?.rate ?? flow?.groups) !== undefined
 
+/** The most claims that one `take` exempts from the queue's concurrency. */
+export const MAX_PARKED_JOBS = 1_000
+
 /** Prefetched jobs would use up a limit without running, and each loses an attempt if their worker is lost. */
 export const allowsPrefetch = (flow: FlowSettings | undefined): boolean =>
   !hasLimits(flow) && flow?.defaults?.attempts !== 1

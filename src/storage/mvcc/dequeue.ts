@@ -25,7 +25,7 @@ import type { QueueSettings } from './queue-settings.ts'
 import { SegmentReader } from './segments.ts'
 import { planTake, type TakePlan } from './take-plan.ts'
 import { canRecordStarts, chooseByTurn, recordTurns, type Turns } from './take-turns.ts'
-import { encodedKeyValue, isTombstone, storedValue } from './version-encoding.ts'
+import { encodedKeyValue, isTombstone, storedLease, storedValue } from './version-encoding.ts'
 import type { Write } from './write.ts'
 
 /** Number of zero-padded digits of the timestamp in a delayed job's key, `due/TIME-ID`. */
@@ -90,7 +90,8 @@ function claimJobs(
   const packs = request.packs === true && isBatched && !needsRecords
   const spare = allowsPrefetch(flow) && !needsRecords ? request.spare : 0
   const limit = Math.min(request.most + spare, packs ? Infinity : MAX_TAKEN)
-  const plan = queue.isControlled ? planTake(taking, flow, Math.min(request.most, MAX_TAKEN)) : undefined
+  const parked = countParked(taking, request)
+  const plan = queue.isControlled ? planTake(taking, flow, Math.min(request.most, MAX_TAKEN), parked) : undefined
   const { chosen, groups, early, waiting } = select(taking, { most: request.most, limit }, plan)
   const packed = chosen.filter((one) => 'revision' in one)
   const isPacked = claimPacked(taking, { ...request, packs }, packed, timeMs)
@@ -113,6 +114,13 @@ function claimJobs(
   const hasMoved = due.items.length + early.length > 0
   const nextDueMs = hasMoved ? findDueJobs(taking).firstMs : due.firstMs
   return ok({ jobs, waiting: waiting + swept + Number(plan?.hasBacklog === true), nextDueMs })
+}
+
+/** A parked claim may have ended while the request was under way. */
+function countParked({ write, queue }: TakeContext, { parked, lease }: TakeRequest): number {
+  if (parked === undefined) return 0
+  const claims = Array.from(new Set(parked.ids), (id) => live(write, keyOf(queue, 'claims', id)))
+  return claims.filter((claim) => claim !== undefined && storedLease(claim) === lease).length
 }
 
 /** Selects the jobs to claim: in queue order, or by the turns of a plan. `waiting` counts those that could start next. */

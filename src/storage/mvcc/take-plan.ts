@@ -41,12 +41,13 @@ type Planning = {
 /** A group, or the ungrouped jobs, with the number of jobs that it may start. */
 type Lane = { readonly group: Group | undefined; readonly turn: Uint8Array; readonly size: number }
 
-export function planTake(planning: Planning, flow: FlowSettings | undefined, most: number): TakePlan {
+/** `parked` of the claims do not count for the queue's concurrency. */
+export function planTake(planning: Planning, flow: FlowSettings | undefined, most: number, parked = 0): TakePlan {
   const { queues, queue, timeMs } = planning
   const { active, groups } = queues.groups.totals(queue)
   const starts = queues.groups.keyOf(queue, QUEUE_RATE_NAME)?.record?.starts ?? []
   const byRate = startsLeft(flow?.rate, starts, timeMs)
-  const allowed = Math.max(0, Math.min(byRate, (flow?.concurrency ?? Infinity) - active))
+  const allowed = Math.max(0, Math.min(byRate, (flow?.concurrency ?? Infinity) - active + parked))
   const found = groups > 0 && allowed > 0 ? findLanes(planning, flow?.groups ?? {}, Math.min(most, allowed)) : NO_LANES
   const isUnconstrained = !hasLimits(flow) && found.lanes.length === 0
   const ungrouped = isUnconstrained || allowed === 0 ? [] : ungroupedLane(planning, most)

@@ -31,6 +31,7 @@ import {
   locateJob,
   MAX_BATCH_JOBS,
   MAX_PACKED_JOB_BYTES,
+  MAX_PARKED_JOBS,
   MAX_SEGMENT_BYTES,
   MAX_SEGMENT_JOBS,
   parseBatchName,
@@ -123,11 +124,13 @@ function checkTxn(request: TxnRequest, maxOps: number, budget: { left: number })
   return undefined
 }
 
-function checkTake({ queue, lease, mark, most, spare, ttl, packs }: TakeRequest): Failure | undefined {
+function checkTake({ queue, lease, mark, most, spare, ttl, packs, parked }: TakeRequest): Failure | undefined {
   if (lease === 0n) return failure('invalid-request', 'taking jobs from a queue needs a lease, but none is given')
   const limit = packs === true ? MAX_BATCH_JOBS : MAX_TAKEN
   if (!(most >= 0 && spare >= 0 && most + spare <= limit))
     return failure('invalid-request', `at most ${limit} jobs can be taken at once, not ${most + spare}`)
+  if (parked !== undefined && parked.ids.length > MAX_PARKED_JOBS)
+    return failure('invalid-request', `at most ${MAX_PARKED_JOBS} claims can be parked, not ${parked.ids.length}`)
   if (!(ttl >= 0 && ttl <= MAX_LEASE_TTL))
     return failure('invalid-request', `the TTL of a worker’s lease must be 0 to ${MAX_LEASE_TTL} seconds, not ${ttl}`)
   // Other leases in that range could hide a pin or take its id.

@@ -6,11 +6,12 @@
  */
 import { failure, SkeinError, text } from '../../../platform/base/index.ts'
 import type { KeyValue, TakeResponse } from '../../../protocol/etcd/index.ts'
-import { batchName } from '../../../protocol/wire/index.ts'
+import { batchName, MAX_PARKED_JOBS } from '../../../protocol/wire/index.ts'
 import { codecs, decodeValue } from '../../codec.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
 import type { ClaimRequest, Taken } from '../claims.ts'
 import { keyIn, type JobMetadata } from '../key-layout.ts'
+import { lacksBatches } from '../packed.ts'
 import { hasCode, pause, type Session } from '../session.ts'
 import { hasFlowSettings, settingsOf } from '../settings.ts'
 import { MAX_JOBS_PER_TAKE, type ClaimSource, type Demand } from './claim-source.ts'
@@ -20,6 +21,8 @@ import { isNested, nestedIn } from './read-queue.ts'
 const RETRY_UNSUPPORTED_MS = 60_000
 /** Retry delay while the servers are building the queue's index or have no cluster time yet. */
 const PREPARING_MS = 250
+/** Servers wake no worker for a queue that is at its limit, even if parked claims fill that. */
+const PARKED_POLL_MS = 1_000
 const METADATA = codecs.json<JobMetadata>()
 
 export class ServerDispatch implements ClaimSource {
@@ -34,6 +37,8 @@ export class ServerDispatch implements ClaimSource {
   /** The reason for the last fallback to client-side dispatch, and its end in monotonic time. */
   #refusal: SkeinError | undefined
   #notBeforeMs = 0
+  /** The same for doing without parked claims. */
+  #parkedRefusal: { readonly error: unknown; readonly untilMs: number } | undefined
 
   constructor(session: Session) {
     this.#session = session
@@ -64,28 +69,34 @@ export class ServerDispatch implements ClaimSource {
     // Servers without flow control reject this field.
     const appliesDefaults = this.#isControlled && settings.defaults !== undefined
     const take = { queue: records.nameBytes, lease: lease.id, mark, most, spare, ttl: 0, packs, appliesDefaults }
+    const ids = this.#parkedIds()
     const operation: Operation<TakeResponse> = {
-      request: { type: 'take', take },
+      request: { type: 'take', take: ids.length === 0 ? take : { ...take, parked: { ids } } },
       read: (response) => expected(response, 'take').take,
     }
     return {
       operations: [operation],
       settle: ([response]) => this.#settle(demand, response as TakeResponse),
-      giveUp: () => undefined,
+      giveUp: (error) => {
+        if (ids.length > 0 && lacksBatches(error))
+          this.#parkedRefusal = { error, untilMs: this.#nowMs() + RETRY_UNSUPPORTED_MS }
+      },
     }
   }
 
   async awaitJob(signal: AbortSignal, spare: number): Promise<void> {
-    const { awaitJob, records } = this.#session
+    const { awaitJob, records, world } = this.#session
     // Whatever interrupts the wait, the queue can no longer be assumed empty afterwards.
     this.#isEmpty = false
-    await awaitJob(records.nameBytes, signal, spare).catch((error: unknown) => {
+    if (this.#parkedIds().length > 0) return pause(world, PARKED_POLL_MS, signal)
+    return awaitJob(records.nameBytes, signal, spare).catch((error: unknown) => {
       if (!this.fallBackOn(error)) throw error
     })
   }
 
   /** Returns true if the error means that the servers lack a feature, which the next request will do without. */
   fallBackOn(error: unknown): boolean {
+    if (error === this.#parkedRefusal?.error) return true
     if (!hasCode(error, 'unimplemented', 'permission-denied')) return false
     this.isOn = false
     this.#isControlled = false
@@ -132,6 +143,13 @@ export class ServerDispatch implements ClaimSource {
       const stored = { key: id, keyBytes: job.key, bytes: job.value, modRevision: job.modRevision }
       return { job: stored, about: about && aboutOf(about), batch: isPacked === true ? batch : undefined }
     })
+  }
+
+  /** The jobs that would stop a limited queue from draining a full store, although no slot runs them. */
+  #parkedIds(): readonly string[] {
+    const { parked, settings } = this.#session
+    if (settings.concurrency === undefined || this.#nowMs() < (this.#parkedRefusal?.untilMs ?? 0)) return []
+    return [...parked].flatMap(([{ job }, { isStoreFull }]) => (isStoreFull ? job.key : [])).slice(0, MAX_PARKED_JOBS)
   }
 
   #nowMs(): number {

@@ -67,7 +67,8 @@ export class AttemptDriver {
     const before = this.#state
     const [state, ...effects] = transition(before, event)
     this.#state = state
-    if (state.type !== before.type) this.#onClaimChange()
+    if (state.type === 'parked' && event.type === 'rejected') this.#onParked(event.error)
+    if (state.type === 'ended' && before.type !== 'ended') this.#onEnded()
     if (state.handler !== before.handler) this.#onHandlerChange()
     for (const effect of effects) this.#perform(effect)
     for (const waiter of this.#waiters.splice(0)) {
@@ -136,13 +137,16 @@ export class AttemptDriver {
     this.owner?.onHandlerChange(this)
   }
 
-  #onClaimChange(): void {
+  #onParked(rejection: unknown): void {
     const { session, claim } = this
-    if (this.#state.type === 'parked') {
-      session.parked.add(claim)
-      session.onJobFreed()
-    }
-    if (this.#state.type !== 'ended') return
+    if (session.parked.get(claim)?.isStoreFull === true) return
+    const isStoreFull = hasCode(rejection, 'quota-exceeded')
+    session.parked.set(claim, { isStoreFull })
+    if (isStoreFull) session.onJobFreed()
+  }
+
+  #onEnded(): void {
+    const { session, claim } = this
     if (this.#state.handler === 'none') this.#cancelTimer?.()
     this.#unsubscribe()
     session.parked.delete(claim)

@@ -29,6 +29,8 @@ export const JOBS: MixedWorkload = {
         return levelOfMix(mix) >= needed ? state : { ...state, kind: 'ordinary' }
       },
       check(state) {
+        // Jobs that only a full store keeps active do not count for the queue's concurrency.
+        if (mix.operators.includes('quota')) state.flow.mostActive = 0
         if (reverted === undefined) return QUEUE.check(state)
         const acknowledged = new Set([...state.acknowledged].filter((job) => reverted?.has(job) !== true))
         return QUEUE.check({ ...state, acknowledged }).filter((problem) => CHECKS_AFTER_UNDO.has(checkOf(problem)))
