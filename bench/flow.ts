@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- flow`: jobs a second with default options and with ordered groups, from push to start. The peers are
+ * `npm run bench -- flow`: jobs a second with job options and with ordered groups, from push to start. The peers are
  * BullMQ on one Redis with `appendfsync always`, and on one PostgreSQL with fsync. Neither is replicated.
  */
 import { createPostgresBackend, Queue, withBackend, Worker } from 'bullmq'
@@ -101,11 +101,14 @@ async function measureRates(own: readonly Load[], peers: readonly Load[], isSmok
 
 export async function benchFlow(isSmoke: boolean): Promise<void> {
   const [skein, redis, postgres] = [await startSkein(3), await startRedis(), await startPostgres({ isDurable: true })]
+  const single = await startSkein(1)
   try {
     const ownBrokers = [
       skeinBroker(skein, 'plain', { batched: true }),
       skeinBroker(skein, 'defaults', { batched: true, defaults: RETRIES }),
       skeinBroker(skein, 'groups', { groups: { concurrency: 1 } }, (n) => ({ group: `g${n % GROUPS}` })),
+      skeinBroker(skein, 'options', {}, () => RETRIES),
+      skeinBroker(single, 'options', {}, () => RETRIES),
     ]
     const peerBrokers = [
       bullmqBroker({ Queue, Worker }, { host: '127.0.0.1', port: redis.port, maxRetriesPerRequest: null }),
@@ -117,16 +120,18 @@ export async function benchFlow(isSmoke: boolean): Promise<void> {
     const [own, peers] = [await Promise.all(ownBrokers.map(startLoad)), await Promise.all(peerBrokers.map(startLoad))]
     const rates = await measureRates(own, peers, isSmoke)
     for (const { stop } of [...own, ...peers]) await stop()
-    const [plain = 0, defaults = 0, groups = 0, onRedis = 0, onPostgres = 0] = rates
+    const [plain = 0, defaults = 0, groups = 0, options = 0, onOneServer = 0, onRedis = 0, onPostgres = 0] = rates
     const rows = [
       ['`attempts: 3` as a default', defaults, 'a batched queue without options', plain],
       ['`attempts: 3` as a default', defaults, 'BullMQ on Redis', onRedis],
+      ['`attempts: 3` on each push', options, 'BullMQ on Redis', onRedis],
+      ['the same on one server', onOneServer, 'BullMQ on Redis, with equal guarantees', onRedis],
       ['1,000 ordered groups', groups, 'BullMQ on PostgreSQL, without groups', onPostgres],
     ] as const
     console.log('| work | jobs a second | beside | jobs a second | ratio |\n| --- | --- | --- | --- | --- |')
     for (const [work, ours, peer, theirs] of rows)
       console.log(`| ${work} | ${shown(ours)} | ${peer} | ${shown(theirs)} | ${(ours / theirs).toFixed(2)} |`)
   } finally {
-    await Promise.all([skein.stop(), redis.stop(), postgres.close()])
+    await Promise.all([skein.stop(), single.stop(), redis.stop(), postgres.close()])
   }
 }
