@@ -73,3 +73,13 @@ clusterTest('without keepResult nothing is kept', async ({ clients: [client] }) 
   for (const keepResult of ['0s', '1y', 60, ''])
     await assert.rejects(queue.push('a', { keepResult: keepResult as '1s' }), { code: 'invalid-request' })
 })
+
+clusterTest('a timeout of zero tries once', async ({ clients: [client] }) => {
+  const [queue, once] = [client.queue('q', codecs.text), { timeoutMs: 0 }]
+  await assert.rejects(queue.take(once), { code: 'timed-out' })
+  assert.equal(await queue.tryTake(once), undefined)
+  const id = await queue.push('a', { keepResult: '1h' })
+  await assert.rejects(queue.result(id, once), { code: 'timed-out' })
+  await (await queue.take(once)).completeWith('done')
+  assert.equal(await queue.result(id, once), 'done')
+})

@@ -6,7 +6,7 @@ import { concatBytes, failure, messageOf, SkeinError, text, utf8, type Warn } fr
 import { checkedCodec, codecs } from '../codec.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../store-calls.ts'
-import { createScope, nextChange, type ClientEnvironment, type WaitOptions } from '../wait-scope.ts'
+import { createWaitScope, nextChange, type ClientEnvironment, type WaitOptions } from '../wait-scope.ts'
 import { keyIn, type Records } from './key-layout.ts'
 import { isSuperseded, revisionOf } from './reused-ids.ts'
 
@@ -43,7 +43,7 @@ export async function awaitResult(
   const none = (reason: string): SkeinError => new SkeinError(failure('no-result', `${job} has no result: ${reason}`))
   /** The revision at which the job was last seen unfinished. Older records are those of an earlier job. */
   let seenAt = 0
-  const scope = createScope(world, `waiting for ${job}`, options)
+  const scope = createWaitScope(world, `waiting for ${job}`, options)
   try {
     for (;;) {
       const places = [revisionOf(jobs, id), revisionOf(later, id), revisionOf(records.dead, id)] as const
@@ -55,6 +55,7 @@ export async function awaitResult(
         if (live?.value.keepResult === undefined) throw none('it was pushed without keepResult')
         // The job leaves this key whenever its state changes.
         const key = keyIn(readyAt > 0 ? jobs : later, id)
+        scope.beforeWaiting()
         await nextChange(client, { key }, read.revision, scope.signal, true)
         continue
       }

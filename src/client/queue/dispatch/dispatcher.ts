@@ -5,7 +5,7 @@
 import { allowsPrefetch, MAX_BATCH_JOBS } from '../../../protocol/wire/index.ts'
 import { isTxnRejection } from '../../keys/coalescing.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
-import { createScope, isTransient, type WaitOptions } from '../../wait-scope.ts'
+import { createWaitScope, isTransient, type WaitOptions } from '../../wait-scope.ts'
 import { attemptOf, claimOf, type Claim, type ClaimRequest } from '../claims.ts'
 import { freeStallsOf } from '../key-layout.ts'
 import { acquireSessionLease, backoffMs, hasCode, pause, release, releaseLeaseIfIdle, retain } from '../session.ts'
@@ -73,12 +73,12 @@ export class Dispatcher {
   /** Claims a job, and with `spare` perhaps more. Resolves with none only if `waits` is false. */
   async take(options: WaitOptions, waits: boolean, spare?: () => number): Promise<Attempts> {
     const { session } = this
-    const scope = createScope(session.world, `waiting for a job of ${session.records.name}`, options)
+    const scope = createWaitScope(session.world, `waiting for a job of ${session.records.name}`, options)
     if (session.options.lease !== undefined) scope.abortOnLeaseLoss(session.options.lease)
     let unsubscribe = (): void => undefined
     try {
-      return await new Promise<Attempts>((resolve, reject) => {
-        const waiter: Waiter = { waits, spare, wasQueueRead: false, resolve, reject }
+      const attempts = await new Promise<Attempts>((resolve, reject) => {
+        const waiter: Waiter = { waits: waits && scope.waits, spare, wasQueueRead: false, resolve, reject }
         const giveUp = (): void => {
           this.#remove(waiter)
           this.#sleep?.abort()
@@ -91,6 +91,8 @@ export class Dispatcher {
         this.#sleep?.abort()
         void this.#serve()
       })
+      if (waits && attempts.length === 0) scope.beforeWaiting()
+      return attempts
     } finally {
       unsubscribe()
       scope.end()
