@@ -33,9 +33,9 @@ export type SpaceSizeHost = {
 /** The counters at the start of a scan, which may or may not see later writes. */
 type Baseline = { readonly admittedBytes: number; readonly appliedBytes: number; readonly removalEpoch: string }
 type FinishedScan = Baseline & { readonly sizeBytes: number }
-type Write = { readonly limitBytes: number; readonly costBytes: number; readonly done: (sizeBytes: number) => void }
+type SizeQuery = { readonly limitBytes: number; readonly costBytes: number; readonly done: (sizeBytes: number) => void }
 type RunningScan = {
-  readonly waiting: Write[]
+  readonly waiting: SizeQuery[]
   readonly timer: Timer
   readonly cancel: () => void
 }
@@ -48,7 +48,7 @@ export function trackSpaceSize({ clock }: Pick<World, 'clock'>, host: SpaceSizeH
   /** Whether the latest scan has outlasted `MAX_WAIT_MS`. */
   let isSlow = false
 
-  const respond = ({ limitBytes, costBytes, done }: Write, sizeBytes: number): void => {
+  const respond = ({ limitBytes, costBytes, done }: SizeQuery, sizeBytes: number): void => {
     if (sizeBytes + costBytes < limitBytes) admittedBytes += costBytes
     done(sizeBytes)
   }
@@ -56,7 +56,7 @@ export function trackSpaceSize({ clock }: Pick<World, 'clock'>, host: SpaceSizeH
   const startScan = (cause: 'background' | 'write'): RunningScan => {
     const baseline: Baseline = { admittedBytes, appliedBytes: host.appliedBytes(), removalEpoch: host.removalEpoch() }
     const startMs = clock.monotonicMs()
-    const waiting: Write[] = []
+    const waiting: SizeQuery[] = []
     const timer = clock.setTimer(MAX_WAIT_MS, () => {
       isSlow = true
       for (const write of waiting.splice(0)) decide(write)
@@ -79,7 +79,7 @@ export function trackSpaceSize({ clock }: Pick<World, 'clock'>, host: SpaceSizeH
   const growthSince = (scan: FinishedScan): number =>
     Math.max(admittedBytes - scan.admittedBytes, host.appliedBytes() - scan.appliedBytes)
 
-  const decide = (write: Write): void => {
+  const decide = (write: SizeQuery): void => {
     const { limitBytes, costBytes } = write
     const scannedBytes = last?.sizeBytes ?? 0
     const grownBytes = last === undefined ? admittedBytes : growthSince(last)
