@@ -2,7 +2,12 @@
 import { compareBytes, SkeinError, spaceId } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { recordToRestore, withLastTimestamp } from '../../replication/replica/index.ts'
-import { MAX_RESTORE_RECORDS, type BackupPair, type RestoreProgress } from '../../protocol/wire/index.ts'
+import {
+  MAX_RESTORE_RECORDS,
+  RESTORE_GAP_MESSAGE,
+  type BackupPair,
+  type RestoreProgress,
+} from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { hasAuthEnabled, isAccessDenied, requiresAuth } from './users.ts'
 import { rejectIfReplaced, restorePairs, type OnProgress, type SpaceBackup } from './space-backup.ts'
@@ -39,7 +44,7 @@ export async function probeRestore(space: Client, { summary }: SpaceBackup): Pro
     if (error.code === 'unimplemented') return { type: 'unsupported' }
     if (error.code === 'already-exists') return { type: 'other' }
     if (error.code !== 'invalid-request') throw error
-    return { type: error.message.includes('lacks earlier records') ? 'begun' : 'none' }
+    return { type: error.message.includes(RESTORE_GAP_MESSAGE) ? 'begun' : 'none' }
   }
 }
 

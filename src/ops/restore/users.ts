@@ -23,7 +23,7 @@ export async function restoreUsers(
   for (const one of found) {
     if (one.type !== 'role') continue
     const { name, permissions } = one.role
-    if (!(await isNew(users.roles.add(name))) && !isResumed) continue
+    if (!(await isNew(users.roles.add(name), name, users.roles)) && !isResumed) continue
     for (const { type, key, rangeEnd } of permissions)
       await users.roles.allow(name, PERMISSIONS[type] ?? 'read', { key, rangeEnd })
   }
@@ -31,7 +31,7 @@ export async function restoreUsers(
     if (one.type !== 'user') continue
     const { name, passwordHash, roles } = one.user
     const added = users.add(name, passwordHash === '' ? undefined : { hash: passwordHash })
-    if (!(await isNew(added)) && !isResumed) continue
+    if (!(await isNew(added, name, users)) && !isResumed) continue
     for (const role of roles) await users.grant(name, role)
   }
   const needsAuth = hasAuthEnabled(found) && !(await users.status()).enabled
@@ -53,12 +53,14 @@ const PERMISSIONS: Readonly<Record<number, PermissionType>> = {
   [PERMISSION_TYPE.readWrite]: 'readwrite',
 }
 
-async function isNew(added: Promise<void>): Promise<boolean> {
+async function isNew(added: Promise<void>, name: string, existing: Pick<Client['users'], 'list'>): Promise<boolean> {
   try {
     await added
     return true
   } catch (error) {
-    if (error instanceof SkeinError && / already/.test(error.message)) return false
+    // A duplicate has no error code of its own.
+    const isRejected = error instanceof SkeinError && error.code === 'invalid-request'
+    if (isRejected && (await existing.list()).includes(name)) return false
     throw error
   }
 }

@@ -134,6 +134,8 @@ export {
   encodeRestoreRecord,
   encodeSpaceSettings,
   MAX_RESTORE_RECORDS,
+  RESTORE_GAP_MESSAGE,
+  RESTORE_MARKER_KEY,
   RESTORE_PATH,
 } from './restore.ts'
 export type { ShardBounds } from './shard-bounds.ts'

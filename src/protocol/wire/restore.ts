@@ -142,3 +142,12 @@ export const encodeRestoreRecord = (restore: RestoreRecord): Uint8Array => RECOR
 export const decodeRestoreRecord = (encoded: Uint8Array): Result<RestoreRecord> => RECORD.decode(encoded)
 export const encodeSpaceSettings = (settings: readonly SpaceSettings[]): Uint8Array => SETTINGS.encode(settings)
 export const decodeSpaceSettings = (encoded: Uint8Array): Result<readonly SpaceSettings[]> => SETTINGS.decode(encoded)
+
+/**
+ * Why a space rejects an entry that skips records. Only this message tells a restore that has begun from none, and
+ * released servers and commands rely on it, so it must never change.
+ */
+export const RESTORE_GAP_MESSAGE: string = 'the space lacks earlier records of the backup'
+
+/** The key that a space holds during a restore by value. It has a slash because sharded spaces require a partition key. */
+export const RESTORE_MARKER_KEY: string = 'skein/restoring'

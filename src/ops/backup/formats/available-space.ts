@@ -96,8 +96,10 @@ export async function restorePermissions(client: Client, name: string, record: U
   for (const { name: user, right: number } of decoded.value.users) {
     const permission = permissionFromNumber(number)
     if (permission === undefined || permission === 'unknown' || userNames.has(user)) continue
-    await client.spaces.allow(name, user, permission).catch((error: unknown) => {
-      if (!(error instanceof SkeinError) || !error.message.includes('there is no user')) throw error
+    await client.spaces.allow(name, user, permission).catch(async (error: unknown) => {
+      // An unknown user has no error code of its own.
+      const isRejected = error instanceof SkeinError && error.code === 'invalid-request'
+      if (!isRejected || (await client.users.list()).includes(user)) throw error
       missingUsers.push(user)
     })
   }

@@ -10,7 +10,8 @@ export {
   saveAvailableSpace,
   settingsInAvailable,
 } from './available-space.ts'
-export { MARKER_KEY, putMissing } from './missing-keys.ts'
+export { RESTORE_MARKER_KEY as MARKER_KEY } from '../../../protocol/wire/index.ts'
+export { putMissing } from './missing-keys.ts'
 export { missingValuesOf } from './missing-values.ts'
 export {
   isShardedBackup,

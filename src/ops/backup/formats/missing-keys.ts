@@ -1,9 +1,6 @@
 /** Restores only absent keys, because anything that clients have written since the backup is newer. */
 import type { Operation, ShardedSpace } from '../../../client/index.ts'
 
-/** The key that a space holds during a restore by value. It has a slash because sharded spaces require a partition key. */
-export const MARKER_KEY = 'skein/restoring'
-
 export type SavedKey = { readonly key: Uint8Array; readonly value: Uint8Array; readonly lease?: bigint }
 /** The client methods that strong and sharded spaces have in common. */
 type KeySpace = Pick<ShardedSpace<Uint8Array>, 'get' | 'put' | 'op' | 'when' | 'txn'>

@@ -26,6 +26,7 @@ import { isLoadedRecord, kindInterval, MAX_KEY_BYTES, MAX_LEASES, spaceInterval 
 import {
   AUTH_RECORD,
   decodeRestoreRecord,
+  RESTORE_GAP_MESSAGE,
   ROLE_RECORD,
   USER_RECORD,
   encodeRestoreProgress,
@@ -151,7 +152,7 @@ function step(state: RestoreState, entry: RestoreEntry, slice: Slice): Result<Re
   if (restore === undefined || restore.phase === 'reserved' || !equalBytes(restore.backup, entry.backup))
     return invalid('no restore of this backup has begun in the space')
   if (restore.phase === 'restored') return ok('restored')
-  if (compareBytes(entry.after, restore.last) > 0) return invalid('the space lacks earlier records of the backup')
+  if (compareBytes(entry.after, restore.last) > 0) return invalid(RESTORE_GAP_MESSAGE)
   return entry.type === 'records' ? add(state, restore, entry, slice) : finish(state, restore, entry, slice.writer)
 }
 
