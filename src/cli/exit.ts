@@ -24,7 +24,7 @@ export const EXIT = {
    * `skein backup --files` skipped S3 objects because an upgrade is unfinished or their metadata has no quorum, or a restored snapshot had no objects.
    */
   withoutFiles: 7,
-  /** `skein backup --files` saved everything except object data that no server could provide, or a space without a quorum. */
+  /** A backup lacks object data that no server could provide, or a space that has no quorum or is being restored. */
   withoutSome: 8,
   /** A bug in Skein. */
   internal: 70,

@@ -188,6 +188,8 @@ export interface BucketCalls {
     delete(name: string, options?: CallOptions): Promise<void>
     /** Lists all buckets for root, and for other users those that they may read. */
     list(options?: CallOptions): Promise<readonly BucketInfo[]>
+    /** Lists the buckets that reject clients until their restore completes, which `list` omits. Needs root. */
+    restoring(options?: CallOptions): Promise<readonly string[]>
     /** Lists the users, besides root, who have access to a bucket. */
     users(name: string, options?: CallOptions): Promise<readonly BucketUser[]>
     /**
@@ -387,6 +389,9 @@ export function createBucketCalls(call: Call): BucketCalls {
       async list(options) {
         const entries = await invoke(OBJECT_PATHS.listBuckets, false, '', options)
         return entries.map(infoOf)
+      },
+      async restoring(options) {
+        return (await invoke(OBJECT_PATHS.listRestoring, false, '', options)).map(({ name }) => name)
       },
       async users(bucket, options) {
         const entries = await invoke(OBJECT_PATHS.listUsers, false, bucket, options)

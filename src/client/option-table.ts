@@ -266,6 +266,7 @@ const BUCKETS: Table<Client['buckets']> = {
   keepVersions: [2, CALL],
   makePublic: [1, { ...CALL, prefix: true }],
   makePrivate: [1, { ...CALL, prefix: true }],
+  restoring: [0, CALL],
   undelete: [2, { ...CALL, prefix: true, dryRun: true, expired: true, onExpiration: true }],
   listObjects: [1, LIST_OBJECTS],
   files: [1, LIST_OBJECTS],

@@ -58,21 +58,25 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
 
 async function saveToFiles(path: string, parsed: Parsed, output: Output, withClients: WithClients): Promise<number> {
   const { rejectExisting, saveDirectory, saveFile } = await import('../../ops/node/backup/index.ts')
-  const { listSpaces, sourcesOf, stateOf } = await import('../../ops/backup/index.ts')
+  const { listSpaces, PARTLY_RESTORED, sourcesOf, stateOf } = await import('../../ops/backup/index.ts')
   const readOptions = sourceOptions(parsed)
   const options = { replaces: parsed.flag('force'), isForEtcd: isForEtcd(parsed), cipher: await cipherOf(parsed) }
-  const printSaved = (file: string, saved: VerifiedFile): number =>
-    saved.type === 'etcd'
-      ? printEtcdSummary(output, file, 'written for etcd', saved.summary)
-      : printSummary(output, file, saved.summary, 'written')
+  const printSaved = (file: string, saved: VerifiedFile): number => {
+    if (saved.type === 'etcd') return printEtcdSummary(output, file, 'written for etcd', saved.summary)
+    const code = printSummary(output, file, saved.summary, 'written')
+    if (saved.isPartial !== true) return code
+    output.progress(`warning: ${file} has only a part of the space: ${PARTLY_RESTORED}`)
+    return EXIT.withoutSome
+  }
   if (parsed.flag('all-spaces'))
     return withClients(async (client) => {
       const spaces = await listSpaces(client, parsed.flag('serializable'))
+      let code: number = EXIT.ok
       await saveDirectory(sourcesOf(client, spaces, readOptions), path, options, (file, result) => {
         if (result instanceof SkeinError) output.progress(`${file} was not written: ${result.message}`)
-        else printSaved(file, result)
+        else code = Math.max(code, printSaved(file, result))
       })
-      return EXIT.ok
+      return code
     })
   rejectExisting(path, options)
   return withClients(async (client, spaceClient) => {

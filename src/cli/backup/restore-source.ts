@@ -41,6 +41,8 @@ export async function openSource(
       parsed.flag('all-spaces') ||
       parsed.flag('whole-cluster') ||
       ['bucket', 'up-data'].some((option) => parsed.text(option) !== undefined),
+    space: parsed.text('space'),
+    bucket: parsed.text('bucket'),
     warn: (line) => output.progress(line),
   })
   if (!output.json) output.print(`from the snapshot ${chosen.name}:`)
@@ -66,7 +68,7 @@ export const restoreOptions = (parsed: Parsed): Options => ({
 
 /** Calls `use` with all that a restore into a running cluster needs. */
 export function withRestore<T>(
-  restoreBase: Options & Pick<Restore, 'client' | 'output'>,
+  restoreBase: Options & Pick<Restore, 'client' | 'output' | 'onInexact'>,
   session: CommandSession,
   { saved, snapshot }: RestoreSource,
   use: (restore: Restore) => Promise<T>,

@@ -19,8 +19,9 @@ export async function restoreSpaces(parsed: Parsed, output: Output, source: Rest
   if (parsed.flag('all-spaces') && only !== undefined) usage('give either --space or --all-spaces, not both')
   const isDryRun = parsed.flag('dry-run')
   const names = only === undefined ? source.saved.others((line) => output.progress(inOneLine(line))) : []
-  const options = { ...restoreOptions(parsed), output }
-  return withClient(parsed, async (client, session) =>
+  let isExact = true
+  const options = { ...restoreOptions(parsed), output, onInexact: (): void => void (isExact = false) }
+  const exitCode = await withClient(parsed, async (client, session) =>
     withRestore({ ...options, client }, session, source, async (restore) => {
       if (only !== undefined) {
         if (isDryRun) return printPlan(output, await previewOneSpace(restore, only))
@@ -36,4 +37,5 @@ export async function restoreSpaces(parsed: Parsed, output: Output, source: Rest
       return isDamaged ? EXIT.refused : code
     }),
   )
+  return isExact ? exitCode : EXIT.refused
 }

@@ -31,6 +31,8 @@ export async function useTarget(
 type SnapshotSummary = {
   readonly moment: string
   readonly spaces: readonly string[]
+  /** The spaces and buckets that the snapshot does not have whole. Undefined if there are none. */
+  readonly incomplete: readonly string[] | undefined
   /** The number of S3 objects in the backup snapshot. Undefined if it was made without objects. */
   readonly files: number | undefined
   readonly bytes: number | undefined
@@ -42,6 +44,7 @@ async function list(context: BackupContext, output: Output): Promise<number> {
   const summaries = (await readManifests(context)).map(({ name, manifest, problem }): SnapshotSummary => ({
     moment: name,
     spaces: manifest?.spaces.map((space) => space.name) ?? [],
+    incomplete: manifest?.staleSpaces?.map((stale) => stale.bucket ?? stale.name),
     files: manifest?.files?.count,
     bytes: manifest?.files?.bytes,
     problem: problem?.message,
@@ -52,14 +55,14 @@ async function list(context: BackupContext, output: Output): Promise<number> {
     output.object({ moments: summaries })
     return code
   }
-  const rows = summaries.map(({ moment: snapshotName, spaces, files, bytes = 0, problem }) => ({
+  const rows = summaries.map(({ moment: snapshotName, spaces, incomplete, files, bytes = 0, problem }) => ({
     cells: [
       { text: snapshotName },
       {
         text:
           problem !== undefined ? 'unreadable' : files === undefined ? 'not saved' : `${files} (${formatSize(bytes)})`,
       },
-      { text: spaces.join(', ') },
+      { text: spaces.join(', ') + (incomplete === undefined ? '' : ` (incomplete: ${incomplete.join(', ')})`) },
     ],
   }))
   const columns = [

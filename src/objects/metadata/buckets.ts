@@ -3,7 +3,7 @@ import { fromLatin1, latin1 } from '../../platform/base/index.ts'
 import type { Compare, MessageCodec, RangeRequest, RangeResponse } from '../../protocol/etcd/index.ts'
 import { message, uint64Field } from '../../protocol/etcd/index.ts'
 import { bucketKey, BUCKETS } from './records.ts'
-import { exists, range, unchanged } from './transactions.ts'
+import { exists, prefixRange, range, unchanged } from './transactions.ts'
 
 export type BucketRecord = {
   readonly createdMs: number
@@ -65,3 +65,4 @@ const restoring = <T extends { readonly key: Uint8Array; readonly rangeEnd: Uint
 })
 export const restoringBucketRange = (bucket: string): RangeRequest => restoring(bucketRange(bucket))
 export const restoringBucketIsMissing = (bucket: string): Compare => restoring(bucketIsMissing(bucket))
+export const restoringBucketsRange = (): RangeRequest => restoring(prefixRange(BUCKETS))

@@ -15,6 +15,7 @@ export {
   bucketRange,
   restoringBucketIsMissing,
   restoringBucketRange,
+  restoringBucketsRange,
   restoringKey,
   decodeBucket,
   encodeBucket,

@@ -13,7 +13,7 @@ import {
   permissionFromNumber,
 } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { POLICIES, prefixRange, publicPrefixesIn } from '../metadata/index.ts'
+import { bucketNameOf, POLICIES, prefixRange, publicPrefixesIn, restoringBucketsRange } from '../metadata/index.ts'
 import type { S3Users } from './authorization.ts'
 import { accessKeyId, addKey, ID_RANDOM_BYTES, listKeys, ownerOf, revokeKey, type KeyOwner } from './access-keys.ts'
 import { addBucket, readBuckets, removeBucket, type Bucket } from './buckets.ts'
@@ -61,6 +61,7 @@ export function adminHandlers(context: HandlersContext): ReadonlyMap<string, Una
     [OBJECT_PATHS.createBucket, handler(createBucket, true)],
     [OBJECT_PATHS.deleteBucket, handler(deleteBucket, false)],
     [OBJECT_PATHS.listBuckets, handler(listBuckets, false)],
+    [OBJECT_PATHS.listRestoring, handler(listRestoring, false)],
     [OBJECT_PATHS.createKey, handler(createKey, true)],
     [OBJECT_PATHS.deleteKey, handler(deleteKey, false)],
     [OBJECT_PATHS.listKeys, handler(listAllKeys, false)],
@@ -120,6 +121,11 @@ const listBuckets: AdminOperation = ({ store, users }, { untilMs, caller }, done
     return readableBy(store, { user, buckets: buckets.value, untilMs }, respond)
   })
 }
+
+const listRestoring: AdminOperation = ({ store }, { untilMs }, done) =>
+  store.read([restoringBucketsRange()], untilMs, (responses) =>
+    done(listed(responses, ({ kvs }) => kvs.map(({ key }) => ({ ...ENTRY, name: bucketNameOf(key) })))),
+  )
 
 const createKey: AdminOperation = (context, adminCall, done) =>
   findOwner(context, adminCall, (owner) => {

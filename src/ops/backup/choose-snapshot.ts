@@ -1,8 +1,9 @@
 /** Selects the snapshot that a restore reads. */
 import { refuse } from '../../platform/base/index.ts'
 import { isDamage, type BackupContext } from './context.ts'
-import { noSuchSnapshot, readManifests, type Manifest } from './manifest.ts'
+import { noSuchSnapshot, readManifests, type Manifest, type StaleSpace } from './manifest.ts'
 import { describeStale } from './save-spaces.ts'
+import { snapshotsWithWhole } from './unfinished-restores.ts'
 
 export type ChosenSnapshot = { readonly name: string; readonly manifest: Manifest }
 
@@ -11,12 +12,15 @@ export type SnapshotChoice = {
   readonly at: string | undefined
   /** Rejects the newest snapshot if only older ones have objects. */
   readonly needsObjects: boolean
+  /** The one space or bucket to restore. Default: all. */
+  readonly space?: string | undefined
+  readonly bucket?: string | undefined
   readonly warn: (line: string) => void
 }
 
 export async function chooseSnapshot(
   context: BackupContext,
-  { at, needsObjects, warn }: SnapshotChoice,
+  { at, needsObjects, space, bucket, warn }: SnapshotChoice,
 ): Promise<ChosenSnapshot> {
   const snapshots = await readManifests(context)
   const found = snapshots.findLast(({ name }) => name.startsWith(at ?? ''))
@@ -32,6 +36,20 @@ export async function chooseSnapshot(
   }
   for (const stale of manifest.staleSpaces ?? []) warn(`warning: in the snapshot ${name}, ${describeStale(stale)}`)
   if (at !== undefined) return { name, manifest }
+  const isWanted = (stale: StaleSpace): boolean =>
+    bucket === undefined ? space === undefined || stale.name === space : stale.bucket === bucket
+  // Repeating an interrupted restore must not complete it from the backup of its own first half.
+  for (const stale of manifest.staleSpaces ?? []) {
+    const lacksData = stale.isRestoring === true && stale.from !== 'earlier-snapshot'
+    const whole =
+      lacksData && isWanted(stale) ? (await snapshotsWithWhole(context, snapshots, stale)).at(-1) : undefined
+    if (whole !== undefined)
+      refuse(
+        'not-found',
+        `the newest snapshot, ${name}, was made during a restore of ${stale.bucket ?? stale.name}, and lacks its data`,
+        `The newest with all of it: --at ${whole}. To restore what this one has: --at ${name}.`,
+      )
+  }
   const laterDated = snapshots.findLast((candidate) => candidate.name > name)
   if (laterDated !== undefined)
     warn(

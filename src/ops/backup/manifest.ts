@@ -17,12 +17,18 @@ export type SavedSpace = {
   readonly pieces: readonly string[]
   readonly sizeBytes: number
   readonly revision: number
+  /** The space was saved during an unfinished restore. */
+  readonly isPartial?: boolean
 }
 
 export type StaleSpace = {
   readonly name: string
-  /** What the snapshot has instead: a replica that may lag, the space as in an earlier snapshot, or nothing. */
-  readonly from: 'replica' | 'earlier-snapshot' | 'nowhere'
+  /** What the snapshot has instead: a replica that may lag, the space as in an earlier snapshot, nothing, or a part. */
+  readonly from: 'replica' | 'earlier-snapshot' | 'nowhere' | 'partial-restore'
+  /** A restore into it was running, or had been interrupted. */
+  readonly isRestoring?: boolean
+  /** For the space of the object metadata: the one bucket that is incomplete. */
+  readonly bucket?: string
   readonly reason: string
 }
 
@@ -52,7 +58,7 @@ export type Manifest = {
   readonly beganMs: number
   readonly endedMs: number
   readonly spaces: readonly SavedSpace[]
-  /** The spaces that had no quorum, and so may lack writes or be missing from `spaces`. Absent if there are none. */
+  /** The spaces that had no quorum or were being restored, and so may lack writes or be missing from `spaces`. Absent if there are none. */
   readonly staleSpaces?: readonly StaleSpace[]
   /** The snapshot's S3 objects. Absent if only spaces were backed up. */
   readonly files?: SavedObjects

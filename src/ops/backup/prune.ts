@@ -1,5 +1,5 @@
 /** Prunes a backup target: deletes old snapshots (`retention.ts`), then unreferenced content. */
-import { failure, SkeinError } from '../../platform/base/index.ts'
+import { failure, refuse, SkeinError } from '../../platform/base/index.ts'
 import { chunksOf } from './chunks.ts'
 import { blobsIn } from './saved-objects.ts'
 import type { BackupContext } from './context.ts'
@@ -9,6 +9,7 @@ import { deleteManifest, noSuchSnapshot, readManifests, type ListedSnapshot } fr
 import { pieceName } from './pieces.ts'
 import { damageFinder, expired, irreplaceable, mayDelete } from './retention.ts'
 import { continues, readAdoption } from './target-owner.ts'
+import { sourcesOfUnfinished } from './unfinished-restores.ts'
 
 export type PruneReport = {
   readonly forgotten: readonly string[]
@@ -66,9 +67,16 @@ async function choose(
   { beforeMs = 0, snapshot }: PruneOptions,
   chunks: Inventory,
 ): Promise<ReadonlySet<string>> {
+  const restoreSources = await sourcesOfUnfinished(context, snapshots)
   if (snapshot !== undefined) {
     const named = snapshots.find(({ name }) => name === snapshot)
     if (named === undefined) throw noSuchSnapshot(snapshot)
+    if (restoreSources.some((names) => names.length === 1 && names[0] === snapshot))
+      refuse(
+        'invalid-request',
+        `the snapshot ${snapshot} cannot be deleted: no other has all data of a space or bucket whose restore is unfinished`,
+        'skein doctor names it. Complete that restore or give it up, and make a new backup.',
+      )
     if (await mayDelete(snapshots, named, await damageFinder(context, chunks, named.manifest)))
       return new Set([snapshot])
     throw new SkeinError({
@@ -79,7 +87,10 @@ async function choose(
       hint: 'Make a new backup first.',
     })
   }
-  const expiredSnapshots = expired(snapshots, beforeMs, context.world.clock.wallMs())
+  const resumable = new Set(restoreSources.flat())
+  const expiredSnapshots = expired(snapshots, beforeMs, context.world.clock.wallMs()).filter(
+    ({ name }) => !resumable.has(name),
+  )
   if (expiredSnapshots.length === 0) return new Set()
   const oldest = expiredSnapshots.find((candidate) => candidate.manifest?.files !== undefined)?.manifest
   const adoption = await readAdoption(context)

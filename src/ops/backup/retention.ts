@@ -63,6 +63,9 @@ export async function damageFinder(
   }
   return async ({ spaces, staleSpaces = [], files }) => {
     const damage = new Set(staleSpaces.map(({ name }) => `writes to ${name}`))
+    // A part of a space does not replace a replica that merely lagged.
+    for (const { name, bucket = '', from } of staleSpaces)
+      if (from === 'partial-restore') damage.add(`rest of ${name}/${bucket}`)
     for (const { name, pieces } of spaces) if (!(await areIntact(pieces))) damage.add(spaceDamage(name))
     for (const listing of files?.listings ?? []) {
       if (!(await areIntact(listing.map(({ id }) => id)))) damage.add(LISTING)

@@ -24,6 +24,7 @@ import { saveSpaces } from './save-spaces.ts'
 import { verifiedChunks, type SpaceSource } from './spaces.ts'
 import type { ClusterHistory } from './same-history.ts'
 import { claimTarget, requireSameData, type TargetOwner } from './target-owner.ts'
+import { partialBucketsIn } from './unfinished-restores.ts'
 
 export type BackupSource = TargetOwner & {
   /** Omitted if the cluster may have no quorum. */
@@ -95,6 +96,7 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
       await pin.confirm()
     } else if (objectCalls !== undefined && lacksObjects === undefined)
       saved = { listings: [], users, count: 0, bytes: 0 }
+    const staleSpaces = [...stale, ...(await partialBucketsIn(context, saved?.listings[0] ?? []))]
     const manifest = {
       sequence,
       cluster: input.cluster,
@@ -103,7 +105,7 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
       beganMs,
       endedMs: Math.floor(clock.wallMs()),
       spaces,
-      ...(stale.length > 0 && { staleSpaces: stale }),
+      ...(staleSpaces.length > 0 && { staleSpaces }),
       ...(saved !== undefined && { files: saved }),
     }
     await lock.confirm()

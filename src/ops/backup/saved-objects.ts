@@ -27,7 +27,7 @@ import { readListing, type Listing, type OnDamage, type SavedRecord } from './li
 const HEADS = 'o/'
 const BUCKETS = 'b/'
 /** The metadata key prefix of buckets that were being restored when the backup was made. */
-const RESTORING = 'e/'
+export const RESTORING = 'e/'
 export const GRANTS = 'a/'
 export const ACCESS_KEYS = 'k/'
 

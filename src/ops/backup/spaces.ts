@@ -5,6 +5,7 @@ import { createBackupDecoder } from '../../protocol/wire/index.ts'
 import type { BackupContext } from './context.ts'
 import type { SavedSpace } from './manifest.ts'
 import { getPiece, inPieces, type Pieces } from './pieces.ts'
+import { hasMarkerAfter } from './restore-marker.ts'
 
 /** Where the backup of one space is read from. */
 export type SpaceSource = {
@@ -16,7 +17,7 @@ export type SpaceSource = {
   readonly servers: () => Promise<readonly string[]>
 }
 
-type DecodeHooks = { readonly onPairs?: (pairs: readonly BackupPair[]) => void }
+type DecodeHooks = { readonly onPairs?: (pairs: readonly BackupPair[], header: BackupHeader) => void }
 
 /** Passes a backup file through while verifying it, and returns its summary. Rejects if it is incomplete or corrupt. */
 export async function* verifiedChunks(
@@ -25,7 +26,10 @@ export async function* verifiedChunks(
   { onPairs = () => {} }: DecodeHooks = {},
 ): AsyncGenerator<Uint8Array, BackupHeader & BackupTrailer> {
   let header: BackupHeader | undefined
-  const decoder = createBackupDecoder(world, { onHeader: (found) => void (header = found), onPairs })
+  const decoder = createBackupDecoder(world, {
+    onHeader: (found) => void (header = found),
+    onPairs: (pairs) => header && onPairs(pairs, header),
+  })
   for await (const bytes of chunks) {
     const problem = decoder.push(bytes)
     if (problem !== undefined) throw new SkeinError(problem)
@@ -51,8 +55,15 @@ export async function saveSpace(
     const ids: string[] = []
     let sizeBytes = 0
     let revision = 0
+    let isPartial = false
+    const hooks: DecodeHooks = {
+      onPairs(pairs, header) {
+        isPartial = hasMarkerAfter(header, pairs, isPartial)
+        onPairs?.(pairs, header)
+      },
+    }
     const watched = async function* (): AsyncGenerator<Uint8Array> {
-      const chunks = verifiedChunks(context, source.chunks(server), onPairs === undefined ? {} : { onPairs })
+      const chunks = verifiedChunks(context, source.chunks(server), hooks)
       let chunk = await chunks.next()
       for (; chunk.done !== true; chunk = await chunks.next()) yield chunk.value
       ;({ revision } = chunk.value)
@@ -61,7 +72,7 @@ export async function saveSpace(
       ids.push(await pieces.put(piece))
       sizeBytes += piece.length
     }
-    return { name, pieces: ids, sizeBytes, revision }
+    return { name, pieces: ids, sizeBytes, revision, ...(isPartial ? { isPartial } : {}) }
   }
   const first = await saveFrom()
   if (first.revision >= minRevision) return first

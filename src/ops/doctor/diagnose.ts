@@ -22,6 +22,7 @@ import { fanOut } from './fan-out.ts'
 import { fetchHistory } from './fetch-history.ts'
 import { examineLifecycle } from './lifecycle.ts'
 import { surveyCluster, type Surveyor } from './survey.ts'
+import { examineUnfinishedCommands } from './unfinished-commands.ts'
 
 export type Examiner = Surveyor & {
   readonly world: World
@@ -119,7 +120,9 @@ async function examineSpacesOf({ connect }: Examiner, { cluster, commands }: Liv
       ...examineLeaving(cluster.probes, spaces, commands),
       // A cluster before the feature level `scaling` has no policy, and other checks report outages.
       ...(await client.scaling.status({ timeoutMs: SCRAPE_MS, serializable }).then(examineScaling, () => [])),
-      ...(serializable ? [] : await examineLifecycle(client)),
+      ...(serializable
+        ? []
+        : (await Promise.all([examineLifecycle(client), examineUnfinishedCommands(client, spaces, commands)])).flat()),
     ]
   } catch (error) {
     // `unimplemented` is not a finding: the server may be etcd, which has no spaces.

@@ -24,6 +24,7 @@ import {
   settingsInAvailable,
   settingsInSharded,
 } from '../backup/formats/index.ts'
+import { hasMarkerAfter } from '../backup/index.ts'
 
 /** The replication factor and leader zone of each space's shards, by space name. */
 export type Catalogue = ReadonlyMap<string, readonly SpaceSettings[]>
@@ -33,6 +34,8 @@ export type SpaceBackup = {
   readonly summary: BackupSummary
   readonly kind: SpaceInfo['kind']
   readonly isOfDefault: boolean
+  /** Whether the space was saved during an unfinished restore. */
+  readonly isPartial: boolean
   /** The number of keys in the backup. 0 for an available space. */
   readonly keys: number
   /** Set for a sharded space. */
@@ -62,9 +65,11 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
   let settings: SpaceBackup['settings']
   let shards: SavedShards | undefined
   let keys = 0
+  let isPartial = false
   let size = UNKNOWN_SIZE
   const summary = await readPairs(world, path, (pairs, header) => {
     const kind = kindOf(header)
+    isPartial = hasMarkerAfter(header, pairs, isPartial)
     for (const pair of pairs) {
       settings = unwrap(SETTINGS_IN[kind](pair)) ?? settings
       if (kind === 'wide') shards ??= shardsIn(pair)
@@ -84,6 +89,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
     summary,
     kind: kindOf(summary),
     isOfDefault: isBackupOfDefault(summary),
+    isPartial,
     keys,
     shards,
     users,

@@ -31,6 +31,8 @@ export type SpaceRestore = Cluster & {
   readonly bumpRevision: number
   readonly commandLine: CommandLine
   readonly onProgress?: OnProgress
+  /** Called after a warning that the space will lack data or order, which the exit code must show. */
+  readonly onInexact?: () => void
   readonly isOneOfSeveral?: boolean
   /** Finds out whether a space that is in use has its data from this backup. */
   readonly checksOrigin?: boolean
@@ -160,6 +162,7 @@ async function restoreWithRevisions(restore: SpaceRestore, plan: PlanOf<'revisio
     if (!(error instanceof SkeinError) || error.code !== 'already-exists') throw error
   })
   if (begun === undefined || begun.phase === 'in-use') return false
+  warnOf(restore, plan)
   let { revision } = begun
   if (begun.phase === 'restoring') {
     if (begun.last.length > 0 && !output.json) output.print(`${source.name} was restored in part: resuming`)
@@ -200,7 +203,17 @@ async function beginByValue(restore: SpaceRestore, plan: PlanOf<'values'>): Prom
 }
 
 /** Warns of what a plan's path loses or risks. */
-export function warnOf({ source: { name }, file, output }: SpaceRestore, plan: SpacePlan): void {
+export function warnOf(restore: SpaceRestore, plan: SpacePlan): void {
+  const {
+    source: { name },
+    file,
+    output,
+    onInexact,
+  } = restore
+  if (file.isPartial && !('reason' in plan)) {
+    output.progress(`warning: ${name} gets only a part of its data: this backup was made during an unfinished restore`)
+    onInexact?.()
+  }
   if (plan.type === 'merge' && plan.silence !== undefined)
     output.progress(
       `warning: whatever the other replicas of ${name} have will be merged with the backup: ${plan.silence}`,
@@ -290,7 +303,7 @@ async function restoreAvailable(
     await mergeValues({ world, space, generation: plan.generation, saved }, plan.round, load)
   }
   if (output.json) output.object({ space: name, file: source.file, missingUsers: [...missingUsers] })
-  else output.print(`${name} has all values from ${source.file}`)
+  else output.print(`${name} has ${file.isPartial ? 'the' : 'all'} values from ${source.file}`)
   reportMissingUsers([...missingUsers], output)
 }
 

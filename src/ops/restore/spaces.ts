@@ -11,17 +11,18 @@ import type { CommandLine, Reporter } from './settings.ts'
 import { describeBackup, type Catalogue, type OnProgress } from './space-backup.ts'
 import { previewSpace, replicasOf, restoreSpace, warnOf, type SpaceRestore } from './space.ts'
 
-export type Restore = Cluster & {
-  readonly output: Reporter
-  readonly saved: SavedSpaces
-  /** Undefined if the backup has no objects. */
-  readonly objects: ObjectsSource | undefined
-  /** Overrides the saved replication factors. */
-  readonly copies: number | undefined
-  readonly bumpRevision: number
-  readonly commandLine: CommandLine
-  readonly onProgress?: OnProgress
-}
+export type Restore = Cluster &
+  Pick<SpaceRestore, 'onInexact'> & {
+    readonly output: Reporter
+    readonly saved: SavedSpaces
+    /** Undefined if the backup has no objects. */
+    readonly objects: ObjectsSource | undefined
+    /** Overrides the saved replication factors. */
+    readonly copies: number | undefined
+    readonly bumpRevision: number
+    readonly commandLine: CommandLine
+    readonly onProgress?: OnProgress
+  }
 
 export type SpacesRestore = Restore &
   Pick<SpaceRestore, 'isOneOfSeveral' | 'checksOrigin'> & { readonly catalogue: () => Promise<Catalogue> }

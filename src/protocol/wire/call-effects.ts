@@ -60,6 +60,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     SPACE_PATHS.parts,
     SPACE_PATHS.users,
     OBJECT_PATHS.listBuckets,
+    OBJECT_PATHS.listRestoring,
     OBJECT_PATHS.listKeys,
     OBJECT_PATHS.listUsers,
     OBJECT_PATHS.check,

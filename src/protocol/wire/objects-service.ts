@@ -12,6 +12,8 @@ export const OBJECT_PATHS = {
   createBucket: '/skein.v1.Files/CreateBucket',
   deleteBucket: '/skein.v1.Files/DeleteBucket',
   listBuckets: '/skein.v1.Files/ListBuckets',
+  /** Lists the buckets that a restore has not opened yet. Servers before 0.7.0 answer `unimplemented`. */
+  listRestoring: '/skein.v1.Files/ListRestoringBuckets',
   createKey: '/skein.v1.Files/CreateKey',
   deleteKey: '/skein.v1.Files/DeleteKey',
   listKeys: '/skein.v1.Files/ListKeys',

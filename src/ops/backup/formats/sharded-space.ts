@@ -3,7 +3,7 @@
  * split moves. The first record holds the split keys. The first byte of each record's key is its type (`RECORD`).
  */
 import type { Result } from '../../../platform/base/index.ts'
-import { compareBytes, concatBytes, EMPTY, equalBytes, LEVELS, SkeinError } from '../../../platform/base/index.ts'
+import { compareBytes, concatBytes, EMPTY, equalBytes, LEVELS, SkeinError, utf8 } from '../../../platform/base/index.ts'
 import { codecs, type Client, type SpaceInfo, type ShardedSpace } from '../../../client/index.ts'
 import type { BackupPair, HashFunctions, SpaceSettings } from '../../../protocol/wire/index.ts'
 import {
@@ -14,6 +14,7 @@ import {
   SPACE_USERS_RESPONSE,
   MAX_INITIAL_SHARDS,
   partitionKeyOf,
+  RESTORE_MARKER_KEY,
 } from '../../../protocol/wire/index.ts'
 import { restorePermissions, settingsOfInfo, usersOf } from './available-space.ts'
 import { putMissing } from './missing-keys.ts'
@@ -22,6 +23,7 @@ import { putMissing } from './missing-keys.ts'
 const SPACE = 0xffff
 const GROUP = 1
 
+const MARKER = utf8(RESTORE_MARKER_KEY)
 const RECORD = { parts: 0, key: 1, users: 2, settings: 3 } as const
 
 /** Keys are gathered into blocks of at least this size in the backup file, to amortise block headers. */
@@ -54,9 +56,17 @@ export async function* saveShardedSpace(
   const splitKeys = shards.flatMap(({ part }) => part?.from ?? [])
   const createRequest = CREATE_SHARDED_REQUEST.encode({ name, copies: shards[0]?.wanted ?? 0, cuts: splitKeys })
   yield encoder.block([record(RECORD.parts, EMPTY, createRequest)])
+  const space = bytesOf(client, name)
+  // The scan is no snapshot, so it could miss the marker of a restore that completes or begins meanwhile.
+  let marker = await space.get(RESTORE_MARKER_KEY)
   let block: BackupPair[] = []
   let sizeBytes = 0
-  for await (const { keyBytes, bytes } of bytesOf(client, name).scan()) {
+  for await (const entry of space.scan()) {
+    const { keyBytes, bytes } = entry
+    if (equalBytes(keyBytes, MARKER)) {
+      marker = entry
+      continue
+    }
     block.push(record(RECORD.key, keyBytes, bytes))
     sizeBytes += keyBytes.length + bytes.length
     if (sizeBytes < BLOCK_BYTES) continue
@@ -64,6 +74,8 @@ export async function* saveShardedSpace(
     block = []
     sizeBytes = 0
   }
+  marker ??= await space.get(RESTORE_MARKER_KEY)
+  if (marker !== undefined) block.push(record(RECORD.key, MARKER, marker.bytes))
   if (block.length > 0) yield encoder.block(block)
   const users = await usersOf(client, name)
   if (users.length > 0) yield encoder.block([record(RECORD.users, EMPTY, SPACE_USERS_RESPONSE.encode({ users }))])

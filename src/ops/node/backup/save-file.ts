@@ -1,11 +1,19 @@
 /** Saves one space to a file, which is renamed into place only when it is complete, verified and fsynced. */
 import { randomUUID } from 'node:crypto'
-import { closeSync, fsyncSync, lstatSync, openSync, renameSync, writeFileSync } from 'node:fs'
+import { closeSync, existsSync, fsyncSync, lstatSync, openSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { BackupSummary } from '../../../cluster/member/index.ts'
 import { refuse, SkeinError } from '../../../platform/base/index.ts'
 import { nodeChecksums } from '../../../platform/world/node/index.ts'
-import { verifiedChunks, NO_QUORUM_HINT, type SpaceSource } from '../../backup/index.ts'
+import { createBackupDecoder, type BackupHeader } from '../../../protocol/wire/index.ts'
+import {
+  hasMarkerAfter,
+  isUnavailable,
+  verifiedChunks,
+  NO_QUORUM_HINT,
+  PARTLY_RESTORED,
+  type SpaceSource,
+} from '../../backup/index.ts'
 import { SUFFIX, summaryOf, writeManifest } from '../backup-files/index.ts'
 import { makeDirectoryDurably, syncDirectory, temporaryAt, unwritable } from '../index.ts'
 import { decrypted, keysOfDirectory, type FileKey } from './encrypted-files.ts'
@@ -19,7 +27,8 @@ export type SaveFileOptions = FileKey & {
 }
 
 export type VerifiedFile =
-  | { readonly type: 'skein'; readonly summary: BackupSummary }
+  /** `isPartial`: the space has just been saved during an unfinished restore. */
+  | { readonly type: 'skein'; readonly summary: BackupSummary; readonly isPartial?: boolean }
   | { readonly type: 'etcd'; readonly summary: EtcdFileSummary }
 
 /** Reads a whole backup or etcd snapshot, which verifies its checksums. */
@@ -50,9 +59,10 @@ export async function saveFile(source: SpaceSource, file: string, options: SaveF
   const path = resolve(file)
   const { path: unfinished, remove } = temporaryAt(`${path}.unfinished`)
   try {
-    const saved = await receiveSince(minRevision, source, async (chunks) => {
+    const saved = await receiveSince(minRevision, source, async (received) => {
+      const { chunks, hasMarker } = watchForMarker(received)
       await write(options.cipher?.encrypt(chunks, options.label ?? '') ?? chunks, path, unfinished)
-      return verifyFile(unfinished, options)
+      return { ...(await verifyFile(unfinished, options)), isPartial: hasMarker() }
     })
     if (options.isForEtcd && saved.type !== 'etcd')
       refuse('unimplemented', `${file} was not written, because etcd could not load it`, ETCD_FORMAT_LIMITS)
@@ -65,12 +75,39 @@ export async function saveFile(source: SpaceSource, file: string, options: SaveF
       )
     // Check again: another program may have created the destination file during the download.
     rejectExisting(file, options)
+    if (saved.type === 'skein' && saved.isPartial === true && existsSync(path))
+      refuse(
+        'restoring',
+        `a part of the space must not replace ${file}: ${PARTLY_RESTORED}`,
+        'Complete the restore first, or choose another name.',
+      )
     onDisk(path, () => renameSync(unfinished, path))
     await syncDirectory(dirname(path)).catch((error: unknown) => unwritable(path, error))
     return saved
   } finally {
     remove()
   }
+}
+
+/** Passes a backup through. One in etcd's format does not decode, and counts as having no marker. */
+function watchForMarker(received: AsyncIterable<Uint8Array>): {
+  readonly chunks: AsyncIterable<Uint8Array>
+  readonly hasMarker: () => boolean
+} {
+  let header: BackupHeader | undefined
+  let hasMarker = false
+  const decoder = createBackupDecoder(nodeChecksums, {
+    onHeader: (found) => void (header = found),
+    onPairs: (pairs) => void (hasMarker = header !== undefined && hasMarkerAfter(header, pairs, hasMarker)),
+  })
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    let isDecodable = true
+    for await (const bytes of received) {
+      isDecodable &&= decoder.push(bytes) === undefined
+      yield bytes
+    }
+  }
+  return { chunks: chunks(), hasMarker: () => hasMarker }
 }
 
 const UNAVAILABLE: ReadonlySet<string> = new Set(['unreachable', 'no-leader', 'connection-lost'])
@@ -115,7 +152,7 @@ function onDisk<T>(path: string, action: () => T): T {
   }
 }
 
-/** Saves each space to a file in `directory`. A space without a quorum does not block the others, but fails the call. */
+/** Saves each space to a file in `directory`. One that cannot be read now does not block the others, but fails the call. */
 export async function saveDirectory(
   sources: ReadonlyMap<string, SpaceSource>,
   directory: string,
@@ -132,7 +169,8 @@ export async function saveDirectory(
   let firstError: SkeinError | undefined
   for (const [name, source] of sources) {
     const result = await saveFile(source, fileOf(name), { ...options, ...keyOf(name) }).catch((error: unknown) => {
-      if (!(error instanceof SkeinError) || error.code !== 'no-leader') throw error
+      // During the restore of a whole cluster, `default` refuses on behalf of all spaces.
+      if (!isUnavailable(error) || (name === 'default' && error.code !== 'no-leader')) throw error
       firstError ??= error
       return error
     })

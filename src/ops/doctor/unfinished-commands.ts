@@ -1,0 +1,71 @@
+/**
+ * Finds the restores and undos that are running or were interrupted, by what they keep in a space or bucket. Restores
+ * that close a strong space show in the metrics instead (health/unfinished-restore.ts).
+ */
+import type { Client, SpaceInfo } from '../../client/index.ts'
+import { isPinLeaseId, PIN_DURATION, RESTORE_MARKER_KEY } from '../../protocol/wire/index.ts'
+import type { Commands, Finding } from '../health/index.ts'
+import { fanOut } from './fan-out.ts'
+import { skip } from './lifecycle.ts'
+
+const LIMIT = { timeoutMs: 2_000 } as const
+/** Each space may need a login, and servers limit the password checks that wait. */
+const CONCURRENCY = 16
+
+export async function examineUnfinishedCommands(
+  client: Client,
+  spaces: readonly SpaceInfo[],
+  { line }: Pick<Commands, 'line'>,
+): Promise<readonly Finding[]> {
+  // A space without a leader would only time out, and has a finding of its own.
+  const serving = spaces.filter(({ kind, leader }) => kind === 'available' || leader !== undefined)
+  const kinds = new Map(serving.map(({ name, part, kind }) => [part?.of ?? name, kind]))
+  const examine = async ([name, kind]: readonly [string, SpaceInfo['kind']]): Promise<readonly Finding[]> => {
+    const [marker, leases = []] = await Promise.all([
+      readMarker(client, name, kind).catch(skip),
+      kind === 'strong' ? strongSpace(client, name).leases(LIMIT).catch(skip) : undefined,
+    ])
+    const pins = leases.filter(isPinLeaseId)
+    return [
+      ...(marker === undefined ? [] : [partialSpace(name, line)]),
+      ...(pins.length === 0 ? [] : [unfinishedUndo(name, pins, line)]),
+    ]
+  }
+  const [ofSpaces, buckets = []] = await Promise.all([
+    fanOut([...kinds], examine, CONCURRENCY),
+    client.buckets.restoring(LIMIT).catch(skip),
+  ])
+  return [...ofSpaces.flat(), ...buckets.map((bucket) => closedBucket(bucket, line))]
+}
+
+const strongSpace = (client: Client, name: string): Client => (name === 'default' ? client : client.space(name))
+
+async function readMarker(client: Client, name: string, kind: SpaceInfo['kind']): Promise<unknown> {
+  if (kind === 'available') return client.space(name, { kind }).register(RESTORE_MARKER_KEY).get(LIMIT)
+  const space = kind === 'strong' ? strongSpace(client, name) : client.space(name, { kind: 'sharded' })
+  return space.get(RESTORE_MARKER_KEY, LIMIT)
+}
+
+const partialSpace = (name: string, line: Commands['line']): Finding => ({
+  code: 'restore-unfinished',
+  severity: 'error',
+  what: `The restore of the space ${name} is unfinished, so clients and backups get only a part of its data.`,
+  evidence: [`${name} has the key ${RESTORE_MARKER_KEY}`],
+  fix: `If it is not running, repeat it to resume, or keep the space as it is: ${line(`del ${RESTORE_MARKER_KEY} --space ${name}`)}`,
+})
+
+const closedBucket = (name: string, line: Commands['line']): Finding => ({
+  code: 'restore-unfinished',
+  severity: 'error',
+  what: `The restore of the bucket ${name} is unfinished, so it rejects clients.`,
+  evidence: [`requests to ${name} get the status 503`],
+  fix: `If it is not running, repeat it to resume, or open the bucket as it is: ${line(`bucket open ${name}`)}`,
+})
+
+const unfinishedUndo = (name: string, pins: readonly bigint[], line: Commands['line']): Finding => ({
+  code: 'undo-unfinished',
+  severity: 'warning',
+  what: `An undo in the space ${name} is unfinished, so only some of its keys may be reverted.`,
+  evidence: pins.map((lease) => `the lease ${lease.toString(16)} pins its history for ${PIN_DURATION} after it stops`),
+  fix: `If it is not running, repeat it with the revision that this shows: ${line(`lease list --space ${name}`)}`,
+})
