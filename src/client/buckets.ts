@@ -123,6 +123,11 @@ export type UndeleteOptions = CallOptions & {
   readonly dryRun?: boolean
   /** Also restores objects that a lifecycle rule deleted. */
   readonly expired?: boolean
+  /**
+   * Also restores objects under a public prefix that were deleted before the bucket's policy last changed. Without it
+   * they stay deleted, and the call rejects with `invalid-request` once it has restored the others.
+   */
+  readonly allowPublic?: boolean
   /** Called for each restored object that a lifecycle rule will expire again. */
   readonly onExpiration?: (expiration: Expiration) => void
 }
@@ -308,11 +313,12 @@ async function undelete(
   call: Call,
   bucket: string,
   withinMs: number,
-  { prefix = '', dryRun = false, expired = false, onExpiration, ...options }: UndeleteOptions,
+  { prefix = '', dryRun = false, expired = false, allowPublic = false, onExpiration, ...options }: UndeleteOptions,
 ): Promise<readonly string[]> {
   if (!(withinMs >= 0 && withinMs <= Number.MAX_SAFE_INTEGER))
     refuse('invalid-request', `the time to undelete from must be a number of milliseconds, not ${withinMs}`)
   const keys: string[] = []
+  const withheld: string[] = []
   for (let after: Uint8Array = EMPTY; ;) {
     const request = {
       bucket,
@@ -320,6 +326,7 @@ async function undelete(
       withinMs: Math.ceil(withinMs),
       isDryRun: dryRun,
       withExpired: expired,
+      keepsPrivate: !allowPublic,
       after,
     }
     const rpc = {
@@ -331,9 +338,17 @@ async function undelete(
     const response = await call(rpc, options)
     keys.push(...response.keys.map(text))
     for (const expiration of response.expirations) onExpiration?.(expiration)
-    if (response.next.length === 0) return keys
+    withheld.push(...response.withheld.map(text))
+    if (response.next.length === 0) break
     after = response.next
   }
+  if (withheld.length === 0) return keys
+  const counts = `${withheld.length} of ${withheld.length + keys.length} objects`
+  return refuse(
+    'invalid-request',
+    `${counts} ${dryRun ? 'would stay' : 'stay'} deleted, such as ${JSON.stringify(withheld[0])}: they would be public, and may never have been`,
+    'Make their prefix private first, or publish them: --allow-public, or allowPublic: true.',
+  )
 }
 
 async function listObjects(

@@ -267,7 +267,7 @@ const BUCKETS: Table<Client['buckets']> = {
   makePublic: [1, { ...CALL, prefix: true }],
   makePrivate: [1, { ...CALL, prefix: true }],
   restoring: [0, CALL],
-  undelete: [2, { ...CALL, prefix: true, dryRun: true, expired: true, onExpiration: true }],
+  undelete: [2, { ...CALL, prefix: true, dryRun: true, expired: true, allowPublic: true, onExpiration: true }],
   listObjects: [1, LIST_OBJECTS],
   files: [1, LIST_OBJECTS],
   size: [1, { ...CALL, prefix: true, quick: true }],

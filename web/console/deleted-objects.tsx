@@ -26,7 +26,9 @@ export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { reado
   const { cluster, ask } = usePage()
   const [found, setFound] = useState<Found>()
   const find = async (span: Found['span']): Promise<void> => {
-    const keys = await cluster.client(HOME).buckets.undelete(bucket, span.ms, { prefix: folder, dryRun: true })
+    const keys = await cluster
+      .client(HOME)
+      .buckets.undelete(bucket, span.ms, { prefix: folder, dryRun: true, allowPublic: true })
     setFound({ span, keys })
   }
   const undelete = async (prefix: string, { span }: Found): Promise<void> => {

@@ -94,7 +94,7 @@ function describeObjects(
     output.print(
       bucket.isRestored
         ? `  Public, as in the backup: ${publicPatterns(bucket).join(', ')}`
-        : `  Public access to ${publicPatterns(bucket).join(', ')} was not restored: an existing bucket keeps its own setting, and all servers need 0.6.0.`,
+        : `  Public access to ${publicPatterns(bucket).join(', ')} was not restored: an existing bucket keeps its own setting, a new one may have objects that were private, and all servers need 0.6.0.`,
     )
   if (allObjects !== undefined && buckets.length > 0 && allObjects.withRules !== true)
     output.print('  Backups of versions before 0.5.0 have no lifecycle rules. If the buckets had any, set them again.')

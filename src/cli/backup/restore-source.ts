@@ -58,11 +58,12 @@ export const bumpOf = (parsed: Parsed): number => parsed.number('bump-revision',
 export const lacksObjects = ({ snapshot }: RestoreSource): boolean =>
   snapshot !== undefined && snapshot.manifest.files === undefined
 
-type Options = Pick<Restore, 'copies' | 'bumpRevision' | 'commandLine'>
+type Options = Pick<Restore, 'copies' | 'bumpRevision' | 'commandLine' | 'allowsPublic'>
 
 export const restoreOptions = (parsed: Parsed): Options => ({
   copies: parsed.number('replicas', 1, MAX_REPLICATION_FACTOR),
   bumpRevision: bumpOf(parsed),
+  allowsPublic: parsed.flag('allow-public'),
   commandLine: (words) => commandLine(words) + clusterOptions(parsed),
 })
 

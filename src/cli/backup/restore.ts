@@ -42,6 +42,7 @@ export const RESTORE_OPTIONS: OptionSpecs = {
   prefix: option('TEXT', 'with --bucket: only objects with this key prefix (default: all)'),
   file: option('NAME', 'with --bucket: only the object with this key (default: all)'),
   to: option('BUCKET', 'with --bucket: destination bucket (default: the same name)'),
+  'allow-public': flag('restore objects that were private in the backup into a bucket that is public now'),
   force: flag('overwrite existing objects'),
   'cluster-key-file': option(
     'FILE',

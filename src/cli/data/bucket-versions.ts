@@ -52,13 +52,14 @@ export async function undelete(client: Client, location: string, parsed: Parsed,
     prefix,
     dryRun: isDryRun,
     expired,
+    allowPublic: parsed.flag('allow-public'),
     onExpiration: (expiration) => expirations.push(expiration),
   })
   if (output.json) output.object({ bucket, keys, isDryRun, ...(expirations.length > 0 && { expirations }) })
   else if (keys.length === 0) {
     const byRules = expired
       ? []
-      : await client.buckets.undelete(bucket, withinMs, { prefix, dryRun: true, expired: true })
+      : await client.buckets.undelete(bucket, withinMs, { prefix, dryRun: true, expired: true, allowPublic: true })
     output.print(
       byRules.length === 0
         ? `No object of ${inOneLine(location)} was deleted within that time.`

@@ -22,6 +22,7 @@ export const BUCKET_OPTIONS: OptionSpecs = {
   ...CLIENT_OPTIONS,
   since: option('TIME', `restore objects deleted ${SINCE_HELP} (required with undelete)`),
   'dry-run': flag('undelete: only report what would be restored'),
+  'allow-public': flag('undelete: include objects that were deleted before their prefix became public'),
   expired: flag('undelete: include objects that a lifecycle rule expired'),
   recursive: flag('ls, rm: all objects below the folder'),
   without: option('S1,S2', 'check: report what would be lost with these servers and their disks (default: none)'),
@@ -75,7 +76,7 @@ export function bucket(parsed: Parsed, output: Output): Promise<number> {
   if (isRecursive && form !== 'ls' && form !== 'rm') usage('--recursive can only be used with skein bucket ls and rm')
   // Reject the options of `undelete` elsewhere: `bucket rm` would ignore --dry-run or --since and really delete
   // objects.
-  const misplaced = ['dry-run', 'expired', 'since'].find(
+  const misplaced = ['dry-run', 'expired', 'allow-public', 'since'].find(
     (candidate) => parsed.flag(candidate) || parsed.text(candidate) !== undefined,
   )
   if (misplaced !== undefined && !['undelete', 'list', 'ls', 'users'].includes(form))

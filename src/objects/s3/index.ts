@@ -38,6 +38,7 @@ import type { AcceptedKey } from './signing-keys.ts'
 
 export { ownerOf } from './access-keys.ts'
 export { readLastBackup } from './backup-restore/last-backup.ts'
+export { policyFor } from './public/policy-document.ts'
 export { RULES } from './lifecycle/keys.ts'
 export { createRuleCache } from './lifecycle/rule-cache.ts'
 export { expireUploads } from './multipart/cleanup.ts'

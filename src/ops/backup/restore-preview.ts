@@ -4,6 +4,7 @@ import { decodeBucket, POLICIES, publicPrefixesIn, VERSIONING } from '../../obje
 import { EMPTY, fromLatin1 } from '../../platform/base/index.ts'
 import { forEach, type BackupContext } from './context.ts'
 import type { SavedObjects } from './manifest.ts'
+import { bucketOf, readPolicies } from './public-objects.ts'
 import { requireInBackup, savedValue, shownName, type RestoreOptions, type RestoreReport } from './restore.ts'
 import { LOST_CONTENT, mergeBuckets, mergeObjects, type SavedObject } from './saved-objects.ts'
 
@@ -16,6 +17,7 @@ type PlannedBucket = {
 }
 
 const MAX_CONCURRENT = 16
+const MAX_EXAMPLES = 10
 
 /** Rejects with `not-found` if the backup lacks the bucket, prefix or object. */
 export async function bucketsToRestore(
@@ -25,13 +27,15 @@ export async function bucketsToRestore(
 ): Promise<readonly PlannedBucket[]> {
   await requireInBackup(context, saved, options)
   const [selectedBucket = ''] = options.start.split('/', 1)
+  const policies = await readPolicies(context, saved.listings)
   const buckets = []
   // The restore itself reports damage.
   for await (const { name, record, listing } of mergeBuckets(context, saved.listings, selectedBucket, () => {})) {
     if (selectedBucket !== '' && name !== selectedBucket) continue
     const bucket = decodeBucket(record)
     const isVersioned = bucket.ok && bucket.value.versions !== VERSIONING.never
-    const publicPrefixes = publicPrefixesIn(await savedValue(context, listing, POLICIES + name, () => {}))
+    const savedPolicy = await savedValue(context, listing, POLICIES + name, () => {})
+    const publicPrefixes = publicPrefixesIn(await policies.forNewBucket(name, savedPolicy))
     buckets.push({ name, isVersioned, publicPrefixes })
   }
   return buckets
@@ -48,20 +52,13 @@ export async function countObjects(
   const damaged = new Map<string, string>()
   let objectCount = 0
   let wasDeleted = false
-  const exists = async ({ name, head }: SavedObject): Promise<boolean> => {
-    if (calls === undefined) return false
-    const slash = name.indexOf('/')
-    const object = { bucket: to ?? name.slice(0, slash), key: fromLatin1(name.slice(slash + 1)), head }
-    const probe = { hold: '', file: '', content: EMPTY, blobs: EMPTY, replaces: false, isOld: false, asks: true }
-    return !(await calls.restoreFile({ ...object, ...probe })).isNew
-  }
   const objects = mergeObjects(context, listings, start, (names, reason) => void damaged.set(names, reason))
   await forEach(objects, MAX_CONCURRENT, async (object) => {
     if (isExactName && object.name !== start) return
     wasDeleted ||= isExactName && object.isMarker && !object.isOld
     if (object.content === undefined) damaged.set(object.name, LOST_CONTENT)
     else if (object.isOld || object.isMarker) return
-    else if (!replaces && (await exists(object))) kept.push(shownName(object.name))
+    else if (!replaces && calls !== undefined && (await exists(calls, object, to))) kept.push(shownName(object.name))
     else objectCount++
   })
   return {
@@ -70,4 +67,31 @@ export async function countObjects(
     damaged: Array.from(damaged, ([name, reason]) => ({ name: shownName(name), reason })),
     wasDeleted,
   }
+}
+
+/** Finds the objects that were private in the backup, and that the restore would write under a public prefix. */
+export async function findPublished(
+  context: BackupContext,
+  calls: ObjectBackupCalls,
+  { listings }: SavedObjects,
+  { start, isExactName = false, replaces = false, to, publicPrefixes }: RestoreOptions,
+): Promise<{ readonly total: number; readonly examples: readonly string[] }> {
+  const found = { total: 0, examples: [] as string[] }
+  if (publicPrefixes === undefined || publicPrefixes.size === 0) return found
+  const policies = await readPolicies(context, listings)
+  const objects = mergeObjects(context, listings, start, () => {})
+  await forEach(objects, MAX_CONCURRENT, async (object) => {
+    if (isExactName && object.name !== start) return
+    if (!policies.wouldPublish(object, publicPrefixes.get(to ?? bucketOf(object)))) return
+    if (!replaces && (await exists(calls, object, to))) return
+    if (found.total++ < MAX_EXAMPLES) found.examples.push(shownName(object.name))
+  })
+  return found
+}
+
+async function exists(calls: ObjectBackupCalls, { name, head }: SavedObject, to: string | undefined): Promise<boolean> {
+  const slash = name.indexOf('/')
+  const object = { bucket: to ?? name.slice(0, slash), key: fromLatin1(name.slice(slash + 1)), head }
+  const probe = { hold: '', file: '', content: EMPTY, blobs: EMPTY, replaces: false, isOld: false, asks: true }
+  return !(await calls.restoreFile({ ...object, ...probe })).isNew
 }

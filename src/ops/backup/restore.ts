@@ -15,6 +15,7 @@ import { randomId, forEach, sequentialByName, isTransient, sleep, type BackupCon
 import { createBucketOpener } from './bucket-opener.ts'
 import { addExpiring, type Expiring } from './expiry-summary.ts'
 import { pinBlobs, type Pin } from './pin.ts'
+import { bucketOf, isUnder, readPolicies, type PublicPrefixes } from './public-objects.ts'
 import { readListing, type Listing, type OnDamage } from './listing.ts'
 import { withRestoreRetries } from './restore-retries.ts'
 import type { SavedObjects } from './manifest.ts'
@@ -28,6 +29,8 @@ export type RestoreOptions = {
   readonly replaces?: boolean
   /** An existing bucket to restore the objects into, instead of their original bucket. */
   readonly to?: string
+  /** What is public in the cluster. Objects that were private in the backup are not written there. */
+  readonly publicPrefixes?: PublicPrefixes
   readonly withKeys?: boolean
   /** Called for each current object, once it is restored or skipped. */
   readonly onObject?: () => void
@@ -81,6 +84,8 @@ export async function restoreObjects(
   const onDamage = (names: string, reason: string): void => void damagedObjects.set(shownName(names), reason)
   const [selectedBucket = ''] = options.start.split('/', 1)
   await requireInBackup(context, saved, options)
+  const policies = await readPolicies(context, saved.listings)
+  const publicNow = new Map(options.publicPrefixes)
   const buckets: string[] = []
   const withoutRules: string[] = []
   const publicBuckets: PublicBucket[] = []
@@ -98,14 +103,12 @@ export async function restoreObjects(
       if (selectedBucket !== '' && bucket !== selectedBucket) continue
       const grants = await grantsOf(context, bucketListing, saved.users, bucket, onDamage)
       const rules = await savedValue(context, bucketListing, RULES + bucket, onDamage)
-      const policy = await savedValue(context, bucketListing, POLICIES + bucket, onDamage)
+      const savedPolicy = await savedValue(context, bucketListing, POLICIES + bucket, onDamage)
+      const policy = await policies.forNewBucket(bucket, savedPolicy)
       const created = await calls.restoreBucket({ bucket, record, ...grants, rules, policy, opens: false })
-      if (policy.length > 0 && (created.isNew || coversBuckets))
-        publicBuckets.push({
-          name: bucket,
-          publicPrefixes: publicPrefixesIn(policy),
-          isRestored: created.hasSamePolicy === true,
-        })
+      const granted = created.hasSamePolicy === true ? publicPrefixesIn(policy) : []
+      if (created.isNew) publicNow.set(bucket, granted)
+      if (created.isNew || coversBuckets) publicBuckets.push(...publicAccessOf(bucket, savedPolicy, granted))
       if (rules.length > 0 && created.hasSameRules !== true && (created.isNew || coversBuckets))
         withoutRules.push(bucket)
       for (const user of created.missingUsers) missingUsers.add(user)
@@ -117,6 +120,15 @@ export async function restoreObjects(
   const report = { files: 0, bytes: 0, kept: [] as string[], damaged: [] as { name: string; reason: string }[] }
   const lackingVersions = new Set<string>()
   const expiring = new Map<string, Expiring>()
+  const lacksCurrent = new Set<string>()
+  const withheld = (object: SavedObject): ObjectOutcome | undefined => {
+    const prefixes = publicNow.get(options.to ?? bucketOf(object))
+    // The plan has seen an object of this name, or it would have refused. It may have been deleted since.
+    if (policies.wouldPublish(object, prefixes)) return { isNew: false, bytes: 0 }
+    // A noncurrent version would take the place of the damaged one.
+    const wouldSurface = lacksCurrent.has(object.name) && isUnder(object, prefixes)
+    return wouldSurface ? { isNew: false, isLeftOut: true, bytes: 0 } : undefined
+  }
   let wasDeleted = false
   const finalReport = (): RestoreReport => ({
     ...report,
@@ -151,7 +163,7 @@ export async function restoreObjects(
     // Restore an object's versions sequentially, newest first: the first one restored becomes current.
     const restoreOne = sequentialByName<SavedObject>(async (object) => {
       try {
-        const outcome = await restoreObject(context, pin, object, options)
+        const outcome = withheld(object) ?? (await restoreObject(context, pin, object, options))
         if (outcome.isLeftOut === true && !object.isMarker) lackingVersions.add(shownName(object.name))
         if (!outcome.isNew) {
           if (!object.isOld && !object.isMarker) report.kept.push(shownName(object.name))
@@ -172,6 +184,7 @@ export async function restoreObjects(
         const isLeftOut = (code: string): boolean =>
           code === 'backup-damaged' || (code === 'not-found' && options.to === undefined && damagedObjects.size > 0)
         if (!(error instanceof SkeinError) || !isLeftOut(error.code)) throw error
+        if (!object.isOld) lacksCurrent.add(object.name)
         report.damaged.push({ name: shownName(object.name), reason: error.message })
       }
       if (!object.isOld && !object.isMarker) options.onObject?.()
@@ -183,6 +196,14 @@ export async function restoreObjects(
     await pin.end()
   }
   return finalReport()
+}
+
+function publicAccessOf(name: string, savedPolicy: Uint8Array, granted: readonly string[]): readonly PublicBucket[] {
+  const denied = publicPrefixesIn(savedPolicy).filter((prefix) => !granted.includes(prefix))
+  return [
+    { name, publicPrefixes: granted, isRestored: true },
+    { name, publicPrefixes: denied, isRestored: false },
+  ].filter(({ publicPrefixes }) => publicPrefixes.length > 0)
 }
 
 /** Resolves with the ids of the keys that the cluster lacked. */

@@ -89,6 +89,8 @@ export type SavedObject = {
   /** Whether the version is noncurrent. */
   readonly isOld: boolean
   readonly isMarker: boolean
+  /** The listings whose policies tell who could read this version: the one in which it is current, or else all. */
+  readonly policiesFrom: readonly Listing[]
   /** The version's encoded metadata: size, ETag, date and HTTP headers. */
   readonly head: Uint8Array
   /** Inline content or an encoded blob list. Undefined if it is missing from the backup. */
@@ -107,7 +109,7 @@ async function* objectsIn(
   listing: Listing,
   start: string,
   onDamage?: OnDamage,
-): AsyncGenerator<SavedObject & { readonly sortKey: string; readonly isNull: boolean }> {
+): AsyncGenerator<Omit<SavedObject, 'policiesFrom'> & { readonly sortKey: string; readonly isNull: boolean }> {
   const read = (prefix: string, begin: string): AsyncGenerator<SavedRecord> =>
     readListing(context, listing, prefix + begin, onDamage)
   const nullVersions = { value: sortedLookup(read(INLINE_CONTENT, start)), list: sortedLookup(read(BLOB_LISTS, start)) }
@@ -195,7 +197,7 @@ export async function* mergeObjects(
 ): AsyncGenerator<SavedObject> {
   const sources = listings.map((listing) => objectsIn(context, listing, start, onDamage))
   let merge: MergeState = { name: '', exists: false, isRevived: false, isFirst: true, hasNull: false }
-  for await (const { item, heads } of mergeSorted(sources, ({ sortKey }) => sortKey)) {
+  for await (const { item, heads, sourceIndex } of mergeSorted(sources, ({ sortKey }) => sortKey)) {
     if (item.name !== merge.name) {
       const newest = heads.flatMap((head) => (head.done !== true && head.value.name === item.name ? [head.value] : []))
       const exists = newest.some(({ isOld, isMarker }) => !isOld && !isMarker)
@@ -210,7 +212,8 @@ export async function* mergeObjects(
     if (item.isNull && hasNull) continue
     // The listings from the backup's start and end may each have a current version of the object: only the newest stays
     // current.
-    yield { ...item, isOld: isFirst ? item.isOld && !isRevived : true }
+    const policiesFrom = item.isOld ? listings : listings.slice(sourceIndex, sourceIndex + 1)
+    yield { policiesFrom, ...item, isOld: isFirst ? item.isOld && !isRevived : true }
     merge.isFirst = false
     merge.hasNull ||= item.isNull
   }

@@ -3,7 +3,8 @@ import type { ObjectBackupCalls } from '../../client/index.ts'
 import { LEVELS, SkeinError, type Failure } from '../../platform/base/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import type { BackupContext, ObjectCounts, RestoreOptions, RestoreReport, SavedObjects } from '../backup/index.ts'
-import { bucketsToRestore, countObjects, mayRestoreAccessKeys, restoreObjects } from '../backup/index.ts'
+import { bucketsToRestore, countObjects, findPublished, mayRestoreAccessKeys, restoreObjects } from '../backup/index.ts'
+import { count } from '../health/index.ts'
 import { anyStatus, type Cluster } from './destination.ts'
 import { refusal } from './plan.ts'
 import { withMetadataSettings, type CommandLine, type Reporter } from './settings.ts'
@@ -26,13 +27,55 @@ export type ObjectsPlan = ObjectCounts & {
   readonly refusal: Failure | undefined
 }
 
-type ObjectsOperator = Cluster & { readonly commandLine: CommandLine }
+export type ObjectsOperator = Cluster & {
+  readonly commandLine: CommandLine
+  /** `--allow-public`: objects that were private in the backup may go under the public prefixes of existing buckets. */
+  readonly allowsPublic?: boolean
+}
 
 /** No pin has this id, so releasing it has no effect. */
 const NO_PIN = '0'.repeat(32)
 
 /** Resolves with why the cluster cannot take the objects, if so. Rejects if the backup lacks those that are named. */
 export async function checkObjects(
+  operator: ObjectsOperator,
+  source: ObjectsSource,
+  options: RestoreOptions,
+): Promise<Failure | undefined> {
+  return (await checkDestination(operator, source, options)) ?? (await planPrivacy(operator, source, options)).refusal
+}
+
+/** Adds to the options what is public now, and refuses to write a private object there. */
+async function planPrivacy(
+  { client, allowsPublic = false }: ObjectsOperator,
+  { context, calls, saved }: ObjectsSource,
+  given: RestoreOptions,
+): Promise<{ readonly options: RestoreOptions; readonly refusal?: Failure }> {
+  if (allowsPublic || saved.listings.length === 0) return { options: given }
+  const buckets = await client.buckets.list()
+  const publicPrefixes = new Map(
+    buckets.flatMap(({ name, publicPrefixes: own }) => (own ? [[name, own] as const] : [])),
+  )
+  const options = { ...given, publicPrefixes }
+  const { total, examples } = await findPublished(context, calls, saved, options)
+  if (total === 0) return { options }
+  const names = [...examples.toSorted().map((name) => JSON.stringify(name)), ...(total > examples.length ? ['…'] : [])]
+  const message = `${count(total, 'object')} that the backup has as private would become public: ${names.join(', ')}`
+  const hint = 'Restore into a private bucket with --bucket and --to, or add --allow-public.'
+  return { options, refusal: refusal('invalid-request', message, hint) }
+}
+
+async function restoreUnlessPublishing(
+  operator: ObjectsOperator,
+  source: ObjectsSource,
+  given: RestoreOptions,
+): Promise<RestoreReport> {
+  const plan = await planPrivacy(operator, source, given)
+  if (plan.refusal !== undefined) throw new SkeinError(plan.refusal)
+  return restoreObjects(source.context, source.calls, source.saved, plan.options)
+}
+
+async function checkDestination(
   operator: ObjectsOperator,
   { context, calls, saved }: ObjectsSource,
   options: RestoreOptions,
@@ -91,9 +134,9 @@ export async function restoreBucket(
   source: ObjectsSource,
   options: RestoreOptions,
 ): Promise<RestoredObjects> {
-  const refusal = await checkObjects(operator, source, options)
+  const refusal = await checkDestination(operator, source, options)
   if (refusal !== undefined) throw new SkeinError(refusal)
-  return { report: await restoreObjects(source.context, source.calls, source.saved, options), withKeys: false }
+  return { report: await restoreUnlessPublishing(operator, source, options), withKeys: false }
 }
 
 /**
@@ -115,7 +158,7 @@ export async function restoreAllObjects(
   let done = 0
   const onObject = (): void => onProgress?.('restoring', ++done, saved.count)
   const report = await withMetadataSettings(restore, { saved: settings, wasEmpty }, async () =>
-    restoreObjects(context, calls, saved, { replaces, start: '', withKeys, onObject }),
+    restoreUnlessPublishing(restore, { context, calls, saved }, { replaces, start: '', withKeys, onObject }),
   )
   return { report, withKeys }
 }

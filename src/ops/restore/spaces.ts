@@ -2,16 +2,15 @@
 import { refuse, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { isDamage } from '../backup/index.ts'
-import type { Cluster } from './destination.ts'
-import type { ObjectsPlan, ObjectsSource, RestoredObjects } from './objects.ts'
+import type { ObjectsOperator, ObjectsPlan, ObjectsSource, RestoredObjects } from './objects.ts'
 import { checkObjects, previewObjects, restoreAllObjects } from './objects.ts'
 import type { SpaceKind, SpacePlan } from './plan.ts'
 import type { SavedSpaces } from './saved-spaces.ts'
-import type { CommandLine, Reporter } from './settings.ts'
+import type { Reporter } from './settings.ts'
 import { describeBackup, type Catalogue, type OnProgress } from './space-backup.ts'
 import { previewSpace, replicasOf, restoreSpace, warnOf, type SpaceRestore } from './space.ts'
 
-export type Restore = Cluster &
+export type Restore = ObjectsOperator &
   Pick<SpaceRestore, 'onInexact'> & {
     readonly output: Reporter
     readonly saved: SavedSpaces
@@ -20,7 +19,6 @@ export type Restore = Cluster &
     /** Overrides the saved replication factors. */
     readonly copies: number | undefined
     readonly bumpRevision: number
-    readonly commandLine: CommandLine
     readonly onProgress?: OnProgress
   }
 
@@ -159,7 +157,7 @@ export async function restoreAllSpaces(
   const { objects } = restore
   const refusal =
     firstRefusal(await planSpaces(restore, names, { warns: false })) ??
-    (objects && (await checkObjects(restore, objects, { start: '' })))
+    (objects && (await checkObjects(restore, objects, { start: '', replaces })))
   if (refusal !== undefined) throw new SkeinError(refusal)
   let isDamaged = false
   for (const name of names) if ((await tryRestoreSpace(restore, name)).type === 'damaged') isDamaged = true

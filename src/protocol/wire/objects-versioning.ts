@@ -86,6 +86,8 @@ export type UndeleteRequest = {
   readonly isDryRun: boolean
   /** Also restores objects that a lifecycle rule has expired. */
   readonly withExpired: boolean
+  /** Leaves an object deleted if it would be public by a policy that is newer than its deletion. */
+  readonly keepsPrivate: boolean
   /** The pagination token (`next`) of the previous page, or empty for the first page. */
   readonly after: Uint8Array
 }
@@ -95,6 +97,8 @@ export type UndeleteResponse = {
   readonly next: Uint8Array
   /** The upcoming expiration of each undeleted object that a lifecycle rule covers. */
   readonly expirations: readonly Expiration[]
+  /** The keys that `keepsPrivate` has left deleted. */
+  readonly withheld: readonly Uint8Array[]
 }
 
 /** When a lifecycle rule will expire an undeleted object. */
@@ -125,9 +129,11 @@ export const UNDELETE_REQUEST: MessageCodec<UndeleteRequest> = message('Undelete
   isDryRun: boolField(4),
   withExpired: boolField(5),
   after: bytesField(6),
+  keepsPrivate: boolField(7),
 })
 export const UNDELETE_RESPONSE: MessageCodec<UndeleteResponse> = message('UndeleteResponse', {
   keys: repeatedField(1, BYTES),
   next: bytesField(2),
   expirations: repeatedField(3, EXPIRATION),
+  withheld: repeatedField(4, BYTES),
 })

@@ -106,7 +106,9 @@ export function restoreBucket(
     hadSameRules = equalBytes(responses.value[1]?.kvs[0]?.value ?? EMPTY, rules)
     hadSamePolicy = policy.length > 0 && equalBytes(responses.value[2]?.kvs[0]?.value ?? EMPTY, policy)
     const isMissing = responses.value[3]?.kvs.length === 0
-    const proceed = isMissing && policy.length > 0 ? allowPolicy : findNext
+    // An interrupted restore of another snapshot may have left objects that were private in it.
+    const mayBePublic = !wasClosed || hadSamePolicy
+    const proceed = isMissing && mayBePublic && policy.length > 0 ? allowPolicy : findNext
     if (!keepsExisting) return proceed()
     // Older servers would not see a versioned bucket, so first require a cluster feature level that supports
     // versioning.

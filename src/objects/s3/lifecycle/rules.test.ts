@@ -381,7 +381,14 @@ test('undelete says when a rule will expire each object again, and it does so th
   )
   assert.deepEqual(expired(service), IN_TMP)
   for (const name of ['Copy%20of', 'Copyright']) service.must(`DELETE /photos/${name}`)
-  const asked = { bucket: 'photos', prefix: utf8(''), after: utf8(''), withinMs: DAY_MS, withExpired: true }
+  const asked = {
+    bucket: 'photos',
+    prefix: utf8(''),
+    after: utf8(''),
+    withinMs: DAY_MS,
+    withExpired: true,
+    keepsPrivate: false,
+  }
   for (const isDryRun of [true, false]) {
     const response = service.call(OBJECT_PATHS.undelete, UNDELETE_REQUEST.encode({ ...asked, isDryRun }))
     assert.deepEqual(valueOf(UNDELETE_RESPONSE.decode(response as Uint8Array)).expirations, [

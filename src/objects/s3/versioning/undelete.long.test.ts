@@ -56,7 +56,15 @@ function bench(isKept: boolean = true) {
     return response.ok ? new TextDecoder().decode(contentIn(response.value)) : undefined
   }
   const bringBack = (asked: Partial<Undeletion>): readonly string[] => {
-    const all = { prefix: '', after: '', sinceMs: 0, withExpired: false, isDryRun: false, ...asked }
+    const all = {
+      prefix: '',
+      after: '',
+      sinceMs: 0,
+      withExpired: false,
+      keepsPrivate: false,
+      isDryRun: false,
+      ...asked,
+    }
     const done = now<Parameters<Parameters<typeof undelete>[3]>[0]>((told) =>
       undelete(context, askOf('POST', ''), all, told),
     )
@@ -131,7 +139,7 @@ test('undelete preserves a concurrent write', () => {
   const content = { bytes: utf8('new'), blob: undefined, sizeBytes: 3, etag: 'new', checksums: [] }
   const commit: OperationContext['store']['commit'] = (...given) =>
     putObject(context, askOf('PUT', 'a'), content, () => context.store.commit(...given))
-  const all = { prefix: '', after: '', sinceMs: 0, withExpired: false, isDryRun: false }
+  const all = { prefix: '', after: '', sinceMs: 0, withExpired: false, keepsPrivate: false, isDryRun: false }
   now((done) => undelete({ ...context, store: { ...context.store, commit } }, askOf('POST', ''), all, done))
   assert.equal(read('a'), 'new')
 })
@@ -171,7 +179,7 @@ test('current versions expire by age, and are undeleted only with withExpired', 
   walk(rules)
   assert.deepEqual(list(), ['log/a deleted', 'log/a x', 'log/b y', 'log/b x', 'logs x'])
   assert.deepEqual(bringBack({ sinceMs }), [])
-  assert.deepEqual(bringBack({ sinceMs, withExpired: true }), ['log/a'])
+  assert.deepEqual(bringBack({ sinceMs, withExpired: true, keepsPrivate: false }), ['log/a'])
   assert.equal(read('log/a'), 'x')
 })
 
@@ -210,7 +218,7 @@ test('an error in the middle of a page truncates it, so that no restored object 
       : context.store.commit(request, options, done)
   const page = (after: string): unknown =>
     now((done) => {
-      const asked = { prefix: '', after, sinceMs: 0, withExpired: false, isDryRun: false }
+      const asked = { prefix: '', after, sinceMs: 0, withExpired: false, keepsPrivate: false, isDryRun: false }
       undelete({ ...context, store: { ...context.store, commit } }, askOf('POST', ''), asked, done)
     })
   assert.deepEqual(page(''), { ok: true, value: { keys: ['a'], expirations: [], next: 'a' } })

@@ -2,13 +2,15 @@
  * Undeletes objects that were deleted since a given time. The first delete marker after an object's newest version
  * gives its deletion time, so deleting it again does not make it eligible.
  */
-import { fromLatin1, latin1, ok, type Done } from '../../../platform/base/index.ts'
+import { fromLatin1, latin1, ok, utf8, type Done } from '../../../platform/base/index.ts'
 import type { ObjectHead } from '../../metadata/index.ts'
 import {
   latin1PrefixEnd,
   deleteOp,
   markerKey,
   markerPrefix,
+  policyKey,
+  publicPrefixesIn,
   range,
   unchanged,
   objectVersionsPrefix,
@@ -31,12 +33,15 @@ export type Undeletion = {
   readonly sinceMs: number
   /** Also restore objects that a lifecycle rule expired. */
   readonly withExpired: boolean
+  /** Withhold objects that would be public, and may never have been. */
+  readonly keepsPrivate: boolean
   readonly isDryRun: boolean
 }
 
 /** One page of undeleted object keys. `next` is the pagination cursor, undefined on the last page. */
 export type Undeleted = {
   readonly keys: readonly string[]
+  readonly withheld: readonly string[]
   readonly next: string | undefined
   readonly expirations: readonly Expiration[]
 }
@@ -59,14 +64,17 @@ export function undelete(
   const start = after === '' ? prefix : `${after}\0`
   const [from, to] = [`${markerPrefix(bucket)}${start}`, latin1PrefixEnd(`${markerPrefix(bucket)}${prefix}`)]
   const markers = range(fromLatin1(from), fromLatin1(to), MARKERS_PER_PAGE)
-  store.read([...guardRanges(req), markers, range(rulesKey(bucket))], req.untilMs, (responses) => {
+  const ranges = [...guardRanges(req), markers, range(rulesKey(bucket)), range(policyKey(bucket))]
+  store.read(ranges, req.untilMs, (responses) => {
     const rest = responses.ok ? checkGuards(req, responses.value) : responses
     if (!responses.ok || !rest.ok) return done(rest.ok ? NOT_VERSIONED : rest)
     if (versioningOf(responses.value) === undefined) return done(NOT_VERSIONED)
     const found = rest.value[0]?.kvs ?? []
     const stored = rest.value[1]?.kvs[0]?.value
     const rules = stored === undefined ? [] : storedRules(stored)
+    const policy = rest.value[2]?.kvs[0]
     const keys: string[] = []
+    const withheld: string[] = []
     const expirations: Expiration[] = []
     const endMs = clock.monotonicMs() + MAX_PAGE_MS
     const next = (at: number): void => {
@@ -74,15 +82,17 @@ export function undelete(
       const last = found[at - 1]
       const passed = last === undefined ? undefined : keyOf(bucket, last)
       if (marker === undefined)
-        return done(ok({ keys, expirations, next: found.length < MARKERS_PER_PAGE ? undefined : passed }))
-      if (clock.monotonicMs() >= endMs && passed !== undefined) return done(ok({ keys, expirations, next: passed }))
+        return done(ok({ keys, expirations, withheld, next: found.length < MARKERS_PER_PAGE ? undefined : passed }))
+      if (clock.monotonicMs() >= endMs && passed !== undefined)
+        return done(ok({ keys, expirations, withheld, next: passed }))
       const key = keyOf(bucket, marker)
-      return undeleteOne(context, { ...req, key }, marker, undeletion, (back) => {
+      return undeleteOne(context, { ...req, key }, { marker, policy }, undeletion, (back) => {
         // On an error, end the page here: a retry of the whole page would not report the objects already undeleted.
         if (!back.ok && keys.length > 0 && back.error.mayHaveEffect !== true)
-          return done(ok({ keys, expirations, next: passed }))
+          return done(ok({ keys, expirations, withheld, next: passed }))
         if (!back.ok) return done(back)
-        if (back.value !== undefined) {
+        if (back.value === 'withheld') withheld.push(key)
+        else if (back.value !== undefined) {
           keys.push(key)
           expirations.push(...expirationOf(context, rules, key, back.value))
         }
@@ -113,9 +123,9 @@ function expirationOf(
 function undeleteOne(
   context: OperationContext,
   req: S3Request,
-  marker: KeyValue,
+  { marker, policy }: { readonly marker: KeyValue; readonly policy: KeyValue | undefined },
   undeletion: Undeletion,
-  done: Done<ObjectHead | undefined, S3Error>,
+  done: Done<ObjectHead | 'withheld' | undefined, S3Error>,
 ): void {
   const head = headOf(marker)
   if (!head.ok) return done(head)
@@ -124,12 +134,19 @@ function undeleteOne(
   return findNewest(context, req, undeletion, (found) => {
     if (!found.ok) return done(found)
     if (found.value === undefined) return done(ok(undefined))
+    if (undeletion.keepsPrivate && wouldPublish(policy, req.key, found.value.object)) return done(ok('withheld'))
     const object = headOf(found.value.object)
     if (!object.ok || undeletion.isDryRun) return done(object)
     return restore(context, req, { marker, head: head.value, ...found.value }, (isBack) =>
       done(isBack.ok ? ok(isBack.value ? object.value : undefined) : isBack),
     )
   })
+}
+
+/** A noncurrent version's record dates from its deletion. Earlier policies are not kept, so any later change counts. */
+function wouldPublish(policy: KeyValue | undefined, key: string, version: KeyValue): boolean {
+  if (policy === undefined || policy.modRevision < version.modRevision) return false
+  return publicPrefixesIn(policy.value).some((prefix) => key.startsWith(latin1(utf8(prefix))))
 }
 
 /** A deleted object's newest version, and the keys of the noncurrent delete markers that are newer than it. */
