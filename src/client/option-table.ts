@@ -208,7 +208,19 @@ const SHARDED_SPACE: Table<ShardedSpace> = {
   deleteRange: VIEW.deleteRange,
   update: VIEW.update,
   with: VIEW.with,
-  scan: [0, { ...RANGE, ...READ, limit: true, pageSize: true, keysOnly: true, withValueSizes: true, reverse: true }],
+  scan: [
+    0,
+    {
+      ...RANGE,
+      ...READ,
+      limit: true,
+      pageSize: true,
+      keysOnly: true,
+      withValueSizes: true,
+      reverse: true,
+      wholePartitions: true,
+    },
+  ],
   watch: [0, { ...RANGE, key: true, prevKv: true, noPut: true, noDelete: true, signal: true, after: true }],
 }
 

@@ -3,11 +3,11 @@
  *
  * Guarantees: (1) keys arrive in order, and a key that exists throughout appears exactly once; (2) each page is
  * consistent at one revision of its shard. The scan as a whole is no snapshot: after a compaction or split it continues
- * at a newer revision.
+ * at a newer revision, with `wholePartitions` from the start of a partition key.
  */
-import { compareBytes, EMPTY, SkeinError } from '../../platform/base/index.ts'
+import { compareBytes, EMPTY, equalBytes, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import { intersectBounds } from '../../protocol/wire/index.ts'
+import { intersectBounds, partitionKeyOf } from '../../protocol/wire/index.ts'
 import { keyAfter, type Interval } from '../bytes.ts'
 import { createScan, type ScanOptions } from '../keys/scan.ts'
 import { isWrongShard, redirectIn } from './redirects.ts'
@@ -15,7 +15,13 @@ import type { ShardMap } from './shard-map.ts'
 import type { Routing } from './routing.ts'
 
 /** The options of a scan across shards. `timeoutMs` applies per page. */
-export type ShardedScanOptions = Omit<ScanOptions, 'revision'>
+export type ShardedScanOptions = Omit<ScanOptions, 'revision'> & {
+  /**
+   * Reads each partition key at one revision, so that no transaction appears in part. It buffers up to 64 MiB of one, and
+   * rejects if a split or compaction interrupts a larger one.
+   */
+  readonly wholePartitions?: boolean
+}
 
 /** Entries in key order, or its reverse. Each `for await` starts over. */
 export interface ShardedScan<E> extends AsyncIterable<E> {
@@ -27,6 +33,7 @@ export interface ShardedScan<E> extends AsyncIterable<E> {
 
 /** A scan fails after this many consecutive page reads that hit a wrong shard or a compacted revision. */
 const MAX_ATTEMPTS = 5
+const MAX_BUFFERED_BYTES = 64 * 1024 * 1024
 
 export function createShardedScan<E>(
   { map, routing }: { readonly map: ShardMap; readonly routing: Pick<Routing, 'open'> },
@@ -46,13 +53,10 @@ export function createShardedScan<E>(
       const inShard = intersectBounds(shard, { key, rangeEnd })
       if (inShard === undefined) return
       const { keys } = routing.open(shard)
+      const read = createScan(keys.range, inShard, { ...options, limit: remaining }, (kv) => kv).pages()
+      const position = { isInsidePartition: false }
       try {
-        for await (const page of createScan(
-          keys.range,
-          inShard,
-          { ...options, limit: remaining },
-          (kv) => kv,
-        ).pages()) {
+        for await (const page of options.wholePartitions === true ? inWholePartitions(read, position) : read) {
           yield page.map(wrap)
           remaining -= page.length
           if (isReverse) rangeEnd = (page.at(-1) as KeyValue).key
@@ -60,6 +64,7 @@ export function createShardedScan<E>(
           attempts = 0
         }
       } catch (error) {
+        if (position.isInsidePartition) throw error
         const redirect = redirectIn(error)
         if (redirect === undefined && (!isResumable(error) || ++attempts >= MAX_ATTEMPTS)) throw error
         if (redirect !== undefined) map.learn(shard, redirect.child)
@@ -94,6 +99,34 @@ export function createShardedScan<E>(
     },
     [Symbol.asyncIterator]: entries,
   }
+}
+
+/**
+ * Holds back the entries of the last partition key until it is complete. If `pages` fails they are dropped, and so read
+ * again. `position` tells whether some had to be passed on early.
+ */
+async function* inWholePartitions(
+  pages: AsyncIterable<readonly KeyValue[]>,
+  position: { isInsidePartition: boolean },
+): AsyncGenerator<readonly KeyValue[]> {
+  let partition: Uint8Array = EMPTY
+  let held: (readonly KeyValue[])[] = []
+  let heldBytes = 0
+  for await (const page of pages) {
+    const last = partitionKeyOf((page.at(-1) as KeyValue).key)
+    const start = page.findIndex(({ key }) => equalBytes(partitionKeyOf(key), last))
+    if (!equalBytes(last, partition)) {
+      yield* held
+      if (start > 0) yield page.slice(0, start)
+      ;[partition, held, heldBytes] = [last, [], 0]
+    }
+    const tail = page.slice(start)
+    held.push(tail)
+    for (const { key, value } of tail) heldBytes += key.length + value.length
+    position.isInsidePartition = heldBytes > MAX_BUFFERED_BYTES
+    if (position.isInsidePartition) yield* held.splice(0)
+  }
+  yield* held
 }
 
 /** Whether a scan can resume after its last key following this error. */

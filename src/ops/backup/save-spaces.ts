@@ -16,6 +16,9 @@ const UNAVAILABLE: ReadonlySet<string> = new Set([
   'restoring',
   // It was deleted since the spaces were listed.
   'space-unknown',
+  // The scan of a shard was interrupted inside a large partition key.
+  'part-moved',
+  'compacted',
 ])
 
 /** Whether the cluster cannot serve a space at present. */

@@ -61,7 +61,7 @@ export async function* saveShardedSpace(
   let marker = await space.get(RESTORE_MARKER_KEY)
   let block: BackupPair[] = []
   let sizeBytes = 0
-  for await (const entry of space.scan()) {
+  for await (const entry of space.scan({ wholePartitions: true })) {
     const { keyBytes, bytes } = entry
     if (equalBytes(keyBytes, MARKER)) {
       marker = entry
