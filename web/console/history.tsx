@@ -1,7 +1,7 @@
 /** The revision history of a key or prefix, newest first, including deletions. Keys can be reverted to any revision. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import type { PastChange, UndoneKey } from '../../src/client/index.ts'
+import type { PastChange, ReorderedGroup, UndoneKey } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { Command } from './command.tsx'
 import { Segmented } from './controls.tsx'
@@ -214,7 +214,7 @@ function RevertButton({ name, isKey, revision, onDone, children }: RevertButtonP
     const onKey = (one: UndoneKey): void => {
       if (one.outcome === 'reverted' && listed.length < MAX_LISTED_KEYS) listed.push(one)
     }
-    const { reverted, leased, hasJobs, untilRevision } = await client.undo({ ...range, dryRun: true, onKey })
+    const { reverted, leased, hasJobs, reordered, untilRevision } = await client.undo({ ...range, dryRun: true, onKey })
     if (reverted + leased === 0) return setDone('There is nothing to revert. Expired locks stay free.')
     let includeLeased = false
     const many = (number: number): string => `Revert ${count(number, 'key')}`
@@ -223,7 +223,12 @@ function RevertButton({ name, isKey, revision, onDone, children }: RevertButtonP
       action: many(reverted),
       count: reverted,
       name: name.length === 0 ? route.space : escapeBytes(name),
-      detail: <Changes listed={listed} total={reverted} hasJobs={hasJobs} />,
+      detail: (
+        <>
+          {reordered.length > 0 && <p class="problem">{describeReordered(reordered)}</p>}
+          <Changes listed={listed} total={reverted} hasJobs={hasJobs} />
+        </>
+      ),
       ...(leased > 0 && {
         more: {
           label: `Also ${count(leased, 'key')} with a lease, then or now. Locks and claims are left alone, and a lease that has expired does not come back.`,
@@ -245,6 +250,7 @@ function RevertButton({ name, isKey, revision, onDone, children }: RevertButtonP
         .join(', ')
     const notes = [
       changed.length > 0 && left,
+      result.reordered.length > 0 && describeReordered(result.reordered),
       result.failed.length > 0 && `Could not be reverted: ${names(result.failed.map(({ key }) => key))}.`,
       result.withoutLease.length > 0 && `Their old lease no longer exists: ${names(result.withoutLease)}.`,
     ]
@@ -259,6 +265,11 @@ function RevertButton({ name, isKey, revision, onDone, children }: RevertButtonP
       {done !== '' && <p role="status">{done}</p>}
     </>
   )
+}
+
+function describeReordered(groups: readonly ReorderedGroup[]): string {
+  const names = groups.slice(0, MAX_LISTED_KEYS).map(({ queue, group }) => `${group} of ${queue}`)
+  return `${count(groups.length, 'group')} of jobs may run out of order: ${names.join(', ')}.`
 }
 
 type ChangesProps = { readonly listed: readonly UndoneKey[]; readonly total: number; readonly hasJobs: boolean }

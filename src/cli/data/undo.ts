@@ -42,7 +42,7 @@ export async function undo(client: Client, parsed: Parsed, output: Output): Prom
   const counts = { conflicts: conflicts.length, withoutLease: withoutLease.length, failed: failed.length }
   if (output.json) output.object({ ...result, ...counts, dryRun })
   else for (const line of summaryOf(result, dryRun)) output.print(line)
-  return conflicts.length + failed.length > 0 ? EXIT.refused : EXIT.ok
+  return conflicts.length + failed.length + result.reordered.length > 0 ? EXIT.refused : EXIT.ok
 }
 
 function targetOf(parsed: Parsed): Pick<UndoOptions, 'since' | 'withinMs' | 'revision'> {
@@ -90,6 +90,9 @@ function summaryOf(result: UndoResult, isDryRun: boolean): readonly string[] {
     withoutLease.length > 0 &&
       `The old lease of ${keys(withoutLease.length)} no longer exists. A key that has no other never expires.`,
     failed.length > 0 && `Failed: ${keys(failed.length)} cannot be reverted, for the reasons above.`,
+    ...result.reordered.map(({ queue, group }) =>
+      inOneLine(`The jobs of the group ${JSON.stringify(group)} in the queue ${queue} may run out of order.`),
+    ),
     hasJobs && 'Some keys look like a queue’s: reverting them makes completed jobs run again.',
     reverted > 0 && next,
   ].filter((line) => line !== false)

@@ -18,22 +18,24 @@ import { when } from '../keys/transaction.ts'
 import { CURSOR, SETTINGS } from '../queue/key-layout.ts'
 import type { JobName, JobState, JobStates } from './job-states.ts'
 import { jobsNamedBy, keepsWaiting, SECTIONS, segmentKey } from './job-states.ts'
+import { enforces, hasOrderedGroups, queueRulesIn } from './queue-rules.ts'
 import { dueKeysOf, revertJob } from './revert-job.ts'
 import { differs, hasCode, type KeyName, type Snapshots, type Versions } from './snapshots.ts'
-import type { UndoStep } from './step.ts'
+import type { UndoStep, Write } from './step.ts'
 
 export type QueueReader = { readonly snapshots: Snapshots; readonly jobs: JobStates }
 
 const SEGMENT_KEY = /^(.*\/)segments\/(\d{16}-[0-9a-f]{14})$/s
-const GROUP_KEY = /\/groups\/[^/]+$/
+const GROUP_KEY = /^(.*\/)groups\/[^/]+$/s
 const BATCH_KEY = /^(.*?\/)held\/[0-9a-f]{16}\/./s
 
 /** The steps for a key without a lease that differs. Undefined if it is not a queue's. */
 export async function queueSteps(reader: QueueReader, difference: Versions): Promise<readonly UndoStep[] | undefined> {
   const name = latin1(difference.key)
   const stored = [difference.old, difference.now].filter((kv) => kv !== undefined)
-  // Turns and starts have happened: reverting them would let a queue exceed its rate. A take deletes these keys.
-  if (GROUP_KEY.test(name) && stored.every(({ value }) => decodeGroupRecord(value) !== undefined)) return []
+  const [, groupQueue] = GROUP_KEY.exec(name) ?? []
+  if (groupQueue !== undefined && stored.every(({ value }) => decodeGroupRecord(value) !== undefined))
+    return startsSteps(reader, groupQueue, difference)
   const [, segmentQueue, segment = ''] = SEGMENT_KEY.exec(name) ?? []
   const [, batchQueue] = BATCH_KEY.exec(name) ?? []
   const isSegment = segmentQueue !== undefined && stored.some(({ value }) => decodeSegment(value) !== undefined)
@@ -50,6 +52,29 @@ export async function queueSteps(reader: QueueReader, difference: Versions): Pro
     if (!isSegment && held.length === 0 && !isCursor) return undefined
     return [{ type: 'skip', change: difference, outcome: 'failed', reason: error.message }]
   }
+}
+
+/** Undefined if the user may not read them. */
+async function settingsOf({ snapshots }: QueueReader, queue: KeyName): Promise<Versions | undefined> {
+  try {
+    await snapshots.load([queue + SETTINGS])
+    return snapshots.get(queue + SETTINGS)
+  } catch (error) {
+    if (!hasCode(error, 'permission-denied')) throw error
+    return undefined
+  }
+}
+
+/**
+ * Turns and starts have happened: reverting them would let a queue exceed its rate. So would losing them with a deleted
+ * queue. In any other queue, a take has deleted them because they had expired.
+ */
+async function startsSteps(reader: QueueReader, queue: KeyName, record: Versions): Promise<readonly UndoStep[]> {
+  if (record.old === undefined || record.now !== undefined) return []
+  if (decodeGroupRecord(record.old.value)?.starts.length === 0) return []
+  const settings = await settingsOf(reader, queue)
+  const wasDeleted = settings?.old !== undefined && settings.old.createRevision !== settings.now?.createRevision
+  return wasDeleted ? [{ type: 'write', changes: [record], isRestriction: true }] : []
 }
 
 async function ownKeySteps(
@@ -90,7 +115,13 @@ async function firstHome({ snapshots }: QueueReader, job: JobState): Promise<Key
 async function stepsOfJob(reader: QueueReader, cause: KeyName, job: JobState): Promise<readonly UndoStep[]> {
   if ((await firstHome(reader, job)) !== cause) return []
   const step = await revertJob(reader.snapshots, job)
-  return step === undefined ? [] : [withinRange(reader, step, job.queue)]
+  if (step === undefined) return []
+  const { queue, own, held, waiting } = job
+  const willRun = (own.jobs?.old ?? own.later?.old ?? held.old ?? waiting.old) !== undefined
+  if (step.type === 'skip' || !willRun) return [withinRange(reader, step, queue)]
+  const { old, now } = (await settingsOf(reader, queue)) ?? {}
+  const revival = { ...step, queue: { prefix: queue, isOrdered: hasOrderedGroups(queueRulesIn(old?.value)) } }
+  return [withinRange(reader, revival, queue, enforces(now?.value, old?.value) ? [] : [queue + SETTINGS])]
 }
 
 /** Refuses a step that needs keys which the operator did not name. */
@@ -176,12 +207,20 @@ function dropCursorIn(queue: KeyName, segment: string): RequestOp {
   return { type: 'txn', txn: { compare, success, failure: [] } }
 }
 
+/** Settings that only loosen keep their place in key order, which is after all jobs that can run. */
+function settingsSteps(name: KeyName, difference: Versions): readonly UndoStep[] | undefined {
+  if (!name.endsWith(`/${SETTINGS}`)) return undefined
+  const steps = unbatchSteps(name, difference)
+  if (enforces(difference.now?.value, difference.old?.value)) return steps
+  const plain: Write = { type: 'write', changes: [difference] }
+  return (steps ?? [plain]).map((step) => ({ ...step, isRestriction: true }))
+}
+
 /**
  * Clients look for packed jobs only if the settings mention `batched`. So while such jobs remain, settings from before
  * the queue was batched get `batched: false`.
  */
-function settingsSteps(name: KeyName, difference: Versions): readonly UndoStep[] | undefined {
-  if (!name.endsWith(`/${SETTINGS}`)) return undefined
+function unbatchSteps(name: KeyName, difference: Versions): readonly Write[] | undefined {
   const [old, now] = [settingsIn(difference.old), settingsIn(difference.now)]
   if (old === undefined || 'batched' in old || typeof now?.['batched'] !== 'boolean') return undefined
   const queue = name.slice(0, -SETTINGS.length)

@@ -28,6 +28,7 @@ export interface Snapshots {
   differences(): AsyncIterable<Versions>
   isInRange(key: Uint8Array): boolean
   scan(side: Side, keys: Interval, limit?: number): Promise<readonly KeyValue[]>
+  pages(side: Side, keys: Interval): AsyncIterable<readonly KeyValue[]>
   /** Reads keys into the cache, with few requests. */
   load(names: readonly KeyName[]): Promise<void>
   /** A key that was loaded. */
@@ -91,6 +92,7 @@ export function createSnapshots(
       return compareBytes(key, range.key) >= 0 && (isUnbounded || compareBytes(key, range.rangeEnd) < 0)
     },
     scan: async (side, keys, limit) => scanAt(side, keys, limit).all(),
+    pages: (side, keys) => scanAt(side, keys).pages(),
     async load(names) {
       const missing = [...new Set(names)].filter((name) => !cache.has(name)).map((name) => fromLatin1(name))
       for (const keys of slices(missing, KEYS_PER_REQUEST)) await read(keys)

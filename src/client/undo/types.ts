@@ -28,7 +28,7 @@ export type UndoneKey = {
   /** What reverting the key takes. */
   readonly action: 'create' | 'change' | 'delete'
   /**
-   * - `conflict`: the key, or another key of its job, changed after `untilRevision`.
+   * - `conflict`: the key, another key of its job, or the limits of its queue changed after `untilRevision`.
    * - `leased`: skipped without `includeLeased`.
    * - `held`: skipped, because it is a lock, a claim or a job that a running process holds.
    * - `failed`: it could not be reverted, for `reason`.
@@ -38,6 +38,14 @@ export type UndoneKey = {
   readonly reason?: string
   /** The value was reverted, but its old lease no longer exists. The key keeps its current one, or never expires. */
   readonly withoutLease?: boolean
+}
+
+/** A group of a queue with `groups.concurrency: 1`, whose jobs may run out of order after an undo. */
+export type ReorderedGroup = {
+  /** The queue's name. */
+  readonly queue: string
+  /** The group's name. */
+  readonly group: string
 }
 
 /** The result of `undo`. */
@@ -62,6 +70,8 @@ export type UndoResult = {
   readonly withoutLease: readonly Uint8Array[]
   /** The keys that could not be reverted, each with its reason. */
   readonly failed: readonly UndoneKey[]
+  /** The strictly ordered groups whose jobs may run in another order than they had at `revision`. */
+  readonly reordered: readonly ReorderedGroup[]
   /** Whether reverted keys look like a queue's, whose completed jobs would then run again. */
   readonly hasJobs: boolean
 }

@@ -4,23 +4,39 @@
  *
  * Guarantees: (1) it overwrites nothing that changed after `untilRevision`, but does not notice a missing key that is
  * created and deleted again while the transaction for it is under way; (2) it can be interrupted anywhere and run again,
- * because each step is atomic and the history stays pinned, or else it warns; (3) memory grows only with the keys that
- * it lists in its result, and those in its range that other clients delete meanwhile.
+ * because each step is atomic and the history stays pinned, or else it warns; (3) no job returns before the pause
+ * and the limits of its queue; (4) memory grows only with the keys that it lists in its result, the groups of its queues,
+ * and the keys that change after `untilRevision`.
  */
 import type { Warn } from '../../platform/base/index.ts'
-import { concatBytes, crc32, failure, latin1, messageOf, SkeinError, utf8 } from '../../platform/base/index.ts'
+import {
+  concatBytes,
+  crc32,
+  failure,
+  fromLatin1,
+  latin1,
+  messageOf,
+  SkeinError,
+  utf8,
+} from '../../platform/base/index.ts'
 import { PIN_DURATION, pinLeaseId, type HistoryPin } from '../../protocol/wire/index.ts'
 import { keysOf } from '../bytes.ts'
+import { codecs } from '../codec.ts'
 import { forecastQuota } from '../keys/history.ts'
+import { when } from '../keys/transaction.ts'
 import type { PinHistory } from '../leases/leases.ts'
+import { SETTINGS } from '../queue/key-layout.ts'
 import type { Call, CallOptions } from '../rpc/index.ts'
 import type { StoreCalls } from '../store-calls.ts'
+import type { GroupOrder } from './group-order.ts'
 import { checkOptions, revisionsOf } from './options.ts'
 import { plan } from './plan.ts'
+import { enforces } from './queue-rules.ts'
 import { followDeletions, guardRecreatedKeys } from './recreated-keys.ts'
-import { createSnapshots, hasCode } from './snapshots.ts'
-import { MAX_KEPT_PLAN_BYTES, memoryOf, type UndoStep } from './step.ts'
-import type { UndoneKey, UndoOptions, UndoResult } from './types.ts'
+import { readGroupOrder, reorderedGroups } from './reordered-groups.ts'
+import { createSnapshots, hasCode, type KeyName } from './snapshots.ts'
+import { MAX_KEPT_PLAN_BYTES, memoryOf, type UndoStep, type Write } from './step.ts'
+import type { ReorderedGroup, UndoneKey, UndoOptions, UndoResult } from './types.ts'
 import { createWriter } from './writer.ts'
 
 export type UndoHost = {
@@ -84,14 +100,27 @@ async function revert(
   const { dryRun, includeLeased = false, onKey } = options
   const { revision, untilRevision, isPinned } = target
   const snapshots = createSnapshots(client, keysOf(options), { old: revision, now: untilRevision }, each)
-  const { addedBytes, steps } = await measure(plan(snapshots, includeLeased))
+  const { addedBytes, steps, restrictions, orderedQueues } = await measure(plan(snapshots, includeLeased))
   if (addedBytes > 0) checkFit(await forecastQuota(call, options, { addedBytes, pinnedRevision: revision }), addedBytes)
   // A plan that is not kept reads the history again while it writes.
   if (addedBytes > 0 && !isPinned && steps === undefined)
     checkNoCompaction(await forecastQuota(call, options, { addedBytes, pinnedRevision: 0 }))
+  const orders = new Map<KeyName, GroupOrder>()
+  for (const queue of orderedQueues) orders.set(queue, await readGroupOrder(snapshots, queue))
 
+  const reordered: ReorderedGroup[] = []
   const [conflicts, withoutLease, failed]: [Uint8Array[], Uint8Array[], UndoneKey[]] = [[], [], []]
-  const result = { ...target, reverted: 0, conflicts, leased: 0, held: 0, withoutLease, failed, hasJobs: false }
+  const result = {
+    ...target,
+    reverted: 0,
+    conflicts,
+    leased: 0,
+    held: 0,
+    withoutLease,
+    failed,
+    reordered,
+    hasJobs: false,
+  }
   const report = (undone: UndoneKey): void => {
     const { key, outcome } = undone
     if (outcome === 'conflict') conflicts.push(key)
@@ -104,9 +133,26 @@ async function revert(
   const deletions = followDeletions(call, keysOf(options), target, each)
   const writer = createWriter({ client, options: each, isDryRun: dryRun, deletions, report })
   try {
-    const planned = steps ?? plan(snapshots, includeLeased)
-    for await (const step of guardRecreatedKeys(call, planned, target, each)) await writer.add(step)
+    const planned = restrictionsFirst(restrictions, steps ?? plan(snapshots, includeLeased))
+    let unenforced: ReadonlySet<KeyName> | undefined
+    for await (const step of guardRecreatedKeys(call, planned, target, each)) {
+      if (unenforced === undefined && !isRestriction(step)) {
+        await writer.flush()
+        unenforced = await unenforcedSettings(client, restrictions, result, each)
+      }
+      await writer.add(unenforced === undefined ? step : conflictIfUnenforced(step, unenforced))
+    }
     await writer.flush()
+    const revisions = { after: untilRevision, through: [...writer.revisions].at(-1) ?? target.revisionBefore }
+    const pushes = {
+      call,
+      snapshots,
+      revisions,
+      isOwnRevision: (one: number) => writer.revisions.has(one),
+      options: each,
+    }
+    for (const [queue, order] of orders)
+      for (const group of await reorderedGroups(queue, order, pushes)) reordered.push(group)
     // A user who may write none of the keys gets an error, not a list.
     const refusal = writer.refusal()
     if (result.reverted === 0 && refusal?.code === 'permission-denied') throw refusal
@@ -116,10 +162,53 @@ async function revert(
   return result
 }
 
-/** Estimates what the steps add to the space, and keeps them unless there are many. */
-async function measure(
-  all: AsyncIterable<UndoStep>,
-): Promise<{ addedBytes: number; steps: readonly UndoStep[] | undefined }> {
+const isRestriction = (step: UndoStep): boolean => step.type === 'write' && step.isRestriction === true
+
+async function* restrictionsFirst(
+  restrictions: readonly Write[],
+  all: AsyncIterable<UndoStep> | Iterable<UndoStep>,
+): AsyncGenerator<UndoStep> {
+  yield* restrictions
+  for await (const step of all) if (!isRestriction(step)) yield step
+}
+
+/** The keys of the queue settings that were not reverted, and whose current values allow more than the old ones. */
+async function unenforcedSettings(
+  client: StoreCalls,
+  restrictions: readonly Write[],
+  { conflicts, failed }: UndoResult,
+  options: CallOptions,
+): Promise<ReadonlySet<KeyName>> {
+  const unreverted = new Set([...conflicts, ...failed.map(({ key }) => key)].map((key) => latin1(key)))
+  const unenforced = new Set<KeyName>()
+  for (const { key, old } of restrictions.flatMap(({ changes }) => changes)) {
+    const name = latin1(key)
+    if (!unreverted.has(name) || !name.endsWith(`/${SETTINGS}`)) continue
+    if (!enforces((await client.get(key, options))?.value, old?.value)) unenforced.add(name)
+  }
+  return unenforced
+}
+
+/** The step is sent with conditions that cannot both hold, so that the writer tells whether an earlier run has made it. */
+function conflictIfUnenforced(step: UndoStep, unenforced: ReadonlySet<KeyName>): UndoStep {
+  if (step.type === 'skip' || step.queue === undefined || !unenforced.has(step.queue.prefix + SETTINGS)) return step
+  const settings = when(codecs.bytes, fromLatin1(step.queue.prefix + SETTINGS))
+  return { ...step, guards: [settings.exists().compare, settings.missing().compare] }
+}
+
+type Measured = {
+  readonly addedBytes: number
+  /** Undefined if there are too many to keep. */
+  readonly steps: readonly UndoStep[] | undefined
+  readonly restrictions: readonly Write[]
+  /** The prefixes of the queues with strictly ordered groups that get jobs back. */
+  readonly orderedQueues: ReadonlySet<KeyName>
+}
+
+/** Estimates what the steps add to the space, and collects what is needed before the first write. */
+async function measure(all: AsyncIterable<UndoStep>): Promise<Measured> {
+  const restrictions: Write[] = []
+  const orderedQueues = new Set<KeyName>()
   let steps: UndoStep[] | undefined = []
   let [addedBytes, keptBytes] = [0, 0]
   for await (const step of all) {
@@ -127,10 +216,12 @@ async function measure(
     if (keptBytes > MAX_KEPT_PLAN_BYTES) steps = undefined
     steps?.push(step)
     if (step.type === 'skip') continue
+    if (isRestriction(step)) restrictions.push(step)
+    if (step.queue?.isOrdered === true) orderedQueues.add(step.queue.prefix)
     for (const { key, old } of step.changes)
       if (old !== undefined) addedBytes += KEY_COPIES * key.length + old.value.length + RECORD_OVERHEAD_BYTES
   }
-  return { addedBytes, steps }
+  return { addedBytes, steps, restrictions, orderedQueues }
 }
 
 type Forecast = Awaited<ReturnType<typeof forecastQuota>>

@@ -32,6 +32,8 @@ export interface Writer {
   flush(): Promise<void>
   /** The number of keys in the transaction that was sent and not answered. */
   inFlight(): number
+  /** The revisions that it has written, in order. */
+  readonly revisions: ReadonlySet<number>
   /** The last error with which the servers refused a single step. */
   refusal(): SkeinError | undefined
 }
@@ -41,6 +43,7 @@ type Sent = { readonly step: Write; readonly changes: readonly KeyChange[]; read
 
 export function createWriter({ client, options, isDryRun, deletions, report }: WriterHost): Writer {
   const leases = new Map<bigint, boolean>()
+  const revisions = new Set<number>()
   let batch: Write[] = []
   let [batchKeys, batchBytes, inFlight] = [0, 0, 0]
   let refusal: SkeinError | undefined
@@ -87,7 +90,10 @@ export function createWriter({ client, options, isDryRun, deletions, report }: W
     const success = all.map((sent) => compareAndSwap(sent, isDryRun))
     const { header, responses } = await client.txn({ compare: [], success, failure: [] }, options)
     inFlight = 0
-    if (header !== undefined && hasWritten(responses)) deletions.ignore(header.revision)
+    if (header !== undefined && hasWritten(responses)) {
+      deletions.ignore(header.revision)
+      revisions.add(header.revision)
+    }
     for (const [i, sent] of all.entries()) reportOutcome(sent, responses[i])
   }
 
@@ -130,6 +136,7 @@ export function createWriter({ client, options, isDryRun, deletions, report }: W
       batchBytes += sizeBytes
     },
     flush,
+    revisions,
     inFlight: () => inFlight,
     refusal: () => refusal,
   }
