@@ -20,6 +20,8 @@ export { checkClientOptions, checkTlsOptions } from './option-table.ts'
 export { networkOf } from './primitives/ip-network.ts'
 export type { FlowStatus } from './queue/groups.ts'
 export { listQueuesIn, queueNameIn } from './queue/inspection/list-queues.ts'
+export { createGroupOrder, groupMemberOf, type GroupMember } from './undo/group-order.ts'
+export { hasOrderedGroups, queueRulesIn, type QueueRules } from './undo/queue-rules.ts'
 export { codecs } from './codec.ts'
 export { describeExpirations, describeRule } from './lifecycle-text.ts'
 export type {

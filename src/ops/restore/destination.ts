@@ -7,6 +7,7 @@ import { isShardedKey, MARKER_KEY } from '../backup/formats/index.ts'
 import { findMerge, type SavedValues } from '../backup/index.ts'
 import { count } from '../health/index.ts'
 import type { ClusterLevel, Destination, OpenSpace } from './plan.ts'
+import { limitedQueueIn } from './queues.ts'
 import { probeRestore } from './revisions.ts'
 import { readPairs, type SpaceBackup } from './space-backup.ts'
 import { isAccessDenied, requiresAuth } from './users.ts'
@@ -39,6 +40,21 @@ export const anyStatus = ({ client, addresses }: Cluster): Promise<StatusRespons
   Promise.any(addresses.map(async (address) => client.status(address))).catch(throwFirst)
 
 async function levelOf(cluster: Cluster, file: SpaceBackup): Promise<ClusterLevel> {
+  const level = await restoreLevelOf(cluster, file)
+  return limitedQueueIn(file.queues) === undefined
+    ? level
+    : { ...level, lacksFlowControl: await lacksFlowControl(cluster) }
+}
+
+/** Asks every server if the first says so, because it may lag. */
+async function lacksFlowControl(cluster: Cluster): Promise<boolean> {
+  const isBelow = ({ level = 0 }: StatusResponse): boolean => level < LEVELS.flowControl
+  if (!isBelow(await anyStatus(cluster))) return false
+  const responses = await Promise.allSettled(cluster.addresses.map(async (address) => cluster.client.status(address)))
+  return responses.every((response) => response.status === 'rejected' || isBelow(response.value))
+}
+
+async function restoreLevelOf(cluster: Cluster, file: SpaceBackup): Promise<ClusterLevel> {
   const { level = 0, knownLevel = 0 } = await anyStatus(cluster)
   const supported = Math.max(level, knownLevel) || undefined
   if (level >= LEVELS.restores) return { keepsRevisions: true, supported }
@@ -101,10 +117,11 @@ async function observeStrong(cluster: Cluster, wanted: Wanted): Promise<Destinat
   try {
     if (await isClosed(space)) {
       const { type } = await probeRestore(space, file)
-      if (type === 'begun') return { type: 'closed', backup: 'same' }
+      const level = await levelOf(cluster, file)
+      if (type === 'begun') return { type: 'closed', backup: 'same', level }
       if (type === 'other') return { type: 'closed', backup: 'other' }
       // If it is restored, another command has just completed it, or a replica of 0.5.0 lags.
-      if (type !== 'restored') return { type: 'closed', backup: 'none' }
+      if (type !== 'restored') return { type: 'closed', backup: 'none', level }
     }
     return await observeOpen(cluster, space, wanted)
   } catch (error) {

@@ -22,6 +22,8 @@ export type SpaceRequest = {
   readonly digest: string
   /** Whether the backup has authentication enabled. */
   readonly hasAuth: boolean
+  /** A queue of the backup that has limits or defaults. */
+  readonly limitedQueue?: string | undefined
   readonly bumpRevision: number
   /** With several spaces, `bumpRevision` applies to the strong ones and is no error for the others. */
   readonly isOneOfSeveral: boolean
@@ -33,6 +35,8 @@ export type ClusterLevel = {
   readonly keepsRevisions: boolean
   /** The highest feature level that all servers support. Undefined if they do not report it. */
   readonly supported: number | undefined
+  /** Whether the cluster is below the feature level `flowControl`. Found out only for a backup that needs it. */
+  readonly lacksFlowControl?: boolean
 }
 
 /** The state of a space that accepts clients. */
@@ -52,7 +56,7 @@ export type Destination =
   /** A strong space with authentication of its own, which rejects this client. */
   | { readonly type: 'locked' }
   /** A strong space that rejects clients until a backup has been restored into it. */
-  | { readonly type: 'closed'; readonly backup: 'none' | 'same' | 'other' }
+  | { readonly type: 'closed'; readonly backup: 'none' | 'same' | 'other'; readonly level?: ClusterLevel }
   | (OpenSpace & {
       readonly type: 'strong'
       readonly level: ClusterLevel
@@ -84,12 +88,35 @@ export type SpacePlan =
       readonly generation: bigint
       readonly silence: string | undefined
     })
-  | (Start & { readonly type: 'values'; readonly obstacle: Obstacle | undefined })
+  /** `isUnprotected`: the backup has authentication, which the space gets only at the end. */
+  | (Start & { readonly type: 'values'; readonly obstacle: Obstacle | undefined; readonly isUnprotected?: boolean })
   /** The space has data. A restore of several spaces keeps it and continues. */
   | { readonly type: 'in-use'; readonly reason: Failure; readonly wasRestored: boolean | undefined }
   | { readonly type: 'refused'; readonly reason: Failure }
 
 export function planSpace(request: SpaceRequest, destination: Destination): SpacePlan {
+  const plan = planPath(request, destination)
+  if (plan.type === 'refused' || plan.type === 'in-use') return plan
+  const unenforced = 'level' in destination ? refusalOfLimits(request, destination.level) : undefined
+  if (unenforced !== undefined) return { type: 'refused', reason: unenforced }
+  const isUnprotected = request.hasAuth && destination.type === 'strong' && !destination.hasAuth
+  return plan.type === 'values' && isUnprotected ? { ...plan, isUnprotected } : plan
+}
+
+/** Below their feature level, servers hand out a queue's jobs without its limits. */
+export function refusalOfLimits(
+  { name, limitedQueue, commandLine }: Pick<SpaceRequest, 'name' | 'limitedQueue' | 'commandLine'>,
+  level: ClusterLevel | undefined,
+): Failure | undefined {
+  if (limitedQueue === undefined || level?.lacksFlowControl !== true) return undefined
+  return refusal(
+    'unimplemented',
+    `the queue ${JSON.stringify(limitedQueue)} of ${name} has limits or defaults, which this cluster cannot enforce yet`,
+    `Upgrade all servers to 0.6.0 or newer, and finish that: ${commandLine('upgrade finish')}`,
+  )
+}
+
+function planPath(request: SpaceRequest, destination: Destination): SpacePlan {
   const { name, kind, bumpRevision, isOneOfSeveral } = request
   if (!isOneOfSeveral && bumpRevision > 0 && kind !== 'strong')
     return refused('usage', `--bump-revision is for strong spaces, and this backup is of a space that is ${kind}`)

@@ -25,6 +25,7 @@ import {
   settingsInSharded,
 } from '../backup/formats/index.ts'
 import { hasMarkerAfter } from '../backup/index.ts'
+import { restrictedQueueOf, type RestrictedQueue } from './queues.ts'
 
 /** The replication factor and leader zone of each space's shards, by space name. */
 export type Catalogue = ReadonlyMap<string, readonly SpaceSettings[]>
@@ -42,6 +43,7 @@ export type SpaceBackup = {
   readonly shards: SavedShards | undefined
   /** Collected only for a strong space. */
   readonly users: readonly UserOrRole[]
+  readonly queues: readonly RestrictedQueue[]
   /**
    * The space's replication factor and leader zone. Undefined for the space `default`, and in backups from before
    * 0.5.0.
@@ -61,6 +63,7 @@ const kindOf = (header: BackupHeader): SpaceInfo['kind'] =>
 /** Reads and verifies a space's whole backup file, and collects its kind, key count, users and settings. */
 export async function describeBackup(world: World, path: string): Promise<SpaceBackup> {
   const users: UserOrRole[] = []
+  const queues: RestrictedQueue[] = []
   const catalogue = new Map<string, SpaceSettings[]>()
   let settings: SpaceBackup['settings']
   let shards: SavedShards | undefined
@@ -75,7 +78,10 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
       if (kind === 'wide') shards ??= shardsIn(pair)
       if (kind === 'wide' && isShardedKey(pair)) keys++
       if (kind !== 'strong') continue
-      if (liveRecordOf(pair.key, pair.value)?.type === 'pair') keys++
+      const live = liveRecordOf(pair.key, pair.value)
+      if (live?.type === 'pair') keys++
+      const queue = live?.type === 'pair' ? restrictedQueueOf(live.pair) : undefined
+      if (queue !== undefined) queues.push(queue)
       size = withSizeIn(size, pair)
       const user = userOrRoleOf(pair.key, pair.value)
       if (user !== undefined) users.push(user)
@@ -93,6 +99,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
     keys,
     shards,
     users,
+    queues,
     settings,
     catalogue,
     size,

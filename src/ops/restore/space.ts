@@ -1,7 +1,8 @@
 /** Restores one space into a running cluster: observes the destination, asks the planner, and carries out its plan. */
 import { codecs, type AvailableSpace, type Client, type SpaceInfo } from '../../client/index.ts'
 import { EMPTY, refuse, SkeinError, toHex } from '../../platform/base/index.ts'
-import type { SpaceSettings } from '../../protocol/wire/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
+import type { BackupPair, SpaceSettings } from '../../protocol/wire/index.ts'
 import { liveRecordOf, type Lease } from '../../storage/mvcc/index.ts'
 import {
   isValuesRecord,
@@ -15,6 +16,7 @@ import { count } from '../health/index.ts'
 import { observeSpace, type Cluster } from './destination.ts'
 import { restoreMarker, strongSpace, type RestoreMarker } from './marker.ts'
 import { planSpace, type Destination, type SpacePlan, type SpaceRequest } from './plan.ts'
+import { findReordered, isDueKey, limitedQueueIn, restrictedQueueOf } from './queues.ts'
 import { beginRestore, completeRestore } from './revisions.ts'
 import { restoreSettings, settingsAt, type CommandLine, type Reporter } from './settings.ts'
 import { readPairs, rejectIfReplaced, restorePairs, type OnProgress, type SpaceBackup } from './space-backup.ts'
@@ -49,6 +51,7 @@ export function requestOf({ source, file, bumpRevision, commandLine, isOneOfSeve
     kind: file.kind,
     digest: digestOf(file),
     hasAuth: hasAuthEnabled(file.users),
+    limitedQueue: limitedQueueIn(file.queues),
     bumpRevision,
     isOneOfSeveral: isOneOfSeveral === true,
     commandLine,
@@ -99,6 +102,8 @@ async function reserveDespiteLevel(
 ): Promise<boolean> {
   const { client, source, file } = restore
   if (file.kind !== 'strong' || level.keepsRevisions || denial !== undefined) return false
+  // The plan refuses this, and must find nothing written.
+  if (level.lacksFlowControl === true) return false
   try {
     await client.spaces.reserve(source.name, creationOptions(restore)).catch(ignoreExisting)
     return true
@@ -162,7 +167,7 @@ async function restoreWithRevisions(restore: SpaceRestore, plan: PlanOf<'revisio
     if (!(error instanceof SkeinError) || error.code !== 'already-exists') throw error
   })
   if (begun === undefined || begun.phase === 'in-use') return false
-  warnOf(restore, plan)
+  await warnOf(restore, plan)
   let { revision } = begun
   if (begun.phase === 'restoring') {
     if (begun.last.length > 0 && !output.json) output.print(`${source.name} was restored in part: resuming`)
@@ -198,13 +203,14 @@ async function beginByValue(restore: SpaceRestore, plan: PlanOf<'values'>): Prom
       `${source.name} was restored in part: what is there now stays, and what was deleted since then comes back`,
     )
   await applySettings(restore)
-  warnOf(restore, plan)
+  await warnOf(restore, plan)
   return marker
 }
 
 /** Warns of what a plan's path loses or risks. */
-export function warnOf(restore: SpaceRestore, plan: SpacePlan): void {
+export async function warnOf(restore: SpaceRestore, plan: SpacePlan): Promise<void> {
   const {
+    world,
     source: { name },
     file,
     output,
@@ -225,6 +231,18 @@ export function warnOf(restore: SpaceRestore, plan: SpacePlan): void {
       ? `warning: ${name} cannot be merged with its backup, because ${reason}. ${hint}`
       : `warning: ${name} is restored by value, because ${reason}. Its revisions and versions start over: fencing tokens fall, and jobs lose their order and attempt counts. It accepts clients during the restore. ${hint}`,
   )
+  if (plan.isUnprotected === true)
+    output.progress(
+      `warning: any client can read ${name} until its restore completes, although the backup has authentication. To prevent that, enable authentication in the space first.`,
+    )
+  const reordered = await findReordered(file.queues, async (take) =>
+    readPairs(world, file.path, (pairs) => take(keysIn(pairs))),
+  )
+  for (const { queue, group } of reordered)
+    output.progress(
+      `warning: the jobs of the group ${JSON.stringify(group)} in the queue ${JSON.stringify(queue)} may run out of order`,
+    )
+  if (reordered.length > 0) onInexact?.()
 }
 
 async function restoreKeys(restore: SpaceRestore, plan: PlanOf<'values'>): Promise<void> {
@@ -252,7 +270,7 @@ async function restoreSharded(restore: SpaceRestore, marker: RestoreMarker): Pro
 
 /** Writes the leases and each key's latest value as an ordinary client. */
 async function restoreStrongValues({ world, file, onProgress }: SpaceRestore, space: Client): Promise<void> {
-  // The file is read twice, because it stores keys before the leases that they are attached to.
+  // The file stores keys before the leases that they are attached to.
   await readPairs(world, file.path, async (pairs) => {
     for (const { key, value } of pairs) {
       const found = liveRecordOf(key, value)
@@ -260,15 +278,29 @@ async function restoreStrongValues({ world, file, onProgress }: SpaceRestore, sp
     }
   })
   const view = space.with({ codec: codecs.bytes })
+  const write = async (keys: readonly KeyValue[]): Promise<void> =>
+    putMissing(view, keys, async (operations) => space.writeMany(operations))
+  const writeOnly = async (isWanted: (kv: KeyValue) => boolean): Promise<void> =>
+    rejectIfReplaced(file, await readPairs(world, file.path, async (pairs) => write(keysIn(pairs).filter(isWanted))))
+  const isRestriction = (kv: KeyValue): boolean => restrictedQueueOf(kv) !== undefined
+
+  // Workers may be running, so the pauses and limits of queues go first, and the index of delayed jobs last.
+  if (file.queues.length > 0) await writeOnly(isRestriction)
+  let dueKeys = 0
   const read = await restorePairs(world, file, onProgress, async (pairs) => {
-    const saved = pairs.flatMap(({ key, value }) => {
-      const found = liveRecordOf(key, value)
-      return found?.type === 'pair' ? found.pair : []
-    })
-    await putMissing(view, saved, async (operations) => space.writeMany(operations))
+    const keys = keysIn(pairs)
+    dueKeys += keys.filter(isDueKey).length
+    await write(keys.filter((kv) => !isRestriction(kv) && !isDueKey(kv)))
   })
   rejectIfReplaced(file, read)
+  if (dueKeys > 0) await writeOnly(isDueKey)
 }
+
+const keysIn = (pairs: readonly BackupPair[]): readonly KeyValue[] =>
+  pairs.flatMap(({ key, value }) => {
+    const found = liveRecordOf(key, value)
+    return found?.type === 'pair' ? found.pair : []
+  })
 
 async function grant(space: Client, { id, ttl, remaining }: Lease): Promise<void> {
   try {
@@ -298,7 +330,7 @@ async function restoreAvailable(
   if (plan.type === 'values') await writeMissingValues(space, await beginByValue(restore, plan), load)
   else {
     if (plan.resumes && !output.json) output.print(`${name} was restored in part: resuming`)
-    warnOf(restore, plan)
+    await warnOf(restore, plan)
     await applySettings(restore)
     await mergeValues({ world, space, generation: plan.generation, saved }, plan.round, load)
   }

@@ -101,7 +101,7 @@ export async function planSpaces(
     try {
       await withSpace(restore, name, async (one) => {
         const plan = await planOf(one)
-        if (warns) warnOf(one, plan)
+        if (warns) await warnOf(one, plan)
         const { kind, keys } = one.file
         planned.push({
           name,

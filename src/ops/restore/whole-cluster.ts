@@ -22,7 +22,8 @@ import {
   refusalOfVersions,
   RESTORED_BEFORE,
 } from './plan-cluster.ts'
-import { planSpace, type SpacePlan } from './plan.ts'
+import { planSpace, refusalOfLimits, type SpacePlan } from './plan.ts'
+import { limitedQueueIn } from './queues.ts'
 import { completeRestore, probeRestore } from './revisions.ts'
 import { describeBackup, type SpaceBackup } from './space-backup.ts'
 import { previewSpace, requestOf, type SpaceRestore } from './space.ts'
@@ -107,13 +108,19 @@ async function planSteps(
   const { isOfDefault, summary, keys } = home
   const earlier = status.restore && { ...status.restore, probe: await probeRestore(client, home) }
   const backup = { isOfDefault, hasAuth: hasAuthEnabled(home.users), revision: summary.revision }
-  const refusal = refusalOfCluster({ ...whole, steps: steps.length, home: backup }, earlier)
+  // Until `default` is restored there is no other space, and its restore raises the feature level.
+  const level = {
+    keepsRevisions: true,
+    supported: undefined,
+    lacksFlowControl: (status.knownLevel ?? 0) < LEVELS.flowControl,
+  }
+  const refusal =
+    refusalOfCluster({ ...whole, steps: steps.length, home: backup }, earlier) ??
+    refusalOfLimits({ ...whole, name: 'default', limitedQueue: limitedQueueIn(home.queues) }, level)
   if (refusal !== undefined) return { spaces: [], objects: undefined, refusal, lacksSpaces: false }
   const done = earlier?.done ?? 0
   const begun = earlier?.probe.type === 'restored' ? earlier.probe.progress.cluster : undefined
   const restore = spacesRestoreOf(whole, home, begun?.bumpRevision ?? whole.bumpRevision)
-  // Until `default` is restored there is no other space, and its restore raises the feature level.
-  const level = { keepsRevisions: true, supported: undefined }
   const planNew = async (one: SpaceRestore): Promise<SpacePlan> =>
     Promise.resolve(planSpace(requestOf(one), { type: 'missing', level, denial: undefined }))
   const planOf = begun === undefined ? planNew : previewSpace
@@ -209,7 +216,8 @@ async function restoreDefault(whole: WholeClusterRestore, file: SpaceBackup, ste
   const { world, client, output, status, snapshot, bumpRevision, onProgress } = whole
   const { summary } = file
   // An empty cluster has nothing to roll back. It lacks the level if it was restarted before all servers had joined.
-  if ((status.level ?? 0) < LEVELS.restores) await client.maintenance.finishUpgrade()
+  const neededLevel = (status.knownLevel ?? 0) >= LEVELS.flowControl ? LEVELS.flowControl : LEVELS.restores
+  if ((status.level ?? 0) < neededLevel) await client.maintenance.finishUpgrade()
   const entry = { backup: summary.sha256, revision: summary.revision, snapshot, steps, bumpRevision }
   const begun = await beginBesideHook(whole, { type: 'beginCluster', ...entry }).catch((error: unknown) => {
     if (!(error instanceof SkeinError) || error.code !== 'already-exists') throw error
