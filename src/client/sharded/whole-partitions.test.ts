@@ -1,0 +1,25 @@
+import assert from 'node:assert/strict'
+import { clusterTest } from '../simulated.testkit.ts'
+
+clusterTest(
+  'a scan of whole partition keys shows no half of a transaction after a split',
+  async ({ clients: [client], simulation }) => {
+    await client.spaces.createSharded('users')
+    const users = client.space('users', { kind: 'sharded' })
+    const setAll = async (user: string, value: string): Promise<unknown> =>
+      users
+        .txn()
+        .do(...['a', 'b', 'c'].map((key) => users.op.put(`${user}/${key}`, value)))
+        .commit()
+    for (const user of ['ann', 'bob', 'zoe']) await setAll(user, '1')
+    const seen: string[] = []
+    // The first page ends inside `bob/`.
+    for await (const { value } of users.scan({ pageSize: 4, wholePartitions: true })) {
+      if (seen.push(value) > 1) continue
+      await setAll('bob', '2')
+      await client.spaces.split('users', 'n/')
+      await simulation.sleep(2_000)
+    }
+    assert.equal(seen.join(''), '111222111')
+  },
+)
