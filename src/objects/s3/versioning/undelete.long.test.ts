@@ -221,6 +221,6 @@ test('an error in the middle of a page truncates it, so that no restored object 
       const asked = { prefix: '', after, sinceMs: 0, withExpired: false, keepsPrivate: false, isDryRun: false }
       undelete({ ...context, store: { ...context.store, commit } }, askOf('POST', ''), asked, done)
     })
-  assert.deepEqual(page(''), { ok: true, value: { keys: ['a'], expirations: [], next: 'a' } })
-  assert.deepEqual(page('a'), { ok: true, value: { keys: ['b'], expirations: [], next: undefined } })
+  assert.deepEqual(page(''), { ok: true, value: { keys: ['a'], expirations: [], withheld: [], next: 'a' } })
+  assert.deepEqual(page('a'), { ok: true, value: { keys: ['b'], expirations: [], withheld: [], next: undefined } })
 })
