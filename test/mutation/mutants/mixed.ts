@@ -151,4 +151,88 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     seeds,
     needs: (drawn) => has(drawn, 'doctor'),
   },
+  {
+    name: 'mixed-undo-revives-jobs-before-limits',
+    bug: 'an undo writes a queue’s settings after its jobs',
+    edits: [
+      {
+        file: 'src/client/undo/queue-steps.ts',
+        text: '...step, isRestriction: true',
+        replacement: '...step, isRestriction: false',
+      },
+    ],
+    scenario,
+    check: 'queue-rules',
+    seeds,
+    needs: (drawn) => has(drawn, 'undo'),
+  },
+  {
+    name: 'mixed-undo-reorders-silently',
+    bug: 'an undo puts a job behind later ones of its group, and does not say so',
+    edits: [
+      {
+        file: 'src/client/undo/group-order.ts',
+        text: 'if (before !== undefined && !precedes',
+        replacement: 'if (before?.lastRevisionNow === 0 && !precedes',
+      },
+    ],
+    scenario,
+    check: 'queue-rules',
+    seeds,
+    needs: (drawn) => has(drawn, 'undo'),
+  },
+  {
+    name: 'mixed-restore-writes-jobs-before-limits',
+    bug: 'a restore by value writes a queue’s settings after its jobs',
+    edits: [
+      {
+        file: 'src/ops/restore/space.ts',
+        text: 'restrictedQueueOf(kv) !== undefined',
+        replacement: "restrictedQueueOf(kv)?.name === ''",
+      },
+    ],
+    scenario,
+    check: 'queue-rules',
+    seeds,
+    needs: (drawn) => has(drawn, 'restore'),
+  },
+  {
+    name: 'mixed-restore-publishes',
+    bug: 'a restore writes private objects into a public bucket',
+    edits: [
+      {
+        file: 'src/ops/restore/objects.ts',
+        text: 'allowsPublic || saved.listings.length === 0',
+        replacement: 'allowsPublic || saved.listings.length >= 0',
+      },
+    ],
+    scenario,
+    check: 'published',
+    seeds,
+    needs: (drawn) => has(drawn, 'restore-bucket'),
+  },
+  {
+    name: 'mixed-restore-stops-backups',
+    bug: 'one space that is being restored fails the backup of all',
+    edits: [{ file: 'src/ops/backup/save-spaces.ts', text: "  'restoring',\n", replacement: '' }],
+    scenario,
+    check: 'terminates',
+    seeds,
+    needs: (drawn) => has(drawn, 'restore'),
+  },
+  {
+    name: 'mixed-half-restore-saved-as-whole',
+    bug: 'a backup takes a half-restored space for complete, so the prune deletes its source',
+    edits: [
+      {
+        file: 'src/ops/backup/save-spaces.ts',
+        text: 'saved?.isPartial === true',
+        replacement: 'saved?.isPartial === false',
+      },
+    ],
+    scenario,
+    check: 'unfinished',
+    seeds,
+    needs: (drawn) => has(drawn, 'restore'),
+  },
 ]

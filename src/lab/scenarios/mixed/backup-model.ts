@@ -146,7 +146,7 @@ export function backupsOf(
   return { context, within, command, damage }
 }
 
-/** Backs up until the exit code is 0. Below their feature level, objects are left out for good. */
+/** Backs up until only unfinished restores, which may last, are incomplete. Below their feature level, objects are left out for good. */
 export async function completeBackup(
   { perform }: OperatorStage,
   { command }: OperatorBackups,
@@ -157,7 +157,8 @@ export async function completeBackup(
     async run(process) {
       const report = await command.run(process)
       const lacksObjects = report.lacksObjects !== undefined && report.lacksObjects.code !== 'unimplemented'
-      if (report.manifest.staleSpaces === undefined && report.lostChunks === 0 && !lacksObjects) return report
+      const lacksWrites = report.manifest.staleSpaces?.some(({ isRestoring }) => isRestoring !== true) === true
+      if (!lacksWrites && report.lostChunks === 0 && !lacksObjects) return report
       throw new SkeinError(failure('no-leader', `the snapshot ${report.name} is incomplete`))
     },
   })

@@ -87,6 +87,16 @@ export async function perform<Report>(site: CommandSite, command: Command<Report
   return { ...result, wasInterrupted: result.wasInterrupted || second.wasInterrupted }
 }
 
+export async function abandon<Report>(
+  site: CommandSite,
+  command: Command<Report>,
+  killAtStep: number,
+): Promise<boolean> {
+  const endMs = site.stage.simulation.nowMs + TERMINATION_MS
+  const run = async (process: CommandProcess): Promise<Report> => command.run(process)
+  return (await runProcess(site, { title: command.title, run, killAtStep, endMs })).type === 'done'
+}
+
 async function dryRun<Report>(site: CommandSite, command: Command<Report>): Promise<CommandResult<Report> | undefined> {
   if (command.dryRun === undefined) return undefined
   site.count('dryRuns')

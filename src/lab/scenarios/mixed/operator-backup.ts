@@ -54,7 +54,7 @@ export const PRUNE: MixedOperator = {
   name: 'prune',
   rounds: 2,
   start(operator) {
-    const { pick, perform, count } = operator
+    const { pick, perform, count, skip } = operator
     const directory = new BackupDirectory()
     const backups = backupsOf(operator, 'prune', directory)
     const { context, within, damage } = backups
@@ -67,6 +67,8 @@ export const PRUNE: MixedOperator = {
         const beforeMs = pick('retention', times) + 1
         // The newest snapshot is complete, so it supersedes all others. One made after a recent one is recent too.
         const firstKept = times.findIndex((ms, i) => ms >= beforeMs || i === times.length - 1)
+        // Unless it has found a restore unfinished: `abandoned-restore.ts` checks that prune.
+        if (listed.at(-1)?.manifest?.staleSpaces !== undefined) return skip('a restore is unfinished')
         const expired = listed.slice(0, firstKept).map(({ name }) => name)
         const retained = listed.slice(firstKept)
         const harm = async (): Promise<readonly string[]> => {

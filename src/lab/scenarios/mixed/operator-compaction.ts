@@ -1,6 +1,8 @@
 /** `skein compact`, and a small quota that fills up, from which the operator recovers as the manual advises. */
 import { codecs } from '../../../client/index.ts'
+import { backupsOf, completeBackup } from './backup-model.ts'
 import type { Command } from './command.ts'
+import { consult } from './operator-doctor.ts'
 import { type MixedOperator, type OperatorStage, spaceOf } from './operator.ts'
 import { hasCode } from './retry.ts'
 
@@ -11,6 +13,8 @@ const BALLAST_BYTES = 50_000
 /** Twice the quota. */
 const MAX_BALLAST_KEYS = (2 * QUOTA_BYTES) / BALLAST_BYTES
 const MAX_FULL_MS = 1_500
+const NEGLECT_CHANCE = 0.25
+const NEGLECT_MS = 120_000
 
 export const COMPACT: MixedOperator = {
   name: 'compact',
@@ -74,9 +78,28 @@ export const QUOTA: MixedOperator = {
       await operator.stage.simulation.sleep(operator.draw('full') * MAX_FULL_MS)
       await operator.perform(recovery(operator))
     },
-    // The space may have filled up again, if an undo that was killed still pins its history.
-    settle: async () => void (await operator.perform(recovery(operator))),
+    async settle() {
+      if (operator.draw('neglect') < NEGLECT_CHANCE) await neglect(operator)
+      // The space may also have filled up again if an undo that was killed still pins its history.
+      await operator.perform(recovery(operator))
+    },
   }),
+}
+
+/** Leaves the space full for minutes. Reads, backups and other spaces must go on, and `doctor` must find it. */
+async function neglect(operator: OperatorStage): Promise<void> {
+  const { stage, client, shared, insist, report, count } = operator
+  const space = spaceOf(client, shared.name)
+  await fill(operator)
+  await stage.simulation.sleep(NEGLECT_MS)
+  await insist(async () => space.range({ prefix: BALLAST, countOnly: true }))
+  if (shared.name !== 'default') await insist(async () => client.put('bystander', ''))
+  await completeBackup(operator, backupsOf(operator, 'quota'))
+  // An automatic compaction may have made room.
+  if ((await insist(async () => space.maintenance.alarms())).length === 0) return
+  count('neglected')
+  if ((await consult(operator, stage.cluster))?.length === 0)
+    report(`doctor-healthy: it has no finding, but ${shared.name} has been full for minutes`)
 }
 
 /** Writes large values until the space is full. */

@@ -66,7 +66,7 @@ export async function examine(
 }
 
 /** Runs `skein doctor`, and checks its findings. Resolves with undefined if it fails. */
-async function consult(operator: OperatorStage, cluster: SimCluster): Promise<readonly Finding[] | undefined> {
+export async function consult(operator: OperatorStage, cluster: SimCluster): Promise<readonly Finding[] | undefined> {
   const { perform, report } = operator
   const isDown = (server: SimServer): boolean => !server.up && !server.removed && server.member?.isOut === false
   const addresses = (): readonly string[] => cluster.servers.flatMap((one) => (one.removed ? [] : [one.address]))

@@ -1,7 +1,10 @@
-/** `skein restore --bucket --to`: restores objects into a bucket that has some, while an application overwrites one. */
+/**
+ * `skein restore --bucket --to`: restores objects into a bucket that has some, while an application overwrites one.
+ * It also tries a public bucket, where the check `published` demands that an anonymous reader gets none of them.
+ */
 import { parseHttpDate, type Signer } from '../../../objects/s3/index.ts'
 import type { ObjectCounts, SaveReport } from '../../../ops/backup/index.ts'
-import { previewObjects, restoreBucket } from '../../../ops/restore/index.ts'
+import { previewObjects, restoreBucket, type ObjectsSource, type Restore } from '../../../ops/restore/index.ts'
 import { failure, LEVELS, refuse, SkeinError, text, utf8 } from '../../../platform/base/index.ts'
 import { openRestore } from '../backup-commands.ts'
 import { openBucket, sendS3Request, type SimS3Request, type SimS3Response } from '../s3-client.ts'
@@ -15,6 +18,7 @@ const SAVED_BUCKET = 'archive'
 const NAMES = ['a', 'b', 'c', 'd', 'e'] as const
 /** Every other object is too large to be stored inline. */
 const savedBody = (name: string): string => `saved ${name} `.repeat(name.charCodeAt(0) % 2 === 0 ? 1 : 2_500)
+const ALLOW_PUBLIC_CHANCE = 0.3
 const RESTORE_STEPS = 14
 
 export const SMALL_CHUNKS = {
@@ -30,12 +34,16 @@ export function withObjectBackups(drawn: ClusterShape): ClusterShape {
 type Objects = (request: SimS3Request) => Promise<SimS3Response>
 
 /** Sends S3 requests, and repeats them through faults, at any of the endpoints. */
-export function objectsAt({ stage, insist }: OperatorStage, endpoints: readonly string[], signer: Signer): Objects {
+export function objectsAt(
+  { stage, insist }: OperatorStage,
+  endpoints: readonly string[],
+  signer: Signer | undefined,
+): Objects {
   const { world } = stage.simulation.process('model')
   let [requests, attempts, skewMs] = [0, 0, 0]
   const clock = { ...world.clock, wallMs: () => world.clock.wallMs() + skewMs }
   return async (request) => {
-    const fields = { 'amz-sdk-invocation-id': `${signer.id} ${requests++}` }
+    const fields = { 'amz-sdk-invocation-id': `${signer?.id} ${requests++}` }
     return insist(async () => {
       const address = endpoints[attempts++ % endpoints.length] ?? ''
       const response = await sendS3Request({ network: world.network, clock }, address, signer, { ...request, fields })
@@ -93,7 +101,9 @@ export const RESTORE_BUCKET: MixedOperator = {
     return {
       async act(round) {
         const { signer, snapshot } = await (prepared ??= prepare())
-        if (snapshot !== undefined && round > 1) await restoreOnce(operator, backups, snapshot, signer)
+        if (snapshot === undefined) return
+        if (round > 1) await restoreOnce(operator, backups, snapshot, signer)
+        else if (levelOfMix(operator.mix) >= LEVELS.publicAccess) await restoreIntoPublic(operator, backups, snapshot)
       },
     }
   },
@@ -103,6 +113,48 @@ export const RESTORE_BUCKET: MixedOperator = {
 function unlessFull(error: unknown): false {
   if (!hasCode(error, 'quota-exceeded')) throw error
   return false
+}
+
+async function open(
+  process: CommandProcess,
+  backups: OperatorBackups,
+  snapshot: SaveReport,
+): Promise<{ readonly restore: Restore; readonly objects: ObjectsSource }> {
+  const restore = await backups.within(process, async (context) => openRestore(process, context, snapshot.name))
+  return { restore, objects: restore.objects ?? refuse('not-found', `the snapshot ${snapshot.name} has no objects`) }
+}
+
+/** With `--allow-public` the reader must get the one public object, which shows that it could. */
+async function restoreIntoPublic(
+  operator: OperatorStage,
+  backups: OperatorBackups,
+  snapshot: SaveReport,
+): Promise<void> {
+  const { stage, client, draw, pick, insist, perform, report, count } = operator
+  const to = 'showcase'
+  if (!(await eventually(stage, async () => client.buckets.create(to).then(() => true, unlessFull)))) return
+  const prefix = pick('public prefix', NAMES)
+  await insist(async () => client.buckets.makePublic(to, { prefix }))
+  const allowsPublic = draw('allow public') < ALLOW_PUBLIC_CHANCE
+  const title = `restore DIR --bucket ${SAVED_BUCKET} --to ${to}${allowsPublic ? ' --allow-public' : ''}`
+  await perform({
+    title,
+    steps: RESTORE_STEPS,
+    isAuxiliary: true,
+    async run(process) {
+      const { restore, objects } = await open(process, backups, snapshot)
+      return restoreBucket({ ...restore, allowsPublic }, objects, { start: `${SAVED_BUCKET}/`, to })
+    },
+    retries: ({ code }) => code === 'lease-lost' || code === 'quota-exceeded',
+    allows: ({ code }) => code === 'invalid-request' && !allowsPublic,
+  })
+  count('publicRestores')
+  const anonymous = objectsAt(operator, stage.cluster.endpoints, undefined)
+  for (const name of NAMES) {
+    const { status } = await anonymous({ method: 'HEAD', path: `/${to}/${name}` })
+    if ((status === 200) !== (allowsPublic && name === prefix))
+      report(`published: ${title}: an anonymous reader gets ${status} for ${name}`)
+  }
 }
 
 async function restoreOnce(
@@ -125,22 +177,18 @@ async function restoreOnce(
   const liveName = draw('live') < 0.5 ? pick('live name', NAMES.slice(1)) : undefined
   let live: Promise<void> | undefined
   const options = { start: `${SAVED_BUCKET}/`, to }
-  const open = async (process: CommandProcess) => {
-    const restore = await backups.within(process, async (context) => openRestore(process, context, snapshot.name))
-    return { restore, objects: restore.objects ?? refuse('not-found', `the snapshot ${snapshot.name} has no objects`) }
-  }
   const title = `restore DIR --bucket ${SAVED_BUCKET} --to ${to}`
   const result = await perform<ObjectCounts>({
     title,
     steps: RESTORE_STEPS,
     async run(process) {
-      const { restore, objects } = await open(process)
+      const { restore, objects } = await open(process, backups, snapshot)
       if (liveName !== undefined)
         live ??= stage.simulation.sleep(draw('live delay') * 20).then(async () => overwrite(liveName, 'live'))
       return (await restoreBucket(restore, objects, options)).report
     },
     async dryRun(process) {
-      const { restore, objects } = await open(process)
+      const { restore, objects } = await open(process, backups, snapshot)
       const plan = await previewObjects(restore, objects, options)
       if (plan.refusal !== undefined) throw new SkeinError(plan.refusal)
       return plan

@@ -1,16 +1,18 @@
-/** `skein restore --space`: restores a space of any kind under a new name, beside a live writer. */
+/** `skein restore --space`: restores a space of any kind under a new name, beside a live writer or a worker. */
 import { type Client, codecs, connectClient } from '../../../client/index.ts'
 import type { SaveReport } from '../../../ops/backup/index.ts'
 import { previewOneSpace, restoreOneSpace, type Restore } from '../../../ops/restore/index.ts'
 import { SkeinError } from '../../../platform/base/index.ts'
 import { openRestore } from '../backup-commands.ts'
+import { abandonRestore, checkAbandoned } from './abandoned-restore.ts'
 import type { OperatorBackups, SavedKind, SpaceContents } from './backup-model.ts'
 import { backupsOf, completeBackup, differencesOf, liveContents, MARKERS } from './backup-model.ts'
 import { revisionsOf, savedContents } from './backup-model.ts'
 import type { CommandProcess } from './command-process.ts'
 import type { Command } from './command.ts'
+import { createGuardedQueue, startGreedyWorker, type GuardedQueue } from './guarded-queue.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
-import { createRestoreWriter, type RestoreWriter } from './restore-writer.ts'
+import { createRestoreWriter } from './restore-writer.ts'
 import { hasCode } from './retry.ts'
 
 const OWN_SPACE = 'vault'
@@ -19,6 +21,7 @@ const DESTINATIONS = ['missing', 'missing', 'missing', 'empty', 'filled'] as con
 const KEYS = ['a/0', 'z/1', 'a/2', 'z/3'] as const
 /** Enough to end a batch, so that a restore can stop halfway. */
 const FILLER = 'x'.repeat(270_000)
+const ABANDON_CHANCE = 0.5
 const RESTORE_STEPS = 18
 const CONVERGENCE_MS = 30_000
 const POLL_MS = 500
@@ -35,15 +38,30 @@ export const RESTORE: MixedOperator = {
     const backups = backupsOf(operator, 'restore')
     const own = { name: OWN_SPACE, kind: operator.pick('kind', KINDS) }
     let prepared: Promise<SaveReport | undefined> | undefined
+    let queue: GuardedQueue | undefined
+    let abandoned: Job | undefined
+    const prepare = async (): Promise<SaveReport | undefined> => {
+      await fill(operator, own)
+      if (own.kind === 'strong') queue = await createGuardedQueue(operator, operator.client.space(own.name), 'invoices')
+      return completeBackup(operator, backups)
+    }
     return {
       async act(round) {
-        prepared ??= fill(operator, own).then(async () => completeBackup(operator, backups))
-        const snapshot = await prepared
-        if (snapshot === undefined || round === 1) return
+        const snapshot = await (prepared ??= prepare())
+        if (snapshot === undefined) return
+        if (round === 1) {
+          if (operator.draw('abandon') >= ABANDON_CHANCE) return
+          abandoned = { snapshot, source: own, name: 'forgotten', mayBeInUse: false }
+          const { command } = commandOf(operator, backups, abandoned)
+          return abandonRestore(operator, command, { ...own, name: abandoned.name })
+        }
         const others = operator.workloads.flatMap(({ name, kind }) => (kind === 'bucket' ? [] : [{ name, kind }]))
         const source = round === 2 ? own : operator.pick('source', [own, ...others])
         await restoreOnce(operator, backups, { snapshot, source, name: `restored-${round}`, mayBeInUse: round > 2 })
+        if (round === 2 && queue !== undefined)
+          await restoreBesideWorker(operator, backups, { snapshot, source, name: 'reused', mayBeInUse: false }, queue)
       },
+      settle: async () => abandoned && resumeAbandoned(operator, backups, abandoned),
     }
   },
 }
@@ -112,7 +130,7 @@ async function restoreOnce(operator: OperatorStage, backups: OperatorBackups, jo
   const isFilled = destination === 'filled' && kind !== 'available'
   if (isFilled) await put(operator, { name, kind }, 'own/key', 'own')
   const writer = createRestoreWriter(operator, name, kind, isFilled ? new Map() : saved)
-  const { command, lines } = commandOf(operator, backups, job, writer)
+  const { command, lines } = commandOf(operator, backups, job, () => writer.poke())
   const own: SpaceContents = new Map([['own/key', { value: 'own', expires: false }]])
   const differences = async (wasInterrupted: boolean): Promise<string[]> => {
     await writer.idle()
@@ -152,11 +170,50 @@ async function restoreOnce(operator: OperatorStage, backups: OperatorBackups, jo
   return undefined
 }
 
+/** An earlier run may have completed the restore. */
+const isInUse = ({ code }: SkeinError): boolean | 'race' => code === 'already-exists' && 'race'
+
+async function resumeAbandoned(operator: OperatorStage, backups: OperatorBackups, job: Job): Promise<void> {
+  const { client, insist, perform, report } = operator
+  const { snapshot, source, name } = job
+  const { kind } = source
+  if (!(await checkAbandoned(operator, backups, { snapshot, space: { name, kind } }))) return
+  const { command } = commandOf(operator, backups, job)
+  await perform({ ...command, isAuxiliary: true, allows: isInUse })
+  const saved = (await savedContents(backups.context, snapshot.manifest, source.name, kind)) ?? new Map()
+  const problems = await onceConverged(operator, kind, async () =>
+    differencesOf(saved, await insist(async () => liveContents(client, name, kind)), new Set(MARKERS)),
+  )
+  for (const problem of problems) report(`outcome: ${command.title}: ${problem}`)
+}
+
+/** A space that was used before is restored by value, and serves workers meanwhile. */
+async function restoreBesideWorker(
+  operator: OperatorStage,
+  backups: OperatorBackups,
+  job: Job,
+  queue: GuardedQueue,
+): Promise<void> {
+  const space = operator.client.space(job.name)
+  await create(operator, { name: job.name, kind: 'strong' })
+  // Unlike a key, a lease that arrives late does not make the restore refuse.
+  await operator.insist(async () => space.grantLease(3_600, { keepAlive: false }))
+  let stopWorker: ReturnType<typeof startGreedyWorker> | undefined
+  // Before the restore has begun, the worker's own keys would make it refuse.
+  const { command, lines } = commandOf(operator, backups, job, (printed) => {
+    if (printed.some((line) => line.includes('restored by value')))
+      stopWorker ??= startGreedyWorker(operator, space, queue)
+  })
+  const result = await operator.perform({ ...command, isAuxiliary: true, allows: isInUse })
+  const isReordered = lines.some((line) => line.includes('out of order'))
+  await stopWorker?.(result.type === 'stuck' ? undefined : { isReordered })
+}
+
 function commandOf(
   { draw }: OperatorStage,
   backups: OperatorBackups,
   { snapshot, source, name }: Job,
-  writer: RestoreWriter,
+  afterCall?: (lines: readonly string[]) => void,
 ): { readonly command: Command<void>; readonly lines: readonly string[] } {
   const lines: string[] = []
   const open = async (process: CommandProcess, use: (restore: Restore) => Promise<void>): Promise<void> => {
@@ -169,7 +226,7 @@ function commandOf(
       endpoints,
       onCall(call) {
         options.onCall?.(call)
-        writer.poke()
+        afterCall?.(lines)
       },
     })
     const restore = await backups.within(process, async (context) =>

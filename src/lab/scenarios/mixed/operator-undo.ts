@@ -6,6 +6,7 @@ import { connectClient, type CallReport, type Client, type PastChange, type Undo
 import { LEVELS, text } from '../../../platform/base/index.ts'
 import type { CommandProcess } from './command-process.ts'
 import type { Command } from './command.ts'
+import { undoQueueMistake } from './guarded-queue.ts'
 import { type MixedOperator, type OperatorStage, spaceOf } from './operator.ts'
 import { hasCode } from './retry.ts'
 import { levelOfMix } from './shape.ts'
@@ -32,6 +33,7 @@ type Mistake = {
 const MAX_WINDOW_MS = 1_500
 const MAX_DELAY_MS = 600
 const STEPS = 8
+const QUEUE_MISTAKE_CHANCE = 0.3
 const BY_TIME_CHANCE = 0.4
 /** Longer than the resolution of timestamps, so that the mistake gets a later one than the keys. */
 const QUIET_MS = 1_200
@@ -53,6 +55,7 @@ export const UNDO: MixedOperator = {
       if (result.type === 'done') mistake.undoWindow?.done?.(mistake.revision, mistake.untilRevision)
       if (result.type === 'refused' && hasCode(result.error, 'quota-exceeded', 'unimplemented', 'compacted'))
         operator.skip(result.error.code)
+      if (operator.draw('queue') < QUEUE_MISTAKE_CHANCE) await undoQueueMistake(operator, `ledger-${round}`)
     },
   }),
 }

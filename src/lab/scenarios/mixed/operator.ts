@@ -68,6 +68,8 @@ export interface OperatorStage {
   readonly insist: <T>(call: () => Promise<T>) => Promise<T>
   /** Runs a command to its end, killing and repeating it, and checks the properties in `command.ts`. */
   readonly perform: <Report>(command: Command<Report>) => Promise<CommandResult<Report>>
+  /** Runs a command once, kills it after this many steps, and does not repeat it. Resolves with whether it succeeded first. */
+  readonly abandon: <Report>(command: Command<Report>, steps: number) => Promise<boolean>
   /** Fails the run. `problem` starts with the name of its check, such as `outcome: …`. */
   readonly report: (problem: string) => void
   /** Says why this round cannot do its work. An operator that completes no command fails the run without this. */

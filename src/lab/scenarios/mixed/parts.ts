@@ -6,7 +6,7 @@ import { inPart } from '../../problems.ts'
 import type { ScenarioHooks, Stage } from '../../run-case.ts'
 import type { Mix, Workload } from '../../scenario.ts'
 import { drawsOf } from '../../sim/keyed-random.ts'
-import { perform } from './command.ts'
+import { abandon, perform } from './command.ts'
 import type { MixedOperator, OperatorStage, WorkloadData } from './operator.ts'
 import type { Activity } from './pairs.ts'
 import { insist } from './retry.ts'
@@ -125,6 +125,7 @@ export function startOperator(
       skippedRound = round
       count(`skipped (${reason})`)
     },
+    abandon: async (command, steps) => abandon({ stage, name, draw, report, count }, command, steps),
     async perform(command) {
       const result = await perform({ stage, name, draw, report, count }, command)
       count(result.type)
