@@ -100,7 +100,18 @@ test('a space is restored from its file, and all spaces from a directory', async
       (await skein(['restore', file, '--space', 'orders', ...at])).stderr,
       /is partly restored from another backup/,
     )
-    await client.space('orders').delete('skein/restoring')
+
+    // Half a space is saved with exit code 8, but replaces no file. Nor does a closed space stop the others.
+    const half = join(directory.path, 'half.skein')
+    assert.equal((await skein(['backup', half, '--space', 'orders', ...at])).code, 8)
+    assert.equal((await skein(['restore', half, '--space', 'half', '--dry-run', ...at])).code, 1)
+    await client.spaces.reserve('again')
+    const nightly = await skein(['backup', everything, '--all-spaces', '--force', ...at])
+    for (const name of ['again', 'orders'])
+      assert.ok(nightly.stderr.includes(`${name}.skein was not written`), nightly.stderr)
+    assert.deepEqual([nightly.code, nightly.stdout.includes('carts.skein written')], [1, true])
+    await run('space', 'delete', 'again', '--yes')
+    await run('del', 'skein/restoring', '--space', 'orders')
 
     const asCluster = await skein(['restore', file, '--up-data', join(directory.path, 'again')])
     assert.match(asCluster.stderr, /is the backup of a single space/)
