@@ -212,8 +212,8 @@ function settingsSteps(name: KeyName, difference: Versions): readonly UndoStep[]
   if (!name.endsWith(`/${SETTINGS}`)) return undefined
   const steps = unbatchSteps(name, difference)
   if (enforces(difference.now?.value, difference.old?.value)) return steps
-  const plain: Write = { type: 'write', changes: [difference] }
-  return (steps ?? [plain]).map((step) => ({ ...step, isRestriction: true }))
+  const step: Write = steps?.[0] ?? { type: 'write', changes: [difference] }
+  return [{ ...step, isRestriction: true }]
 }
 
 /**
