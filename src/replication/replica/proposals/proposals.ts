@@ -132,7 +132,7 @@ export function createProposals(
         if (freeBytes <= 0) break
         taken++
         if (entry.flight !== undefined || !pending.has(entry.sequence)) continue
-        if (entry.sequence <= lastThrottled && !window.canCommitBy(entry.deadlineMs)) continue
+        if (entry.sequence <= lastThrottled && !window.isWorthSending(entry.command.length, entry.deadlineMs)) continue
         sendable.push(entry)
         freeBytes -= entry.command.length
       }
@@ -192,7 +192,8 @@ export function createProposals(
       }
       for (const entry of overdue) remove(entry)
       failed += overdue.length
-      for (const entry of overdue) entry.done(err(expired(entry, space, entry.sequence <= lastThrottled)))
+      const lastOverloaded = window.isAdvancing() ? lastThrottled : 0
+      for (const entry of overdue) entry.done(err(expired(entry, space, entry.sequence <= lastOverloaded)))
     },
     failWithoutLeader(error) {
       // A proposal that was sent to a leader may still take effect, so it waits for its deadline.

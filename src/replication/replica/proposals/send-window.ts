@@ -1,7 +1,7 @@
 /**
  * Flow control for a server's proposals. They share a connection with heartbeats and lease renewals, both on their way
  * to the leader and as appends, so a burst that queued there would depose the leader. The window holds what the group
- * commits within `maxQueueMs` at its last measured rate, and the rest waits at the server that received it.
+ * commits, at its last measured rate, in its idle latency plus `maxQueueMs`. The rest waits at this server.
  */
 
 /** Ordinary loads never fill this, however slow a commit is. */
@@ -10,6 +10,10 @@ const MIN_WINDOW_BYTES = 262_144
 const DEADLINE_MARGIN = 2
 /** A latency above this multiple of `maxQueueMs` was a stall, which says nothing about the next commit. */
 const STALL_FACTOR = 4
+/** Limits the idle latency, in `maxQueueMs`, because it may include the queues of other servers. */
+const MAX_IDLE_FACTOR = 2
+/** Proposals up to this size, such as those of leases and membership, are worth sending however late. */
+const SMALL_BYTES = 4_096
 
 /** A sent proposal. `queuedBytes` is its size plus that of the proposals in flight before it. */
 export type Flight = { readonly sizeBytes: number; readonly queuedBytes: number; readonly sentMs: number }
@@ -20,6 +24,8 @@ export class SendWindow {
   #inFlightBytes = 0
   #limitBytes = MIN_WINDOW_BYTES
   #latencyMs = 0
+  #idleLatencyMs = 0
+  #committedMs = Number.NEGATIVE_INFINITY
 
   constructor(nowMs: () => number, maxQueueMs: number) {
     this.#nowMs = nowMs
@@ -32,9 +38,15 @@ export class SendWindow {
   }
 
   /** Under overload, a FIFO queue would otherwise fill the link with proposals that time out on their way. */
-  canCommitBy(deadlineMs: number): boolean {
+  isWorthSending(sizeBytes: number, deadlineMs: number): boolean {
+    if (sizeBytes <= SMALL_BYTES) return true
     const expectedMs = Math.min(this.#latencyMs, STALL_FACTOR * this.#maxQueueMs)
     return this.#nowMs() + DEADLINE_MARGIN * expectedMs < deadlineMs
+  }
+
+  /** Tells overload from a group that commits nothing, whose clients should try another server. */
+  isAdvancing(): boolean {
+    return this.#nowMs() - this.#committedMs < DEADLINE_MARGIN * STALL_FACTOR * this.#maxQueueMs
   }
 
   onSent(sizeBytes: number): Flight {
@@ -42,10 +54,13 @@ export class SendWindow {
     return { sizeBytes, queuedBytes: this.#inFlightBytes, sentMs: this.#nowMs() }
   }
 
-  onCommitted({ queuedBytes, sentMs }: Flight): void {
-    this.#latencyMs = this.#nowMs() - sentMs
+  onCommitted({ sizeBytes, queuedBytes, sentMs }: Flight): void {
+    this.#committedMs = this.#nowMs()
+    this.#latencyMs = this.#committedMs - sentMs
+    const wasAlone = queuedBytes === sizeBytes
+    this.#idleLatencyMs = Math.min(this.#latencyMs, wasAlone ? MAX_IDLE_FACTOR * this.#maxQueueMs : this.#idleLatencyMs)
     const bytesPerMs = queuedBytes / Math.max(1, this.#latencyMs)
-    this.#limitBytes = Math.max(MIN_WINDOW_BYTES, bytesPerMs * this.#maxQueueMs)
+    this.#limitBytes = Math.max(MIN_WINDOW_BYTES, bytesPerMs * (this.#idleLatencyMs + this.#maxQueueMs))
   }
 
   release({ sizeBytes }: Flight): void {
