@@ -202,7 +202,10 @@ function createForecastHost(
 }
 
 /** Tracks the space's stored bytes, excluding keys that a shard has split off but not yet deleted. */
-function trackStoredBytes({ world, options, storage }: MemberState, { space, replica }: ServedSpace): SpaceSize {
+function trackStoredBytes(
+  { world, options, storage }: MemberState,
+  { space, replica, sizeBytes }: ServedSpace,
+): SpaceSize {
   return trackSpaceSize(world, {
     quotaBytes: quotaOf(options.quotaBytes),
     scan(done) {
@@ -210,6 +213,7 @@ function trackStoredBytes({ world, options, storage }: MemberState, { space, rep
       const splitOff = end === undefined || end.length === 0 ? undefined : versionsFrom(space, end)
       return countStored(world, withoutInterval(storage.engine, splitOff), space, done)
     },
+    reportedBytes: sizeBytes,
     appliedBytes: () => replica.store.addedBytes,
     removalEpoch() {
       const { store, bounds, splits } = replica

@@ -11,7 +11,8 @@
  *
  * While a history pin holds that compaction back, writes are rejected without an alarm.
  *
- * The object metadata space reserves the last sixteenth for deletes, which must also write cleanup records.
+ * The object metadata space reserves the last sixteenth for deletes, which must also write cleanup records. They may
+ * exceed the quota too.
  *
  * In-flight writes are not counted and may overshoot the quota. Source: etcd 3.4 `etcdserver/quota.go`,
  * `etcdserver/api/v3rpc/quota.go`.

@@ -56,11 +56,14 @@ export function createShardQuota(
       if (databaseBytes < maxBytes) return done(undefined)
       const waitOrReject = (waitQueue: WaitingWrites | undefined): void =>
         waitQueue === undefined ? refuse(costBytes, done) : waitQueue.add(costBytes, done)
+      const useReserve = (): void =>
+        fits(costBytes, limitBytes, (fitsInReserve) => (fitsInReserve ? done(undefined) : waitOrReject(otherWrites)))
+      // Measuring a full shard against `maxBytes` waits for a scan, which this write does not need.
+      if (lastBytes + costBytes >= maxBytes && !grows()) return useReserve()
       return fits(costBytes, maxBytes, (isFitting) => {
         if (isFitting) done(undefined)
         else if (grows()) waitOrReject(growingWrites)
-        else
-          fits(costBytes, limitBytes, (fitsInReserve) => (fitsInReserve ? done(undefined) : waitOrReject(otherWrites)))
+        else useReserve()
       })
     },
     close() {

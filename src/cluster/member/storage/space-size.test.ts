@@ -12,12 +12,14 @@ async function load(
   scanMs: number,
   writes: number,
   grow: (space: { size: number; applied: number; epoch: number }) => void,
+  everyMs = 100,
 ) {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { world } = simulation.process('server')
   const space = { size: 0, applied: 0, epoch: 0 }
   const size = trackSpaceSize(world, {
     quotaBytes: QUOTA,
+    reportedBytes: () => undefined,
     appliedBytes: () => space.applied,
     removalEpoch: () => String(space.epoch),
     scan(done) {
@@ -36,7 +38,7 @@ async function load(
         result.admitted++
         grow(space)
       })
-      await simulation.sleep(100)
+      await simulation.sleep(everyMs)
     }
   })
   return { ...result, sizeBytes: space.size }
@@ -66,4 +68,15 @@ test('a space with slow scans takes its whole quota, and at most a quarter more'
 test('a space with quick scans stops at its quota, also if other servers write most of it', async () => {
   const { refused, sizeBytes } = await load(10, 5_000, growBy(10 * COST))
   assert.deepEqual([refused, sizeBytes], [1, QUOTA])
+})
+
+test('a rare write does not wait for a scan after other servers have overwritten the space', async () => {
+  const overwrite = (space: { size: number; applied: number; epoch: number }) => {
+    space.size = QUOTA / 2
+    space.applied += QUOTA
+    space.epoch++
+  }
+  const { admitted, longestWaitMs } = await load(60_000, 5, overwrite, 200_000)
+  assert.equal(admitted, 5)
+  assert.ok(longestWaitMs < 1_000, `${longestWaitMs} simulated ms`)
 })

@@ -11,6 +11,8 @@ const MAX_WAIT_MS = 500
 const HEADROOM_FRACTION = 1 / 4
 /** A scan stays current until this fraction of the limit has been written. */
 const CURRENT_FRACTION = 1 / 100
+/** Interval for noticing the growth from other servers' writes. */
+const POLL_MS = 5_000
 /** How far a space can exceed its limit during a slow scan. */
 export const MAX_OVERSHOOT_FACTOR: number = 5 / 4
 
@@ -26,6 +28,8 @@ export type SpaceSizeHost = {
   readonly scan: (done: (sizeBytes: number) => void) => () => void
   /** Total bytes that the replica has applied, for all servers. A Raft snapshot resets it. */
   readonly appliedBytes: () => number
+  /** The size that the leader has broadcast, which stands in for the first scan. */
+  readonly reportedBytes: () => number | undefined
   /** Changes whenever data is removed from the space. */
   readonly removalEpoch: () => string
 }
@@ -47,6 +51,7 @@ export function trackSpaceSize({ clock }: Pick<World, 'clock'>, host: SpaceSizeH
   let running: RunningScan | undefined
   /** Whether the latest scan has outlasted `MAX_WAIT_MS`. */
   let isSlow = false
+  let pollTimer: Timer | undefined
 
   const respond = ({ limitBytes, costBytes, done }: SizeQuery, sizeBytes: number): void => {
     if (sizeBytes + costBytes < limitBytes) admittedBytes += costBytes
@@ -66,6 +71,7 @@ export function trackSpaceSize({ clock }: Pick<World, 'clock'>, host: SpaceSizeH
       running = undefined
       last = { ...baseline, sizeBytes }
       isSlow = clock.monotonicMs() - startMs >= MAX_WAIT_MS
+      pollTimer ??= clock.setTimer(POLL_MS, poll)
       const admittedBefore = admittedBytes
       for (const write of waiting) {
         // A background scan may predate a compaction, and must not raise an alarm for data that is gone.
@@ -79,16 +85,26 @@ export function trackSpaceSize({ clock }: Pick<World, 'clock'>, host: SpaceSizeH
   const growthSince = (scan: FinishedScan): number =>
     Math.max(admittedBytes - scan.admittedBytes, host.appliedBytes() - scan.appliedBytes)
 
+  const scanIfDue = (limitBytes: number): void => {
+    if (last === undefined) return
+    const dueBytes = Math.max(limitBytes * CURRENT_FRACTION, (limitBytes - last.sizeBytes) * HEADROOM_FRACTION)
+    if (growthSince(last) > dueBytes) running ??= startScan('background')
+  }
+
+  const poll = (): void => {
+    scanIfDue(host.quotaBytes)
+    pollTimer = clock.setTimer(POLL_MS, poll)
+  }
+
   const decide = (write: SizeQuery): void => {
     const { limitBytes, costBytes } = write
-    const scannedBytes = last?.sizeBytes ?? 0
+    const scannedBytes = last?.sizeBytes ?? host.reportedBytes() ?? 0
     const grownBytes = last === undefined ? admittedBytes : growthSince(last)
     const boundBytes = scannedBytes + grownBytes
     const hasGrown = grownBytes > limitBytes * CURRENT_FRACTION
 
     if (last !== undefined && boundBytes + costBytes < limitBytes) {
-      const isScanDue = hasGrown && grownBytes >= (limitBytes - scannedBytes) * HEADROOM_FRACTION
-      if (isScanDue) running ??= startScan('background')
+      scanIfDue(limitBytes)
       return respond(write, boundBytes)
     }
     if (!hasGrown && last?.removalEpoch === host.removalEpoch()) return respond(write, boundBytes)
@@ -104,6 +120,7 @@ export function trackSpaceSize({ clock }: Pick<World, 'clock'>, host: SpaceSizeH
   return {
     measure: (limitBytes, costBytes, done) => decide({ limitBytes, costBytes, done }),
     close() {
+      pollTimer?.cancel()
       running?.cancel()
       running?.timer.cancel()
     },
