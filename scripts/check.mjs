@@ -53,14 +53,5 @@ run('short tests', [process.execPath, 'scripts/test.mjs'])
 run('fixed seeds', [...SKEIN, 'lab', 'run', '--scenario', SCENARIOS, '--seeds', '8', '--seed', '1000'])
 if (longTests.length > 0) run('long tests of the changed folders', [process.execPath, 'scripts/test.mjs', ...longTests])
 if (sources.length > 0)
-  run('mutants of the changed folders', [
-    ...SKEIN,
-    'lab',
-    'mutants',
-    '--in',
-    sources.join(),
-    '--search-minutes',
-    '2',
-    '--skip-baseline',
-  ])
+  run('mutants of the changed folders', [...SKEIN, 'lab', 'mutants', '--in', sources.join(), '--skip-baseline'])
 console.log('\nall checks passed')
