@@ -162,7 +162,7 @@ async function runHolding(
   const etcdVariables = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: token }
   const env = { ...process.env, ...skeinVariables, ...etcdVariables }
   const stopped = new AbortController()
-  void signals.requested.then(() => stopped.abort())
+  void signals.requested.then((signal) => stopped.abort(signal))
   // If this process dies, its lease has two thirds of the TTL left. The program must have ended by then.
   const graceMs = Math.min(MAX_GRACE_MS, (ttlSeconds * 1_000) / 3)
   const guard = { lost: held.signal, stopped: stopped.signal, graceMs }

@@ -85,6 +85,15 @@ describe('the program of skein lock', { skip: !existsSync('/proc/self') }, () =>
       assert.deepEqual(running, survives ? pids : [])
     })
 
+  test('lets a descendant finish its handling of Ctrl-C', async () => {
+    const inner = 'trap "sleep 0.3; echo cleaned; exit" INT; echo runs; while :; do sleep 0.1; done'
+    const holder = startSkein([...lockWords('ctrl-c'), 'sh', '-c', `sh -c '${inner}'; true`], { detached: true })
+    await holder.line(/^runs/)
+    process.kill(-holder.pid, 'SIGINT')
+    await holder.ended()
+    assert.match(holder.stdout(), /cleaned/)
+  })
+
   test('can prompt on the terminal, and ends with Ctrl-C', async () => {
     const script = 'read word </dev/tty; nohup sleep 100 >/dev/null 2>&1 & echo got $word $! .; wait'
     const command = [process.execPath, MAIN, ...lockWords('terminal'), 'sh', '-c', script]

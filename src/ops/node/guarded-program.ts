@@ -11,7 +11,7 @@ type Guard = {
   readonly lost: AbortSignal
   /** The time from SIGTERM to SIGKILL if the lock is lost or this process dies. */
   readonly graceMs: number
-  /** Aborts to stop the program while the lock is still held, so it may take its time. */
+  /** Aborts to stop the program while the lock is still held, so it may take its time. The reason names the signal. */
   readonly stopped?: AbortSignal
 }
 
@@ -19,6 +19,8 @@ type Exit = { readonly code: number | null; readonly signal: NodeJS.Signals | nu
 
 /** How long the rest of a tree may outlive a stopped program. */
 const ORPHAN_GRACE_MS = 10_000
+/** Ctrl-C has reached the descendants too, and SIGTERM would cut short their clean-up. */
+const CTRL_C_GRACE_MS = 5_000
 
 /**
  * Resolves with the program's exit, and rejects if it cannot be started. If it is stopped or dies of a signal, its whole
@@ -58,7 +60,14 @@ export async function runGuarded(
     void exited.then(() => killWithin(ORPHAN_GRACE_MS))
     // Where processes cannot be listed, at least the program ends.
     if (root === undefined) child.kill('SIGTERM')
-    await terminateTree({ marker, root }, () => performance.now() >= deadlineMs)
+    const sparedUntilMs = guard.stopped?.reason === 'SIGINT' ? performance.now() + CTRL_C_GRACE_MS : 0
+    await terminateTree(
+      { marker, root },
+      {
+        isOverdue: () => performance.now() >= deadlineMs,
+        sparesDescendants: () => !guard.lost.aborted && performance.now() < sparedUntilMs,
+      },
+    )
     return await exited
   } finally {
     watchdog.kill('SIGKILL')

@@ -78,13 +78,33 @@ function membersOf(marker: string, known: readonly Process[]): readonly Process[
   return [...members]
 }
 
-/** Sends the tree SIGTERM, and SIGKILL once `isOverdue` returns true. Resolves when none of its processes is left. */
-export async function terminateTree({ marker, root }: ProcessTree, isOverdue: () => boolean): Promise<void> {
+type Escalation = {
+  /** Whether it is time for SIGKILL. */
+  readonly isOverdue: () => boolean
+  /** While this is true, only the root gets SIGTERM. */
+  readonly sparesDescendants?: () => boolean
+}
+
+/** Sends the tree SIGTERM, and later SIGKILL. Resolves when none of its processes is left. */
+export async function terminateTree(
+  { marker, root }: ProcessTree,
+  { isOverdue, sparesDescendants }: Escalation,
+): Promise<void> {
   let members = membersOf(marker, root === undefined ? [] : [root])
-  // Parents come first, or a shell would start its next command. Later processes belong to a clean-up, and may finish.
-  if (!isOverdue()) signalAll(members, 'SIGTERM')
+  const isRoot = ({ pid }: Process): boolean => pid === root?.pid
+  // Parents come first, or a shell would start its next command.
+  if (!isOverdue()) signalAll(members.filter(isRoot), 'SIGTERM')
+  let isTermSent = false
   for (let emptyScans = 0; emptyScans < 2;) {
     if (isOverdue()) signalAll(members, 'SIGKILL')
+    else if (!isTermSent && sparesDescendants?.() !== true) {
+      // Only once: later processes belong to a clean-up, and may finish.
+      signalAll(
+        members.filter((member) => !isRoot(member)),
+        'SIGTERM',
+      )
+      isTermSent = true
+    }
     if (members.length > 0) await sleep(POLL_MS)
     members = membersOf(marker, members)
     // A scan is not atomic: it misses a process that forks and exits meanwhile.
