@@ -52,9 +52,10 @@ test('only a read ignores an unknown parameter, and never one that names an oper
   assert.equal(service.must('GET /photos/cat?v=2').text, 'meow')
 })
 
-test('a listing takes True, and an empty continuation token', () => {
+test('a listing takes True, URL and an empty continuation token', () => {
   const service = withCat()
   assert.match(service.must('GET /photos?list-type=2&fetch-owner=True').text, /<Owner>/)
+  assert.match(service.must('GET /photos?encoding-type=URL&prefix=%25').text, /<Prefix>%25</)
   assert.match(service.must('GET /photos?list-type=2&continuation-token=&start-after=cat').text, /<KeyCount>0</)
 })
 

@@ -93,7 +93,9 @@ export function parseMarker({ parameters }: S3Request, parameter: string): strin
 
 /** Returns the formatter for object keys. Clients request URL encoding because XML cannot hold every character. */
 export function keyFormatter({ parameters }: S3Request): (key: string) => string {
-  return parameters.get('encoding-type') === 'url' ? (key) => percentEncoded(fromLatin1(key), true) : decodeKey
+  return parameters.get('encoding-type')?.toLowerCase() === 'url'
+    ? (key) => percentEncoded(fromLatin1(key), true)
+    : decodeKey
 }
 
 function entriesOf(entries: readonly Entry[], req: S3Request, isV2: boolean): Tree {
