@@ -20,6 +20,36 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'zero-timeout-skips-first-try',
+    bug: 'a timeout of zero fails before the first try',
+    edits: [{ file: 'src/client/wait-scope.ts', text: '|| timeoutMs > 0)', replacement: '|| timeoutMs >= 0)' }],
+    test: { file: 'src/client/zero-timeout.test.ts', name: 'a zero timeout passes only open barriers' },
+  },
+  {
+    name: 'session-outlives-deadline',
+    bug: 'a restart extends a login session',
+    edits: [
+      {
+        file: 'src/client/primitives/session-records.ts',
+        text: 'return isOutdated ? undefined',
+        replacement: 'return isOutdated || lease !== 0n ? undefined',
+      },
+    ],
+    test: {
+      file: 'src/client/primitives/round-trips.test.ts',
+      name: 'a session expires on time although its lease is extended',
+    },
+  },
+  {
+    name: 'update-repeats-transform',
+    bug: 'each update applies a schema’s transform again',
+    edits: [{ file: 'src/client/codec.ts', text: 'repeats && !equalAsJson', replacement: 'repeats && equalAsJson' }],
+    test: {
+      file: 'src/client/watches/views.test.ts',
+      name: 'update refuses to repeat a transform, and other writes warn of it',
+    },
+  },
+  {
     name: 'duplicate-after-retry',
     bug: 'a write that its client retries takes effect twice',
     edits: [
