@@ -165,7 +165,7 @@ async function runHolding(
   void signals.requested.then((signal) => stopped.abort(signal))
   // If this process dies, its lease has two thirds of the TTL left. The program must have ended by then.
   const graceMs = Math.min(MAX_GRACE_MS, (ttlSeconds * 1_000) / 3)
-  const guard = { lost: held.signal, stopped: stopped.signal, graceMs }
+  const guard = { lost: held.signal, stopped: stopped.signal, graceMs, remainingMs: held.remainingMs }
   const { code, signal } = await runGuarded(program, words, { stdio: 'inherit', env }, guard).catch(
     (error: NodeJS.ErrnoException) =>
       refuse(

@@ -61,6 +61,22 @@ describe('the program of skein lock', { skip: !existsSync('/proc/self') }, () =>
     assert.deepEqual(pids.filter(isRunning), [])
   })
 
+  test('ends when the lease of a paused skein lock expires', async (t) => {
+    const holder = startSkein([
+      ...lockWords('paused').toSpliced(2, 0, '--ttl', '6'),
+      'sh',
+      '-c',
+      'sleep 1000 & echo pid $!; read go; kill -STOP $PPID; wait',
+    ])
+    t.after(() => holder.child.kill('SIGCONT'))
+    const pid = Number((await holder.line(/^pid /)).slice(4))
+    assert.equal(await client.tryLock('paused'), undefined)
+    holder.child.stdin?.write('go\n')
+    await untilTrue('the watchdog ends the tree', () => !isRunning(pid))
+    holder.child.kill('SIGCONT')
+    assert.notEqual((await holder.ended()).code, 0)
+  })
+
   test('cleans up under the lock', async () => {
     const { holder } = await start(
       'cleans',

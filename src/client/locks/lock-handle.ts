@@ -16,8 +16,13 @@ export interface Held {
    * then: another client may hold the lock.
    */
   readonly signal: AbortSignal
-  /** The id of the holder's lease. Keys attached to it are deleted when it expires or is revoked. */
+  /**
+   * The id of the holder's lease. Keys attached to it are deleted when it expires or is revoked. Unless it was read, the
+   * client may reuse the lease of a released lock for ten seconds.
+   */
   readonly lease: bigint
+  /** How long the lease lasts without another renewal, for `skein lock`. @internal */
+  readonly remainingMs?: () => number
   /** A compare that fences a transaction: it holds only while the lock is held. Unlike `signal`, it needs no clock. */
   readonly held: Comparison
   /**
@@ -115,6 +120,7 @@ export function createHandle(
       isLeaseExposed = true
       return lease.id
     },
+    remainingMs: () => lease.remainingMs(),
     held: stillExists(waiter),
     release,
     releaseWith: releaseWith as Held['releaseWith'],

@@ -4,11 +4,13 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { findProcess, terminateTree } from './process-tree.ts'
+import { findProcess, systemMs, terminateTree, type WatchdogReport } from './process-tree.ts'
 
 type Guard = {
   /** Aborts when the lock no longer protects the program. */
   readonly lost: AbortSignal
+  /** How long the lock would last if this process were paused now. */
+  readonly remainingMs?: (() => number) | undefined
   /** The time from SIGTERM to SIGKILL if the lock is lost or this process dies. */
   readonly graceMs: number
   /** Aborts to stop the program while the lock is still held, so it may take its time. The reason names the signal. */
@@ -21,6 +23,7 @@ type Exit = { readonly code: number | null; readonly signal: NodeJS.Signals | nu
 const ORPHAN_GRACE_MS = 10_000
 /** Ctrl-C has reached the descendants too, and SIGTERM would cut short their clean-up. */
 const CTRL_C_GRACE_MS = 5_000
+const REPORT_EVERY_MS = 200
 
 /**
  * Resolves with the program's exit, and rejects if it cannot be started. If it is stopped or dies of a signal, its whole
@@ -41,12 +44,17 @@ export async function runGuarded(
   })
   await once(watchdog, 'spawn')
   watchdog.stdin.on('error', () => undefined)
+  let reporting: NodeJS.Timeout | undefined
   try {
+    // The marker alone must do if this process dies or is paused right after the spawn.
+    reportTo(watchdog.stdin, undefined, guard)
     const child = spawn(program, args, { ...options, env: { ...options.env, [marker]: '1' } })
     const root = child.pid === undefined ? undefined : findProcess(child.pid)
-    if (root !== undefined) watchdog.stdin.write(JSON.stringify(root))
-    const exited = once(child, 'exit').then(([code, signal]): Exit => ({ code, signal }) as Exit)
-    const lost = abortOf(guard.lost)
+    const report = (): void => reportTo(watchdog.stdin, root, guard)
+    report()
+    reporting = setInterval(report, REPORT_EVERY_MS)
+    const exited = once(child, 'exit').then(([code, signal]): Exit => ({ code, signal }))
+    const lost = abortOf(guard.lost).then(report)
     await Promise.race([exited, lost, abortOf(guard.stopped)])
     // Ctrl-C reaches the program too, whose exit may be reported first.
     await nextTurn()
@@ -70,8 +78,15 @@ export async function runGuarded(
     )
     return await exited
   } finally {
+    clearInterval(reporting)
     watchdog.kill('SIGKILL')
   }
+}
+
+function reportTo(watchdog: NodeJS.WritableStream, root: WatchdogReport['root'], { lost, remainingMs }: Guard): void {
+  // After a loss, this process ends the tree itself.
+  const expiresMs = lost.aborted || remainingMs === undefined ? undefined : systemMs() + remainingMs()
+  watchdog.write(`${JSON.stringify({ root, expiresMs } satisfies WatchdogReport)}\n`)
 }
 
 function abortOf(signal: AbortSignal | undefined): Promise<void> {

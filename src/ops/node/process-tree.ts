@@ -25,6 +25,12 @@ type Process = {
   readonly startTime: string
 }
 
+/** What a watchdog learns from its parent. `expiresMs` is the lease's expiry, by `systemMs`. */
+export type WatchdogReport = Pick<ProcessTree, 'root'> & { readonly expiresMs?: number | undefined }
+
+/** A monotonic clock that all processes share. */
+export const systemMs = (): number => Number(process.hrtime.bigint() / 1_000_000n)
+
 const POLL_MS = 50
 const HAS_PROC = process.platform === 'linux'
 

@@ -1,15 +1,28 @@
 /**
- * A process that terminates a tree if its parent dies, even by SIGKILL. Its arguments are the tree's marker and the
- * grace period. Standard input carries the tree's root, and closes with the parent.
+ * A process that terminates a tree if its parent dies, even by SIGKILL, or is paused until its lease expires. Its
+ * arguments are the tree's marker and the grace period. Standard input has one report a line, and closes with the parent.
  */
-import { text } from 'node:stream/consumers'
-import { terminateTree, type ProcessTree } from './process-tree.ts'
+import { createInterface } from 'node:readline'
+import { systemMs, terminateTree, type WatchdogReport } from './process-tree.ts'
+
+const CHECK_MS = 100
 
 // A service manager signals all processes of a unit, and may kill the parent later.
 process.on('SIGTERM', () => undefined)
 
 const [marker = '', graceMs] = process.argv.slice(2)
-const input = await text(process.stdin)
-const root = input === '' ? undefined : (JSON.parse(input) as ProcessTree['root'])
-const deadlineMs = performance.now() + Number(graceMs)
-await terminateTree({ marker, root }, { isOverdue: () => performance.now() >= deadlineMs })
+let report: WatchdogReport = {}
+await new Promise<void>((resolve) => {
+  const lines = createInterface({ input: process.stdin })
+  lines.on('line', (line) => (report = JSON.parse(line) as WatchdogReport))
+  lines.on('close', resolve)
+  // Two checks must agree: a newer report may be unread, and a running parent ends the tree itself.
+  let wasExpired = false
+  setInterval(() => {
+    const isExpired = report.expiresMs !== undefined && systemMs() >= report.expiresMs
+    if (isExpired && wasExpired) resolve()
+    wasExpired = isExpired
+  }, CHECK_MS).unref()
+})
+const deadlineMs = systemMs() + Number(graceMs)
+await terminateTree({ marker, root: report.root }, { isOverdue: () => systemMs() >= deadlineMs })

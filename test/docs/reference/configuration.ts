@@ -32,6 +32,7 @@ export const VARIABLES: Readonly<Record<string, string>> = {
   SKEIN_SEED: 'Makes `lab.simulate` run only this seed.',
   SKEIN_LOCK_KEY: 'Set by `skein lock` for its command: the lock’s key.',
   SKEIN_LOCK_TOKEN: 'Set by `skein lock` for its command: the fencing token.',
+  SKEIN_TREE_: 'The prefix of a variable by which `skein lock` and `skein scale --run` find their program’s processes.',
   ETCD_LOCK_KEY: 'The same as `SKEIN_LOCK_KEY`, for scripts written for `etcdctl lock`.',
   ETCD_LOCK_REV: 'The same as `SKEIN_LOCK_TOKEN`.',
   SKEIN_SERVERS: 'Set by `skein scale --run` for its hook: how many slots must run.',
