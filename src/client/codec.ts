@@ -19,7 +19,7 @@ import {
 } from '../platform/base/index.ts'
 import { toBytes } from './bytes.ts'
 import type { WarnOnce } from './pitfalls.ts'
-import { equalAsJson, lacksFields, transformRepeats, type Validate } from './schema-round-trip.ts'
+import { differences, lacksFields, repeatedTransforms, type Validate } from './schema-round-trip.ts'
 import { validatorOf, type StandardSchema } from './standard-schema.ts'
 
 /**
@@ -73,7 +73,7 @@ function json<T = unknown>(schema?: StandardSchema<T>): Codec<T> {
     // Validate what readers will get. A schema may accept the value, such as a Date, and reject its JSON.
     const output = decode(encoded)
     // Only a warning: this value may be new input, which is transformed once.
-    if (warn !== undefined && transformRepeats(validate, text(encoded), output))
+    if (warn !== undefined && repeatedTransforms(validate, text(encoded), output).length > 0)
       warn('transform-repeats', `${NOT_IDEMPOTENT}. ${TRANSFORM_HINT}`)
     return encoded
   }
@@ -95,8 +95,12 @@ export function checkWriteBack<T>(
   const stored = decodeJson(read.bytes)
   const [before, after] = [JSON.stringify(stored), text(encodeValue(codec, read.keyBytes, value))]
   const [oldOutput, newOutput] = [validate(JSON.parse(before)), validate(JSON.parse(after))]
-  const repeats = transformRepeats(validate, before, oldOutput) || transformRepeats(validate, after, newOutput)
-  if (repeats && !equalAsJson(newOutput, value)) {
+  const repeated = [
+    ...repeatedTransforms(validate, before, oldOutput),
+    ...repeatedTransforms(validate, after, newOutput),
+  ]
+  const readsDifferently = repeated.length > 0 ? differences(newOutput, value) : undefined
+  if (repeated.some((path) => readsDifferently?.has(path) === true)) {
     const key = text(read.keyBytes)
     const refusal = failure('codec-failed', `cannot update ${JSON.stringify(key)}: ${NOT_IDEMPOTENT}`, {
       key,

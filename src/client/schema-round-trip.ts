@@ -3,27 +3,33 @@
 /** Returns a schema's output, or throws. It may change its argument. */
 export type Validate = (value: unknown) => unknown
 
-/** Whether the schema, which turned `inputJson` into `output`, would change that output again. */
-export function transformRepeats(validate: Validate, inputJson: string, output: unknown): boolean {
+/** Returns the paths at which the schema, which turned `inputJson` into `output`, would change that output again. */
+export function repeatedTransforms(validate: Validate, inputJson: string, output: unknown): readonly string[] {
   try {
     const outputJson = JSON.stringify(output)
-    if (outputJson === inputJson || equalAsJson(validate(JSON.parse(outputJson)), output)) return false
-    // A schema that adds the time or a random id differs on every run, without compounding.
-    return equalAsJson(validate(JSON.parse(inputJson)), output)
+    if (outputJson === inputJson) return []
+    const changed = differences(validate(JSON.parse(outputJson)), output)
+    if (changed.size === 0) return []
+    // A field with the time or a random id differs on every run, without compounding.
+    const volatile = differences(validate(JSON.parse(inputJson)), output)
+    return [...changed].filter((path) => !volatile.has(path))
   } catch {
     // The output is no valid input, so writing it back fails.
-    return false
+    return []
   }
 }
 
-/** Compares two values' JSON, ignoring the order of fields. */
-export function equalAsJson(a: unknown, b: unknown): boolean {
-  return JSON.stringify(a, sortFields) === JSON.stringify(b, sortFields)
-}
-
-function sortFields(_name: string, value: unknown): unknown {
-  if (!isObject(value) || Array.isArray(value)) return value
-  return Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1)))
+/** Returns the paths, such as `.tags.0`, at which the JSON of two values differs. */
+export function differences(first: unknown, second: unknown): ReadonlySet<string> {
+  const paths = new Set<string>()
+  const compare = (a: unknown, b: unknown, path: string): void => {
+    if (isObject(a) && isObject(b))
+      for (const name of Object.keys({ ...a, ...b })) compare(a[name], b[name], `${path}.${name}`)
+    else if (a !== b) paths.add(path)
+  }
+  const [a, b] = JSON.parse(JSON.stringify([first, second])) as readonly unknown[]
+  compare(a, b, '')
+  return paths
 }
 
 /** Whether `stored` has a field, at any depth, that `value` lacks. */

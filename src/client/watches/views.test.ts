@@ -110,13 +110,15 @@ test('a schema may be a function, and must be synchronous', () => {
 clusterTest(
   'update refuses to repeat a transform, and other writes warn of it',
   async ({ clients: [client], warnings }) => {
+    // A field that differs on every read must not hide the others.
+    let reads = 0
     const cases: readonly (readonly [z.ZodType, unknown])[] = [
       [z.number().transform((euros) => euros * 100), 1],
       [z.number().transform((cents) => Math.round(cents / 100)), 300],
       [z.array(z.string().transform((title) => title.replaceAll('&', '&amp;'))), ['a & b']],
     ]
     for (const [field, input] of cases) {
-      const posts = client.with({ codec: codecs.json(z.object({ field, likes: z.number() })) })
+      const posts = client.with({ codec: codecs.json(z.object({ field, likes: z.number().transform(() => reads++) })) })
       const { revision } = await posts.put('post', { field: input, likes: 0 })
       const liked = posts.update('post', (post) => post && { ...post, likes: 1 })
       await assert.rejects(liked, { code: 'codec-failed', message: /"post": .* not idempotent/ })

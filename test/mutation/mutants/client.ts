@@ -43,7 +43,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
     name: 'update-repeats-transform',
     bug: 'each update applies a schema’s transform again',
-    edits: [{ file: 'src/client/codec.ts', text: 'repeats && !equalAsJson', replacement: 'repeats && equalAsJson' }],
+    edits: [{ file: 'src/client/codec.ts', text: 'has(path) === true', replacement: 'has(path) === false' }],
     test: {
       file: 'src/client/watches/views.test.ts',
       name: 'update refuses to repeat a transform, and other writes warn of it',
