@@ -101,7 +101,10 @@ async function start(
 function localClientOptions(options: ServerOptions, address: string): ClientOptions {
   const { name, advertise, cluster = [], join = [] } = options
   const own = advertise ?? cluster.find((member) => member.name === name)?.address ?? address
-  const known = [own, ...cluster.map((member) => member.address), ...join]
+  // With port 0, only the listener knows the real one.
+  const known = [own, ...cluster.map((member) => member.address), ...join].map((one) =>
+    one.endsWith(':0') ? address : one,
+  )
   const trust = peerTlsOf(options)
   return { endpoints: [...new Set(known)], ...(trust !== undefined && { tls: trust }) }
 }

@@ -36,11 +36,10 @@ for (const thread of [false, true])
     assert.ok(JSON.stringify(first.status()).includes(`"memberId":"${first.status().memberId.toString(16)}"`))
   })
 
-test('ready needs no credentials', async () => {
-  const [port] = await freePorts(1)
+test('ready needs no credentials, and no fixed port', async () => {
   await using server = await Skein.start({
     dataDirectory: join(directory, 'users'),
-    listen: `127.0.0.1:${port}`,
+    listen: '127.0.0.1:0',
     thread: false,
     bcryptCost: 4,
   })

@@ -7,6 +7,8 @@ import type { ServerHandle } from './embedded.ts'
 const POLL_MS = 50
 const HINT =
   'Start a majority of the servers in `cluster`, with the same `clusterKey`. The event `peer-refused` reports a mismatch.'
+const ADDRESS_HINT =
+  'The server knows a leader: check that this process reaches the addresses in `advertise` and `cluster`.'
 
 export async function awaitQuorum(
   server: ServerHandle,
@@ -28,7 +30,11 @@ export async function awaitQuorum(
   } catch (error) {
     const cause = scope.explain(error)
     if (cause instanceof SkeinError && cause.code === 'timed-out')
-      throw new SkeinError({ ...failure(cause.code, cause.message), retryable: true, hint: HINT })
+      throw new SkeinError({
+        ...failure(cause.code, cause.message),
+        retryable: true,
+        hint: server.status().leader === undefined ? HINT : ADDRESS_HINT,
+      })
     if (!isStopped()) throw cause
   } finally {
     scope.end()
