@@ -31,6 +31,9 @@ export function httpResponses(
   return (method, path, query) => {
     if (method !== 'GET' && method !== 'HEAD')
       return json(405, { error: `${method} is not served here, only GET and HEAD, and S3 for signed requests` })
+    // This asks whether the server may be stopped, which its readiness does not tell.
+    if (MINIO_PROBES.has(path) && new URLSearchParams(query).get('maintenance') === 'true')
+      return json(501, { error: 'maintenance is not supported: see the failure margin in skein status' })
     switch (path) {
       case '/version':
         return json(200, { etcdserver: ETCD_VERSION, etcdcluster: `${clusterVersion(requests)}.0`, skein: version })

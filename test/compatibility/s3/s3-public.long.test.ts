@@ -200,7 +200,8 @@ test('anonymous reads get the Host check, and the own routes of the server win o
   await client.buckets.makePrivate('site')
 })
 
-test('MinIO’s health probes pass', async () => {
+test('MinIO’s health probes pass, except the one for maintenance', async () => {
+  assert.equal((await unsigned('GET /minio/health/cluster?maintenance=true')).status, 501)
   for (const probe of ['live', 'ready', 'cluster', 'cluster/read'])
     await untilTrue(probe, async () => (await unsigned(`GET /minio/health/${probe}`)).status === 200)
 })
