@@ -50,7 +50,7 @@ spec:
                 - secretRef: { name: db-backup }
               resources: &resources
                 requests: { cpu: 250m, memory: 256Mi }
-                limits: { memory: 2Gi }
+                limits: { cpu: '2', memory: 2Gi }
               securityContext: &restricted
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true

@@ -13,7 +13,7 @@ import { createScope, type ClientEnvironment } from '../wait-scope.ts'
 export type AddOptions = CallOptions & {
   /**
    * The counter expires this many seconds after its creation, or up to 10% plus one second later. Further writes neither
-   * extend nor remove that TTL.
+   * extend nor remove that TTL, but a restart or failover can extend it: use a rate limiter for an exact window.
    */
   readonly ttlSeconds?: number
 }
