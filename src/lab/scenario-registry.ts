@@ -39,7 +39,7 @@ import { NOTARY } from './scenarios/notary.ts'
 import { OUTAGE_REPLAYS } from './scenarios/outage-replays.ts'
 import { OUTAGE_HISTORY } from './scenarios/outage-history.ts'
 import { withWorkers } from './scenarios/queue-workers.ts'
-import { QUEUE } from './scenarios/queue.ts'
+import { hasWorkers, QUEUE } from './scenarios/queue.ts'
 import { REGISTER } from './scenarios/register.ts'
 import { SITES } from './scenarios/sites.ts'
 import { SET } from './scenarios/set.ts'
@@ -69,7 +69,9 @@ export const SCENARIOS: readonly Scenario[] = [
   scenarioFrom(SET),
   scenarioFrom(COUNTER),
   scenarioFrom(ELECTION),
-  scenarioFrom(QUEUE, (stage, hooks) => withWorkers(stage, hooks, { kind: hooks.state.kind })),
+  scenarioFrom(QUEUE, (stage, hooks) =>
+    hasWorkers(stage.seed) ? withWorkers(stage, hooks, { kind: hooks.state.kind }) : hooks,
+  ),
   scenarioFrom(RATE_LIMIT),
   LOST,
   LYING,

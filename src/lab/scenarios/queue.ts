@@ -49,6 +49,9 @@ const WAIT_LIMIT_MS = 1_000
 /** Whether the other scenarios with jobs use a batched queue. Odd seeds of `application` run below its feature level. */
 export const isBatchedSeed = (seed: number): boolean => seed % 6 === 0
 
+/** Real workers double the cost of a run, so of the lower seeds only every seventh has them. */
+export const hasWorkers = (seed: number): boolean => seed >= FIRST_FRESH_SEED || seed % 7 === 0
+
 function kindOf(seed: number): State['kind'] {
   // Two rounds of `KINDS` in five, and a sixth of the others, make half of the fresh seeds.
   const isLimitedRound = seed >= FIRST_FRESH_SEED && Math.floor(seed / KINDS.length) % 5 < 2

@@ -1,5 +1,6 @@
 /** Bugs of the worker that were once released. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+import { hasWorkers } from '../../../src/lab/scenarios/queue.ts'
 
 export const WORKER_MUTANTS: readonly Mutant[] = [
   {
@@ -14,7 +15,8 @@ export const WORKER_MUTANTS: readonly Mutant[] = [
     ],
     scenario: 'queue',
     check: 'worker-serial',
-    seeds: 3,
+    seeds: 28,
+    needs: ({ seed }) => hasWorkers(seed),
   },
   {
     name: 'hung-job-takes-every-slot',
@@ -28,6 +30,7 @@ export const WORKER_MUTANTS: readonly Mutant[] = [
     ],
     scenario: 'queue',
     check: 'worker-overlap',
-    seeds: 3,
+    seeds: 28,
+    needs: ({ seed }) => hasWorkers(seed),
   },
 ]
