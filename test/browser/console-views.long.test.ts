@@ -132,7 +132,7 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     const { page } = tab
     await page.locator('summary').first().click()
     await shows(page, 'Attempt 1 failed on')
-    await page.locator('.stack', { hasText: 'console-views' }).waitFor()
+    await page.locator('.stack-trace', { hasText: 'console-views' }).waitFor()
     await page.getByRole('button', { name: 'Edit and retry' }).click()
     await page.getByLabel('New value').fill('to Ann')
     await shows(page, `skein queue --retry=${ids[0]} '--value=to Ann' parcels`)

@@ -89,7 +89,7 @@ function LastFailure({ error, stack, cause, attempt, worker }: JobFailure): JSX.
           Attempt {attempt} failed{worker !== undefined && <bdi> on {escapeText(worker)}</bdi>}.
         </p>
       )}
-      {stack !== undefined && <samp class="stack">{escapeLines(stack)}</samp>}
+      {stack !== undefined && <samp class="stack-trace">{escapeLines(stack)}</samp>}
     </>
   )
 }
