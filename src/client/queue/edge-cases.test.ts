@@ -287,6 +287,7 @@ test('falls back to client-side dispatch if servers reject the wait, and passes 
     const session = {
       awaitJob,
       records: {},
+      settings: {},
       world: { clock: { monotonicMs: () => 0 } },
     }
     const servers = new ServerDispatch(session as never)

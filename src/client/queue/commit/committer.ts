@@ -123,7 +123,7 @@ export async function commitInOrder<Claimed>(
     const next = transaction === transactions.at(-1) && fits(transaction) ? claimNext?.() : undefined
     const isShared = pending.length > 1 || next !== undefined
     const outcome = isShared
-      ? await writeCompletions(session, jobs, next?.operations).catch((error: unknown) => void next?.giveUp(error))
+      ? await writeCompletions(session, jobs, next?.operations).catch((error: unknown) => next?.giveUp(error))
       : undefined
     if (outcome?.succeeded === true) {
       claimed = next?.settle(outcome.results.slice(-next.operations.length), outcome.revision)

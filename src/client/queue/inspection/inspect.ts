@@ -143,7 +143,7 @@ export async function delayedJobs(
       // A role may cover only `due/`.
       if (!(error instanceof SkeinError && error.code === 'permission-denied')) throw error
     })
-    jobs.push(...page.map((job, i) => ({ ...job, ...failureIn(metadataIn(read?.results[i])) })))
+    for (const [i, job] of page.entries()) jobs.push({ ...job, ...failureIn(metadataIn(read?.results[i])) })
   }
   return jobs
 }
