@@ -57,6 +57,8 @@ clusterTest('a removal that a strong space would block gives up no replica', {},
   const { id, client, state, partition } = await begin(it, 3)
   for (const name of ['a', 'b', 'c']) await client.spaces.create(name, { replicas: 1 })
   await partition()
+  await assert.rejects(declareLostForRemoval(client, id, unexpected), /has no quorum without it/)
+  assert.deepEqual((await client.spaces.drain()).drained, [])
   for (const member of (await client.memberList()).members) if (member.id !== id) await client.spaces.drain(member.id)
   await it.simulation.sleep(SETTLE_MS)
   const before = await state()

@@ -1,5 +1,5 @@
 /** Gives up a member's disk. That cannot be undone, so it comes after every step that may be refused. */
-import type { Client } from '../../client/index.ts'
+import type { Client, SpaceInfo } from '../../client/index.ts'
 import { refuse, SkeinError } from '../../platform/base/index.ts'
 
 type Added = Pick<Awaited<ReturnType<Client['memberAdd']>>, 'member' | 'members'>
@@ -19,7 +19,23 @@ export async function declareLostForRemoval(client: Client, lost: bigint, onEmpt
       `member ${predecessor.id.toString(16)} has to leave first, because ${lost.toString(16)} has replaced it`,
       `Remove it: skein member remove ${predecessor.id.toString(16)}`,
     )
+  await client.spaces.checkDiskLost(lost)
+  const blocked = (await client.spaces.list()).find((space) => needsForQuorum(space, lost))
+  if (blocked !== undefined)
+    refuse(
+      'invalid-request',
+      `member ${lost.toString(16)} cannot be removed: the space ${blocked.name} has no quorum without it, so its replica cannot move`,
+      'Start that server. Otherwise save what is left with skein backup --serializable, and run skein space delete first.',
+    )
   await declareLost(client, lost, onEmptied)
+}
+
+function needsForQuorum({ kind, leader, copies }: SpaceInfo, server: bigint): boolean {
+  const hasOtherLeader = leader !== undefined && leader !== server
+  if (kind === 'available' || hasOtherLeader) return false
+  const voters = copies.filter(({ state }) => state !== 'joining')
+  const reachable = voters.filter(({ memberId, isAway }) => memberId !== server && isAway !== true)
+  return voters.some(({ memberId }) => memberId === server) && 2 * reachable.length <= voters.length
 }
 
 /** Adds a member at `peerUrl` in the place of one whose disk is lost. Resumes an interrupted replacement. */
