@@ -13,7 +13,9 @@ export function scalingHandlers(scaling: Scaling): ReadonlyMap<string, UnaryHand
   const status: UnaryHandler = (bytes, call) => {
     const request = SCALING_STATUS_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
-    if (request.value.serializable) return respond(call, scaling.current())
+    const local = scaling.current()
+    // A refusal is final, so even that of a serializable read needs the barrier.
+    if (request.value.serializable && local.ok) return respond(call, local)
     return scaling.status(call.deadlineMs, (result) => respond(call, result))
   }
   const setPolicy: UnaryHandler = (bytes, call) => {
