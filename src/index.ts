@@ -72,6 +72,7 @@ async function start(
   checkStartOptions(options, warn)
   const { thread, ...server } = withDefaults(options)
   if (server.clusterKey !== undefined) server.clusterKey = keyOf(server.clusterKey)
+  if (server.acceptClusterKey !== undefined) server.acceptClusterKey = keyOf(server.acceptClusterKey)
   const [onRegularEvent, onFinalEvent] = [callback(warn, 'the function onEvent', onEvent), guardExitHandler(onEvent)]
   let isStopped = false
   const emit = (event: ServerEvent): void => {

@@ -87,7 +87,7 @@ function useConfigured(key: Uint8Array, file?: { readonly path: string; readonly
   if (file === undefined || equalBytes(file.stored, key)) return { key, isNew: false }
   const warning =
     `${file.path} has another cluster key than the configured one, which takes precedence: access keys, auth tokens and tokens of offline clients ` +
-    'that were made with the stored key are refused. Give the key in that file to all servers to use them again. Delete the file only if none of them is needed, as after a rotation.'
+    'that were made with the stored key are refused. After a rotation, overwrite that file with the new key. Otherwise give its key to all servers to use them again.'
   return { key, isNew: false, warning }
 }
 
