@@ -20,8 +20,6 @@ const STEPS = [
 ] as const
 /** A server that has not stopped by then is killed, as by a service manager. */
 const STOP_MS = 500
-/** The operators whose models may have a bucket of their own. */
-const USE_BUCKETS: ReadonlySet<string> = new Set(['backup', 'prune', 'restore-bucket', 'restore-cluster'])
 const MAX_PAUSE_MS = 300
 const POLL_MS = 20
 
@@ -34,7 +32,7 @@ export const ROTATE_KEY: MixedOperator = {
     const { simulation, cluster } = stage
     // The clients of a bucket never replace their access key, so the old key has to stay accepted.
     const hasBucket =
-      workloads.some(({ kind }) => kind === 'bucket') || operator.mix.operators.some((name) => USE_BUCKETS.has(name))
+      workloads.some(({ kind }) => kind === 'bucket') || operator.mix.operators.includes('restore-bucket')
     const steps = hasBucket ? STEPS.slice(0, 2) : STEPS
     /** The index of the last step that each server has taken. */
     const taken = new Map<SimServer, number>()
