@@ -301,6 +301,14 @@ const EXAMPLES: readonly {
     ],
   },
   {
+    rule: 'quotes an error message',
+    bad: [
+      ['src/client/a.ts', "error.message.includes('gone')"],
+      ['src/client/a.ts', '/gone/i.test(error.message)'],
+    ],
+    good: [['src/client/a.ts', 'error.message.includes(PHRASE.leaseEnded)']],
+  },
+  {
     rule: 'not silenced',
     bad: [
       ['src/raft/a.ts', 'x as any'],

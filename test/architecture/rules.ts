@@ -185,6 +185,18 @@ function mayUsePackage(path: string, name: string): boolean {
   return name === '@noble/hashes'
 }
 
+/** These read the errors of other programs, which have no codes, or only choose how a message is printed. */
+const READS_FOREIGN_ERRORS: ReadonlySet<string> = new Set([
+  'src/api/etcd/inner-calls.ts',
+  'src/cli/exit.ts',
+  'src/cli/migration/remote-hints.ts',
+  'src/client/queue/job-failure.ts',
+  'src/ops/backup/s3-errors.ts',
+  'src/ops/migration/redis-value.ts',
+])
+const LITERAL_WORDING =
+  /\b(?:message|reason)\??\.(?:includes|startsWith|endsWith|match)\(['`/]|\/\w*\.(?:test|exec)\([\w.?]*\b(?:message|reason)\)/g
+
 export const RULES: readonly Rule[] = [
   {
     name: 'imports between modules point downwards',
@@ -409,6 +421,18 @@ export const RULES: readonly Rule[] = [
     name: 'a type name has one meaning in a module',
     fix: 'name each by a noun that says what it is, or import the one that is there',
     check: typesOfTwoFiles,
+  },
+  {
+    name: 'no decision quotes an error message',
+    fix: 'use an error code, or a constant that the message is built from, as in platform/base/error-phrases.ts',
+    // The lab's checkers also judge what an operator reads.
+    check: (sources) =>
+      scan(
+        sources,
+        (path) => isSource(path) && !path.startsWith('src/lab/') && !READS_FOREIGN_ERRORS.has(path),
+        LITERAL_WORDING,
+        'text',
+      ),
   },
   {
     name: 'the type checker is not silenced',
