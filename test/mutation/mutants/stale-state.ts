@@ -259,8 +259,9 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/members/feature-levels.ts',
-        text: 'done(barrier.ok ? err(levels.missingFeatureError(name)) : barrier)',
-        replacement: 'done(barrier && err(levels.missingFeatureError(name)))',
+        text: 'confirm(name, deadlineMs, done) {',
+        replacement:
+          'confirm(name, deadlineMs, done) {\nif (current() < LEVELS[name]) return done(err(levels.missingFeatureError(name)))',
       },
     ],
     scenario: 'mixed',

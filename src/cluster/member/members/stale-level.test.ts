@@ -78,6 +78,8 @@ clusterTest(
       async () => stale.spaces.drain(member?.id),
     ]
     for (const call of calls) assert.equal(await codeOf(call()), 'no-leader', String(call))
+    // Longer than the client refetches a shard map that lacks a shard of its token.
+    await it.simulation.sleep(30_000)
     heal()
     await resumed.started
     for (const call of calls) await call()

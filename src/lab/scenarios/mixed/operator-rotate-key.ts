@@ -21,6 +21,8 @@ const STEPS = [
 /** A server that has not stopped by then is killed, as by a service manager. */
 const STOP_MS = 500
 const MAX_PAUSE_MS = 300
+/** After each restart. The cluster then keeps its mix of keys until the faults are over. */
+const INTERRUPTION_CHANCE = 0.1
 const POLL_MS = 20
 
 export const ROTATE_KEY: MixedOperator = {
@@ -71,6 +73,7 @@ export const ROTATE_KEY: MixedOperator = {
           await restartNext()
           operator.count('restarts under load')
           await simulation.sleep(draw('pause') * MAX_PAUSE_MS)
+          if (draw('interrupted') < INTERRUPTION_CHANCE) break
         }
         // A member that is being removed may be unlisted, and still run.
         const mayBeSafe = isBetweenSteps() || operator.mix.operators.includes('remove')

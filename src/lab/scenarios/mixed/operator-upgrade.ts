@@ -12,7 +12,7 @@ import { remember, resumeAfterSplit, useNewFeatures } from './single-server-clie
 /** For seeds that have drawn none: the last release that lacks a feature which the clients then use. */
 const RELEASE = RELEASED.findLast(({ level }) => level < LEVELS.flowControl)?.version ?? ''
 const PARTITION_CHANCE = 0.7
-const PARTITION_MS = 3_000
+const PARTITION_MS = 5_000
 /** Longer than a client refetches a shard map before it rejects a resume token. */
 const LONG_PARTITION_MS = 25_000
 
