@@ -165,8 +165,14 @@ function onCommitted(state: AttemptState, isDead: boolean): Transition {
   if (state.type === 'held' || state.type === 'ended') return [state]
   const { handler, ending } = state
   const disown = { type: 'disown', ending } as const
-  if (state.type === 'requested')
-    return [{ type: 'ended', by: 'application', handler }, disown, ...unused(state.fallback)]
+  // A handler that has failed or requeued its own job may now meet it again.
+  const own = {
+    type: 'ended',
+    by: 'application',
+    handler: ending.type === 'complete' ? handler : aborted(handler),
+  } as const
+  if (state.type === 'requested') return [own, disown, ...unused(state.fallback)]
+  if (handler === 'running') return [own, disown]
   const ended = { type: 'ended', by: 'worker', handler } as const
   if (ending.type !== 'fail') return [ended, disown]
   return [ended, disown, { type: 'failure-recorded', error: ending.error, isDead }]

@@ -1,5 +1,5 @@
 /**
- * Tracks a worker's handlers that run on after their attempt has timed out or lost its claim. Each keeps its slot, so the
+ * Tracks a worker's handlers that run on after their attempt has failed, or lost its claim. Each keeps its slot, so the
  * worker must not spend more slots on the same job. Those that hang are published under `hung/`, for `skein doctor`.
  */
 import { DEFAULT_TTL_SECONDS } from '../../../platform/base/index.ts'
@@ -33,7 +33,7 @@ export class HungHandlers {
     if (!isAbandoned(state)) return void this.#abandoned.delete(attempt)
     if (!this.#abandoned.has(attempt)) this.#abandoned.set(attempt, session.world.clock.monotonicMs())
     if (state.handler !== 'hung' || session.closed.aborted || this.#stopping.aborted) return undefined
-    const problem = `${claim.job.key} ignores job.signal after its time limit or the loss of its claim`
+    const problem = `${claim.job.key} ignores job.signal after the end of its attempt`
     session.warnings.hung.report(new Error(`${problem}, and keeps one of the worker’s ${this.#concurrency} slots`))
     if (!this.#isPublishing) this.published = this.#publish(session)
     return undefined

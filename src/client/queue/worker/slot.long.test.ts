@@ -6,7 +6,7 @@ import { inEveryDispatchMode, numbers, queueOf, workOff } from '../workers.testk
 
 const never = async (): Promise<never> => new Promise(() => undefined)
 
-for (const cause of ['time limit', 'lost lease'])
+for (const cause of ['time limit', 'lost lease', 'own fail', 'own requeue'])
   inEveryDispatchMode(`a handler that ignores its ${cause} keeps one slot, and its worker stops`, async (scene) => {
     const {
       clients: [ann, bob],
@@ -14,7 +14,12 @@ for (const cause of ['time limit', 'lost lease'])
       warnings,
     } = scene
     const started: string[] = []
-    const handle = async ({ value }: Job<string>): Promise<unknown> => started.push(value) === 1 && never()
+    const handle = async (job: Job<string>): Promise<void> => {
+      if (started.push(job.value) > 1) return
+      if (cause === 'own fail') await job.fail(new Error('no'))
+      if (cause === 'own requeue') await job.requeue()
+      await never()
+    }
     const worker = queueOf(ann).work(handle, { concurrency: 2, onError: () => undefined })
     await queueOf(bob).push('hung', { attempts: 2, backoffMs: 10, ...(cause === 'time limit' && { timeLimitMs: 100 }) })
     await simulation.sleep(1_000)
@@ -27,7 +32,7 @@ for (const cause of ['time limit', 'lost lease'])
     assert.equal((await bob.range({ prefix: 'q/hung/' })).count, 1)
     await worker.stop()
     assert.equal((await bob.range({ prefix: 'q/hung/' })).count, 0)
-    assert.equal((await queueOf(bob).take()).attempt, 2)
+    assert.equal((await queueOf(bob).take()).attempt, cause === 'own requeue' ? 1 : 2)
   })
 
 clusterTest('a later job of an ordered group waits for a handler that has outlived its attempt', async (scene) => {

@@ -37,8 +37,8 @@ export type StopOptions = {
 /** A running worker, which claims jobs and passes them to its handler. */
 export interface Worker {
   /**
-   * Stops claiming jobs, and resolves once the active ones finish. It waits only a second for a handler that has
-   * exceeded its time limit or lost its claim.
+   * Stops claiming jobs, and resolves once the active ones finish. It waits only a second for a handler whose
+   * attempt has timed out, failed, or lost its claim.
    *
    * After `withinMs`, aborts `job.signal` and requeues unfinished jobs for other workers. That does not count as an
    * attempt until a job has been interrupted `attempts` times, so a single-attempt job is dead-lettered, not run again.
