@@ -149,3 +149,13 @@ inEveryDispatchMode('calls that a handler does not await commit in their order',
   assert.deepEqual(await workOff(scene, async (one) => void reports.push(one.progress(1), one.progress(2))), [])
   await Promise.all(reports)
 })
+
+clusterTest('with one slot, handlers that only read see those that only write', async (scene) => {
+  const keys = scene.clients[0].with({ codec: codecs.text })
+  await queueOf(scene.clients[0]).pushMany(numbers(60))
+  const handle = async ({ value }: Job<string>): Promise<unknown> =>
+    Number(value) % 2 === 0
+      ? keys.op.put('last', value)
+      : assert.equal(Number((await keys.get('last'))?.value), Number(value) - 1)
+  assert.deepEqual(await workOff(scene, handle), [])
+})

@@ -29,6 +29,9 @@ export type Work = Pick<AttemptOwner, 'stopping' | 'onNotice'> & {
   readonly batches: Set<readonly AttemptDriver[]>
   /** How many packed jobs to prefetch even from a short queue, because the last ones were so quick. */
   quickJobs: number
+  /** Whether any handler so far has waited for I/O, and whether any has returned operations. */
+  hasWaited: boolean
+  hasWritten: boolean
 }
 
 /** Once a batch has run this long, its finished jobs are completed, and its unstarted ones requeued. */
@@ -105,21 +108,17 @@ async function runBatch(
     earlyCommit = commitInOrder(session, finished.splice(0))
   }
   const timer = prefetched.length > 0 ? clock.setTimer(BATCH_TIME_LIMIT_MS, onTooLong) : undefined
-  let operations = 0
-  let mayReadWrites = false
   for (const attempt of batch) {
-    const outcome = await runAttempt(work, attempt)
-    operations += outcome.operations
-    // Handlers that wait for I/O may read what the earlier ones return, so that must commit before the next one starts.
-    mayReadWrites ||= outcome.hasWaited && operations > 0
+    await runAttempt(work, attempt)
     // Handlers that compute keep the timer from firing.
-    if (mayReadWrites || clock.monotonicMs() - beganMs > BATCH_TIME_LIMIT_MS) requeuePrefetched()
+    if (mayReadWrites(work) || clock.monotonicMs() - beganMs > BATCH_TIME_LIMIT_MS) requeuePrefetched()
   }
   timer?.cancel()
   if (earlyCommit !== undefined) await earlyCommit
   if (finished.length === 0) return []
 
-  const mayPrefetch = !mayReadWrites && first.claim.about === undefined && allowsPrefetch(session.settings)
+  const operations = finished.reduce((sum, { completion }) => sum + completion.operations.length, 0)
+  const mayPrefetch = !mayReadWrites(work) && first.claim.about === undefined && allowsPrefetch(session.settings)
   const most = mayPrefetch ? MAX_BATCH_OPERATIONS / (1 + operations / batch.length) : 0
   const spare = prefetchCount(work, dispatcher, most, (clock.monotonicMs() - beganMs) / batch.length)
   const next = await work.groupCommit(dispatcher, finished, spare)
@@ -139,21 +138,19 @@ function prefetchCount(work: Work, dispatcher: Dispatcher, most: number, jobMs: 
   return Math.max(work.quickJobs, Math.min(share, within(PREFETCH_MS)))
 }
 
-type HandlerOutcome = { operations: number; hasWaited: boolean }
+/** A handler that waits for I/O may read what the one before it has returned, so that must commit before it starts. */
+const mayReadWrites = ({ hasWaited, hasWritten }: Work): boolean => hasWaited && hasWritten
 
 /** Runs the handler if it may start. Resolves once the slot is free, or has the job's completion to commit. */
-async function runAttempt(work: Work, attempt: AttemptDriver): Promise<HandlerOutcome> {
+async function runAttempt(work: Work, attempt: AttemptDriver): Promise<void> {
   const { pacer } = attempt.session
-  const outcome: HandlerOutcome = { operations: 0, hasWaited: false }
-  if (attempt.state.type === 'held')
-    pacer.admit(() => void runHandler(work, attempt, outcome).then(() => pacer.onSettled()))
+  if (attempt.state.type === 'held') pacer.admit(() => void runHandler(work, attempt).then(() => pacer.onSettled()))
   await attempt.until((state) => isCompleting(state) || isSlotFree(work, attempt))
   // Progress that the handler has not awaited goes before the completion.
   if (isCompleting(attempt.state) && attempt.writer.lastWrite !== undefined) await attempt.writer.lastWrite
-  return outcome
 }
 
-async function runHandler(work: Work, attempt: AttemptDriver, outcome: HandlerOutcome): Promise<void> {
+async function runHandler(work: Work, attempt: AttemptDriver): Promise<void> {
   const { pacer, world } = attempt.session
   const delayMs = work.hung.delayMsFor(attempt)
   if (delayMs === undefined) attempt.dispatch({ type: 'started' })
@@ -166,8 +163,8 @@ async function runHandler(work: Work, attempt: AttemptDriver, outcome: HandlerOu
   } catch (error) {
     ending = { type: 'fail', error }
   }
-  outcome.hasWaited = pacer.turn !== turn
-  outcome.operations = ending.type === 'complete' ? ending.operations.length : 0
+  work.hasWaited ||= pacer.turn !== turn
+  work.hasWritten ||= ending.type === 'complete' && ending.operations.length > 0
   attempt.dispatch({ type: 'settled', ending })
 }
 

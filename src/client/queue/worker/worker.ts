@@ -80,6 +80,8 @@ export function startWork(dispatcherOf: Work['dispatcherOf'], handle: Work['hand
     hung: new HungHandlers(concurrency, stopping.signal),
     batches,
     quickJobs: 0,
+    hasWaited: false,
+    hasWritten: false,
     onNotice({ session, claim }, notice) {
       if (notice.type === 'completion-delayed') return claimErrors.report(notice.error)
       if (onError === undefined) return warnOf(session, claim, notice)
