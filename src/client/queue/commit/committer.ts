@@ -98,6 +98,8 @@ export class ClaimWriter {
 export type PendingCompletion = {
   readonly claim: Claim
   readonly completion: Completion
+  /** Only the completions of one slot have an order. */
+  readonly slot: object
   readonly onCommitted: () => void
   /** Commits it through its `ClaimWriter`, with retries. Never rejects. */
   readonly commitAlone: () => Promise<void>
@@ -132,7 +134,10 @@ export async function commitInOrder<Claimed>(
     }
     if (outcome !== undefined) next?.giveUp()
     // The response does not say which job, or which of the next claims, is at fault.
-    for (const { commitAlone } of pending) await commitAlone()
+    const lastOfSlot = new Map<object, Promise<void>>()
+    for (const { slot, commitAlone } of pending)
+      lastOfSlot.set(slot, Promise.resolve(lastOfSlot.get(slot)).then(commitAlone))
+    await Promise.all(lastOfSlot.values())
   }
   return claimed
 }

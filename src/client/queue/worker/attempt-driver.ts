@@ -175,6 +175,7 @@ export class AttemptDriver {
     return this.owner.defer({
       claim: this.claim,
       completion: ending,
+      slot: this.owner,
       onCommitted: () => this.dispatch({ type: 'committed', isDead: false }),
       commitAlone: async () => {
         this.#write(ending)
