@@ -73,6 +73,13 @@ clusterTest('returned operations commit in every shape, or the job says why not'
         .txn()
         .if(true as never)
         .do(put),
+    '!instance': (put) =>
+      new (class {
+        readonly writes = [put]
+      })(),
+    '!late': (put) => ({ write: Promise.resolve(put) }),
+    '!own call': async (_, job) => job.complete(...numbers(200).map((i) => keys.op.put(i, ''))),
+    '!twice': (put) => [put, put],
     '!object': (put) => ({ writes: [put] }),
     '!settled': async (put) => Promise.allSettled([Promise.resolve(put)]),
     '!many': (put) => [put, numbers(200).map((i) => keys.op.put(i, ''))],
@@ -88,9 +95,13 @@ clusterTest('returned operations commit in every shape, or the job says why not'
     (await keys.scan().all()).map(({ key, version }) => [key, version]),
     committed.toSorted().map((name) => [name, 1]),
   )
+  assert.match(errors.join(), /handler of !late returned were not committed/)
   assert.match(errors.join(), /handler of !completed returned were not committed/)
   for (const [id, attempts, error] of [
     ['!condition', 1, /conditions with view.when/],
+    ['!instance', 1, /inside the job’s result/],
+    ['!own call', 1, /exceed one transaction/],
+    ['!twice', 1, /shapes\/!twice/],
     ['!object', 1, /inside the job’s result/],
     ['!settled', 1, /inside the job’s result/],
     ['!many', 1, /exceed one transaction.*pushMany/],

@@ -1,5 +1,5 @@
 /** The transaction that completes jobs: it removes them, keeps their records, and commits their handlers' operations. */
-import { SkeinError } from '../../../platform/base/index.ts'
+import { EMPTY, fromHex, SkeinError, text } from '../../../platform/base/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import type { Lease } from '../../lease-types.ts'
 import { isTransient } from '../../wait-scope.ts'
@@ -28,7 +28,11 @@ export type FinishedJob = {
   readonly kept: readonly KeptRecord[]
 }
 
-type CompletionOutcome = { readonly succeeded: boolean; readonly revision: number; readonly results: readonly unknown[] }
+type CompletionOutcome = {
+  readonly succeeded: boolean
+  readonly revision: number
+  readonly results: readonly unknown[]
+}
 
 export function finishedJobOf(session: Session, claim: Claim, { operations, result }: Completion): FinishedJob {
   const kept: KeptRecord[] = []
@@ -128,7 +132,10 @@ export function explainMalformed({ operations }: Completion, error: unknown): Sk
   if (/key not found|key does not exist/.test(cause)) return undefined
   const isOversized =
     isOverflow || code === 'request-too-large' || /too many operations|operations in one list/.test(cause)
-  const problem = isOversized ? 'exceed one transaction, which has room for 120 and 1.5 MiB' : `are invalid: ${cause}`
+  const readable = cause.replace(/key 0x((?:[0-9a-f]{2})+)/, (_, hex: string) => `key ${text(fromHex(hex) ?? EMPTY)}`)
+  const problem = isOversized
+    ? 'exceed one transaction, which has room for 120 and 1.5 MiB'
+    : `are invalid: ${readable}`
   const hint = isOversized
     ? 'Write them inside the handler, jobs by pushMany with ids, or return a job that continues with the rest.'
     : 'Correct the handler, and retry the dead job.'

@@ -27,6 +27,8 @@ export class AttemptDriver {
   readonly claim: Claim
   readonly writer: ClaimWriter
   owner: AttemptOwner | undefined
+  /** Why the store has rejected the handler's own `complete` for good. Another attempt would meet the same. */
+  malformed: SkeinError | undefined
   #state: AttemptState = CLAIMED
   /** The signal and its reason are created on demand: that is slow, and most handlers never read it. */
   #controller: AbortController | undefined
@@ -92,7 +94,7 @@ export class AttemptDriver {
     const before = this.#state
     this.dispatch({ type: 'called', ending })
     const isAccepted = this.#state !== before
-    if (isAccepted && ending.type !== 'requeue') return void (await this.#lastWrite)
+    if (isAccepted && ending.type !== 'requeue') return this.#awaitAnswer(ending)
     const hasTimedOut = ending.type === 'fail' && hasCode(this.#abortReason?.(), 'timed-out')
     if (ending.type !== 'requeue' && !hasTimedOut) throw lost(this.claim.job.key)
     return this.until(isReleased)
@@ -114,6 +116,21 @@ export class AttemptDriver {
       const error = new SkeinError({ ...failure('timed-out', message), hint })
       this.dispatch({ type: 'timed-out', ending: { type: 'fail', error }, reason: error })
     })
+  }
+
+  notify(notice: AttemptNotice): void {
+    if (this.owner === undefined) warnOf(this.session, this.claim, notice)
+    else this.owner.onNotice(this, notice)
+  }
+
+  async #awaitAnswer(ending: Ending): Promise<void> {
+    try {
+      await this.#lastWrite
+    } catch (error) {
+      const isOfHandler = ending.type === 'complete' && this.owner !== undefined
+      this.malformed = isOfHandler ? explainMalformed(ending, error) : undefined
+      throw this.malformed ?? error
+    }
   }
 
   #setTimer(delayMs: number, callback: () => void): void {
@@ -159,8 +176,7 @@ export class AttemptDriver {
     else if (effect.type === 'abort') this.#abort(() => effect.reason)
     else if (effect.type === 'disown')
       this.#abort(() => new SkeinError(failure('cancelled', DISOWNED[effect.ending.type])))
-    else if (this.owner === undefined) warnOf(this.session, this.claim, effect)
-    else this.owner.onNotice(this, effect)
+    else this.notify(effect)
   }
 
   #abort(reason: () => unknown): void {

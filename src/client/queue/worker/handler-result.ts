@@ -20,7 +20,7 @@ function tagOf(value: unknown): string {
 }
 
 /** In a list with operations, the result is the first item that has none. Rejects if a promise in a list does. */
-export async function endingOf(returned: unknown): Promise<Completion | FailedEnding> {
+export async function endingOf(returned: unknown, onDropped: () => void): Promise<Completion | FailedEnding> {
   if (returned === undefined) return NOTHING
   const isList = Array.isArray(returned)
   const items = isList ? await resolved(returned) : [returned]
@@ -32,7 +32,7 @@ export async function endingOf(returned: unknown): Promise<Completion | FailedEn
     if (found.operations.length === before) results.push(item)
   }
   const { operations, others } = found
-  const error = misplacedOperationIn(others) ?? unreadable(operations)
+  const error = misplacedOperationIn(others, onDropped) ?? unreadable(operations)
   if (error !== undefined) return { type: 'fail', error, isFinal: true }
   return { type: 'complete', operations, result: isList && operations.length === 0 ? items : results[0] }
 }
@@ -78,9 +78,17 @@ async function itemsOf(value: object): Promise<readonly unknown[] | undefined> {
   return items
 }
 
-/** The error for an operation inside a result, where it would not commit. Searches plain data, and calls no getter. */
-export function misplacedOperationIn(results: readonly unknown[]): SkeinError | undefined {
-  const values = new Set(results)
+/**
+ * The error for an operation inside a result, where it would not commit. Calls no getter. A promise there is not awaited,
+ * so `onDropped` is called if it yields one.
+ */
+export function misplacedOperationIn(
+  results: readonly unknown[],
+  onDropped: () => void,
+  promises: WeakSet<object> = new WeakSet(),
+): SkeinError | undefined {
+  const [outermost, values] = [new Set(results), new Set(results)]
+  const checkLate = (late: unknown): void => misplacedOperationIn([late], onDropped, promises) && onDropped()
   for (const value of values) {
     if (!isObject(value)) continue
     if (isOperation(value) || uncommittedOperation(value) !== undefined) {
@@ -88,14 +96,22 @@ export function misplacedOperationIn(results: readonly unknown[]): SkeinError | 
         'an operation is inside the job’s result, where it cannot commit: list both, as in [operation, result]'
       return new SkeinError(failure('invalid-request', message))
     }
-    for (const inner of fieldsOf(value)) if (isObject(inner)) values.add(inner)
+    if (tagOf(value) === 'Promise' && !promises.has(value)) {
+      promises.add(value)
+      void Promise.resolve(value)
+        .then(checkLate)
+        .catch(() => undefined)
+    }
+    for (const inner of fieldsOf(value, outermost.has(value))) if (isObject(inner)) values.add(inner)
   }
   return undefined
 }
 
-function fieldsOf(value: object): Iterable<unknown> {
+/** An instance of a class is searched only if it is outermost: a socket leads to half of the process. */
+function fieldsOf(value: object, isOutermost: boolean): Iterable<unknown> {
   const tag = tagOf(value)
   if (tag === 'Array' || tag === 'Set' || tag === 'Map') return (value as Set<unknown>).values()
-  const isPlain = tag === 'Object' && Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) === null
-  return isPlain ? Object.keys(value).map((name): unknown => Object.getOwnPropertyDescriptor(value, name)?.value) : []
+  const isData =
+    tag === 'Object' && (isOutermost || Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) === null)
+  return isData ? Object.keys(value).map((name): unknown => Object.getOwnPropertyDescriptor(value, name)?.value) : []
 }

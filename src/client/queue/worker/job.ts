@@ -51,7 +51,7 @@ async function complete(
   operations: readonly Operation<unknown>[],
 ): Promise<void> {
   checkOperations(operations)
-  const misplaced = misplacedOperationIn([result])
+  const misplaced = misplacedOperationIn([result], () => attempt.notify({ type: 'operations-dropped' }))
   if (misplaced !== undefined) throw misplaced
   await attempt.call({ type: 'complete', operations, result })
 }

@@ -159,9 +159,9 @@ async function runHandler(work: Work, attempt: AttemptDriver): Promise<void> {
   const { turn } = pacer
   let ending: Completion | FailedEnding
   try {
-    ending = await endingOf(await work.handle(attempt))
+    ending = await endingOf(await work.handle(attempt), () => attempt.notify({ type: 'operations-dropped' }))
   } catch (error) {
-    ending = { type: 'fail', error }
+    ending = { type: 'fail', error, isFinal: error !== undefined && error === attempt.malformed }
   }
   work.hasWaited ||= pacer.turn !== turn
   work.hasWritten ||= ending.type === 'complete' && ending.operations.length > 0
