@@ -83,3 +83,10 @@ clusterTest('a timeout of zero tries once', async ({ clients: [client] }) => {
   await (await queue.take(once)).completeWith('done')
   assert.equal(await queue.result(id, once), 'done')
 })
+
+clusterTest('a wait ends with the result of its job, although that has a successor', async ({ clients: [client] }) => {
+  const [queue, options] = [client.queue('q', codecs.text), { id: 'feed', keepResult: '1h' } as const]
+  const waiting = queue.result(await queue.push('1', options), { timeoutMs: 5_000 })
+  await (await queue.take()).completeWith('first', queue.op.push('2', options))
+  assert.equal(await waiting, 'first')
+})

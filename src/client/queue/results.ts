@@ -50,7 +50,9 @@ export async function awaitResult(
       const reads = [about.op.get(id), why.op.get(id), results.op.get(id), ...places] as const
       const read = await scope.retry(async () => commitUnconditionally(client, reads, { signal: scope.signal }))
       const [live, dead, kept, readyAt, delayedAt, deadAt] = read.results
-      if (readyAt + delayedAt > 0) {
+      // The job that has this id now may be the successor of the awaited one.
+      const hasCompleted = seenAt > 0 && (kept?.modRevision ?? 0) > seenAt
+      if (readyAt + delayedAt > 0 && !hasCompleted) {
         seenAt = read.revision
         if (live?.value.keepResult === undefined) throw none('it was pushed without keepResult')
         // The job leaves this key whenever its state changes.

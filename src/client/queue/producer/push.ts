@@ -356,7 +356,7 @@ async function isPackedId({ client, records }: Host, id: string, { signal, timeo
 function rejectPackedId({ id }: PushOptions): void {
   if (id === undefined || locateJob(id) === undefined) return
   const message = `in a batched queue, op.push cannot deduplicate the generated id ${id}`
-  throw new SkeinError({ ...failure('invalid-request', message), hint: 'Use push, or give the id a prefix.' })
+  throw new SkeinError({ ...failure('invalid-request', message), hint: 'Use push, omit the id, or give it a prefix.' })
 }
 
 /** Whether a job can share a key with others: it is small, and has no options. */
