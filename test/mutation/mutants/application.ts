@@ -22,8 +22,8 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/queue/dispatch/orphaned-claims.ts',
-        text: ' || !marks.has(readClaim(text(claim.bytes)).mark)',
-        replacement: '',
+        text: '!marks.has(readClaim(text(claim.bytes)).mark)',
+        replacement: "readClaim(text(claim.bytes)).mark === ''",
       },
     ],
     test: {
@@ -37,13 +37,14 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/queue/dispatch/dispatcher.ts',
-        text: 'if (!hadNoEffect) this.#orphans.add(lease, mark)',
-        replacement: '',
+        text: 'if (!hadNoEffect)',
+        replacement: "if (!hadNoEffect && mark === '')",
       },
     ],
-    scenario: 'application',
-    check: 'job-stuck',
-    seeds: 5,
+    test: {
+      file: 'src/client/queue/worker/outages.test.ts',
+      name: 'a claim whose response was lost is released, at no attempt',
+    },
   },
   {
     name: 'limit-counts-last-call',
