@@ -4,6 +4,9 @@ import { listSnapshots, prune, readManifests } from '../../../ops/backup/index.t
 import { BackupDirectory } from '../backup-commands.ts'
 import { backupsOf, completeBackup } from './backup-model.ts'
 import { type MixedOperator, spaceOf } from './operator.ts'
+import { stalledBackup } from './stalled-backup.ts'
+
+const STALL_CHANCE = 0.5
 
 export const BACKUP: MixedOperator = {
   name: 'backup',
@@ -13,7 +16,7 @@ export const BACKUP: MixedOperator = {
     const { command, damage } = backupsOf(operator, 'backup')
     const strong = new Set([shared.name, ...workloads.flatMap(({ kind, name }) => (kind === 'strong' ? [name] : []))])
     return {
-      async act() {
+      async act(round) {
         const revisions = new Map<string, number>()
         for (const name of strong) {
           const { header } = await insist(async () => spaceOf(client, name).range({ key: '/', countOnly: true }))
@@ -24,6 +27,7 @@ export const BACKUP: MixedOperator = {
           ...command,
           checkDone: async (report) => [...omissionsOf(report, spaces, revisions), ...(await damage())],
         })
+        if (round === 1 && operator.draw('stalled') < STALL_CHANCE) await stalledBackup(operator, 'backup')
       },
     }
   },

@@ -98,8 +98,9 @@ async function neglect(operator: OperatorStage): Promise<void> {
   // An automatic compaction may have made room.
   if ((await insist(async () => space.maintenance.alarms())).length === 0) return
   count('neglected')
-  if ((await consult(operator, stage.cluster))?.length === 0)
-    report(`doctor-healthy: it has no finding, but ${shared.name} has been full for minutes`)
+  const findings = (await consult(operator, stage.cluster)) ?? []
+  if (!findings.some(({ what, fix }) => /quota|NOSPACE/.test(what + fix)))
+    report(`doctor-healthy: no finding names the quota, but ${shared.name} has been full for minutes`)
 }
 
 /** Writes large values until the space is full. */
