@@ -125,7 +125,7 @@ export type UndeleteOptions = CallOptions & {
   readonly expired?: boolean
   /**
    * Also restores objects under a public prefix that were deleted before the bucket's policy last changed. Without it
-   * they stay deleted, and the call rejects with `invalid-request` once it has restored the others.
+   * the call rejects with `invalid-request` if there are any.
    */
   readonly allowPublic?: boolean
   /** Called for each restored object that a lifecycle rule will expire again. */
@@ -346,7 +346,7 @@ async function undelete(
   const counts = `${withheld.length} of ${withheld.length + keys.length} objects`
   return refuse(
     'invalid-request',
-    `${counts} ${dryRun ? 'would stay' : 'stay'} deleted, such as ${JSON.stringify(withheld[0])}: they would be public, and may never have been`,
+    `${counts} ${dryRun ? 'cannot be' : 'were not'} undeleted, such as ${JSON.stringify(withheld[0])}: they would be public, and may never have been`,
     'Make their prefix private first, or publish them: --allow-public, or allowPublic: true.',
   )
 }
@@ -430,7 +430,15 @@ export function createBucketCalls(call: Call): BucketCalls {
           change === 'off' ? { bucket, act: 'off', days: 0 } : { bucket, act: 'on', days: change.days },
           options,
         ),
-      undelete: (bucket, withinMs, options = {}) => undelete(call, bucket, withinMs, options),
+      async undelete(bucket, withinMs, options = {}) {
+        // A dry pass lets a refusal come before the first change. Only a public bucket needs it.
+        if (options.dryRun !== true && options.allowPublic !== true) {
+          const buckets = await invoke(OBJECT_PATHS.listBuckets, false, '', options)
+          if (buckets.some(({ name, publicPrefixes }) => name === bucket && publicPrefixes.length > 0))
+            await undelete(call, bucket, withinMs, { ...options, dryRun: true, onExpiration() {} })
+        }
+        return undelete(call, bucket, withinMs, options)
+      },
       listObjects: (bucket, options = {}) => listObjects(call, bucket, options),
       files: (bucket, options = {}) => listObjects(call, bucket, options),
       size: (bucket, options = {}) => measure(call, bucket, options),

@@ -1,7 +1,7 @@
 /** Lists recently deleted objects under a prefix, and undeletes them. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { utf8 } from '../../src/platform/base/index.ts'
+import { SkeinError, utf8 } from '../../src/platform/base/index.ts'
 import { describeExpirations, type Expiration } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { HOME } from './cluster.ts'
@@ -35,20 +35,28 @@ export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { reado
     const { buckets } = cluster.client(HOME)
     const expirations: Expiration[] = []
     const onExpiration = (one: Expiration): void => void expirations.push(one)
-    const keys = await buckets.undelete(bucket, span.ms, { prefix, dryRun: true, onExpiration })
+    const keys = await buckets.undelete(bucket, span.ms, { prefix, dryRun: true, allowPublic: true, onExpiration })
+    const allowPublic = await buckets.undelete(bucket, span.ms, { prefix, dryRun: true }).then(
+      () => false,
+      (error: unknown) => {
+        if (!(error instanceof SkeinError) || error.code !== 'invalid-request') throw error
+        return true
+      },
+    )
     const question = {
       title: `Restore ${count(keys.length, 'object')}?`,
       action: 'Restore',
       detail: (
         <>
+          {allowPublic && <p class="problem">Objects that may never have been public would become public.</p>}
           <Names of={keys} />
           {expirations.length > 0 && <Names of={describeExpirations(expirations, utcDay)} />}
         </>
       ),
     }
     // Undelete works by prefix, so ask for confirmation if it would match other objects too.
-    if ((keys.join() !== prefix || expirations.length > 0) && !(await ask(question))) return
-    await buckets.undelete(bucket, span.ms, { prefix })
+    if ((keys.join() !== prefix || expirations.length > 0 || allowPublic) && !(await ask(question))) return
+    await buckets.undelete(bucket, span.ms, { prefix, allowPublic })
     await find(span)
     onBack()
   }

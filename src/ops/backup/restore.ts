@@ -153,9 +153,13 @@ export async function restoreObjects(
       await calls.restoreBucket({ bucket, record: EMPTY, readers: [], writers: [], opens: true })
     })
     const selectedObjects = async function* (): AsyncGenerator<SavedObject> {
+      let previousName = ''
       for await (const file of mergeObjects(context, saved.listings, options.start, onDamage))
         if (options.isExactName !== true || file.name === options.start) {
           wasDeleted ||= options.isExactName === true && file.isMarker && !file.isOld
+          // Its current version was in a damaged part of the listing.
+          if (file.isOld && file.name !== previousName) lacksCurrent.add(file.name)
+          previousName = file.name
           await opener.begin(file)
           yield file
         }

@@ -74,7 +74,7 @@ operatorTest(
 
 operatorTest(
   'undelete withholds an object that was deleted before its bucket became public',
-  async ({ client: { buckets }, s3, anonymous }) => {
+  async ({ client: { buckets }, s3, save, open, anonymous }) => {
     await buckets.create('press')
     await buckets.keepVersions('press', { days: 7 })
     await s3('PUT', SECRET, LOGO)
@@ -83,7 +83,16 @@ operatorTest(
     await s3('DELETE', SECRET, LOGO)
     for (const dryRun of [true, false])
       await assert.rejects(buckets.undelete('press', 60_000, { dryRun }), { message: /^1 of 2 objects .*verträge/ })
-    assert.deepEqual(await anonymous(SECRET, LOGO), [404, 200])
+    assert.deepEqual(await anonymous(SECRET, LOGO), [404, 404])
+    assert.deepEqual(await buckets.undelete('press', 60_000, { prefix: 'logos/' }), ['logos/1'])
+
+    // A restored version is newer than the policy.
+    await buckets.create('site')
+    await buckets.keepVersions('site', { days: 7 })
+    await buckets.makePublic('site')
+    const restore = await open(await save())
+    await restoreBucket(restore, restore.objects, { ...PRESS, to: 'site' })
+    await assert.rejects(buckets.undelete('site', 60_000), { message: /^1 of 1 objects/ })
     assert.deepEqual(await buckets.undelete('press', 60_000, { allowPublic: true }), ['verträge/1'])
   },
 )

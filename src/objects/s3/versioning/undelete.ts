@@ -134,7 +134,8 @@ function undeleteOne(
   return findNewest(context, req, undeletion, (found) => {
     if (!found.ok) return done(found)
     if (found.value === undefined) return done(ok(undefined))
-    if (undeletion.keepsPrivate && wouldPublish(policy, req.key, found.value.object)) return done(ok('withheld'))
+    if (undeletion.keepsPrivate && wouldPublish(policy, req.key, found.value.object, marker))
+      return done(ok('withheld'))
     const object = headOf(found.value.object)
     if (!object.ok || undeletion.isDryRun) return done(object)
     return restore(context, req, { marker, head: head.value, ...found.value }, (isBack) =>
@@ -144,8 +145,10 @@ function undeleteOne(
 }
 
 /** A noncurrent version's record dates from its deletion. Earlier policies are not kept, so any later change counts. */
-function wouldPublish(policy: KeyValue | undefined, key: string, version: KeyValue): boolean {
-  if (policy === undefined || policy.modRevision < version.modRevision) return false
+function wouldPublish(policy: KeyValue | undefined, key: string, version: KeyValue, marker: KeyValue): boolean {
+  // A restore writes the version after its delete marker, and its revision then says nothing.
+  const isRestored = version.modRevision > marker.modRevision
+  if (policy === undefined || (policy.modRevision < version.modRevision && !isRestored)) return false
   return publicPrefixesIn(policy.value).some((prefix) => key.startsWith(latin1(utf8(prefix))))
 }
 
