@@ -15,13 +15,13 @@ import { restoreOptions, withObjectCalls, type Snapshot } from './restore-source
 export async function restoreOneBucket(
   parsed: Parsed,
   output: Output,
-  { context, manifest }: Snapshot,
+  { context, manifest, isPartial }: Snapshot,
 ): Promise<number> {
   const options = restoreOptionsOf(parsed)
   const saved =
     manifest.files ??
     refuse('not-found', 'cannot restore the bucket: this snapshot has no objects', 'Choose another one with --at.')
-  return withClient(parsed, async (client, session) =>
+  const exitCode = await withClient(parsed, async (client, session) =>
     withObjectCalls(session, async (calls) => {
       const operator = {
         ...restoreOptions(parsed),
@@ -35,6 +35,7 @@ export async function restoreOneBucket(
       return printPlan(output, { spaces: [], objects, refusal: objects.refusal, lacksSpaces: false })
     }),
   )
+  return isPartial === true ? EXIT.refused : exitCode
 }
 
 export function printNoObjects(output: Output): number {

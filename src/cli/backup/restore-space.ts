@@ -19,7 +19,7 @@ export async function restoreSpaces(parsed: Parsed, output: Output, source: Rest
   if (parsed.flag('all-spaces') && only !== undefined) usage('give either --space or --all-spaces, not both')
   const isDryRun = parsed.flag('dry-run')
   const names = only === undefined ? source.saved.others((line) => output.progress(inOneLine(line))) : []
-  let isExact = true
+  let isExact = source.snapshot?.isPartial !== true
   const options = { ...restoreOptions(parsed), output, onInexact: (): void => void (isExact = false) }
   const exitCode = await withClient(parsed, async (client, session) =>
     withRestore({ ...options, client }, session, source, async (restore) => {

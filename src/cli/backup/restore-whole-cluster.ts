@@ -27,7 +27,9 @@ export async function restoreCluster(parsed: Parsed, output: Output): Promise<nu
     const { restore: earlier } = status
     if (earlier !== undefined && earlier.done < earlier.steps && !output.json)
       output.print(`resuming at step ${earlier.done + 1} of ${earlier.steps}`)
-    return withRestore({ ...options, client, output }, session, source, async (restore) => {
+    let isExact = source.snapshot?.isPartial !== true
+    const onInexact = (): void => void (isExact = false)
+    const exitCode = await withRestore({ ...options, client, output, onInexact }, session, source, async (restore) => {
       const clusterRestore = {
         ...restore,
         status,
@@ -46,6 +48,7 @@ export async function restoreCluster(parsed: Parsed, output: Output): Promise<nu
       await resumeBackups(parsed, output, source, session)
       return code
     })
+    return isExact ? exitCode : EXIT.refused
   })
 }
 

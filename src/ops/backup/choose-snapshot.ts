@@ -5,7 +5,12 @@ import { noSuchSnapshot, readManifests, type Manifest, type StaleSpace } from '.
 import { describeStale } from './save-spaces.ts'
 import { snapshotsWithWhole } from './unfinished-restores.ts'
 
-export type ChosenSnapshot = { readonly name: string; readonly manifest: Manifest }
+export type ChosenSnapshot = {
+  readonly name: string
+  readonly manifest: Manifest
+  /** Whether it has only a part of a space or bucket that is to be restored. */
+  readonly isPartial?: boolean
+}
 
 export type SnapshotChoice = {
   /** A snapshot's name, or a prefix of it. Undefined for the newest. */
@@ -35,9 +40,11 @@ export async function chooseSnapshot(
     refuse(problem.code, problem.message, `The newest that can be read: --at ${readable.name}`)
   }
   for (const stale of manifest.staleSpaces ?? []) warn(`warning: in the snapshot ${name}, ${describeStale(stale)}`)
-  if (at !== undefined) return { name, manifest }
   const isWanted = (stale: StaleSpace): boolean =>
     bucket === undefined ? space === undefined || stale.name === space : stale.bucket === bucket
+  const isPartial = manifest.staleSpaces?.some((stale) => stale.from === 'partial-restore' && isWanted(stale)) === true
+  const chosen = { name, manifest, ...(isPartial && { isPartial }) }
+  if (at !== undefined) return chosen
   // Repeating an interrupted restore must not complete it from the backup of its own first half.
   for (const stale of manifest.staleSpaces ?? []) {
     const lacksData = stale.isRestoring === true && stale.from !== 'earlier-snapshot'
@@ -62,5 +69,5 @@ export async function chooseSnapshot(
       `the newest snapshot, ${name}, has no objects`,
       `The newest with objects: --at ${withObjects.name}. To restore without objects: --at ${name}.`,
     )
-  return { name, manifest }
+  return chosen
 }
