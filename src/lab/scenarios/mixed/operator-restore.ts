@@ -1,6 +1,6 @@
 /** `skein restore --space`: restores a space of any kind under a new name, beside a live writer or a worker. */
 import { type Client, codecs, connectClient } from '../../../client/index.ts'
-import type { SaveReport } from '../../../ops/backup/index.ts'
+import { chooseSnapshot, type SaveReport } from '../../../ops/backup/index.ts'
 import { previewOneSpace, restoreOneSpace, type Restore } from '../../../ops/restore/index.ts'
 import { SkeinError } from '../../../platform/base/index.ts'
 import { openRestore } from '../backup-commands.ts'
@@ -51,7 +51,9 @@ export const RESTORE: MixedOperator = {
         if (snapshot === undefined) return
         if (round === 1) {
           if (operator.draw('abandon') >= ABANDON_CHANCE) return
-          abandoned = { snapshot, source: own, name: 'forgotten', mayBeInUse: false }
+          // The backup may have run twice, and a prune keeps only the newest complete snapshot.
+          const newest = await chooseSnapshot(backups.context, { at: undefined, needsObjects: false, warn() {} })
+          abandoned = { snapshot: { ...snapshot, ...newest }, source: own, name: 'forgotten', mayBeInUse: false }
           const { command } = commandOf(operator, backups, abandoned)
           return abandonRestore(operator, command, { ...own, name: abandoned.name })
         }
