@@ -188,7 +188,10 @@ async function witnessEveryServer(stage: Stage, writes: Write[]): Promise<void> 
 async function witness(stage: Stage, server: SimServer, space: string, writes: Write[]): Promise<void> {
   const { simulation, cluster } = stage
   const name = `witness-${server.name}-${space}`
-  const client = connectClient(simulation.process('witnesses').world, { endpoints: [server.address], timeoutMs: CALL_MS })
+  const client = connectClient(simulation.process('witnesses').world, {
+    endpoints: [server.address],
+    timeoutMs: CALL_MS,
+  })
   const put = writerOf(client, space)
   for (let number = 1; stage.running; number++) {
     await simulation.sleep(PAUSE_MS)
