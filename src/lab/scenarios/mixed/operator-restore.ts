@@ -22,6 +22,7 @@ const KEYS = ['a/0', 'z/1', 'a/2', 'z/3'] as const
 /** Enough to end a batch, so that a restore can stop halfway. */
 const FILLER = 'x'.repeat(270_000)
 const ABANDON_CHANCE = 0.5
+const CALL_GAP_MS = 100
 const RESTORE_STEPS = 18
 const CONVERGENCE_MS = 30_000
 const POLL_MS = 500
@@ -205,6 +206,10 @@ async function restoreBesideWorker(
   const { command, lines } = commandOf(operator, backups, job, (printed) => {
     if (printed.some((line) => line.includes('restored by value')))
       stopWorker ??= startGreedyWorker(operator, space, queue)
+    // A slow restore gives the worker time between two transactions.
+    const { simulation } = operator.stage
+    const process = simulation.process(RESTORE.name)
+    if (stopWorker !== undefined && !process.paused) simulation.at(simulation.nowMs + CALL_GAP_MS, process.pause())
   })
   const result = await operator.perform({ ...command, isAuxiliary: true, allows: isInUse })
   const isReordered = lines.some((line) => line.includes('out of order'))
