@@ -82,7 +82,7 @@ function json<T = unknown>(schema?: StandardSchema<T>): Codec<T> {
 
 /**
  * Checks a read-modify-write, which stores a schema's output as its next input. Throws `codec-failed` if that would
- * repeat a transform, and warns if it drops fields that the schema does not know.
+ * change a field that the caller left alone. Warns if it transforms another, or drops fields unknown to the schema.
  */
 export function checkWriteBack<T>(
   codec: Codec<T>,
@@ -100,7 +100,10 @@ export function checkWriteBack<T>(
     ...repeatedTransforms(validate, after, newOutput),
   ]
   const readsDifferently = repeated.length > 0 ? differences(newOutput, value) : undefined
-  if (repeated.some((path) => readsDifferently?.has(path) === true)) {
+  const transformed = repeated.filter((path) => readsDifferently?.has(path) === true)
+  // A field that the caller has set may be new input, which is transformed once.
+  const setByCaller = transformed.length > 0 ? differences(oldOutput, value) : undefined
+  if (transformed.some((path) => setByCaller?.has(path) === false)) {
     const key = text(read.keyBytes)
     const refusal = failure('codec-failed', `cannot update ${JSON.stringify(key)}: ${NOT_IDEMPOTENT}`, {
       key,
@@ -108,6 +111,7 @@ export function checkWriteBack<T>(
     })
     throw new SkeinError({ ...refusal, hint: TRANSFORM_HINT })
   }
+  if (transformed.length > 0) warnOnce('updateTransformsField')
   if (lacksFields(oldOutput, stored) && lacksFields(value, stored)) warnOnce('updateStripsFields')
 }
 

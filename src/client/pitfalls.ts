@@ -13,6 +13,10 @@ const PITFALLS = {
     'value-incomplete',
     'update drops stored fields that the schema strips: use z.looseObject or the like to keep them',
   ],
+  updateTransformsField: [
+    'transform-repeats',
+    'update stores its result as the schema’s input, so the next read transforms it again: return the field in its input form',
+  ],
   secondDo: ['operation-dropped', 'a second do() dropped the operations of the first: pass them all to one do(a, b)'],
   secondElse: [
     'operation-dropped',

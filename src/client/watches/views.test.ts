@@ -152,3 +152,14 @@ test('a schema with Yup’s interface is validated synchronously', () => {
   assert.equal(codecs.json(schema).decode(utf8('7')), 7)
   assert.throws(() => codecs.json(schema).encode('7'), /expected number/)
 })
+
+clusterTest(
+  'update takes a field in the schema’s input form, with a warning',
+  async ({ clients: [client], warnings }) => {
+    const prices = client.with({ codec: codecs.json(z.number().transform((euros) => euros * 100)) })
+    await client.put('tea', '1')
+    await prices.update('tea', (cents = 0) => cents / 100 + 1)
+    assert.equal((await prices.get('tea'))?.value, 200)
+    assert.match(warnings.join(), /transform-repeats: update/)
+  },
+)
