@@ -19,7 +19,11 @@ for (const space of ['default', 'orders'])
     const tuning = { keepEntries: WRITES / 3, checkpointDelayMs: 1 }
     const withServer = async (use: (server: Awaited<ReturnType<typeof Skein.start>>) => Promise<unknown>) => {
       const server = await Skein.start({ dataDirectory, listen: `127.0.0.1:${port}`, tuning })
-      await use(server).finally(async () => server.stop())
+      try {
+        await use(server)
+      } finally {
+        await server.stop()
+      }
     }
 
     await withServer(async ({ client }) => client.spaces.create('orders'))
