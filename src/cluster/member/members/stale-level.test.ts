@@ -72,7 +72,7 @@ clusterTest(
 
     const resumed = stale.space('users', { kind: 'sharded' }).watch({ prefix: '', after })
     const calls: readonly (() => Promise<unknown>)[] = [
-      async () => stale.queue('ledger').push(1, { group: 'account' }),
+      async () => stale.queue('ledger').push(1, { group: 'account', id: 'entry' }),
       async () => stale.queue('ledger').configure({ concurrency: 1 }),
       async () => stale.maintenance.setVoters(3),
       async () => stale.spaces.drain(member?.id),

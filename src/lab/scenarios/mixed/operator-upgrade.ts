@@ -37,7 +37,12 @@ export const UPGRADE: MixedOperator = {
         const healMs = Math.min(simulation.nowMs + PARTITION_MS, stage.workloadEndMs)
         if (!isRaised() && healMs > simulation.nowMs && draw('partition') < PARTITION_CHANCE)
           isolate(operator, drawFollower(), healMs)
-        const result = await perform({
+        // Applications do not wait for the operator, who may pause and repeat the command until the partition is over.
+        let isRunning = true
+        const using = eventually(stage, () => isRaised() || !isRunning).then(async () =>
+          isRaised() ? useNewFeatures(operator) : undefined,
+        )
+        await perform({
           title: 'upgrade finish',
           steps: 1,
           run: async ({ client }) => client.maintenance.finishUpgrade(),
@@ -46,7 +51,8 @@ export const UPGRADE: MixedOperator = {
             (code === 'config-change-refused' || (code === 'unimplemented' && !message.includes('install'))) && 'race',
           checkDone: async () => ((await eventually(stage, isRaised)) ? [] : ['the feature level has not risen']),
         })
-        if (result.type === 'done') await useNewFeatures(operator)
+        isRunning = false
+        await using
       },
       async settle() {
         if (!isRaised()) return

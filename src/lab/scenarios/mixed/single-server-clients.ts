@@ -62,7 +62,8 @@ async function callAtEach(
 export async function useNewFeatures(operator: OperatorStage): Promise<void> {
   const sharedOf = (client: Client): Client => spaceOf(client, operator.shared.name)
   await callAtEach(operator, 'stale-refusal', {
-    'a grouped push': async (client) => sharedOf(client).queue(QUEUE).push(1, { group: 'account' }),
+    // With an id, the push is one call, and needs no read that would fail first.
+    'a grouped push': async (client) => sharedOf(client).queue(QUEUE).push(1, { group: 'account', id: 'entry' }),
     'a read of the history': async (client) => sharedOf(client).history({ prefix: KEY })[Symbol.asyncIterator]().next(),
     'the scaling status': async (client) => client.scaling.status(),
   })
