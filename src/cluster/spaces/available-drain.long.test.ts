@@ -19,7 +19,7 @@ type Left = {
   readonly heal: () => void
 }
 
-/** At the feature levels of 0.3.0, an unlisted replica still hands its writes over. */
+/** At the feature levels of older releases, an unlisted replica still hands its writes over. */
 const OLDER = { ...FOUR, server: { beginsAsOlder: true } }
 
 const copiesOf = async (client: Client): Promise<readonly string[]> =>

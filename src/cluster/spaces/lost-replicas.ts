@@ -69,10 +69,10 @@ export function checkDiskLost(context: LostReplicasContext, server: MemberId): R
 
 /**
  * Whether a replica that the catalogue does not list may still hand its writes over. Releases up to 0.3.0 drop the
- * replica of an unreachable server. Later ones drop only one that has handed over or is declared lost, and the data of
- * a lost one would add to what the operator has restored since.
+ * replica of an unreachable server, and up to 0.6.0 a moved replica can accept writes again after a crash. Without such
+ * servers, an unlisted replica has handed over or is declared lost, and would add to what the operator has restored.
  */
-export const mayUnlistedHandOver = (home: Metadata): boolean => home.status().membership.level <= LEVELS.checksums
+export const mayUnlistedHandOver = (home: Metadata): boolean => home.status().membership.level <= LEVELS.flowControl
 
 /**
  * Removes a drained server's replicas of available spaces from the catalogue. A space's last replica is replaced by an
