@@ -11,18 +11,18 @@ const CHECK_MS = 100
 process.on('SIGTERM', () => undefined)
 
 const [marker = '', graceMs] = process.argv.slice(2)
-let report: WatchdogReport = {}
-await new Promise<void>((resolve) => {
+const { root } = await new Promise<WatchdogReport>((resolve) => {
+  let report: WatchdogReport = {}
   const lines = createInterface({ input: process.stdin })
   lines.on('line', (line) => (report = JSON.parse(line) as WatchdogReport))
-  lines.on('close', resolve)
+  lines.on('close', () => resolve(report))
   // Two checks must agree: a newer report may be unread, and a running parent ends the tree itself.
   let wasExpired = false
   setInterval(() => {
     const isExpired = report.expiresMs !== undefined && systemMs() >= report.expiresMs
-    if (isExpired && wasExpired) resolve()
+    if (isExpired && wasExpired) resolve(report)
     wasExpired = isExpired
   }, CHECK_MS).unref()
 })
 const deadlineMs = systemMs() + Number(graceMs)
-await terminateTree({ marker, root: report.root }, { isOverdue: () => systemMs() >= deadlineMs })
+await terminateTree({ marker, root }, { isOverdue: () => systemMs() >= deadlineMs })
