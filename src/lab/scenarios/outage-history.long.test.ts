@@ -41,7 +41,8 @@ test('an outage of an available space is recorded even if all disks are full', a
 })
 
 test('writes that followers commit past the leader’s stalled disk are no outage', async () => {
-  await pass(0, { kind: 'stalled-disk', ...LONG, params: { target: 'leader' } })
+  const { tally } = await pass(0, { kind: 'stalled-disk', ...LONG, params: { target: 'leader' } })
+  assert.equal(tally['outages'], 0)
 })
 
 test('an outage of an available space is still reported after a replica has moved to a new server', async () => {
