@@ -107,6 +107,8 @@ type OpenReplica = {
   readonly api: AvailableReplica
   readonly stopListening: () => void
   isServing: boolean
+  /** Whether the event history counts the replica as one that takes writes. */
+  isRecorded: boolean
   /** Whether the replica's writes are stalled, waiting for the disk. */
   isStuck: boolean
 }
@@ -136,19 +138,13 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
   const close = (space: GroupId): void => {
     const open = copies.get(space)
     copies.delete(space)
+    if (open !== undefined && !isClosed) recordService(eventHistory, space, open, false)
     if (open !== undefined) context.traffic.groups.delete(space)
     open?.stopListening()
     open?.crdt.close()
   }
 
-  const lagViewOf = ({ server = self, lacks, behindMs, awayMs }: ReplicaLag): ReplicaLagView => ({
-    memberId: server,
-    name: nameOf(server),
-    lacks: lacks ?? 0,
-    behindMs: Math.round(behindMs),
-    awayMs: Math.ceil(awayMs),
-    unknown: lacks === undefined,
-  })
+  const lagViewOf = lagViewer(context)
 
   const replicas: AvailableReplicas = {
     open({ number, name }, done, beforeStart) {
@@ -205,7 +201,14 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
           hasReplicaOn: (server) => listed(number).some((replica) => replica.server === server),
           measureLag: (done) => crdt.measure((copies) => done(copies.map(lagViewOf))),
         }
-        copies.set(number, { crdt, api, stopListening: storage.listen(crdt), isServing: false, isStuck: false })
+        copies.set(number, {
+          crdt,
+          api,
+          stopListening: storage.listen(crdt),
+          isServing: false,
+          isRecorded: false,
+          isStuck: false,
+        })
         return done()
       })
     },
@@ -214,7 +217,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
       const open = copies.get(space)
       if (open === undefined) return
       open.isServing = true
-      if (!open.isStuck) eventHistory.recordSpaceEvent(space, { type: 'serves' })
+      recordService(eventHistory, space, open, replicas.get(space) !== undefined)
     },
     get(space) {
       const open = copies.get(space)
@@ -232,7 +235,10 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
     replicationStateOf: (space) => copies.get(space)?.crdt ?? (unstarted.has(space) ? EMPTY_REPLICA : undefined),
     close,
     updatePeers() {
-      for (const { crdt } of copies.values()) crdt.updatePeers()
+      for (const [space, open] of copies) {
+        open.crdt.updatePeers()
+        recordService(eventHistory, space, open, replicas.get(space) !== undefined)
+      }
     },
     onFrame(from, { group, message }) {
       copies.get(group)?.crdt.onMessage(from, message)
@@ -297,6 +303,19 @@ const EMPTY_REPLICA: ReplicationState = {
   requestFromAll() {},
 }
 
+/** A joining or leaving replica takes no writes, so it must not hide an outage of the others. */
+function recordService(
+  eventHistory: AvailableReplicasContext['eventHistory'],
+  space: GroupId,
+  open: OpenReplica,
+  takesWrites: boolean,
+): void {
+  if (open.isRecorded === takesWrites) return
+  open.isRecorded = takesWrites
+  if (!takesWrites) eventHistory.recordSpaceEvent(space, { type: 'leaves' })
+  else if (!open.isStuck) eventHistory.recordSpaceEvent(space, { type: 'serves' })
+}
+
 function recordStall(
   eventHistory: AvailableReplicasContext['eventHistory'],
   space: GroupId,
@@ -305,7 +324,7 @@ function recordStall(
 ): void {
   if (open === undefined) return
   open.isStuck = sinceMs !== undefined
-  if (open.isServing)
+  if (open.isRecorded)
     eventHistory.recordSpaceEvent(space, sinceMs === undefined ? { type: 'serves' } : { type: 'stuck', sinceMs })
 }
 
@@ -319,3 +338,14 @@ function staleFailure(ms: number, servers: readonly string[]): Failure {
   const text = `this replica may lack what ${servers.join(' and ')} had ${ms} ms ago, and could not confirm that it has caught up`
   return failure('stale', text, { servers: servers.join(',') })
 }
+
+const lagViewer =
+  ({ self, directory }: AvailableReplicasContext) =>
+  ({ server = self, lacks, behindMs, awayMs }: ReplicaLag): ReplicaLagView => ({
+    memberId: server,
+    name: directory.nameOf(server),
+    lacks: lacks ?? 0,
+    behindMs: Math.round(behindMs),
+    awayMs: Math.ceil(awayMs),
+    unknown: lacks === undefined,
+  })

@@ -242,13 +242,12 @@ function serve(reconciler: ReconcilerState, { space, copy }: AssignedReplica, st
 
 function deleteReplica(reconciler: ReconcilerState, replica: HostedReplica): void {
   const { context, hostedReplicas, busy, locals } = reconciler
-  const { groups, world, eventHistory, tasks } = context.member
+  const { groups, world, tasks } = context.member
   const { space } = replica
   busy.add(space)
   reconciler.damaged.delete(space)
   if (context.available.isOpen(space)) {
     context.available.close(space)
-    eventHistory.recordSpaceEvent(space, { type: 'leaves' })
     context.served.changed()
   }
   locals.end(space)

@@ -40,11 +40,6 @@ test('an outage of an available space is recorded even if all disks are full', a
   })
 })
 
-test('writes that followers commit past the leader’s stalled disk are no outage', async () => {
-  const { tally } = await pass(0, { kind: 'stalled-disk', ...LONG, params: { target: 'leader' } })
-  assert.equal(tally['outages'], 0)
-})
-
 test('an outage of an available space is still reported after a replica has moved to a new server', async () => {
   const { tally } = await pass(3, CRASH, { kind: 'replace-member', atMs: 13_000, params: { target: 0 } })
   assert.equal(tally['replaced'], 1)
@@ -52,4 +47,13 @@ test('an outage of an available space is still reported after a replica has move
 
 test('an outage is still reported after a replica has moved to a replaced server', async () => {
   await pass(3, CRASH, { kind: 'lost-disk', atMs: 13_000, untilMs: 13_100, params: { target: 0 } })
+})
+
+test('an outage is reported if the leader dies while its peers are paused', async () => {
+  const params = { targets: ['leader'], keepWrites: true, silent: false } as const
+  await pass(
+    3,
+    { kind: 'pause', ...LONG, params: { targets } },
+    { kind: 'crash', atMs: 5_000, untilMs: 11_000, params },
+  )
 })

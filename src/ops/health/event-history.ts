@@ -112,7 +112,7 @@ export function groupBy<Key, Value>(
 function inOrder(
   runs: Iterable<readonly [string, readonly [HistoryEvent, ...HistoryEvent[]]]>,
 ): readonly [string, readonly [HistoryEvent, ...HistoryEvent[]]][] {
-  const placeOf = (run: string): readonly [string, number] => [run.replace(/\.\d+$/, ''), Number(run.split('.').at(-1))]
+  const placeOf = (run: string): readonly [string, number] => [run.replace(/\.\d+$/, ''), restartsOf(run)]
   return Array.from(
     runs,
     ([run, events]) => [run, events] as [string, readonly [HistoryEvent, ...HistoryEvent[]]],
@@ -140,6 +140,8 @@ function isGone({ events, servers, silent }: ClusterHistory, server: string): bo
   })
   return last.length > 0 && last.every(({ type }) => type === 'away')
 }
+
+const restartsOf = (run: string): number => Number(run.split('.').at(-1))
 
 const isOfConnection = (type: HistoryEvent['type']): boolean => type === 'away' || type === 'back'
 
@@ -202,7 +204,8 @@ export function incarnationsOf(eventHistory: ClusterHistory): ReadonlyMap<string
       // it. Ignore peer connections made after its own signs: they belong to a failed restart. A power loss rolls the
       // heartbeat back, but not the events, which peers have replicated.
       const lastEventMs = runEvents.at(-1)?.atMs ?? 0
-      const aliveMs = Math.max(started?.aliveMs ?? Infinity, lastEventMs + HANDSHAKE_SKEW_MS)
+      const hasFailedRestarts = started !== undefined && restartsOf(started.run) > restartsOf(run) + 1
+      const aliveMs = Math.max(started?.aliveMs ?? (hasFailedRestarts ? 0 : Infinity), lastEventMs + HANDSHAKE_SKEW_MS)
       const lastSeen = (disconnects.get(server) ?? []).flatMap(({ lastHeardMs, connectedMs }) => {
         // A connection to this process cannot outlast it, even if the next one's start is dated earlier.
         const isOwnConnection = Number.isFinite(connectedMs) && Number.isFinite(aliveMs) && connectedMs < nextMs

@@ -22,7 +22,8 @@ function sentences(
   const runs = new Map<string, number>()
   for (const line of transcript.trim().split('\n')) {
     const [at = '', by = '', type = '', ...fields] = line.trim().split(/\s+/)
-    if (type === 'started') runs.set(by, (runs.get(by) ?? 0) + 1)
+    if (type === 'started' || type === 'fails-to-start') runs.set(by, (runs.get(by) ?? 0) + 1)
+    if (type === 'fails-to-start') continue
     const given = Object.fromEntries(fields.map((field) => field.split('=') as [string, string]))
     const ms = (name: string): object =>
       given[name] === undefined ? {} : { [`${name}Ms`]: Number(given[name]) * 1_000 }
@@ -498,4 +499,15 @@ test('short stalls are folded into one incident, and a long, late or ongoing one
     `For 2.0 s nothing could be written to default, because ${cause}`,
     'For 3.0 s until now nothing could be written to default, because S1 led and did not answer in time.',
   ])
+})
+
+test('a failed start hides no outage if the heartbeat is lost too', () => {
+  const report = sentences(`${BEGUN}
+    20  S2 away server=S1 since=20
+    29  S1 fails-to-start
+    29  S2 back server=S1
+    29.5 S2 away server=S1 since=29.5
+    30  S1 started
+    30  S2 leads term=3 spaces=1-2`)
+  assert.match(report.join(), /For 10 s nothing could be written/)
 })

@@ -75,6 +75,32 @@ export const ADVICE_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'outage-hidden-by-paused-peer',
+    bug: 'a leader that died while its peers were paused counts as up until they resume',
+    edits: [
+      { file: 'src/cluster/member/history/event-history.ts', text: 'readMs <= lastPause.toMs', replacement: 'false' },
+    ],
+    test: {
+      file: 'src/lab/scenarios/outage-history.long.test.ts',
+      name: 'an outage is reported if the leader dies while its peers are paused',
+    },
+  },
+  {
+    name: 'outage-hidden-by-joining-replica',
+    bug: 'a joining replica of an available space counts as taking writes',
+    edits: [
+      {
+        file: 'src/cluster/spaces/available-replicas.ts',
+        text: '  if (open.isRecorded === takesWrites)',
+        replacement: '  takesWrites ||= open.isServing\n  if (open.isRecorded === takesWrites)',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/outage-reports.long.test.ts',
+      name: 'a replica that cannot catch up hides no outage',
+    },
+  },
+  {
     name: 'outage-report-waits-for-leader-fsync',
     bug: 'a stalled disk at the leader is reported as an outage while followers commit',
     edits: [
@@ -85,7 +111,7 @@ export const ADVICE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/lab/scenarios/outage-history.long.test.ts',
+      file: 'src/cluster/spaces/outage-reports.long.test.ts',
       name: 'writes that followers commit past the leader’s stalled disk are no outage',
     },
   },

@@ -93,6 +93,7 @@ export function createEventHistory({
   const serving = new Set<GroupId>()
   let lastHeartbeatMs = startMs
   let recentPausesMs: number[] = []
+  let lastPause = { fromMs: 0, toMs: Number.NEGATIVE_INFINITY }
   let lastNumber = 0
   let isLoaded = false
   const loadWaiters: (() => void)[] = []
@@ -110,6 +111,10 @@ export function createEventHistory({
   }
   const wallMs = (): number => agreedMs() ?? clock.wallMs()
 
+  /** What a server reads as it resumes may have been sent at the start of its pause, by a peer that has died since. */
+  const lastHeardMs = (readMs: number): number =>
+    readMs <= lastPause.toMs ? Math.min(readMs, lastPause.fromMs) : readMs
+
   const flush = (): void => {
     const nowMs = clock.monotonicMs()
     const isEarly = agreedMs() === undefined && nowMs - startMs < CLOCK_WAIT_MS && onClosed === undefined
@@ -119,7 +124,10 @@ export function createEventHistory({
     const clockOffsetMs = wallMs() - nowMs
     const events = pending.map(({ atMs, body, spaces }): HistoryEvent => {
       const header = { by: name, run, number: ++lastNumber, atMs: Math.round(atMs + clockOffsetMs) }
-      const since = 'sinceMs' in body ? { sinceMs: Math.round(body.sinceMs + clockOffsetMs) } : {}
+      const since =
+        'sinceMs' in body
+          ? { sinceMs: Math.round((body.type === 'away' ? lastHeardMs(body.sinceMs) : body.sinceMs) + clockOffsetMs) }
+          : {}
       const lastRun = body.type === 'started' ? previousRun : {}
       return { ...header, ...body, ...lastRun, ...since, ...(spaces && { spaces: rangesOf(spaces) }) }
     })
@@ -161,6 +169,7 @@ export function createEventHistory({
   }
   /** A leader reports its own pause as a stall. An available space has none, and no write waits while its replica is paused. */
   const recordPause = (nowMs: number): void => {
+    lastPause = { fromMs: lastHeartbeatMs, toMs: nowMs + HEARTBEAT_MS }
     recentPausesMs = recentPausesMs.filter((atMs) => nowMs - atMs < DAY_MS)
     const excess = Math.max(0, recentPausesMs.length + 1 - PAUSES_PER_DAY)
     if (nowMs - lastHeartbeatMs < PAUSE_MS * 2 ** excess) return

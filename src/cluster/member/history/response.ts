@@ -83,7 +83,7 @@ function spacesOf(member: MemberState): readonly (readonly [number, HistorySpace
       {
         name: spaceNameOf(space),
         ...(space.kind && { kind: space.kind }),
-        servers: space.copies.map(({ server }) => nameOf(server)),
+        servers: space.copies.flatMap(({ server, state }) => (state === 'joining' ? [] : [nameOf(server)])),
       },
     ])
   return all
