@@ -224,13 +224,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
       const stays = listed(space).findLast(({ server }) => server === self)?.state === 'stays'
       return open?.isServing === true && stays ? open.api : undefined
     },
-    countersOf(space) {
-      const crdt = copies.get(space)?.crdt
-      if (crdt === undefined) return undefined
-      let writes = 0
-      for (const count of crdt.vector.values()) writes += count
-      return { writes, grownBytes: crdt.grownBytes }
-    },
+    countersOf: (space) => countersOf(copies.get(space)?.crdt),
     replicaLags: (space) => copies.get(space)?.crdt.lastKnownLags().map(lagViewOf) ?? [],
     replicationStateOf: (space) => copies.get(space)?.crdt ?? (unstarted.has(space) ? EMPTY_REPLICA : undefined),
     close,
@@ -326,6 +320,13 @@ function recordStall(
   open.isStuck = sinceMs !== undefined
   if (open.isRecorded)
     eventHistory.recordSpaceEvent(space, sinceMs === undefined ? { type: 'serves' } : { type: 'stuck', sinceMs })
+}
+
+function countersOf(crdt: CrdtReplica | undefined): ReturnType<AvailableReplicas['countersOf']> {
+  if (crdt === undefined) return undefined
+  let writes = 0
+  for (const count of crdt.vector.values()) writes += count
+  return { writes, grownBytes: crdt.grownBytes }
 }
 
 function overQuota(sizeBytes: number, addedBytes: number, quotaBytes: number): Failure | undefined {
