@@ -110,9 +110,7 @@ export function createSimCluster(
   }
   const raftInvariants = createRaftInvariants(report)
   const { engine = engineOf(simulation) } = options
-  const margins = createMarginInvariant(report, (id) =>
-    servers.some(({ member, process }) => process.disk.losses > 0 && member?.id === id),
-  )
+  const margins = createMarginInvariant(report, trackLostFiles(servers))
   const home = trackHomeState(report, margins.onHomeState)
   const spaceInvariants = createSpaceInvariants(report, () => home.current().spaces)
   const [moments, homeMoments] = [createFaultTriggers(), createFaultTriggers()]
@@ -224,6 +222,17 @@ export function createSimCluster(
 
 const engineOf = (simulation: Simulation): EngineKind =>
   simulation.draws('swarm', 'engine').integer(0, MEMORY_ENGINE_ODDS) === 0 ? 'memory' : 'lmdb'
+
+/** Returns whether a member has lost files since it was first asked about. Its machine's earlier losses do not count. */
+function trackLostFiles(servers: readonly SimServer[]): (id: MemberId) => boolean {
+  const earlierLosses = new Map<MemberId, number>()
+  return (id) => {
+    const losses = servers.find(({ member }) => member?.id === id)?.process.disk.losses
+    if (losses === undefined) return false
+    if (!earlierLosses.has(id)) earlierLosses.set(id, losses)
+    return losses !== earlierLosses.get(id)
+  }
+}
 
 const memberNamed = (name: string) => ({ name, address: `${name}:${PORT}` })
 

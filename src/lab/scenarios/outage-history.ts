@@ -30,6 +30,7 @@ const CALL_MS = 2_500
 const ASK_MS = 5_000
 const MAX_BYTES = 16 * 1024 * 1024
 const PROMISE = { leastMs: 5_000, toleranceMs: 2_000 } as const
+const UNRECORDED_MS = 3_000
 const PROMPT_MS = 300
 /** The other faults seldom cause a gap that must be reported, so each case has one that lasts this long. */
 const LONG_FAULT_MS = 6_000
@@ -134,7 +135,7 @@ export const OUTAGE_HISTORY: Scenario = {
         },
         afterHealMs: AFTER_HEAL_MS,
         settle: async (members) => void (history = await historyOf(stage, members)),
-        check: () => ({ answered: writes.length, ...(history && checkHistory(history, writes)) }),
+        check: () => ({ answered: writes.length, ...(history && checkHistory(history, writes, stage.workloadEndMs)) }),
       }
     })
   },
@@ -151,15 +152,21 @@ type Write = {
 function checkHistory(
   history: ClusterHistory,
   writes: readonly Write[],
+  healedMs: number,
 ): { problems: string[]; tally: Record<string, number> } {
   const recorded = new Set(history.events.map(({ run }) => run))
   // A server without a quorum records nothing in its first seconds, as it waits for the cluster's time.
+  const unrecorded = [...new Set(writes.flatMap(({ running }) => running))].filter((run) => {
+    const during = writes.filter(({ running }) => running.includes(run))
+    return !recorded.has(run) && (during.at(-1)?.atMs ?? 0) - (during[0]?.atMs ?? 0) < UNRECORDED_MS
+  })
   const isLate = ({ sentMs, atMs, running }: Write): boolean =>
-    atMs - sentMs > PROMPT_MS || running.some((run) => !recorded.has(run))
+    atMs - sentMs > PROMPT_MS || running.some((run) => unrecorded.includes(run))
   const tally = { outages: 0, longGaps: 0 }
   const problems = SPACES.flatMap((space) => {
     const own = writes.filter((write) => write.space === space)
     const acknowledgedMs = own.map(({ atMs }) => atMs)
+    if (acknowledgedMs.every((ms) => ms < healedMs)) return [`alive: ${space} takes no write after the faults`]
     const lateMs = own.filter(isLate).map(({ atMs }) => atMs)
     const told = outagesOf(space, history)
     tally.outages += told.length
