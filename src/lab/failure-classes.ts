@@ -6,24 +6,42 @@ export type FailureClass = 'safety' | 'liveness' | 'reporting'
 
 const LIVENESS: ReadonlySet<string> = new Set([
   // The run, and its clients.
-  ...[
-    'alive',
-    'answers',
-    'completes',
-    'coverage',
-    'hangs',
-    'queue-unreached',
-    'set-up',
-    'terminates',
-    'unsent',
-    'writable',
-  ],
+  'alive',
+  'answers',
+  'completes',
+  'coverage',
+  'hangs',
+  'queue-unreached',
+  'set-up',
+  'terminates',
+  'unsent',
+  'writable',
   // Elections and latency.
-  ...['elects', 'failover-latency', 'leader', 'livelock', 'overload', 'read-latency', 'steps-down', 'undisturbed'],
+  'elects',
+  'failover-latency',
+  'leader',
+  'livelock',
+  'overload',
+  'read-latency',
+  'steps-down',
+  'undisturbed',
   // Repair and rebalancing.
-  ...['addresses', 'catches-up', 'members-converge', 'moves', 'repairs', 'replica-removal', 'scaling'],
+  'addresses',
+  'catches-up',
+  'members-converge',
+  'moves',
+  'repairs',
+  'replica-removal',
+  'scaling',
   // Locks, queues and rate limits.
-  ...['job-late', 'job-stuck', 'limit-under', 'lock-wait', 'queue-starved', 'takeover'],
+  'job-late',
+  'job-stuck',
+  'limit-under',
+  'lock-wait',
+  'queue-starved',
+  'takeover',
+  'worker-stalled',
+  'worker-unreached',
 ])
 
 /** Not `doctor-blames`: following that advice destroys data. */

@@ -45,7 +45,7 @@ function underReplicated({ files, servers }: BucketCheck, all: readonly SimServe
     ...lost.map(
       ({ key, lostBytes }) => `replicas: ${key} cannot be read completely, and ${lostBytes} bytes of it are lost`,
     ),
-    ...(mayLose ? [] : late.map((one) => `replicas: the server ${one.memberId.toString(16)} lacks ${one.late} blobs`)),
+    ...(mayLose ? [] : late.map((one) => `repairs: the server ${one.memberId.toString(16)} lacks ${one.late} blobs`)),
   ]
 }
 

@@ -235,7 +235,7 @@ async function loseDisks(operator: OperatorStage): Promise<void> {
     await followAdvice(operator, cluster, { name: 'lost-disks', blocksWrites: false, remedies })
     const reader = connectClient(stage.simulation.process('model').world, { endpoints: cluster.endpoints })
     if ((await insist(async () => reader.get('paid'))) === undefined)
-      report('doctor-advice: an acknowledged write is gone after its advice on lost disks')
+      report('lost: an acknowledged write is gone after its advice on lost disks')
     reader.close()
   })
 }
