@@ -1,5 +1,5 @@
 /** Formats the problems found in a run. Each is one line: `<check name>: <description>`. */
-import { InvariantViolation, messageOf } from '../platform/base/index.ts'
+import { InvariantViolation, messageOf, SkeinError } from '../platform/base/index.ts'
 import type { Finding, Simulation } from './sim/simulation.ts'
 import { currentCheckName } from './former-names.ts'
 
@@ -46,5 +46,8 @@ export function unexpectedCrashes({ findings }: Pick<Simulation, 'findings'>): r
 /** Reports a scenario that threw or hung. */
 export function describeAbortedRun(error: unknown): string {
   const why = error instanceof InvariantViolation ? error.detail : messageOf(error)
-  return `completes: the scenario did not complete: ${why}`
+  // Any other error is a failed assertion or a checker's crash, which may hide a loss of data.
+  const isStuck =
+    error instanceof InvariantViolation ? error.invariant === 'scenario-stuck' : error instanceof SkeinError
+  return `${isStuck ? 'completes' : 'throws'}: the scenario did not complete: ${why}`
 }
