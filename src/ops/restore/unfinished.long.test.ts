@@ -55,6 +55,8 @@ for (const kind of KINDS)
     await remove(operator, kind)
     const without = await save()
     await interrupt(operator, whole, kind)
+    // This key sorts after the marker.
+    if (kind === 'sharded space') await client.space(NAME, { kind: 'sharded' }).put('z/1', 'live')
     // A closed space shows in the metrics instead.
     assert.deepEqual(await findingsOf(client), kind === 'strong space' ? [] : ['restore-unfinished'])
 

@@ -58,14 +58,19 @@ export async function* saveShardedSpace(
   yield encoder.block([record(RECORD.parts, EMPTY, createRequest)])
   const space = bytesOf(client, name)
   // The scan is no snapshot, so it could miss the marker of a restore that completes or begins meanwhile.
-  let marker = await space.get(RESTORE_MARKER_KEY)
+  const markerAtStart = await space.get(RESTORE_MARKER_KEY)
+  const missedMarker = async (): Promise<readonly BackupPair[]> => {
+    const marker = markerAtStart ?? (await space.get(RESTORE_MARKER_KEY))
+    return marker === undefined ? [] : [record(RECORD.key, MARKER, marker.bytes)]
+  }
+  let isPastMarker = false
   let block: BackupPair[] = []
   let sizeBytes = 0
-  for await (const entry of space.scan({ wholePartitions: true })) {
-    const { keyBytes, bytes } = entry
-    if (equalBytes(keyBytes, MARKER)) {
-      marker = entry
-      continue
+  for await (const { keyBytes, bytes } of space.scan({ wholePartitions: true })) {
+    // A backup's keys must ascend.
+    if (!isPastMarker && compareBytes(keyBytes, MARKER) >= 0) {
+      isPastMarker = true
+      if (!equalBytes(keyBytes, MARKER)) block.push(...(await missedMarker()))
     }
     block.push(record(RECORD.key, keyBytes, bytes))
     sizeBytes += keyBytes.length + bytes.length
@@ -74,8 +79,7 @@ export async function* saveShardedSpace(
     block = []
     sizeBytes = 0
   }
-  marker ??= await space.get(RESTORE_MARKER_KEY)
-  if (marker !== undefined) block.push(record(RECORD.key, MARKER, marker.bytes))
+  if (!isPastMarker) block.push(...(await missedMarker()))
   if (block.length > 0) yield encoder.block(block)
   const users = await usersOf(client, name)
   if (users.length > 0) yield encoder.block([record(RECORD.users, EMPTY, SPACE_USERS_RESPONSE.encode({ users }))])
