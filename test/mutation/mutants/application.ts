@@ -27,7 +27,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/client/queue/worker/outages.test.ts',
+      file: 'src/client/queue/worker/outages.long.test.ts',
       name: 'a claim whose response was lost is released, at no attempt',
     },
   },
@@ -42,7 +42,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/client/queue/worker/outages.test.ts',
+      file: 'src/client/queue/worker/outages.long.test.ts',
       name: 'a claim whose response was lost is released, at no attempt',
     },
   },

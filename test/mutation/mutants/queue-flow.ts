@@ -3,7 +3,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const INDEX = 'src/storage/mvcc/group-index.ts'
 const PLAN = 'src/storage/mvcc/take-plan.ts'
-const CLIENT_TESTS = 'src/client/queue/flow-control.test.ts'
+const CLIENT_TESTS = 'src/client/queue/flow-control.long.test.ts'
 const TURNS = {
   file: 'src/storage/mvcc/queue-groups.test.ts',
   name: 'ungrouped jobs lose their turn when each take uses up the rate',
