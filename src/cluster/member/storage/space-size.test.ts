@@ -34,9 +34,11 @@ async function load(
       const startMs = simulation.nowMs
       size.measure(QUOTA, COST, (sizeBytes) => {
         result.longestWaitMs = Math.max(result.longestWaitMs, simulation.nowMs - startMs)
-        if (sizeBytes + COST >= QUOTA) return void result.refused++
-        result.admitted++
-        grow(space)
+        if (sizeBytes + COST >= QUOTA) result.refused++
+        else {
+          result.admitted++
+          grow(space)
+        }
       })
       await simulation.sleep(everyMs)
     }
