@@ -48,6 +48,7 @@ export interface EmbeddedServer extends ServerHandle {
    * Rejects with `timed-out`, `cancelled`, or `stopping` if the server stops first.
    *
    * ```ts
+   * const server = await Skein.start({ name: 'S1', dataDirectory: 'data' })
    * await server.ready({ timeoutMs: 60_000 })
    * ```
    */
