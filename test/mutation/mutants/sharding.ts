@@ -2,7 +2,7 @@
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const SHARD_BOUNDS = {
-  file: 'src/cluster/spaces/sharding/sharded-spaces.test.ts',
+  file: 'src/cluster/spaces/sharding/sharded-spaces.long.test.ts',
   name: 'a shard rejects keys outside its range',
 } as const
 
@@ -149,7 +149,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/sharding/sharded-spaces.test.ts',
+      file: 'src/cluster/spaces/sharding/sharded-spaces.long.test.ts',
       name: 'a transaction is limited to one partition key, even within one shard',
     },
   },

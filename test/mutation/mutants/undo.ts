@@ -1,7 +1,7 @@
 /** Mutants in undo, history pins, revision timestamps and the dead-letter queue. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
-const UNDO = 'src/client/undo/undo.test.ts'
+const UNDO = 'src/client/undo/undo.long.test.ts'
 const PINS = 'src/client/undo/history-pins.long.test.ts'
 const QUEUES = 'src/client/undo/queues.test.ts'
 const TIMES = 'src/cluster/member/storage/change-timestamps.long.test.ts'
@@ -226,7 +226,7 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
       { file: 'src/client/queue/commit/retry-backoff.ts', text: ', records.dead.when(id).missing()', replacement: '' },
     ],
     test: {
-      file: 'src/client/queue/reused-ids.test.ts',
+      file: 'src/client/queue/reused-ids.long.test.ts',
       name: 'dead jobs with one id are all kept, and the id names the latest',
     },
   },
