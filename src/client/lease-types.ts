@@ -9,6 +9,8 @@ export type GrantOptions = CallOptions & {
    * Whether the client renews the lease automatically (default: true). If false, it expires unless `renew` is called.
    */
   readonly keepAlive?: boolean
+  /** @internal The name to store with the lease, instead of the client's. */
+  readonly holder?: string
 }
 
 /** A lease's state on the servers. */

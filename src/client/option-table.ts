@@ -103,7 +103,7 @@ const CLIENT: Table<Client> = {
   txn: [1, CALL],
   compact: [1, { ...CALL, physical: true }],
   watch: [0, { ...KEYS, ...WATCH }],
-  grantLease: [1, { ...CALL, id: true, keepAlive: true }],
+  grantLease: [1, { ...CALL, id: true, keepAlive: true, holder: true }],
   adoptLease: [1, CALL],
   renewLease: [1, CALL],
   revokeLease: [1, CALL],

@@ -27,6 +27,7 @@ export async function restoreOneBucket(
         ...restoreOptions(parsed),
         world: session.world,
         client,
+        output,
         addresses: session.endpoints.addresses,
       }
       const source = { context, calls, saved }

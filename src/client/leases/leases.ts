@@ -134,7 +134,7 @@ export function createLeases(
   }
 
   const calls: LeaseCalls = {
-    grantLease: async (ttlSeconds, options) => grant(ttlSeconds, name, options),
+    grantLease: async (ttlSeconds, options) => grant(ttlSeconds, options?.holder ?? name, options),
     async adoptLease(id, options) {
       const notHeld = (): void => {
         if (stream.has(id))

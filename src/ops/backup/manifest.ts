@@ -29,6 +29,8 @@ export type StaleSpace = {
   readonly isRestoring?: boolean
   /** For the space of the object metadata: the one bucket that is incomplete. */
   readonly bucket?: string
+  /** That bucket was getting the objects of another one. */
+  readonly hasOtherSource?: boolean
   readonly reason: string
 }
 

@@ -76,10 +76,19 @@ export async function findMerge(merge: Merge): Promise<MergeProgress> {
   }
 }
 
-/** Sends the changes that the space lacks, and continues at another replica if one is lost. */
-export async function mergeValues(merge: Merge, round: number, read: ReadRecords): Promise<void> {
+/**
+ * Sends the changes that the space lacks, and continues at another replica if one is lost.
+ * `onMarked` runs once the space has its marker.
+ */
+export async function mergeValues(
+  merge: Merge,
+  round: number,
+  read: ReadRecords,
+  onMarked?: () => Promise<void>,
+): Promise<void> {
   let [failures, highest] = [0, 0]
-  const onSent = (number: number): void => {
+  const onSent = async (number: number): Promise<void> => {
+    if (highest === 0) await onMarked?.()
     if (number > highest) [failures, highest] = [0, number]
   }
   for (;;) {
@@ -92,7 +101,11 @@ export async function mergeValues(merge: Merge, round: number, read: ReadRecords
   }
 }
 
-type Attempt = { readonly round: number; readonly read: ReadRecords; readonly onSent: (number: number) => void }
+type Attempt = {
+  readonly round: number
+  readonly read: ReadRecords
+  readonly onSent: (number: number) => Promise<void>
+}
 
 async function sendMissing(merge: Merge, { round, read, onSent }: Attempt): Promise<void> {
   const { space, saved } = merge
@@ -107,7 +120,7 @@ async function sendMissing(merge: Merge, { round, read, onSent }: Attempt): Prom
       if (last === undefined) return
       await request(exchange, { type: 'changes', changes })
       await space.backup.confirm(last.dot)
-      onSent(last.dot.number)
+      await onSent(last.dot.number)
       ;[changes, sizeBytes] = [[], 0]
     }
     const end = await eachChange(read, { last: saved.last, actor, marker: markerOf(saved, round) }, async (change) => {

@@ -34,6 +34,8 @@ export type RestoreOptions = {
   readonly withKeys?: boolean
   /** Called for each current object, once it is restored or skipped. */
   readonly onObject?: () => void
+  /** Called for each new bucket, which is closed until its objects are restored. */
+  readonly onClosed?: (bucket: string) => Promise<void>
 }
 
 export type RestoreReport = {
@@ -113,6 +115,7 @@ export async function restoreObjects(
         withoutRules.push(bucket)
       for (const user of created.missingUsers) missingUsers.add(user)
       if (created.isNew) (created.wasClosed === true && !coversBuckets ? staysClosed : closed).push(bucket)
+      if (created.isNew) await options.onClosed?.(bucket)
       buckets.push(bucket)
     }
   const accessKeys = options.withKeys === true ? await restoreAccessKeys(context, calls, saved, onDamage) : []

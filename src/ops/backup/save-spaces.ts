@@ -1,6 +1,6 @@
 /** Saves all spaces of a snapshot. One that has no quorum or is being restored, maybe for days, must not stop the others. */
 import { SkeinError } from '../../platform/base/index.ts'
-import type { BackupPair } from '../../protocol/wire/index.ts'
+import type { BackupHeader, BackupPair } from '../../protocol/wire/index.ts'
 import type { BackupContext } from './context.ts'
 import { isTargetError } from './deadlines.ts'
 import { readManifests, type SavedSpace, type StaleSpace } from './manifest.ts'
@@ -30,7 +30,7 @@ export async function saveSpaces(
   context: BackupContext,
   pieces: Pieces,
   sources: ReadonlyMap<string, SpaceSource>,
-  onHomePairs: (pairs: readonly BackupPair[]) => void,
+  onHomePairs: (pairs: readonly BackupPair[], header: BackupHeader) => void,
 ): Promise<{ readonly spaces: readonly SavedSpace[]; readonly stale: readonly StaleSpace[] }> {
   const spaces: SavedSpace[] = []
   const stale: StaleSpace[] = []

@@ -10,7 +10,7 @@ import { failure, latin1, SkeinError, text, type Failure } from '../../platform/
 import type { ObjectBackupCalls } from '../../client/index.ts'
 import { liveRecordOf } from '../../storage/mvcc/index.ts'
 import { numberedUserIn } from '../../replication/replica/index.ts'
-import type { BackupPair } from '../../protocol/wire/index.ts'
+import type { BackupHeader, BackupPair } from '../../protocol/wire/index.ts'
 import { chunksOf, encodeChunk, type SavedChunk } from './chunks.ts'
 import { isSaved, blobsIn, mergeObjects, sizeIn } from './saved-objects.ts'
 import { forEach, isTransient, sleep, type BackupContext } from './context.ts'
@@ -18,13 +18,20 @@ import { pinBlobs, type Pin } from './pin.ts'
 import { takeInventory } from './inventory.ts'
 import { writeListing, type Listing, type SavedRecord } from './listing.ts'
 import { removeUnfinished, takeLock, type TargetLock } from './lock.ts'
-import { deleteManifest, nextSequence, writeManifest, type Manifest, type SavedObjects } from './manifest.ts'
+import {
+  deleteManifest,
+  nextSequence,
+  writeManifest,
+  type Manifest,
+  type SavedObjects,
+  type StaleSpace,
+} from './manifest.ts'
 import { openPieces, type Pieces } from './pieces.ts'
 import { saveSpaces } from './save-spaces.ts'
 import { verifiedChunks, type SpaceSource } from './spaces.ts'
 import type { ClusterHistory } from './same-history.ts'
 import { claimTarget, requireSameData, type TargetOwner } from './target-owner.ts'
-import { partialBucketsIn } from './unfinished-restores.ts'
+import { intendedRestoreIn, partialBucketsIn, withIntended } from './unfinished-restores.ts'
 
 export type BackupSource = TargetOwner & {
   /** Omitted if the cluster may have no quorum. */
@@ -78,13 +85,16 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
     const isInsideCluster = await holdsLock(context, first?.listing ?? [], input.s3Prefix, lock)
     const beganMs = Math.floor(clock.wallMs())
     const users: Record<string, string> = {}
-    const noteUsers = (pairs: readonly BackupPair[]): void => {
+    const intended: StaleSpace[] = []
+    const onHomePairs = (pairs: readonly BackupPair[], header: BackupHeader): void => {
       for (const pair of pairs) {
         const user = numberedUserIn(pair)
         if (user !== undefined) users[user.number] = user.name
+        const restore = intendedRestoreIn(pair, header)
+        if (restore !== undefined) intended.push(restore)
       }
     }
-    const { spaces, stale } = await saveSpaces(context, pieces, input.spaces, noteUsers)
+    const { spaces, stale } = await saveSpaces(context, pieces, input.spaces, onHomePairs)
     const sent = { chunks: 0, sentChunks: 0, sentBytes: 0, lostChunks: 0 }
     let saved: SavedObjects | undefined
     if (pin !== undefined && first !== undefined) {
@@ -96,7 +106,8 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
       await pin.confirm()
     } else if (objectCalls !== undefined && lacksObjects === undefined)
       saved = { listings: [], users, count: 0, bytes: 0 }
-    const staleSpaces = [...stale, ...(await partialBucketsIn(context, saved?.listings[0] ?? []))]
+    const partialBuckets = await partialBucketsIn(context, saved?.listings[0] ?? [])
+    const staleSpaces = withIntended([...stale, ...partialBuckets], intended, spaces)
     const manifest = {
       sequence,
       cluster: input.cluster,

@@ -3,7 +3,7 @@
  * that close a strong space show in the metrics instead (health/unfinished-restore.ts).
  */
 import type { Client, SpaceInfo } from '../../client/index.ts'
-import { isPinLeaseId, PIN_DURATION, RESTORE_MARKER_KEY } from '../../protocol/wire/index.ts'
+import { intentName, intentOfLease, isPinLeaseId, PIN_DURATION, RESTORE_MARKER_KEY } from '../../protocol/wire/index.ts'
 import type { Commands, Finding } from '../health/index.ts'
 import { fanOut } from './fan-out.ts'
 import { skip } from './lifecycle.ts'
@@ -21,12 +21,14 @@ export async function examineUnfinishedCommands(
   const serving = spaces.filter(({ kind, leader }) => kind === 'available' || leader !== undefined)
   const kinds = new Map(serving.map(({ name, part, kind }) => [part?.of ?? name, kind]))
   const examine = async ([name, kind]: readonly [string, SpaceInfo['kind']]): Promise<readonly Finding[]> => {
-    const [marker, leases = []] = await Promise.all([
+    const [marker, holders = []] = await Promise.all([
       readMarker(client, name, kind).catch(skip),
-      kind === 'strong' ? strongSpace(client, name).leases(LIMIT).catch(skip) : undefined,
+      kind === 'strong' ? strongSpace(client, name).leaseHolders(LIMIT).catch(skip) : undefined,
     ])
-    const pins = leases.filter(isPinLeaseId)
+    const leases = [...holders]
+    const pins = leases.map(([id]) => id).filter(isPinLeaseId)
     return [
+      ...(name === 'default' ? leases.flatMap(([id, holder]) => intendedRestore(id, holder, line) ?? []) : []),
       ...(marker === undefined ? [] : [partialSpace(name, line)]),
       ...(pins.length === 0 ? [] : [unfinishedUndo(name, pins, line)]),
     ]
@@ -53,6 +55,18 @@ const partialSpace = (name: string, line: Commands['line']): Finding => ({
   evidence: [`${name} has the key ${RESTORE_MARKER_KEY}`],
   fix: `If it is not running, repeat it to resume, or keep the space as it is: ${line(`del ${RESTORE_MARKER_KEY} --space ${name}`)}`,
 })
+
+function intendedRestore(lease: bigint, holder: string | undefined, line: Commands['line']): Finding | undefined {
+  const intent = intentOfLease(lease, holder)
+  if (intent === undefined) return undefined
+  return {
+    code: 'restore-unfinished',
+    severity: 'error',
+    what: `The ${intentName(intent)} is unfinished, so clients and backups may lack its data.`,
+    evidence: [`default has the lease ${lease.toString(16)}`],
+    fix: `If it is not running, repeat it to resume, or give it up: ${line(`lease revoke ${lease.toString(16)}`)}`,
+  }
+}
 
 const closedBucket = (name: string, line: Commands['line']): Finding => ({
   code: 'restore-unfinished',

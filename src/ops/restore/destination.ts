@@ -88,7 +88,7 @@ export async function observeSpace(cluster: Cluster, wanted: Wanted): Promise<De
 }
 
 /** Why the client is not root of a space, if it is not. Only root may list the users. */
-async function denialOf({ users }: Client): Promise<Failure | undefined> {
+export async function denialOf({ users }: Client): Promise<Failure | undefined> {
   try {
     await users.list()
     return undefined

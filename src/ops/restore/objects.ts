@@ -5,7 +5,8 @@ import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import type { BackupContext, ObjectCounts, RestoreOptions, RestoreReport, SavedObjects } from '../backup/index.ts'
 import { bucketsToRestore, countObjects, findPublished, mayRestoreAccessKeys, restoreObjects } from '../backup/index.ts'
 import { count } from '../health/index.ts'
-import { anyStatus, type Cluster } from './destination.ts'
+import { anyStatus, denialOf, type Cluster } from './destination.ts'
+import { intentOf, type Intent } from './intents.ts'
 import { refusal } from './plan.ts'
 import { withMetadataSettings, type CommandLine, type Reporter } from './settings.ts'
 import type { Catalogue, OnProgress } from './space-backup.ts'
@@ -28,6 +29,7 @@ export type ObjectsPlan = ObjectCounts & {
 }
 
 export type ObjectsOperator = Cluster & {
+  readonly output: Reporter
   readonly commandLine: CommandLine
   /** `--allow-public`: objects that were private in the backup may go under the public prefixes of existing buckets. */
   readonly allowsPublic?: boolean
@@ -69,9 +71,11 @@ async function restoreUnlessPublishing(
   operator: ObjectsOperator,
   source: ObjectsSource,
   given: RestoreOptions,
+  intent?: Intent,
 ): Promise<RestoreReport> {
   const plan = await planPrivacy(operator, source, given)
   if (plan.refusal !== undefined) throw new SkeinError(plan.refusal)
+  await intent?.record()
   return restoreObjects(source.context, source.calls, source.saved, plan.options)
 }
 
@@ -129,6 +133,13 @@ export async function previewObjects(
   return { ...counts, buckets, newBuckets: buckets.filter((name) => !existing.has(name)), publicBuckets, refusal }
 }
 
+export function bucketIntent(operator: ObjectsOperator, { start, to, isExactName }: RestoreOptions): Intent {
+  const [source = ''] = start.split('/', 1)
+  const name = to ?? source
+  const selection = `${isExactName === true ? 'object' : 'prefix'} ${start}`
+  return intentOf(operator, { kind: name === source ? 'bucket' : 'destination bucket', name }, selection)
+}
+
 export async function restoreBucket(
   operator: ObjectsOperator,
   source: ObjectsSource,
@@ -136,7 +147,14 @@ export async function restoreBucket(
 ): Promise<RestoredObjects> {
   const refusal = await checkDestination(operator, source, options)
   if (refusal !== undefined) throw new SkeinError(refusal)
-  return { report: await restoreUnlessPublishing(operator, source, options), withKeys: false }
+  // Only root may restore objects. Any other user must be rejected before it leaves an intent.
+  const denial = await denialOf(operator.client)
+  if (denial !== undefined) throw new SkeinError(denial)
+  const intent = bucketIntent(operator, options)
+  const onClosed = async (): Promise<void> => intent.release()
+  const report = await restoreUnlessPublishing(operator, source, { ...options, onClosed }, intent)
+  await intent.release()
+  return { report, withKeys: false }
 }
 
 /**
@@ -145,12 +163,11 @@ export async function restoreBucket(
  */
 export async function restoreAllObjects(
   restore: ObjectsOperator & {
-    readonly output: Reporter
     readonly catalogue: () => Promise<Catalogue>
     readonly onProgress?: OnProgress
   },
   { context, calls, saved }: ObjectsSource,
-  { replaces = false, wasEmpty = false }: { readonly replaces?: boolean; readonly wasEmpty?: boolean },
+  { wasEmpty = false, ...options }: Pick<RestoreOptions, 'replaces' | 'onClosed'> & { readonly wasEmpty?: boolean },
 ): Promise<RestoredObjects> {
   const { client, catalogue, onProgress } = restore
   const settings = (await catalogue()).get(OBJECT_METADATA_SPACE)?.[0]
@@ -158,7 +175,7 @@ export async function restoreAllObjects(
   let done = 0
   const onObject = (): void => onProgress?.('restoring', ++done, saved.count)
   const report = await withMetadataSettings(restore, { saved: settings, wasEmpty }, async () =>
-    restoreUnlessPublishing(restore, { context, calls, saved }, { replaces, start: '', withKeys, onObject }),
+    restoreUnlessPublishing(restore, { context, calls, saved }, { ...options, start: '', withKeys, onObject }),
   )
   return { report, withKeys }
 }

@@ -14,6 +14,7 @@ import {
 import { mergeValues, planMerge, type ReadRecords, type SavedValues } from '../backup/index.ts'
 import { count } from '../health/index.ts'
 import { observeSpace, type Cluster } from './destination.ts'
+import { isRejection, type Intent } from './intents.ts'
 import { restoreMarker, strongSpace, type RestoreMarker } from './marker.ts'
 import { planSpace, type Destination, type SpacePlan, type SpaceRequest } from './plan.ts'
 import { findReordered, isDueKey, limitedQueueIn, restrictedQueueOf } from './queues.ts'
@@ -38,6 +39,8 @@ export type SpaceRestore = Cluster & {
   readonly isOneOfSeveral?: boolean
   /** Finds out whether a space that is in use has its data from this backup. */
   readonly checksOrigin?: boolean
+  /** Released once the space itself shows its restore, so that deleting the space gives the restore up. */
+  readonly intent?: Intent
 }
 
 type PlanOf<Type extends SpacePlan['type']> = Extract<SpacePlan, { readonly type: Type }>
@@ -81,7 +84,7 @@ export async function restoreSpace(restore: SpaceRestore): Promise<PlanOf<'in-us
     if (plan.type === 'revisions') {
       if (await restoreWithRevisions(restore, plan)) return undefined
       isUsed = true
-    } else if (plan.creates) created = (await create(restore).catch(ignoreExisting))?.clusterId
+    } else if (plan.creates) created = (await createWithIntent(restore))?.clusterId
     else {
       if (values !== undefined) await restoreAvailable(restore, plan, values)
       else if (plan.type === 'values') await restoreKeys(restore, plan)
@@ -140,6 +143,17 @@ function creationOptions(restore: SpaceRestore): { readonly replicas?: number } 
   return replicas === undefined ? {} : { replicas }
 }
 
+/** Until it has its marker, a new space would pass for an empty one. */
+async function createWithIntent(restore: SpaceRestore): Promise<SpaceInfo | undefined> {
+  const isNewIntent = await restore.intent?.record()
+  try {
+    return await create(restore).catch(ignoreExisting)
+  } catch (error) {
+    if (isNewIntent === true && isRejection(error)) await restore.intent?.release()
+    throw error
+  }
+}
+
 async function create(restore: SpaceRestore): Promise<SpaceInfo | undefined> {
   const { client, source, file } = restore
   const options = creationOptions(restore)
@@ -167,6 +181,7 @@ async function restoreWithRevisions(restore: SpaceRestore, plan: PlanOf<'revisio
     if (!(error instanceof SkeinError) || error.code !== 'already-exists') throw error
   })
   if (begun === undefined || begun.phase === 'in-use') return false
+  await restore.intent?.release()
   await warnOf(restore, plan)
   let { revision } = begun
   if (begun.phase === 'restoring') {
@@ -202,6 +217,7 @@ async function beginByValue(restore: SpaceRestore, plan: PlanOf<'values'>): Prom
     output.print(
       `${source.name} was restored in part: what is there now stays, and what was deleted since then comes back`,
     )
+  await restore.intent?.release()
   await applySettings(restore)
   await warnOf(restore, plan)
   return marker
@@ -332,7 +348,8 @@ async function restoreAvailable(
     if (plan.resumes && !output.json) output.print(`${name} was restored in part: resuming`)
     await warnOf(restore, plan)
     await applySettings(restore)
-    await mergeValues({ world, space, generation: plan.generation, saved }, plan.round, load)
+    const onMarked = async (): Promise<void> => restore.intent?.release()
+    await mergeValues({ world, space, generation: plan.generation, saved }, plan.round, load, onMarked)
   }
   if (output.json) output.object({ space: name, file: source.file, missingUsers: [...missingUsers] })
   else output.print(`${name} has ${file.isPartial ? 'the' : 'all'} values from ${source.file}`)

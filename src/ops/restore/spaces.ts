@@ -1,9 +1,10 @@
 /** Restores one space of a backup, or all but `default` and then the objects, into a running cluster. */
 import { refuse, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { isDamage } from '../backup/index.ts'
+import { bucketsToRestore, isDamage } from '../backup/index.ts'
+import { intentOf, type Intent } from './intents.ts'
 import type { ObjectsOperator, ObjectsPlan, ObjectsSource, RestoredObjects } from './objects.ts'
-import { checkObjects, previewObjects, restoreAllObjects } from './objects.ts'
+import { bucketIntent, checkObjects, previewObjects, restoreAllObjects } from './objects.ts'
 import type { SpaceKind, SpacePlan } from './plan.ts'
 import type { SavedSpaces } from './saved-spaces.ts'
 import type { Reporter } from './settings.ts'
@@ -12,7 +13,6 @@ import { previewSpace, replicasOf, restoreSpace, warnOf, type SpaceRestore } fro
 
 export type Restore = ObjectsOperator &
   Pick<SpaceRestore, 'onInexact'> & {
-    readonly output: Reporter
     readonly saved: SavedSpaces
     /** Undefined if the backup has no objects. */
     readonly objects: ObjectsSource | undefined
@@ -71,6 +71,8 @@ const withCatalogue = (restore: Restore, isOneOfSeveral: boolean): SpacesRestore
   catalogue: catalogueReader(restore.world, restore.saved, restore.output),
 })
 
+const spaceIntent = (restore: Restore, name: string): Intent => intentOf(restore, { kind: 'space', name })
+
 /** Calls `use` while the verified backup of a space is on the disk. */
 async function withSpace<T>(restore: SpacesRestore, name: string, use: (one: SpaceRestore) => Promise<T>): Promise<T> {
   const { world, saved } = restore
@@ -79,7 +81,10 @@ async function withSpace<T>(restore: SpacesRestore, name: string, use: (one: Spa
   const describe = async (path: string): Promise<T> => {
     const file = await describeBackup(world, path)
     const settings = file.settings ?? (await restore.catalogue()).get(name) ?? []
-    return use({ ...restore, source: { name, file: saved.placeOf(name) }, file, settings })
+    const one = { ...restore, source: { name, file: saved.placeOf(name) }, file, settings }
+    // The restore of a whole cluster has a record of its own, and `default` is marked by the first write.
+    const needsIntent = restore.checksOrigin !== true && name !== 'default'
+    return use(needsIntent ? { ...one, intent: spaceIntent(restore, name) } : one)
   }
   return saved.withFile(name, describe, restore.onProgress)
 }
@@ -155,13 +160,24 @@ export async function restoreAllSpaces(
 ): Promise<{ readonly isDamaged: boolean; readonly objects: RestoredObjects | undefined }> {
   const restore = withCatalogue(given, true)
   const { objects } = restore
-  const refusal =
-    firstRefusal(await planSpaces(restore, names, { warns: false })) ??
-    (objects && (await checkObjects(restore, objects, { start: '', replaces })))
+  const planned = await planSpaces(restore, names, { warns: false })
+  const refusal = firstRefusal(planned) ?? (objects && (await checkObjects(restore, objects, { start: '', replaces })))
   if (refusal !== undefined) throw new SkeinError(refusal)
+
+  const buckets = objects === undefined ? [] : await bucketsToRestore(objects.context, objects.saved, { start: '' })
+  for (const { name, plan } of planned) if (!('reason' in plan)) await spaceIntent(restore, name).record()
+  for (const { name } of buckets) await bucketIntent(restore, { start: `${name}/` }).record()
+
   let isDamaged = false
-  for (const name of names) if ((await tryRestoreSpace(restore, name)).type === 'damaged') isDamaged = true
-  return { isDamaged, objects: objects && (await restoreAllObjects(restore, objects, { replaces })) }
+  for (const name of names) {
+    const { type } = await tryRestoreSpace(restore, name)
+    if (type === 'damaged') isDamaged = true
+    if (type === 'in-use') await spaceIntent(restore, name).release()
+  }
+  const release = async (bucket: string): Promise<void> => bucketIntent(restore, { start: `${bucket}/` }).release()
+  const restored = objects && (await restoreAllObjects(restore, objects, { replaces, onClosed: release }))
+  for (const { name } of buckets) await release(name)
+  return { isDamaged, objects: restored }
 }
 
 type Outcome = { readonly type: 'restored' | 'damaged' } | Extract<SpacePlan, { readonly type: 'in-use' }>

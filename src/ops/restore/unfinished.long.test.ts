@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import type { Client } from '../../client/index.ts'
 import { chooseSnapshot, prune, type SaveReport } from '../backup/index.ts'
 import { examineUnfinishedCommands } from '../doctor/unfinished-commands.ts'
-import { restoreBucket, restoreOneSpace } from './index.ts'
+import { restoreAllSpaces, restoreBucket, restoreOneSpace } from './index.ts'
 import { Interrupted, neverOpening, operatorTest, type OpenSnapshot, type Operator } from './operator.testkit.ts'
 
 const NAME = 'orders'
@@ -78,6 +78,87 @@ for (const kind of KINDS)
       [manifest.staleSpaces, await findingsOf(client), (await prune(context, EXPIRED)).kept],
       [undefined, [], [name]],
     )
+  })
+
+const stop = async (): Promise<never> => Promise.reject(new Interrupted())
+
+/** The nightly jobs keep `whole` until `finish` has run, and `default` has no write. */
+async function checkProtected(
+  { client, context, save }: Operator,
+  whole: SaveReport,
+  unfinished: readonly string[],
+  finish: () => Promise<unknown>,
+): Promise<void> {
+  assert.deepEqual(
+    await findingsOf(client),
+    unfinished.map(() => 'restore-unfinished'),
+  )
+  const { staleSpaces = [] } = (await save()).manifest
+  assert.deepEqual(staleSpaces.map((one) => one.bucket ?? one.name).toSorted(), unfinished)
+  assert.ok((await prune(context, EXPIRED)).kept.includes(whole.name))
+  await assert.rejects(chooseSnapshot(context, { at: undefined, needsObjects: true, warn() {} }), { code: 'not-found' })
+  await finish()
+  const { name } = await save()
+  assert.deepEqual([await client.leases(), (await prune(context, EXPIRED)).kept], [[], [name]])
+  assert.equal((await client.range({ prefix: '' })).header?.revision, 1)
+}
+
+for (const to of [NAME, 'other'])
+  operatorTest(`an interrupted restore into the existing bucket ${to} keeps its snapshot`, async (operator) => {
+    await fill(operator, 'bucket')
+    const whole = await operator.save()
+    await remove(operator, 'bucket')
+    await operator.client.buckets.create(to)
+    await operator.save()
+    const restore = await operator.open(whole)
+    const { objects } = restore
+    const options = { start: `${NAME}/`, ...(to !== NAME && { to }) }
+    const failing = { ...objects, calls: { ...objects.calls, restoreFile: stop } }
+    await assert.rejects(restoreBucket(restore, failing, options), Interrupted)
+    // The restore of a prefix does not complete that of the bucket.
+    await restoreBucket(restore, objects, { ...options, start: `${NAME}/a` })
+    await checkProtected(operator, whole, [to], async () => restoreBucket(restore, objects, options))
+  })
+
+for (const ending of ['repeated', 'given up'])
+  operatorTest(`a restore that stops between two spaces keeps its snapshot until it is ${ending}`, async (operator) => {
+    const { client } = operator
+    const all = { names: ['first', 'second'], replaces: false }
+    for (const name of all.names) {
+      await client.spaces.create(name)
+      await client.space(name).put('a', '')
+    }
+    await fill(operator, 'bucket')
+    const whole = await operator.save()
+    for (const name of all.names) await client.spaces.delete(name)
+    await remove(operator, 'bucket')
+    const restore = await operator.open(whole)
+    const reserve: Client['spaces']['reserve'] = async (name, options) =>
+      name === 'second' ? stop() : client.spaces.reserve(name, options)
+    const failing = { ...client, spaces: { ...client.spaces, reserve } }
+    await assert.rejects(restoreAllSpaces({ ...restore, client: failing }, all), Interrupted)
+    await checkProtected(operator, whole, [NAME, 'second'], async () => {
+      if (ending === 'repeated') await restoreAllSpaces(restore, all)
+      else for (const id of await client.leases()) await client.revokeLease(id)
+    })
+  })
+
+for (const kind of ['sharded space', 'available space'] as const)
+  operatorTest(`a restore that has only created its ${kind} keeps its snapshot`, async (operator) => {
+    const { client } = operator
+    await fill(operator, kind)
+    const whole = await operator.save()
+    await remove(operator, kind)
+    const restore = await operator.open(whole)
+    const spaces: Client['spaces'] = {
+      ...client.spaces,
+      create: async (name, options) => client.spaces.create(name, options).then(stop),
+      createSharded: async (name, options) => client.spaces.createSharded(name, options).then(stop),
+    }
+    await assert.rejects(restoreOneSpace({ ...restore, copies: 1_000 }, NAME), { code: 'invalid-request' })
+    assert.deepEqual(await client.leases(), [])
+    await assert.rejects(restoreOneSpace({ ...restore, client: { ...client, spaces } }, NAME), Interrupted)
+    await checkProtected(operator, whole, [NAME], async () => restoreOneSpace(restore, NAME))
   })
 
 operatorTest('the backup of a partly restored space does not pass for all of it', async (operator) => {

@@ -124,6 +124,8 @@ export {
   FOLLOW_PATH,
 } from './etcd-migration.ts'
 export type { ClusterRestore, RestoreEntry, RestoreProgress, RestoreRecord, SpaceSettings } from './restore.ts'
+export type { RestoreIntent } from './restore-intents.ts'
+export { intentLeaseId, intentName, intentOfLease } from './restore-intents.ts'
 export {
   decodeRestoreEntry,
   decodeRestoreProgress,

@@ -2,6 +2,7 @@
  * Extracts the current state from a backup record: a live key-value pair or a lease. Skips old versions, tombstones and
  * indexes.
  */
+import { text } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { isNewestKey, leaseIdOf, recordKindOf } from './key-layout.ts'
 import { decodeLease, type Lease } from './leases.ts'
@@ -16,4 +17,11 @@ export function liveRecordOf(key: Uint8Array, value: Uint8Array): LiveRecord | u
   if (kind === 'lease') return { type: 'lease', lease: decodeLease(leaseIdOf(key), value) }
   if (kind !== 'version' || !isNewestKey(key) || isTombstone(value)) return undefined
   return { type: 'pair', pair: storedKeyValue(value) }
+}
+
+export function leaseHolderOf(
+  key: Uint8Array,
+  value: Uint8Array,
+): { readonly id: bigint; readonly holder: string } | undefined {
+  return recordKindOf(key) === 'holder' ? { id: leaseIdOf(key), holder: text(value) } : undefined
 }

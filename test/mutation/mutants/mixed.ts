@@ -82,9 +82,10 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/ops/restore/space.ts',
-        text: 'await mergeValues({ world, space, generation: plan.generation, saved }, plan.round, load)',
+        text: 'await mergeValues({ world, space, generation: plan.generation, saved }, plan.round, load, onMarked)',
         replacement: `const marker = restoreMarker(client, name, file.kind, saved.backup)
     await marker.put()
+    await onMarked()
     await load(async (record) => space.backup.load(record))
     await marker.delete()`,
       },
