@@ -74,7 +74,9 @@ export function withRestore<T>(
   { saved, snapshot }: RestoreSource,
   use: (restore: Restore) => Promise<T>,
 ): Promise<T> {
-  const restore = { ...restoreBase, world: session.world, addresses: session.endpoints.addresses, saved }
+  const { addresses } = session.endpoints
+  const connectAs: Restore['connectAs'] = (auth) => session.connect({ ...session.options, endpoints: addresses, auth })
+  const restore = { ...restoreBase, world: session.world, addresses, connectAs, saved }
   const savedObjects = snapshot?.manifest.files
   if (snapshot === undefined || savedObjects === undefined) return use({ ...restore, objects: undefined })
   return withObjectCalls(session, async (calls) =>

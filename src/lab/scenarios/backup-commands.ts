@@ -1,5 +1,5 @@
 /** What the CLI puts around backup and restore, in a simulated process: a backup directory, scratch files and clients. */
-import { connectObjectBackup, type Client, type ClientOptions } from '../../client/index.ts'
+import { connectClient, connectObjectBackup, type Client, type ClientOptions } from '../../client/index.ts'
 import type { BackupContext, Processes, SaveReport, Target } from '../../ops/backup/index.ts'
 import { chooseSnapshot, clusterSource, saveCluster, sleep } from '../../ops/backup/index.ts'
 import { memberAddresses } from '../../ops/doctor/index.ts'
@@ -111,6 +111,7 @@ export async function openRestore(
     world,
     client,
     addresses: options.endpoints,
+    connectAs: (auth) => connectClient(world, { ...options, auth }),
     output: { json: false, print, progress: print, object() {} },
     saved: spacesInSnapshot(context, snapshot, scratchFilesOf(world)),
     objects: files && { context, calls: connectObjectBackup(world, options), saved: files },

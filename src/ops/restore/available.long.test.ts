@@ -72,7 +72,13 @@ async function restore(it: ClusterTest, server: string, onBatch?: (batch: number
   const output = { json: false, print() {}, object() {}, progress() {} }
   const file = await describeBackup(world, 'backup')
   const source = { name: 'carts', file: 'backup' }
-  const options = { copies: undefined, settings: [], commandLine: String, bumpRevision: 0 }
+  const options = {
+    copies: undefined,
+    settings: [],
+    commandLine: String,
+    connectAs: () => assert.fail('it needs no other user'),
+    bumpRevision: 0,
+  }
   const kept = await restoreSpace({ world, client, addresses: [], output, source, file, ...options })
   if (kept !== undefined) throw new SkeinError(kept.reason)
 }

@@ -6,6 +6,7 @@ import type { StatusResponse } from '../../protocol/etcd/index.ts'
 import { isShardedKey, MARKER_KEY } from '../backup/formats/index.ts'
 import { findMerge, type SavedValues } from '../backup/index.ts'
 import { count } from '../health/index.ts'
+import type { Intent } from './intents.ts'
 import type { ClusterLevel, Destination, OpenSpace } from './plan.ts'
 import { limitedQueueIn } from './queues.ts'
 import { probeRestore } from './revisions.ts'
@@ -29,6 +30,7 @@ type Wanted = {
   readonly checksOrigin: boolean
   /** The generation of the space, if this command has created it. What clients write to it is then a live write. */
   readonly created: bigint | undefined
+  readonly intent: Intent | undefined
 }
 
 function throwFirst({ errors }: AggregateError): never {
@@ -125,10 +127,9 @@ async function observeStrong(cluster: Cluster, wanted: Wanted): Promise<Destinat
     }
     return await observeOpen(cluster, space, wanted)
   } catch (error) {
-    // A restore enables authentication last. So a space that requires it, while `default` does not, is in use.
     const isRejected = error instanceof SkeinError && error.code === 'authentication-failed'
     if (!isRejected || (await requiresAuth(client))) throw error
-    return { type: 'locked' }
+    return { type: 'locked', isRestoring: (await wanted.intent?.isRecorded()) === true }
   }
 }
 

@@ -54,7 +54,7 @@ export type Destination =
   | { readonly type: 'missing'; readonly level: ClusterLevel; readonly denial: Failure | undefined }
   | { readonly type: 'other-kind'; readonly kind: SpaceKind }
   /** A strong space with authentication of its own, which rejects this client. */
-  | { readonly type: 'locked' }
+  | { readonly type: 'locked'; readonly isRestoring: boolean }
   /** A strong space that rejects clients until a backup has been restored into it. */
   | { readonly type: 'closed'; readonly backup: 'none' | 'same' | 'other'; readonly level?: ClusterLevel }
   | (OpenSpace & {
@@ -88,8 +88,7 @@ export type SpacePlan =
       readonly generation: bigint
       readonly silence: string | undefined
     })
-  /** `isUnprotected`: the backup has authentication, which the space gets only at the end. */
-  | (Start & { readonly type: 'values'; readonly obstacle: Obstacle | undefined; readonly isUnprotected?: boolean })
+  | (Start & { readonly type: 'values'; readonly obstacle: Obstacle | undefined })
   /** The space has data. A restore of several spaces keeps it and continues. */
   | { readonly type: 'in-use'; readonly reason: Failure; readonly wasRestored: boolean | undefined }
   | { readonly type: 'refused'; readonly reason: Failure }
@@ -98,9 +97,7 @@ export function planSpace(request: SpaceRequest, destination: Destination): Spac
   const plan = planPath(request, destination)
   if (plan.type === 'refused' || plan.type === 'in-use') return plan
   const unenforced = 'level' in destination ? refusalOfLimits(request, destination.level) : undefined
-  if (unenforced !== undefined) return { type: 'refused', reason: unenforced }
-  const isUnprotected = request.hasAuth && destination.type === 'strong' && !destination.hasAuth
-  return plan.type === 'values' && isUnprotected ? { ...plan, isUnprotected } : plan
+  return unenforced === undefined ? plan : { type: 'refused', reason: unenforced }
 }
 
 /** Below their feature level, servers hand out a queue's jobs without its limits. */
@@ -132,6 +129,12 @@ function planPath(request: SpaceRequest, destination: Destination): SpacePlan {
         'Choose another name.',
       )
     case 'locked':
+      if (destination.isRestoring)
+        return refused(
+          'permission-denied',
+          `the restore of the space ${name} is unfinished, and has enabled its authentication`,
+          `Repeat it with --user root and the password that root has in the backup, or ${deleteHint(request)}`,
+        )
       return inUse(request, 'already has authentication enabled', undefined)
     case 'closed':
       return destination.backup === 'other'
@@ -197,7 +200,7 @@ function planStrong(request: SpaceRequest, space: Of<'strong'>): SpacePlan {
   if (obstacle === undefined) return { type: 'revisions', creates: false, resumes: false }
   const plan = planValues(request, space, obstacle)
   if (plan.type === 'values') return refusalOfBump(request, obstacle) ?? plan
-  // A restore by value enables authentication last, so an interrupted one may have left the space unprotected.
+  // Before 0.7.0 a restore by value enabled authentication last, so an interrupted one may have left the space open.
   if (plan.type === 'in-use' && request.hasAuth && !space.hasAuth)
     return refused(
       'already-exists',

@@ -35,7 +35,14 @@ async function restore(it: ClusterTest, file: SpaceBackup, how: How = {}): Promi
   const warnings: string[] = []
   const output = { json: false, print() {}, progress: (line: string) => void warnings.push(line) } as unknown as Output
   const source = { name: 'copy', file: file.path }
-  const options = { addresses: it.cluster.endpoints, copies: 3, settings: [], commandLine: String, bumpRevision }
+  const options = {
+    addresses: it.cluster.endpoints,
+    copies: 3,
+    settings: [],
+    commandLine: String,
+    connectAs: () => assert.fail('it needs no other user'),
+    bumpRevision,
+  }
   const kept = await restoreSpace({ world: worldOf(it), client, output, source, file, ...options })
   if (kept !== undefined) throw new SkeinError(kept.reason)
   return warnings.join('\n')

@@ -21,10 +21,12 @@ import { findReordered, isDueKey, limitedQueueIn, restrictedQueueOf } from './qu
 import { beginRestore, completeRestore } from './revisions.ts'
 import { restoreSettings, settingsAt, type CommandLine, type Reporter } from './settings.ts'
 import { readPairs, rejectIfReplaced, restorePairs, type OnProgress, type SpaceBackup } from './space-backup.ts'
-import { hasAuthEnabled, requiresAuth, restoreUsers } from './users.ts'
+import { deleteRestoreUser, enableAuth, hasAuthEnabled, requiresAuth, restoreUsers, type Credentials } from './users.ts'
 
 export type SpaceRestore = Cluster & {
   readonly output: Reporter
+  /** Connects to the same cluster as another user. */
+  readonly connectAs: (auth: Credentials) => Client
   /** The name of the destination space, and where its backup is, for messages. */
   readonly source: { readonly name: string; readonly file: string }
   readonly file: SpaceBackup
@@ -121,8 +123,8 @@ function observe(
   values: SavedValues | undefined,
   created: bigint | undefined,
 ): Promise<Destination> {
-  const { source, file, bumpRevision, checksOrigin = false } = restore
-  return observeSpace(restore, { name: source.name, file, values, bumpRevision, checksOrigin, created })
+  const { source, file, bumpRevision, checksOrigin = false, intent } = restore
+  return observeSpace(restore, { name: source.name, file, values, bumpRevision, checksOrigin, created, intent })
 }
 
 async function valuesOf({ world, file }: SpaceRestore): Promise<SavedValues | undefined> {
@@ -217,7 +219,9 @@ async function beginByValue(restore: SpaceRestore, plan: PlanOf<'values'>): Prom
     output.print(
       `${source.name} was restored in part: what is there now stays, and what was deleted since then comes back`,
     )
-  await restore.intent?.release()
+  // Authentication will hide the marker from a command without credentials.
+  if (hasAuthEnabled(file.users)) await restore.intent?.record()
+  else await restore.intent?.release()
   await applySettings(restore)
   await warnOf(restore, plan)
   return marker
@@ -247,10 +251,6 @@ export async function warnOf(restore: SpaceRestore, plan: SpacePlan): Promise<vo
       ? `warning: ${name} cannot be merged with its backup, because ${reason}. ${hint}`
       : `warning: ${name} is restored by value, because ${reason}. Its revisions and versions start over: fencing tokens fall, and jobs lose their order and attempt counts. It accepts clients during the restore. ${hint}`,
   )
-  if (plan.isUnprotected === true)
-    output.progress(
-      `warning: any client can read ${name} until its restore completes, although the backup has authentication. To prevent that, enable authentication in the space first.`,
-    )
   const reordered = await findReordered(file.queues, async (take) =>
     readPairs(world, file.path, (pairs) => take(keysIn(pairs))),
   )
@@ -265,9 +265,30 @@ async function restoreKeys(restore: SpaceRestore, plan: PlanOf<'values'>): Promi
   const marker = await beginByValue(restore, plan)
   if (restore.file.kind === 'wide') return restoreSharded(restore, marker)
   const space = strongSpace(restore.client, restore.source.name)
-  await restoreStrongValues(restore, space)
-  await restoreUsers(space, restore.file.users, marker, plan.resumes)
+  if (hasAuthEnabled(restore.file.users)) await restoreAuthenticated(restore, space, plan)
+  else {
+    await restoreStrongValues(restore, space)
+    await restoreUsers(space, restore.file.users, plan.resumes)
+    await marker.delete()
+  }
   return reportStrong(restore, undefined)
+}
+
+/** Enables authentication before the first key is written. */
+async function restoreAuthenticated(restore: SpaceRestore, given: Client, plan: PlanOf<'values'>): Promise<void> {
+  const { world, source, file } = restore
+  await restoreUsers(given, file.users, plan.resumes)
+  const own = (await requiresAuth(given)) ? undefined : restore.connectAs(await enableAuth(world, given))
+  try {
+    const client = own ?? restore.client
+    const space = strongSpace(client, source.name)
+    await restoreStrongValues(restore, space)
+    await restore.intent?.release()
+    await restoreMarker(client, source.name, file.kind, digestOf(file)).delete()
+    await deleteRestoreUser(space)
+  } finally {
+    own?.close()
+  }
 }
 
 async function restoreSharded(restore: SpaceRestore, marker: RestoreMarker): Promise<void> {

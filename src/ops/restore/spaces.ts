@@ -12,7 +12,7 @@ import { describeBackup, type Catalogue, type OnProgress } from './space-backup.
 import { previewSpace, replicasOf, restoreSpace, warnOf, type SpaceRestore } from './space.ts'
 
 export type Restore = ObjectsOperator &
-  Pick<SpaceRestore, 'onInexact'> & {
+  Pick<SpaceRestore, 'onInexact' | 'connectAs'> & {
     readonly saved: SavedSpaces
     /** Undefined if the backup has no objects. */
     readonly objects: ObjectsSource | undefined

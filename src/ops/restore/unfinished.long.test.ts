@@ -1,6 +1,7 @@
 /** Backups, pruning and `doctor` beside each state that an interrupted command leaves. */
 import assert from 'node:assert/strict'
 import type { Client } from '../../client/index.ts'
+import { backUp } from '../../lab/index.ts'
 import { chooseSnapshot, prune, type SaveReport } from '../backup/index.ts'
 import { examineUnfinishedCommands } from '../doctor/unfinished-commands.ts'
 import { restoreAllSpaces, restoreBucket, restoreOneSpace } from './index.ts'
@@ -160,6 +161,42 @@ for (const kind of ['sharded space', 'available space'] as const)
     await assert.rejects(restoreOneSpace({ ...restore, client: { ...client, spaces } }, NAME), Interrupted)
     await checkProtected(operator, whole, [NAME], async () => restoreOneSpace(restore, NAME))
   })
+
+for (const isInterrupted of [false, true])
+  operatorTest(
+    `a restore by value enables authentication first${isInterrupted ? ', and root resumes it' : ''}`,
+    async (operator) => {
+      const { it, client, context } = operator
+      const auth = { username: 'root', password: 'secret' }
+      const { world, connectAs } = await operator.open(await operator.save())
+      await fill(operator, 'space by value')
+      const space = client.space(NAME)
+      await space.users.add('root', auth.password)
+      await space.users.grant('root', 'root')
+      await space.users.enable()
+      const whole = await backUp(
+        { world, client: connectAs(auth), options: { endpoints: it.cluster.endpoints } },
+        context,
+      )
+      await remove(operator, 'space by value')
+      const restore = await operator.open(whole)
+      const all = { names: [NAME], replaces: false }
+      if (isInterrupted) {
+        await interrupt(operator, whole, 'space by value')
+        await assert.rejects(space.get('a'), { code: 'authentication-failed' })
+        assert.deepEqual(await findingsOf(client), ['restore-unfinished'])
+        await assert.rejects(restoreAllSpaces(restore, all), { hint: /--user root/ })
+      } else {
+        await fill(operator, 'space by value')
+        await space.delete('a')
+      }
+      await restoreAllSpaces({ ...restore, client: isInterrupted ? connectAs(auth) : client }, all)
+      await assert.rejects(space.get('a'), { code: 'authentication-failed' })
+      const root = connectAs(auth).space(NAME)
+      assert.notEqual(await root.get('a'), undefined)
+      assert.deepEqual([await root.users.list(), await findingsOf(connectAs(auth))], [['root'], []])
+    },
+  )
 
 operatorTest('the backup of a partly restored space does not pass for all of it', async (operator) => {
   const kind = 'available space'

@@ -1,9 +1,11 @@
 /** Restores users and roles from a backup into a space of a running cluster. Passwords are restored as hashes. */
-import { SkeinError } from '../../platform/base/index.ts'
-import type { Client, PermissionType } from '../../client/index.ts'
+import { SkeinError, toHex } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { Client, ClientOptions, PermissionType } from '../../client/index.ts'
 import type { UserOrRole } from '../../replication/replica/index.ts'
 import { PERMISSION_TYPE } from '../../protocol/etcd/index.ts'
-import type { RestoreMarker } from './marker.ts'
+
+export type Credentials = NonNullable<ClientOptions['auth']>
 
 export const hasAuthEnabled = (found: readonly UserOrRole[]): boolean =>
   found.some((one) => one.type === 'auth' && one.auth.isEnabled)
@@ -11,15 +13,8 @@ export const hasAuthEnabled = (found: readonly UserOrRole[]): boolean =>
 /**
  * Creates the backup's users and roles, but keeps existing ones; a new space already has root if `default` has
  * authentication enabled. A resumed restore repeats the grants, which the interrupted one may have missed.
- *
- * Enables authentication last, after deleting the restore-in-progress key, because later calls would need credentials.
  */
-export async function restoreUsers(
-  { users }: Client,
-  found: readonly UserOrRole[],
-  mark: RestoreMarker,
-  isResumed: boolean,
-): Promise<void> {
+export async function restoreUsers({ users }: Client, found: readonly UserOrRole[], isResumed: boolean): Promise<void> {
   for (const one of found) {
     if (one.type !== 'role') continue
     const { name, permissions } = one.role
@@ -34,17 +29,27 @@ export async function restoreUsers(
     if (!(await isNew(added, name, users)) && !isResumed) continue
     for (const role of roles) await users.grant(name, role)
   }
-  const needsAuth = hasAuthEnabled(found) && !(await users.status()).enabled
-  await mark.delete()
-  if (!needsAuth) return
-  try {
-    await users.enable()
-  } catch (error) {
-    // Put the restore-in-progress key back, so that the restore can be resumed. If that fails too, the next attempt
-    // reports that authentication is off.
-    await mark.put().catch(() => {})
-    throw error
-  }
+}
+
+/** A backup has only hashes of passwords, so a restore that enables authentication needs a user of its own. */
+const RESTORE_USER = 'skein-restore'
+
+/** Resolves with the credentials of a temporary user with the role root. Its password is never stored or shown. */
+export async function enableAuth({ random }: World, space: Client): Promise<Credentials> {
+  const password = toHex(random.bytes(24))
+  await deleteRestoreUser(space)
+  await space.users.add(RESTORE_USER, password)
+  await space.users.grant(RESTORE_USER, 'root')
+  await space.users.enable()
+  return { username: RESTORE_USER, password }
+}
+
+export async function deleteRestoreUser({ users }: Client): Promise<void> {
+  if (!(await users.list()).includes(RESTORE_USER)) return
+  await users.delete(RESTORE_USER).catch((error: unknown) => {
+    // A user that has deleted itself is rejected if the client retries the call.
+    if (!isAccessDenied(error)) throw error
+  })
 }
 
 const PERMISSIONS: Readonly<Record<number, PermissionType>> = {

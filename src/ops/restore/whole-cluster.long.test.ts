@@ -72,6 +72,7 @@ const optionsFor = async (it: ClusterTest, client: Client, cluster: SimCluster):
   snapshot: 'monday',
   copies: undefined,
   bumpRevision: 0,
+  connectAs: () => assert.fail('it needs no other user'),
   commandLine: (words) => words,
   hasCredentials: true,
   addresses: cluster.endpoints,
