@@ -62,8 +62,10 @@ async function saveToFiles(path: string, parsed: Parsed, output: Output, withCli
   const readOptions = sourceOptions(parsed)
   const options = { replaces: parsed.flag('force'), isForEtcd: isForEtcd(parsed), cipher: await cipherOf(parsed) }
   const printSaved = (file: string, saved: VerifiedFile): number => {
-    if (saved.type === 'etcd') return printEtcdSummary(output, file, 'written for etcd', saved.summary)
-    const code = printSummary(output, file, saved.summary, 'written')
+    const code =
+      saved.type === 'etcd'
+        ? printEtcdSummary(output, file, 'written for etcd', saved.summary)
+        : printSummary(output, file, saved.summary, 'written')
     if (saved.isPartial !== true) return code
     output.progress(`warning: ${file} has only a part of the space: ${PARTLY_RESTORED}`)
     return EXIT.withoutSome

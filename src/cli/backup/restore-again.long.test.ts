@@ -1,6 +1,6 @@
 /** Resumes interrupted restores after clients have written to the partly restored spaces. */
 import assert from 'node:assert/strict'
-import { mkdirSync } from 'node:fs'
+import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { startCluster, type TestCluster } from '../../../test/support/cluster.testkit.ts'
@@ -137,5 +137,20 @@ test('a partly restored space is never taken for a complete one', async (t) => {
       await run(`restore ${all} --all-spaces`),
       /orders stays as it is: the space orders already has authentication enabled/,
     )
+  })
+})
+
+test('a partly restored space replaces no file in etcd’s format', async (t) => {
+  await withCluster(t, async ({ client, all: file, run }) => {
+    await client.spaces.create('orders')
+    await client.space('orders').put('a', '')
+    await run(`backup ${file} --space orders --as etcd`)
+    const whole = readFileSync(file)
+    await client.space('orders').put('skein/restoring', 'a digest')
+    assert.match(await run(`backup ${file} --space orders --as etcd --force`, 1), /must not replace/)
+    assert.deepEqual(readFileSync(file), whole)
+    assert.match(await run(`backup ${file}.part --space orders --as etcd`, 8), /only a part/)
+    await client.space('orders').delete('skein/restoring')
+    await run(`backup ${file} --space orders --as etcd --force`)
   })
 })

@@ -1,6 +1,15 @@
 /** Saves one space to a file, which is renamed into place only when it is complete, verified and fsynced. */
 import { randomUUID } from 'node:crypto'
-import { closeSync, existsSync, fsyncSync, lstatSync, openSync, renameSync, writeFileSync } from 'node:fs'
+import {
+  closeSync,
+  createReadStream,
+  existsSync,
+  fsyncSync,
+  lstatSync,
+  openSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { BackupSummary } from '../../../cluster/member/index.ts'
 import { refuse, SkeinError } from '../../../platform/base/index.ts'
@@ -26,10 +35,13 @@ export type SaveFileOptions = FileKey & {
   readonly isForEtcd: boolean
 }
 
-export type VerifiedFile =
-  /** `isPartial`: the space has just been saved during an unfinished restore. */
-  | { readonly type: 'skein'; readonly summary: BackupSummary; readonly isPartial?: boolean }
+export type VerifiedFile = (
+  | { readonly type: 'skein'; readonly summary: BackupSummary }
   | { readonly type: 'etcd'; readonly summary: EtcdFileSummary }
+) & {
+  /** The space has just been saved during an unfinished restore. */
+  readonly isPartial?: boolean
+}
 
 /** Reads a whole backup or etcd snapshot, which verifies its checksums. */
 export async function verifyFile(path: string, key: FileKey): Promise<VerifiedFile> {
@@ -42,8 +54,16 @@ export async function verifyFile(path: string, key: FileKey): Promise<VerifiedFi
     }
   }
   return withBackup(path, async (file, etcd) =>
-    etcd === undefined ? { type: 'skein', summary: await summaryOf(file) } : { type: 'etcd', summary: etcd },
+    etcd === undefined
+      ? { type: 'skein', summary: await summaryOf(file) }
+      : { type: 'etcd', summary: etcd, isPartial: await fileHasMarker(file) },
   )
+}
+
+async function fileHasMarker(file: string): Promise<boolean> {
+  const { chunks, hasMarker } = watchForMarker(createReadStream(file))
+  for await (const _ of chunks) if (hasMarker()) return true
+  return false
 }
 
 export function rejectExisting(file: string, { replaces }: SaveFileOptions): void {
@@ -62,7 +82,7 @@ export async function saveFile(source: SpaceSource, file: string, options: SaveF
     const saved = await receiveSince(minRevision, source, async (received) => {
       const { chunks, hasMarker } = watchForMarker(received)
       await write(options.cipher?.encrypt(chunks, options.label ?? '') ?? chunks, path, unfinished)
-      return { ...(await verifyFile(unfinished, options)), isPartial: hasMarker() }
+      return { isPartial: hasMarker(), ...(await verifyFile(unfinished, options)) }
     })
     if (options.isForEtcd && saved.type !== 'etcd')
       refuse('unimplemented', `${file} was not written, because etcd could not load it`, ETCD_FORMAT_LIMITS)
@@ -75,7 +95,7 @@ export async function saveFile(source: SpaceSource, file: string, options: SaveF
       )
     // Check again: another program may have created the destination file during the download.
     rejectExisting(file, options)
-    if (saved.type === 'skein' && saved.isPartial === true && existsSync(path))
+    if (saved.isPartial === true && existsSync(path))
       refuse(
         'restoring',
         `a part of the space must not replace ${file}: ${PARTLY_RESTORED}`,
@@ -89,7 +109,7 @@ export async function saveFile(source: SpaceSource, file: string, options: SaveF
   }
 }
 
-/** Passes a backup through. One in etcd's format does not decode, and counts as having no marker. */
+/** Passes a backup through. One in etcd's format does not decode, so `verifyFile` checks its conversion. */
 function watchForMarker(received: AsyncIterable<Uint8Array>): {
   readonly chunks: AsyncIterable<Uint8Array>
   readonly hasMarker: () => boolean
