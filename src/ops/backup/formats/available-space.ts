@@ -62,6 +62,7 @@ export async function* saveAvailableSpace(
 
 export async function usersOf(client: Client, name: string): Promise<readonly SpaceUserView[]> {
   try {
+    // The server has made a linearizable read to authorize this call, so a second one would add nothing.
     const users = await client.spaces.users(name, { serializable: true })
     return users.map((user) => ({ name: user.name, right: permissionToNumber(user.right) }))
   } catch (error) {
