@@ -17,6 +17,10 @@ const exchangeOf = (client: Client): Promise<Exchange> => client.space('crew', {
 
 async function request(exchange: Exchange, message: CrdtMessage): Promise<CrdtMessage> {
   exchange.send(encodeCrdtMessage(message))
+  return receive(exchange)
+}
+
+async function receive(exchange: Exchange): Promise<CrdtMessage> {
   const answer = decodeCrdtMessage(await exchange.next(60_000))
   assert.ok(answer.ok)
   return answer.value
@@ -82,4 +86,22 @@ clusterTest('an oversized message, or a move of the replica, closes the stream',
   await it.simulation.sleep(5_000)
   const moved = await request(await exchangeOf(client), WHAT)
   assert.equal(moved.type === 'have' && moved.vector.size, imported, 'no acknowledged import is lost')
+})
+
+clusterTest('a replica merges the snapshot of a site, which no catalogue lists', { servers: 1 }, async (it) => {
+  const client = clientAt(it, (await it.leader()).address)
+  await client.maintenance.finishUpgrade()
+  await client.spaces.create('crew', { kind: 'available', replicas: 1 })
+  const snapshot = {
+    type: 'cells',
+    stream: 1,
+    sequence: 0,
+    isLast: true,
+    vector: new Map([[7n, 1]]),
+    cells: [],
+  } as const
+  const exchange = await exchangeOf(client)
+  let response = await request(exchange, snapshot)
+  if (response.type === 'more') response = await receive(exchange)
+  assert.equal(response.type === 'have' && response.vector.get(7n), 1)
 })

@@ -4,7 +4,7 @@
  */
 import type { ClusterId, Failure, GroupId, MemberId, Result } from '../../platform/base/index.ts'
 import { err, failure, ok, spaceId, PHRASE } from '../../platform/base/index.ts'
-import { openCrdtReplica, type CrdtReplica, type ReplicaLag } from '../../replication/crdt/index.ts'
+import { isExternal, openCrdtReplica, type CrdtReplica, type ReplicaLag } from '../../replication/crdt/index.ts'
 import { authorizeValues, restoredInterval, spaceNumbered } from '../../replication/replica/index.ts'
 import type { Dot, ReplicaLagView, PeerFrame, SpaceRecord } from '../../protocol/wire/index.ts'
 import { SITE_MARKER_KEY } from '../../protocol/wire/index.ts'
@@ -273,7 +273,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
 
 /** The receiver decides, because a lost replica returns with a catalogue that still lists it. */
 const acceptsDataFrom = (home: Metadata | undefined, peers: readonly MemberId[], sender: MemberId): boolean =>
-  peers.includes(sender) || (home !== undefined && mayUnlistedHandOver(home))
+  isExternal(sender) || peers.includes(sender) || (home !== undefined && mayUnlistedHandOver(home))
 
 function readSiteMarkers(crdt: CrdtReplica, done: (markers: Result<readonly Dot[]>) => void): void {
   crdt.read(SITE_MARKER_KEY, (values) => done(values.ok ? ok(values.value.map(({ dot }) => dot)) : values))
