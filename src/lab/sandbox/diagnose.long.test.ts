@@ -19,7 +19,7 @@ async function waitsOf(scenario: (world: Scene) => unknown): Promise<string> {
 }
 
 test('a hung scenario reports its pending awaits and their locations', async () => {
-  const here = /^scenario waits for (.*) at \S*diagnose\.test\.[jt]s:\d+: (.*)$/
+  const here = /^scenario waits for (.*) at \S*diagnose\.long\.test\.[jt]s:\d+: (.*)$/
   const cases: readonly [(world: Scene) => unknown, kind: string, code: string][] = [
     [async () => await new Promise(() => {}), 'a promise', 'new Promise'],
     [async () => Promise.all([pause(5), once(new EventEmitter(), 'ready')]), 'an event', 'once('],
