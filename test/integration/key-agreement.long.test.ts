@@ -37,9 +37,14 @@ test('current servers and clients negotiate a post-quantum key', { skip }, async
     rmSync(dataDirectory, { recursive: true, force: true })
   })
   const options = { port: Number(port), host: '127.0.0.1', ca: readFileSync(testCa.ca), ALPNProtocols: ['h2'] }
-  const socket = tls.connect(options)
-  t.after(() => socket.destroy())
-  await new Promise((resolve, reject) => socket.once('secureConnect', resolve).once('error', reject))
-  assert.equal(socket.getProtocol(), 'TLSv1.3')
-  assert.equal((socket.getEphemeralKeyInfo() as { name?: string }).name, 'X25519MLKEM768')
+  const negotiate = async (offer: tls.ConnectionOptions): Promise<string | undefined> => {
+    const socket = tls.connect({ ...options, ...offer })
+    t.after(() => socket.destroy())
+    await new Promise((resolve, reject) => socket.once('secureConnect', resolve).once('error', reject))
+    assert.equal(socket.getProtocol(), 'TLSv1.3')
+    return (socket.getEphemeralKeyInfo() as { name?: string }).name
+  }
+  // Some versions of Node.js 24 name only classical groups, so compare with clients that offer one group each.
+  assert.equal(await negotiate({ ecdhCurve: 'X25519' }), 'X25519')
+  assert.equal(await negotiate({}), await negotiate({ ecdhCurve: 'X25519MLKEM768' }))
 })
