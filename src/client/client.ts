@@ -71,7 +71,7 @@ export function connectClient(world: World, options: ClientOptions): Client {
   const availableSpaces = createAvailableSpaces(world, options)
   const shardedSpaces = createShardedSpaces(calls, options.onCall)
   const closing = new AbortController()
-  const { clock, random, warn, zone } = world
+  const { clock, random, warn, zone, normalizeStack } = world
   const warnThrottled = throttleWarnings(warn)
   const warnOnce = createWarnOnce(warn)
   const views = { pause: createConflictBackoff(world), warn: warnThrottled, warnOnce }
@@ -82,6 +82,7 @@ export function connectClient(world: World, options: ClientOptions): Client {
     ...(name !== undefined && { name }),
     ...(warn && { warn }),
     ...(zone && { zone }),
+    ...(normalizeStack && { normalizeStack }),
   }
   const time = createClusterTime(world, calls.connections)
   const client: Client = {

@@ -24,6 +24,7 @@ clusterTest(
       [job.failure, 1, 'AggregateError; ECONNREFUSED'],
     )
     assert.match(job.failure?.stack ?? '', /sendInvoice/)
+    assert.doesNotMatch(job.failure?.stack ?? '', /job-failure/, 'a path would make the trace depend on the machine')
   },
 )
 

@@ -26,12 +26,16 @@ const MAX_FIELDS = 20
 const MAX_FIELD_DEPTH = 2
 
 /** Never throws. */
-export function describeThrown(thrown: unknown): Pick<JobFailure, 'error' | 'stack' | 'cause'> {
+export function describeThrown(
+  thrown: unknown,
+  normalizeStack: (stack: string) => string = (stack) => stack,
+): Pick<JobFailure, 'error' | 'stack' | 'cause'> {
   const cause = causesOf(thrown).map(summaryOf).join('; ').slice(0, MAX_ERROR_LENGTH)
   const message = messageOf(thrown)
   const stack: unknown = isError(thrown) ? stackOf(thrown) : undefined
   // A stack starts with the message, and a long one would leave no room for the frames.
-  const trace = typeof stack === 'string' && stack.replace(message, () => message.slice(0, MAX_ERROR_LENGTH))
+  const trace =
+    typeof stack === 'string' && normalizeStack(stack).replace(message, () => message.slice(0, MAX_ERROR_LENGTH))
   return {
     error: summaryOf(thrown).slice(0, MAX_ERROR_LENGTH),
     ...(trace !== false && { stack: trace.slice(0, MAX_STACK_LENGTH) }),

@@ -175,6 +175,7 @@ export function createSimProcess(
         freeBytes: Math.max(0, disk.capacityBytes - disk.usedBytes),
         sizeBytes: disk.capacityBytes,
       }),
+      normalizeStack,
       ...(onProbe && { probe: onProbe }),
       fail,
     }
@@ -217,4 +218,11 @@ export function createSimProcess(
       return begin()
     },
   }
+}
+
+/** Keeps the message and the throwing function. Paths depend on the machine, and async frames on the JIT. */
+function normalizeStack(stack: string): string {
+  const [message = '', frame = ''] = stack.split('\n    at ')
+  const [, name = '<anonymous>'] = /([\w$]+) [([]/.exec(frame) ?? []
+  return `${message}\n    at ${name}`
 }

@@ -92,6 +92,8 @@ export interface World {
   readonly processName?: string
   /** Opens the engine's store in a directory. Undefined outside the simulator, where servers use LMDB. */
   readonly openStore?: (directory: string, done: Done<Store>) => void
+  /** Removes what differs between runs from a stack trace that is to be stored. Undefined outside the simulator. */
+  readonly normalizeStack?: (stack: string) => string
   /** Reports that a coverage probe was hit. Undefined outside the lab. */
   readonly probe?: (name: ProbeName) => void
   /** Records OpenTelemetry spans of calls. Undefined if the application does not use OpenTelemetry. */

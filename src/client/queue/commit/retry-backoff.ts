@@ -25,7 +25,7 @@ export async function writeFailure(
   const counted = attempt - freeStallsOf(known, attempt)
   // A claim made after all attempts are used up only serves to dead-letter the job, and does not count.
   const tries = Math.min(counted, known.attempts)
-  const { error, ...details } = describeThrown(ending.error)
+  const { error, ...details } = describeThrown(ending.error, world.normalizeStack)
   const trace = counted > tries ? {} : { failedMs, attempt, worker: world.name, ...details }
   const failures = known.maxStalls === undefined ? {} : { failures: (known.failures ?? 0) + 1 }
   const withError = { ...known, ...failures, error, failedMs, trace }
