@@ -23,7 +23,7 @@ export type Requeue = { readonly type: 'requeue'; readonly atMs?: number; readon
 /** The write that ends an attempt. */
 export type Ending = Completion | FailedEnding | Requeue
 
-/** A job from `take` stays at `none`. An `aborted` handler was told to stop, and a `hung` one has ignored that. */
+/** A job from `take` stays at `none`. An `aborted` handler was signalled, and a `hung` one has ignored that. */
 export type HandlerState = 'none' | 'running' | 'aborted' | 'hung' | 'settled'
 
 export type AttemptState = { readonly handler: HandlerState } & (
@@ -54,7 +54,7 @@ export type AttemptEvent =
   | { readonly type: 'committed'; readonly isDead: boolean }
   | { readonly type: 'rejected'; readonly kind: RejectionKind; readonly error: unknown }
 
-/** What the application is told. */
+/** What the worker reports to the application. */
 export type AttemptNotice =
   | { readonly type: 'failed' | 'completion-delayed'; readonly error: unknown }
   | { readonly type: 'failure-recorded'; readonly error: unknown; readonly isDead: boolean }
@@ -77,7 +77,7 @@ export const CLAIMED: AttemptState = { type: 'held', handler: 'none' }
 /** Whether the worker need not wait for the store any longer. */
 export const isReleased = ({ type }: AttemptState): boolean => type === 'parked' || type === 'ended'
 
-/** Whether the handler runs on, although it was told to stop. */
+/** Whether the handler runs on, although its signal has aborted. */
 export const isAbandoned = ({ handler }: AttemptState): boolean => handler === 'aborted' || handler === 'hung'
 
 export function transition(state: AttemptState, event: AttemptEvent): Transition {

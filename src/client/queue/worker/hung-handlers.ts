@@ -15,7 +15,7 @@ const PUBLISH_INTERVAL_MS = 1_000
 const MAX_PUBLISHED_IDS = 10
 
 export class HungHandlers {
-  /** Each attempt, with the monotonic time at which its handler was told to stop. */
+  /** Each attempt, with the monotonic time at which its signal aborted. */
   readonly #abandoned = new Map<AttemptDriver, number>()
   readonly #concurrency: number
   readonly #stopping: AbortSignal
