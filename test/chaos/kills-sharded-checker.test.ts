@@ -35,6 +35,17 @@ test('correct reads pass, including during a write and after a delete', () => {
   assert.deepEqual(found, [])
 })
 
+test('no event is due for the delete of a key whose puts were all refused', () => {
+  const checker = createShardedChecker()
+  checker.write('a/1', 'one')('refused')
+  checker.write('a/1', undefined)('done')
+  checker.write('a/2', 'one')('done')
+  checker.watched('a/2', ONE)
+  checker.write('a/2', 'two')('refused')
+  checker.write('a/2', undefined)('done')
+  assert.deepEqual(checker.untold(), ['a/2'])
+})
+
 test('each kind of violation is detected', () => {
   assert.deepEqual(
     violationsOf((checker) => checker.read('r', 'a/1')(ONE)),

@@ -107,8 +107,10 @@ export function createShardedChecker(): ShardedChecker {
       for (const history of histories.values()) history.told = undefined
     },
     untold: () =>
-      Array.from(histories).flatMap(([key, { told, acknowledged: last }]) =>
-        told !== undefined && told < last ? [key] : [],
-      ),
+      Array.from(histories).flatMap(([key, { writes, told, acknowledged: last }]) => {
+        // If every put was refused, the delete finds no key, and causes no event.
+        const wasCreated = writes[0] !== undefined
+        return wasCreated && told !== undefined && told < last ? [key] : []
+      }),
   }
 }
