@@ -261,8 +261,10 @@ function rejectionOf(address: string, response: WatchResponse, next: number): Fa
   }
   const move = redirectFromCancelReason(cancelReason)
   if (move !== undefined) {
-    // An established watch has delivered everything up to the header's revision.
-    const details = { moved: encodeShardRedirect(move), next: created ? next : (header?.revision ?? 0) + 1 }
+    // An established watch has delivered everything up to the header's revision, which on a lagging replica may lie
+    // before the watch's start.
+    const undelivered = created ? next : Math.max(next, (header?.revision ?? 0) + 1)
+    const details = { moved: encodeShardRedirect(move), next: undelivered }
     return failure('part-moved', `${address}: the keys have moved to the shard ${move.part.name}`, details)
   }
   const why = cancelReason === '' ? 'the server cancelled the watch' : cancelReason

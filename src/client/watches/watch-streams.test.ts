@@ -5,6 +5,7 @@ import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { WatchRequest, WatchResponse } from '../../protocol/etcd/index.ts'
 import { WATCH_REQUEST, WATCH_RESPONSE } from '../../protocol/etcd/index.ts'
+import { redirectToCancelReason } from '../../protocol/wire/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { ServerConnection, StreamHandlers } from '../rpc/connection.ts'
 import { createKnownCluster, type KnownCluster } from '../rpc/cluster-identity.ts'
@@ -100,6 +101,23 @@ async function play(
 }
 
 const HEADER = { clusterId: 1n, memberId: 1n, revision: 10, raftTerm: 1 }
+const CHILD = {
+  name: 'users.3',
+  clusterId: 3n,
+  wanted: 3,
+  copies: [],
+  leader: 0n,
+  dataServers: [],
+  isAvailable: false,
+  sizeBytes: 0,
+  writesAndOne: 0,
+  leadZone: '',
+  partOf: 'users',
+  partStart: utf8('k'),
+  partEnd: utf8(''),
+  cutFrom: '',
+  cutWhy: '',
+}
 function whole(response: Partial<WatchResponse>): Uint8Array {
   return WATCH_RESPONSE.encode({
     header: HEADER,
@@ -164,6 +182,17 @@ describe('multiplexed watch streams', () => {
       // A partly received batch is delivered once, in full.
       streams[1]?.answer({ watchId: 102, events: [put('m', 30), put('n', 30)] })
       assert.deepEqual((await next(other)).value?.events.length, 2)
+    })
+  })
+
+  test('a redirect from a lagging replica does not move a watch back before its start', async () => {
+    await play(obliging(), async ({ streams, watch }) => {
+      const [ahead, behind] = [watch('k', 50), watch('m', 5)]
+      await Promise.all([ahead.started, behind.started])
+      const cancelReason = redirectToCancelReason({ part: CHILD, revision: HEADER.revision })
+      for (const watchId of [101, 102]) streams[0]?.answer({ watchId, canceled: true, cancelReason })
+      const resumesAt = async (one: Watch) => next(one).catch((error: SkeinError) => error.details['next'])
+      assert.deepEqual(await Promise.all([ahead, behind].map(resumesAt)), [50, HEADER.revision + 1])
     })
   })
 
