@@ -3,7 +3,17 @@
  * dependencies.
  */
 import { execFileSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -88,8 +98,15 @@ function build(commit: string, directory: string): void {
   mkdirSync(join(directory, 'dist'))
   execFileSync('tar', ['x', '-C', directory], { input: archive })
   linkPackages(directory)
+  skipTypeCheck(directory)
   execFileSync(process.execPath, [join(directory, 'scripts', 'build.mjs')], { stdio: 'inherit' })
   if (!existsSync(join(directory, PROGRAM))) throw new Error(`the build of ${commit} made no ${PROGRAM}`)
+}
+
+/** Checking the types takes most of a build's time, and changes none of its output. */
+function skipTypeCheck(directory: string): void {
+  const path = join(directory, 'tsconfig.json')
+  writeFileSync(path, readFileSync(path, 'utf8').replace('"compilerOptions": {', '$& "noCheck": true,'))
 }
 
 function linkPackages(directory: string): void {
