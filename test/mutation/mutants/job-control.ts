@@ -5,7 +5,6 @@ import { hasWorkers } from '../../../src/lab/scenarios/queue.ts'
 type Edit = Mutant['edits'][number]
 
 const QUEUE = 'src/client/queue'
-const CONTROL_TESTS = `${QUEUE}/job-control.long.test.ts`
 const LIST_TESTS = `${QUEUE}/inspection/list-jobs.long.test.ts`
 
 const inScenario = (name: string, bug: string, check: string, edit: Edit): Mutant => ({
@@ -54,21 +53,6 @@ export const JOB_CONTROL_MUTANTS: readonly Mutant[] = [
     text: '[jobs.op.delete(id), ...',
     replacement: '[...',
   }),
-  inScenario(
-    'dead-reported-as-failed',
-    'a worker reports a dead-lettered job as one that will be retried',
-    'worker-events',
-    {
-      file: `${QUEUE}/worker/events.ts`,
-      text: "event.isDead ? 'dead' : 'failed'",
-      replacement: "'failed'",
-    },
-  ),
-  inScenario('dead-jobs-expire-at-once', 'a take deletes dead jobs that keepDead retains', 'worker-lost', {
-    file: 'src/storage/mvcc/dequeue.ts',
-    text: 'failedMs + keepDeadMs <= timeMs',
-    replacement: 'failedMs - keepDeadMs <= timeMs',
-  }),
   {
     name: 'promoted-job-delayed-again',
     bug: 'a promoted job keeps its start time, so the next take delays it again',
@@ -86,18 +70,6 @@ export const JOB_CONTROL_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: { file: LIST_TESTS, name: 'pages merge packed jobs with the others, and end with the groups' },
-  },
-  {
-    name: 'undo-revives-dead-jobs-before-keep-dead',
-    bug: 'an undo writes dead jobs while the keepDead that has deleted them is still in force',
-    edits: [
-      {
-        file: 'src/client/undo/queue-rules.ts',
-        text: 'keepDeadSecondsIn(actual) < keepDeadSecondsIn(wanted)',
-        replacement: 'keepDeadSecondsIn(actual) < 0',
-      },
-    ],
-    test: { file: CONTROL_TESTS, name: 'keepDead expires dead jobs beside an idle worker, and an undo revives them' },
   },
   {
     name: 'backfill-leaves-narrow-entry',
