@@ -296,6 +296,7 @@ function startAutoCompaction(
   { name, replica, sizeBytes, hasFullPartitionKey }: ServedSpace,
   ownSize: () => SpaceSize | undefined,
 ): { readonly history: QuotaCompactor | undefined; readonly stop: () => void } {
+  const isShard = hasFullPartitionKey !== undefined
   const arePinsEnforced = (): boolean => levels.current >= LEVELS.historyPins
   const host: CompactorHost = {
     leads: () => replica.status().role === 'leader',
@@ -306,7 +307,8 @@ function startAutoCompaction(
     compact(revision, done) {
       const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
       const bytes = COMPACTION_REQUEST.encode({ revision, physical: false })
-      const kind = arePinsEnforced() ? 'autoCompact' : 'compact'
+      const overridesPin = isShard && revision > (oldestPin(replica.store)?.revision ?? revision)
+      const kind = arePinsEnforced() && !overridesPin ? 'autoCompact' : 'compact'
       replica.propose({ kind, bytes, session: undefined, deadlineMs }, (result) =>
         done(result.ok || result.error.code === 'compacted' ? undefined : result.error),
       )
@@ -321,6 +323,8 @@ function startAutoCompaction(
   const history = createQuotaCompactor(world, {
     ...host,
     ...(name === OBJECT_METADATA_SPACE && { maxRevisions: MAX_OBJECT_METADATA_REVISIONS }),
+    // A shard's pins are those of snapshots, and a long backup must not fill it.
+    pinsYield: isShard,
     limitBytes: quotaOf(options.quotaBytes),
     store: () => replica.store,
     // With several spaces, each space's leader measures its size and broadcasts it.
@@ -328,7 +332,6 @@ function startAutoCompaction(
     whenRemoved: (revision, callback) => replica.whenOldVersionsRemoved(revision, callback),
   })
   const stops = [history.close]
-  const isShard = hasFullPartitionKey !== undefined
   if (isShard) {
     const storedBytes = (): number => sizeBytes() ?? 0
     const liveBytes = (): number =>
