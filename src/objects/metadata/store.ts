@@ -4,7 +4,16 @@
  * Guarantees: (1) reads are linearizable; (2) a transaction takes effect at most once, because retries are deduplicated
  * by session; (3) every request completes by its deadline.
  */
-import { EMPTY, err, labChecksEnabled, ok, type Done, type Err, type Result } from '../../platform/base/index.ts'
+import {
+  EMPTY,
+  err,
+  labChecksEnabled,
+  ok,
+  PHRASE,
+  type Done,
+  type Err,
+  type Result,
+} from '../../platform/base/index.ts'
 import { createSessions, type SessionSlot } from '../../client/rpc/index.ts'
 import type { InnerCalls } from '../../api/etcd/index.ts'
 import { decodeGrpcMessage, type GrpcStatus, type Metadata } from '../../protocol/http/index.ts'
@@ -215,7 +224,7 @@ function reasonOf({ metadata, message }: GrpcStatus): string {
 
 function storeErrorOf(status: GrpcStatus): Result<never, StoreError> {
   const code = codeOf(status)
-  if (code === 'space-unknown') return problem('InvalidAccessKeyId', 'This cluster has no access keys yet.')
+  if (code === 'space-unknown') return problem('InvalidAccessKeyId', PHRASE.noObjectStorage)
   if (code === 'too-many-requests') return SLOW_DOWN
   if (code === 'quota-exceeded' || code === 'disk-full')
     return problem('InsufficientStorage', 'The cluster has no space for this: delete objects, or raise its quota.')
