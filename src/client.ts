@@ -20,8 +20,6 @@ export type {
   EnqueueResponse,
   Expiration,
   GroupSummary,
-  JobPage,
-  JobQuery,
   HashKvResponse,
   KeyValue,
   Member,

@@ -35,8 +35,6 @@ export type {
   EnqueueRequest,
   EnqueueResponse,
   GroupSummary,
-  JobPage,
-  JobQuery,
   HashKvResponse,
   KeyValue,
   Member,

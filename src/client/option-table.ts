@@ -66,13 +66,11 @@ const ATTEMPTS = {
   maxStalls: true,
   backoffMs: true,
   backoffFactor: true,
-  maxBackoffMs: true,
-  jitter: true,
   timeLimitMs: true,
   keepResult: true,
   group: true,
 } as const
-const PUSH: OptionNames<PushOptions> = { ...ATTEMPTS, id: true, delayMs: true, at: true, priority: true, front: true }
+const PUSH: OptionNames<PushOptions> = { ...ATTEMPTS, id: true, delayMs: true, at: true, priority: true }
 /** `withOutcome` is missing from the last overload of `push`, from which the table's type is derived. */
 const OUTCOME = { ...PUSH, withOutcome: true } as const
 
@@ -146,19 +144,17 @@ const OPERATIONS: Table<View<unknown>['op']> = {
   deleteRange: [1, PREVIOUS],
 }
 const QUEUE: Table<JobQueue<unknown>> = {
-  push: [1, { ...CALL, ...OUTCOME, replace: true }],
-  pushMany: [1, { ...CALL, ...ATTEMPTS, delayMs: true, at: true, priority: true, front: true, each: true }],
+  push: [1, { ...CALL, ...OUTCOME }],
+  pushMany: [1, { ...CALL, ...ATTEMPTS, delayMs: true, at: true, priority: true, each: true }],
   get: [1, CALL],
   result: [1, CALL],
-  list: [0, { ...CALL, state: true, limit: true }],
-  promote: [1, CALL],
   cancel: [1, CALL],
   purge: [0, CALL],
   groups: [0, CALL],
   idle: [0, CALL],
   take: [0, HOLD],
   tryTake: [0, HOLD],
-  work: [1, { ttlSeconds: true, concurrency: true, signal: true, onError: true, onEvent: true }],
+  work: [1, { ttlSeconds: true, concurrency: true, signal: true, onError: true }],
   repeat: [3, { ...ATTEMPTS, onError: true, catchUpMs: true, makeUpMs: true }],
   pause: [0, CALL],
   resume: [0, CALL],

@@ -7,7 +7,7 @@
  * Source: Kleppmann, "How to do distributed locking" (2016), fencing; etcd's `contrib/recipes/queue.go` has no claims.
  */
 import type { OptionNames, Warn } from '../../platform/base/index.ts'
-import { callback, failure, latin1, refuse, SkeinError, text, toHex } from '../../platform/base/index.ts'
+import { failure, latin1, refuse, SkeinError, text, toHex } from '../../platform/base/index.ts'
 import type { ResponseOp } from '../../protocol/etcd/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { codecs, encodeValue, checkedCodec, type Codec } from '../codec.ts'
@@ -16,25 +16,16 @@ import type { AwaitJob } from './dispatch/await-job.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { Names } from '../primitives/name-collisions.ts'
 import { warnUnknownOptions } from '../unknown-options.ts'
-import { checkTypes } from '../rpc/index.ts'
+import { checkTypes, type CallOptions } from '../rpc/index.ts'
 import { doneJob, doneJobs } from './completed-jobs.ts'
 import { cancelJob } from './producer/cancel.ts'
 import { markOf } from './claims.ts'
 import { configureQueue } from './configure.ts'
 import { getJob } from './inspection/get-job.ts'
-import { listJobs } from './inspection/list-jobs.ts'
-import { promoteJob } from './producer/promote.ts'
 import { checkGroup, readFlowStatus } from './groups.ts'
 import { purgeJobs } from './producer/purge.ts'
 import { idleWorkers } from './worker/idle-workers.ts'
-import {
-  createPusher,
-  type ObservedRevision,
-  type Push,
-  type Pusher,
-  type PushOptions,
-  type SinglePushOptions,
-} from './producer/push.ts'
+import { createPusher, type ObservedRevision, type Push, type Pusher, type PushOptions } from './producer/push.ts'
 import { keyIn, recordsOf, SETTINGS, timeText } from './key-layout.ts'
 import { awaitResult } from './results.ts'
 import { repeatJob } from './schedules/repeat.ts'
@@ -53,7 +44,7 @@ import {
 } from './inspection/inspect.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
 import type { Job, JobQueue } from './types.ts'
-import { callbacksOf, jobOf } from './worker/job.ts'
+import { jobOf } from './worker/job.ts'
 import { Pacer } from './worker/pacer.ts'
 import { startWork } from './worker/worker.ts'
 import { checkHold, type HoldOptions, type ClientEnvironment, type WaitOptions } from '../wait-scope.ts'
@@ -77,7 +68,7 @@ export type QueueDependencies = {
 }
 
 /** Cached per-queue state, shared by all handles for the same queue name. */
-type KnownQueue = Pick<Session, 'records' | 'batching' | 'warnings' | 'pacer' | 'outcomeListeners'> & {
+type KnownQueue = Pick<Session, 'records' | 'batching' | 'warnings' | 'pacer'> & {
   readonly pusher: Pusher
   /** By lease id or TTL. */
   readonly dispatchers: Map<string, Dispatcher>
@@ -94,7 +85,6 @@ const CATCH_UP_MS = 3_600_000
 
 const CONFIGURE: OptionNames<Parameters<JobQueue<unknown>['configure']>[0]> = {
   keepDone: true,
-  keepDead: true,
   batched: true,
   defaults: true,
   concurrency: true,
@@ -147,7 +137,7 @@ function knownOf({ world, client, heard }: QueueDependencies, name: Bytes, pacer
     hung: warning('has a hung handler'),
   }
   const pusher = createPusher(world, client, { records, batching }, heard)
-  return { records, batching, warnings, pacer, pusher, outcomeListeners: new Set(), dispatchers: new Map() }
+  return { records, batching, warnings, pacer, pusher, dispatchers: new Map() }
 }
 
 /** Returns the dispatcher shared by this client's consumers with the same lease TTL, or the same lease of their own. */
@@ -178,7 +168,7 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
     return attempt && jobOf(attempt, codec)
   }
   return {
-    async push(value: T, options: SinglePushOptions & WithOutcome = {}) {
+    async push(value: T, options: CallOptions & PushOptions & WithOutcome = {}) {
       const bytes = encode(value)
       if (options.delayMs !== undefined) await parts.time.synced()
       const pushed = await pusher.push(bytes, options)
@@ -198,8 +188,6 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
       return pusher.pushMany(pushes, { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) })
     },
     get: async (id, options) => getJob({ client, records }, codec, id, options),
-    list: (options) => listJobs({ client, records }, codec, options) as never,
-    promote: async (id, options) => promoteJob({ client, records }, id, options),
     cancel: async (id, options) => cancelJob(client, records, id, options),
     purge: async (options) => purgeJobs({ client, records }, options),
     groups: async (options) => (await readFlowStatus(client, records, () => parts.time.wallMs(), options)).groups,
@@ -213,9 +201,7 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
     work(handle, options = {}) {
       const { ttlSeconds } = options
       const dispatcher = (): Dispatcher => dispatcherFor(parts, known, ttlSeconds === undefined ? {} : { ttlSeconds })
-      const name = `the function onEvent of a worker of ${records.name}`
-      const onEvent = options.onEvent ? callback(parts.world.warn, name, options.onEvent) : undefined
-      return startWork(dispatcher, callbacksOf(codec, handle, onEvent), options)
+      return startWork(dispatcher, async (attempt) => handle(jobOf(attempt, codec)), options)
     },
     async size(options) {
       return countReadyJobs(client, records, options)

@@ -3,13 +3,7 @@
  * responses; otherwise clients read them with the free jobs.
  */
 import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
-import {
-  flowIn,
-  jsonObjectIn,
-  keepSecondsOf,
-  MAX_SETTINGS_BYTES,
-  type FlowSettings,
-} from '../../protocol/wire/index.ts'
+import { flowIn, jsonObjectIn, MAX_SETTINGS_BYTES, type FlowSettings } from '../../protocol/wire/index.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { changedFlow } from './flow-settings.ts'
 import { SETTINGS, type Records } from './key-layout.ts'
@@ -23,13 +17,19 @@ export type QueueSettings = FlowSettings & {
   readonly paused: boolean
   /** How long completed jobs are retained; undefined if they are not. */
   readonly keepDone: KeepTime | undefined
-  /** How long dead jobs are retained after their last failure. Absent if they stay until they are deleted. */
-  readonly keepDead?: KeepTime | undefined
   /** Whether plain jobs share keys, which is several times faster. Absent if the queue was never batched. */
   readonly batched?: boolean
 }
 
-export { keepSecondsOf as secondsOf }
+const UNIT_SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 }
+const MAX_SECONDS = 315_360_000
+
+/** Parses a duration such as `30m` to seconds; undefined if invalid. */
+export function secondsOf(time: unknown): number | undefined {
+  const [, count, unit] = (typeof time === 'string' && /^(\d{1,9})([smhd])$/.exec(time)) || []
+  const seconds = Number(count) * (UNIT_SECONDS[unit ?? ''] ?? Number.NaN)
+  return seconds > 0 && seconds <= MAX_SECONDS ? seconds : undefined
+}
 
 /**
  * Parses a queue's `settings` key. Other content is ignored: an application may have used the key before settings
@@ -38,11 +38,10 @@ export { keepSecondsOf as secondsOf }
 export function settingsOf(written: Uint8Array | undefined): QueueSettings {
   // Fast path for missing or empty settings, the common case, on which `JSON.parse` would throw.
   const stored = written === undefined || written.length === 0 ? {} : (jsonObjectIn(written) ?? {})
-  const { paused, keepDone, keepDead, batched, flow } = stored
+  const { paused, keepDone, batched, flow } = stored
   return {
     paused: paused === true,
-    keepDone: keepSecondsOf(keepDone) === undefined ? undefined : (keepDone as KeepTime),
-    ...(keepSecondsOf(keepDead) !== undefined && { keepDead: keepDead as KeepTime }),
+    keepDone: secondsOf(keepDone) === undefined ? undefined : (keepDone as KeepTime),
     ...(typeof batched === 'boolean' && { batched }),
     ...flowIn(flow),
   }
@@ -57,10 +56,10 @@ export async function changeSettings(
   {
     flow,
     ...change
-  }: Partial<Pick<QueueSettings, 'paused' | 'keepDone' | 'keepDead' | 'batched'>> & { readonly flow?: FlowSettings },
+  }: Partial<Pick<QueueSettings, 'paused' | 'keepDone' | 'batched'>> & { readonly flow?: FlowSettings },
   options?: CallOptions,
 ): Promise<void> {
-  if (change.keepDone !== undefined && keepSecondsOf(change.keepDone) === undefined) {
+  if (change.keepDone !== undefined && secondsOf(change.keepDone) === undefined) {
     const message = `keepDone is a time such as 30m, 12h or 1d, up to ten years, not ${change.keepDone as string}`
     throw new SkeinError(failure('invalid-request', message))
   }

@@ -7,8 +7,7 @@ import type { DoneJob } from './completed-jobs.ts'
 import type { JobGroup } from './groups.ts'
 import type { IdleWorker } from './worker/idle-workers.ts'
 import type { JobStatus } from './inspection/get-job.ts'
-import type { JobState, ListJobsOptions } from './inspection/list-jobs.ts'
-import type { PushManyOptions, PushOptions, PushOutcome, SinglePushOptions } from './producer/push.ts'
+import type { PushManyOptions, PushOptions, PushOutcome } from './producer/push.ts'
 import type { Repetition } from './schedules/repeat.ts'
 import type { Schedule } from './schedules/schedule.ts'
 import type { ActiveJob, DeadJob, DelayedJob, JobCounts, RepeatedJob } from './inspection/inspect.ts'
@@ -16,7 +15,7 @@ import type { QueueSettings } from './settings.ts'
 import type { Worker, WorkOptions } from './worker/worker.ts'
 
 /** The options of `JobQueue.repeat`, which include those of each job that it pushes. */
-export type RepeatOptions = Omit<PushOptions, 'id' | 'at' | 'delayMs' | 'priority' | 'front'> & {
+export type RepeatOptions = Omit<PushOptions, 'id' | 'at' | 'delayMs' | 'priority'> & {
   /**
    * Called if the repeated job could not be pushed; the push is retried. By default, a process warning is emitted if
    * the error is permanent or lasts a minute.
@@ -43,13 +42,6 @@ export interface Job<T, R = unknown> {
   readonly token: number
   /** The attempt number, from 1. Attempts whose worker crashed count; `requeue` does not. */
   readonly attempt: number
-  /** The attempt after which the job is dead-lettered, so `attempt === maxAttempts` in its last. */
-  readonly maxAttempts: number
-  /**
-   * When the job was pushed, in Unix milliseconds and to about a second. If its only options are `id` or `priority`, this
-   * comes from the servers' history, and is undefined on etcd or once the push is compacted.
-   */
-  readonly pushedMs: number | undefined
   /**
    * Aborted once this worker no longer owns the job: its lease was lost, or the job was completed, requeued or failed.
    */
@@ -73,12 +65,9 @@ export interface Job<T, R = unknown> {
   giveBack(options?: { readonly delayMs?: number }): Promise<void>
   /**
    * Fails this attempt. The job is retried after its backoff, and meanwhile keeps only its group's slot. It is
-   * dead-lettered if this was its last attempt, or with `final`. `delayMs` replaces the backoff of this retry. Rejects
-   * like `complete`. A handler of `work` may call it too, and then return.
+   * dead-lettered if this was its last attempt. Rejects like `complete`.
    */
-  fail(error: unknown, options?: { readonly final?: boolean; readonly delayMs?: number }): Promise<void>
-  /** Replaces the job's value, for this attempt and all later ones. Rejects like `complete`. */
-  setValue(value: T): Promise<void>
+  fail(error: unknown): Promise<void>
   /** Reports progress, any JSON value, which `JobQueue.active` shows. */
   progress(progress: unknown): Promise<void>
 }
@@ -95,9 +84,9 @@ export interface JobQueue<T, R = unknown> {
    * Rejects with `outcome-unknown` like any write. The client does not push again then, as the job may already have
    * run.
    */
-  push(value: T, options: SinglePushOptions & { readonly withOutcome: true }): Promise<PushOutcome>
+  push(value: T, options: CallOptions & PushOptions & { readonly withOutcome: true }): Promise<PushOutcome>
   /** Adds a job and resolves with its id. */
-  push(value: T, options?: SinglePushOptions): Promise<string>
+  push(value: T, options?: CallOptions & PushOptions): Promise<string>
   /**
    * Adds jobs in the given order, and resolves with their ids. All are checked before the first is sent. Up to 64 small
    * jobs are one transaction; if a later transaction fails, the error's `details.pushed` counts the jobs before it.
@@ -128,20 +117,6 @@ export interface JobQueue<T, R = unknown> {
    * ```
    */
   get(id: string, options?: CallOptions): Promise<JobStatus<T> | undefined>
-  /**
-   * Lists jobs as `get` reports them: waiting ones in the order in which they would run, delayed ones by due time, and
-   * dead and done ones newest first. It reads page by page, so it is no snapshot of a busy queue.
-   *
-   * ```ts
-   * const mails = client.queue<{ to: string }>('mails')
-   * for await (const job of mails.list({ state: 'dead', limit: 20 })) console.log(job.value.to, job.error)
-   * ```
-   */
-  list<State extends JobState = JobState>(
-    options?: ListJobsOptions<State>,
-  ): AsyncIterable<JobStatus<T> & { readonly state: State }>
-  /** Makes a delayed job ready now, including one awaiting a retry. Resolves with false if it is not delayed. */
-  promote(id: string, options?: CallOptions): Promise<boolean>
   /** Cancels a waiting or delayed job, including one awaiting a retry. Resolves with false if it is active or gone. */
   cancel(id: string, options?: CallOptions): Promise<boolean>
   /** Removes all waiting and delayed jobs, and resolves with their number. Active and dead-lettered jobs stay. */
@@ -160,7 +135,7 @@ export interface JobQueue<T, R = unknown> {
    * await worker.stop()
    * ```
    */
-  work(handle: (job: Job<T, R>) => Promise<HandlerResult<R>>, options?: WorkOptions<T, R>): Worker
+  work(handle: (job: Job<T, R>) => Promise<HandlerResult<R>>, options?: WorkOptions): Worker
   /**
    * Pushes one job per tick of the schedule, however many clients use the same `name`. A tick missed while no client
    * was running is pushed late: see `catchUpMs`. Experimental.
@@ -183,7 +158,7 @@ export interface JobQueue<T, R = unknown> {
    * only `{}` turns `keepDone` off. Writes only on a change, so every instance can call it at startup.
    *
    * `batched: true` makes jobs without options share keys, for several times the throughput; `false` resolves once every
-   * job has its own key again. `batched`, `keepDead`, `defaults`, `concurrency`, `rate` and `groups` reject
+   * job has its own key again. `batched`, `defaults`, `concurrency`, `rate` and `groups` reject
    * with `unimplemented` on etcd and before an upgrade is finished.
    *
    * ```ts

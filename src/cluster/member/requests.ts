@@ -32,7 +32,6 @@ export type WriteKind =
   | 'do'
   | 'doBatched'
   | 'doControlled'
-  | 'doOrdered'
   | 'alarm'
   | 'leaseGrant'
   | 'leaseRevoke'

@@ -74,11 +74,6 @@ export type RangeRequest = {
    * ignore it.
    */
   readonly withValueSizes?: boolean
-  /**
-   * Skein extension for the key range of a wait queue: leaves out keys that are not its waiters'. Transactions that
-   * write, etcd and servers before 0.7.0 ignore it. @internal
-   */
-  readonly waitersOnly?: boolean
 }
 /** The response to a `RangeRequest`. */
 export type RangeResponse = {
@@ -225,8 +220,6 @@ export type TakenJob = {
   readonly about?: KeyValue
   /** Whether the job is part of a batch. */
   readonly isPacked?: boolean
-  /** When the job's key was created, to about a second. Present only if its id has no time, and the history has. */
-  readonly createdMs?: number
 }
 
 /** The response to a `TakeRequest`. */

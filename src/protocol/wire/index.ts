@@ -17,17 +17,7 @@ export {
   detectChecksumPreamble,
   CHECKSUM_PREAMBLE,
 } from './checksummed-stream.ts'
-export {
-  createdAt,
-  firstPage,
-  isWaiterKey,
-  waitQueueRange,
-  nextPage,
-  waiterAt,
-  waiterKey,
-  waiterRequest,
-  type QueueEnd,
-} from './lock-keys.ts'
+export { createdAt, firstPage, isWaiterKey, predecessorOf, waitQueueRange, nextPage, waiterKey } from './lock-keys.ts'
 export type { ClusterIdentity } from './cluster-identity.ts'
 export { decodeClusterIdentity, encodeClusterIdentity, IDENTIFY_PATH, IDENTIFY_RESPONSE } from './cluster-identity.ts'
 export * from './session-handshake.ts'
@@ -85,7 +75,6 @@ export {
   decodeCommand,
   encodeCommand,
   isDatedCommand,
-  isDoKind,
   isMemberCommand,
   isSpaceCommand,
   isTimedCommand,
@@ -283,7 +272,6 @@ export {
   siblingId,
 } from './packed-jobs.ts'
 export type { FlowSettings, GroupRecord, JobDefaults, QueueLimits, StartRate, Starts } from './queue-flow.ts'
-export { keepSecondsOf, MAX_NARROW_PRIORITY, MAX_PRIORITY } from './job-options.ts'
 export {
   allowsPrefetch,
   decodeGroupRecord,

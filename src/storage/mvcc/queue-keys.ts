@@ -23,18 +23,7 @@ export type EarlyJob = ReadyJob & { readonly atMs: number }
 /** A queue that need not be indexed. `prefix` is its name and a slash. */
 export type Queue = Pick<IndexedQueue, 'prefix'>
 
-type QueueSection =
-  | 'jobs'
-  | 'claims'
-  | 'later'
-  | 'due'
-  | 'about'
-  | 'segments'
-  | 'held'
-  | 'workers'
-  | 'groups'
-  | 'dead'
-  | 'why'
+type QueueSection = 'jobs' | 'claims' | 'later' | 'due' | 'about' | 'segments' | 'held' | 'workers' | 'groups'
 
 const CURSOR = utf8('cursor')
 

@@ -2,16 +2,14 @@
  * Runs a transaction that only reads, without the log. Like a range it shows one revision and is read in slices. If the
  * store is compacted in the meantime, it starts again at the newest revision.
  */
-import { err, invariant, ok, type Result } from '../../platform/base/index.ts'
-import type { EngineWriter } from '../engine/index.ts'
+import { err, invariant, ok, type Result, type SpaceId } from '../../platform/base/index.ts'
+import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
 import { MAX_PAIRS_PER_WRITE } from './limits.ts'
 import { QueueIndex } from './queue-index.ts'
 import { queueOps } from './queue-ops.ts'
 import { MAX_RESTARTS, type RangeCursor, type RevisionView } from './range-cursor.ts'
 import { revisionCompacted } from './revision-errors.ts'
-import { openRevisionMetadata, writtenMs, type RevisionMetadata } from './revision-metadata.ts'
-import type { StoreContext } from './rollback.ts'
 import { runTransaction } from './transaction.ts'
 import type { Work } from './time-slice.ts'
 import { Write } from './write.ts'
@@ -22,21 +20,18 @@ const READ_ONLY_WRITER: EngineWriter = { put: refuse, remove: refuse, discard: r
 const NO_LEASES = { has: (): boolean => false } as const
 
 export function openReadOnly(
-  { reader, space, creationIndexes }: StoreContext,
+  reader: EngineReader,
+  space: SpaceId,
   store: RevisionView,
   request: TxnRequest,
 ): RangeCursor {
-  const parts = { reader, space, creationIndexes, queues: new QueueIndex(reader, space) }
+  const parts = { reader, space, queues: new QueueIndex(reader, space) }
   const slice = { writer: READ_ONLY_WRITER, left: 0 }
   let restarts = 0
   let view!: RevisionView
   let write!: Write
   let work!: Work<Result<Uint8Array>>
   let body: Result<Uint8Array> | undefined
-
-  let notes: RevisionMetadata | undefined
-  const timeOf = (revision: number): number | undefined =>
-    writtenMs((notes ??= openRevisionMetadata(reader, space)), view, revision, 0)
 
   const begin = (): void => {
     view = { revision: store.revision, compactedRevision: store.compactedRevision }
@@ -46,14 +41,7 @@ export function openReadOnly(
       request,
       view,
       NO_LEASES,
-      queueOps({
-        queues: parts.queues,
-        timeMs: 0,
-        withBatches: true,
-        withFlowControl: true,
-        withJobOrder: true,
-        timeOf,
-      }),
+      queueOps({ queues: parts.queues, timeMs: 0, withBatches: true, withFlowControl: true }),
     )
   }
   begin()

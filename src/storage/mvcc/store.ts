@@ -7,7 +7,6 @@ import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import type { RangeRequest, TxnRequest } from '../../protocol/etcd/index.ts'
 import { applySlice, type ApplyResponse, type MvccOperation, type StoreOptions, type StoreState } from './apply.ts'
 import { readCompaction } from './compaction.ts'
-import { CreationIndexes } from './creation-index.ts'
 import { openEtcdHash } from './etcd-hash.ts'
 import { openHash, type Checksum, type HashCursor, type HashScope } from './hash.ts'
 import { createRangeTransfer, type TransferRange, type RangeTransfer } from './range-transfer.ts'
@@ -122,7 +121,7 @@ export interface MvccStore {
   /** When revisions were made, and by whom. */
   readonly notes: Pick<RevisionMetadata, 'newest' | 'timeOf' | 'userOf' | 'firstAfter'>
   /** The index of unclaimed and delayed queue jobs. */
-  readonly queues: Pick<QueueIndex, 'find' | 'visit' | 'settings' | 'segments' | 'finished'>
+  readonly queues: Pick<QueueIndex, 'find' | 'visit' | 'settings' | 'segments'>
   /** What a `take` of `most` jobs would do now in a queue with flow control. */
   planTake(queue: IndexedQueue, timeMs: number, limit: number): TakePlan
   /** The encoded KeyValue that a key had at `revision`, which must be readable. Undefined if the key did not exist. */
@@ -144,7 +143,6 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     leases: openLeases(engine, space),
     notes: openRevisionMetadata(engine, space),
     queues: new QueueIndex(engine, space, options),
-    creationIndexes: new CreationIndexes(engine, space, () => state.compactedRevision),
     revision: newest,
     compactedRevision: compaction.compacted,
     compaction,
@@ -209,7 +207,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     queues,
     planTake: (queue, timeMs, limit) => planTake({ queues, queue, timeMs }, queues.settings(queue).flow, limit),
     read(request) {
-      if ('compare' in request) return openReadOnly(state, state, request)
+      if ('compare' in request) return openReadOnly(engine, space, state, request)
       if ('nowMs' in request) return openHistory(engine, space, state, request)
       return openRange(state, state, request, counts)
     },

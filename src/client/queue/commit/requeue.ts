@@ -1,8 +1,8 @@
 /** Returns a claimed job to its queue without counting an attempt. */
 import type { Operation } from '../../keys/transaction.ts'
-import { metadataOf, pushTimeField, type Claim } from '../claims.ts'
+import { metadataOf, type Claim } from '../claims.ts'
 import { delayOperations } from '../delayed-jobs.ts'
-import { delayedUntil, isKeyTooLong, type JobMetadata, type Records } from '../key-layout.ts'
+import { isKeyTooLong, type JobMetadata, type Records } from '../key-layout.ts'
 import { commitFenced, hasCode, type Session } from '../session.ts'
 import type { Requeue } from '../worker/attempt.ts'
 
@@ -23,8 +23,8 @@ export async function writeRequeue(session: Session, claim: Claim, { atMs, inter
   // If the job has no metadata key, its claim has bumped no version.
   const known = claim.about?.value ?? { ...metadataOf(claim), writes: -1 }
   const changed = {
-    ...(atMs === undefined ? known : delayedUntil(known, atMs)),
-    ...pushTimeField(claim),
+    ...known,
+    ...(atMs !== undefined && { atMs }),
     ...(interruptions !== undefined && { interruptions }),
   }
   const staysPlain = (claim.about ?? atMs ?? interruptions) === undefined

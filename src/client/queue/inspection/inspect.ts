@@ -238,25 +238,11 @@ export async function retryDeadJob(
     backoffMs: 0,
     backoffFactor: 1,
   }
-  const {
-    attempts,
-    maxStalls,
-    backoffMs,
-    backoffFactor,
-    timeLimitMs,
-    keepResult,
-    priority,
-    group,
-    pushedMs: atMs,
-  } = known
-  const { maxBackoffMs, jitter } = known
+  const { attempts, maxStalls, backoffMs, backoffFactor, timeLimitMs, keepResult, priority, group } = known
   const optional = {
     ...(priority !== undefined && { priority }),
     ...(group !== undefined && { group }),
-    ...(atMs !== undefined && { pushedMs: atMs }),
     ...(maxStalls !== undefined && { maxStalls }),
-    ...(maxBackoffMs !== undefined && { maxBackoffMs }),
-    ...(jitter !== undefined && { jitter }),
     ...(timeLimitMs !== undefined && { timeLimitMs }),
     ...(keepResult !== undefined && { keepResult }),
   }
@@ -293,7 +279,7 @@ export async function deleteDeadJob(
 }
 
 /** Damaged metadata must not hide its job, or those after it. */
-export function metadataIn<Metadata>(reason: Entry<Metadata> | undefined): Metadata | undefined {
+function metadataIn<Metadata>(reason: Entry<Metadata> | undefined): Metadata | undefined {
   try {
     return reason?.value
   } catch {

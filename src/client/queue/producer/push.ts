@@ -1,12 +1,11 @@
 /** Pushes jobs to a queue: immediately, delayed, or as part of a transaction. */
-import { failure, refuse, SkeinError } from '../../../platform/base/index.ts'
+import { failure, SkeinError } from '../../../platform/base/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../../protocol/etcd/index.ts'
 import {
   DEFAULT_NAMES,
   isGeneratedId,
   locateJob,
   MAX_PACKED_JOB_BYTES,
-  MAX_PRIORITY,
   MAX_SEGMENT_JOBS,
   MAX_TIME_LIMIT_MS,
 } from '../../../protocol/wire/index.ts'
@@ -24,18 +23,16 @@ import type { JobMetadata, Records } from '../key-layout.ts'
 import {
   ascendingParts,
   isUnclaimable,
-  isWidePlace,
   keyIn,
   makeId,
+  MAX_PRIORITY,
   orderOf,
-  pushedMs,
   DEFAULT_METADATA,
   SETTINGS,
 } from '../key-layout.ts'
-import { explainLackOfOrder, lacksBatches, packedOperation, type Batching } from '../packed.ts'
+import { lacksBatches, packedOperation, type Batching } from '../packed.ts'
 import { isPacked } from '../inspection/packed-listing.ts'
 import { pushInOrder, type PushedInOrder } from './push-many.ts'
-import { replaceJob, type NewJob } from './replace.ts'
 import { settingsOf, secondsOf, type KeepTime } from '../settings.ts'
 
 /** A job's id, start time, priority and retry policy. */
@@ -46,10 +43,8 @@ export type PushOptions = {
   readonly delayMs?: number
   /** Delays the job until this date. */
   readonly at?: Date
-  /** The job's priority, a whole number within ±4,194,304; higher runs first. Default: 0. etcd has only ±9, and none with `id`. */
+  /** The job's priority, from -9 to 9; higher runs first. Default: 0. With `id`, it needs servers of 0.5.0. */
   readonly priority?: number
-  /** Puts the job before the waiting ones of its priority. After a failed attempt it joins the back. */
-  readonly front?: boolean
   /**
    * The job's group, such as a tenant or a customer, of up to 256 bytes. Groups take turns, and each has the limits of
    * `configure({ groups })`.
@@ -63,10 +58,6 @@ export type PushOptions = {
   readonly backoffMs?: number
   /** The backoff multiplier for each further failure; 1 keeps it constant. Default: the queue's, or 2. */
   readonly backoffFactor?: number
-  /** The longest backoff, in milliseconds. Default: a day. */
-  readonly maxBackoffMs?: number
-  /** The fraction, from 0 to 1, by which each backoff is shortened at most, at random. Default: 0. */
-  readonly jitter?: number
   /**
    * The time limit per attempt. At the limit, `job.signal` aborts and the attempt fails. The worker takes its next job
    * only once the handler returns.
@@ -75,16 +66,6 @@ export type PushOptions = {
   /** Keeps the handler's result, up to 256 KiB of JSON, for this long after the job completes. See `queue.result`. */
   readonly keepResult?: KeepTime
 }
-
-/** The options of `push`. */
-export type SinglePushOptions = CallOptions &
-  PushOptions & {
-    /**
-     * With an `id`: replaces that job if it is waiting or delayed, as if it were cancelled and pushed again. Rejects with
-     * `already-exists` if it is active.
-     */
-    readonly replace?: boolean
-  }
 
 /** The options of `pushMany`: those of `push` for all jobs, and `each` for those that differ. */
 export type PushManyOptions<T> = Omit<PushOptions, 'id'> & {
@@ -96,7 +77,7 @@ export type PushManyOptions<T> = Omit<PushOptions, 'id'> & {
 export type PushOutcome = {
   /** The job's id. */
   readonly id: string
-  /** False if a job with this id already existed, so that nothing was added, or that job was replaced. */
+  /** False if a job with this id already existed and nothing was added. */
   readonly isNew: boolean
 }
 
@@ -106,7 +87,7 @@ type PushTimes = PushOptions & { readonly atMs?: number }
 type Host = { readonly client: StoreCalls; readonly records: Records; readonly clock: ClientEnvironment['clock'] }
 
 export type Pusher = {
-  push(value: Uint8Array, options: SinglePushOptions): Promise<PushOutcome>
+  push(value: Uint8Array, options: CallOptions & PushOptions): Promise<PushOutcome>
   pushMany(pushes: readonly Push[], options: CallOptions): Promise<readonly string[]>
   operation(value: Uint8Array, options: PushTimes): Operation<PushOutcome>
 }
@@ -192,7 +173,7 @@ export function createPusher(
   ): Promise<readonly PushOutcome[] | undefined> => {
     const parts = ascendingParts(world, pushes.length)
     const additions = pushes.map(({ value, options }, i) =>
-      addition(host, makeId(world, revision, {}, parts[i]), value, options),
+      addition(host, makeId(world, revision, 0, parts[i]), value, options),
     )
     const all = client
       .txn()
@@ -236,7 +217,11 @@ export function createPusher(
     const isNow = startOf(options, clock.wallMs()) === undefined
     const id =
       options.id ??
-      makeId(world, isNow ? (kind?.revision ?? (await readRevision(host, options))) : observed().revision, options)
+      makeId(
+        world,
+        isNow ? (kind?.revision ?? (await readRevision(host, options))) : observed().revision,
+        options.priority ?? 0,
+      )
     const { results } = await client
       .txn()
       .do(addition(host, id, value, options))
@@ -263,11 +248,10 @@ export function createPusher(
     return pushes.map((_, i) => outcomes[i] ?? { error: stopped?.error })
   }, MAX_JOBS_IN_FLIGHT)
 
+  const explained = async (error: unknown): Promise<never> => Promise.reject(explainRefusal(records, error))
   const push: Pusher['push'] = async (value, options) => {
     const { id, priority, delayMs, at, signal, timeoutMs, group } = options
-    const isPlain = [id, priority, options.front, delayMs, at, signal, timeoutMs].every(
-      (option) => option === undefined,
-    )
+    const isPlain = [id, priority, delayMs, at, signal, timeoutMs].every((option) => option === undefined)
     if (!isPlain || value.length > SMALL_BYTES) return pushAlone(value, options)
     const batcher = group === undefined ? pushTogether : pushGrouped
     const pushed = await batcher({ value, options }).catch((error: unknown) => ({ error }))
@@ -280,34 +264,18 @@ export function createPusher(
   return {
     pushMany: async (pushes, options) => pushMany(host, pushes, options, pushSequence),
     async push(value, options) {
-      checkOptions(options, true)
-      const pushed = options.replace === true ? replace(host, value, options) : push(value, options)
-      return pushed.catch(async (error: unknown) => Promise.reject(explain(records, [options], error)))
+      checkOptions(options)
+      const pushed = push(value, options)
+      return options.group === undefined ? pushed : pushed.catch(explained)
     },
     operation(value, options) {
       checkOptions(options)
       if (batching.isOn && isPackable({ value, options })) return enqueueOne(value)
       if (batching.isOn) rejectPackedId(options)
-      const id = options.id ?? makeId(world, observed().revision, options)
+      const id = options.id ?? makeId(world, observed().revision, options.priority ?? 0)
       return addition(host, id, value, options)
     },
   }
-}
-
-async function replace(host: Host, value: Uint8Array, options: SinglePushOptions): Promise<PushOutcome> {
-  const { id } = options
-  if (id === undefined || isGeneratedId(id))
-    refuse('invalid-request', 'replace needs an id of your own, which names the job to replace')
-  const job = newJobOf(host.records, id, options, host.clock.wallMs())
-  const isNew = await replaceJob(host, { ...job, id, value, addition: addition(host, id, value, options) }, options)
-  return { id, isNew }
-}
-
-/** Names the option for which the servers have rejected a push. Returns other errors as they are. */
-function explain(records: Records, options: readonly PushOptions[], error: unknown): unknown {
-  if (options.some(isWidePlace))
-    return explainLackOfOrder(records, 'a priority beyond ±9, or a push to the front', error)
-  return options.some(({ group }) => group !== undefined) ? explainRefusal(records, error) : error
 }
 
 const isDenied = (error: unknown): boolean => error instanceof SkeinError && error.code === 'permission-denied'
@@ -321,7 +289,7 @@ async function addInOrder(
   return pushInOrder(pushes, MAX_JOBS_PER_TXN, async (run) => {
     const parts = ascendingParts(world, run.length)
     const additions = run.map(({ value, options: own }, i) =>
-      addition(host, own.id ?? makeId(world, observed().revision, own, parts[i]), value, own),
+      addition(host, own.id ?? makeId(world, observed().revision, own.priority ?? 0, parts[i]), value, own),
     )
     return (await commitUnconditionally(host.client, additions, options)).results
   })
@@ -365,11 +333,8 @@ async function pushMany(
   const { outcomes, failure: stopped } = await pushSequence(fresh, options)
   const ids = new Map(outcomes.map(({ id }, i) => [fresh[i], id]))
   if (stopped === undefined) return pushes.map((one) => one.options.id ?? (ids.get(one) as string))
-  const error = explain(
-    host.records,
-    pushes.map((one) => one.options),
-    stopped.error,
-  )
+  const isGrouped = pushes.some((one) => one.options.group !== undefined)
+  const error = isGrouped ? explainRefusal(host.records, stopped.error) : stopped.error
   if (!(error instanceof SkeinError) || outcomes.length === 0) throw error
   const pushed = pushes.indexOf(fresh[outcomes.length] as Push)
   const { code, hint, details } = error
@@ -397,13 +362,9 @@ function rejectPackedId({ id }: PushOptions): void {
 /** Whether a job can share a key with others: it is small, and has no options. */
 function isPackable({ value, options }: { readonly value: Uint8Array; readonly options: PushTimes }): boolean {
   const { id, priority, delayMs, at, atMs, attempts, backoffMs, backoffFactor, timeLimitMs, keepResult } = options
-  const retries = attempts ?? backoffMs ?? backoffFactor ?? options.maxBackoffMs ?? options.jitter
-  const given = id ?? priority ?? delayMs ?? at ?? atMs ?? retries ?? timeLimitMs ?? keepResult
-  return (
-    (given ?? options.maxStalls ?? options.group) === undefined &&
-    options.front !== true &&
-    value.length <= MAX_PACKED_JOB_BYTES
-  )
+  const given =
+    id ?? priority ?? delayMs ?? at ?? atMs ?? attempts ?? backoffMs ?? backoffFactor ?? timeLimitMs ?? keepResult
+  return (given ?? options.maxStalls ?? options.group) === undefined && value.length <= MAX_PACKED_JOB_BYTES
 }
 
 /** Pushes jobs in concurrent, independent batches. Sequential batches would time out one by one in an outage. */
@@ -427,49 +388,28 @@ function nothingSince({ jobs }: Records, revision: number): Comparison {
 }
 
 /** The operation that adds a job. It is a no-op if a caller-chosen id is in use. */
-function addition(host: Host, id: string, value: Uint8Array, options: PushTimes): Operation<PushOutcome> {
-  const { client, records, clock } = host
+function addition(
+  { client, records, clock }: Host,
+  id: string,
+  value: Uint8Array,
+  options: PushTimes,
+): Operation<PushOutcome> {
+  if (options.id !== undefined) checkClaimable(records, id)
+  const { group } = options
+  if (group !== undefined) checkGroupedId(records, id, group)
   const { jobs, later, about } = records
   const nowMs = clock.wallMs()
+  const { attempts, maxStalls, backoffMs, backoffFactor, timeLimitMs, keepResult } = options
   const atMs = startOf(options, nowMs)
-  const isUsual = !needsMetadata(options)
-  if (isUsual && options.id === undefined)
-    return { request: jobs.op.put(id, value).request, read: () => ({ id, isNew: true }) }
-  const { metadata, before } = newJobOf(records, id, options, nowMs)
   const added =
     atMs !== undefined && atMs > nowMs ? delayOperations(records, id, value, atMs) : [jobs.op.put(id, value)]
-  const isNew = options.id === undefined ? [] : [jobs.when(id).missing(), later.when(id).missing()]
-  const { request, read } = client
-    .txn()
-    .if(...isNew)
-    // The metadata goes first, so that the servers index the job once, in its final place.
-    .do(...before, ...(isUsual ? [] : [about.op.put(id, metadata)]), ...added)
-    .nested()
-  return { request, read: (response) => ({ id, isNew: read(response).succeeded }) }
-}
-
-/** A generated id encodes a narrow priority. The servers read any other from the metadata. */
-const storedPriority = (options: PushOptions): number | undefined =>
-  (options.id === undefined && !isWidePlace(options)) || options.priority === 0 ? undefined : options.priority
-
-function needsMetadata(options: PushTimes): boolean {
-  const { delayMs, at, atMs, attempts, maxStalls, backoffMs, backoffFactor, maxBackoffMs, jitter } = options
-  const given = [delayMs, at, atMs, attempts, maxStalls, backoffMs, backoffFactor, maxBackoffMs, jitter]
-  given.push(storedPriority(options), options.timeLimitMs)
-  return (
-    isWidePlace(options) ||
-    (options.keepResult ?? options.group) !== undefined ||
-    given.some((one) => one !== undefined)
+  // A generated id encodes its priority. For a custom id, the servers read it from the metadata.
+  const priority = options.id === undefined || options.priority === 0 ? undefined : options.priority
+  const isUsual = [priority, attempts, maxStalls, backoffMs, backoffFactor, timeLimitMs, keepResult, atMs, group].every(
+    (option) => option === undefined,
   )
-}
-
-function newJobOf(records: Records, id: string, options: PushTimes, nowMs: number): NewJob {
-  const { group, attempts, maxStalls, backoffMs, backoffFactor, maxBackoffMs, jitter, timeLimitMs, keepResult } =
-    options
-  if (options.id !== undefined) checkClaimable(records, id)
-  if (group !== undefined) checkGroupedId(records, id, group)
-  const atMs = startOf(options, nowMs)
-  const priority = storedPriority(options)
+  if (isUsual && options.id === undefined)
+    return { request: jobs.op.put(id, value).request, read: () => ({ id, isNew: true }) }
   const fromDefaults = DEFAULT_NAMES.filter((name) => typeof options[name] !== 'number')
   const metadata: JobMetadata = {
     attempts: attempts ?? DEFAULT_METADATA.attempts,
@@ -478,23 +418,25 @@ function newJobOf(records: Records, id: string, options: PushTimes, nowMs: numbe
     // Attempts are counted by the metadata key's version, so exclude this first write from the count.
     writes: 1,
     ...(typeof maxStalls === 'number' && { maxStalls }),
-    ...(typeof maxBackoffMs === 'number' && { maxBackoffMs }),
-    ...(typeof jitter === 'number' && { jitter }),
     ...(typeof timeLimitMs === 'number' && { timeLimitMs }),
     ...(priority !== undefined && { priority }),
-    ...(options.front === true && { front: true }),
-    ...(pushedMs(id) === undefined && { pushedMs: Math.round(nowMs) }),
     ...(keepResult !== undefined && { keepResult }),
     ...(atMs !== undefined && { atMs }),
     ...(group !== undefined && { group }),
     ...(fromDefaults.length > 0 && { fromDefaults }),
   }
+  const isNew = options.id === undefined ? [] : [jobs.when(id).missing(), later.when(id).missing()]
   // Older servers would ignore the group or the priority. They reject this operation instead.
   const guard =
     (group ?? priority) === undefined ? [] : [packedOperation(records, group === undefined ? 'check' : 'control')]
-  if (isWidePlace(options)) guard.push(packedOperation(records, 'index'))
   const stale = keepResult === undefined || options.id === undefined ? [] : [records.results.op.delete(id)]
-  return { metadata, before: [...guard, ...stale] }
+  const { request, read } = client
+    .txn()
+    .if(...isNew)
+    // The metadata goes first, so that the servers index the job once, in its final place.
+    .do(...guard, ...(isUsual ? [] : [about.op.put(id, metadata)]), ...added, ...stale)
+    .nested()
+  return { request, read: (response) => ({ id, isNew: read(response).succeeded }) }
 }
 
 /** A job that no worker can claim would wait for ever, although its push has succeeded. */
@@ -520,12 +462,7 @@ export function checkDelay(delayMs: number | undefined): void {
   throw new SkeinError(failure('invalid-request', message))
 }
 
-export function checkBoolean(name: string, value: unknown): void {
-  if (typeof (value ?? false) !== 'boolean')
-    refuse('invalid-request', `${name} is true or false, not ${JSON.stringify(value)}`)
-}
-
-function checkOptions(options: SinglePushOptions, mayReplace = false): void {
+function checkOptions(options: PushOptions): void {
   checkTypes(options)
   const { id, delayMs, at, priority, attempts, maxStalls, backoffMs, backoffFactor, timeLimitMs } = options
   const bad = (message: string): never => {
@@ -533,12 +470,9 @@ function checkOptions(options: SinglePushOptions, mayReplace = false): void {
   }
   if (id !== undefined && typeof id !== 'string') bad(`the id of a job is a string, not ${String(id)}`)
   if (id === '') bad('the id of a job must not be empty: leave it out, and the job is given one')
-  if (id !== undefined && (Boolean(priority) || options.front === true) && isGeneratedId(id))
+  if (id !== undefined && Boolean(priority) && isGeneratedId(id))
     bad(`the id ${id} has the form of a generated one, which sets its priority: choose another`)
   if (delayMs !== undefined && at !== undefined) bad('a job has either a delay or a date: leave out one of them')
-  checkBoolean('front', options.front)
-  checkBoolean('replace', options.replace)
-  if (options.replace === true && !mayReplace) bad('only push has the option replace, because it reads the job first')
   checkDelay(delayMs)
   checkGroup(options.group)
   if (at !== undefined && !(at.getTime() >= 0)) bad('the date `at` is not valid')
@@ -553,10 +487,6 @@ function checkOptions(options: SinglePushOptions, mayReplace = false): void {
   if (options.keepResult !== undefined && secondsOf(options.keepResult) === undefined)
     bad(`keepResult is a time such as 30m, 12h or 1d, up to ten years, not ${options.keepResult}`)
   if (backoffMs !== undefined && !(backoffMs >= 0)) bad(`backoffMs is 0 or more, not ${String(backoffMs)}`)
-  const { maxBackoffMs, jitter } = options
-  if (maxBackoffMs !== undefined && !(maxBackoffMs >= 0 && maxBackoffMs <= MAX_DELAY_MS))
-    bad(`maxBackoffMs is from 0 to ${MAX_DELAY_MS} (a hundred years), not ${String(maxBackoffMs)}`)
-  if (jitter !== undefined && !(jitter >= 0 && jitter <= 1)) bad(`jitter is from 0 to 1, not ${String(jitter)}`)
   if (backoffFactor !== undefined && !(backoffFactor >= 1))
     bad(`backoffFactor is 1 or more, not ${String(backoffFactor)}`)
 }

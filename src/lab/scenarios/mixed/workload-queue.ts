@@ -53,11 +53,7 @@ export const JOBS: MixedWorkload = {
         done: (revision, untilRevision) => void undone.push({ older, revision, untilRevision }),
       }
     }
-    const worked = withWorkers(stage, hooks, {
-      kind: hooks.state.kind,
-      isSmall: mix.operators.includes('quota'),
-      hasJobOrder: levelOfMix(mix) >= LEVELS.jobOrder,
-    })
+    const worked = withWorkers(stage, hooks, { kind: hooks.state.kind, isSmall: mix.operators.includes('quota') })
     return { ...worked, clients: { ...worked.clients, ...slow.clients }, revertible: { prefix: 'jobs/', mark } }
   },
 }

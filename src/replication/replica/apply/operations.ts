@@ -52,12 +52,9 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
       return toOperation('txn', TXN_REQUEST.decode(command.body))
     case 'do':
     case 'doBatched':
-    case 'doControlled':
-    case 'doOrdered': {
+    case 'doControlled': {
       const request = DO_REQUEST.decode(command.body)
-      const withJobOrder = command.kind === 'doOrdered'
-      const withFlowControl = withJobOrder || command.kind === 'doControlled'
-      const features = { withBatches: command.kind !== 'do', withFlowControl, withJobOrder }
+      const features = { withBatches: command.kind !== 'do', withFlowControl: command.kind === 'doControlled' }
       return request.ok ? ok({ type: 'do', request: request.value, timeMs: command.timeMs ?? 0, ...features }) : request
     }
     case 'clock': {
