@@ -130,15 +130,6 @@ function buildCommonJs(buildSync) {
   writeFileSync(join(dist, THREAD_SHIM), "import './server/embedded/server-thread.js'\n")
 }
 
-/** The `src/client` modules that operate queues, locks and counters. The console only inspects them and pushes jobs, so it omits these. */
-const WORK = [
-  ...['dispatch/await-job', 'dispatch/dispatcher', 'results', 'schedules/repeat', 'worker/job', 'worker/worker'].map(
-    (name) => `queue/${name}`,
-  ),
-  ...['barrier', 'election', 'lock'].map((name) => `locks/${name}`),
-  ...['cas-updates', 'counter', 'rate-limiter'].map((name) => `primitives/${name}`),
-]
-
 /** The page that every server serves at `/console/`, and those of `skein up --breakable` and `skein demo train`. */
 async function buildConsole(build) {
   for (const [from, to] of [
@@ -160,27 +151,7 @@ async function buildConsole(build) {
       format: 'iife',
       target: 'es2022',
       logLevel: 'warning',
-      // esbuild ignores tsconfig.json for files that a plugin resolves.
-      jsx: 'automatic',
-      jsxImportSource: 'preact',
-      plugins: [{ name: 'unused', setup: (build) => leaveOutUnused(build, to === 'console') }],
     })
-
-  /** Tree-shakes unused modules, even if they have side effects. */
-  function leaveOutUnused({ onResolve }, onlyLooks) {
-    const standFor = (stand, ...modules) =>
-      modules.map((name) => [join(root, 'src', 'client', `${name}.ts`), join(root, 'web', 'console', `${stand}.ts`)])
-    const stands = new Map([
-      ...standFor('no-direct-routing', 'rpc/direct-routing'),
-      ...standFor('no-option-table', 'option-table'),
-      ...(onlyLooks ? standFor('no-work', ...WORK) : standFor('no-sharding', 'sharded/sharded-space')),
-    ])
-    onResolve({ filter: /^\.\.?\/.*\.tsx?$/ }, ({ kind, path, resolveDir }) => {
-      if (kind === 'entry-point') return undefined
-      const found = join(resolveDir, path)
-      return { path: stands.get(found) ?? found, sideEffects: false }
-    })
-  }
 }
 
 /**

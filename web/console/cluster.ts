@@ -90,6 +90,8 @@ export function createCluster(
   }
   const optionsOf = (space: string, auth = users.get(space)): ClientOptions => ({
     endpoints: endpointsOf(space),
+    // The page already has every server as an endpoint, or is meant to use a single one.
+    dialLeaders: false,
     ...(isSecure && { tls: {} }),
     ...(auth !== undefined && { auth }),
     ...(space !== HOME && { metadata: { 'skein-space': space } }),

@@ -20,6 +20,7 @@ export function createClients(world: World): Clients {
   const clients = new Map<string, Client>()
   const optionsOf = (endpoints: readonly string[], kind: Kind, auth = users.get(kind)): ClientOptions => ({
     endpoints,
+    dialLeaders: false,
     ...(auth !== undefined && { auth }),
     ...(kind === 'strong' && { metadata: { 'skein-space': BREAK_SPACES.strong } }),
   })
