@@ -3,7 +3,14 @@
  * that close a strong space show in the metrics instead (health/unfinished-restore.ts).
  */
 import type { Client, SpaceInfo } from '../../client/index.ts'
-import { intentName, intentOfLease, isPinLeaseId, PIN_DURATION, RESTORE_MARKER_KEY } from '../../protocol/wire/index.ts'
+import {
+  intentName,
+  intentOfLease,
+  isPinLeaseId,
+  PIN_DURATION,
+  RESTORE_MARKER_KEY,
+  RESTORE_USER,
+} from '../../protocol/wire/index.ts'
 import type { Commands, Finding } from '../health/index.ts'
 import { fanOut } from './fan-out.ts'
 import { skip } from './lifecycle.ts'
@@ -21,15 +28,17 @@ export async function examineUnfinishedCommands(
   const serving = spaces.filter(({ kind, leader }) => kind === 'available' || leader !== undefined)
   const kinds = new Map(serving.map(({ name, part, kind }) => [part?.of ?? name, kind]))
   const examine = async ([name, kind]: readonly [string, SpaceInfo['kind']]): Promise<readonly Finding[]> => {
-    const [marker, holders = []] = await Promise.all([
+    const [marker, holders = [], users = []] = await Promise.all([
       readMarker(client, name, kind).catch(skip),
       kind === 'strong' ? strongSpace(client, name).leaseHolders(LIMIT).catch(skip) : undefined,
+      kind === 'strong' ? strongSpace(client, name).users.list(LIMIT).catch(skip) : undefined,
     ])
     const leases = [...holders]
     const pins = leases.map(([id]) => id).filter(isPinLeaseId)
     return [
       ...(name === 'default' ? leases.flatMap(([id, holder]) => intendedRestore(id, holder, line) ?? []) : []),
       ...(marker === undefined ? [] : [partialSpace(name, line)]),
+      ...(marker === undefined && users.includes(RESTORE_USER) ? [leftoverUser(name, line)] : []),
       ...(pins.length === 0 ? [] : [unfinishedUndo(name, pins, line)]),
     ]
   }
@@ -54,6 +63,14 @@ const partialSpace = (name: string, line: Commands['line']): Finding => ({
   what: `The restore of the space ${name} is unfinished, so clients and backups get only a part of its data.`,
   evidence: [`${name} has the key ${RESTORE_MARKER_KEY}`],
   fix: `If it is not running, repeat it to resume, or keep the space as it is: ${line(`del ${RESTORE_MARKER_KEY} --space ${name}`)}`,
+})
+
+const leftoverUser = (name: string, line: Commands['line']): Finding => ({
+  code: 'restore-unfinished',
+  severity: 'warning',
+  what: `The restore of the space ${name} has all its data, but was interrupted before it deleted its temporary user.`,
+  evidence: [`${name} has the user ${RESTORE_USER}, with the role root and a random password that was never stored`],
+  fix: `Delete it: ${line(`user delete ${RESTORE_USER} --space ${name}`)}`,
 })
 
 function intendedRestore(lease: bigint, holder: string | undefined, line: Commands['line']): Finding | undefined {

@@ -195,6 +195,9 @@ for (const isInterrupted of [false, true])
       const root = connectAs(auth).space(NAME)
       assert.notEqual(await root.get('a'), undefined)
       assert.deepEqual([await root.users.list(), await findingsOf(connectAs(auth))], [['root'], []])
+      // As if the restore had been killed before its last step.
+      await root.users.add('skein-restore', 'unknown')
+      assert.deepEqual(await findingsOf(connectAs(auth)), ['restore-unfinished'])
     },
   )
 

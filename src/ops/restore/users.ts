@@ -4,6 +4,7 @@ import type { World } from '../../platform/world/index.ts'
 import type { Client, ClientOptions, PermissionType } from '../../client/index.ts'
 import type { UserOrRole } from '../../replication/replica/index.ts'
 import { PERMISSION_TYPE } from '../../protocol/etcd/index.ts'
+import { RESTORE_USER } from '../../protocol/wire/index.ts'
 
 export type Credentials = NonNullable<ClientOptions['auth']>
 
@@ -30,9 +31,6 @@ export async function restoreUsers({ users }: Client, found: readonly UserOrRole
     for (const role of roles) await users.grant(name, role)
   }
 }
-
-/** A backup has only hashes of passwords, so a restore that enables authentication needs a user of its own. */
-const RESTORE_USER = 'skein-restore'
 
 /** Resolves with the credentials of a temporary user with the role root. Its password is never stored or shown. */
 export async function enableAuth({ random }: World, space: Client): Promise<Credentials> {

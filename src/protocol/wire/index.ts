@@ -138,6 +138,7 @@ export {
   MAX_RESTORE_RECORDS,
   RESTORE_GAP_MESSAGE,
   RESTORE_MARKER_KEY,
+  RESTORE_USER,
   RESTORE_PATH,
 } from './restore.ts'
 export type { ShardBounds } from './shard-bounds.ts'

@@ -151,3 +151,6 @@ export const RESTORE_GAP_MESSAGE: string = 'the space lacks earlier records of t
 
 /** The key that a space holds during a restore by value. It has a slash because sharded spaces require a partition key. */
 export const RESTORE_MARKER_KEY: string = 'skein/restoring'
+
+/** A backup has only hashes of passwords, so a restore that enables authentication needs a user of its own. */
+export const RESTORE_USER: string = 'skein-restore'
