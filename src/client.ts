@@ -20,6 +20,8 @@ export type {
   EnqueueResponse,
   Expiration,
   GroupSummary,
+  JobPage,
+  JobQuery,
   HashKvResponse,
   KeyValue,
   Member,

@@ -35,6 +35,8 @@ export type {
   EnqueueRequest,
   EnqueueResponse,
   GroupSummary,
+  JobPage,
+  JobQuery,
   HashKvResponse,
   KeyValue,
   Member,

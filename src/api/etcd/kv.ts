@@ -21,6 +21,7 @@ import {
   isReadOnlyTxn,
   usesBatches,
   usesFlowControl,
+  usesJobOrder,
   usesParkedClaims,
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH } from '../../protocol/wire/index.ts'
@@ -98,16 +99,19 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   const writeDo = writing('do', costOfTxn)
   const writeDoBatched = writing('doBatched', costOfTxn)
   const writeDoControlled = writing('doControlled', costOfTxn)
+  const writeDoOrdered = writing('doOrdered', costOfTxn)
   const doAll: Use<TxnRequest> = (request, bytes, call) => {
     const older = usesBatches(request) ? 'batches' : 'commands'
     const newer = usesFlowControl(request) ? 'flowControl' : older
-    const feature = usesParkedClaims(request) ? 'parkedClaims' : newer
+    const needed = usesParkedClaims(request) ? 'parkedClaims' : newer
+    const feature = usesJobOrder(request) ? 'jobOrder' : needed
     if (!requests.hasFeature(feature)) withFeature(requests, feature, call, () => doAll(request, bytes, call))
     else if (!requests.hasFeature('batches')) writeDo(request, bytes, call)
     else if (isReadOnlyTxn(request))
       requests.read(readOf(call, request, false), (result) => respondWith(requests, call, result))
     else if (!requests.hasFeature('flowControl')) writeDoBatched(request, bytes, call)
-    else writeDoControlled(request, bytes, call)
+    else if (!requests.hasFeature('jobOrder')) writeDoControlled(request, bytes, call)
+    else writeDoOrdered(request, bytes, call)
   }
 
   return new Map<string, UnaryHandler>([

@@ -32,6 +32,7 @@ export type WriteKind =
   | 'do'
   | 'doBatched'
   | 'doControlled'
+  | 'doOrdered'
   | 'alarm'
   | 'leaseGrant'
   | 'leaseRevoke'

@@ -105,6 +105,11 @@ const FEATURES = {
   flowControl: 32,
   /** Claims that a `take` exempts from a queue's concurrency in a full store. No call raises the cluster to this level. */
   parkedClaims: 33,
+  /**
+   * Wide priorities, pushes to the front, `keepDead` and the listing of jobs: `doOrdered` commands. No call raises the
+   * cluster to this level.
+   */
+  jobOrder: 34,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES

@@ -5,8 +5,10 @@ import {
   BYTES,
   bytesField,
   enumField,
+  INT64,
   int64Field,
   message,
+  messageField,
   optional,
   repeatedField,
   STRING,
@@ -48,10 +50,22 @@ export const PACKED_ACTION = {
   control: 7,
   /** Lists the groups with the most jobs. Writes nothing. */
   groups: 8,
+  /** Alone in a transaction, builds more of the queue's index. In any other, only requires the feature level `jobOrder`. */
+  index: 9,
+  /** Reads a page of job ids from the index. Writes nothing. */
+  list: 10,
+  /** Tells when revisions were written. Writes nothing. */
+  times: 11,
 } as const
 
+/** The jobs that the action `list` reads: waiting ones in run order, and finished ones newest first. */
+export const JOB_LIST = { waiting: 0, dead: 1, done: 2 } as const
+
 export const isReadOnlyAction = (action: number): boolean =>
-  action === PACKED_ACTION.count || action === PACKED_ACTION.groups
+  action === PACKED_ACTION.count ||
+  action === PACKED_ACTION.groups ||
+  action === PACKED_ACTION.list ||
+  action === PACKED_ACTION.times
 
 /** Acts on packed jobs: those in a segment, or in a worker's batch. */
 export type PackedRequest = {
@@ -63,6 +77,32 @@ export type PackedRequest = {
   readonly batch: string
   /** The ids of the jobs to act on. */
   readonly ids: readonly string[]
+  /** The arguments of the actions `list` and `times`. */
+  readonly query?: JobQuery
+}
+
+/** What the actions `list` and `times` read. */
+export type JobQuery = {
+  /** One of `JOB_LIST`. */
+  readonly list: number
+  /** The `next` of the previous page. Empty for the first. */
+  readonly after: Uint8Array
+  /** The most jobs of the page. */
+  readonly limit: number
+  /** For the action `times`, the revisions to date. */
+  readonly revisions: readonly number[]
+}
+
+/** The response to a `JobQuery`. */
+export type JobPage = {
+  /** False if the action `index` must run first. */
+  readonly isIndexed: boolean
+  /** The jobs' ids. */
+  readonly ids: readonly Uint8Array[]
+  /** The position after this page. Empty if it is the last. */
+  readonly next: Uint8Array
+  /** For the action `times`, the cluster time of each revision, or 0 if it is unknown. */
+  readonly timesMs: readonly number[]
 }
 
 /** A group's jobs by state. `slots` counts those that have started, and `readyWithSlot` those of them that are ready again. */
@@ -97,6 +137,8 @@ export type PackedResponse = {
   readonly groupCount?: number
   /** For the action `groups`, the cluster time from which the queue's rate allows another start. */
   readonly nextStartMs?: number
+  /** The response to a `query`. */
+  readonly page?: JobPage
 }
 
 // Replicas that skipped an unknown field would diverge from those that know it.
@@ -113,9 +155,28 @@ export const ENQUEUE_RESPONSE: MessageCodec<EnqueueResponse> = message('EnqueueR
   isBatched: boolField(2),
 })
 
+const JOB_QUERY: MessageCodec<JobQuery> = message(
+  'JobQuery',
+  { list: enumField(1), after: bytesField(2), limit: int64Field(3), revisions: repeatedField(4, INT64) },
+  STRICT,
+)
+
+const JOB_PAGE: MessageCodec<JobPage> = message('JobPage', {
+  isIndexed: boolField(1),
+  ids: repeatedField(2, BYTES),
+  next: bytesField(3),
+  timesMs: repeatedField(4, INT64),
+})
+
 export const PACKED_REQUEST: MessageCodec<PackedRequest> = message(
   'PackedRequest',
-  { queue: bytesField(1), action: enumField(2), batch: stringField(3), ids: repeatedField(4, STRING) },
+  {
+    queue: bytesField(1),
+    action: enumField(2),
+    batch: stringField(3),
+    ids: repeatedField(4, STRING),
+    query: messageField(5, JOB_QUERY),
+  },
   STRICT,
 )
 
@@ -136,4 +197,5 @@ export const PACKED_RESPONSE: MessageCodec<PackedResponse> = message('PackedResp
   groups: repeatedField(4, GROUP_SUMMARY),
   groupCount: optional(int64Field(5)),
   nextStartMs: optional(int64Field(6)),
+  page: messageField(7, JOB_PAGE),
 })

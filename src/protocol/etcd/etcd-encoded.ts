@@ -4,7 +4,7 @@
  */
 import { concatBytes, EMPTY } from '../../platform/base/index.ts'
 import { KEY_VALUE, RESPONSE_HEADER } from './etcd-kv.ts'
-import { TAKE_RESPONSE } from './etcd-txn.ts'
+import { TAKEN_JOB, TAKE_RESPONSE } from './etcd-txn.ts'
 import type { KeyValue, ResponseHeader, TakeResponse } from './etcd-types.ts'
 import { ProtobufWriter, varintSize, writeVarint } from './protobuf-writer.ts'
 
@@ -71,11 +71,17 @@ export function encodeDeleteRangeBody(deleted: number, prevKvs: readonly Uint8Ar
 
 /** Encodes a TakeResponse (claimed queue jobs). Each job and its attempt record (`about`) are encoded KeyValues. */
 export function encodeTakeBody(
-  jobs: readonly { readonly job: Uint8Array; readonly about: Uint8Array | undefined; readonly isPacked?: boolean }[],
+  jobs: readonly {
+    readonly job: Uint8Array
+    readonly about: Uint8Array | undefined
+    readonly isPacked?: boolean
+    readonly createdMs?: number | undefined
+  }[],
   rest: Omit<TakeResponse, 'jobs'>,
 ): Uint8Array {
-  const parts = jobs.map(({ job, about, isPacked }) => {
-    const flag = isPacked === true ? IS_PACKED : EMPTY
+  const parts = jobs.map(({ job, about, isPacked, createdMs }) => {
+    const packed = isPacked === true ? IS_PACKED : EMPTY
+    const flag = createdMs === undefined ? packed : concatBytes([packed, TAKEN_JOB.encode({ createdMs })])
     const size = fieldSize(job.length) + (about === undefined ? 0 : fieldSize(about.length)) + flag.length
     const part = new Uint8Array(fieldSize(size))
     part[0] = KEY_TAG

@@ -251,10 +251,11 @@ function readRequest(reader: ProtobufReader, before: RequestOp, txnCodec: Messag
   }
 }
 
-const TAKEN_JOB: MessageCodec<TakenJob> = message('TakenJob', {
+export const TAKEN_JOB: MessageCodec<TakenJob> = message('TakenJob', {
   job: messageField(1, KEY_VALUE),
   about: messageField(2, KEY_VALUE),
   isPacked: optional(boolField(3)),
+  createdMs: optional(int64Field(4)),
 })
 
 export const TAKE_RESPONSE: MessageCodec<TakeResponse> = message('TakeResponse', {

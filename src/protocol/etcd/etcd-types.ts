@@ -220,6 +220,8 @@ export type TakenJob = {
   readonly about?: KeyValue
   /** Whether the job is part of a batch. */
   readonly isPacked?: boolean
+  /** When the job's key was created, to about a second. Present only if its id has no time, and the history has. */
+  readonly createdMs?: number
 }
 
 /** The response to a `TakeRequest`. */

@@ -61,8 +61,10 @@ export type {
   EnqueueRequest,
   EnqueueResponse,
   GroupSummary,
+  JobPage,
+  JobQuery,
   PackedRequest,
   PackedResponse,
 } from './batched-queue-ops.ts'
-export { ENQUEUE_RESPONSE, isReadOnlyAction, PACKED_ACTION, PACKED_RESPONSE } from './batched-queue-ops.ts'
-export { usesBatches, usesFlowControl, usesParkedClaims } from './uses-batches.ts'
+export { ENQUEUE_RESPONSE, isReadOnlyAction, JOB_LIST, PACKED_ACTION, PACKED_RESPONSE } from './batched-queue-ops.ts'
+export { usesBatches, usesFlowControl, usesJobOrder, usesParkedClaims } from './uses-batches.ts'

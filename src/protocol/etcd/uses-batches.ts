@@ -21,6 +21,15 @@ function isFlowOp(op: RequestOp): boolean {
   return op.type === 'packed' && op.packed.action >= PACKED_ACTION.control
 }
 
+export function usesJobOrder({ success, failure }: TxnRequest): boolean {
+  return success.some(isJobOrderOp) || failure.some(isJobOrderOp)
+}
+
+function isJobOrderOp(op: RequestOp): boolean {
+  if (op.type === 'txn') return usesJobOrder(op.txn)
+  return op.type === 'packed' && (op.packed.action >= PACKED_ACTION.index || op.packed.query !== undefined)
+}
+
 export function usesParkedClaims({ success, failure }: TxnRequest): boolean {
   return success.some(hasParkedClaims) || failure.some(hasParkedClaims)
 }

@@ -58,6 +58,8 @@ const KIND = {
   autoCompact: 12,
   /** A `doBatched` that may turn on a queue's flow control. Replayed older commands must not. */
   doControlled: 13,
+  /** A `doControlled` that indexes wide priorities and finished jobs. Replayed older commands must not. */
+  doOrdered: 14,
   alarm: 16,
   member: 32,
   space: 33,
@@ -78,6 +80,7 @@ const TIMED: ReadonlySet<CommandKind | undefined> = new Set<CommandKind>([
   'do',
   'doBatched',
   'doControlled',
+  'doOrdered',
   'clock',
   'follow',
 ])
@@ -94,6 +97,7 @@ export const COMMAND_LEVELS: Partial<Readonly<Record<CommandKind, number>>> = {
   do: LEVELS.commands,
   doBatched: LEVELS.batches,
   doControlled: LEVELS.flowControl,
+  doOrdered: LEVELS.jobOrder,
   autoCompact: LEVELS.historyPins,
   clock: LEVELS.revisionTimes,
   bounds: LEVELS.sharding,
@@ -170,6 +174,10 @@ export function encodeCommand(command: Command): Uint8Array {
   writer.at = headerBytes + body.length
   return finishWriter(writer)[0] ?? EMPTY
 }
+
+/** Whether this is the command of a `Do` call, whose kind depends on the cluster feature level. */
+export const isDoKind = (kind: CommandKind): boolean =>
+  kind === 'do' || kind === 'doBatched' || kind === 'doControlled' || kind === 'doOrdered'
 
 /** Whether an encoded command changes the membership, and so may need a Raft configuration. */
 export function isMemberCommand(bytes: Uint8Array): boolean {

@@ -75,6 +75,7 @@ export {
   decodeCommand,
   encodeCommand,
   isDatedCommand,
+  isDoKind,
   isMemberCommand,
   isSpaceCommand,
   isTimedCommand,
@@ -272,6 +273,7 @@ export {
   siblingId,
 } from './packed-jobs.ts'
 export type { FlowSettings, GroupRecord, JobDefaults, QueueLimits, StartRate, Starts } from './queue-flow.ts'
+export { keepSecondsOf, MAX_NARROW_PRIORITY, MAX_PRIORITY } from './job-options.ts'
 export {
   allowsPrefetch,
   decodeGroupRecord,

@@ -20,7 +20,7 @@ import { oldestPin } from './history-pins.ts'
 import type { LeaseChange, StoredLeases } from './leases.ts'
 import { MAX_PAIRS_PER_WRITE } from './limits.ts'
 import type { IndexedQueue } from './indexed-queue.ts'
-import type { RevisionMetadata } from './revision-metadata.ts'
+import { writtenMs, type RevisionMetadata } from './revision-metadata.ts'
 import { revisionCompacted, revisionInFuture } from './revision-errors.ts'
 import { CHANGE_STEPS, type Slice, type Work } from './time-slice.ts'
 import { countLostAttempt } from './dequeue.ts'
@@ -39,7 +39,7 @@ export type MvccOperation =
   /**
    * A transaction that may contain Skein's queue operations. `timeMs` is the cluster time, or 0 if not yet known.
    * Without `withBatches`, as in the logs of older releases, packed jobs are ordinary keys. Only with
-   * `withFlowControl` can it turn on a queue's flow control.
+   * `withFlowControl` can it turn on a queue's flow control, and only with `withJobOrder` its wide ranks.
    */
   | {
       readonly type: 'do'
@@ -47,6 +47,7 @@ export type MvccOperation =
       readonly timeMs: number
       readonly withBatches?: boolean
       readonly withFlowControl?: boolean
+      readonly withJobOrder?: boolean
     }
   | { readonly type: 'compact'; readonly request: CompactionRequest; readonly isAutomatic?: boolean }
   | { readonly type: 'leaseGrant'; readonly request: LeaseGrantRequest }
@@ -210,7 +211,13 @@ function* change(state: StoreState, make: (write: Write) => Work<Result<Uint8Arr
 
 function* runQueueTxn(
   state: StoreState,
-  { request, timeMs, withBatches = false, withFlowControl = false }: Extract<MvccOperation, { type: 'do' }>,
+  {
+    request,
+    timeMs,
+    withBatches = false,
+    withFlowControl = false,
+    withJobOrder = false,
+  }: Extract<MvccOperation, { type: 'do' }>,
 ): Work<Result<ApplyResponse>> {
   const { leases, queues } = state
   // Grant the leases that dequeue (`take`) operations ask for. If the transaction then fails, they simply expire.
@@ -221,7 +228,8 @@ function* runQueueTxn(
   }
   // Before the transaction, so that a replay after a crash sees the same index as the first run did.
   if (withFlowControl) for (const queue of queuesToControl(request)) queues.control(sliceOf(state).writer, queue)
-  const command = { timeMs, withBatches, withFlowControl }
+  const timeOf = (revision: number): number | undefined => writtenMs(state.notes, state, revision, timeMs)
+  const command = { timeMs, withBatches, withFlowControl, withJobOrder, timeOf }
   const name = queueToIndex(request, timeMs)
   if (name !== undefined) yield* queues.prepare(name, state.revision, () => sliceOf(state), command)
   const ops = queueOps({ queues, ...command })

@@ -12,12 +12,12 @@
 import type { Result } from '../../platform/base/index.ts'
 import { concatBytes, EMPTY, invariant, labChecksEnabled, latin1, ok, utf8 } from '../../platform/base/index.ts'
 import { encodeKeyValue, encodeTakeBody, PUT_DEFAULTS, type TakeRequest } from '../../protocol/etcd/index.ts'
-import { allowsPrefetch, type JobDefaults, type PackedJob } from '../../protocol/wire/index.ts'
+import { allowsPrefetch, locateJob, type JobDefaults, type PackedJob } from '../../protocol/wire/index.ts'
 import { claimPacked, sweepLostBatches } from './held-batches.ts'
 import { claimedRecord, firstRecord, notBefore } from './job-record.ts'
 import { keyFits } from './key-layout.ts'
-import { MAX_TAKEN, MAX_TAKEN_BYTES, MAX_WAITING_COUNTED } from './limits.ts'
-import type { IndexedQueue } from './indexed-queue.ts'
+import { MAX_EXPIRED, MAX_TAKEN, MAX_TAKEN_BYTES, MAX_WAITING_COUNTED } from './limits.ts'
+import { lacksRanks, type IndexedQueue } from './indexed-queue.ts'
 import type { QueueIndex } from './queue-index.ts'
 import type { EarlyJob, ReadyJob, TakeContext } from './queue-keys.ts'
 import { keyOf, live, queueNamed, recordLostAttempt } from './queue-keys.ts'
@@ -25,7 +25,7 @@ import type { QueueSettings } from './queue-settings.ts'
 import { SegmentReader } from './segments.ts'
 import { planTake, type TakePlan } from './take-plan.ts'
 import { canRecordStarts, chooseByTurn, recordTurns, type Turns } from './take-turns.ts'
-import { encodedKeyValue, isTombstone, storedLease, storedValue } from './version-encoding.ts'
+import { encodedKeyValue, isTombstone, storedLayout, storedLease, storedValue } from './version-encoding.ts'
 import type { Write } from './write.ts'
 
 /** Number of zero-padded digits of the timestamp in a delayed job's key, `due/TIME-ID`. */
@@ -41,6 +41,9 @@ export type TakeCommand = {
   readonly timeMs: number
   readonly withBatches: boolean
   readonly withFlowControl: boolean
+  readonly withJobOrder: boolean
+  /** When a revision was written, to about a second. Undefined if the history does not tell. */
+  readonly timeOf: (revision: number) => number | undefined
 }
 
 /** Claims a queue's next jobs and returns the encoded response. */
@@ -48,8 +51,9 @@ export function takeJobs(
   write: Write,
   queues: QueueIndex,
   request: TakeRequest,
-  { timeMs, withBatches, withFlowControl }: TakeCommand,
+  command: TakeCommand,
 ): Result<Uint8Array> {
+  const { timeMs, withBatches, withFlowControl, withJobOrder } = command
   const queue = queues.find(request.queue)
   const settings = queues.settings(queue ?? queueNamed(request.queue))
   const { isPaused, isBatched, written } = settings
@@ -64,21 +68,44 @@ export function takeJobs(
   if (isPaused) return write.response(encodeTakeBody([], { ...NOTHING, ...state }))
   const isIndexed = queue.seesPacked && queue.packedFrom === undefined
   if ((withBatches || isControlled) && !isIndexed) return write.response(encodeTakeBody([], askAgain))
+  if ((withJobOrder && !queue.isOrdered) || lacksRanks(queue)) return write.response(encodeTakeBody([], askAgain))
   const taking = { write, queues, queue, timeMs }
   if (needsControl && (!isControlled || queue.flowFrom !== undefined || !canRecordStarts(taking)))
     return write.response(encodeTakeBody([], askAgain))
-  const claimed = claimJobs(taking, request, isControlled ? settings : { ...settings, flow: undefined })
+  if (queue.isOrdered && settings.keepDeadMs !== undefined) expireDeadJobs(taking, settings.keepDeadMs)
+  const claimed = claimJobs(taking, request, isControlled ? settings : { ...settings, flow: undefined }, command)
   if (!claimed.ok) return claimed
   const { jobs, ...rest } = claimed.value
   return write.response(encodeTakeBody(jobs, { ...state, isPreparing: false, ...rest }))
 }
 
-type TakenJob = { readonly job: Uint8Array; readonly about: Uint8Array | undefined; readonly isPacked?: boolean }
+type TakenJob = {
+  readonly job: Uint8Array
+  readonly about: Uint8Array | undefined
+  readonly isPacked?: boolean
+  readonly createdMs?: number | undefined
+}
+
+function expireDeadJobs({ write, queues, queue, timeMs }: TakeContext, keepDeadMs: number): void {
+  const expired: Uint8Array[] = []
+  queues.finished.visitDead(queue, (id, failedMs) => failedMs + keepDeadMs <= timeMs && expired.push(id) < MAX_EXPIRED)
+  for (const id of expired) {
+    const keys = [keyOf(queue, 'dead', id), keyOf(queue, 'why', id)].filter((key) => live(write, key) !== undefined)
+    if (keys.some((key) => write.hasChanged(key))) continue
+    for (const key of keys) write.deleteKeys([key])
+  }
+}
+
+/** An id that could be a packed job's has the time of its push. */
+function createdMsOf({ id, job }: ReadyJob, { withJobOrder, timeOf: dated }: TakeCommand): number | undefined {
+  return withJobOrder && locateJob(latin1(id)) === undefined ? dated(storedLayout(job).createRevision) : undefined
+}
 
 function claimJobs(
   taking: TakeContext,
   request: TakeRequest,
   { isBatched, flow }: QueueSettings,
+  command: TakeCommand,
 ): Result<{ readonly jobs: readonly TakenJob[]; readonly waiting: number; readonly nextDueMs: number }> {
   const { write, queue, timeMs } = taking
   const swept = sweepLostBatches(taking)
@@ -107,7 +134,9 @@ function claimJobs(
     const record = known !== undefined || needsRecords ? count(taking, one.id, flow?.defaults) : undefined
     const about = record && encodedKeyValue(record)
     jobs.push(
-      'revision' in one ? { job: asKeyValue(queue, one), about, isPacked } : { job: encodedKeyValue(one.job), about },
+      'revision' in one
+        ? { job: asKeyValue(queue, one), about, isPacked }
+        : { job: encodedKeyValue(one.job), about, createdMs: createdMsOf(one, command) },
     )
   }
   if (plan !== undefined) recordTurns(taking, flow, plan, groups)

@@ -16,7 +16,7 @@ const MAX_CHECKED = 64
 const MAX_LISTED_GROUPS = 100
 /** Bounds the time of a listing, which is not sliced. */
 const MAX_VISITED_GROUPS = 20_000
-const NOTHING = { isChanged: false, waiting: 0, held: 0, groups: [] } as const
+export const NOTHING = { isChanged: false, waiting: 0, held: 0, groups: [] } as const
 
 /** The queues that a transaction's `control` operations name, in either branch. */
 export function queuesToControl({ success, failure: otherwise }: TxnRequest): readonly Uint8Array[] {

@@ -37,7 +37,7 @@ import {
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import { IndexLists, listEnd } from './index-lists.ts'
 import type { IndexedQueue } from './indexed-queue.ts'
-import { rankInId, rankInMetadata } from './job-priority.ts'
+import { idAfter, isWide, orderOf, rankInId, rankInMetadata, TURN_BYTES, turnIn } from './job-priority.ts'
 import { groupIn } from './job-record.ts'
 import { escapedLength, keyFits, newestKey, READY_BYTES, readyKey } from './key-layout.ts'
 import { expiryMs, nextStartMs } from './start-rate.ts'
@@ -61,8 +61,6 @@ const LIST = {
 } as const
 
 const END = Uint8Array.of(0)
-/** A revision and a sub revision. */
-const TURN_BYTES = 12
 const TIME_BYTES = 8
 const COUNT_BYTES = 4
 /** A rate's limit and window, and `END`. */
@@ -71,6 +69,8 @@ const RATE_BYTES = COUNT_BYTES + TIME_BYTES + 1
 const ORDER_BYTES = 2 + TURN_BYTES
 /** A member's record is its order, whether its metadata has a slot, its state, and its group. */
 const [HAS_SLOT_AT, STATE_AT, GROUP_AT] = [ORDER_BYTES, ORDER_BYTES + 1, ORDER_BYTES + 2]
+/** In place of a rank: the member has a wide one, which precedes its group. */
+const WIDE = 255
 const STATE = { gone: 0, ready: 1, claimed: 2, delayed: 3 } as const
 
 const COUNTS = ['ready', 'readyWithSlot', 'claimed', 'delayed', 'slots'] as const
@@ -132,8 +132,19 @@ export class GroupIndex {
   readyJobs(queue: IndexedQueue, name: Uint8Array, most: number): readonly Uint8Array[] {
     const list = this.#key(queue, 'ready', name, END)
     const ids: Uint8Array[] = []
-    this.#lists.visit(list, (key) => ids.push(key.subarray(list.length + ORDER_BYTES)) < most)
+    this.#lists.visit(list, (key) => ids.push(idAfter(key.subarray(list.length + 1))) < most)
     return ids
+  }
+
+  /** The first `most` ready jobs from the position `from` on, group by group. */
+  page(
+    queue: IndexedQueue,
+    from: Uint8Array,
+    most: number,
+  ): readonly { readonly id: Uint8Array; readonly position: Uint8Array }[] {
+    // An empty start would use a cached front, which only each group's own list keeps up to date.
+    const positions = this.#lists.page(this.#key(queue, 'ready'), from.length === 0 ? END : from, most)
+    return positions.map((position) => ({ id: idAfter(position.subarray(position.indexOf(0) + 2)), position }))
   }
 
   /**
@@ -219,7 +230,7 @@ export class GroupIndex {
   followJob(writer: EngineWriter, queue: IndexedQueue, id: Uint8Array): boolean {
     const member = this.#reader.get(this.#key(queue, 'members', id))
     if (member === undefined) return false
-    const membership = { group: member.subarray(GROUP_AT), hasSlot: member[HAS_SLOT_AT] === 1, rank: member[1] ?? 0 }
+    const membership = { group: groupOf(member), hasSlot: member[HAS_SLOT_AT] === 1, rank: rankOf(member) }
     this.#fileJob(writer, queue, id, member, this.#memberOf(queue, id, membership))
     return true
   }
@@ -235,7 +246,7 @@ export class GroupIndex {
     const found = groupIn(about)
     let now: Uint8Array | undefined
     if (found && escapedLength(queue.prefix) + escapedLength(id) + found.group.length <= MAX_GROUPED_KEY_BYTES) {
-      const rank = isGeneratedId(latin1(id)) ? rankInId(id) : rankInMetadata(about)
+      const rank = isGeneratedId(latin1(id)) ? rankInId(id) : rankInMetadata(about, queue.isOrdered)
       now = this.#memberOf(queue, id, { ...found, rank })
     }
     this.#fileJob(writer, queue, id, before, now)
@@ -258,15 +269,16 @@ export class GroupIndex {
     let state: number = STATE.gone
     if (job !== undefined) state = this.#live(queue, 'claims', id) === undefined ? STATE.ready : STATE.claimed
     else if (this.#live(queue, 'later', id) !== undefined) state = STATE.delayed
-    const member = new Uint8Array(GROUP_AT + group.length)
+    const tail = isWide(rank) ? concatBytes([u32(rank), group]) : group
+    const member = new Uint8Array(GROUP_AT + tail.length)
     // A worker that claims jobs itself writes no `slot`. Metadata that has outlived its job must not block the group.
     const holdsSlot = state === STATE.claimed || (hasSlot && state !== STATE.gone)
     member[0] = holdsSlot ? 0 : 1
-    member[1] = rank
+    member[1] = isWide(rank) ? WIDE : rank
     if (job !== undefined) member.set(turnAt(storedLayout(job).createRevision, storedSub(job)), 2)
     member[HAS_SLOT_AT] = Number(hasSlot)
     member[STATE_AT] = state
-    member.set(group, GROUP_AT)
+    member.set(tail, GROUP_AT)
     return member
   }
 
@@ -279,14 +291,14 @@ export class GroupIndex {
   ): void {
     if (equalBytes(before ?? EMPTY, now ?? EMPTY)) return
     const entryOf = (member: Uint8Array): Uint8Array =>
-      this.#key(queue, 'ready', member.subarray(GROUP_AT), END, member.subarray(0, ORDER_BYTES), id)
+      this.#key(queue, 'ready', groupOf(member), END, placeInGroup(member), id)
     if (before?.[STATE_AT] === STATE.ready) writer.remove(entryOf(before))
-    if (now?.[STATE_AT] === STATE.ready) this.#lists.put(writer, entryOf(now), READY_BYTES + now.length - GROUP_AT + 1)
+    if (now?.[STATE_AT] === STATE.ready) this.#lists.put(writer, entryOf(now), READY_BYTES + groupOf(now).length + 1)
     if (now === undefined) writer.remove(this.#key(queue, 'members', id))
     else writer.put(this.#key(queue, 'members', id), now)
 
     const [left, joined] = [before, now].map((member) => (member?.[STATE_AT] === STATE.gone ? undefined : member))
-    const [from, to] = [left?.subarray(GROUP_AT), joined?.subarray(GROUP_AT)]
+    const [from, to] = [left && groupOf(left), joined && groupOf(joined)]
     const isSameGroup = from !== undefined && to !== undefined && equalBytes(from, to)
     if (from !== undefined && !isSameGroup) this.#fileGroup(writer, queue, from, { left })
     if (to !== undefined) this.#fileGroup(writer, queue, to, { left: isSameGroup ? left : undefined, joined })
@@ -337,7 +349,7 @@ export class GroupIndex {
   #firstRevision(queue: IndexedQueue, name: Uint8Array): Uint8Array {
     const list = this.#key(queue, 'ready', name, END)
     let turn = turnAt(0, 0)
-    this.#lists.visit(list, (key) => ((turn = key.subarray(list.length + 2, list.length + ORDER_BYTES)), false))
+    this.#lists.visit(list, (key) => ((turn = turnIn(key.subarray(list.length + 1))), false))
     return turn
   }
 
@@ -370,6 +382,14 @@ export class GroupIndex {
 
 export function turnAt(revision: number, sub: number): Uint8Array {
   return concatBytes([u53(revision), u32(sub)])
+}
+
+const rankOf = (member: Uint8Array): number => (member[1] === WIDE ? readU32(member, GROUP_AT) : (member[1] as number))
+const groupOf = (member: Uint8Array): Uint8Array => member.subarray(GROUP_AT + (member[1] === WIDE ? COUNT_BYTES : 0))
+
+function placeInGroup(member: Uint8Array): Uint8Array {
+  if (member[1] !== WIDE) return member.subarray(0, ORDER_BYTES)
+  return concatBytes([member.subarray(0, 1), orderOf(rankOf(member), member.subarray(2, ORDER_BYTES))])
 }
 
 function countsIn(summary: Uint8Array | undefined): GroupCounts {

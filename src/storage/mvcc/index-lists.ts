@@ -2,7 +2,7 @@
  * The sorted lists of the queue index. A list is the engine keys with a prefix, whose last byte is below 255. Entries
  * leave mostly at the front, and the engine still holds them briefly, so each list's scan start is cached.
  */
-import { compareBytes, EMPTY, equalBytes, latin1 } from '../../platform/base/index.ts'
+import { compareBytes, concatBytes, EMPTY, equalBytes, latin1 } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
 
 /** A miss only slows the next scan of that list. */
@@ -34,6 +34,20 @@ export class IndexLists {
     this.#fronts.set(name, more ? cursor.key : end)
     while (more && visit(cursor.key)) more = cursor.next()
     cursor.close()
+  }
+
+  /** Returns what follows `list` in its first `most` keys from `list + from` on. */
+  page(list: Uint8Array, from: Uint8Array, most: number): readonly Uint8Array[] {
+    const items: Uint8Array[] = []
+    const add = (key: Uint8Array): boolean => items.push(key.subarray(list.length)) < most
+    if (from.length === 0) {
+      this.visit(list, add)
+      return items
+    }
+    const cursor = this.#reader.scan(concatBytes([list, from]), listEnd(list), { keysOnly: true })
+    while (cursor.next() && add(cursor.key));
+    cursor.close()
+    return items
   }
 
   /** Adds a key to the list that its first `listBytes` name. */

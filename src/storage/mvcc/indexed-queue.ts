@@ -18,9 +18,32 @@ export type IndexedQueue = {
   readonly isControlled: boolean
   /** Key at which the backfill of groups and claims resumes. Undefined once it is complete. */
   readonly flowFrom: Uint8Array | undefined
+  /** Whether wide ranks and finished jobs are indexed. Only a `doOrdered` command turns this on. */
+  readonly isOrdered: boolean
+  /** Key at which their backfill resumes. Undefined once it is complete. */
+  readonly orderFrom: Uint8Array | undefined
 }
 
-export type Section = 'jobs' | 'claims' | 'due' | 'about' | 'segments' | 'held' | 'workers' | 'later' | 'groups'
+/** Whether a backfill has keys left. */
+export const isBackfilling = ({ restFrom, packedFrom, flowFrom, orderFrom }: IndexedQueue): boolean =>
+  (restFrom ?? packedFrom ?? flowFrom ?? orderFrom) !== undefined
+
+/** Whether some wide ranks are not indexed yet. The backfill of finished jobs follows, and delays no `take`. */
+export const lacksRanks = ({ prefix, orderFrom }: IndexedQueue): boolean =>
+  orderFrom !== undefined && startsWith(orderFrom.subarray(prefix.length - 1), SECTIONS.about)
+
+export type Section =
+  | 'jobs'
+  | 'claims'
+  | 'due'
+  | 'about'
+  | 'segments'
+  | 'held'
+  | 'workers'
+  | 'later'
+  | 'groups'
+  | 'done'
+  | 'why'
 
 export const SECTIONS: Readonly<Record<Section, Uint8Array>> = {
   jobs: utf8('/jobs/'),
@@ -32,6 +55,8 @@ export const SECTIONS: Readonly<Record<Section, Uint8Array>> = {
   workers: utf8('/workers/'),
   later: utf8('/later/'),
   groups: utf8('/groups/'),
+  done: utf8('/done/'),
+  why: utf8('/why/'),
 }
 const SECTION_NAMES = Object.keys(SECTIONS) as readonly Section[]
 

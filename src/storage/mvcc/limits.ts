@@ -33,6 +33,15 @@ export const MAX_WAITING_COUNTED: number = 20
 /** The same for packed jobs, which are cheaper to count and worth prefetching in larger batches. */
 export const MAX_PACKED_COUNTED: number = 100
 
+/** Maximum jobs in a page of a queue's listing. */
+export const MAX_LISTED: number = 256
+
+/** Maximum size of a position in that listing, which is part of an engine key. */
+export const MAX_POSITION_BYTES: number = 1_950
+
+/** Maximum dead jobs that one dequeue deletes because they are older than the queue's `keepDead`. */
+export const MAX_EXPIRED: number = 64
+
 /** Maximum size of a Range response that is sent in slices. As in etcd, it is that of a protobuf message. */
 export const MAX_RANGE_BYTES: number = 2 * 1024 * 1024 * 1024
 

@@ -16,7 +16,7 @@
  * only on the newest versions of the two keys, so it survives a rollback. Unlike deleted keys, removed entries leave no
  * tombstones for reads to skip.
  *
- * In a queue with flow control, a job that has a group is filed under it instead (`group-index.ts`).
+ * Dead and retained jobs are indexed by finish time (`finished-index.ts`). In a queue with flow control, a job that has a group is filed under it instead (`group-index.ts`).
  *
  * Only registered queues are indexed. The first `take` registers a queue; each `take` backfills up to `MAX_INDEXED`
  * existing keys.
@@ -50,10 +50,21 @@ import {
   originOf,
   parseBatchName,
 } from '../../protocol/wire/index.ts'
+import { FinishedIndex } from './finished-index.ts'
 import { GroupIndex } from './group-index.ts'
-import { sectionAt, SECTIONS, type IndexedQueue, type Section } from './indexed-queue.ts'
+import { lacksRanks, sectionAt, SECTIONS, type IndexedQueue, type Section } from './indexed-queue.ts'
 import { IndexLists } from './index-lists.ts'
-import { NO_PRIORITY, rankInId, rankInMetadata } from './job-priority.ts'
+import {
+  bandOf,
+  idAfter,
+  isWide,
+  NO_PRIORITY,
+  ORDER_BYTES,
+  orderOf,
+  rankInId,
+  rankInMetadata,
+  turnIn,
+} from './job-priority.ts'
 import { groupIn } from './job-record.ts'
 import { keyFits, newestKey, queueKey, READY_BYTES, readyKey } from './key-layout.ts'
 import { NO_SETTINGS, readSettings, type QueueSettings } from './queue-settings.ts'
@@ -79,11 +90,13 @@ const LIST = { free: 0, due: 1, segments: 2, held: 3, lost: 4 } as const
 const PACKED_STATE = 5
 /** The same for `flowFrom`. */
 const FLOW_STATE = 6
+/** The same for `orderFrom`. */
+const ORDER_STATE = 18
 /** The sections that each backfill covers, in key order. */
 const PACKED_SECTIONS = ['about', 'held', 'segments'] as const
 const FLOW_SECTIONS = ['about', 'claims', 'groups', 'held'] as const
+const ORDER_SECTIONS = ['about', 'done', 'why'] as const
 export type QueueList = keyof typeof LIST
-const ORDER_BYTES = 13
 
 export type WaitingSegment = {
   readonly name: string
@@ -97,10 +110,13 @@ type Backfill = {
   readonly onKey: (key: Uint8Array, stored: Uint8Array) => void
 }
 
+type Features = Readonly<Record<'withBatches' | 'withFlowControl' | 'withJobOrder', boolean>>
+
 type QueueKey = { readonly queue: IndexedQueue; readonly section: Section; readonly id: Uint8Array }
 
 export class QueueIndex {
   readonly groups: GroupIndex
+  readonly finished: FinishedIndex
   readonly #reader: EngineReader
   readonly #space: SpaceId
   readonly #maxIndexed: number
@@ -120,6 +136,7 @@ export class QueueIndex {
     this.#onJob = onJob
     this.#lists = new IndexLists(reader)
     this.groups = new GroupIndex(reader, space, onJob)
+    this.finished = new FinishedIndex(reader, space)
   }
 
   find(name: Uint8Array): IndexedQueue | undefined {
@@ -215,7 +232,7 @@ export class QueueIndex {
     for (const list of ['free', 'segments'] as const)
       this.visit(queue, list, (_item, order) => (orders.push(order), false))
     const [first] = orders.sort(compareBytes)
-    return first && readU53(first, 1)
+    return first && readU53(turnIn(first), 0)
   }
 
   /**
@@ -223,9 +240,16 @@ export class QueueIndex {
    * leases. `order` is the item with its sort key, as from `packedOrder`.
    */
   visit({ number }: IndexedQueue, list: QueueList, visit: (item: Uint8Array, order: Uint8Array) => boolean): void {
-    const itemAt = READY_BYTES + (list === 'free' || list === 'segments' ? ORDER_BYTES : 0)
-    const start = readyKey(this.#space, number, LIST[list], 0)
-    this.#lists.visit(start, (key) => visit(key.subarray(itemAt), key.subarray(READY_BYTES)))
+    const hasOrder = list === 'free' || list === 'segments'
+    this.#lists.visit(readyKey(this.#space, number, LIST[list], 0), (key) => {
+      const order = key.subarray(READY_BYTES)
+      return visit(hasOrder ? idAfter(order) : order, order)
+    })
+  }
+
+  /** The first `most` values of `order` that `visit` would pass, from `from` on. */
+  page({ number }: IndexedQueue, list: QueueList, from: Uint8Array, most: number): readonly Uint8Array[] {
+    return this.#lists.page(readyKey(this.#space, number, LIST[list], 0), from, most)
   }
 
   /**
@@ -236,7 +260,7 @@ export class QueueIndex {
     name: Uint8Array,
     revision: number,
     slice: () => Slice,
-    { withBatches, withFlowControl }: { readonly withBatches: boolean; readonly withFlowControl: boolean },
+    { withBatches, withFlowControl, withJobOrder }: Features,
   ): Work<void> {
     let queue = this.find(name) ?? this.#register(slice().writer, concatBytes([name, Uint8Array.of(SLASH)]))
     const { prefix } = queue
@@ -244,10 +268,11 @@ export class QueueIndex {
       queue = { ...queue, seesPacked: true, packedFrom: concatBytes([prefix, SECTIONS.about.subarray(1)]) }
       this.#save(slice().writer, queue)
     }
+    if (withJobOrder && !queue.isOrdered) queue = this.#order(slice().writer, queue)
     // A restore or an undo brings settings and grouped jobs without the `control` operation of their clients.
     if (withFlowControl && !queue.isControlled && this.settings(queue).flow !== undefined)
       queue = this.control(slice().writer, name)
-    let { restFrom, packedFrom, flowFrom } = queue
+    let { restFrom, packedFrom, flowFrom, orderFrom } = queue
     let hasGroups = false
     const backfill: Backfill = {
       revision,
@@ -255,13 +280,14 @@ export class QueueIndex {
       onKey: (key, stored) => void (hasGroups ||= startsWith(key, aboutPrefix) && groupIn(stored) !== undefined),
     }
     const aboutPrefix = concatBytes([prefix, SECTIONS.about.subarray(1)])
-    if ((restFrom ?? packedFrom ?? flowFrom) !== undefined) {
+    if ((restFrom ?? packedFrom ?? flowFrom ?? orderFrom) !== undefined) {
       if (restFrom !== undefined)
         restFrom = yield* this.#backfill(restFrom, concatBytes([prefix, AFTER_JOBS]), backfill)
       packedFrom = yield* this.#backfillSections(prefix, PACKED_SECTIONS, packedFrom, backfill)
       flowFrom = yield* this.#backfillSections(prefix, FLOW_SECTIONS, flowFrom, backfill)
+      orderFrom = yield* this.#backfillSections(prefix, ORDER_SECTIONS, orderFrom, backfill)
       // Progress is saved last, so that a replay after a crash covers the same keys.
-      this.#save(slice().writer, { ...queue, restFrom, packedFrom, flowFrom })
+      this.#save(slice().writer, { ...queue, restFrom, packedFrom, flowFrom, orderFrom })
     }
     if (!withFlowControl || queue.isControlled) return
     this.visit(queue, 'free', (id) => ((hasGroups ||= groupIn(this.#newest(queue, 'about', id)) !== undefined), false))
@@ -279,6 +305,17 @@ export class QueueIndex {
     // An idle worker's take runs the backfill.
     this.#onJob?.()
     return controlled
+  }
+
+  /** Turns on the index of wide ranks and finished jobs. */
+  #order(writer: EngineWriter, queue: IndexedQueue): IndexedQueue {
+    const about = concatBytes([queue.prefix, SECTIONS.about.subarray(1)])
+    // In a new index, another backfill is about to read all metadata.
+    const isCovered = equalBytes(queue.packedFrom ?? EMPTY, about)
+    const orderFrom = isCovered ? concatBytes([queue.prefix, SECTIONS.done.subarray(1)]) : about
+    const ordered = { ...queue, isOrdered: true, orderFrom }
+    this.#save(writer, ordered)
+    return ordered
   }
 
   /** Continues a backfill of several sections at `from`. Returns the key to resume from, or undefined at its end. */
@@ -334,15 +371,16 @@ export class QueueIndex {
       packedFrom: undefined,
       isControlled: false,
       flowFrom: undefined,
+      isOrdered: false,
+      orderFrom: undefined,
     }
     this.#save(writer, queue)
     return queue
   }
 
-  #save(
-    writer: EngineWriter,
-    { prefix, number, restFrom = EMPTY, seesPacked, packedFrom = EMPTY, isControlled, flowFrom = EMPTY }: IndexedQueue,
-  ): void {
+  #save(writer: EngineWriter, queue: IndexedQueue): void {
+    const { prefix, number, restFrom = EMPTY, seesPacked, packedFrom = EMPTY, isControlled, flowFrom = EMPTY } = queue
+    if (queue.isOrdered) writer.put(readyKey(this.#space, number, ORDER_STATE, 0), queue.orderFrom ?? EMPTY)
     if (seesPacked) writer.put(readyKey(this.#space, number, PACKED_STATE, 0), packedFrom)
     if (isControlled) writer.put(readyKey(this.#space, number, FLOW_STATE, 0), flowFrom)
     const record = new Uint8Array(4 + restFrom.length)
@@ -362,6 +400,7 @@ export class QueueIndex {
     const packedFrom = state?.length === 0 ? undefined : state
     const flow = state && this.#reader.get(readyKey(this.#space, number, FLOW_STATE, 0))
     const control = { isControlled: flow !== undefined, flowFrom: flow?.length === 0 ? undefined : flow }
+    const order = state && this.#reader.get(readyKey(this.#space, number, ORDER_STATE, 0))
     // Copy the queue's key prefix, so that the lookup cache does not retain the request's buffer.
     return (this.#last = {
       prefix: prefix.slice(),
@@ -370,6 +409,8 @@ export class QueueIndex {
       seesPacked: state !== undefined,
       packedFrom,
       ...control,
+      isOrdered: order !== undefined,
+      orderFrom: order?.length === 0 ? undefined : order,
     })
   }
 
@@ -381,7 +422,9 @@ export class QueueIndex {
   ): void {
     if (queue.isControlled && this.#followFlow(writer, { queue, section, id }, from, to)) return
     if (section === 'later' || section === 'groups') return
-    if (section === 'segments' || section === 'held' || section === 'workers') {
+    if (section === 'done' || section === 'why') {
+      if (queue.isOrdered) this.finished.follow(writer, { queue, section, id }, from, to)
+    } else if (section === 'segments' || section === 'held' || section === 'workers') {
       if (queue.seesPacked) this.#followPacked(writer, { queue, section, id }, from, to)
     } else if (section === 'due') {
       if (!DUE_ITEM.test(latin1(id))) return
@@ -404,7 +447,7 @@ export class QueueIndex {
 
   /** Lab check, after a key has changed from `from`: its job is indexed as free exactly if it is, and only once. */
   #checkJob({ queue, section, id }: QueueKey, from: Uint8Array | undefined): void {
-    const isBackfilled = queue.restFrom === undefined && queue.packedFrom === undefined
+    const isBackfilled = queue.restFrom === undefined && queue.packedFrom === undefined && !lacksRanks(queue)
     if (!isBackfilled || (section !== 'jobs' && section !== 'claims' && section !== 'about')) return
     const rank = this.#customRank(queue, id)
     const entryOf = (job: Uint8Array | undefined): Uint8Array | undefined => {
@@ -442,7 +485,8 @@ export class QueueIndex {
     if (job === undefined || this.#newest(queue, 'claims', id) !== undefined) return true
     if (wasGrouped) this.#putFree(writer, queue, id, job)
     // A backfill has no `from`, and finds the job indexed by its present priority.
-    else for (const about of [from, to]) this.#removeFree(writer, queue, id, job, rankInMetadata(about))
+    else
+      for (const about of [from, to]) this.#removeFree(writer, queue, id, job, rankInMetadata(about, queue.isOrdered))
     return true
   }
 
@@ -453,17 +497,19 @@ export class QueueIndex {
     to: Uint8Array | undefined,
   ): void {
     if (!readsPriority(queue, id)) return
-    const before = rankInMetadata(from)
-    if (before === rankInMetadata(to) || this.#newest(queue, 'claims', id) !== undefined) return
+    const [before, now] = [rankInMetadata(from, queue.isOrdered), rankInMetadata(to, queue.isOrdered)]
+    if (before === now || this.#newest(queue, 'claims', id) !== undefined) return
     const job = jobOf(this.#newest(queue, 'jobs', id))
     if (job === undefined) return
     this.#removeFree(writer, queue, id, job, before)
+    // A backfill has no `from`, and finds the job indexed by its narrow rank.
+    if (isWide(now)) this.#removeFree(writer, queue, id, job, now)
     this.#putFree(writer, queue, id, job)
   }
 
   /** The rank from a custom id's metadata, or NO_PRIORITY. */
   #customRank(queue: IndexedQueue, id: Uint8Array): number {
-    return readsPriority(queue, id) ? rankInMetadata(this.#newest(queue, 'about', id)) : NO_PRIORITY
+    return readsPriority(queue, id) ? rankInMetadata(this.#newest(queue, 'about', id), queue.isOrdered) : NO_PRIORITY
   }
 
   #putFree(writer: EngineWriter, queue: IndexedQueue, id: Uint8Array, job: Uint8Array): void {
@@ -482,6 +528,7 @@ export class QueueIndex {
     // Until the backfill reaches its metadata, the job is indexed without its priority.
     writer.remove(key)
     if (rank !== NO_PRIORITY) writer.remove(withRank(key, rank))
+    if (isWide(rank)) writer.remove(withRank(key, bandOf(rank)))
   }
 
   #followPacked(
@@ -573,9 +620,8 @@ function readsPriority({ seesPacked }: IndexedQueue, id: Uint8Array): boolean {
 }
 
 function withRank(freeKey: Uint8Array, rank: number): Uint8Array {
-  const key = new Uint8Array(freeKey)
-  key[READY_BYTES] = rank
-  return key
+  const order = freeKey.subarray(READY_BYTES)
+  return concatBytes([freeKey.subarray(0, READY_BYTES), orderOf(rank, turnIn(order)), idAfter(order)])
 }
 
 function liveOf(stored: Uint8Array | undefined): Uint8Array | undefined {

@@ -23,7 +23,18 @@ export type EarlyJob = ReadyJob & { readonly atMs: number }
 /** A queue that need not be indexed. `prefix` is its name and a slash. */
 export type Queue = Pick<IndexedQueue, 'prefix'>
 
-type QueueSection = 'jobs' | 'claims' | 'later' | 'due' | 'about' | 'segments' | 'held' | 'workers' | 'groups'
+type QueueSection =
+  | 'jobs'
+  | 'claims'
+  | 'later'
+  | 'due'
+  | 'about'
+  | 'segments'
+  | 'held'
+  | 'workers'
+  | 'groups'
+  | 'dead'
+  | 'why'
 
 const CURSOR = utf8('cursor')
 

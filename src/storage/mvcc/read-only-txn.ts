@@ -10,6 +10,7 @@ import { QueueIndex } from './queue-index.ts'
 import { queueOps } from './queue-ops.ts'
 import { MAX_RESTARTS, type RangeCursor, type RevisionView } from './range-cursor.ts'
 import { revisionCompacted } from './revision-errors.ts'
+import { openRevisionMetadata, writtenMs, type RevisionMetadata } from './revision-metadata.ts'
 import { runTransaction } from './transaction.ts'
 import type { Work } from './time-slice.ts'
 import { Write } from './write.ts'
@@ -33,6 +34,10 @@ export function openReadOnly(
   let work!: Work<Result<Uint8Array>>
   let body: Result<Uint8Array> | undefined
 
+  let notes: RevisionMetadata | undefined
+  const timeOf = (revision: number): number | undefined =>
+    writtenMs((notes ??= openRevisionMetadata(reader, space)), view, revision, 0)
+
   const begin = (): void => {
     view = { revision: store.revision, compactedRevision: store.compactedRevision }
     write = new Write(parts, () => slice, view.revision, MAX_PAIRS_PER_WRITE, false)
@@ -41,7 +46,14 @@ export function openReadOnly(
       request,
       view,
       NO_LEASES,
-      queueOps({ queues: parts.queues, timeMs: 0, withBatches: true, withFlowControl: true }),
+      queueOps({
+        queues: parts.queues,
+        timeMs: 0,
+        withBatches: true,
+        withFlowControl: true,
+        withJobOrder: true,
+        timeOf,
+      }),
     )
   }
   begin()

@@ -132,6 +132,22 @@ export function openRevisionMetadata(reader: EngineReader, space: SpaceId): Revi
   }
 }
 
+/**
+ * When a revision was written, to about a second, as all replicas know it: they forget compacted times at different
+ * moments. One that has no timestamp yet is from the last second, and gets `nowMs`, unless that is 0.
+ */
+export function writtenMs(
+  notes: RevisionMetadata,
+  { compactedRevision }: { readonly compactedRevision: number },
+  revision: number,
+  nowMs: number,
+): number | undefined {
+  if (revision <= Math.max(0, compactedRevision)) return undefined
+  const note = notes.timeOf(revision)
+  if (note === undefined) return notes.newest === undefined || nowMs === 0 ? undefined : nowMs
+  return note.isKnown ? note.timeMs : undefined
+}
+
 /** Decodes an engine record, if it is a time note. */
 export function timeNoteIn({ key, value }: EngineRecord): TimeNote | undefined {
   const isNote = recordKindOf(key) === 'time' && key.length === NOTE_KEY_BYTES && value.length === TIME_NOTE_BYTES

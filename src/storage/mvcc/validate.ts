@@ -25,7 +25,7 @@ import type {
   TakeRequest,
   TxnRequest,
 } from '../../protocol/etcd/index.ts'
-import { PACKED_ACTION } from '../../protocol/etcd/index.ts'
+import { JOB_LIST, PACKED_ACTION, type JobQuery } from '../../protocol/etcd/index.ts'
 import {
   isPinLeaseId,
   locateJob,
@@ -38,7 +38,7 @@ import {
 } from '../../protocol/wire/index.ts'
 import { checkIntervals } from './duplicate-keys.ts'
 import { escapedLength, keyFits, MAX_KEY_BYTES } from './key-layout.ts'
-import { MAX_LEASE_TTL, MAX_TAKEN, MAX_TOTAL_TXN_OPS, MAX_TXN_OPS } from './limits.ts'
+import { MAX_LEASE_TTL, MAX_LISTED, MAX_POSITION_BYTES, MAX_TAKEN, MAX_TOTAL_TXN_OPS, MAX_TXN_OPS } from './limits.ts'
 
 export type TxnLimits = { readonly maxTxnOps: number; readonly maxTotalTxnOps: number }
 const LIMITS: TxnLimits = { maxTxnOps: MAX_TXN_OPS, maxTotalTxnOps: MAX_TOTAL_TXN_OPS }
@@ -160,9 +160,9 @@ function checkEnqueue({ queue, jobs }: EnqueueRequest): Failure | undefined {
   return checkKeyLength(concatBytes([queue, JOB_KEY_ROOM]))
 }
 
-function checkPacked({ queue, action, batch, ids }: PackedRequest): Failure | undefined {
-  const { count, complete, unpack, release, cancel, groups } = PACKED_ACTION
-  if (action < count || action > groups)
+function checkPacked({ queue, action, batch, ids, query }: PackedRequest): Failure | undefined {
+  const { count, complete, unpack, release, cancel, times } = PACKED_ACTION
+  if (action < count || action > times)
     return failure('invalid-request', `${PHRASE.unknownAction} ${action} on packed jobs`)
   if ((action === complete || action === unpack || action === release) && parseBatchName(batch) === undefined)
     return failure('invalid-request', `the name of a job batch must be LEASE/MARK, not ${excerpt(batch)}`)
@@ -173,7 +173,15 @@ function checkPacked({ queue, action, batch, ids }: PackedRequest): Failure | un
     )
   if (ids.some((id) => locateJob(id) === undefined))
     return failure('invalid-request', 'an operation on batched jobs has a malformed job id')
+  if (query !== undefined && !isValidQuery(query))
+    return failure('invalid-request', `a page has at most ${MAX_LISTED} jobs, and starts where another has ended`)
   return checkKeyLength(concatBytes([queue, JOB_KEY_ROOM]))
+}
+
+function isValidQuery({ list, after, limit, revisions }: JobQuery): boolean {
+  const isKnown = list >= JOB_LIST.waiting && list <= JOB_LIST.done
+  const isBounded = limit >= 0 && limit <= MAX_LISTED && revisions.length <= MAX_LISTED
+  return isKnown && isBounded && after.length <= MAX_POSITION_BYTES
 }
 
 function checkOp(op: RequestOp, maxOps: number, budget: { left: number }): Failure | undefined {

@@ -110,10 +110,10 @@ function findReadyJobs(
 ): { readonly items: readonly string[]; readonly packed: readonly string[]; readonly nextInMs: number } {
   const queue = store.queues.find(name)
   // If the job queue's index is not fully built, wake one worker: its attempt to claim a job builds the index.
-  if (queue === undefined || (queue.restFrom ?? queue.packedFrom ?? queue.flowFrom) !== undefined)
+  if (queue === undefined || (queue.restFrom ?? queue.packedFrom ?? queue.flowFrom ?? queue.orderFrom) !== undefined)
     return { items: ['index'], packed: [], nextInMs: Infinity }
   // A paused job queue has no claimable jobs. A later poll notices when it is resumed.
-  const { isPaused, flow } = store.queues.settings(queue)
+  const { isPaused, flow, keepDeadMs } = store.queues.settings(queue)
   if (isPaused) return { items: [], packed: [], nextInMs: Infinity }
   let items: string[] = []
   store.queues.visit(queue, 'free', (item) => items.push(latin1(item)) < limit)
@@ -137,6 +137,12 @@ function findReadyJobs(
   if (plan !== undefined && items.length + packed.length === 0 && plan.blocked.length + plan.expired.length > 0)
     items.push('tidy')
   store.queues.visit(queue, 'lost', (lease) => items.push(latin1(lease)) < limit)
+  // Only a take deletes expired dead jobs. The next poll is soon enough for those that expire later.
+  if (queue.isOrdered && keepDeadMs !== undefined)
+    store.queues.finished.visitDead(queue, (id, failedMs) => {
+      if (failedMs + keepDeadMs <= timeMs()) items.push(`dead ${latin1(id)}`)
+      return false
+    })
   let nextInMs = Infinity
   store.queues.visit(queue, 'due', (item) => {
     nextInMs = Number(latin1(item, TIME_DIGITS)) - timeMs()

@@ -2,6 +2,7 @@
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { RequestOp } from '../../../protocol/etcd/index.ts'
 import { DO_REQUEST, KEY_VALUE, PUT_REQUEST, TXN_REQUEST } from '../../../protocol/etcd/index.ts'
+import { isDoKind } from '../../../protocol/wire/index.ts'
 import type { Write } from '../requests.ts'
 
 type Store = Pick<Replica['store'], 'valueAt' | 'revision'>
@@ -11,7 +12,7 @@ export function makesLarger(store: Store, { kind, bytes }: Pick<Write, 'kind' | 
     const put = PUT_REQUEST.decode(bytes)
     return !put.ok || growthOf(store, [{ type: 'put', put: put.value }]) > 0
   }
-  if (kind !== 'txn' && kind !== 'do' && kind !== 'doBatched' && kind !== 'doControlled') return true
+  if (kind !== 'txn' && !isDoKind(kind)) return true
   const request = kind === 'txn' ? TXN_REQUEST.decode(bytes) : DO_REQUEST.decode(bytes)
   return !request.ok || growthOf(store, [{ type: 'txn', txn: request.value }]) > 0
 }

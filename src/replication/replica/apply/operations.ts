@@ -52,9 +52,12 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
       return toOperation('txn', TXN_REQUEST.decode(command.body))
     case 'do':
     case 'doBatched':
-    case 'doControlled': {
+    case 'doControlled':
+    case 'doOrdered': {
       const request = DO_REQUEST.decode(command.body)
-      const features = { withBatches: command.kind !== 'do', withFlowControl: command.kind === 'doControlled' }
+      const withJobOrder = command.kind === 'doOrdered'
+      const withFlowControl = withJobOrder || command.kind === 'doControlled'
+      const features = { withBatches: command.kind !== 'do', withFlowControl, withJobOrder }
       return request.ok ? ok({ type: 'do', request: request.value, timeMs: command.timeMs ?? 0, ...features }) : request
     }
     case 'clock': {

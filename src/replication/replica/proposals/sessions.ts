@@ -18,7 +18,7 @@ import type { LogIndex, Result, SpaceId } from '../../../platform/base/index.ts'
 import { concatBytes, crc32, EMPTY, err, failure, invariant, ok, utf8 } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { ClientSession, Command, CommandKind } from '../../../protocol/wire/index.ts'
-import { positionInSessionId, RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
+import { isDoKind, positionInSessionId, RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
 import { numberKey, readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
 import { allResults, findResult, lastUseOf, withResult, type SessionResult } from './session-record.ts'
 import type { Answer } from '../types.ts'
@@ -37,7 +37,7 @@ const SERVER_AMENDED: ReadonlySet<CommandKind> = new Set(['leaseGrant', 'member'
 /** A request's fingerprint, to detect a different request reusing a session's sequence number. */
 export function fingerprintOf({ kind, body }: Pick<Command, 'kind' | 'body'>): number {
   // The feature level picks between these kinds, and it may rise between a request and its retry.
-  const name = kind === 'doBatched' || kind === 'doControlled' ? 'do' : kind
+  const name = isDoKind(kind) ? 'do' : kind
   return crc32(SERVER_AMENDED.has(kind) ? EMPTY : body, crc32(utf8(name)))
 }
 
