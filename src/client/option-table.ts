@@ -70,7 +70,7 @@ const ATTEMPTS = {
   keepResult: true,
   group: true,
 } as const
-const PUSH: OptionNames<PushOptions> = { ...ATTEMPTS, id: true, delayMs: true, at: true, priority: true }
+const PUSH: OptionNames<PushOptions> = { ...ATTEMPTS, id: true, delayMs: true, at: true, priority: true, front: true }
 /** `withOutcome` is missing from the last overload of `push`, from which the table's type is derived. */
 const OUTCOME = { ...PUSH, withOutcome: true } as const
 
@@ -145,9 +145,11 @@ const OPERATIONS: Table<View<unknown>['op']> = {
 }
 const QUEUE: Table<JobQueue<unknown>> = {
   push: [1, { ...CALL, ...OUTCOME }],
-  pushMany: [1, { ...CALL, ...ATTEMPTS, delayMs: true, at: true, priority: true, each: true }],
+  pushMany: [1, { ...CALL, ...ATTEMPTS, delayMs: true, at: true, priority: true, front: true, each: true }],
   get: [1, CALL],
   result: [1, CALL],
+  list: [0, { ...CALL, state: true, limit: true }],
+  promote: [1, CALL],
   cancel: [1, CALL],
   purge: [0, CALL],
   groups: [0, CALL],

@@ -84,6 +84,7 @@ export type {
 export type { DoneJob } from './queue/completed-jobs.ts'
 export type { QueueConfiguration } from './queue/configure.ts'
 export type { JobDetails, JobStatus } from './queue/inspection/get-job.ts'
+export type { JobState, ListJobsOptions } from './queue/inspection/list-jobs.ts'
 export type { JobFailure } from './queue/job-failure.ts'
 export type { JobGroup } from './queue/groups.ts'
 export type { IdleWorker } from './queue/worker/idle-workers.ts'

@@ -68,7 +68,7 @@ export async function* doneJobs<T>(
 }
 
 /** Parses a `done/` record. Returns undefined if the key holds unrelated data. */
-function readDone<T>(codec: Codec<T>, entry: Entry<Uint8Array>): DoneJob<T> | undefined {
+export function readDone<T>(codec: Codec<T>, entry: Entry<Uint8Array>): DoneJob<T> | undefined {
   const { bytes } = entry
   const end = bytes.indexOf(LINE_END)
   const about = end < 0 ? undefined : readLine(text(bytes.subarray(0, end)))

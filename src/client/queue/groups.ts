@@ -1,5 +1,5 @@
 /** Groups of jobs: their names, the operation that guards their use, and their listing. */
-import { failure, refuse, SkeinError, utf8, PHRASE } from '../../platform/base/index.ts'
+import { failure, refuse, SkeinError, utf8 } from '../../platform/base/index.ts'
 import type { GroupSummary } from '../../protocol/etcd/index.ts'
 import type { QueueLimits } from '../../protocol/wire/index.ts'
 import { escapeGroup, isGroupName, MAX_GROUP_BYTES, MAX_GROUPED_KEY_BYTES } from '../../protocol/wire/index.ts'
@@ -8,7 +8,7 @@ import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 import { keyIn, SETTINGS, storedLength, type Records } from './key-layout.ts'
-import { lacksBatches, packedOperation } from './packed.ts'
+import { lacksAction, packedOperation } from './packed.ts'
 import { settingsOf } from './settings.ts'
 
 /** A group and its jobs, as `JobQueue.groups` lists it. */
@@ -53,14 +53,9 @@ export function checkGroupedId({ all }: Records, id: string, group: string): voi
   refuse('invalid-request', message, 'Use a shorter id, such as a hash of this one.')
 }
 
-/** Whether the servers rejected a request because they do not know flow control. Nothing was written then. */
-function lacksFlowControl(error: unknown): error is SkeinError {
-  return lacksBatches(error) || (error instanceof SkeinError && error.message.includes(PHRASE.unknownAction))
-}
-
 /** Explains a rejection of the `control` operation by servers that do not know it. Returns other errors as they are. */
 export function explainRefusal({ name }: Records, error: unknown): unknown {
-  if (!lacksFlowControl(error)) return error
+  if (!lacksAction(error)) return error
   const message = `the queue ${name} cannot have defaults, groups or limits: ${error.message}`
   const hint = 'They need Skein 0.6.0 or newer on every server, and a finished upgrade: skein upgrade finish.'
   return new SkeinError({ ...failure('unimplemented', message), hint }, { cause: error })
@@ -86,7 +81,7 @@ export async function readFlowStatus(
       isThrottled: (listed.nextStartMs ?? 0) > nowMs(),
     }
   } catch (error) {
-    if (!lacksFlowControl(error)) throw error
+    if (!lacksAction(error)) throw error
     return NO_FLOW
   }
 }

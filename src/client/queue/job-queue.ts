@@ -22,6 +22,8 @@ import { cancelJob } from './producer/cancel.ts'
 import { markOf } from './claims.ts'
 import { configureQueue } from './configure.ts'
 import { getJob } from './inspection/get-job.ts'
+import { listJobs } from './inspection/list-jobs.ts'
+import { promoteJob } from './producer/promote.ts'
 import { checkGroup, readFlowStatus } from './groups.ts'
 import { purgeJobs } from './producer/purge.ts'
 import { idleWorkers } from './worker/idle-workers.ts'
@@ -188,6 +190,8 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
       return pusher.pushMany(pushes, { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) })
     },
     get: async (id, options) => getJob({ client, records }, codec, id, options),
+    list: (options) => listJobs({ client, records }, codec, options) as never,
+    promote: async (id, options) => promoteJob({ client, records }, id, options),
     cancel: async (id, options) => cancelJob(client, records, id, options),
     purge: async (options) => purgeJobs({ client, records }, options),
     groups: async (options) => (await readFlowStatus(client, records, () => parts.time.wallMs(), options)).groups,

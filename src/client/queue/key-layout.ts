@@ -32,7 +32,7 @@ import {
   utf8,
   KEY_TOO_LONG,
 } from '../../platform/base/index.ts'
-import type { JobDefaults } from '../../protocol/wire/index.ts'
+import { MAX_NARROW_PRIORITY, type JobDefaults } from '../../protocol/wire/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { codecs, type Codec } from '../codec.ts'
 import type { ClientEnvironment } from '../wait-scope.ts'
@@ -48,8 +48,11 @@ export type JobMetadata = {
   /** How many writes of the job's metadata key were not attempts. The attempt count is the key's version minus this. */
   readonly writes: number
   readonly timeLimitMs?: number
-  /** The priority of a job with a custom id. Servers order it by this. */
+  /** The priority of a job whose id does not encode it. Servers order it by this and by `front`. */
   readonly priority?: number
+  readonly front?: boolean
+  /** The push time, if the id does not have it. */
+  readonly pushedMs?: number
   readonly group?: string
   /** Whether the job has a slot of its group. Servers set it at the first claim. */
   readonly slot?: boolean
@@ -82,6 +85,11 @@ export const DEFAULT_METADATA: JobMetadata = {
 /** The same in a queue with these default options. */
 export function plainMetadata(defaults: JobDefaults | undefined): JobMetadata {
   return defaults === undefined ? DEFAULT_METADATA : ({ ...DEFAULT_METADATA, ...defaults } as JobMetadata)
+}
+
+/** The metadata of a job that waits until `atMs` after an attempt, and then joins the back. */
+export function delayedUntil({ front: _front, ...metadata }: JobMetadata, atMs: number): JobMetadata {
+  return { ...metadata, atMs }
 }
 
 /** A dead-lettered job's metadata, enough to retry it, plus its attempt count. */
@@ -126,7 +134,8 @@ const NO_TICK = '.0'
 const ID_BYTES = 8
 /** Matches generated job ids: a priority (unless 0), a revision and a random part. */
 const GENERATED_ID = /^([!~]\d)?\d{16}-[0-9a-f]{16}$/
-export const MAX_PRIORITY = 9
+/** Precedes a generated id that cannot encode its job's place. Everything else treats it as a custom id. */
+const RANKED_BY_METADATA = 'p'
 
 export function recordsOf(client: StoreCalls, name: Bytes): Records {
   const prefix = concatBytes([toBytes('the name', name), utf8('/')])
@@ -174,6 +183,12 @@ export function keyIn<T>(view: View<T>, key: string): Uint8Array {
   return request.type === 'range' ? request.range.key : EMPTY
 }
 
+type JobPlace = Pick<JobMetadata, 'priority' | 'front'>
+
+/** Whether only servers with the feature level `jobOrder` can put a job in this place. */
+export const isWidePlace = ({ priority, front }: JobPlace): boolean =>
+  front === true || Math.abs(priority ?? 0) > MAX_NARROW_PRIORITY
+
 /**
  * Generates a job id that sorts by priority, then revision (`!` < digits < `~`), so that 0.1.0 clients, which take the
  * smallest id, keep the order too. The trailing timestamp is for operators.
@@ -181,10 +196,12 @@ export function keyIn<T>(view: View<T>, key: string): Uint8Array {
 export function makeId(
   { random, clock }: ClientEnvironment,
   revision: number,
-  priority: number,
+  place: JobPlace,
   unique: string = toHex(random.bytes(ID_BYTES)),
 ): string {
-  const first = priority === 0 ? '' : priority > 0 ? `!${MAX_PRIORITY - priority}` : `~${-priority}`
+  if (isWidePlace(place)) return `${RANKED_BY_METADATA}${orderOf(revision)}-${unique}`
+  const priority = place.priority ?? 0
+  const first = priority === 0 ? '' : priority > 0 ? `!${MAX_NARROW_PRIORITY - priority}` : `~${-priority}`
   const id = `${first}${orderOf(revision)}-${unique}`
   // A job id with a priority gets no timestamp: older clients parse the priority only from ids without one.
   return priority === 0 ? `${id}-${Math.round(clock.wallMs()).toString(36)}` : id
@@ -201,6 +218,13 @@ export function pushedMs(id: string): number | undefined {
   return time === undefined ? undefined : Number.parseInt(time, 36)
 }
 
+/**
+ * Whether a job's key was created by its push, so that its create revision dates the push. A delay or a retry creates it
+ * again.
+ */
+export const hasFirstKey = (metadata: JobMetadata | undefined): boolean =>
+  (metadata?.atMs ?? metadata?.error) === undefined
+
 export function orderOf(revision: number): string {
   return String(revision).padStart(REVISION_DIGITS, '0')
 }
@@ -211,7 +235,7 @@ export function priorityOf(id: string): number {
   const [, first] = GENERATED_ID.exec(id) ?? []
   if (first === undefined) return 0
   const digit = Number(first[1])
-  return first.startsWith('!') ? MAX_PRIORITY - digit : -digit
+  return first.startsWith('!') ? MAX_NARROW_PRIORITY - digit : -digit
 }
 
 /** Formats a time zero-padded, so that it sorts lexicographically. */

@@ -1,5 +1,5 @@
 /** Operations on the packed jobs of a batched queue, which share keys (protocol/wire/packed-jobs.ts). */
-import { SkeinError, PHRASE } from '../../platform/base/index.ts'
+import { failure, SkeinError, PHRASE } from '../../platform/base/index.ts'
 import { PACKED_ACTION, type PackedRequest, type PackedResponse } from '../../protocol/etcd/index.ts'
 import { expected, type Operation } from '../keys/transaction.ts'
 import type { Records } from './key-layout.ts'
@@ -15,10 +15,10 @@ export type Batching = {
 export function packedOperation(
   { nameBytes: queue }: Records,
   action: keyof typeof PACKED_ACTION,
-  { batch = '', ids = [] }: Partial<Pick<PackedRequest, 'batch' | 'ids'>> = {},
+  { batch = '', ids = [], query }: Partial<Pick<PackedRequest, 'batch' | 'ids' | 'query'>> = {},
 ): Operation<PackedResponse> {
   return {
-    request: { type: 'packed', packed: { queue, action: PACKED_ACTION[action], batch, ids } },
+    request: { type: 'packed', packed: { queue, action: PACKED_ACTION[action], batch, ids, ...(query && { query }) } },
     read: (response) => expected(response, 'packed').packed,
   }
 }
@@ -28,4 +28,17 @@ export function lacksBatches(error: unknown): boolean {
   if (!(error instanceof SkeinError)) return false
   // Servers of 0.3.0 and 0.4.0 know the call, and reject its new fields.
   return error.code === 'unimplemented' || error.message.includes(PHRASE.unknownField)
+}
+
+/** The same for an action that came after batched queues. */
+export function lacksAction(error: unknown): error is SkeinError {
+  return lacksBatches(error) || (error instanceof SkeinError && error.message.includes(PHRASE.unknownAction))
+}
+
+/** Explains a rejection of the action `index`, which guards `feature`. Returns other errors as they are. */
+export function explainLackOfOrder({ name }: Records, feature: string, error: unknown): unknown {
+  if (!lacksAction(error)) return error
+  const message = `the queue ${name} cannot have ${feature}: ${error.message}`
+  const hint = 'That needs Skein 0.7.0 or newer on every server, and a finished upgrade: skein upgrade finish.'
+  return new SkeinError({ ...failure('unimplemented', message), hint }, { cause: error })
 }

@@ -3,7 +3,13 @@
  * responses; otherwise clients read them with the free jobs.
  */
 import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
-import { flowIn, jsonObjectIn, MAX_SETTINGS_BYTES, type FlowSettings } from '../../protocol/wire/index.ts'
+import {
+  flowIn,
+  jsonObjectIn,
+  keepSecondsOf,
+  MAX_SETTINGS_BYTES,
+  type FlowSettings,
+} from '../../protocol/wire/index.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { changedFlow } from './flow-settings.ts'
 import { SETTINGS, type Records } from './key-layout.ts'
@@ -21,15 +27,7 @@ export type QueueSettings = FlowSettings & {
   readonly batched?: boolean
 }
 
-const UNIT_SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 }
-const MAX_SECONDS = 315_360_000
-
-/** Parses a duration such as `30m` to seconds; undefined if invalid. */
-export function secondsOf(time: unknown): number | undefined {
-  const [, count, unit] = (typeof time === 'string' && /^(\d{1,9})([smhd])$/.exec(time)) || []
-  const seconds = Number(count) * (UNIT_SECONDS[unit ?? ''] ?? Number.NaN)
-  return seconds > 0 && seconds <= MAX_SECONDS ? seconds : undefined
-}
+export { keepSecondsOf as secondsOf }
 
 /**
  * Parses a queue's `settings` key. Other content is ignored: an application may have used the key before settings
@@ -41,7 +39,7 @@ export function settingsOf(written: Uint8Array | undefined): QueueSettings {
   const { paused, keepDone, batched, flow } = stored
   return {
     paused: paused === true,
-    keepDone: secondsOf(keepDone) === undefined ? undefined : (keepDone as KeepTime),
+    keepDone: keepSecondsOf(keepDone) === undefined ? undefined : (keepDone as KeepTime),
     ...(typeof batched === 'boolean' && { batched }),
     ...flowIn(flow),
   }
@@ -59,7 +57,7 @@ export async function changeSettings(
   }: Partial<Pick<QueueSettings, 'paused' | 'keepDone' | 'batched'>> & { readonly flow?: FlowSettings },
   options?: CallOptions,
 ): Promise<void> {
-  if (change.keepDone !== undefined && secondsOf(change.keepDone) === undefined) {
+  if (change.keepDone !== undefined && keepSecondsOf(change.keepDone) === undefined) {
     const message = `keepDone is a time such as 30m, 12h or 1d, up to ten years, not ${change.keepDone as string}`
     throw new SkeinError(failure('invalid-request', message))
   }

@@ -7,6 +7,7 @@ import type { DoneJob } from './completed-jobs.ts'
 import type { JobGroup } from './groups.ts'
 import type { IdleWorker } from './worker/idle-workers.ts'
 import type { JobStatus } from './inspection/get-job.ts'
+import type { JobState, ListJobsOptions } from './inspection/list-jobs.ts'
 import type { PushManyOptions, PushOptions, PushOutcome } from './producer/push.ts'
 import type { Repetition } from './schedules/repeat.ts'
 import type { Schedule } from './schedules/schedule.ts'
@@ -15,7 +16,7 @@ import type { QueueSettings } from './settings.ts'
 import type { Worker, WorkOptions } from './worker/worker.ts'
 
 /** The options of `JobQueue.repeat`, which include those of each job that it pushes. */
-export type RepeatOptions = Omit<PushOptions, 'id' | 'at' | 'delayMs' | 'priority'> & {
+export type RepeatOptions = Omit<PushOptions, 'id' | 'at' | 'delayMs' | 'priority' | 'front'> & {
   /**
    * Called if the repeated job could not be pushed; the push is retried. By default, a process warning is emitted if
    * the error is permanent or lasts a minute.
@@ -117,6 +118,20 @@ export interface JobQueue<T, R = unknown> {
    * ```
    */
   get(id: string, options?: CallOptions): Promise<JobStatus<T> | undefined>
+  /**
+   * Lists jobs as `get` reports them: waiting ones in the order in which they would run, delayed ones by due time, and
+   * dead and done ones newest first. It reads page by page, so it is no snapshot of a busy queue.
+   *
+   * ```ts
+   * const mails = client.queue<{ to: string }>('mails')
+   * for await (const job of mails.list({ state: 'dead', limit: 20 })) console.log(job.value.to, job.error)
+   * ```
+   */
+  list<State extends JobState = JobState>(
+    options?: ListJobsOptions<State>,
+  ): AsyncIterable<JobStatus<T> & { readonly state: State }>
+  /** Makes a delayed job ready now, including one awaiting a retry. Resolves with false if it is not delayed. */
+  promote(id: string, options?: CallOptions): Promise<boolean>
   /** Cancels a waiting or delayed job, including one awaiting a retry. Resolves with false if it is active or gone. */
   cancel(id: string, options?: CallOptions): Promise<boolean>
   /** Removes all waiting and delayed jobs, and resolves with their number. Active and dead-lettered jobs stay. */

@@ -12,6 +12,7 @@ export type GroupMember = {
   readonly group: string
   readonly priority: number
   readonly hasSlot: boolean
+  readonly isFront?: boolean
 }
 
 /** Parses the value of `about/ID`. Undefined for a job without a group. */
@@ -19,7 +20,7 @@ export function groupMemberOf(id: string, about: Uint8Array): GroupMember | unde
   const fields = jsonObjectIn(about)
   if (!isJobMetadata(fields) || !isGroupName(fields['group'])) return undefined
   const priority = typeof fields['priority'] === 'number' ? fields['priority'] : priorityOf(id)
-  return { id, group: fields['group'], priority, hasSlot: fields['slot'] === true }
+  return { id, group: fields['group'], priority, hasSlot: fields['slot'] === true, isFront: fields['front'] === true }
 }
 
 export interface GroupOrder {
@@ -45,6 +46,8 @@ type Stage = (typeof STAGES)[number]
 function precedes(a: Place, b: Place): boolean {
   if (a.hasSlot !== b.hasSlot) return a.hasSlot
   if (a.priority !== b.priority) return a.priority > b.priority
+  // Jobs at the front run in reverse, and so may swap whenever they are written again.
+  if (a.isFront === true || b.isFront === true) return b.isFront !== true
   if (a.revision !== b.revision) return a.revision < b.revision
   return isGeneratedId(a.id) && isGeneratedId(b.id) && a.id < b.id
 }

@@ -2,7 +2,7 @@
 import type { Operation } from '../../keys/transaction.ts'
 import { metadataOf, type Claim } from '../claims.ts'
 import { delayOperations } from '../delayed-jobs.ts'
-import { isKeyTooLong, type JobMetadata, type Records } from '../key-layout.ts'
+import { delayedUntil, isKeyTooLong, type JobMetadata, type Records } from '../key-layout.ts'
 import { commitFenced, hasCode, type Session } from '../session.ts'
 import type { Requeue } from '../worker/attempt.ts'
 
@@ -23,8 +23,7 @@ export async function writeRequeue(session: Session, claim: Claim, { atMs, inter
   // If the job has no metadata key, its claim has bumped no version.
   const known = claim.about?.value ?? { ...metadataOf(claim), writes: -1 }
   const changed = {
-    ...known,
-    ...(atMs !== undefined && { atMs }),
+    ...(atMs === undefined ? known : delayedUntil(known, atMs)),
     ...(interruptions !== undefined && { interruptions }),
   }
   const staysPlain = (claim.about ?? atMs ?? interruptions) === undefined

@@ -238,10 +238,21 @@ export async function retryDeadJob(
     backoffMs: 0,
     backoffFactor: 1,
   }
-  const { attempts, maxStalls, backoffMs, backoffFactor, timeLimitMs, keepResult, priority, group } = known
+  const {
+    attempts,
+    maxStalls,
+    backoffMs,
+    backoffFactor,
+    timeLimitMs,
+    keepResult,
+    priority,
+    group,
+    pushedMs: atMs,
+  } = known
   const optional = {
     ...(priority !== undefined && { priority }),
     ...(group !== undefined && { group }),
+    ...(atMs !== undefined && { pushedMs: atMs }),
     ...(maxStalls !== undefined && { maxStalls }),
     ...(timeLimitMs !== undefined && { timeLimitMs }),
     ...(keepResult !== undefined && { keepResult }),
@@ -279,7 +290,7 @@ export async function deleteDeadJob(
 }
 
 /** Damaged metadata must not hide its job, or those after it. */
-function metadataIn<Metadata>(reason: Entry<Metadata> | undefined): Metadata | undefined {
+export function metadataIn<Metadata>(reason: Entry<Metadata> | undefined): Metadata | undefined {
   try {
     return reason?.value
   } catch {

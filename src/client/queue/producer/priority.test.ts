@@ -66,7 +66,7 @@ clusterTest(
   async ({ clients: [client] }) => {
     const queue = client.queue('q', codecs.text)
     await queue.tryTake()
-    const bad = ['10', '-10', '1.5', '"9"', 'null']
+    const bad = ['4194305', '-4194305', '1.5', '"9"', 'null']
     for (const [i, priority] of bad.entries()) {
       await queue.push(priority, { id: `j${i}` })
       await client.put(

@@ -6,6 +6,7 @@ import {
   isGeneratedId,
   locateJob,
   MAX_PACKED_JOB_BYTES,
+  MAX_PRIORITY,
   MAX_SEGMENT_JOBS,
   MAX_TIME_LIMIT_MS,
 } from '../../../protocol/wire/index.ts'
@@ -23,14 +24,15 @@ import type { JobMetadata, Records } from '../key-layout.ts'
 import {
   ascendingParts,
   isUnclaimable,
+  isWidePlace,
   keyIn,
   makeId,
-  MAX_PRIORITY,
   orderOf,
+  pushedMs,
   DEFAULT_METADATA,
   SETTINGS,
 } from '../key-layout.ts'
-import { lacksBatches, packedOperation, type Batching } from '../packed.ts'
+import { explainLackOfOrder, lacksBatches, packedOperation, type Batching } from '../packed.ts'
 import { isPacked } from '../inspection/packed-listing.ts'
 import { pushInOrder, type PushedInOrder } from './push-many.ts'
 import { settingsOf, secondsOf, type KeepTime } from '../settings.ts'
@@ -43,8 +45,10 @@ export type PushOptions = {
   readonly delayMs?: number
   /** Delays the job until this date. */
   readonly at?: Date
-  /** The job's priority, from -9 to 9; higher runs first. Default: 0. With `id`, it needs servers of 0.5.0. */
+  /** The job's priority, a whole number within ±4,194,304; higher runs first. Default: 0. etcd has only ±9, and none with `id`. */
   readonly priority?: number
+  /** Puts the job before the waiting ones of its priority. After a failed attempt it joins the back. */
+  readonly front?: boolean
   /**
    * The job's group, such as a tenant or a customer, of up to 256 bytes. Groups take turns, and each has the limits of
    * `configure({ groups })`.
@@ -173,7 +177,7 @@ export function createPusher(
   ): Promise<readonly PushOutcome[] | undefined> => {
     const parts = ascendingParts(world, pushes.length)
     const additions = pushes.map(({ value, options }, i) =>
-      addition(host, makeId(world, revision, 0, parts[i]), value, options),
+      addition(host, makeId(world, revision, {}, parts[i]), value, options),
     )
     const all = client
       .txn()
@@ -217,11 +221,7 @@ export function createPusher(
     const isNow = startOf(options, clock.wallMs()) === undefined
     const id =
       options.id ??
-      makeId(
-        world,
-        isNow ? (kind?.revision ?? (await readRevision(host, options))) : observed().revision,
-        options.priority ?? 0,
-      )
+      makeId(world, isNow ? (kind?.revision ?? (await readRevision(host, options))) : observed().revision, options)
     const { results } = await client
       .txn()
       .do(addition(host, id, value, options))
@@ -248,10 +248,11 @@ export function createPusher(
     return pushes.map((_, i) => outcomes[i] ?? { error: stopped?.error })
   }, MAX_JOBS_IN_FLIGHT)
 
-  const explained = async (error: unknown): Promise<never> => Promise.reject(explainRefusal(records, error))
   const push: Pusher['push'] = async (value, options) => {
     const { id, priority, delayMs, at, signal, timeoutMs, group } = options
-    const isPlain = [id, priority, delayMs, at, signal, timeoutMs].every((option) => option === undefined)
+    const isPlain = [id, priority, options.front, delayMs, at, signal, timeoutMs].every(
+      (option) => option === undefined,
+    )
     if (!isPlain || value.length > SMALL_BYTES) return pushAlone(value, options)
     const batcher = group === undefined ? pushTogether : pushGrouped
     const pushed = await batcher({ value, options }).catch((error: unknown) => ({ error }))
@@ -265,17 +266,23 @@ export function createPusher(
     pushMany: async (pushes, options) => pushMany(host, pushes, options, pushSequence),
     async push(value, options) {
       checkOptions(options)
-      const pushed = push(value, options)
-      return options.group === undefined ? pushed : pushed.catch(explained)
+      return push(value, options).catch(async (error: unknown) => Promise.reject(explain(records, [options], error)))
     },
     operation(value, options) {
       checkOptions(options)
       if (batching.isOn && isPackable({ value, options })) return enqueueOne(value)
       if (batching.isOn) rejectPackedId(options)
-      const id = options.id ?? makeId(world, observed().revision, options.priority ?? 0)
+      const id = options.id ?? makeId(world, observed().revision, options)
       return addition(host, id, value, options)
     },
   }
+}
+
+/** Names the option for which the servers have rejected a push. Returns other errors as they are. */
+function explain(records: Records, options: readonly PushOptions[], error: unknown): unknown {
+  if (options.some(isWidePlace))
+    return explainLackOfOrder(records, 'a priority beyond ±9, or a push to the front', error)
+  return options.some(({ group }) => group !== undefined) ? explainRefusal(records, error) : error
 }
 
 const isDenied = (error: unknown): boolean => error instanceof SkeinError && error.code === 'permission-denied'
@@ -289,7 +296,7 @@ async function addInOrder(
   return pushInOrder(pushes, MAX_JOBS_PER_TXN, async (run) => {
     const parts = ascendingParts(world, run.length)
     const additions = run.map(({ value, options: own }, i) =>
-      addition(host, own.id ?? makeId(world, observed().revision, own.priority ?? 0, parts[i]), value, own),
+      addition(host, own.id ?? makeId(world, observed().revision, own, parts[i]), value, own),
     )
     return (await commitUnconditionally(host.client, additions, options)).results
   })
@@ -333,8 +340,11 @@ async function pushMany(
   const { outcomes, failure: stopped } = await pushSequence(fresh, options)
   const ids = new Map(outcomes.map(({ id }, i) => [fresh[i], id]))
   if (stopped === undefined) return pushes.map((one) => one.options.id ?? (ids.get(one) as string))
-  const isGrouped = pushes.some((one) => one.options.group !== undefined)
-  const error = isGrouped ? explainRefusal(host.records, stopped.error) : stopped.error
+  const error = explain(
+    host.records,
+    pushes.map((one) => one.options),
+    stopped.error,
+  )
   if (!(error instanceof SkeinError) || outcomes.length === 0) throw error
   const pushed = pushes.indexOf(fresh[outcomes.length] as Push)
   const { code, hint, details } = error
@@ -364,7 +374,11 @@ function isPackable({ value, options }: { readonly value: Uint8Array; readonly o
   const { id, priority, delayMs, at, atMs, attempts, backoffMs, backoffFactor, timeLimitMs, keepResult } = options
   const given =
     id ?? priority ?? delayMs ?? at ?? atMs ?? attempts ?? backoffMs ?? backoffFactor ?? timeLimitMs ?? keepResult
-  return (given ?? options.maxStalls ?? options.group) === undefined && value.length <= MAX_PACKED_JOB_BYTES
+  return (
+    (given ?? options.maxStalls ?? options.group) === undefined &&
+    options.front !== true &&
+    value.length <= MAX_PACKED_JOB_BYTES
+  )
 }
 
 /** Pushes jobs in concurrent, independent batches. Sequential batches would time out one by one in an outage. */
@@ -403,11 +417,11 @@ function addition(
   const atMs = startOf(options, nowMs)
   const added =
     atMs !== undefined && atMs > nowMs ? delayOperations(records, id, value, atMs) : [jobs.op.put(id, value)]
-  // A generated id encodes its priority. For a custom id, the servers read it from the metadata.
-  const priority = options.id === undefined || options.priority === 0 ? undefined : options.priority
-  const isUsual = [priority, attempts, maxStalls, backoffMs, backoffFactor, timeLimitMs, keepResult, atMs, group].every(
-    (option) => option === undefined,
-  )
+  const isWide = isWidePlace(options)
+  // A generated id encodes a narrow priority. The servers read any other from the metadata.
+  const priority = (options.id === undefined && !isWide) || options.priority === 0 ? undefined : options.priority
+  const given = [priority, attempts, maxStalls, backoffMs, backoffFactor, timeLimitMs, keepResult, atMs, group]
+  const isUsual = !isWide && given.every((option) => option === undefined)
   if (isUsual && options.id === undefined)
     return { request: jobs.op.put(id, value).request, read: () => ({ id, isNew: true }) }
   const fromDefaults = DEFAULT_NAMES.filter((name) => typeof options[name] !== 'number')
@@ -420,6 +434,8 @@ function addition(
     ...(typeof maxStalls === 'number' && { maxStalls }),
     ...(typeof timeLimitMs === 'number' && { timeLimitMs }),
     ...(priority !== undefined && { priority }),
+    ...(options.front === true && { front: true }),
+    ...(pushedMs(id) === undefined && { pushedMs: Math.round(nowMs) }),
     ...(keepResult !== undefined && { keepResult }),
     ...(atMs !== undefined && { atMs }),
     ...(group !== undefined && { group }),
@@ -429,6 +445,7 @@ function addition(
   // Older servers would ignore the group or the priority. They reject this operation instead.
   const guard =
     (group ?? priority) === undefined ? [] : [packedOperation(records, group === undefined ? 'check' : 'control')]
+  if (isWide) guard.push(packedOperation(records, 'index'))
   const stale = keepResult === undefined || options.id === undefined ? [] : [records.results.op.delete(id)]
   const { request, read } = client
     .txn()
@@ -470,9 +487,10 @@ function checkOptions(options: PushOptions): void {
   }
   if (id !== undefined && typeof id !== 'string') bad(`the id of a job is a string, not ${String(id)}`)
   if (id === '') bad('the id of a job must not be empty: leave it out, and the job is given one')
-  if (id !== undefined && Boolean(priority) && isGeneratedId(id))
+  if (id !== undefined && (Boolean(priority) || options.front === true) && isGeneratedId(id))
     bad(`the id ${id} has the form of a generated one, which sets its priority: choose another`)
   if (delayMs !== undefined && at !== undefined) bad('a job has either a delay or a date: leave out one of them')
+  if (typeof (options.front ?? false) !== 'boolean') bad(`front is true or false, not ${String(options.front)}`)
   checkDelay(delayMs)
   checkGroup(options.group)
   if (at !== undefined && !(at.getTime() >= 0)) bad('the date `at` is not valid')

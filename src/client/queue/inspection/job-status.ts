@@ -1,0 +1,201 @@
+/** Reads the keys of jobs at one revision, and tells each job's state from them. `get` and `list` share this. */
+import { EMPTY } from '../../../platform/base/index.ts'
+import { locateJob } from '../../../protocol/wire/index.ts'
+import { decodeValue, type Codec } from '../../codec.ts'
+import type { Entry } from '../../keys/entry.ts'
+import type { Operation } from '../../keys/transaction.ts'
+import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
+import type { CallOptions } from '../../rpc/index.ts'
+import { readClaim } from '../claims.ts'
+import { failureIn } from '../job-failure.ts'
+import type { DeadJobMetadata, JobMetadata } from '../key-layout.ts'
+import { attemptsOf, CURSOR, DEFAULT_METADATA, freeStallsOf, hasFirstKey, keyIn } from '../key-layout.ts'
+import { plainMetadata, priorityOf, pushedMs, SETTINGS } from '../key-layout.ts'
+import { lacksAction, packedOperation } from '../packed.ts'
+import { isSuperseded } from '../reused-ids.ts'
+import { hasCode, type Session } from '../session.ts'
+import { settingsOf } from '../settings.ts'
+import type { JobDetails, JobStatus } from './get-job.ts'
+import { metadataIn } from './inspect.ts'
+import { heldJobsIn, waitingIn, type HeldJob } from './packed-listing.ts'
+
+export type QueueReader = Pick<Session, 'client' | 'records'>
+
+type OwnKeys = {
+  readonly ready: Entry<Uint8Array> | undefined
+  readonly claim: Entry<string> | undefined
+  readonly delayed: Entry<Uint8Array> | undefined
+  readonly known: Entry<JobMetadata> | undefined
+  readonly failed: Entry<Uint8Array> | undefined
+  readonly reason: Entry<DeadJobMetadata> | undefined
+}
+
+export type StoredJobKeys = OwnKeys & {
+  readonly id: string
+  readonly key: Uint8Array
+  readonly revision: number
+  /** The metadata of a job without options. */
+  readonly plain: JobMetadata
+  /** The job's value while it waits in a segment. */
+  readonly packed: Uint8Array | undefined
+  readonly held: HeldJob | undefined
+  /** Whether the dead job is not the latest with its id. */
+  readonly isSuperseded: boolean
+  /** When `ready` was created, if only that tells the push time. */
+  readonly createdMs?: number | undefined
+}
+
+/** The most jobs of one `readJobs`. Their values must fit one response. */
+export const JOBS_PER_READ = 32
+
+/** Reads the batches too, unless the caller gives the jobs in them. */
+export async function readJobs(
+  host: QueueReader,
+  ids: readonly string[],
+  batched: readonly HeldJob[] | undefined,
+  options?: CallOptions,
+): Promise<readonly StoredJobKeys[]> {
+  const { all, jobs, segments, held } = host.records
+  const names = [...new Set(ids.flatMap((id) => locateJob(id)?.segment ?? []))]
+  // No batch has a name that begins with `-`.
+  const batchRange = batched === undefined && names.length > 0 ? {} : { prefix: '-' }
+  const reads = [
+    all.op.get(SETTINGS),
+    all.op.get(CURSOR),
+    held.op.list(batchRange),
+    together(
+      host,
+      names.map((name) => segments.op.get(name)),
+    ),
+    together(
+      host,
+      ids.map((id) => ownKeysOf(host, id)),
+    ),
+  ] as const
+  const { results, revision } = await commitUnconditionally(host.client, reads, options)
+  const [set, cursor, batches, found, own] = results
+  const plain = plainMetadata(settingsOf(set?.bytes).defaults)
+  const waiting = new Map(found.flatMap((segment) => waitingIn(segment, cursor)).map(({ id, value }) => [id, value]))
+  const inBatches = batched ?? heldJobsIn(batches.entries)
+  const stored = ids.map((id, i): StoredJobKeys => {
+    const keys = own[i] as OwnKeys
+    return {
+      ...keys,
+      id,
+      key: keyIn(jobs, id),
+      revision,
+      plain,
+      packed: waiting.get(id),
+      held: inBatches.find((job) => job.id === id),
+      isSuperseded: keys.reason !== undefined && isSuperseded(keys.failed?.modRevision ?? 0, keys.reason.modRevision),
+    }
+  })
+  return withCreationTimes(host, stored, options)
+}
+
+function together<T>({ client }: QueueReader, reads: readonly Operation<T>[]): Operation<readonly T[]> {
+  const { request, read } = client
+    .txn()
+    .do(...reads)
+    .nested()
+  return { request, read: (response) => read(response).results as readonly T[] }
+}
+
+function ownKeysOf({ client, records }: QueueReader, id: string): Operation<OwnKeys> {
+  const { jobs, claims, later, about, dead, why } = records
+  const { request, read } = client
+    .txn()
+    .do(jobs.op.get(id), claims.op.get(id), later.op.get(id), about.op.get(id), dead.op.get(id), why.op.get(id))
+    .nested()
+  return {
+    request,
+    read(response) {
+      const outcome = read(response)
+      const [ready, claim, delayed, known, failed, reason] = outcome.succeeded ? outcome.results : []
+      return { ready, claim, delayed, known, failed, reason }
+    },
+  }
+}
+
+/** A job with only an id or a narrow priority has no metadata, which would slow its queue. The servers' history dates it. */
+async function withCreationTimes(
+  { client, records }: QueueReader,
+  jobs: readonly StoredJobKeys[],
+  options?: CallOptions,
+): Promise<readonly StoredJobKeys[]> {
+  const revisions = jobs.map(({ id, ready, known }) => {
+    const metadata = metadataIn(known)
+    const isUndated = (pushedMs(id) ?? metadata?.pushedMs) === undefined && hasFirstKey(metadata)
+    return isUndated ? (ready?.createRevision ?? 0) : 0
+  })
+  if (revisions.every((revision) => revision === 0)) return jobs
+  const times = packedOperation(records, 'times', { query: { list: 0, after: EMPTY, limit: 0, revisions } })
+  try {
+    const [{ page }] = (await commitUnconditionally(client, [times], options)).results
+    return jobs.map((job, i) => ({ ...job, createdMs: page?.timesMs[i] || undefined }))
+  } catch (error) {
+    if (!lacksAction(error) && !hasCode(error, 'permission-denied')) throw error
+    return jobs
+  }
+}
+
+/** Undefined unless the job is waiting, active or delayed. */
+export function unfinishedStatusOf<T>(codec: Codec<T>, job: StoredJobKeys): JobStatus<T> | undefined {
+  const { ready, claim, delayed, known, plain, held } = job
+  const metadata = metadataIn(known)
+  const started = known === undefined || metadata === undefined ? 0 : Math.max(0, attemptsOf(known))
+  const isUnbound = started === 0 && metadata?.fromDefaults?.includes('attempts') === true
+  const policy = { ...(metadata ?? plain), ...(isUnbound && { attempts: plain.attempts }) }
+  if (held !== undefined) {
+    const { worker, lease, value } = held
+    const active = { state: 'active', ...detailsOf(job, policy, 1), worker, lease, progress: undefined } as const
+    return withValue(codec, job, active, value)
+  }
+  if (ready !== undefined && claim !== undefined) {
+    const { worker, progress } = readClaim(claim.value)
+    const details = detailsOf(job, policy, Math.max(1, started))
+    const active = { state: 'active', ...details, worker, lease: claim.lease, progress } as const
+    return withValue(codec, job, active, ready.bytes)
+  }
+  const details = detailsOf(job, policy, started)
+  const waiting = ready?.bytes ?? job.packed
+  if (waiting !== undefined) return withValue(codec, job, { state: 'waiting', ...details } as const, waiting)
+  return delayed && withValue(codec, job, { state: 'delayed', ...details, atMs: policy.atMs } as const, delayed.bytes)
+}
+
+/** Undefined if no dead job has this id. */
+export function deadStatusOf<T>(codec: Codec<T>, job: StoredJobKeys): JobStatus<T> | undefined {
+  const reason = metadataIn(job.reason)
+  // Any `createdMs` is that of a later job with this id.
+  const details = detailsOf({ id: job.id }, reason ?? DEFAULT_METADATA, reason?.tries ?? 0)
+  return job.failed && withValue(codec, job, { state: 'dead', ...details } as const, job.failed.bytes)
+}
+
+function detailsOf(
+  { id, createdMs }: Pick<StoredJobKeys, 'id' | 'createdMs'>,
+  policy: JobMetadata,
+  attempts: number,
+): Omit<JobDetails<never>, 'value'> {
+  const atMs = policy.pushedMs ?? pushedMs(id) ?? createdMs
+  return {
+    id,
+    ...(atMs !== undefined && { pushedMs: atMs }),
+    priority: policy.priority ?? priorityOf(id),
+    group: policy.group,
+    attempts,
+    maxAttempts: policy.attempts + freeStallsOf(policy, attempts),
+    error: policy.error,
+    ...failureIn(policy),
+  }
+}
+
+/** Decodes on demand, so that a bad value hides nothing else. */
+function withValue<T, Rest extends object>(
+  codec: Codec<T>,
+  { key, revision }: StoredJobKeys,
+  rest: Rest,
+  bytes: Uint8Array,
+): Rest & { readonly value: T } {
+  const value = { enumerable: true, get: () => decodeValue(codec, key, revision, bytes) }
+  return Object.defineProperty(rest, 'value', value) as Rest & { readonly value: T }
+}
