@@ -102,7 +102,7 @@ export function createLeaseStream(servers: StreamServers): LeaseStream {
       leases.set(lease.id, lease)
       if (stream.isOpen) renewIfDue(state, lease, clock.monotonicMs())
       else if (lease.isKeptAlive) stream.open()
-      schedule(state)
+      schedule(state, [lease])
     },
     confirm(id, requestedMs, ttlMs) {
       const lease = leases.get(id)
@@ -118,7 +118,7 @@ export function createLeaseStream(servers: StreamServers): LeaseStream {
       if (leases.get(id)?.requestedMs !== undefined) state.ignored.set(id, (state.ignored.get(id) ?? 0) + 1)
       leases.delete(id)
       if (!isAnyKeptAlive(leases)) stream.close()
-      schedule(state)
+      if (leases.size === 0) unschedule(state)
     },
     close(cause) {
       state.isClosed = true
@@ -214,17 +214,19 @@ function check(state: KeepAliveState): void {
   if (state.isClosed) return
   if (!isAnyKeptAlive(leases)) stream.close()
   else if (isSilent) stream.failOver()
-  schedule(state)
+  schedule(state, leases.values())
 }
 
-/** Schedules the next tick, no later than the earliest lease expiry. */
-function schedule(state: KeepAliveState): void {
+/** Schedules the next tick early enough for these leases. A timer that is set already suits the others. */
+function schedule(state: KeepAliveState, added: Iterable<TrackedLease>): void {
   const { clock, leases, timer } = state
   if (state.isClosed || leases.size === 0) return unschedule(state)
   const nowMs = clock.monotonicMs()
-  const usualMs = (shortestMs(leases) * RENEWAL_FRACTION) / CHECKS_PER_RENEWAL
-  let atMs = nowMs + Math.min(MAX_CHECK_INTERVAL_MS, Math.max(MIN_CHECK_INTERVAL_MS, usualMs))
-  for (const { validUntilMs } of leases.values()) atMs = Math.min(atMs, Math.max(nowMs, validUntilMs))
+  let atMs = nowMs + MAX_CHECK_INTERVAL_MS
+  for (const { ttlMs, validUntilMs } of added) {
+    const intervalMs = Math.max(MIN_CHECK_INTERVAL_MS, (ttlMs * RENEWAL_FRACTION) / CHECKS_PER_RENEWAL)
+    atMs = Math.min(atMs, nowMs + intervalMs, Math.max(nowMs, validUntilMs))
+  }
   if (timer !== undefined && timer.atMs <= atMs) return
   timer?.handle.cancel()
   const handle = clock.setTimer(atMs - nowMs, () => {
