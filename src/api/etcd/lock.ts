@@ -16,10 +16,10 @@ import {
   UNLOCK_REQUEST,
 } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
-import { createdAt } from '../../protocol/wire/index.ts'
+import { createdAt, waiterRequest } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { rejectCall } from './call.ts'
-import { awaitPredecessors, keyOf, oldest, prefixOf, withLease } from './wait-queue.ts'
+import { awaitPredecessors, keyOf, prefixOf, withLease } from './wait-queue.ts'
 import { cleanupContext, type Fail, type InnerCalls, type CallContext } from './inner-calls.ts'
 import type { WaitingService } from './blocking-call.ts'
 
@@ -62,7 +62,7 @@ export function lockStreams(
 
     const enter = (lease: bigint): void => {
       const key = keyOf(prefix, lease)
-      const [ownKeyRange, first] = [{ ...RANGE_DEFAULTS, key }, oldest(prefix)]
+      const [ownKeyRange, first] = [{ ...RANGE_DEFAULTS, key }, waiterRequest(prefix, 'oldest')]
       const put = { ...PUT_DEFAULTS, key, lease }
       const txn = {
         compare: [createdAt(key, 0)],

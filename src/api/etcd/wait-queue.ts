@@ -1,18 +1,12 @@
 /**
  * The wait queue behind etcd's locks and elections. Each waiter has a leased key under a common prefix. The oldest key
- * holds the lock, and the others wait until all older keys are deleted. Source: etcd 3.4 `clientv3/concurrency/key.go`.
+ * holds the lock, and the others wait until all older keys are deleted. The reads go to this server's
+ * replica, which never ignores `waitersOnly`. Source: etcd 3.4 `clientv3/concurrency/key.go`.
  */
 import { concatBytes, EMPTY, utf8 } from '../../platform/base/index.ts'
-import type { KeyValue, RangeRequest, ResponseHeader } from '../../protocol/etcd/index.ts'
-import {
-  LEASE_GRANT_RESPONSE,
-  LEASE_GRANT_REQUEST,
-  EVENT_TYPE,
-  RANGE_DEFAULTS,
-  SORT_ORDER,
-  SORT_TARGET,
-} from '../../protocol/etcd/index.ts'
-import { firstPage, isWaiterKey, predecessorOf, nextPage } from '../../protocol/wire/index.ts'
+import type { KeyValue, ResponseHeader } from '../../protocol/etcd/index.ts'
+import { LEASE_GRANT_RESPONSE, LEASE_GRANT_REQUEST, EVENT_TYPE } from '../../protocol/etcd/index.ts'
+import { waiterRequest } from '../../protocol/wire/index.ts'
 import { GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
 import type { Fail, InnerCalls, CallContext } from './inner-calls.ts'
 
@@ -32,18 +26,6 @@ export function endOf(prefix: Uint8Array): Uint8Array {
   const end = new Uint8Array(prefix)
   end[end.length - 1] = (end[end.length - 1] as number) + 1
   return end
-}
-
-/** A range request for the oldest key under a prefix. */
-export function oldest(prefix: Uint8Array): RangeRequest {
-  return {
-    ...RANGE_DEFAULTS,
-    key: prefix,
-    rangeEnd: endOf(prefix),
-    limit: 1,
-    sortOrder: SORT_ORDER.ascend,
-    sortTarget: SORT_TARGET.create,
-  }
 }
 
 /** Calls back with the request's lease, or grants one if its id is 0. */
@@ -67,35 +49,7 @@ export function withLease(
   )
 }
 
-/** Reads the waiters' keys without values, skipping unrelated keys under the same prefix. */
-function readWaiters(
-  calls: InnerCalls,
-  outer: CallContext,
-  prefix: Uint8Array,
-  done: (waiters: readonly KeyValue[], header: ResponseHeader | undefined) => void,
-  fail: Fail,
-): void {
-  const waiters: KeyValue[] = []
-  let first: ResponseHeader | undefined
-  const read = (page: RangeRequest): void =>
-    calls.range(
-      outer,
-      page,
-      ({ kvs, header }) => {
-        first ??= header
-        waiters.push(...kvs.filter((kv) => isWaiterKey(prefix, kv)))
-        const next = nextPage(prefix, page, kvs)
-        if (next === undefined) done(waiters, first)
-        else read(next)
-      },
-      fail,
-    )
-  read(firstPage(prefix))
-}
-
-/**
- * Reads the key of the oldest waiter, which holds the lock. Fast path: it is usually the oldest key under the prefix.
- */
+/** Reads the key of the oldest waiter, which holds the lock. */
 export function readOldest(
   calls: InnerCalls,
   outer: CallContext,
@@ -103,30 +57,8 @@ export function readOldest(
   done: (kv: KeyValue | undefined, header: ResponseHeader | undefined) => void,
   fail: Fail,
 ): void {
-  const search = (): void =>
-    readWaiters(
-      calls,
-      outer,
-      prefix,
-      (waiters, header) => {
-        const [first] = waiters.toSorted((a, b) => a.createRevision - b.createRevision)
-        if (first === undefined) return done(undefined, header)
-        const range = { ...RANGE_DEFAULTS, key: first.key }
-        return calls.range(
-          outer,
-          range,
-          ({ kvs: [kv], header: now }) => (kv?.createRevision === first.createRevision ? done(kv, now) : search()),
-          fail,
-        )
-      },
-      fail,
-    )
-  calls.range(
-    outer,
-    oldest(prefix),
-    ({ kvs: [kv], header }) => (kv === undefined || isWaiterKey(prefix, kv) ? done(kv, header) : search()),
-    fail,
-  )
+  const request = { ...waiterRequest(prefix, 'oldest'), keysOnly: false }
+  calls.range(outer, request, ({ kvs: [kv], header }) => done(kv, header), fail)
 }
 
 /**
@@ -144,13 +76,11 @@ export function awaitPredecessors(
   let isClosed = false
   const check = (): void => {
     if (isClosed) return
-    readWaiters(
-      calls,
+    calls.range(
       outer,
-      place.prefix,
-      (waiters, header) => {
+      waiterRequest(place.prefix, 'newest', place.revision),
+      ({ kvs: [last], header }) => {
         if (isClosed) return
-        const last = predecessorOf(waiters, place.revision)
         if (last !== undefined) return watch(last.key, (header?.revision ?? 0) + 1)
         isClosed = true
         done(header)

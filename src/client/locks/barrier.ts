@@ -4,12 +4,13 @@
  */
 import { concatBytes, EMPTY, refuse, text, utf8 } from '../../platform/base/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
-import { waitQueueRange, waiterKey } from '../../protocol/wire/index.ts'
-import type { Compare, RequestOp } from '../../protocol/etcd/index.ts'
+import { isWaiterKey, waitQueueRange, waiterKey, waiterRequest } from '../../protocol/wire/index.ts'
+import type { Compare, RangeRequest, RequestOp } from '../../protocol/etcd/index.ts'
 import { keyAfter, prefixInterval, toBytes, type Bytes } from '../bytes.ts'
 import { leaseId, type LeaseName } from '../lease-types.ts'
-import { enter, readWaiters, readRanges, stillExists, type CoordinationHost, type WaiterKey } from './wait-queue.ts'
-import type { HoldOptions, ClientEnvironment, WaitOptions } from '../wait-scope.ts'
+import { enter, readRanges, readWaiter, readWaiters, revisionNow, stillExists } from './wait-queue.ts'
+import type { CoordinationHost, WaiterKey } from './wait-queue.ts'
+import type { HoldOptions, ClientEnvironment, WaitOptions, WaitScope } from '../wait-scope.ts'
 import { createWaitScope, nextChange, startHold } from '../wait-scope.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
@@ -86,6 +87,9 @@ export interface DoubleBarrier {
   enter(options?: HoldOptions & WaitOptions): Promise<BarrierParticipant>
 }
 
+/** `awaitSuccessor`: a newer party should open the barrier, but it may give up first. */
+type EntryStep = 'proceed' | 'open' | 'awaitReady' | 'awaitSuccessor'
+
 export function createDoubleBarrier(
   { world, client, keyCleanup }: CoordinationHost,
   name: Bytes,
@@ -99,23 +103,37 @@ export function createDoubleBarrier(
   const everything = prefixInterval(all)
   const waiterRange = waitQueueRange(waiters)
 
-  const countWaiters = async (signal: AbortSignal): Promise<{ count: number; isReady: boolean; revision: number }> => {
-    let isReady = false
-    const { waiters: places, revision } = await readWaiters([waiters], async (ranges) => {
-      const requests = [...ranges, { ...RANGE_DEFAULTS, key: ready, countOnly: true }]
-      const response = await readRanges(client, requests, { signal })
-      isReady = (response.found.at(-1)?.count ?? 0) > 0
-      return response
-    })
-    return { count: places.length, isReady, revision }
+  const readerFor = (signal: AbortSignal) => async (ranges: readonly RangeRequest[]) =>
+    readRanges(client, ranges, { signal })
+
+  /**
+   * Decides an entered party's next step. Only the newest party lists the others and opens the barrier, so that each
+   * does constant work.
+   */
+  const nextStep = async (waiter: WaiterKey, signal: AbortSignal): Promise<{ step: EntryStep; revision: number }> => {
+    const read = readerFor(signal)
+    const { found, revision } = await read([waiterRequest(waiters, 'newest'), { ...RANGE_DEFAULTS, key: ready }])
+    const [queue, readyKey] = found
+    if ((readyKey?.count ?? 0) > 0) return { step: 'proceed', revision }
+    if ((queue?.count ?? 0) < parties) return { step: 'awaitReady', revision }
+    const newest = queue?.kvs[0]
+    const hasSuccessor = newest !== undefined && isWaiterKey(waiters, newest) && newest.createRevision > waiter.token
+    if (hasSuccessor) return { step: 'awaitSuccessor', revision }
+    // The count above includes unrelated keys.
+    const listed = await readWaiters([waiters], read)
+    return { step: listed.waiters.length >= parties ? 'open' : 'awaitReady', revision }
   }
 
-  /** Whether any party that entered at or before revision `until` has not left yet. */
-  const isAnyLeft = async (until: number, signal: AbortSignal): Promise<{ isAny: boolean; revision: number }> => {
-    const { waiters: places, revision } = await readWaiters([waiters], async (ranges) =>
-      readRanges(client, ranges, { signal }),
-    )
-    return { isAny: places.some(({ createRevision }) => createRevision <= until), revision }
+  /** Waits until every party that entered at or before the revision `until` has left. */
+  const awaitDepartures = async (until: number, scope: WaitScope): Promise<void> => {
+    // Watching each end in turn takes two wake-ups if the parties leave in their order of entry, or in its reverse.
+    for (let round = 0; ; round++) {
+      const end = round % 2 === 0 ? 'newest' : 'oldest'
+      const { kv, revision } = await scope.retry(() => readWaiter([waiters], end, until + 1, readerFor(scope.signal)))
+      if (kv === undefined) return
+      scope.beforeWaiting()
+      await nextChange(client, { key: kv.key }, revision, scope.signal, true)
+    }
   }
 
   const remove = (key: Uint8Array): RequestOp => ({
@@ -159,12 +177,12 @@ export function createDoubleBarrier(
         await scope.retry(async () => clean(scope.signal))
         const waiter = await enter(client, { key, value: EMPTY }, holderLease, scope.signal)
         for (;;) {
-          const { count, isReady, revision } = await scope.retry(() => countWaiters(scope.signal))
-          if (isReady) break
-          if (count >= parties) await begin(waiter, scope.signal)
+          const { step, revision } = await scope.retry(() => nextStep(waiter, scope.signal))
+          if (step === 'proceed') break
+          if (step === 'open') await begin(waiter, scope.signal)
           else {
             scope.beforeWaiting()
-            await nextChange(client, everything, revision, scope.signal)
+            await nextChange(client, step === 'awaitReady' ? { key: ready } : everything, revision, scope.signal)
           }
         }
       } catch (error) {
@@ -186,18 +204,12 @@ export function createDoubleBarrier(
           const keyCleanup = createWaitScope(world, `leaving the double barrier ${text(all)}`, waiting)
           try {
             try {
-              const { revision: now } = await keyCleanup.retry(() => countWaiters(keyCleanup.signal))
+              const now = await keyCleanup.retry(() => revisionNow(client, ready, keyCleanup.signal))
               lastOfRound ??= now
             } finally {
               await leaveBarrier()
             }
-            for (;;) {
-              const until = lastOfRound
-              const { isAny, revision } = await keyCleanup.retry(() => isAnyLeft(until, keyCleanup.signal))
-              if (!isAny) return
-              keyCleanup.beforeWaiting()
-              await nextChange(client, waiterRange, revision, keyCleanup.signal, true)
-            }
+            await awaitDepartures(lastOfRound, keyCleanup)
           } catch (error) {
             throw keyCleanup.explain(error)
           } finally {

@@ -3,8 +3,8 @@
  * value, such as its address.
  */
 import { concatBytes, refuse, text, utf8 } from '../../platform/base/index.ts'
-import { isWaiterKey, waitQueueRange } from '../../protocol/wire/index.ts'
-import { PUT_DEFAULTS, SORT_ORDER, SORT_TARGET, type KeyValue } from '../../protocol/etcd/index.ts'
+import { isWaiterKey, waiterAt, waiterRequest, waitQueueRange } from '../../protocol/wire/index.ts'
+import { PUT_DEFAULTS, type KeyValue } from '../../protocol/etcd/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { readWaiters, readRanges, stillExists, type CoordinationHost, type WaiterKey } from './wait-queue.ts'
 import type { Held } from './lock-handle.ts'
@@ -57,32 +57,19 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
   const interval = waitQueueRange(prefix)
   const what = `the election ${text(prefix)}`
 
-  /** Reads the oldest candidate key. Fast path: the oldest key under the prefix is a candidate's. */
+  /** Reads the oldest candidate key. etcd and older servers may return an unrelated key instead. */
   const readOldest = async (options?: CallOptions): Promise<{ kv: KeyValue | undefined; revision: number }> => {
-    const oldest = { limit: 1, sortOrder: SORT_ORDER.ascend, sortTarget: SORT_TARGET.create }
-    const { kvs, header } = await client.range({ ...interval, ...oldest }, options)
-    const [kv] = kvs
-    if (kv === undefined || isWaiterKey(prefix, kv)) return { kv, revision: header?.revision ?? 0 }
+    const oldest = await readRanges(client, [{ ...waiterRequest(prefix, 'oldest'), keysOnly: false }], options)
+    const kv = oldest.found[0]?.kvs[0]
+    if (kv === undefined || isWaiterKey(prefix, kv)) return { kv, revision: oldest.revision }
     for (;;) {
       const { waiters, revision } = await readWaiters([prefix], async (ranges) => readRanges(client, ranges, options))
-      const [first] = waiters.toSorted((a, b) => a.createRevision - b.createRevision)
+      const first = waiterAt(waiters, 'oldest')
       if (first === undefined) return { kv: undefined, revision }
       const response = await client.range({ key: first.key }, options)
       const [found] = response.kvs
       if (found?.createRevision === first.createRevision) return { kv: found, revision: response.header?.revision ?? 0 }
     }
-  }
-
-  const readLeader = async (options?: CallOptions): Promise<{ leader: Leader | undefined; revision: number }> => {
-    const { kv, revision } = await readOldest(options)
-    const leader = kv && {
-      key: text(kv.key),
-      token: kv.createRevision,
-      value: kv.value,
-      text: text(kv.value),
-      revision: kv.modRevision,
-    }
-    return { leader, revision }
   }
 
   const proclaim = async (
@@ -120,17 +107,20 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
       }
     },
     async leader(options) {
-      return (await readLeader(options)).leader
+      const { kv } = await readOldest(options)
+      return kv && leaderOf(kv)
     },
     async *observe(options = {}) {
       const scope = createScope(world, what, options)
       try {
         let last: Leader | undefined
         for (let isFirst = true; ; isFirst = false) {
-          const { leader, revision } = await scope.retry(() => readLeader({ signal: scope.signal }))
+          const { kv, revision } = await scope.retry(() => readOldest({ signal: scope.signal }))
+          const leader = kv && leaderOf(kv)
           if (isFirst || leader?.key !== last?.key || leader?.revision !== last?.revision) yield leader
           last = leader
-          await nextChange(client, interval, revision, scope.signal)
+          // Other candidates come and go without changing the leader.
+          await nextChange(client, kv === undefined ? interval : { key: kv.key }, revision, scope.signal)
         }
       } catch (error) {
         throw scope.explain(error)
@@ -139,4 +129,8 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
       }
     },
   }
+}
+
+function leaderOf({ key, createRevision, value, modRevision }: KeyValue): Leader {
+  return { key: text(key), token: createRevision, value, text: text(value), revision: modRevision }
 }

@@ -5,13 +5,14 @@
  *
  * Guarantees: (1) the holder key's create revision is a monotonic fencing token; (2) a client holds the lock only if
  * one read shows its own key and no older one; (3) creating the key is idempotent, as it is named after the lease, and
- * is retried if the outcome is unknown.
+ * is retried if the outcome is unknown; (4) a waiter reads and watches only its predecessor, however long the queue is.
  * Source: etcd 3.4 `clientv3/concurrency/key.go`, `mutex.go`; Kleppmann, "How to do distributed locking" (2016).
  */
 import { EMPTY, equalBytes, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue, RangeRequest, RangeResponse, RequestOp, ResponseOp } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
-import { createdAt, firstPage, isWaiterKey, predecessorOf, nextPage } from '../../protocol/wire/index.ts'
+import { createdAt, firstPage, isWaiterKey, nextPage, waiterAt, waiterRequest } from '../../protocol/wire/index.ts'
+import type { QueueEnd } from '../../protocol/wire/index.ts'
 import type { KeyCleanup } from '../leases/key-cleanup.ts'
 import type { LeasePool } from '../leases/lease-pool.ts'
 import { nextChange, type HolderLease, type WaitScope, type ClientEnvironment } from '../wait-scope.ts'
@@ -29,8 +30,6 @@ export type CoordinationHost = {
 
 /** Maximum attempts to create the waiter's key when outcomes are unknown. */
 const MAX_CREATIONS = 5
-/** Keys read in the transaction that joins the wait queue; usually enough to see that the lock is uncontended. */
-const PEEK_KEYS = 8
 
 export type WaiterKey = {
   readonly key: Uint8Array
@@ -64,7 +63,7 @@ export async function enter(
   const put = { ...PUT_DEFAULTS, key, value, lease: lease.id }
   const request = {
     compare: [stillExists({ key, token: 0 }).compare],
-    success: [{ type: 'put', put }, ...before.map((prefix) => rangeOp({ ...firstPage(prefix), limit: PEEK_KEYS }))],
+    success: [{ type: 'put', put }, ...before.map((prefix) => rangeOp(waiterRequest(prefix, 'oldest')))],
     failure: [{ type: 'range', range: { ...RANGE_DEFAULTS, key } }],
   } as const
   for (let attempt = 1; ; attempt++) {
@@ -75,7 +74,7 @@ export async function enter(
           key,
           token: header?.revision ?? 0,
           hadUnknownOutcome: attempt > 1,
-          isFirst: before.length > 0 && isAlone(key, before, responses),
+          isFirst: before.length > 0 && isOldest(key, responses),
         }
       const [found] = responses
       const kv = found?.type === 'range' ? found.range.kvs[0] : undefined
@@ -93,13 +92,11 @@ function rangeOp(range: RangeRequest): RequestOp {
   return { type: 'range', range }
 }
 
-/** Whether the transaction that joined the wait queue saw no other waiter. Its first response is the put's. */
-function isAlone(key: Uint8Array, before: BlockingPrefixes, [, ...responses]: readonly ResponseOp[]): boolean {
-  return before.every((prefix, i) => {
-    const response = responses[i]
-    const kvs = response?.type === 'range' ? response.range.kvs : []
-    return kvs.length < PEEK_KEYS && kvs.every((kv) => !isWaiterKey(prefix, kv) || equalBytes(kv.key, key))
-  })
+/** Whether the transaction that joined the wait queue saw no older key. Its first response is the put's. */
+function isOldest(key: Uint8Array, [, ...responses]: readonly ResponseOp[]): boolean {
+  return responses.every(
+    (response) => response.type === 'range' && response.range.kvs.every((kv) => equalBytes(kv.key, key)),
+  )
 }
 
 /**
@@ -179,11 +176,24 @@ async function readPredecessor(
   waiter: WaiterKey,
   before: BlockingPrefixes,
   signal: AbortSignal,
-): Promise<{ readonly kv: KeyValue | undefined; readonly revision: number }> {
-  const { waiters, revision } = await readWaiters(before, async (ranges) =>
-    readRanges(client, ranges, { signal }, waiter),
-  )
-  return { kv: predecessorOf(waiters, waiter.token), revision }
+): Promise<FoundWaiter> {
+  return readWaiter(before, 'newest', waiter.token, async (ranges) => readRanges(client, ranges, { signal }, waiter))
+}
+
+type FoundWaiter = { readonly kv: KeyValue | undefined; readonly revision: number }
+
+/** Reads the oldest or newest of the waiters under these prefixes that were created before the revision `before`. */
+export async function readWaiter(
+  prefixes: BlockingPrefixes,
+  end: QueueEnd,
+  before: number,
+  read: (ranges: readonly RangeRequest[]) => Promise<Read>,
+): Promise<FoundWaiter> {
+  const { found, revision } = await read(prefixes.map((prefix) => waiterRequest(prefix, end, before)))
+  const areWaiters = prefixes.every((prefix, i) => found[i]?.kvs.every((kv) => isWaiterKey(prefix, kv)) === true)
+  // etcd and older servers may return an unrelated key, which hides the waiters.
+  const listed = areWaiters ? { waiters: found.flatMap(({ kvs }) => kvs), revision } : await readWaiters(prefixes, read)
+  return { kv: waiterAt(listed.waiters, end, before), revision: listed.revision }
 }
 
 /** Returns the store's current revision. Any key created later has a higher one. */

@@ -94,6 +94,7 @@ export const RANGE_REQUEST: MessageCodec<RangeRequest> = message(
     // Skein's extensions to RangeRequest, which etcd skips as unknown fields.
     withoutCount: optional(boolField(1000)),
     withValueSizes: optional(boolField(1001)),
+    waitersOnly: optional(boolField(1002)),
   },
   { empty: emptyRange },
 )

@@ -74,6 +74,11 @@ export type RangeRequest = {
    * ignore it.
    */
   readonly withValueSizes?: boolean
+  /**
+   * Skein extension for the key range of a wait queue: leaves out keys that are not its waiters'. Transactions that
+   * write, etcd and servers before 0.7.0 ignore it. @internal
+   */
+  readonly waitersOnly?: boolean
 }
 /** The response to a `RangeRequest`. */
 export type RangeResponse = {

@@ -17,7 +17,17 @@ export {
   detectChecksumPreamble,
   CHECKSUM_PREAMBLE,
 } from './checksummed-stream.ts'
-export { createdAt, firstPage, isWaiterKey, predecessorOf, waitQueueRange, nextPage, waiterKey } from './lock-keys.ts'
+export {
+  createdAt,
+  firstPage,
+  isWaiterKey,
+  waitQueueRange,
+  nextPage,
+  waiterAt,
+  waiterKey,
+  waiterRequest,
+  type QueueEnd,
+} from './lock-keys.ts'
 export type { ClusterIdentity } from './cluster-identity.ts'
 export { decodeClusterIdentity, encodeClusterIdentity, IDENTIFY_PATH, IDENTIFY_RESPONSE } from './cluster-identity.ts'
 export * from './session-handshake.ts'

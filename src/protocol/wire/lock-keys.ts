@@ -4,7 +4,7 @@
  * `orders`, or any data. A waiter's key is recognised by its suffix matching its lease.
  */
 import { concatBytes, EMPTY, equalBytes, utf8 } from '../../platform/base/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET, RANGE_DEFAULTS } from '../etcd/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET, RANGE_DEFAULTS, SORT_ORDER, SORT_TARGET } from '../etcd/index.ts'
 import type { Compare, KeyValue, RangeRequest } from '../etcd/index.ts'
 
 /** Keys per range request when paging through a lock's wait queue. */
@@ -29,6 +29,26 @@ export function isWaiterKey(prefix: Uint8Array, { key, lease }: Pick<KeyValue, '
 export function waitQueueRange(prefix: Uint8Array): Pick<RangeRequest, 'key' | 'rangeEnd'> {
   return { key: concatBytes([prefix, utf8('-')]), rangeEnd: concatBytes([prefix, utf8('g')]) }
 }
+
+/**
+ * A keys-only request for the oldest or newest waiter, among those created before the revision `before` if it is given.
+ * Skein answers it from an index. A server that ignores `waitersOnly` may return an unrelated key, and the caller then
+ * pages through the queue.
+ */
+export function waiterRequest(prefix: Uint8Array, end: QueueEnd, before?: number): RangeRequest {
+  return {
+    ...RANGE_DEFAULTS,
+    ...waitQueueRange(prefix),
+    limit: 1,
+    sortTarget: SORT_TARGET.create,
+    sortOrder: end === 'oldest' ? SORT_ORDER.ascend : SORT_ORDER.descend,
+    maxCreateRevision: before === undefined ? 0 : before - 1,
+    keysOnly: true,
+    waitersOnly: true,
+  }
+}
+
+export type QueueEnd = 'oldest' | 'newest'
 
 /** A keys-only request for the first page of a wait queue. */
 export function firstPage(prefix: Uint8Array): RangeRequest {
@@ -58,8 +78,8 @@ export function createdAt(key: Uint8Array, revision: number): Compare {
   return { key, rangeEnd: EMPTY, result: COMPARE_RESULT.equal, target: COMPARE_TARGET.create, operand }
 }
 
-/** The newest waiter older than `revision`. Watching only this predecessor avoids a thundering herd. */
-export function predecessorOf(waiters: readonly KeyValue[], revision: number): KeyValue | undefined {
-  const older = waiters.filter(({ createRevision }) => createRevision < revision)
-  return older.toSorted((a, b) => b.createRevision - a.createRevision)[0]
+/** Does what `waiterRequest` asks a server to do. */
+export function waiterAt(waiters: readonly KeyValue[], end: QueueEnd, before = Infinity): KeyValue | undefined {
+  const older = waiters.filter(({ createRevision }) => createRevision < before)
+  return older.sort((a, b) => a.createRevision - b.createRevision).at(end === 'oldest' ? 0 : -1)
 }

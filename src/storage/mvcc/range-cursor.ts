@@ -6,6 +6,7 @@
 import { concatBytes, err, invariant, ok, type Failure, type Result, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
 import { SORT_ORDER, SORT_TARGET, type RangeBody, type RangeRequest } from '../../protocol/etcd/index.ts'
+import { collectCandidates, type CreationIndexes } from './creation-index.ts'
 import { newestKey, versionsAfter, type Interval } from './key-layout.ts'
 import type { RangeCountCache } from './range-count-cache.ts'
 import { pointResponse, createCollector } from './range.ts'
@@ -34,6 +35,12 @@ export interface RangeCursor {
 /** A live view of the store's current and compacted revisions. */
 export type RevisionView = { readonly revision: number; readonly compactedRevision: number }
 
+type RangeSource = {
+  readonly reader: EngineReader
+  readonly space: SpaceId
+  readonly creationIndexes?: CreationIndexes
+}
+
 /** Whether the response is in key order; only then does its last key determine the next page. */
 function isInKeyOrder({ sortOrder, sortTarget }: RangeRequest): boolean {
   return sortOrder === SORT_ORDER.none && sortTarget === SORT_TARGET.key
@@ -41,7 +48,7 @@ function isInKeyOrder({ sortOrder, sortTarget }: RangeRequest): boolean {
 
 /** `body` receives the key-value pairs, if given. The request must then name a revision, so that it never restarts. */
 export function openRange(
-  { reader, space }: { readonly reader: EngineReader; readonly space: SpaceId },
+  { reader, space, creationIndexes }: RangeSource,
   store: RevisionView,
   request: RangeRequest,
   counts: RangeCountCache,
@@ -56,6 +63,7 @@ export function openRange(
   const isReverse = request.sortOrder === SORT_ORDER.descend && request.sortTarget === SORT_TARGET.key
   const collected = isReverse ? { ...request, sortOrder: SORT_ORDER.none } : request
   let collector = createCollector(collected, body)
+  let lookup = creationIndexes?.lookUp(request, main)
   let restarts = 0
   let isSettled = false
   let problem: Failure | undefined
@@ -70,6 +78,7 @@ export function openRange(
     taken = 0
     nextPage = undefined
     collector = createCollector(collected)
+    lookup = creationIndexes?.lookUp(request, main)
     interval = versionInterval(space, request.key, request.rangeEnd)
   }
 
@@ -125,7 +134,14 @@ export function openRange(
         restarts++
         begin()
       }
-      interval = collector.isFull() ? count(interval, budget) : collect(interval, budget)
+      const found = lookup?.(budget) ?? 'unavailable'
+      if (found === 'pending') return false
+      lookup = undefined
+      if (found === 'unavailable') interval = collector.isFull() ? count(interval, budget) : collect(interval, budget)
+      else {
+        collectCandidates(collector, found)
+        interval = undefined
+      }
       return interval === undefined && (isSettled = collector.settle(budget))
     },
     result() {

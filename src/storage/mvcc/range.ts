@@ -9,11 +9,19 @@
  * than the limit. Source: etcd 3.4 `applierV3backend.Range` in `etcdserver/apply.go`.
  */
 import { compareBytes, EMPTY, err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
-import type { KeyValueLayout, RangeRequest } from '../../protocol/etcd/index.ts'
+import type { RangeRequest } from '../../protocol/etcd/index.ts'
 import { KEY_VALUE, RangeBody, SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
+import { isWaiterKey } from '../../protocol/wire/index.ts'
 import { MAX_RESPONSE_BYTES, MAX_SORTED_PAIRS } from './limits.ts'
 import { createSorter, type Sorter } from './sort.ts'
-import { STORED_HEADER_BYTES, storedKeyValue, storedLayout, storedValue } from './version-encoding.ts'
+import {
+  STORED_HEADER_BYTES,
+  storedKey,
+  storedKeyValue,
+  storedLayout,
+  storedLease,
+  storedValue,
+} from './version-encoding.ts'
 
 /** A stored pair, the value by which it is sorted, and its position in key order. */
 type Entry = { readonly stored: Uint8Array; readonly by: number | Uint8Array; readonly place: number }
@@ -88,7 +96,7 @@ export function createCollector(request: RangeRequest, body: RangeBody = new Ran
     add(stored) {
       count++
       if (countOnly || count > fetchLimit) return true
-      if (filtered && !passes(request, storedLayout(stored))) return true
+      if (filtered && !passes(request, stored)) return true
       matched++
       if (sorter !== undefined) sort(stored)
       else if (matched <= maxCount) emit(stored)
@@ -118,7 +126,7 @@ export function isSliceable({ rangeEnd, sortOrder, sortTarget }: RangeRequest): 
 export function pointResponse(request: RangeRequest, stored: Uint8Array | undefined): Uint8Array {
   const body = new RangeBody()
   if (stored === undefined) return body.finish(false, 0)
-  const shown = !request.countOnly && (!isFiltered(request) || passes(request, storedLayout(stored)))
+  const shown = !request.countOnly && (!isFiltered(request) || passes(request, stored))
   if (shown) addPair(body, stored, request)
   return body.finish(false, 1)
 }
@@ -139,11 +147,19 @@ function isFiltered(request: RangeRequest): boolean {
     request.minModRevision !== 0 ||
     request.maxModRevision !== 0 ||
     request.minCreateRevision !== 0 ||
-    request.maxCreateRevision !== 0
+    request.maxCreateRevision !== 0 ||
+    request.waitersOnly === true
   )
 }
 
-function passes(request: RangeRequest, kv: KeyValueLayout): boolean {
+/** Whether a pair is a waiter's key in the wait queue whose key range begins at `start`: its prefix and one byte. */
+export function isWaiterOf(start: Uint8Array, stored: Uint8Array): boolean {
+  return isWaiterKey(start.subarray(0, -1), { key: storedKey(stored), lease: storedLease(stored) })
+}
+
+function passes(request: RangeRequest, stored: Uint8Array): boolean {
+  if (request.waitersOnly === true && !isWaiterOf(request.key, stored)) return false
+  const kv = storedLayout(stored)
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request
   if (maxModRevision !== 0 && kv.modRevision > maxModRevision) return false
   if (maxCreateRevision !== 0 && kv.createRevision > maxCreateRevision) return false

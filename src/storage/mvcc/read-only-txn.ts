@@ -2,8 +2,8 @@
  * Runs a transaction that only reads, without the log. Like a range it shows one revision and is read in slices. If the
  * store is compacted in the meantime, it starts again at the newest revision.
  */
-import { err, invariant, ok, type Result, type SpaceId } from '../../platform/base/index.ts'
-import type { EngineReader, EngineWriter } from '../engine/index.ts'
+import { err, invariant, ok, type Result } from '../../platform/base/index.ts'
+import type { EngineWriter } from '../engine/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
 import { MAX_PAIRS_PER_WRITE } from './limits.ts'
 import { QueueIndex } from './queue-index.ts'
@@ -11,6 +11,7 @@ import { queueOps } from './queue-ops.ts'
 import { MAX_RESTARTS, type RangeCursor, type RevisionView } from './range-cursor.ts'
 import { revisionCompacted } from './revision-errors.ts'
 import { openRevisionMetadata, writtenMs, type RevisionMetadata } from './revision-metadata.ts'
+import type { StoreContext } from './rollback.ts'
 import { runTransaction } from './transaction.ts'
 import type { Work } from './time-slice.ts'
 import { Write } from './write.ts'
@@ -21,12 +22,11 @@ const READ_ONLY_WRITER: EngineWriter = { put: refuse, remove: refuse, discard: r
 const NO_LEASES = { has: (): boolean => false } as const
 
 export function openReadOnly(
-  reader: EngineReader,
-  space: SpaceId,
+  { reader, space, creationIndexes }: StoreContext,
   store: RevisionView,
   request: TxnRequest,
 ): RangeCursor {
-  const parts = { reader, space, queues: new QueueIndex(reader, space) }
+  const parts = { reader, space, creationIndexes, queues: new QueueIndex(reader, space) }
   const slice = { writer: READ_ONLY_WRITER, left: 0 }
   let restarts = 0
   let view!: RevisionView

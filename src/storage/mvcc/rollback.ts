@@ -9,6 +9,7 @@
  */
 import { EMPTY, invariant, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
+import type { CreationIndexes } from './creation-index.ts'
 import {
   attachedKey,
   newestKey,
@@ -24,7 +25,12 @@ import { storedLease, storedMain, storedSub } from './version-encoding.ts'
 import { supersededAt } from './versions.ts'
 
 /** What a write needs to store its changes and keep the queue index up to date. */
-export type StoreContext = { readonly reader: EngineReader; readonly space: SpaceId; readonly queues: QueueIndex }
+export type StoreContext = {
+  readonly reader: EngineReader
+  readonly space: SpaceId
+  readonly queues: QueueIndex
+  readonly creationIndexes: CreationIndexes
+}
 
 /** The main revision of the unfinished write, or undefined if there is none. */
 export function readUnfinished(reader: EngineReader, space: SpaceId): number | undefined {

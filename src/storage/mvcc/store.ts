@@ -7,6 +7,7 @@ import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import type { RangeRequest, TxnRequest } from '../../protocol/etcd/index.ts'
 import { applySlice, type ApplyResponse, type MvccOperation, type StoreOptions, type StoreState } from './apply.ts'
 import { readCompaction } from './compaction.ts'
+import { CreationIndexes } from './creation-index.ts'
 import { openEtcdHash } from './etcd-hash.ts'
 import { openHash, type Checksum, type HashCursor, type HashScope } from './hash.ts'
 import { createRangeTransfer, type TransferRange, type RangeTransfer } from './range-transfer.ts'
@@ -143,6 +144,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     leases: openLeases(engine, space),
     notes: openRevisionMetadata(engine, space),
     queues: new QueueIndex(engine, space, options),
+    creationIndexes: new CreationIndexes(engine, space, () => state.compactedRevision),
     revision: newest,
     compactedRevision: compaction.compacted,
     compaction,
@@ -207,7 +209,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     queues,
     planTake: (queue, timeMs, limit) => planTake({ queues, queue, timeMs }, queues.settings(queue).flow, limit),
     read(request) {
-      if ('compare' in request) return openReadOnly(engine, space, state, request)
+      if ('compare' in request) return openReadOnly(state, state, request)
       if ('nowMs' in request) return openHistory(engine, space, state, request)
       return openRange(state, state, request, counts)
     },

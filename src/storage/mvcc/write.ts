@@ -8,6 +8,7 @@ import { EMPTY, err, failure, invariant, labChecksEnabled, ok } from '../../plat
 import type { EngineReader } from '../engine/index.ts'
 import type { DeleteRangeRequest, KeyValue, PutRequest, RangeRequest } from '../../protocol/etcd/index.ts'
 import { encodeDeleteRangeBody, encodePrevKvs, encodePutBody } from '../../protocol/etcd/index.ts'
+import { collectCandidates, type Lookup } from './creation-index.ts'
 import { newestKey, revisionKey, revisionValue, supersededKey } from './key-layout.ts'
 import { MAX_RESPONSE_BYTES } from './limits.ts'
 import { pointResponse, createCollector, type RangeCollector } from './range.ts'
@@ -224,8 +225,9 @@ export class Write {
    * request-too-large.
    */
   *range(original: RangeRequest): Work<Result<Uint8Array>> {
-    // Older servers add no sizes. A larger response could exceed a limit only here, and replicas would diverge.
-    const request = original.withValueSizes === true ? { ...original, withValueSizes: false } : original
+    // Older servers add no sizes and filter no waiters. Another response could exceed a limit only here, and replicas would diverge.
+    const unsized = original.withValueSizes === true ? { ...original, withValueSizes: false } : original
+    const request = this.#isLogged && unsized.waitersOnly === true ? { ...unsized, waitersOnly: false } : unsized
     const main = request.revision > 0 ? request.revision : this.revision
     if (request.rangeEnd.length === 0) {
       return this.response(pointResponse(request, liveVersion(this.#reader, this.#space, request.key, main)))
@@ -235,7 +237,9 @@ export class Write {
     // exceed `MAX_PAIRS_PER_WRITE` there, and replicas would diverge.
     const stopsAtLimit = request.withoutCount === true && !this.#isLogged
     const take = (stored: Uint8Array): boolean => collector.add(stored) && !(stopsAtLimit && collector.isFull())
-    const problem = yield* this.#visit(request.key, request.rangeEnd, main, take)
+    const lookup = this.#parts.creationIndexes.lookUp(request, main, this.#before)
+    const isAnswered = lookup !== undefined && (yield* this.#collectFromIndex(lookup, collector))
+    const problem = isAnswered ? this.#excess() : yield* this.#visit(request.key, request.rangeEnd, main, take)
     if (problem !== undefined) return err(problem)
     while (!collector.settle(this.#slice())) yield* this.pause()
     const body = collector.finish()
@@ -332,11 +336,29 @@ export class Write {
       const visitCounted = (stored: Uint8Array): boolean => ++this.#pairs <= this.#maxPairs && visit(stored)
       const rest = visitLive(this.#reader, { start, end }, main, this.#slice(), visitCounted)
       each?.()
-      if (this.#pairs > this.#maxPairs) return tooLarge(`write looks at more than ${this.#maxPairs} pairs`)
+      if (this.#pairs > this.#maxPairs) return this.#excess()
       if (rest === undefined) return undefined
       start = rest
       yield* this.pause()
     }
+  }
+
+  /** Returns false if the range must be scanned. Its keys count as read, as on a replica that scans it. */
+  *#collectFromIndex(lookup: Lookup, collector: RangeCollector): Work<boolean> {
+    for (;;) {
+      const found = lookup(this.#slice())
+      if (found === 'unavailable') return false
+      if (found !== 'pending') {
+        collectCandidates(collector, found)
+        this.#pairs += found.count
+        return true
+      }
+      yield* this.pause()
+    }
+  }
+
+  #excess(): Failure | undefined {
+    return this.#pairs > this.#maxPairs ? tooLarge(`write looks at more than ${this.#maxPairs} pairs`) : undefined
   }
 
   /** Counts one operation's response against `MAX_RESPONSE_BYTES`. Failures: request-too-large. */

@@ -3,6 +3,8 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const SIZE = 'src/cluster/member/storage/space-size.ts'
 const SIZE_TESTS = 'src/cluster/member/storage/space-size.test.ts'
+const INDEX = 'src/storage/mvcc/creation-index.ts'
+const INDEX_TESTS = 'src/storage/mvcc/creation-index.test.ts'
 
 export const CAPACITY_MUTANTS: readonly Mutant[] = [
   {
@@ -45,6 +47,27 @@ export const CAPACITY_MUTANTS: readonly Mutant[] = [
     test: {
       file: 'src/cluster/member/groups/bursts.long.test.ts',
       name: 'a burst beyond what the links carry is refused in part, and costs no lease',
+    },
+  },
+  {
+    name: 'waiters-scan-the-queue',
+    bug: 'the server reads the whole wait queue for each waiter',
+    edits: [{ file: INDEX, text: 'limit !== 1 ||', replacement: 'limit !== 0 ||' }],
+    test: { file: INDEX_TESTS, name: 'concurrent reads of a long wait queue share one scan' },
+  },
+  {
+    name: 'creation-index-keeps-rolled-back-keys',
+    bug: 'the creation index takes in the changes of a write that is then rolled back',
+    edits: [
+      {
+        file: 'src/storage/mvcc/write.ts',
+        text: 'lookUp(request, main, this.#before)',
+        replacement: 'lookUp(request, main)',
+      },
+    ],
+    test: {
+      file: INDEX_TESTS,
+      name: 'the index and a scan agree under random writes, rollbacks and compactions',
     },
   },
 ]

@@ -232,8 +232,8 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/protocol/wire/lock-keys.ts',
-        text: 'createRevision < revision)',
-        replacement: 'createRevision < revision - 1)',
+        text: '0 : before - 1,',
+        replacement: '0 : before - 2,',
       },
     ],
     scenario: 'lock',

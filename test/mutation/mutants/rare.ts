@@ -375,7 +375,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/locks/wait-queue.ts',
-        text: 'ranges, { signal }, waiter),\n  )',
+        text: 'ranges, { signal }, waiter))',
         replacement: 'ranges, { signal }))',
       },
     ],
