@@ -66,6 +66,8 @@ const ATTEMPTS = {
   maxStalls: true,
   backoffMs: true,
   backoffFactor: true,
+  maxBackoffMs: true,
+  jitter: true,
   timeLimitMs: true,
   keepResult: true,
   group: true,
@@ -144,7 +146,7 @@ const OPERATIONS: Table<View<unknown>['op']> = {
   deleteRange: [1, PREVIOUS],
 }
 const QUEUE: Table<JobQueue<unknown>> = {
-  push: [1, { ...CALL, ...OUTCOME }],
+  push: [1, { ...CALL, ...OUTCOME, replace: true }],
   pushMany: [1, { ...CALL, ...ATTEMPTS, delayMs: true, at: true, priority: true, front: true, each: true }],
   get: [1, CALL],
   result: [1, CALL],
@@ -156,7 +158,7 @@ const QUEUE: Table<JobQueue<unknown>> = {
   idle: [0, CALL],
   take: [0, HOLD],
   tryTake: [0, HOLD],
-  work: [1, { ttlSeconds: true, concurrency: true, signal: true, onError: true }],
+  work: [1, { ttlSeconds: true, concurrency: true, signal: true, onError: true, onEvent: true }],
   repeat: [3, { ...ATTEMPTS, onError: true, catchUpMs: true, makeUpMs: true }],
   pause: [0, CALL],
   resume: [0, CALL],

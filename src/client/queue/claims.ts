@@ -13,6 +13,7 @@ import { expected, type Comparison, type Operation } from '../keys/transaction.t
 import { stillExists } from '../locks/wait-queue.ts'
 import {
   attemptsOf,
+  freeStallsOf,
   keyIn,
   plainMetadata,
   SETTINGS,
@@ -24,7 +25,10 @@ import {
 const DEFAULT_METADATA_BYTES = codecs.json<JobMetadata>().encode(DEFAULT_METADATA)
 
 /** What a worker needs of a job's key. A whole `Entry` is costly to create for every job. */
-export type StoredJob = Pick<Entry<Uint8Array>, 'key' | 'keyBytes' | 'bytes' | 'modRevision'>
+export type StoredJob = Pick<Entry<Uint8Array>, 'key' | 'keyBytes' | 'modRevision'> & {
+  /** `Job.setValue` replaces it. */
+  bytes: Uint8Array
+}
 
 /** A claimed job, as read by the claiming transaction. */
 export type Taken = {
@@ -32,6 +36,8 @@ export type Taken = {
   readonly about: Pick<Entry<JobMetadata>, 'value' | 'version'> | undefined
   /** The name of the job's batch, if it is packed. */
   readonly batch?: string | undefined
+  /** When the job's key was created, if that was its push and the servers have said. */
+  readonly createdMs?: number | undefined
 }
 
 export type Claimant = {
@@ -65,12 +71,12 @@ export type ClaimRequest<Claimed> = {
 
 export function claimOf(
   records: Records,
-  { job, about, batch }: Taken,
+  { job, about, batch, createdMs }: Taken,
   { lease, token, sinceMs, defaults }: Omit<Claim, keyof Taken | 'held'>,
 ): Claim {
   const exists = stillExists({ key: keyIn(records.claims, job.key), token })
   const held = batch === undefined ? exists : { compare: { ...exists.compare, batch } }
-  return { job, about, batch, lease, token, sinceMs, defaults, held }
+  return { job, about, batch, createdMs, lease, token, sinceMs, defaults, held }
 }
 
 /** The job's metadata, or what it would be for a plain job. */
@@ -78,6 +84,18 @@ export const metadataOf = ({ about, defaults }: Claim): JobMetadata => about?.va
 
 /** The number of the claim's attempt, from 1. */
 export const attemptOf = ({ about }: Claim): number => (about === undefined ? 1 : attemptsOf(about))
+
+/** The attempt after which the job is dead-lettered, unless it loses more workers. */
+export function maxAttemptsOf(claim: Claim): number {
+  const metadata = metadataOf(claim)
+  return metadata.attempts + freeStallsOf(metadata, attemptOf(claim))
+}
+
+/** The push time that the job's id does not have, as a field for the records that outlive its key. */
+export function pushTimeField({ about, createdMs }: Claim): { readonly pushedMs?: number } {
+  const atMs = about?.value.pushedMs ?? createdMs
+  return atMs === undefined ? {} : { pushedMs: atMs }
+}
 
 export function lost(id: string): SkeinError {
   return new SkeinError(failure('lease-lost', `the job ${id} is not this worker's any more`))
@@ -98,7 +116,9 @@ export function claimFirst(
       if (!succeeded) return next?.read(responses[0])
       const [, found, counted] = responses
       const job = jobs.op.get(id).read(found)
-      return job && { job, about: about.op.get(id).read(countOf(counted)) }
+      if (job === undefined) return undefined
+      const stored = { key: job.key, keyBytes: job.keyBytes, bytes: job.bytes, modRevision: job.modRevision }
+      return { job: stored, about: about.op.get(id).read(countOf(counted)) }
     },
   }
 }

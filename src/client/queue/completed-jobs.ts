@@ -7,8 +7,8 @@ import type { Codec } from '../codec.ts'
 import { entryOf, type Entry } from '../keys/entry.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { CallOptions } from '../rpc/index.ts'
-import { attemptOf, type Claim } from './claims.ts'
-import type { Records } from './key-layout.ts'
+import { attemptOf, pushTimeField, type Claim } from './claims.ts'
+import { pushedMs, type Records } from './key-layout.ts'
 import { revisionOf } from './reused-ids.ts'
 import type { Session } from './session.ts'
 
@@ -22,6 +22,8 @@ export type DoneJob<T> = {
   readonly doneMs: number
   /** The number of attempts that the job took. */
   readonly attempts: number
+  /** When the job was pushed. Absent if unknown: see `Job.pushedMs`. */
+  readonly pushedMs?: number
 }
 
 /**
@@ -33,7 +35,9 @@ const LINE_END = 0x0a
 export function doneRecordOf(claim: Claim, nowMs: number): Uint8Array {
   const { bytes } = claim.job
   const isKept = bytes.length <= MAX_RETAINED_BYTES
-  const line = JSON.stringify({ doneMs: Math.round(nowMs), attempts: attemptOf(claim), ...(!isKept && { cut: true }) })
+  // Servers index the record by its first field.
+  const fields = { doneMs: Math.round(nowMs), attempts: attemptOf(claim), ...pushTimeField(claim) }
+  const line = JSON.stringify({ ...fields, ...(!isKept && { cut: true }) })
   return concatBytes([utf8(`${line}\n`), ...(isKept ? [bytes] : [])])
 }
 
@@ -74,6 +78,7 @@ export function readDone<T>(codec: Codec<T>, entry: Entry<Uint8Array>): DoneJob<
   const about = end < 0 ? undefined : readLine(text(bytes.subarray(0, end)))
   if (about === undefined) return undefined
   const decoded = entryOf(codec, 0, { ...entry, key: entry.keyBytes, value: bytes.subarray(end + 1) })
+  const atMs = about.pushedMs ?? pushedMs(entry.key)
   return {
     id: entry.key,
     get value() {
@@ -81,10 +86,11 @@ export function readDone<T>(codec: Codec<T>, entry: Entry<Uint8Array>): DoneJob<
     },
     doneMs: about.doneMs,
     attempts: about.attempts,
+    ...(atMs !== undefined && { pushedMs: atMs }),
   }
 }
 
-type Line = { readonly doneMs: number; readonly attempts: number; readonly cut?: boolean }
+type Line = { readonly doneMs: number; readonly attempts: number; readonly pushedMs?: number; readonly cut?: boolean }
 
 function readLine(line: string): Line | undefined {
   try {

@@ -1,5 +1,5 @@
 /** Changes a queue's settings, and switches it between ordinary and batched. */
-import { failure, SkeinError, text } from '../../platform/base/index.ts'
+import { failure, refuse, SkeinError, text } from '../../platform/base/index.ts'
 import { flowIn, locateJob, type FlowSettings } from '../../protocol/wire/index.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../store-calls.ts'
@@ -7,8 +7,8 @@ import type { CallOptions } from '../rpc/index.ts'
 import { checkFlowChange, FLOW_NAMES } from './flow-settings.ts'
 import { explainRefusal } from './groups.ts'
 import { CURSOR, SETTINGS, type Records } from './key-layout.ts'
-import { lacksBatches, packedOperation, type Batching } from './packed.ts'
-import { changeSettings, settingsOf, type QueueSettings } from './settings.ts'
+import { explainLackOfOrder, lacksBatches, packedOperation, type Batching } from './packed.ts'
+import { changeSettings, secondsOf, settingsOf, type QueueSettings } from './settings.ts'
 
 /** The settings that `JobQueue.configure` changes. */
 export type QueueConfiguration = Partial<Omit<QueueSettings, 'paused'>>
@@ -26,7 +26,8 @@ export async function configureQueue(
   const retention = 'keepDone' in given || Object.keys(given).length === 0 ? { keepDone } : {}
   if (batched !== undefined && typeof batched !== 'boolean')
     throw new SkeinError(failure('invalid-request', `batched is true or false, not ${JSON.stringify(batched)}`))
-  const change = { ...retention, ...(await prepareFlowChange(client, records, given, options)) }
+  const expiry = await prepareKeepDead(client, records, given, options)
+  const change = { ...retention, ...expiry, ...(await prepareFlowChange(client, records, given, options)) }
   if (batched === undefined) return changeSettings(records, change, options)
   // A queue that was never batched has nothing to unpack, so this also works on etcd.
   if (!batched && settingsOf((await records.all.get(SETTINGS, options))?.bytes).batched === undefined)
@@ -43,6 +44,23 @@ export async function configureQueue(
       !batched && lacksBatches(error) && (await records.segments.scan({ ...options, limit: 1 }).all()).length === 0
     if (!isDone) throw error
   }
+}
+
+/** Servers delete the expired dead jobs, so this checks that they can. */
+async function prepareKeepDead(
+  client: StoreCalls,
+  records: Records,
+  given: QueueConfiguration,
+  options?: CallOptions,
+): Promise<Pick<QueueConfiguration, 'keepDead'>> {
+  const { keepDead } = given
+  if (keepDead === undefined) return 'keepDead' in given ? { keepDead } : {}
+  if (secondsOf(keepDead) === undefined)
+    refuse('invalid-request', `keepDead is a time such as 12h or 14d, up to ten years, not ${JSON.stringify(keepDead)}`)
+  await commitUnconditionally(client, [packedOperation(records, 'index')], options).catch((error: unknown) => {
+    throw explainLackOfOrder(records, 'keepDead', error)
+  })
+  return { keepDead }
 }
 
 /** Checks the given defaults and limits. Unless they only remove some, turns on the servers' flow control first. */

@@ -7,7 +7,7 @@
  * Source: Kleppmann, "How to do distributed locking" (2016), fencing; etcd's `contrib/recipes/queue.go` has no claims.
  */
 import type { OptionNames, Warn } from '../../platform/base/index.ts'
-import { failure, latin1, refuse, SkeinError, text, toHex } from '../../platform/base/index.ts'
+import { callback, failure, latin1, refuse, SkeinError, text, toHex } from '../../platform/base/index.ts'
 import type { ResponseOp } from '../../protocol/etcd/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { codecs, encodeValue, checkedCodec, type Codec } from '../codec.ts'
@@ -16,7 +16,7 @@ import type { AwaitJob } from './dispatch/await-job.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { Names } from '../primitives/name-collisions.ts'
 import { warnUnknownOptions } from '../unknown-options.ts'
-import { checkTypes, type CallOptions } from '../rpc/index.ts'
+import { checkTypes } from '../rpc/index.ts'
 import { doneJob, doneJobs } from './completed-jobs.ts'
 import { cancelJob } from './producer/cancel.ts'
 import { markOf } from './claims.ts'
@@ -27,7 +27,14 @@ import { promoteJob } from './producer/promote.ts'
 import { checkGroup, readFlowStatus } from './groups.ts'
 import { purgeJobs } from './producer/purge.ts'
 import { idleWorkers } from './worker/idle-workers.ts'
-import { createPusher, type ObservedRevision, type Push, type Pusher, type PushOptions } from './producer/push.ts'
+import {
+  createPusher,
+  type ObservedRevision,
+  type Push,
+  type Pusher,
+  type PushOptions,
+  type SinglePushOptions,
+} from './producer/push.ts'
 import { keyIn, recordsOf, SETTINGS, timeText } from './key-layout.ts'
 import { awaitResult } from './results.ts'
 import { repeatJob } from './schedules/repeat.ts'
@@ -46,7 +53,7 @@ import {
 } from './inspection/inspect.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
 import type { Job, JobQueue } from './types.ts'
-import { jobOf } from './worker/job.ts'
+import { callbacksOf, jobOf } from './worker/job.ts'
 import { Pacer } from './worker/pacer.ts'
 import { startWork } from './worker/worker.ts'
 import { checkHold, type HoldOptions, type ClientEnvironment, type WaitOptions } from '../wait-scope.ts'
@@ -70,7 +77,7 @@ export type QueueDependencies = {
 }
 
 /** Cached per-queue state, shared by all handles for the same queue name. */
-type KnownQueue = Pick<Session, 'records' | 'batching' | 'warnings' | 'pacer'> & {
+type KnownQueue = Pick<Session, 'records' | 'batching' | 'warnings' | 'pacer' | 'outcomeListeners'> & {
   readonly pusher: Pusher
   /** By lease id or TTL. */
   readonly dispatchers: Map<string, Dispatcher>
@@ -87,6 +94,7 @@ const CATCH_UP_MS = 3_600_000
 
 const CONFIGURE: OptionNames<Parameters<JobQueue<unknown>['configure']>[0]> = {
   keepDone: true,
+  keepDead: true,
   batched: true,
   defaults: true,
   concurrency: true,
@@ -139,7 +147,7 @@ function knownOf({ world, client, heard }: QueueDependencies, name: Bytes, pacer
     hung: warning('has a hung handler'),
   }
   const pusher = createPusher(world, client, { records, batching }, heard)
-  return { records, batching, warnings, pacer, pusher, dispatchers: new Map() }
+  return { records, batching, warnings, pacer, pusher, outcomeListeners: new Set(), dispatchers: new Map() }
 }
 
 /** Returns the dispatcher shared by this client's consumers with the same lease TTL, or the same lease of their own. */
@@ -170,7 +178,7 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
     return attempt && jobOf(attempt, codec)
   }
   return {
-    async push(value: T, options: CallOptions & PushOptions & WithOutcome = {}) {
+    async push(value: T, options: SinglePushOptions & WithOutcome = {}) {
       const bytes = encode(value)
       if (options.delayMs !== undefined) await parts.time.synced()
       const pushed = await pusher.push(bytes, options)
@@ -205,7 +213,9 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
     work(handle, options = {}) {
       const { ttlSeconds } = options
       const dispatcher = (): Dispatcher => dispatcherFor(parts, known, ttlSeconds === undefined ? {} : { ttlSeconds })
-      return startWork(dispatcher, async (attempt) => handle(jobOf(attempt, codec)), options)
+      const name = `the function onEvent of a worker of ${records.name}`
+      const onEvent = options.onEvent ? callback(parts.world.warn, name, options.onEvent) : undefined
+      return startWork(dispatcher, callbacksOf(codec, handle, onEvent), options)
     },
     async size(options) {
       return countReadyJobs(client, records, options)

@@ -47,6 +47,9 @@ export type JobMetadata = {
   readonly backoffFactor: number
   /** How many writes of the job's metadata key were not attempts. The attempt count is the key's version minus this. */
   readonly writes: number
+  /** The cap on the backoff, and the fraction of it that may be drawn off. */
+  readonly maxBackoffMs?: number
+  readonly jitter?: number
   readonly timeLimitMs?: number
   /** The priority of a job whose id does not encode it. Servers order it by this and by `front`. */
   readonly priority?: number

@@ -23,6 +23,8 @@ export type QueueSettings = FlowSettings & {
   readonly paused: boolean
   /** How long completed jobs are retained; undefined if they are not. */
   readonly keepDone: KeepTime | undefined
+  /** How long dead jobs are retained after their last failure. Absent if they stay until they are deleted. */
+  readonly keepDead?: KeepTime | undefined
   /** Whether plain jobs share keys, which is several times faster. Absent if the queue was never batched. */
   readonly batched?: boolean
 }
@@ -36,10 +38,11 @@ export { keepSecondsOf as secondsOf }
 export function settingsOf(written: Uint8Array | undefined): QueueSettings {
   // Fast path for missing or empty settings, the common case, on which `JSON.parse` would throw.
   const stored = written === undefined || written.length === 0 ? {} : (jsonObjectIn(written) ?? {})
-  const { paused, keepDone, batched, flow } = stored
+  const { paused, keepDone, keepDead, batched, flow } = stored
   return {
     paused: paused === true,
     keepDone: keepSecondsOf(keepDone) === undefined ? undefined : (keepDone as KeepTime),
+    ...(keepSecondsOf(keepDead) !== undefined && { keepDead: keepDead as KeepTime }),
     ...(typeof batched === 'boolean' && { batched }),
     ...flowIn(flow),
   }
@@ -54,7 +57,7 @@ export async function changeSettings(
   {
     flow,
     ...change
-  }: Partial<Pick<QueueSettings, 'paused' | 'keepDone' | 'batched'>> & { readonly flow?: FlowSettings },
+  }: Partial<Pick<QueueSettings, 'paused' | 'keepDone' | 'keepDead' | 'batched'>> & { readonly flow?: FlowSettings },
   options?: CallOptions,
 ): Promise<void> {
   if (change.keepDone !== undefined && keepSecondsOf(change.keepDone) === undefined) {

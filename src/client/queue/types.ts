@@ -8,7 +8,7 @@ import type { JobGroup } from './groups.ts'
 import type { IdleWorker } from './worker/idle-workers.ts'
 import type { JobStatus } from './inspection/get-job.ts'
 import type { JobState, ListJobsOptions } from './inspection/list-jobs.ts'
-import type { PushManyOptions, PushOptions, PushOutcome } from './producer/push.ts'
+import type { PushManyOptions, PushOptions, PushOutcome, SinglePushOptions } from './producer/push.ts'
 import type { Repetition } from './schedules/repeat.ts'
 import type { Schedule } from './schedules/schedule.ts'
 import type { ActiveJob, DeadJob, DelayedJob, JobCounts, RepeatedJob } from './inspection/inspect.ts'
@@ -43,6 +43,13 @@ export interface Job<T, R = unknown> {
   readonly token: number
   /** The attempt number, from 1. Attempts whose worker crashed count; `requeue` does not. */
   readonly attempt: number
+  /** The attempt after which the job is dead-lettered, so `attempt === maxAttempts` in its last. */
+  readonly maxAttempts: number
+  /**
+   * When the job was pushed, in Unix milliseconds and to about a second. If its only options are `id` or `priority`, this
+   * comes from the servers' history, and is undefined on etcd or once the push is compacted.
+   */
+  readonly pushedMs: number | undefined
   /**
    * Aborted once this worker no longer owns the job: its lease was lost, or the job was completed, requeued or failed.
    */
@@ -66,9 +73,12 @@ export interface Job<T, R = unknown> {
   giveBack(options?: { readonly delayMs?: number }): Promise<void>
   /**
    * Fails this attempt. The job is retried after its backoff, and meanwhile keeps only its group's slot. It is
-   * dead-lettered if this was its last attempt. Rejects like `complete`.
+   * dead-lettered if this was its last attempt, or with `final`. `delayMs` replaces the backoff of this retry. Rejects
+   * like `complete`. A handler of `work` may call it too, and then return.
    */
-  fail(error: unknown): Promise<void>
+  fail(error: unknown, options?: { readonly final?: boolean; readonly delayMs?: number }): Promise<void>
+  /** Replaces the job's value, for this attempt and all later ones. Rejects like `complete`. */
+  setValue(value: T): Promise<void>
   /** Reports progress, any JSON value, which `JobQueue.active` shows. */
   progress(progress: unknown): Promise<void>
 }
@@ -85,9 +95,9 @@ export interface JobQueue<T, R = unknown> {
    * Rejects with `outcome-unknown` like any write. The client does not push again then, as the job may already have
    * run.
    */
-  push(value: T, options: CallOptions & PushOptions & { readonly withOutcome: true }): Promise<PushOutcome>
+  push(value: T, options: SinglePushOptions & { readonly withOutcome: true }): Promise<PushOutcome>
   /** Adds a job and resolves with its id. */
-  push(value: T, options?: CallOptions & PushOptions): Promise<string>
+  push(value: T, options?: SinglePushOptions): Promise<string>
   /**
    * Adds jobs in the given order, and resolves with their ids. All are checked before the first is sent. Up to 64 small
    * jobs are one transaction; if a later transaction fails, the error's `details.pushed` counts the jobs before it.
@@ -150,7 +160,7 @@ export interface JobQueue<T, R = unknown> {
    * await worker.stop()
    * ```
    */
-  work(handle: (job: Job<T, R>) => Promise<HandlerResult<R>>, options?: WorkOptions): Worker
+  work(handle: (job: Job<T, R>) => Promise<HandlerResult<R>>, options?: WorkOptions<T, R>): Worker
   /**
    * Pushes one job per tick of the schedule, however many clients use the same `name`. A tick missed while no client
    * was running is pushed late: see `catchUpMs`. Experimental.
@@ -173,7 +183,7 @@ export interface JobQueue<T, R = unknown> {
    * only `{}` turns `keepDone` off. Writes only on a change, so every instance can call it at startup.
    *
    * `batched: true` makes jobs without options share keys, for several times the throughput; `false` resolves once every
-   * job has its own key again. `batched`, `defaults`, `concurrency`, `rate` and `groups` reject
+   * job has its own key again. `batched`, `keepDead`, `defaults`, `concurrency`, `rate` and `groups` reject
    * with `unimplemented` on etcd and before an upgrade is finished.
    *
    * ```ts

@@ -2,6 +2,7 @@
 import {
   flowIn,
   jsonObjectIn,
+  keepSecondsOf,
   MAX_SETTINGS_BYTES,
   type FlowSettings,
   type QueueLimits,
@@ -21,10 +22,15 @@ export const hasOrderedGroups = ({ flow }: QueueRules): boolean => flow?.groups?
 export function enforces(actual: Uint8Array | undefined, wanted: Uint8Array | undefined): boolean {
   const [has, needs] = [queueRulesIn(actual), queueRulesIn(wanted)]
   if (has.isPaused || needs.isPaused) return has.isPaused
+  // A shorter retention would delete the dead jobs again as they return.
+  if (keepDeadSecondsIn(actual) < keepDeadSecondsIn(wanted)) return false
   const defaults = needs.flow?.defaults
   if (defaults !== undefined && JSON.stringify(defaults) !== JSON.stringify(has.flow?.defaults)) return false
   return isWithin(has.flow, needs.flow) && isWithin(has.flow?.groups, needs.flow?.groups)
 }
+
+const keepDeadSecondsIn = (settings: Uint8Array | undefined): number =>
+  keepSecondsOf(settings && jsonObjectIn(settings)?.['keepDead']) ?? Infinity
 
 function isWithin(actual: QueueLimits = {}, wanted: QueueLimits = {}): boolean {
   if ((actual.concurrency ?? Infinity) > (wanted.concurrency ?? Infinity)) return false

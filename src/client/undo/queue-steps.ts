@@ -244,7 +244,7 @@ function settingsIn(stored: KeyValue | undefined): Readonly<Record<string, unkno
   try {
     const parsed: unknown = JSON.parse(text(stored.value))
     if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) return undefined
-    return Object.keys(parsed).every((name) => ['paused', 'keepDone', 'batched', 'flow'].includes(name))
+    return Object.keys(parsed).every((name) => ['paused', 'keepDone', 'keepDead', 'batched', 'flow'].includes(name))
       ? { ...parsed }
       : undefined
   } catch {

@@ -59,7 +59,9 @@ function leaveToWorker(job: JobState, oldValue: Uint8Array | undefined, activeVa
   if (isDeadJobLost) return { type: 'skip', change: dead, outcome: 'failed', reason }
   if (isSameJob) return undefined
   const change = { key, old: oldValue && { value: oldValue, lease: 0n }, now: own.jobs?.now }
-  return oldValue === undefined
+  // The worker has changed the value of the very job that was there at the target.
+  const isChangedByWorker = own.jobs?.old !== undefined && own.jobs.old.createRevision === own.jobs.now?.createRevision
+  return oldValue === undefined || isChangedByWorker
     ? { type: 'skip', change, outcome: 'held' }
     : { type: 'skip', change, outcome: 'failed', reason }
 }

@@ -62,6 +62,18 @@ export class ClaimWriter {
     return this.#unsentProgress.written
   }
 
+  /** Replaces the job's value, and resolves with false if the claim is lost. */
+  async setValue(bytes: Uint8Array): Promise<boolean> {
+    const [session, claim] = [this.#session, this.#claim]
+    return this.#inOrder(async () => {
+      await this.#unpack()
+      const isHeld = await commitFenced(session, claim, [session.records.jobs.op.put(claim.job.key, bytes)])
+      // A retry, a delay and the records of a finished job write the value from here.
+      if (isHeld) claim.job.bytes = bytes
+      return isHeld
+    })
+  }
+
   async #writeProgress(): Promise<boolean> {
     const { mark, records, warnSparingly } = this.#session
     const { job, lease, sinceMs } = this.#claim

@@ -1,6 +1,6 @@
 /** Returns a claimed job to its queue without counting an attempt. */
 import type { Operation } from '../../keys/transaction.ts'
-import { metadataOf, type Claim } from '../claims.ts'
+import { metadataOf, pushTimeField, type Claim } from '../claims.ts'
 import { delayOperations } from '../delayed-jobs.ts'
 import { delayedUntil, isKeyTooLong, type JobMetadata, type Records } from '../key-layout.ts'
 import { commitFenced, hasCode, type Session } from '../session.ts'
@@ -24,6 +24,7 @@ export async function writeRequeue(session: Session, claim: Claim, { atMs, inter
   const known = claim.about?.value ?? { ...metadataOf(claim), writes: -1 }
   const changed = {
     ...(atMs === undefined ? known : delayedUntil(known, atMs)),
+    ...pushTimeField(claim),
     ...(interruptions !== undefined && { interruptions }),
   }
   const staysPlain = (claim.about ?? atMs ?? interruptions) === undefined

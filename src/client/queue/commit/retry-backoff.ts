@@ -1,14 +1,14 @@
 /** Handles a failed attempt at a job: a retry with exponential backoff, or the dead-letter queue after the last one. */
 import type { Operation } from '../../keys/transaction.ts'
-import { attemptOf, lost, metadataOf, type Claim } from '../claims.ts'
+import { attemptOf, lost, metadataOf, pushTimeField, type Claim } from '../claims.ts'
 import { delayOperations } from '../delayed-jobs.ts'
 import { describeThrown } from '../job-failure.ts'
-import { delayedUntil, freeStallsOf, isKeyTooLong } from '../key-layout.ts'
+import { delayedUntil, freeStallsOf, isKeyTooLong, type JobMetadata } from '../key-layout.ts'
 import { renameDeadJob, withEarlierRecords } from '../reused-ids.ts'
 import { commitFenced, hasCode, type Session } from '../session.ts'
 import type { FailedEnding } from '../worker/attempt.ts'
 
-const MAX_BACKOFF_MS = 86_400_000
+const DEFAULT_MAX_BACKOFF_MS = 86_400_000
 
 /** Schedules a retry with backoff, or dead-letters the job and resolves with true. */
 export async function writeFailure(
@@ -28,7 +28,7 @@ export async function writeFailure(
   const { error, ...details } = describeThrown(ending.error, world.normalizeStack)
   const trace = counted > tries ? {} : { failedMs, attempt, worker: world.name, ...details }
   const failures = known.maxStalls === undefined ? {} : { failures: (known.failures ?? 0) + 1 }
-  const withError = { ...known, ...failures, error, failedMs, trace }
+  const withError = { ...known, ...pushTimeField(claim), ...failures, error, failedMs, trace }
   const removal = [jobs.op.delete(id), claims.op.delete(id)]
   if (tries >= known.attempts || ending.isFinal === true) {
     const move = [...removal, about.op.delete(id), dead.op.put(id, bytes), why.op.put(id, { ...withError, tries })]
@@ -36,7 +36,7 @@ export async function writeFailure(
     return true
   }
 
-  const atMs = failedMs + Math.min(MAX_BACKOFF_MS, known.backoffMs * known.backoffFactor ** (tries - 1))
+  const atMs = failedMs + (ending.delayMs ?? retryDelayMs(session, known, tries))
   // Attempts are counted by the metadata key's version, so exclude this write of the retry time from the count.
   const again = { ...delayedUntil(withError, atMs), writes: claim.about === undefined ? 0 : known.writes + 1 }
   const withoutDelay = async (rejection: unknown): Promise<boolean> => {
@@ -52,6 +52,14 @@ export async function writeFailure(
   const retry = [...removal, about.op.put(id, again), ...delayOperations(records, id, bytes, atMs)]
   if (!(await commitFenced(session, claim, retry).catch(withoutDelay))) throw lost(id)
   return false
+}
+
+/** Jitter only shortens the backoff, and comes after the cap, so that jobs at the cap spread out too. */
+function retryDelayMs({ world }: Session, policy: JobMetadata, failures: number): number {
+  const { backoffMs, backoffFactor, maxBackoffMs = DEFAULT_MAX_BACKOFF_MS, jitter } = policy
+  // The power may overflow, and zero times infinity is not a number.
+  const cappedMs = backoffMs === 0 ? 0 : Math.min(maxBackoffMs, backoffMs * backoffFactor ** (failures - 1))
+  return jitter === undefined ? cappedMs : cappedMs * (1 - jitter * world.random.fraction())
 }
 
 /** Commits `written` without replacing an earlier dead job with the same id. Resolves with false if the claim is lost. */

@@ -55,11 +55,12 @@ function successorIn(
   const options = putOf(keyIn(records.about, job.key))
   const given = options && (jsonObjectIn(options.value) as JobMetadata | undefined)
   const metadata = given ?? { ...DEFAULT_METADATA, fromDefaults: DEFAULT_NAMES }
-  const atMs = metadata.atMs ?? Math.floor(world.clock.wallMs())
+  const nowMs = Math.floor(world.clock.wallMs())
+  const atMs = metadata.atMs ?? nowMs
   // The key's version counts attempts, and none of its writes so far is one of the successor's.
   const writes = (about?.version ?? 0) + 1
   const added = [
-    records.about.op.put(job.key, { ...metadata, atMs, writes }),
+    records.about.op.put(job.key, { pushedMs: nowMs, ...metadata, atMs, writes }),
     ...delayOperations(records, job.key, pushed.value, atMs),
   ]
   const featureChecks = success.filter(({ type }) => type === 'packed')

@@ -10,7 +10,7 @@ import { batchName, MAX_PARKED_JOBS } from '../../../protocol/wire/index.ts'
 import { codecs, decodeValue } from '../../codec.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
 import type { ClaimRequest, Taken } from '../claims.ts'
-import { keyIn, type JobMetadata } from '../key-layout.ts'
+import { hasFirstKey, keyIn, type JobMetadata } from '../key-layout.ts'
 import { lacksBatches } from '../packed.ts'
 import { hasCode, pause, type Session } from '../session.ts'
 import { hasFlowSettings, settingsOf } from '../settings.ts'
@@ -135,13 +135,20 @@ export class ServerDispatch implements ClaimSource {
     }
     const batch = batchName(lease.id, mark)
     const prefixBytes = keyIn(session.records.jobs, '').length
-    return jobs.flatMap(({ job, about, isPacked }) => {
+    return jobs.flatMap(({ job, about, isPacked, createdMs }) => {
       if (job === undefined) return []
       const id = text(job.key.subarray(prefixBytes))
       // The job belongs to another queue under this one's key prefix.
       if (isNested(id)) throw nestedIn(session.records, id)
       const stored = { key: id, keyBytes: job.key, bytes: job.value, modRevision: job.modRevision }
-      return { job: stored, about: about && aboutOf(about), batch: isPacked === true ? batch : undefined }
+      const metadata = about && metadataIn(about)
+      const isDated = hasFirstKey(metadata?.value)
+      return {
+        job: stored,
+        about: metadata && withoutDueTime(metadata),
+        batch: isPacked === true ? batch : undefined,
+        createdMs: isDated ? createdMs : undefined,
+      }
     })
   }
 
@@ -157,10 +164,15 @@ export class ServerDispatch implements ClaimSource {
   }
 }
 
-/** Leaves out the due time: the servers found the job due, and a skewed local clock must not delay it again. */
-function aboutOf({ key, value: bytes, modRevision, version }: KeyValue): Taken['about'] {
-  const stored = decodeValue(METADATA, key, modRevision, bytes)
-  if (stored.atMs === undefined) return { value: stored, version }
-  const { atMs: _atMs, ...value } = stored
-  return { value, version }
+type About = NonNullable<Taken['about']>
+
+function metadataIn({ key, value, modRevision, version }: KeyValue): About {
+  return { value: decodeValue(METADATA, key, modRevision, value), version }
+}
+
+/** The servers found the job due, and a skewed local clock must not delay it again. */
+function withoutDueTime(about: About): About {
+  if (about.value.atMs === undefined) return about
+  const { atMs: _atMs, ...value } = about.value
+  return { value, version: about.version }
 }

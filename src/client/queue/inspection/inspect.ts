@@ -249,11 +249,14 @@ export async function retryDeadJob(
     group,
     pushedMs: atMs,
   } = known
+  const { maxBackoffMs, jitter } = known
   const optional = {
     ...(priority !== undefined && { priority }),
     ...(group !== undefined && { group }),
     ...(atMs !== undefined && { pushedMs: atMs }),
     ...(maxStalls !== undefined && { maxStalls }),
+    ...(maxBackoffMs !== undefined && { maxBackoffMs }),
+    ...(jitter !== undefined && { jitter }),
     ...(timeLimitMs !== undefined && { timeLimitMs }),
     ...(keepResult !== undefined && { keepResult }),
   }

@@ -1,8 +1,9 @@
 /** Makes a delayed job ready before its time. */
 import { failure, SkeinError } from '../../../platform/base/index.ts'
+import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
-import { DEFAULT_METADATA, dueKey } from '../key-layout.ts'
+import { dueKey, type JobMetadata, type Records } from '../key-layout.ts'
 import { revisionOf } from '../reused-ids.ts'
 import type { Session } from '../session.ts'
 
@@ -14,24 +15,34 @@ export async function promoteJob(
   id: string,
   options?: CallOptions,
 ): Promise<boolean> {
-  const { jobs, later, due, about } = records
+  const { jobs, later, about } = records
   const reads = [later.op.get(id), about.op.get(id), revisionOf(jobs, id)] as const
   let [delayed, known, readyAt] = (await commitUnconditionally(client, reads, options)).results
   for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
     if (delayed === undefined || readyAt > 0) return false
-    // With its start time, the next claim would delay the job again.
-    const { atMs, ...metadata } = known?.value ?? DEFAULT_METADATA
-    // Attempts are counted by the metadata key's version, so exclude this write from the count.
-    const undelayed = known === undefined ? [] : [about.op.put(id, { ...metadata, writes: metadata.writes + 1 })]
-    const unindexed = atMs === undefined ? [] : [due.op.delete(dueKey(atMs, id))]
     const outcome = await client
       .txn()
       .if(later.when(id).unchangedSince(delayed), about.when(id).unchangedSince(known), jobs.when(id).missing())
-      .do(...undelayed, jobs.op.put(id, delayed.bytes), later.op.delete(id), ...unindexed)
+      .do(...promotionOf(records, id, delayed.bytes, known?.value))
       .else(...reads)
       .commit(options)
     if (outcome.succeeded) return true
     ;[delayed, known, readyAt] = outcome.results
   }
   throw new SkeinError(failure('contended', `the job ${id} changed before each of ${ATTEMPTS} attempts`))
+}
+
+/** The operations that move a delayed job with this value and metadata. */
+export function promotionOf(
+  { jobs, later, due, about }: Records,
+  id: string,
+  value: Uint8Array,
+  known: JobMetadata | undefined,
+): readonly Operation<unknown>[] {
+  const move = [jobs.op.put(id, value), later.op.delete(id)]
+  if (known?.atMs === undefined) return move
+  // With its start time, the next claim would delay the job again.
+  const { atMs, ...metadata } = known
+  // Attempts are counted by the metadata key's version, so exclude this write from the count.
+  return [about.op.put(id, { ...metadata, writes: metadata.writes + 1 }), ...move, due.op.delete(dueKey(atMs, id))]
 }

@@ -1,5 +1,5 @@
 /** Pushes jobs to a queue: immediately, delayed, or as part of a transaction. */
-import { failure, SkeinError } from '../../../platform/base/index.ts'
+import { failure, refuse, SkeinError } from '../../../platform/base/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../../protocol/etcd/index.ts'
 import {
   DEFAULT_NAMES,
@@ -35,6 +35,7 @@ import {
 import { explainLackOfOrder, lacksBatches, packedOperation, type Batching } from '../packed.ts'
 import { isPacked } from '../inspection/packed-listing.ts'
 import { pushInOrder, type PushedInOrder } from './push-many.ts'
+import { replaceJob, type NewJob } from './replace.ts'
 import { settingsOf, secondsOf, type KeepTime } from '../settings.ts'
 
 /** A job's id, start time, priority and retry policy. */
@@ -62,6 +63,10 @@ export type PushOptions = {
   readonly backoffMs?: number
   /** The backoff multiplier for each further failure; 1 keeps it constant. Default: the queue's, or 2. */
   readonly backoffFactor?: number
+  /** The longest backoff, in milliseconds. Default: a day. */
+  readonly maxBackoffMs?: number
+  /** The fraction, from 0 to 1, by which each backoff is shortened at most, at random. Default: 0. */
+  readonly jitter?: number
   /**
    * The time limit per attempt. At the limit, `job.signal` aborts and the attempt fails. The worker takes its next job
    * only once the handler returns.
@@ -70,6 +75,16 @@ export type PushOptions = {
   /** Keeps the handler's result, up to 256 KiB of JSON, for this long after the job completes. See `queue.result`. */
   readonly keepResult?: KeepTime
 }
+
+/** The options of `push`. */
+export type SinglePushOptions = CallOptions &
+  PushOptions & {
+    /**
+     * With an `id`: replaces that job if it is waiting or delayed, as if it were cancelled and pushed again. Rejects with
+     * `already-exists` if it is active.
+     */
+    readonly replace?: boolean
+  }
 
 /** The options of `pushMany`: those of `push` for all jobs, and `each` for those that differ. */
 export type PushManyOptions<T> = Omit<PushOptions, 'id'> & {
@@ -81,7 +96,7 @@ export type PushManyOptions<T> = Omit<PushOptions, 'id'> & {
 export type PushOutcome = {
   /** The job's id. */
   readonly id: string
-  /** False if a job with this id already existed and nothing was added. */
+  /** False if a job with this id already existed, so that nothing was added, or that job was replaced. */
   readonly isNew: boolean
 }
 
@@ -91,7 +106,7 @@ type PushTimes = PushOptions & { readonly atMs?: number }
 type Host = { readonly client: StoreCalls; readonly records: Records; readonly clock: ClientEnvironment['clock'] }
 
 export type Pusher = {
-  push(value: Uint8Array, options: CallOptions & PushOptions): Promise<PushOutcome>
+  push(value: Uint8Array, options: SinglePushOptions): Promise<PushOutcome>
   pushMany(pushes: readonly Push[], options: CallOptions): Promise<readonly string[]>
   operation(value: Uint8Array, options: PushTimes): Operation<PushOutcome>
 }
@@ -265,8 +280,9 @@ export function createPusher(
   return {
     pushMany: async (pushes, options) => pushMany(host, pushes, options, pushSequence),
     async push(value, options) {
-      checkOptions(options)
-      return push(value, options).catch(async (error: unknown) => Promise.reject(explain(records, [options], error)))
+      checkOptions(options, true)
+      const pushed = options.replace === true ? replace(host, value, options) : push(value, options)
+      return pushed.catch(async (error: unknown) => Promise.reject(explain(records, [options], error)))
     },
     operation(value, options) {
       checkOptions(options)
@@ -276,6 +292,15 @@ export function createPusher(
       return addition(host, id, value, options)
     },
   }
+}
+
+async function replace(host: Host, value: Uint8Array, options: SinglePushOptions): Promise<PushOutcome> {
+  const { id } = options
+  if (id === undefined || isGeneratedId(id))
+    refuse('invalid-request', 'replace needs an id of your own, which names the job to replace')
+  const job = newJobOf(host.records, id, options, host.clock.wallMs())
+  const isNew = await replaceJob(host, { ...job, id, value, addition: addition(host, id, value, options) }, options)
+  return { id, isNew }
 }
 
 /** Names the option for which the servers have rejected a push. Returns other errors as they are. */
@@ -372,8 +397,8 @@ function rejectPackedId({ id }: PushOptions): void {
 /** Whether a job can share a key with others: it is small, and has no options. */
 function isPackable({ value, options }: { readonly value: Uint8Array; readonly options: PushTimes }): boolean {
   const { id, priority, delayMs, at, atMs, attempts, backoffMs, backoffFactor, timeLimitMs, keepResult } = options
-  const given =
-    id ?? priority ?? delayMs ?? at ?? atMs ?? attempts ?? backoffMs ?? backoffFactor ?? timeLimitMs ?? keepResult
+  const retries = attempts ?? backoffMs ?? backoffFactor ?? options.maxBackoffMs ?? options.jitter
+  const given = id ?? priority ?? delayMs ?? at ?? atMs ?? retries ?? timeLimitMs ?? keepResult
   return (
     (given ?? options.maxStalls ?? options.group) === undefined &&
     options.front !== true &&
@@ -402,28 +427,49 @@ function nothingSince({ jobs }: Records, revision: number): Comparison {
 }
 
 /** The operation that adds a job. It is a no-op if a caller-chosen id is in use. */
-function addition(
-  { client, records, clock }: Host,
-  id: string,
-  value: Uint8Array,
-  options: PushTimes,
-): Operation<PushOutcome> {
-  if (options.id !== undefined) checkClaimable(records, id)
-  const { group } = options
-  if (group !== undefined) checkGroupedId(records, id, group)
+function addition(host: Host, id: string, value: Uint8Array, options: PushTimes): Operation<PushOutcome> {
+  const { client, records, clock } = host
   const { jobs, later, about } = records
   const nowMs = clock.wallMs()
-  const { attempts, maxStalls, backoffMs, backoffFactor, timeLimitMs, keepResult } = options
   const atMs = startOf(options, nowMs)
-  const added =
-    atMs !== undefined && atMs > nowMs ? delayOperations(records, id, value, atMs) : [jobs.op.put(id, value)]
-  const isWide = isWidePlace(options)
-  // A generated id encodes a narrow priority. The servers read any other from the metadata.
-  const priority = (options.id === undefined && !isWide) || options.priority === 0 ? undefined : options.priority
-  const given = [priority, attempts, maxStalls, backoffMs, backoffFactor, timeLimitMs, keepResult, atMs, group]
-  const isUsual = !isWide && given.every((option) => option === undefined)
+  const isUsual = !needsMetadata(options)
   if (isUsual && options.id === undefined)
     return { request: jobs.op.put(id, value).request, read: () => ({ id, isNew: true }) }
+  const { metadata, before } = newJobOf(records, id, options, nowMs)
+  const added =
+    atMs !== undefined && atMs > nowMs ? delayOperations(records, id, value, atMs) : [jobs.op.put(id, value)]
+  const isNew = options.id === undefined ? [] : [jobs.when(id).missing(), later.when(id).missing()]
+  const { request, read } = client
+    .txn()
+    .if(...isNew)
+    // The metadata goes first, so that the servers index the job once, in its final place.
+    .do(...before, ...(isUsual ? [] : [about.op.put(id, metadata)]), ...added)
+    .nested()
+  return { request, read: (response) => ({ id, isNew: read(response).succeeded }) }
+}
+
+/** A generated id encodes a narrow priority. The servers read any other from the metadata. */
+const storedPriority = (options: PushOptions): number | undefined =>
+  (options.id === undefined && !isWidePlace(options)) || options.priority === 0 ? undefined : options.priority
+
+function needsMetadata(options: PushTimes): boolean {
+  const { delayMs, at, atMs, attempts, maxStalls, backoffMs, backoffFactor, maxBackoffMs, jitter } = options
+  const given = [delayMs, at, atMs, attempts, maxStalls, backoffMs, backoffFactor, maxBackoffMs, jitter]
+  given.push(storedPriority(options), options.timeLimitMs)
+  return (
+    isWidePlace(options) ||
+    (options.keepResult ?? options.group) !== undefined ||
+    given.some((one) => one !== undefined)
+  )
+}
+
+function newJobOf(records: Records, id: string, options: PushTimes, nowMs: number): NewJob {
+  const { group, attempts, maxStalls, backoffMs, backoffFactor, maxBackoffMs, jitter, timeLimitMs, keepResult } =
+    options
+  if (options.id !== undefined) checkClaimable(records, id)
+  if (group !== undefined) checkGroupedId(records, id, group)
+  const atMs = startOf(options, nowMs)
+  const priority = storedPriority(options)
   const fromDefaults = DEFAULT_NAMES.filter((name) => typeof options[name] !== 'number')
   const metadata: JobMetadata = {
     attempts: attempts ?? DEFAULT_METADATA.attempts,
@@ -432,6 +478,8 @@ function addition(
     // Attempts are counted by the metadata key's version, so exclude this first write from the count.
     writes: 1,
     ...(typeof maxStalls === 'number' && { maxStalls }),
+    ...(typeof maxBackoffMs === 'number' && { maxBackoffMs }),
+    ...(typeof jitter === 'number' && { jitter }),
     ...(typeof timeLimitMs === 'number' && { timeLimitMs }),
     ...(priority !== undefined && { priority }),
     ...(options.front === true && { front: true }),
@@ -441,19 +489,12 @@ function addition(
     ...(group !== undefined && { group }),
     ...(fromDefaults.length > 0 && { fromDefaults }),
   }
-  const isNew = options.id === undefined ? [] : [jobs.when(id).missing(), later.when(id).missing()]
   // Older servers would ignore the group or the priority. They reject this operation instead.
   const guard =
     (group ?? priority) === undefined ? [] : [packedOperation(records, group === undefined ? 'check' : 'control')]
-  if (isWide) guard.push(packedOperation(records, 'index'))
+  if (isWidePlace(options)) guard.push(packedOperation(records, 'index'))
   const stale = keepResult === undefined || options.id === undefined ? [] : [records.results.op.delete(id)]
-  const { request, read } = client
-    .txn()
-    .if(...isNew)
-    // The metadata goes first, so that the servers index the job once, in its final place.
-    .do(...guard, ...(isUsual ? [] : [about.op.put(id, metadata)]), ...added, ...stale)
-    .nested()
-  return { request, read: (response) => ({ id, isNew: read(response).succeeded }) }
+  return { metadata, before: [...guard, ...stale] }
 }
 
 /** A job that no worker can claim would wait for ever, although its push has succeeded. */
@@ -479,7 +520,12 @@ export function checkDelay(delayMs: number | undefined): void {
   throw new SkeinError(failure('invalid-request', message))
 }
 
-function checkOptions(options: PushOptions): void {
+export function checkBoolean(name: string, value: unknown): void {
+  if (typeof (value ?? false) !== 'boolean')
+    refuse('invalid-request', `${name} is true or false, not ${JSON.stringify(value)}`)
+}
+
+function checkOptions(options: SinglePushOptions, mayReplace = false): void {
   checkTypes(options)
   const { id, delayMs, at, priority, attempts, maxStalls, backoffMs, backoffFactor, timeLimitMs } = options
   const bad = (message: string): never => {
@@ -490,7 +536,9 @@ function checkOptions(options: PushOptions): void {
   if (id !== undefined && (Boolean(priority) || options.front === true) && isGeneratedId(id))
     bad(`the id ${id} has the form of a generated one, which sets its priority: choose another`)
   if (delayMs !== undefined && at !== undefined) bad('a job has either a delay or a date: leave out one of them')
-  if (typeof (options.front ?? false) !== 'boolean') bad(`front is true or false, not ${String(options.front)}`)
+  checkBoolean('front', options.front)
+  checkBoolean('replace', options.replace)
+  if (options.replace === true && !mayReplace) bad('only push has the option replace, because it reads the job first')
   checkDelay(delayMs)
   checkGroup(options.group)
   if (at !== undefined && !(at.getTime() >= 0)) bad('the date `at` is not valid')
@@ -505,6 +553,10 @@ function checkOptions(options: PushOptions): void {
   if (options.keepResult !== undefined && secondsOf(options.keepResult) === undefined)
     bad(`keepResult is a time such as 30m, 12h or 1d, up to ten years, not ${options.keepResult}`)
   if (backoffMs !== undefined && !(backoffMs >= 0)) bad(`backoffMs is 0 or more, not ${String(backoffMs)}`)
+  const { maxBackoffMs, jitter } = options
+  if (maxBackoffMs !== undefined && !(maxBackoffMs >= 0 && maxBackoffMs <= MAX_DELAY_MS))
+    bad(`maxBackoffMs is from 0 to ${MAX_DELAY_MS} (a hundred years), not ${String(maxBackoffMs)}`)
+  if (jitter !== undefined && !(jitter >= 0 && jitter <= 1)) bad(`jitter is from 0 to 1, not ${String(jitter)}`)
   if (backoffFactor !== undefined && !(backoffFactor >= 1))
     bad(`backoffFactor is 1 or more, not ${String(backoffFactor)}`)
 }

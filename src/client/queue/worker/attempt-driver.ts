@@ -7,12 +7,16 @@ import { explainMalformed } from '../commit/completion.ts'
 import { backoffMs, hasCode, pause, release, retain, type Session } from '../session.ts'
 import { CLAIMED, isReleased, transition } from './attempt.ts'
 import type { AttemptEffect, AttemptEvent, AttemptNotice, AttemptState, Ending } from './attempt.ts'
+import { outcomeOf, type AttemptOutcome } from './events.ts'
 import { warnOf } from './reporting.ts'
+
+export type OutcomeListener = (attempt: AttemptDriver, outcome: AttemptOutcome) => void
 
 /** The slot that runs an attempt. A job from `take` has none. */
 export interface AttemptOwner {
   readonly stopping: AbortSignal
   onNotice(attempt: AttemptDriver, notice: AttemptNotice): void
+  readonly onOutcome: OutcomeListener | undefined
   onHandlerChange(attempt: AttemptDriver): void
   /** Takes over a completion, which may then share a transaction. */
   defer(completion: PendingCompletion): void
@@ -30,6 +34,8 @@ export class AttemptDriver {
   /** Why the store has rejected the handler's own `complete` for good. Another attempt would meet the same. */
   malformed: SkeinError | undefined
   #state: AttemptState = CLAIMED
+  /** Hears of an attempt that ends before any slot has it, because lost workers have used up the job's attempts. */
+  #standIn: OutcomeListener | undefined
   /** The signal and its reason are created on demand: that is slow, and most handlers never read it. */
   #controller: AbortController | undefined
   #abortReason: (() => unknown) | undefined
@@ -77,6 +83,10 @@ export class AttemptDriver {
       if (waiter.isMet(this.#state)) waiter.resolve()
       else this.#waiters.push(waiter)
     }
+    if (event.type === 'declined' && this.owner === undefined) [this.#standIn] = this.session.outcomeListeners
+    const listener = this.owner?.onOutcome ?? this.#standIn
+    const outcome = listener && outcomeOf(before, event, state)
+    if (outcome !== undefined) listener?.(this, outcome)
   }
 
   /** Resolves once the condition holds. It is checked now, and after each event. */
@@ -101,7 +111,14 @@ export class AttemptDriver {
   }
 
   async reportProgress(json: string | undefined): Promise<void> {
-    if (await this.writer.progress(json)) return
+    if (!(await this.writer.progress(json))) this.#onFenced()
+  }
+
+  async setValue(bytes: Uint8Array): Promise<void> {
+    if (!(await this.writer.setValue(bytes))) this.#onFenced()
+  }
+
+  #onFenced(): never {
     const error = lost(this.claim.job.key)
     this.lose(error)
     throw error

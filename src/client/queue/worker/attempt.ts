@@ -15,8 +15,13 @@ export type Completion = {
   readonly operations: readonly Operation<unknown>[]
   readonly result?: unknown
 }
-/** With `isFinal`, the job is dead-lettered whatever attempts it has left. */
-export type FailedEnding = { readonly type: 'fail'; readonly error: unknown; readonly isFinal?: boolean }
+/** With `isFinal`, the job is dead-lettered whatever attempts it has left. `delayMs` replaces its backoff. */
+export type FailedEnding = {
+  readonly type: 'fail'
+  readonly error: unknown
+  readonly isFinal?: boolean
+  readonly delayMs?: number
+}
 /** Counts no attempt. With `atMs`, the job joins the back at that time. */
 export type Requeue = { readonly type: 'requeue'; readonly atMs?: number; readonly interruptions?: number }
 

@@ -4,14 +4,39 @@ import { checkedCodec, codecs, decodeValue, encodeValue, type Codec } from '../.
 import { checkOperations, type Operation } from '../../keys/transaction.ts'
 import { checkTypes } from '../../rpc/index.ts'
 import { warnUnknownOptions } from '../../unknown-options.ts'
-import { attemptOf } from '../claims.ts'
-import { checkDelay } from '../producer/push.ts'
+import { attemptOf, maxAttemptsOf, pushTimeField } from '../claims.ts'
+import { pushedMs } from '../key-layout.ts'
+import { checkBoolean, checkDelay } from '../producer/push.ts'
 import type { Job } from '../types.ts'
 import type { AttemptDriver } from './attempt-driver.ts'
+import type { WorkerEvent } from './events.ts'
 import { misplacedOperationIn } from './handler-result.ts'
+import type { Work } from './slot.ts'
 
 type RequeueOptions = NonNullable<Parameters<Job<unknown>['requeue']>[0]>
 const REQUEUE: OptionNames<RequeueOptions> = { delayMs: true }
+
+type FailOptions = NonNullable<Parameters<Job<unknown>['fail']>[1]>
+const FAIL: OptionNames<FailOptions> = { final: true, delayMs: true }
+
+/** What a worker calls for each attempt. The handler and the events get the same `Job`. */
+export function callbacksOf<T>(
+  codec: Codec<T>,
+  handle: (job: Job<T>) => Promise<unknown>,
+  onEvent: ((event: WorkerEvent<T>) => void) | undefined,
+): Pick<Work, 'handle' | 'onOutcome'> {
+  if (onEvent === undefined) return { handle: async (attempt) => handle(jobOf(attempt, codec)), onOutcome: undefined }
+  const jobs = new WeakMap<AttemptDriver, Job<T>>()
+  const shared = (attempt: AttemptDriver): Job<T> => {
+    const job = jobs.get(attempt) ?? jobOf(attempt, codec)
+    jobs.set(attempt, job)
+    return job
+  }
+  return {
+    handle: async (attempt) => handle(shared(attempt)),
+    onOutcome: (attempt, outcome) => onEvent({ ...outcome, job: shared(attempt) }),
+  }
+}
 
 export function jobOf<T>(attempt: AttemptDriver, codec: Codec<T>): Job<T> {
   const { claim, session } = attempt
@@ -21,13 +46,19 @@ export function jobOf<T>(attempt: AttemptDriver, codec: Codec<T>): Job<T> {
     id: job.key,
     token: claim.token,
     attempt: attemptOf(claim),
+    maxAttempts: maxAttemptsOf(claim),
+    pushedMs: pushTimeField(claim).pushedMs ?? pushedMs(job.key),
     group: claim.about?.value.group,
     held,
     complete: async (...operations) => complete(attempt, undefined, operations),
     completeWith: async (result, ...operations) => complete(attempt, result, operations),
     requeue: async (options = {}) => requeue(attempt, 'job.requeue', options),
     giveBack: async (options = {}) => requeue(attempt, 'job.giveBack', options),
-    fail: async (error) => attempt.call({ type: 'fail', error }),
+    fail: async (error, options) => fail(attempt, error, options ?? {}),
+    async setValue(value) {
+      await attempt.setValue(encodeValue(codec, job.keyBytes, value))
+      decoded = undefined
+    },
     async progress(progress) {
       const json = checkedCodec('progress', codecs.json(), session.warnSparingly)
       await attempt.reportProgress(
@@ -54,6 +85,15 @@ async function complete(
   const misplaced = misplacedOperationIn([result], () => attempt.notify({ type: 'operations-dropped' }))
   if (misplaced !== undefined) throw misplaced
   await attempt.call({ type: 'complete', operations, result })
+}
+
+async function fail(attempt: AttemptDriver, error: unknown, options: FailOptions): Promise<void> {
+  checkTypes(options)
+  warnUnknownOptions(attempt.session.warnSparingly, 'job.fail', options, FAIL)
+  const [isFinal, delayMs] = [options.final ?? false, options.delayMs ?? undefined]
+  checkBoolean('final', isFinal)
+  checkDelay(delayMs)
+  await attempt.call({ type: 'fail', error, isFinal, ...(delayMs !== undefined && { delayMs }) })
 }
 
 async function requeue(attempt: AttemptDriver, method: string, options: RequeueOptions): Promise<void> {

@@ -17,7 +17,7 @@ import { endingOf } from './handler-result.ts'
 import type { HungHandlers } from './hung-handlers.ts'
 
 /** What the slots of one worker share. */
-export type Work = Pick<AttemptOwner, 'stopping' | 'onNotice'> & {
+export type Work = Pick<AttemptOwner, 'stopping' | 'onNotice' | 'onOutcome'> & {
   readonly dispatcherOf: () => Dispatcher
   readonly handle: (attempt: AttemptDriver) => Promise<unknown>
   /** Aborted when the deadline of `stop` has passed. */
@@ -81,13 +81,14 @@ async function runBatch(
   dispatcher: Dispatcher,
   batch: readonly AttemptDriver[],
 ): Promise<readonly AttemptDriver[]> {
-  const { stopping, onNotice, hung } = work
+  const { stopping, onNotice, onOutcome, hung } = work
   const { session } = dispatcher
   const { clock } = session.world
   const finished: PendingCompletion[] = []
   const owner: AttemptOwner = {
     stopping,
     onNotice,
+    onOutcome,
     onHandlerChange: (attempt) => hung.update(attempt),
     defer: (completion) => void finished.push(completion),
   }

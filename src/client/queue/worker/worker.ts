@@ -11,12 +11,13 @@ import { metadataOf } from '../claims.ts'
 import { createGroupCommit } from '../commit/group-commit.ts'
 import { pause } from '../session.ts'
 import type { AttemptDriver } from './attempt-driver.ts'
+import type { WorkerEvent } from './events.ts'
 import { HungHandlers } from './hung-handlers.ts'
 import { errorOf, warnOf } from './reporting.ts'
 import { DECLINED, runSlot, type Work } from './slot.ts'
 
 /** The options of a queue's `work`. */
-export type WorkOptions = Pick<HoldOptions, 'ttlSeconds'> & {
+export type WorkOptions<T = unknown, R = unknown> = Pick<HoldOptions, 'ttlSeconds'> & {
   /** How many jobs run concurrently, from 0 to 10,000. Default: 1. */
   readonly concurrency?: number
   /** Aborting this signal stops the worker, as `Worker.stop` does. */
@@ -26,6 +27,11 @@ export type WorkOptions = Pick<HoldOptions, 'ttlSeconds'> & {
    * process warnings, at most one of each kind in ten minutes.
    */
   readonly onError?: (error: unknown, jobId: string | undefined) => void
+  /**
+   * Called when one of this worker's jobs starts, completes, fails, is dead-lettered or is lost. A crash can drop an
+   * event, so use it for logs and metrics.
+   */
+  readonly onEvent?: (event: WorkerEvent<T, R>) => void
 }
 
 /** The options of a worker's `stop`. */
@@ -55,13 +61,17 @@ const MAX_CONCURRENCY = 10_000
 const REQUEUE_TIMEOUT_MS = 5_000
 const STOP: OptionNames<StopOptions> = { withinMs: true }
 
-export function startWork(dispatcherOf: Work['dispatcherOf'], handle: Work['handle'], options: WorkOptions): Worker {
+export function startWork(
+  dispatcherOf: Work['dispatcherOf'],
+  { handle, onOutcome }: Pick<Work, 'handle' | 'onOutcome'>,
+  options: Omit<WorkOptions, 'onEvent'>,
+): Worker {
   checkTypes(options)
   const concurrency = options.concurrency ?? 1
   if (concurrency > MAX_CONCURRENCY)
     refuse('invalid-request', `concurrency is at most ${MAX_CONCURRENCY}, not ${concurrency}`)
   const [stopping, late, ended] = [new AbortController(), new AbortController(), new AbortController()]
-  const { world, records, closed } = dispatcherOf().session
+  const { world, records, closed, outcomeListeners } = dispatcherOf().session
   const onError =
     options.onError && callback(world.warn, `the function onError of a worker of ${records.name}`, options.onError)
   const claimErrors = createErrorReporter(
@@ -73,6 +83,7 @@ export function startWork(dispatcherOf: Work['dispatcherOf'], handle: Work['hand
   const work: Work = {
     dispatcherOf,
     handle,
+    onOutcome,
     stopping: stopping.signal,
     late: late.signal,
     claimErrors,
@@ -95,9 +106,11 @@ export function startWork(dispatcherOf: Work['dispatcherOf'], handle: Work['hand
   }
   const unsubscribes = [options.signal, closed].map((signal) => world.signals.on(signal, stopClaiming))
   if (options.signal?.aborted === true || closed.aborted) stopClaiming()
+  if (onOutcome !== undefined) outcomeListeners.add(onOutcome)
   const stopped = Promise.all(Array.from({ length: concurrency }, async () => runSlot(work))).then(async () => {
     await work.hung.published
     for (const unsubscribe of unsubscribes) unsubscribe()
+    if (onOutcome !== undefined) outcomeListeners.delete(onOutcome)
     ended.abort()
   })
   const stop: Worker['stop'] = async (given) => {

@@ -1,0 +1,70 @@
+/**
+ * Replaces a waiting or delayed job. A transaction cannot delete and recreate a key, and a put would keep the old job's
+ * place. So the new job is always written as a delayed one, and promoted at once if it has no delay.
+ */
+import { failure, refuse, SkeinError } from '../../../platform/base/index.ts'
+import type { Operation } from '../../keys/transaction.ts'
+import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
+import type { CallOptions } from '../../rpc/index.ts'
+import type { StoreCalls } from '../../store-calls.ts'
+import type { ClientEnvironment } from '../../wait-scope.ts'
+import { delayOperations } from '../delayed-jobs.ts'
+import { dueKey, type JobMetadata, type Records } from '../key-layout.ts'
+import { revisionOf } from '../reused-ids.ts'
+import { promotionOf } from './promote.ts'
+
+/** A job's metadata, and the operations that go before its keys. */
+export type NewJob = { readonly metadata: JobMetadata; readonly before: readonly Operation<unknown>[] }
+
+type Replacement = NewJob & {
+  readonly id: string
+  readonly value: Uint8Array
+  /** Adds the job unless its id is in use. */
+  readonly addition: Operation<{ readonly isNew: boolean }>
+}
+
+type Host = { readonly client: StoreCalls; readonly records: Records; readonly clock: ClientEnvironment['clock'] }
+
+/** In each round one of the producers that replace a job succeeds. */
+const ATTEMPTS = 100
+
+/** Resolves with true if there was no job to replace. */
+export async function replaceJob(host: Host, job: Replacement, { signal, timeoutMs }: CallOptions): Promise<boolean> {
+  const { client, records, clock } = host
+  const { jobs, claims, later, due, about } = records
+  const { id, value, metadata } = job
+  const options = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
+  const reads = [revisionOf(claims, id), revisionOf(jobs, id), revisionOf(later, id), about.op.get(id)] as const
+  for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
+    const { results } = await commitUnconditionally(client, [job.addition, ...reads], options)
+    const [{ isNew }, claimedAt, readyAt, delayedAt, known] = results
+    if (isNew) return true
+    if (claimedAt > 0) {
+      const hint = 'Its handler has the old value. Push again once it has ended, or use another id.'
+      refuse('already-exists', `the job ${id} was not replaced, because it is active`, hint)
+    }
+    const nowMs = Math.floor(clock.wallMs())
+    const atMs = metadata.atMs ?? nowMs
+    // The key's version counts attempts, and none of its writes so far is one of the new job's.
+    const written = { ...metadata, atMs, writes: (known?.version ?? 0) + 1 }
+    const oldDue = dueKey(known?.value.atMs ?? atMs, id)
+    const removals = [jobs.op.delete(id), ...(oldDue === dueKey(atMs, id) ? [] : [due.op.delete(oldDue)])]
+    const isUnchanged = [jobs.when(id).modRevision.equals(readyAt), later.when(id).modRevision.equals(delayedAt)]
+    const { succeeded, revision } = await client
+      .txn()
+      .if(claims.when(id).missing(), about.when(id).unchangedSince(known), ...isUnchanged)
+      .do(...job.before, ...removals, about.op.put(id, written), ...delayOperations(records, id, value, atMs))
+      .commit(options)
+    if (!succeeded) continue
+    if (atMs > nowMs) return false
+    // If this fails, the next take promotes the job.
+    await client
+      .txn()
+      .if(later.when(id).modRevision.equals(revision), jobs.when(id).missing())
+      .do(...promotionOf(records, id, value, written))
+      .commit(options)
+      .catch(() => undefined)
+    return false
+  }
+  throw new SkeinError(failure('contended', `the job ${id} changed before each of ${ATTEMPTS} attempts`))
+}
