@@ -70,7 +70,9 @@ export const SCENARIOS: readonly Scenario[] = [
   scenarioFrom(COUNTER),
   scenarioFrom(ELECTION),
   scenarioFrom(QUEUE, (stage, hooks) =>
-    hasWorkers(stage.seed) ? withWorkers(stage, hooks, { kind: hooks.state.kind }) : hooks,
+    hasWorkers(stage.seed)
+      ? withWorkers(stage, hooks, { kind: hooks.state.kind, hasJobOrder: hooks.state.kind !== 'ordinary' })
+      : hooks,
   ),
   scenarioFrom(RATE_LIMIT),
   LOST,

@@ -26,6 +26,7 @@ import { WAL_MUTANTS } from './mutants/wal.ts'
 import { MIGRATION_MUTANTS } from './mutants/migration.ts'
 import { NOTARY_MUTANTS } from './mutants/notary.ts'
 import { QUEUE_FLOW_MUTANTS } from './mutants/queue-flow.ts'
+import { JOB_CONTROL_MUTANTS } from './mutants/job-control.ts'
 import { WORKER_MUTANTS } from './mutants/worker.ts'
 import { QUEUE_MUTANTS } from './mutants/queue.ts'
 import { RAFT_MUTANTS } from './mutants/raft.ts'
@@ -60,6 +61,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...STORE_MUTANTS,
   ...QUEUE_MUTANTS,
   ...WORKER_MUTANTS,
+  ...JOB_CONTROL_MUTANTS,
   ...QUEUE_FLOW_MUTANTS,
   ...UNDO_MUTANTS,
   ...TRANSPORT_MUTANTS,

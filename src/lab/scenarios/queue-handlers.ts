@@ -1,10 +1,21 @@
 /** The application of `queue-workers.ts`: its jobs, and a worker whose handler does what each job says. */
-import { type Client, codecs, connectClient, type Job, type JobQueue } from '../../client/index.ts'
+import { type Client, codecs, connectClient, type Job, type JobQueue, type WorkerEvent } from '../../client/index.ts'
 import { DEFAULT_ATTEMPTS } from '../../platform/base/index.ts'
 import type { ExpectedJob } from './queue-work-checker.ts'
 import type { Stage } from '../run-case.ts'
 
-export const BEHAVIOURS = ['compete', 'fan-out', 'recur', 'progress', 'throw-once', 'throw', 'block', 'hang'] as const
+export const BEHAVIOURS = [
+  'compete',
+  'fan-out',
+  'recur',
+  'progress',
+  'throw-once',
+  'throw',
+  'block',
+  'hang',
+  'give-up',
+  'resume',
+] as const
 
 export type Task = {
   readonly name: string
@@ -12,6 +23,8 @@ export type Task = {
   /** The other jobs of its contest. */
   readonly rivals?: readonly string[]
   readonly padding?: string
+  /** Set by the handler of `resume`, with `setValue`. */
+  readonly isSaved?: boolean
 }
 
 /** The jobs of one phase of a run, and what its workers have observed. */
@@ -28,6 +41,8 @@ export const CONCURRENCY = 3
 const TTL_SECONDS = 5
 const TIMEOUT_MS = 3_000
 const BLOCK_MS = 200
+/** Longer than any leap of a clock, so that only `promote` ends it. */
+export const FOR_EVER_MS = 50 * 365 * 86_400_000
 
 export const tasksOf = (client: Client): JobQueue<Task> => client.queue<Task>('tasks')
 
@@ -50,6 +65,12 @@ export function startTaskWorker(stage: Stage, processName: string, phase: WorkPh
     const { name, behaviour } = job.value
     const expected = phase.jobs.get(name)
     if (expected !== undefined) expected.starts++
+    if (expected?.barredBy !== undefined && expected.isPromoted !== true)
+      stage.problems.push(
+        `worker-${expected.barredBy}: ${name} has started, although the store acknowledged that it will not`,
+      )
+    if (expected?.isSaved === true && job.value.isSaved !== true)
+      stage.problems.push(`worker-value: ${name} has lost the value that an earlier attempt set`)
     if (running.includes(name)) stage.problems.push(`worker-overlap: ${processName} runs ${name} twice at once`)
     if (running.push(name) > CONCURRENCY) stage.problems.push(`worker-slots: ${processName} runs ${running.join(', ')}`)
     try {
@@ -61,7 +82,17 @@ export function startTaskWorker(stage: Stage, processName: string, phase: WorkPh
       running.splice(running.indexOf(name), 1)
     }
   }
-  const options = { concurrency: CONCURRENCY, ttlSeconds: TTL_SECONDS, onError: () => undefined }
+  const onEvent = ({ type, job }: WorkerEvent<Task>): void => {
+    const expected = phase.jobs.get(job.value.name)
+    if (type === 'failed' && job.attempt >= job.maxAttempts)
+      stage.problems.push(
+        `worker-attempts: ${job.value.name} is retried after attempt ${job.attempt} of ${job.maxAttempts}`,
+      )
+    // The answer to a failure may arrive after another worker has finished the job.
+    const isFinished = expected?.reported === 'completed' || expected?.reported === 'dead'
+    if (expected !== undefined && type !== 'started' && type !== 'lost' && !isFinished) expected.reported = type
+  }
+  const options = { concurrency: CONCURRENCY, ttlSeconds: TTL_SECONDS, onError: () => undefined, onEvent }
   const worker = tasksOf(client).work(handle, options)
   return async () => {
     await worker.stop()
@@ -103,10 +134,26 @@ async function perform(client: Client, job: Job<Task>, { jobs, hang }: WorkPhase
     case 'hang':
       await hang()
       return []
+    case 'give-up':
+    case 'resume':
+      await endEarly(job, jobs.get(name))
+      return []
     case 'block':
     case 'return':
       return []
     default:
       return behaviour satisfies never
   }
+}
+
+/** Fails the job for good, or saves a step in its value and waits to be promoted. */
+async function endEarly(job: Job<Task>, expected: ExpectedJob | undefined): Promise<void> {
+  if (expected === undefined || job.value.isSaved === true) return
+  const isFinal = job.value.behaviour === 'give-up'
+  if (!isFinal) {
+    await job.setValue({ ...job.value, isSaved: true })
+    expected.isSaved = true
+  }
+  await job.fail(new Error('drawn'), isFinal ? { final: true } : { delayMs: FOR_EVER_MS })
+  expected.barredBy = isFinal ? 'final' : 'delay'
 }

@@ -8,12 +8,15 @@ import { checkQueueWork, type ExpectedJob } from './queue-work-checker.ts'
 import { type ScenarioHooks, several, type Stage } from '../run-case.ts'
 import { BEHAVIOURS, CONCURRENCY, DONE_PREFIX, startTaskWorker, tasksOf, WINNER_PREFIX } from './queue-handlers.ts'
 import type { Task, WorkPhase } from './queue-handlers.ts'
+import { checkExpiry, checkPlaces, debounce, promoteSaved } from './queue-operations.ts'
 import { startTemplate, type OperationContext, type ScenarioTemplate } from './scenario-template.ts'
 
 type WorkedQueue = {
   readonly kind: 'ordinary' | 'batched' | 'switched' | 'limited'
   /** Whether jobs must be small, because the store has a small quota. */
   readonly isSmall?: boolean
+  /** Whether the cluster has the feature level of wide priorities, `front` and `keepDead`. */
+  readonly hasJobOrder: boolean
 }
 
 type WorkRun = WorkedQueue & {
@@ -39,7 +42,7 @@ const BACKLOG = 30
 const CONTESTANTS = 3
 /** The second is too large to be packed, and two of the third to share a completion that retains them. */
 const SIZES_BYTES = [0, 5_000, 140_000] as const
-const RETRIES = { attempts: CONCURRENCY, backoffMs: 50 } as const
+const RETRIES = { attempts: CONCURRENCY, backoffMs: 50, maxBackoffMs: 80, jitter: 0.5 } as const
 const TIME_LIMIT_MS = 200
 const HANG_MS = 1_500
 const POLL_MS = 250
@@ -81,8 +84,9 @@ export function withWorkers(stage: Stage, hooks: ScenarioHooks, queue: WorkedQue
 const phaseOf = (hang: WorkPhase['hang']): WorkPhase => ({ jobs: new Map(), excusedAttempts: 0, hang })
 
 async function configure(client: Client, run: WorkRun): Promise<void> {
-  const { kind, configurations, stage, isSmall } = run
+  const { kind, configurations, stage, isSmall, hasJobOrder } = run
   await tasksOf(client).configure({
+    ...(hasJobOrder && { keepDead: '3650d' }),
     ...(stage.seed % 5 === 0 && isSmall !== true && { keepDone: '1h' }),
     ...(kind === 'limited' && { concurrency: CONCURRENCY + 1, groups: { concurrency: 1 } }),
     ...(kind === 'batched' && { batched: true }),
@@ -92,15 +96,21 @@ async function configure(client: Client, run: WorkRun): Promise<void> {
 }
 
 async function produce({ client, id, fraction, integer }: OperationContext, run: WorkRun): Promise<void> {
-  const { kind, underFaults, isSmall } = run
+  const { kind, underFaults, isSmall, hasJobOrder } = run
   if (run.configurations === 0 || (kind === 'switched' && fraction(0) < 0.05)) return configure(client, run)
+  if (fraction(10) < 0.05) return promoteSaved(client, underFaults)
   if (fraction(1) > 0.2 || underFaults.jobs.size > MAX_JOBS_UNDER_FAULTS) return undefined
   if (fraction(2) < 0.1) return push(client, underFaults, { id, behaviour: 'compete', count: BACKLOG })
+  if (fraction(11) < 0.15) return debounce(client, underFaults, id, fraction(12) < 0.5)
   const behaviour = BEHAVIOURS[integer(3, BEHAVIOURS.length)] ?? 'return'
+  const isGrouped = kind === 'limited' && fraction(6) < 0.7
   const options: PushOptions = {
     ...(fraction(4) < 0.5 && RETRIES),
     ...(fraction(5) < 0.2 && { keepResult: '1h' }),
-    ...(kind === 'limited' && fraction(6) < 0.7 && { group: `group-${integer(7, 3)}` }),
+    ...(isGrouped && { group: `group-${integer(7, 3)}` }),
+    ...(hasJobOrder && fraction(13) < 0.3 && { priority: integer(14, 2_001) - 1_000 }),
+    // Jobs at the front of a group would run in reverse.
+    ...(hasJobOrder && !isGrouped && fraction(15) < 0.2 && { front: true }),
   }
   const sizeBytes = isSmall === true || fraction(8) > 0.2 ? 0 : (SIZES_BYTES[integer(9, SIZES_BYTES.length)] ?? 0)
   const count = behaviour === 'hang' ? 1 : CONTESTANTS
@@ -121,6 +131,7 @@ async function push(client: Client, { jobs }: WorkPhase, burst: Burst): Promise<
       attempts: options.attempts ?? DEFAULT_ATTEMPTS,
       contest: behaviour === 'compete' ? `the contest of ${names[first]}` : undefined,
       follows: options.group === undefined ? undefined : names[i - 1],
+      givesUp: behaviour === 'give-up',
       isAcknowledged: false,
       starts: 0,
     })
@@ -136,10 +147,14 @@ async function settle(client: Client, run: WorkRun): Promise<void> {
   await drain(client, run, underFaults)
 
   const calm = phaseOf(async () => undefined)
+  if (run.hasJobOrder) stage.problems.push(...(await checkPlaces(client, calm)))
+  if (run.hasJobOrder && run.kind === 'limited') stage.problems.push(...(await checkPlaces(client, calm, 'ranked')))
+  await debounce(client, calm, 'debounced', false)
   await push(client, calm, { id: 'backlog', behaviour: 'compete', count: BACKLOG })
   await push(client, calm, { id: 'with-options', behaviour: 'compete', count: 2 * CONTESTANTS, options: RETRIES })
   for (const behaviour of BEHAVIOURS) await push(client, calm, { id: behaviour, behaviour, count: 1, options: RETRIES })
   await drain(client, run, calm)
+  if (run.hasJobOrder) await expireDeadJobs(client, run, calm)
 
   // The hung job has an attempt for each of the worker's slots, and the healthy ones come after all of them.
   const hung = phaseOf(async () => new Promise(() => undefined))
@@ -150,6 +165,15 @@ async function settle(client: Client, run: WorkRun): Promise<void> {
   if (run.completed < BACKLOG) stage.problems.push(`worker-unreached: handlers completed only ${run.completed} jobs`)
 }
 
+async function expireDeadJobs(client: Client, { stage }: WorkRun, phase: WorkPhase): Promise<void> {
+  const { simulation, problems } = stage
+  const untilMs = simulation.nowMs + STALL_MS
+  const pause = async (): Promise<boolean> => simulation.sleep(POLL_MS).then(() => simulation.nowMs < untilMs)
+  const stop = startTaskWorker(stage, 'task-worker0', phase)
+  problems.push(...(await checkExpiry(client, 'give-up.0', pause)))
+  await stop()
+}
+
 /** Runs a worker until only `hungJobs` are left, and checks the jobs of the phase. */
 async function drain(client: Client, run: WorkRun, phase: WorkPhase, hungJobs = 0): Promise<void> {
   const { simulation, problems } = run.stage
@@ -158,6 +182,7 @@ async function drain(client: Client, run: WorkRun, phase: WorkPhase, hungJobs = 
   for (const untilMs = simulation.nowMs + STALL_MS; ; await simulation.sleep(POLL_MS)) {
     const { waiting, active, delayed } = await queue.counts()
     if (waiting + active + delayed <= hungJobs) break
+    if (delayed > 0) await promoteSaved(client, phase)
     if (simulation.nowMs < untilMs) continue
     problems.push(`worker-stalled: ${waiting} jobs still wait, ${active} are active and ${delayed} delayed`)
     return void stop()
@@ -169,5 +194,5 @@ async function drain(client: Client, run: WorkRun, phase: WorkPhase, hungJobs = 
   const dead = new Set<string>()
   for await (const { value } of queue.dead.list()) dead.add(value.name)
   run.completed = done.size
-  problems.push(...checkQueueWork({ ...phase, done, winners, dead }))
+  problems.push(...checkQueueWork({ ...phase, done, winners, dead, isCalm: phase !== run.underFaults }))
 }

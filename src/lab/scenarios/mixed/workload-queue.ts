@@ -53,7 +53,11 @@ export const JOBS: MixedWorkload = {
         done: (revision, untilRevision) => void undone.push({ older, revision, untilRevision }),
       }
     }
-    const worked = withWorkers(stage, hooks, { kind: hooks.state.kind, isSmall: mix.operators.includes('quota') })
+    const worked = withWorkers(stage, hooks, {
+      kind: hooks.state.kind,
+      isSmall: mix.operators.includes('quota'),
+      hasJobOrder: levelOfMix(mix) >= LEVELS.jobOrder,
+    })
     return { ...worked, clients: { ...worked.clients, ...slow.clients }, revertible: { prefix: 'jobs/', mark } }
   },
 }
