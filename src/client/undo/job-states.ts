@@ -26,7 +26,7 @@ export type JobName = { readonly queue: KeyName; readonly id: KeyName }
 
 type JobInBatch = { readonly batch: KeyName; readonly value: Uint8Array }
 
-export type JobState = JobName & {
+export type JobAtRevisions = JobName & {
   /** Undefined for a key with a lease, which is no part of a job. */
   readonly own: Readonly<Record<Section, Versions | undefined>>
   readonly claim: Versions
@@ -38,7 +38,7 @@ export type JobState = JobName & {
 export interface JobStates {
   /** Reads the keys of many jobs ahead of `of`. */
   load(jobs: readonly JobName[]): Promise<void>
-  of(job: JobName): Promise<JobState>
+  of(job: JobName): Promise<JobAtRevisions>
   /** The jobs that wait in a segment, by id. */
   waitingIn(queue: KeyName, segment: string): Promise<Both<ReadonlyMap<string, Uint8Array>>>
 }
@@ -103,7 +103,7 @@ export function createJobStates(snapshots: Snapshots): JobStates {
         const versions = snapshots.get(`${queue}${section}/${id}`)
         return [section, hasLease(versions.old) || hasLease(versions.now) ? undefined : versions]
       }
-      const own = Object.fromEntries(SECTIONS.map(unleased)) as JobState['own']
+      const own = Object.fromEntries(SECTIONS.map(unleased)) as JobAtRevisions['own']
       const unpacked = { queue, id, own, claim: snapshots.get(`${queue}claims/${id}`) }
       const segment = locateJob(id)?.segment
       const nowhere = { old: undefined, now: undefined }

@@ -16,7 +16,7 @@ import { prefixInterval } from '../bytes.ts'
 import { codecs } from '../codec.ts'
 import { when } from '../keys/transaction.ts'
 import { CURSOR, SETTINGS } from '../queue/key-layout.ts'
-import type { JobName, JobState, JobStates } from './job-states.ts'
+import type { JobName, JobAtRevisions, JobStates } from './job-states.ts'
 import { jobsNamedBy, keepsWaiting, SECTIONS, segmentKey } from './job-states.ts'
 import { enforces, hasOrderedGroups, queueRulesIn } from './queue-rules.ts'
 import { dueKeysOf, revertJob } from './revert-job.ts'
@@ -82,7 +82,7 @@ async function ownKeySteps(
   name: KeyName,
   key: Versions,
 ): Promise<readonly UndoStep[] | undefined> {
-  let job: JobState | undefined
+  let job: JobAtRevisions | undefined
   for (const candidate of jobsNamedBy(name)) {
     const state = await reader.jobs.of(candidate)
     if (job === undefined || countKeys(state) > countKeys(job)) job = state
@@ -94,25 +94,25 @@ async function ownKeySteps(
   return key.old === undefined && job.own.later?.now !== undefined ? [] : undefined
 }
 
-function countKeys({ own, claim }: JobState): number {
+function countKeys({ own, claim }: JobAtRevisions): number {
   return [...Object.values(own), claim].filter((one) => (one?.old ?? one?.now) !== undefined).length
 }
 
 /** The keys whose difference can change a job. */
-function homesOf({ queue, id, own, waiting, held }: JobState): readonly KeyName[] {
+function homesOf({ queue, id, own, waiting, held }: JobAtRevisions): readonly KeyName[] {
   const hasMoved = (waiting.old ?? waiting.now) !== undefined && !keepsWaiting(waiting.old, waiting.now)
   const packed = hasMoved ? [segmentKey(queue, locateJob(id)?.segment ?? ''), queue + CURSOR] : []
   const unpacked = SECTIONS.filter((section) => own[section] !== undefined).map((one) => `${queue}${one}/${id}`)
   return [held.old?.batch, ...packed, ...unpacked, held.now?.batch].filter((name) => name !== undefined)
 }
 
-async function firstHome({ snapshots }: QueueReader, job: JobState): Promise<KeyName | undefined> {
+async function firstHome({ snapshots }: QueueReader, job: JobAtRevisions): Promise<KeyName | undefined> {
   const homes = homesOf(job)
   await snapshots.load(homes)
   return homes.find((name) => differs(snapshots.get(name)) && snapshots.isInRange(snapshots.get(name).key))
 }
 
-async function stepsOfJob(reader: QueueReader, cause: KeyName, job: JobState): Promise<readonly UndoStep[]> {
+async function stepsOfJob(reader: QueueReader, cause: KeyName, job: JobAtRevisions): Promise<readonly UndoStep[]> {
   if ((await firstHome(reader, job)) !== cause) return []
   const step = await revertJob(reader.snapshots, job)
   if (step === undefined) return []

@@ -10,12 +10,12 @@ import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { codecs } from '../codec.ts'
 import { when } from '../keys/transaction.ts'
 import { attemptsOf, dueKey, type JobMetadata } from '../queue/key-layout.ts'
-import { keepsWaiting, SECTIONS, type JobState, type Section } from './job-states.ts'
+import { keepsWaiting, SECTIONS, type JobAtRevisions, type Section } from './job-states.ts'
 import { differs, hasLease, type KeyName, type Side, type Snapshots } from './snapshots.ts'
 import type { KeyChange, UndoStep } from './step.ts'
 
 /** The step that reverts a job, or undefined if the job needs none. */
-export async function revertJob(snapshots: Snapshots, job: JobState): Promise<UndoStep | undefined> {
+export async function revertJob(snapshots: Snapshots, job: JobAtRevisions): Promise<UndoStep | undefined> {
   const { own, claim, waiting, held } = job
   if (keepsWaiting(waiting.old, waiting.now)) return undefined
   const readyValue = own.jobs?.old?.value ?? held.old?.value ?? waiting.old
@@ -48,7 +48,11 @@ export async function revertJob(snapshots: Snapshots, job: JobState): Promise<Un
   return { type: 'write', changes, guards }
 }
 
-function leaveToWorker(job: JobState, oldValue: Uint8Array | undefined, activeValue: Uint8Array): UndoStep | undefined {
+function leaveToWorker(
+  job: JobAtRevisions,
+  oldValue: Uint8Array | undefined,
+  activeValue: Uint8Array,
+): UndoStep | undefined {
   const { queue, id, own } = job
   const isSameJob = oldValue !== undefined && equalBytes(oldValue, activeValue)
   const key = fromLatin1(`${queue}jobs/${id}`)
@@ -67,7 +71,7 @@ function leaveToWorker(job: JobState, oldValue: Uint8Array | undefined, activeVa
 }
 
 /** The keys that index the job by its due time, at either revision. */
-export function dueKeysOf({ queue, id, own }: JobState): readonly KeyName[] {
+export function dueKeysOf({ queue, id, own }: JobAtRevisions): readonly KeyName[] {
   const at = (side: Side): readonly KeyName[] => {
     const atMs = own.later?.[side] === undefined ? undefined : metadataIn(own.about?.[side])?.atMs
     return typeof atMs === 'number' ? [`${queue}due/${dueKey(atMs, id)}`] : []
@@ -79,7 +83,7 @@ export function dueKeysOf({ queue, id, own }: JobState): readonly KeyName[] {
  * The value for `about/ID`. Attempts are counted by that key's version, which cannot be reverted, so `writes` makes up
  * for it. An attempt that was running at the target does not count, or a job on its last one would never run again.
  */
-function revertedMetadata({ own: { about }, claim }: JobState): Uint8Array | undefined {
+function revertedMetadata({ own: { about }, claim }: JobAtRevisions): Uint8Array | undefined {
   const old = metadataIn(about?.old)
   if (about?.old === undefined || old === undefined) return about?.old?.value
   const running = hasLease(claim.old) ? 1 : 0

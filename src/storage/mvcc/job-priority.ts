@@ -7,6 +7,7 @@
  */
 import { concatBytes, documentText, latin1, readU53, writeU32 } from '../../platform/base/index.ts'
 import { MAX_NARROW_PRIORITY, MAX_PRIORITY } from '../../protocol/wire/index.ts'
+import { READY_BYTES } from './key-layout.ts'
 import { storedValue } from './version-encoding.ts'
 
 export const NO_PRIORITY = 9
@@ -62,6 +63,12 @@ export function orderOf(rank: number, turn: Uint8Array): Uint8Array {
   head[0] = bandOf(rank)
   writeU32(head, WIDE_RANK_AT, rank)
   return concatBytes([head, rank % 2 === 0 ? inverted(turn) : turn])
+}
+
+/** An entry of the list of free jobs, at another rank. */
+export function withRank(freeKey: Uint8Array, rank: number): Uint8Array {
+  const order = freeKey.subarray(READY_BYTES)
+  return concatBytes([freeKey.subarray(0, READY_BYTES), orderOf(rank, turnIn(order)), idAfter(order)])
 }
 
 const isWideOrder = (order: Uint8Array): boolean => readU53(order, 1) === 0

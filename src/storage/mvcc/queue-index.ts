@@ -54,19 +54,11 @@ import { FinishedIndex } from './finished-index.ts'
 import { GroupIndex } from './group-index.ts'
 import { lacksRanks, sectionAt, SECTIONS, type IndexedQueue, type Section } from './indexed-queue.ts'
 import { IndexLists } from './index-lists.ts'
-import {
-  bandOf,
-  idAfter,
-  isWide,
-  NO_PRIORITY,
-  ORDER_BYTES,
-  orderOf,
-  rankInId,
-  rankInMetadata,
-  turnIn,
-} from './job-priority.ts'
+import { bandOf, idAfter, isWide, NO_PRIORITY, ORDER_BYTES } from './job-priority.ts'
+import { rankInId, rankInMetadata, turnIn, withRank } from './job-priority.ts'
 import { groupIn } from './job-record.ts'
 import { keyFits, newestKey, queueKey, READY_BYTES, readyKey } from './key-layout.ts'
+import { readQueue, writeQueue } from './queue-record.ts'
 import { NO_SETTINGS, readSettings, type QueueSettings } from './queue-settings.ts'
 import { isTombstone, storedKey, storedLayout, storedLease, storedSub, storedValue } from './version-encoding.ts'
 import { CHANGE_STEPS, type Slice, type Work } from './time-slice.ts'
@@ -86,12 +78,6 @@ const AFTER_JOBS = utf8('jobs0')
 
 /** The lists of a queue's index. The numbers are stored in engine keys. */
 const LIST = { free: 0, due: 1, segments: 2, held: 3, lost: 4 } as const
-/** In place of a list: the record that holds `packedFrom`. */
-const PACKED_STATE = 5
-/** The same for `flowFrom`. */
-const FLOW_STATE = 6
-/** The same for `orderFrom`. */
-const ORDER_STATE = 18
 /** The sections that each backfill covers, in key order. */
 const PACKED_SECTIONS = ['about', 'held', 'segments'] as const
 const FLOW_SECTIONS = ['about', 'claims', 'groups', 'held'] as const
@@ -379,39 +365,15 @@ export class QueueIndex {
   }
 
   #save(writer: EngineWriter, queue: IndexedQueue): void {
-    const { prefix, number, restFrom = EMPTY, seesPacked, packedFrom = EMPTY, isControlled, flowFrom = EMPTY } = queue
-    if (queue.isOrdered) writer.put(readyKey(this.#space, number, ORDER_STATE, 0), queue.orderFrom ?? EMPTY)
-    if (seesPacked) writer.put(readyKey(this.#space, number, PACKED_STATE, 0), packedFrom)
-    if (isControlled) writer.put(readyKey(this.#space, number, FLOW_STATE, 0), flowFrom)
-    const record = new Uint8Array(4 + restFrom.length)
-    writeU32(record, 0, number)
-    record.set(restFrom, 4)
-    writer.put(queueKey(this.#space, prefix), record)
+    writeQueue(writer, this.#space, queue)
     this.#last = undefined
   }
 
   #findPrefix(prefix: Uint8Array): IndexedQueue | undefined {
     if (this.#last !== undefined && equalBytes(this.#last.prefix, prefix)) return this.#last
-    const record = keyFits(prefix) ? this.#reader.get(queueKey(this.#space, prefix)) : undefined
-    if (record === undefined) return undefined
-    const restFrom = record.length === 4 ? undefined : record.subarray(4)
-    const number = readU32(record, 0)
-    const state = this.#reader.get(readyKey(this.#space, number, PACKED_STATE, 0))
-    const packedFrom = state?.length === 0 ? undefined : state
-    const flow = state && this.#reader.get(readyKey(this.#space, number, FLOW_STATE, 0))
-    const control = { isControlled: flow !== undefined, flowFrom: flow?.length === 0 ? undefined : flow }
-    const order = state && this.#reader.get(readyKey(this.#space, number, ORDER_STATE, 0))
-    // Copy the queue's key prefix, so that the lookup cache does not retain the request's buffer.
-    return (this.#last = {
-      prefix: prefix.slice(),
-      number,
-      restFrom,
-      seesPacked: state !== undefined,
-      packedFrom,
-      ...control,
-      isOrdered: order !== undefined,
-      orderFrom: order?.length === 0 ? undefined : order,
-    })
+    const queue = readQueue(this.#reader, this.#space, prefix)
+    if (queue !== undefined) this.#last = queue
+    return queue
   }
 
   #followIn(
@@ -617,11 +579,6 @@ export function packedOrder(id: Uint8Array, revision: number): Uint8Array {
 
 function readsPriority({ seesPacked }: IndexedQueue, id: Uint8Array): boolean {
   return seesPacked && !isGeneratedId(latin1(id))
-}
-
-function withRank(freeKey: Uint8Array, rank: number): Uint8Array {
-  const order = freeKey.subarray(READY_BYTES)
-  return concatBytes([freeKey.subarray(0, READY_BYTES), orderOf(rank, turnIn(order)), idAfter(order)])
 }
 
 function liveOf(stored: Uint8Array | undefined): Uint8Array | undefined {

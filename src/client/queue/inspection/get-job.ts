@@ -3,7 +3,7 @@ import type { Codec } from '../../codec.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { doneJob } from '../completed-jobs.ts'
 import type { JobFailure } from '../job-failure.ts'
-import { deadStatusOf, readJobs, unfinishedStatusOf, type QueueReader } from './job-status.ts'
+import { deadStatusOf, readJobs, unfinishedStatusOf, type JobReader } from './job-status.ts'
 
 /** What `JobQueue.get` reports about a job that has not completed. */
 export type JobDetails<T> = {
@@ -66,7 +66,7 @@ export type JobStatus<T> =
 
 /** Resolves with the latest job that has this id, or undefined if there is none. */
 export async function getJob<T>(
-  host: QueueReader,
+  host: JobReader,
   codec: Codec<T>,
   id: string,
   options?: CallOptions,

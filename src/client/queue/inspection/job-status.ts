@@ -19,7 +19,7 @@ import type { JobDetails, JobStatus } from './get-job.ts'
 import { metadataIn } from './inspect.ts'
 import { heldJobsIn, waitingIn, type HeldJob } from './packed-listing.ts'
 
-export type QueueReader = Pick<Session, 'client' | 'records'>
+export type JobReader = Pick<Session, 'client' | 'records'>
 
 type OwnKeys = {
   readonly ready: Entry<Uint8Array> | undefined
@@ -50,7 +50,7 @@ export const JOBS_PER_READ = 32
 
 /** Reads the batches too, unless the caller gives the jobs in them. */
 export async function readJobs(
-  host: QueueReader,
+  host: JobReader,
   ids: readonly string[],
   batched: readonly HeldJob[] | undefined,
   options?: CallOptions,
@@ -93,7 +93,7 @@ export async function readJobs(
   return withCreationTimes(host, stored, options)
 }
 
-function together<T>({ client }: QueueReader, reads: readonly Operation<T>[]): Operation<readonly T[]> {
+function together<T>({ client }: JobReader, reads: readonly Operation<T>[]): Operation<readonly T[]> {
   const { request, read } = client
     .txn()
     .do(...reads)
@@ -101,7 +101,7 @@ function together<T>({ client }: QueueReader, reads: readonly Operation<T>[]): O
   return { request, read: (response) => read(response).results as readonly T[] }
 }
 
-function ownKeysOf({ client, records }: QueueReader, id: string): Operation<OwnKeys> {
+function ownKeysOf({ client, records }: JobReader, id: string): Operation<OwnKeys> {
   const { jobs, claims, later, about, dead, why } = records
   const { request, read } = client
     .txn()
@@ -119,7 +119,7 @@ function ownKeysOf({ client, records }: QueueReader, id: string): Operation<OwnK
 
 /** A job with only an id or a narrow priority has no metadata, which would slow its queue. The servers' history dates it. */
 async function withCreationTimes(
-  { client, records }: QueueReader,
+  { client, records }: JobReader,
   jobs: readonly StoredJobKeys[],
   options?: CallOptions,
 ): Promise<readonly StoredJobKeys[]> {

@@ -13,7 +13,7 @@ import { CURSOR, dueKey, readDueKey } from '../key-layout.ts'
 import { lacksAction, packedOperation } from '../packed.ts'
 import { hasCode } from '../session.ts'
 import type { JobStatus } from './get-job.ts'
-import { deadStatusOf, JOBS_PER_READ, readJobs, unfinishedStatusOf, type QueueReader } from './job-status.ts'
+import { deadStatusOf, JOBS_PER_READ, readJobs, unfinishedStatusOf, type JobReader } from './job-status.ts'
 import { heldJobs, waitingIn, type HeldJob } from './packed-listing.ts'
 
 /** The states of a job. */
@@ -27,7 +27,7 @@ export type ListJobsOptions<State extends JobState = JobState> = CallOptions & {
   readonly limit?: number
 }
 
-type Listing<T> = QueueReader & {
+type Listing<T> = JobReader & {
   readonly codec: Codec<T>
   readonly options: CallOptions
   readonly pageSize: number
@@ -38,7 +38,7 @@ type IndexedState = keyof typeof JOB_LIST
 const STATES: readonly JobState[] = ['active', 'waiting', 'delayed', 'dead', 'done']
 
 export function listJobs<T>(
-  host: QueueReader,
+  host: JobReader,
   codec: Codec<T>,
   given: ListJobsOptions = {},
 ): AsyncIterable<JobStatus<T>> {

@@ -23,13 +23,21 @@ type Replacement = NewJob & {
   readonly addition: Operation<{ readonly isNew: boolean }>
 }
 
-type Host = { readonly client: StoreCalls; readonly records: Records; readonly clock: ClientEnvironment['clock'] }
+type ReplaceHost = {
+  readonly client: StoreCalls
+  readonly records: Records
+  readonly clock: ClientEnvironment['clock']
+}
 
 /** In each round one of the producers that replace a job succeeds. */
 const ATTEMPTS = 100
 
 /** Resolves with true if there was no job to replace. */
-export async function replaceJob(host: Host, job: Replacement, { signal, timeoutMs }: CallOptions): Promise<boolean> {
+export async function replaceJob(
+  host: ReplaceHost,
+  job: Replacement,
+  { signal, timeoutMs }: CallOptions,
+): Promise<boolean> {
   const { client, records, clock } = host
   const { jobs, claims, later, due, about } = records
   const { id, value, metadata } = job
