@@ -42,7 +42,7 @@ const TTL_SECONDS = 5
 const TIMEOUT_MS = 3_000
 const BLOCK_MS = 200
 /** Longer than any leap of a clock, so that only `promote` ends it. */
-export const FOR_EVER_MS = 50 * 365 * 86_400_000
+export const FOR_EVER_MS: number = 50 * 365 * 86_400_000
 
 export const tasksOf = (client: Client): JobQueue<Task> => client.queue<Task>('tasks')
 

@@ -14,7 +14,7 @@ export const NO_PRIORITY = 9
 
 /** A revision and a sub revision. */
 export const TURN_BYTES = 12
-export const ORDER_BYTES = 1 + TURN_BYTES
+export const ORDER_BYTES: number = 1 + TURN_BYTES
 const WIDE_RANK_AT = 9
 
 /** The band after all narrow ranks. */

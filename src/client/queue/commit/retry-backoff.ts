@@ -8,7 +8,7 @@ import { renameDeadJob, withEarlierRecords } from '../reused-ids.ts'
 import { commitFenced, hasCode, type Session } from '../session.ts'
 import type { FailedEnding } from '../worker/attempt.ts'
 
-const DEFAULT_MAX_BACKOFF_MS = 86_400_000
+const MAX_BACKOFF_MS = 86_400_000
 
 /** Schedules a retry with backoff, or dead-letters the job and resolves with true. */
 export async function writeFailure(
@@ -56,7 +56,7 @@ export async function writeFailure(
 
 /** Jitter only shortens the backoff, and comes after the cap, so that jobs at the cap spread out too. */
 function retryDelayMs({ world }: Session, policy: JobMetadata, failures: number): number {
-  const { backoffMs, backoffFactor, maxBackoffMs = DEFAULT_MAX_BACKOFF_MS, jitter } = policy
+  const { backoffMs, backoffFactor, maxBackoffMs = MAX_BACKOFF_MS, jitter } = policy
   // The power may overflow, and zero times infinity is not a number.
   const cappedMs = backoffMs === 0 ? 0 : Math.min(maxBackoffMs, backoffMs * backoffFactor ** (failures - 1))
   return jitter === undefined ? cappedMs : cappedMs * (1 - jitter * world.random.fraction())
