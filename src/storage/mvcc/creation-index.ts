@@ -28,8 +28,8 @@ const MAX_CHANGES = 4_096
 const NEEDED_KEYS = 2
 
 type Budget = { left: number }
-type Entry = { readonly key: string; readonly createRevision: number; readonly isWaiter: boolean }
-type Source = { readonly reader: EngineReader; readonly space: SpaceId }
+type IndexedKey = { readonly key: string; readonly createRevision: number; readonly isWaiter: boolean }
+type IndexedSpace = { readonly reader: EngineReader; readonly space: SpaceId }
 
 /** `pairs` are in key order and include all that the response needs. `count` is the number of keys in the range. */
 type Candidates = { readonly pairs: readonly Uint8Array[]; readonly count: number }
@@ -43,7 +43,7 @@ export function collectCandidates(collector: RangeCollector, { pairs, count }: C
 }
 
 export class CreationIndexes {
-  readonly #source: Source
+  readonly #source: IndexedSpace
   readonly #compactedRevision: () => number
   /** By range, least recently used first. */
   readonly #indexes = new Map<string, { readonly index: RangeIndex; readonly sizeBytes: number }>()
@@ -109,19 +109,19 @@ class RangeIndex {
   readonly compactedRevision: number
   buildRecords = 0
   sizeBytes = 0
-  readonly #source: Source
+  readonly #source: IndexedSpace
   readonly #start: Uint8Array
   readonly #end: Uint8Array
   #revision: number
   /** The part of the range that the build has yet to read. */
   #unread: Interval | undefined
   #isTooLarge = false
-  readonly #entries = new Map<string, Entry>()
+  readonly #entries = new Map<string, IndexedKey>()
   /** Both lists are sorted by `compareEntries`, once the build is complete. */
-  #all: Entry[] = []
-  #waiters: Entry[] = []
+  #all: IndexedKey[] = []
+  #waiters: IndexedKey[] = []
 
-  constructor(source: Source, { key, rangeEnd }: RangeRequest, revision: number, compactedRevision: number) {
+  constructor(source: IndexedSpace, { key, rangeEnd }: RangeRequest, revision: number, compactedRevision: number) {
     this.#source = source
     // Copies, because these are views that would keep a whole request or log batch in memory.
     this.#start = new Uint8Array(key)
@@ -183,7 +183,7 @@ class RangeIndex {
     this.#waiters = this.#all.filter(({ isWaiter }) => isWaiter)
   }
 
-  #add(stored: Uint8Array): Entry {
+  #add(stored: Uint8Array): IndexedKey {
     const key = latin1(storedKey(stored))
     const { createRevision } = storedLayout(stored)
     const entry = { key, createRevision, isWaiter: isWaiterOf(this.#start, stored) }
@@ -204,7 +204,7 @@ class RangeIndex {
     for (const list of this.#listsOf(entry)) list.splice(positionOf(list, entry), 0, entry)
   }
 
-  #listsOf({ isWaiter }: Entry): readonly Entry[][] {
+  #listsOf({ isWaiter }: IndexedKey): readonly IndexedKey[][] {
     return isWaiter ? [this.#all, this.#waiters] : [this.#all]
   }
 
@@ -231,17 +231,20 @@ class RangeIndex {
 }
 
 /** Yields the entries that pass the request's filter, in its order. Equal create revisions are always in key order. */
-function* inRequestedOrder(list: readonly Entry[], { sortOrder, maxCreateRevision }: RangeRequest): Generator<Entry> {
+function* inRequestedOrder(
+  list: readonly IndexedKey[],
+  { sortOrder, maxCreateRevision }: RangeRequest,
+): Generator<IndexedKey> {
   const firstFrom = (createRevision: number): number => positionOf(list, { key: '', createRevision })
   let end = maxCreateRevision === 0 ? list.length : firstFrom(maxCreateRevision + 1)
   while (end > 0) {
-    const start = sortOrder === SORT_ORDER.ascend ? 0 : firstFrom((list[end - 1] as Entry).createRevision)
-    for (let i = start; i < end; i++) yield list[i] as Entry
+    const start = sortOrder === SORT_ORDER.ascend ? 0 : firstFrom((list[end - 1] as IndexedKey).createRevision)
+    for (let i = start; i < end; i++) yield list[i] as IndexedKey
     end = start
   }
 }
 
-type SortKey = Pick<Entry, 'key' | 'createRevision'>
+type SortKey = Pick<IndexedKey, 'key' | 'createRevision'>
 
 function compareEntries(a: SortKey, b: SortKey): number {
   if (a.createRevision !== b.createRevision) return a.createRevision - b.createRevision
@@ -249,11 +252,11 @@ function compareEntries(a: SortKey, b: SortKey): number {
 }
 
 /** The position of the first entry that is not below `wanted`, by binary search. */
-function positionOf(list: readonly Entry[], wanted: SortKey): number {
+function positionOf(list: readonly IndexedKey[], wanted: SortKey): number {
   let [low, high] = [0, list.length]
   while (low < high) {
     const middle = (low + high) >>> 1
-    if (compareEntries(list[middle] as Entry, wanted) < 0) low = middle + 1
+    if (compareEntries(list[middle] as IndexedKey, wanted) < 0) low = middle + 1
     else high = middle
   }
   return low

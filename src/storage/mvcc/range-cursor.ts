@@ -35,7 +35,7 @@ export interface RangeCursor {
 /** A live view of the store's current and compacted revisions. */
 export type RevisionView = { readonly revision: number; readonly compactedRevision: number }
 
-type RangeSource = {
+type ReadSpace = {
   readonly reader: EngineReader
   readonly space: SpaceId
   readonly creationIndexes?: CreationIndexes
@@ -48,7 +48,7 @@ function isInKeyOrder({ sortOrder, sortTarget }: RangeRequest): boolean {
 
 /** `body` receives the key-value pairs, if given. The request must then name a revision, so that it never restarts. */
 export function openRange(
-  { reader, space, creationIndexes }: RangeSource,
+  { reader, space, creationIndexes }: ReadSpace,
   store: RevisionView,
   request: RangeRequest,
   counts: RangeCountCache,
