@@ -29,6 +29,7 @@ import { APPEND } from './scenarios/list-append.ts'
 import { APPLICATION } from './scenarios/application.ts'
 import { AVAILABLE } from './scenarios/crdt.ts'
 import { BACKUPS } from './scenarios/backups.ts'
+import { BURSTS } from './scenarios/bursts.ts'
 import { BANK } from './scenarios/bank.ts'
 import { RESOURCE_LEAKS } from './scenarios/resource-leaks.ts'
 import { CRDT_REPLICA_CHANGES } from './scenarios/crdt-replica-changes.ts'
@@ -106,6 +107,7 @@ export const SCENARIOS: readonly Scenario[] = [
   NOTARY,
   SITES,
   MIXED,
+  BURSTS,
 ].map(withDataServers)
 
 /** Returns the scenario of this current or former name, if there is one. Its `name` is the one given. */

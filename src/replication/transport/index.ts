@@ -4,10 +4,10 @@
  * Start with `links.ts` (all connections of a member), then `link.ts` (one of them).
  *
  * Guarantees: (1) every frame comes from a member that proved, with fresh nonces from both sides, that it holds the
- * cluster key; within a connection frames arrive once, intact and in order; (2) nothing is delivered before the peer's
+ * cluster key; within a connection frames arrive once, intact and in order, but for urgent ones (`send-queue.ts`); (2) nothing is delivered before the peer's
  * instance id is stored, nor from another instance, cluster, protocol or key, and both sides report why; (3) both sides
  * agree on one connection per lane, even after simultaneous dials; a dead one is detected within `SILENCE_MS` + 2
- * `TICK_MS` (`session.ts`) and redialled; (4) the frames of a turn are sent in one write; (5) queues, memory for
+ * `TICK_MS` (`session.ts`) and redialled; (4) a turn's small frames are sent in one write; (5) queues, memory for
  * unauthenticated peers and the dial rate are bounded; (6) `onUp` and `onDown` alternate, and frames arrive only
  * between them; a pause lasts no longer than its connection.
  * Never: interprets or retransmits frames, or encrypts (TLS does).
@@ -27,4 +27,4 @@ export {
   signOfflineToken,
   signToken,
 } from './secrets.ts'
-export type { CreateLinks, Lane, Links, LinksHandlers, LinksOptions, Peer } from './types.ts'
+export type { CreateLinks, Lane, Links, LinksHandlers, LinksOptions, Peer, SendOptions } from './types.ts'

@@ -10,7 +10,7 @@ import { lengthOf, type Parts } from './framing.ts'
 import { type SessionKeys, NO_SESSION, type AuthenticatedPeer } from './handshake.ts'
 import { dialOut, type Outgoing } from './outgoing.ts'
 import { createSession, endSession, type LinkSession, queuedBytes, sendOn } from './session.ts'
-import type { Lane, LinkStats } from './types.ts'
+import type { Lane, LinkStats, SendOptions } from './types.ts'
 
 type Open = CurrentSession & { readonly session: LinkSession; readonly protocol: number }
 
@@ -83,7 +83,11 @@ export function redialNow(link: Link): void {
   dialAfter(link, link.isLower ? 0 : backoffMs(link))
 }
 
-export function sendFrame({ open, context, remote, lane }: Link, frame: Parts): 'sent' | 'full' | 'down' {
+export function sendFrame(
+  { open, context, remote, lane }: Link,
+  frame: Parts,
+  options?: SendOptions,
+): 'sent' | 'full' | 'down' {
   if (open === undefined) return 'down'
   const sizeBytes = lengthOf(frame)
   if (sizeBytes > context.options.maxFrameBytes) {
@@ -91,7 +95,7 @@ export function sendFrame({ open, context, remote, lane }: Link, frame: Parts): 
     return 'full'
   }
   context.flushSoon(open.session)
-  return sendOn(open.session, frame)
+  return sendOn(open.session, frame, options)
 }
 
 /** Decides whether an authenticated incoming connection wins over this link's open connection or outgoing dial. */
@@ -120,9 +124,10 @@ export function openLink(
     const reason = failure('connection-lost', 'the connection was replaced by a newer one of the same peer')
     handlers.onDown(remote.id, lane, reason, link.lastReceivedMs)
   }
-  const session = createSession(world, connection, agreement, options, {
+  const session: LinkSession = createSession(world, connection, agreement, options, {
     onFrame: (frame) => handlers.onFrame(remote.id, lane, frame),
     onDrain: () => handlers.onDrain(remote.id, lane),
+    onWritable: () => context.flushSoon(session),
     onEnd(reason) {
       if (link.open?.session !== session) return
       retire(link, link.open)

@@ -106,7 +106,7 @@ test('it suffices if either side alone can dial', () => {
   }
 })
 
-test('frames are sent in one write per turn, even if the sender refills the queue in onDrain', () => {
+test('a turn writes a bounded amount, even if the sender refills the queue in onDrain', () => {
   const cluster = createCluster('refill', ['a', 'b'])
   const [a, b] = cluster.members
   assert.ok(a !== undefined && b !== undefined)
@@ -133,7 +133,8 @@ test('frames are sent in one write per turn, even if the sender refills the queu
   fill()
   cluster.until(() => b.frames.length === 100)
   assert.ok(writes.length >= 30, `${writes.length} writes`)
-  assert.equal(new Set(writes).size, writes.length)
+  // A turn stops at the frame that exceeds 1 MiB.
+  for (const write of writes) assert.ok(writes.filter((other) => other === write).length <= 3, write)
 })
 
 test('send returns down before the first connection, and full above the limits', () => {

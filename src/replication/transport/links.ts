@@ -127,15 +127,19 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
         }
       }
     },
-    send(to, lane, parts) {
+    send(to, lane, parts, sendOptions) {
       const link = peerStates.get(to)?.lanes[lane]
-      return link === undefined ? 'down' : sendFrame(link, parts)
+      return link === undefined ? 'down' : sendFrame(link, parts, sendOptions)
     },
     requireProtocol(lowest) {
       localMember.lowest = lowest
       for (const peerState of peerStates.values()) for (const link of lanesOf(peerState)) closeIfTooOld(link)
     },
     isUp: (peer, lane) => sessionOf(peer, lane) !== undefined,
+    isCongested(peer, lane) {
+      const session = sessionOf(peer, lane)
+      return session !== undefined && (session.isBlocked || session.queue.isCongested)
+    },
     stats: () => [...peerStates.values()].flatMap((peerState) => lanesOf(peerState).map(statsOf)),
     pause(peer, lane) {
       const session = sessionOf(peer, lane)

@@ -16,6 +16,7 @@ import {
   tick,
   TICK_MS,
 } from './session.ts'
+import type { SendOptions } from './types.ts'
 
 const KEY = new Uint8Array(32)
 
@@ -59,6 +60,7 @@ function rig(
     {
       onFrame: (frame) => void told.push(`frame ${frame.length}`),
       onDrain: () => void told.push('drain'),
+      onWritable: () => void told.push('writable'),
       onEnd: (reason) => void told.push(`end: ${reason?.message}`),
     },
   )
@@ -155,16 +157,44 @@ test('one turn writes a bounded amount; the rest waits for the next, in order', 
   const { session, written, authenticate } = rig(() => true, 10_000_000)
   for (let i = 0; i < 10; i++) sendOn(session, [new Uint8Array(250_000).fill(i)])
   assert.equal(flush(session), true)
-  assert.ok((written[0]?.length ?? 0) < 1_300_000, `${written[0]?.length}`)
+  assert.ok(session.sentBytes < 1_300_000, `${session.sentBytes}`)
   assert.equal(flush(session), false)
-  assert.equal(written.length, 2)
+  assert.deepEqual(firstBytesOf(written, authenticate), [0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
+})
+
+function firstBytesOf(written: readonly Uint8Array[], authenticate: World['authenticate']): (number | undefined)[] {
   const reader = createFrameReader(createTagger(KEY, authenticate), 1_000_000)
   const first: (number | undefined)[] = []
   for (const bytes of written) {
     reader.push(bytes)
     for (let frame = reader.next(); frame !== undefined; frame = reader.next()) first.push(frame[0])
   }
-  assert.deepEqual(first, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
+  return first
+}
+
+test('urgent frames overtake a full backlog, and a queued frame is not retransmitted', () => {
+  let writable = false
+  const { session, written, told, authenticate } = rig(() => writable, 650_000)
+  const send = (mark: number, sizeBytes: number, options?: SendOptions): string =>
+    sendOn(session, [new Uint8Array(sizeBytes).fill(mark)], options)
+  for (const mark of [1, 2, 3]) send(mark, 200_000, { id: `frame ${mark}` })
+  send(4, 1, { isUrgent: true })
+  assert.equal(flush(session), false)
+  assert.deepEqual(firstBytesOf(written, authenticate), [4, 1])
+
+  // The second frame is still queued, and the first is not.
+  send(5, 200_000, { id: 'frame 2' })
+  send(6, 250_000, { id: 'frame 1' })
+  assert.deepEqual([send(7, 1), send(8, 1, { isUrgent: true })], ['full', 'sent'])
+  flush(session)
+  assert.deepEqual(firstBytesOf(written, authenticate), [4, 1, 8])
+
+  writable = true
+  session.handlers.onDrain()
+  assert.deepEqual(told, ['writable'])
+  flush(session)
+  assert.deepEqual(firstBytesOf(written, authenticate), [4, 1, 8, 2, 3, 6])
+  assert.deepEqual(told, ['writable', 'drain'])
 })
 
 test('endSession does not call onEnd; close flushes the queue and reset does not', () => {

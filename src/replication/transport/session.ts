@@ -1,5 +1,5 @@
 /**
- * An open, authenticated peer connection: one write per turn, receive backpressure, and heartbeats. A peer silent for
+ * An open, authenticated peer connection: a send queue, receive backpressure, and heartbeats. A peer silent for
  * `SILENCE_MS` is considered dead even if TCP is still open. Stalls of this process do not count as silence.
  */
 import { failure, type Failure } from '../../platform/base/index.ts'
@@ -14,6 +14,8 @@ import {
 } from './framing.ts'
 import type { SessionKeys } from './handshake.ts'
 import { createTagger } from './secrets.ts'
+import { SendQueue } from './send-queue.ts'
+import type { SendOptions } from './types.ts'
 
 /** Interval at which peer connections are checked for silence and for a due heartbeat. */
 export const TICK_MS = 250
@@ -29,13 +31,15 @@ export const SILENCE_MS = 3_000
  * bytes, later heartbeats would otherwise trickle into it for minutes, on a link that looks healthy and delivers nothing.
  */
 const MIN_PROGRESS_BYTES = 4_096
-/** Maximum bytes written to a connection per turn, unless a single frame is larger, so that turns stay short. */
+/** A turn stops writing to a connection after this many bytes, so that turns stay short. */
 const WRITE_BYTES = 1_048_576
 
 export interface SessionEvents {
   onFrame(frame: Uint8Array): void
   /** The send queue has room again after `sendOn` returned 'full'. */
   onDrain(): void
+  /** The socket has room again for queued frames, so `flush` is due. */
+  onWritable(): void
   /** The connection was lost or failed. Not called when it is closed locally with `endSession`. */
   onEnd(reason: Failure | undefined): void
 }
@@ -52,9 +56,7 @@ export type LinkSession = {
   readonly handlers: ConnectionHandlers
   sentBytes: number
   receivedBytes: number
-  /** Frames queued for the next socket write, and their total size. */
-  pending: Parts[]
-  pendingBytes: number
+  queue: SendQueue
   isFlushPlanned: boolean
   /** True while the socket applies backpressure. Its buffered bytes then count as queued. */
   isBlocked: boolean
@@ -89,15 +91,15 @@ export function createSession(
       onData: (bytes) => receive(session, bytes),
       onDrain() {
         session.isBlocked = false
-        notifyDrain(session)
+        if (session.queue.isEmpty) notifyDrain(session)
+        else events.onWritable()
       },
       onClose: (reason) =>
         finish(session, reason ?? failure('connection-lost', `${connection.remoteAddress} ended the connection`)),
     },
     sentBytes: 0,
     receivedBytes: 0,
-    pending: [],
-    pendingBytes: 0,
+    queue: new SendQueue(),
     isFlushPlanned: false,
     isBlocked: false,
     wantsDrain: false,
@@ -112,28 +114,33 @@ export function createSession(
 }
 
 /** Queues a frame for the next socket write, or returns 'full' if the send queue is at its limit. */
-export function sendOn(session: LinkSession, frame: Parts): 'sent' | 'full' {
-  const sizeBytes = lengthOf(frame)
-  const waitingBytes = session.pendingBytes + (session.isBlocked ? session.connection.bufferedBytes() : 0)
-  if (waitingBytes > 0 && waitingBytes + sizeBytes > session.limits.maxQueuedBytes) {
+export function sendOn(session: LinkSession, frame: Parts, options: SendOptions = {}): 'sent' | 'full' {
+  const { queue } = session
+  if (options.id !== undefined && queue.has(options.id)) return 'sent'
+  // A full backlog must not cost an urgent frame.
+  const aheadBytes = options.isUrgent === true ? queue.urgentBytes : queue.sizeBytes
+  const waitingBytes = aheadBytes + (session.isBlocked ? session.connection.bufferedBytes() : 0)
+  if (waitingBytes > 0 && waitingBytes + lengthOf(frame) > session.limits.maxQueuedBytes) {
     session.wantsDrain = true
     return 'full'
   }
-  session.pending.push(frame)
-  session.pendingBytes += sizeBytes
+  queue.add(frame, options)
   return 'sent'
 }
 
-/** Writes queued frames to the socket. Returns true if some are left for the next turn. */
+/** Writes queued frames to the socket. Returns true if it could take more of them in the next turn. */
 export function flush(session: LinkSession): boolean {
-  if (session.isEnded || session.pending.length === 0) return false
-  writePending(session)
-  if (session.pending.length === 0) notifyDrain(session)
-  return session.pending.length > 0
+  if (session.isEnded || session.queue.isEmpty) return false
+  const untilBytes = session.sentBytes + WRITE_BYTES
+  const canWrite = (): boolean => !session.queue.isEmpty && !session.isBlocked
+  do writeFrames(session, session.queue.take(session.isBlocked))
+  while (canWrite() && session.sentBytes < untilBytes)
+  if (session.queue.isEmpty) notifyDrain(session)
+  return canWrite()
 }
 
-export function queuedBytes({ isEnded, pendingBytes, connection }: LinkSession): number {
-  return isEnded ? 0 : pendingBytes + connection.bufferedBytes()
+export function queuedBytes({ isEnded, queue, connection }: LinkSession): number {
+  return isEnded ? 0 : queue.sizeBytes + connection.bufferedBytes()
 }
 
 /** Closes the session if the peer is silent, and sends a heartbeat if idle. `stalledMs` is how late this tick is. */
@@ -148,7 +155,7 @@ export function tick(session: LinkSession, nowMs: number, stalledMs: number): vo
     return fail(session, failure('connection-lost', `${peerAddress} has been silent for ${Math.round(silentMs)} ms`))
   }
   // Under backpressure a heartbeat would only queue; the pending bytes already show liveness.
-  const isIdle = session.pending.length === 0 && !session.isBlocked
+  const isIdle = session.queue.isEmpty && !session.isBlocked
   if (isIdle && nowMs - session.sentMs >= HEARTBEAT_MS) write(session, session.writer.heartbeat())
 }
 
@@ -174,7 +181,7 @@ export function resume(session: LinkSession): void {
 /** Closes the connection without calling `onEnd`. `close` flushes the send queue first; `reset` drops it. */
 export function endSession(session: LinkSession, how: 'close' | 'reset'): void {
   if (session.isEnded) return
-  if (how === 'close') while (session.pending.length > 0) writePending(session)
+  if (how === 'close') while (!session.queue.isEmpty) writeFrames(session, session.queue.take(false))
   session.connection[how]()
   stop(session)
 }
@@ -209,15 +216,8 @@ function isHeld({ isEnded, isPaused }: LinkSession): boolean {
   return isEnded || isPaused
 }
 
-/** Writes up to `WRITE_BYTES` of queued frames. */
-function writePending(session: LinkSession): void {
-  const { pending } = session
-  let sizeBytes = 0
-  let count = 0
-  while (count < pending.length && sizeBytes < WRITE_BYTES) sizeBytes += lengthOf(pending[count++] ?? [])
-  session.pendingBytes -= sizeBytes
-  session.pending = count === pending.length ? [] : pending.splice(count)
-  write(session, session.writer.frames(pending))
+function writeFrames(session: LinkSession, frames: readonly Parts[]): void {
+  if (frames.length > 0) write(session, session.writer.frames(frames))
 }
 
 function write(session: LinkSession, bytes: Uint8Array): void {
@@ -246,6 +246,5 @@ function finish(session: LinkSession, reason: Failure | undefined): void {
 
 function stop(session: LinkSession): void {
   session.isEnded = true
-  session.pending = []
-  session.pendingBytes = 0
+  session.queue = new SendQueue()
 }

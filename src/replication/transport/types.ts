@@ -85,14 +85,23 @@ export type LinkStats = {
   readonly dials: number
 }
 
+export type SendOptions = {
+  /** The frame overtakes others that wait for a congested connection. It must be small. */
+  readonly isUrgent?: boolean | undefined
+  /** Identifies a retransmission, which is dropped while the earlier frame with this id still waits. */
+  readonly id?: string | undefined
+}
+
 export interface Links {
   /** Sets the peer list and closes all other connections. Members in `removed` are notified when they connect. */
   setPeers(peers: readonly Peer[], removed?: ReadonlySet<MemberId>): void
   /**
    * Queues one frame, whose parts must not be modified afterwards. The frame is dropped if the queue is 'full' or the
-   * link is 'down'. The frames of one turn are sent in one write.
+   * link is 'down'. The frames of one turn are sent in one write, unless the connection is congested.
    */
-  send(to: MemberId, lane: Lane, parts: readonly Uint8Array[]): 'sent' | 'full' | 'down'
+  send(to: MemberId, lane: Lane, parts: readonly Uint8Array[], options?: SendOptions): 'sent' | 'full' | 'down'
+  /** Whether frames that are not urgent have to wait for the connection. */
+  isCongested(peer: MemberId, lane: Lane): boolean
   /** Raises the minimum protocol version. Older peers are rejected, and their connections closed without flushing. */
   requireProtocol(lowest: number): void
   isUp(peer: MemberId, lane: Lane): boolean

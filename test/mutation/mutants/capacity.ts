@@ -70,4 +70,18 @@ export const CAPACITY_MUTANTS: readonly Mutant[] = [
       name: 'the index and a scan agree under random writes, rollbacks and compactions',
     },
   },
+  {
+    name: 'heartbeats-wait-behind-appends',
+    bug: 'a burst to many spaces queues ahead of heartbeats and lease renewals',
+    edits: [
+      {
+        file: 'src/cluster/member/groups/transport.ts',
+        text: '{ isUrgent: true }',
+        replacement: '{ isUrgent: false }',
+      },
+    ],
+    scenario: 'bursts',
+    check: 'overload',
+    seeds: 3,
+  },
 ]

@@ -58,6 +58,7 @@ function startHosts(simulation: Simulation): ReadonlyMap<bigint, Host> {
       stats: () => [],
       setPeers() {},
       requireProtocol() {},
+      isCongested: () => false,
       pause() {},
       resume() {},
       close() {},

@@ -2,9 +2,13 @@
  * Carries frames between replicas on different servers, batching a turn's Raft messages per peer. An undecodable frame
  * or one with a wrong sender id is logged and dropped: the peer is authenticated, so the cause is a bug or version
  * skew.
+ *
+ * On a congested link, only appends wait their turn. The other Raft messages and lease renewals overtake them, or a
+ * burst to some groups would cause elections and expire leases in all. Raft is safe under any reordering, and needs
+ * only each group's appends in order to make progress.
  */
 import type { GroupId, MemberId } from '../../../platform/base/index.ts'
-import type { Lane, Links } from '../../../replication/transport/index.ts'
+import type { Lane, Links, SendOptions } from '../../../replication/transport/index.ts'
 import type { RaftMessage } from '../../../raft/index.ts'
 import type { Transport } from '../../../replication/replica/index.ts'
 import { createPeerEncoder, decodePeerFrame, type PeerFrame } from '../../../protocol/wire/index.ts'
@@ -20,11 +24,9 @@ export interface ServerTransport {
   decode(from: MemberId, frame: Uint8Array): PeerFrame | undefined
 }
 
-/**
- * Batch size at which a new frame starts. One turn's appends could otherwise exceed the frame limit and be dropped on
- * every retry.
- */
-const FRAME_BYTES = 1_048_576
+/** A turn's Raft messages share one frame up to this size. Nothing can overtake a frame that is being sent. */
+const MAX_BATCH_BYTES = 262_144
+const URGENT: SendOptions = { isUrgent: true }
 
 type GroupMessage = { readonly group: GroupId; readonly message: RaftMessage }
 
@@ -35,20 +37,8 @@ function entryBytes({ message }: GroupMessage): number {
   return sizeBytes
 }
 
-/** Splits a batch of Raft messages into frames of about `FRAME_BYTES`. Nearly always one frame suffices. */
-function inFrames(messages: readonly GroupMessage[], send: (frame: readonly GroupMessage[]) => void): void {
-  let start = 0
-  let sizeBytes = 0
-  for (let index = 0; index < messages.length; index++) {
-    const moreBytes = entryBytes(messages[index] as GroupMessage)
-    if (sizeBytes > 0 && sizeBytes + moreBytes > FRAME_BYTES) {
-      send(messages.slice(start, index))
-      start = index
-      sizeBytes = 0
-    }
-    sizeBytes += moreBytes
-  }
-  send(start === 0 ? messages : messages.slice(start))
+function isLeaseTraffic({ type }: PeerFrame): boolean {
+  return type === 'leaseAsks' || type === 'leaseAnswers'
 }
 
 /**
@@ -74,11 +64,26 @@ export function createTransport(world: World, links: Links, peers: () => readonl
   const flush = (): void => {
     const batches = pending
     pending = new Map()
-    for (const [to, batch] of batches) inFrames(batch, (messages) => send(to, 'control', { type: 'raft', messages }))
+    for (const [to, batch] of batches) sendBatch(to, batch)
   }
 
-  const send = (to: MemberId, lane: Lane, frame: PeerFrame): 'sent' | 'full' | 'down' =>
-    links.send(to, lane, encode(frame))
+  const sendBatch = (to: MemberId, batch: readonly GroupMessage[]): void => {
+    const sendFrame = (messages: readonly GroupMessage[], options?: SendOptions): void =>
+      void send(to, 'control', { type: 'raft', messages }, options)
+    const sizeBytes = batch.reduce((sum, message) => sum + entryBytes(message), 0)
+    if (sizeBytes <= MAX_BATCH_BYTES && !links.isCongested(to, 'control')) return sendFrame(batch)
+    const urgent = batch.filter(({ message }) => message.type !== 'append')
+    if (urgent.length > 0) sendFrame(urgent, URGENT)
+    for (const { group, message } of batch) {
+      if (message.type !== 'append') continue
+      // The reply to a heartbeat that overtook a probe makes the leader send that probe again.
+      const id = `${group} ${message.term} ${message.prevIndex} ${message.entries.length > 0}`
+      sendFrame([{ group, message }], { id })
+    }
+  }
+
+  const send = (to: MemberId, lane: Lane, frame: PeerFrame, options?: SendOptions): 'sent' | 'full' | 'down' =>
+    links.send(to, lane, encode(frame), options)
 
   return {
     of: (group) => ({
@@ -88,7 +93,7 @@ export function createTransport(world: World, links: Links, peers: () => readonl
         if (list === undefined) pending.set(to, [{ group, message }])
         else list.push({ group, message })
       },
-      sendControl: (to, frame) => send(to, 'control', frame),
+      sendControl: (to, frame) => send(to, 'control', frame, isLeaseTraffic(frame) ? URGENT : undefined),
       sendBulk: (to, frame) => send(to, 'bulk', frame),
     }),
     send: (to, frame) => send(to, 'control', frame),

@@ -36,8 +36,9 @@ export function createLevelAnnouncements(context: LevelAnnouncementsContext): Le
   const appliedLevel = (): number => identity.current.appliedLevel ?? 0
   if (appliedLevel() > 0) levels.ofGroup(NO_GROUP).inForce(appliedLevel())
 
+  // Urgent, because no later frame may overtake it.
   const announce = (peer: MemberId, lane: Lane): boolean =>
-    links.send(peer, lane, encodePeerFrame({ type: 'level', level: appliedLevel() })) !== 'full'
+    links.send(peer, lane, encodePeerFrame({ type: 'level', level: appliedLevel() }), { isUrgent: true }) !== 'full'
   const announceToAll = (): boolean => links.stats().filter(({ peer, lane }) => !announce(peer, lane)).length === 0
   const resendUntilSent = (): void => {
     const resending = tasks.begin({
