@@ -35,9 +35,10 @@ import {
   type PushOptions,
   type SinglePushOptions,
 } from './producer/push.ts'
-import { keyIn, recordsOf, SETTINGS, timeText } from './key-layout.ts'
+import { keyIn, recordsOf, SETTINGS } from './key-layout.ts'
 import { awaitResult } from './results.ts'
 import { repeatJob } from './schedules/repeat.ts'
+import { tickJobId } from './schedules/schedule.ts'
 import { createSession, type Session } from './session.ts'
 import { changeSettings, settingsOf } from './settings.ts'
 import {
@@ -246,7 +247,7 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
       )
       const bytes = encode(value)
       const jobAt = (atMs: number): Operation<unknown> =>
-        pusher.operation(bytes, { ...options, id: `${tick}-${timeText(atMs)}`, atMs })
+        pusher.operation(bytes, { ...options, id: tickJobId(tick, atMs), atMs })
       return repeatJob(
         { client, records, world, closed, time, jobAt, catchUpMs: catchUpMs ?? CATCH_UP_MS, trouble },
         tick,

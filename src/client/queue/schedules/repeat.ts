@@ -14,7 +14,7 @@ import type { Operation } from '../../keys/transaction.ts'
 import type { ErrorReporter } from '../../background-errors.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import { beginText, timeText, type Records } from '../key-layout.ts'
-import { tickOf, type Schedule, type TickAfter } from './schedule.ts'
+import { lastTick, MAX_TIMER_MS, tickOf, type Schedule, type TickAfter } from './schedule.ts'
 
 /** This client's part in pushing a repeated job. */
 export interface Repetition {
@@ -45,8 +45,6 @@ type TickState = {
   readonly nextAt: number
 }
 
-/** While waiting for a scheduled time, re-read the wall clock at least this often, in case it is stepped. */
-const MAX_TIMER_MS = 60_000
 /** Scheduled runs missed by less than this are all pushed; of older ones, only the last. */
 const LATE_MS = 60_000
 /** Retry delay after a failure to push a repeated job. */
@@ -148,19 +146,6 @@ function nextOf(tickAfter: TickAfter, fromMs: number, nowMs: number, catchUpMs: 
   const next = tickAfter(lateMs)
   if (next !== undefined && next <= nowMs) return next
   return lastTick(tickAfter, Math.max(fromMs, nowMs - catchUpMs), lateMs) ?? next
-}
-
-/** Binary-searches for the last tick in (`fromMs`, `toMs`]. */
-function lastTick(tickAfter: TickAfter, fromMs: number, toMs: number): number | undefined {
-  const isAnyAfter = (ms: number): boolean => (tickAfter(ms) ?? Number.POSITIVE_INFINITY) <= toMs
-  if (fromMs >= toMs || !isAnyAfter(fromMs)) return undefined
-  let [some, none] = [Math.floor(fromMs), Math.ceil(toMs)]
-  while (none - some > 1) {
-    const middle = Math.floor((some + none) / 2)
-    if (isAnyAfter(middle)) some = middle
-    else none = middle
-  }
-  return tickAfter(some)
 }
 
 async function read({ client, records: { ticks, next } }: Repeating, name: string): Promise<TickState> {

@@ -1,6 +1,7 @@
 /** Schedules of repeated jobs. All instances of an application compute the same run times (ticks) from them. */
 import { failure, SkeinError, unknownOption } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
+import { timeText } from '../key-layout.ts'
 import { nextTick, parseCron } from './cron.ts'
 import { nextTickIn } from './time-zone.ts'
 
@@ -20,6 +21,9 @@ export type Schedule =
   | ((afterMs: number) => number | undefined)
 
 export type TickAfter = (afterMs: number) => number | undefined
+
+/** While waiting for a tick, re-read the wall clock at least this often, in case it is stepped. */
+export const MAX_TIMER_MS = 60_000
 
 const FIELDS = ['cron', 'zone', 'everyMs'] as const
 const MIN_INTERVAL_MS = 1_000
@@ -50,6 +54,22 @@ export function tickOf(schedule: Schedule, { zone }: Pick<World, 'zone'>): TickA
     return reject(`everyMs is a whole number from ${MIN_INTERVAL_MS} to ${MAX_INTERVAL_MS} (a year), not ${everyMs}`)
   return (afterMs) => (Math.floor(afterMs / everyMs) + 1) * everyMs
 }
+
+/** Binary-searches for the last tick in (`fromMs`, `toMs`]. */
+export function lastTick(tickAfter: TickAfter, fromMs: number, toMs: number): number | undefined {
+  const isAnyAfter = (ms: number): boolean => (tickAfter(ms) ?? Number.POSITIVE_INFINITY) <= toMs
+  if (fromMs >= toMs || !isAnyAfter(fromMs)) return undefined
+  let [some, none] = [Math.floor(fromMs), Math.ceil(toMs)]
+  while (none - some > 1) {
+    const middle = Math.floor((some + none) / 2)
+    if (isAnyAfter(middle)) some = middle
+    else none = middle
+  }
+  return tickAfter(some)
+}
+
+/** The id of the job for a tick. */
+export const tickJobId = (name: string, atMs: number): string => `${name}-${timeText(atMs)}`
 
 function checked(atMs: unknown, afterMs: number): number | undefined {
   if (atMs === undefined || (typeof atMs === 'number' && atMs > afterMs)) return atMs
