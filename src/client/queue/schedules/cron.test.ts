@@ -26,6 +26,16 @@ test('the next tick of an expression', () => {
   assert.equal(from('5/20 1 * JAN *', '2026-12-20T00:00:00Z'), '2027-01-01T01:05:00')
 })
 
+test('L, # and ? choose days by their place in the month', () => {
+  assert.equal(from('0 0 L * ?', '2028-02-01T00:00:00Z'), '2028-02-29T00:00:00')
+  assert.equal(from('0 0 15,L * *', '2027-02-15T00:00:00Z'), '2027-02-28T00:00:00')
+  assert.equal(from('0 0 9 ? * FRI#2', '2026-12-20T00:00:00Z'), '2027-01-08T09:00:00')
+  assert.equal(from('0 0 ? * 7#1', '2026-12-20T00:00:00Z'), '2027-01-03T00:00:00')
+  assert.equal(from('0 0 * feb mon#5', '2026-12-20T00:00:00Z'), '2044-02-29T00:00:00')
+  for (const last of ['5L', 'friL', '5#L'])
+    assert.equal(from(`0 0 ? * ${last}`, '2026-12-26T00:00:00Z'), '2027-01-29T00:00:00')
+})
+
 test('a malformed expression is rejected with the reason', () => {
   for (const wrong of [
     '',
@@ -36,6 +46,10 @@ test('a malformed expression is rejected with the reason', () => {
     '*/0 * * * *',
     '0 0 31 2 *',
     'a * * * *',
+    '? * * * *',
+    'L * * * *',
+    ...['* L', '32 *', 'L-2 *', '5L *', '15W *'].map((date) => `0 0 ${date} *`),
+    ...['L', '8L', '5#0', '5#6', '1-5#2', 'jul', 'xyz#1', '?,1'].map((weekday) => `0 0 * * ${weekday}`),
   ])
     assert.throws(
       () => parseCron(wrong),
@@ -73,7 +87,14 @@ test('the next tick is the one that croner computes', () => {
       list.map((parts) => parts.join(',')),
     )
   }
-  const expressions = fc.tuple(field(0, 59), field(0, 59), field(0, 23), field(1, 28), field(1, 12), field(0, 6))
+  const days = fc.oneof(field(1, 28), fc.constantFrom('L', '10,L', '?'))
+  const nth = fc.tuple(fc.integer({ min: 0, max: 6 }), fc.constantFrom('#1', '#2', '#3', '#4', '#5', '#L', 'L'))
+  const weekdays = fc.oneof(
+    field(0, 6),
+    fc.constant('?'),
+    nth.map((parts) => parts.join('')),
+  )
+  const expressions = fc.tuple(field(0, 59), field(0, 59), field(0, 23), days, field(1, 12), weekdays)
   const times = fc.integer({ min: Date.UTC(2020, 0), max: Date.UTC(2040, 0) })
   fc.assert(
     fc.property(expressions, times, (fields, afterMs) => {

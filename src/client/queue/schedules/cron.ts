@@ -1,6 +1,9 @@
 /**
  * Cron expressions: five fields, or six with seconds first. A field is `*`, a number, a range (`1-5`), a step
- * (`0-30/10`) or a list of these. All times are UTC; `time-zone.ts` handles time zones and DST.
+ * (`0-30/10`) or a list of these. The two fields for days also take Quartz's extensions: `?` for `*`, `L` for the last
+ * day of the month, `fri#2` for its second Friday, and `5L` for its last.
+ *
+ * All times are UTC; `time-zone.ts` handles time zones and DST.
  */
 import { failure, SkeinError } from '../../../platform/base/index.ts'
 
@@ -37,6 +40,10 @@ const ALIASES: ReadonlyMap<string, string> = new Map([
   ['@yearly', '0 0 1 1 *'],
   ['@annually', '0 0 1 1 *'],
 ])
+/** Stands for `L` among the days of the month. */
+const LAST_DAY = 32
+/** Stands for `L` as the `nth` of `nthWeekday`. */
+const LAST_WEEK = 6
 const SECOND_MS = 1_000
 const MINUTE_MS = 60_000
 const HOUR_MS = 3_600_000
@@ -53,6 +60,7 @@ export function parseCron(expression: string): Cron {
   const written = (ALIASES.get(expression.trim().toLowerCase()) ?? expression).trim().toLowerCase().split(/\s+/)
   const parts = written.length === 5 ? ['0', ...written] : written
   if (parts.length !== 6) return bad(`has ${written.length} fields`)
+  for (const i of [3, 5]) if (parts[i] === '?') parts[i] = '*'
   const fields = BOUNDS.map((bounds, i) => {
     const numbers = numbersOf(parts[i] ?? '', bounds)
     return numbers ?? bad(`has no ${bounds.name} that can be read in "${parts[i]}"`)
@@ -63,13 +71,23 @@ export function parseCron(expression: string): Cron {
   return nextTick(cron, 0) === undefined ? bad('names a day that never comes') : cron
 }
 
-function numbersOf(field: string, { first, last, names }: (typeof BOUNDS)[number]): Set<number> | undefined {
+function numbersOf(field: string, { name, first, last, names }: (typeof BOUNDS)[number]): Set<number> | undefined {
   const numbers = new Set<number>()
   const read = (word: string): number => {
     const named = word === '' ? -1 : names.split(' ').indexOf(word)
     return named >= 0 ? named + first : /^\d+$/.test(word) ? Number(word) : Number.NaN
   }
   for (const part of field.split(',')) {
+    if (name === 'day of the month' && part === 'l') {
+      numbers.add(LAST_DAY)
+      continue
+    }
+    const [, weekday, nth = 'l'] = /^(\d|[a-z]{3})(?:l|#([1-5l]))$/.exec(part) ?? []
+    if (name === 'day of the week' && weekday !== undefined) {
+      if (!(read(weekday) <= last)) return undefined
+      numbers.add(nthWeekday(nth === 'l' ? LAST_WEEK : Number(nth), read(weekday) % 7))
+      continue
+    }
     const [range = '', step = '1', ...more] = part.split('/')
     const [from = '', to, ...others] = range.split('-')
     const isAll = range === '*'
@@ -82,6 +100,9 @@ function numbersOf(field: string, { first, last, names }: (typeof BOUNDS)[number
   return numbers
 }
 
+/** Stands for a month's `nth` such weekday among the days of the week. */
+const nthWeekday = (nth: number, weekday: number): number => 10 * nth + weekday
+
 /** Returns the first time after `afterMs` that matches the cron expression, in Unix milliseconds. */
 export function nextTick({ fields, isEitherDay }: Cron, afterMs: number): number | undefined {
   const [seconds, minutes, hours, days, months, weekdays] = fields
@@ -90,9 +111,14 @@ export function nextTick({ fields, isEitherDay }: Cron, afterMs: number): number
   while (atMs < endMs) {
     const dayNumber = Math.floor(atMs / DAY_MS)
     const { month, day } = dateOf(dayNumber)
-    const isDay = days.has(day)
+    const endsWithin = (dayCount: number): boolean => dateOf(dayNumber + dayCount).month !== month
+    const isDay = days.has(day) || (days.has(LAST_DAY) && endsWithin(1))
     // 1970 began on a Thursday.
-    const isWeekday = weekdays.has((dayNumber + 4) % 7)
+    const weekday = (dayNumber + 4) % 7
+    const isWeekday =
+      weekdays.has(weekday) ||
+      weekdays.has(nthWeekday(Math.ceil(day / 7), weekday)) ||
+      (weekdays.has(nthWeekday(LAST_WEEK, weekday)) && endsWithin(7))
     const isRight = months.has(month) && (isEitherDay ? isDay || isWeekday : isDay && isWeekday)
     if (!isRight) atMs = (dayNumber + 1) * DAY_MS
     else if (!hours.has(Math.floor(atMs / HOUR_MS) % 24)) atMs = (Math.floor(atMs / HOUR_MS) + 1) * HOUR_MS
