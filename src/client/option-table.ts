@@ -169,6 +169,7 @@ const QUEUE: Table<JobQueue<unknown>> = {
   active: [0, CALL],
   waitingSince: [0, CALL],
   repeated: [0, CALL],
+  deleteRepeated: [1, CALL],
   delayed: [0, { ...CALL, limit: true }],
 }
 const RATE: OptionNames<RateLimit> = { limit: true, windowMs: true, kind: true, by: true }
@@ -316,6 +317,12 @@ const DEAD: Table<JobQueue<unknown>['dead']> = {
   delete: [1, CALL],
 }
 const DONE: Table<JobQueue<unknown>['done']> = { get: [1, CALL], list: [0, CALL] }
+const SCHEDULES: Table<JobQueue<unknown>['schedules']> = {
+  set: [3, { ...CALL, ...ATTEMPTS, priority: true, front: true, catchUpMs: true }],
+  get: [1, CALL],
+  delete: [1, CALL],
+  list: [0, CALL],
+}
 const PUSHES: Table<JobQueue<unknown>['op']> = { push: [1, OUTCOME] }
 const TLS_FILES: OptionNames<NonNullable<TlsOptions['files']>> = { cert: true, key: true, ca: true, crl: true }
 const TLS: OptionNames<TlsOptions> = {
@@ -353,6 +360,7 @@ export function withNameChecks(client: Client, warn: Warn): Client {
     ...check('queue', target, QUEUE as Table<JobQueue<T, R>>),
     dead: check('queue.dead', target.dead, DEAD as Table<JobQueue<T>['dead']>),
     done: check('queue.done', target.done, DONE as Table<JobQueue<T>['done']>),
+    schedules: check('queue.schedules', target.schedules, SCHEDULES as Table<JobQueue<T>['schedules']>),
     op: check('queue.op', target.op, PUSHES as Table<JobQueue<T>['op']>),
   })
   const checked = check('client', client, CLIENT)

@@ -95,6 +95,7 @@ export type { PushManyOptions, PushOptions, PushOutcome, SinglePushOptions } fro
 export type { Repetition } from './queue/schedules/repeat.ts'
 export type { Schedule } from './queue/schedules/schedule.ts'
 export type { KeepTime, QueueSettings } from './queue/settings.ts'
+export type { ScheduleOptions, Schedules, StoredSchedule } from './queue/schedules/stored.ts'
 export type { HandlerResult, Job, JobQueue, RepeatOptions } from './queue/types.ts'
 export type { StopOptions, WorkOptions, Worker } from './queue/worker/worker.ts'
 export type { CallOptions, CallReport, ClientOptions, HedgeOptions, ReadOptions, UserOptions } from './rpc/index.ts'

@@ -37,8 +37,10 @@ import {
 } from './producer/push.ts'
 import { keyIn, recordsOf, SETTINGS } from './key-layout.ts'
 import { awaitResult } from './results.ts'
-import { repeatJob } from './schedules/repeat.ts'
+import { deleteRepeated, repeatJob } from './schedules/repeat.ts'
 import { tickJobId } from './schedules/schedule.ts'
+import { createScheduler, type Scheduler } from './schedules/scheduler.ts'
+import { schedulesOf } from './schedules/stored.ts'
 import { createSession, type Session } from './session.ts'
 import { changeSettings, settingsOf } from './settings.ts'
 import {
@@ -80,6 +82,7 @@ export type QueueDependencies = {
 /** Cached per-queue state, shared by all handles for the same queue name. */
 type KnownQueue = Pick<Session, 'records' | 'batching' | 'warnings' | 'pacer' | 'outcomeListeners'> & {
   readonly pusher: Pusher
+  readonly scheduler: Scheduler
   /** By lease id or TTL. */
   readonly dispatchers: Map<string, Dispatcher>
 }
@@ -136,7 +139,7 @@ function withClusterTime({ world, time }: QueueDependencies): ClientEnvironment 
   }
 }
 
-function knownOf({ world, client, heard }: QueueDependencies, name: Bytes, pacer: Pacer): KnownQueue {
+function knownOf({ world, client, heard, time, closed }: QueueDependencies, name: Bytes, pacer: Pacer): KnownQueue {
   const records = recordsOf(client, name)
   const batching = { isOn: false, recheckMs: 0 }
   const warning = (what: string): ErrorReporter =>
@@ -148,7 +151,8 @@ function knownOf({ world, client, heard }: QueueDependencies, name: Bytes, pacer
     hung: warning('has a hung handler'),
   }
   const pusher = createPusher(world, client, { records, batching }, heard)
-  return { records, batching, warnings, pacer, pusher, outcomeListeners: new Set(), dispatchers: new Map() }
+  const scheduler = createScheduler({ world, client, time, records, pusher }, closed)
+  return { records, batching, warnings, pacer, pusher, scheduler, outcomeListeners: new Set(), dispatchers: new Map() }
 }
 
 /** Returns the dispatcher shared by this client's consumers with the same lease TTL, or the same lease of their own. */
@@ -216,7 +220,7 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
       const dispatcher = (): Dispatcher => dispatcherFor(parts, known, ttlSeconds === undefined ? {} : { ttlSeconds })
       const name = `the function onEvent of a worker of ${records.name}`
       const onEvent = options.onEvent ? callback(parts.world.warn, name, options.onEvent) : undefined
-      return startWork(dispatcher, callbacksOf(codec, handle, onEvent), options)
+      return known.scheduler(startWork(dispatcher, callbacksOf(codec, handle, onEvent), options), options)
     },
     async size(options) {
       return countReadyJobs(client, records, options)
@@ -224,6 +228,8 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
     counts: async (options) => countJobs(client, records, options),
     waitingSince: async (options) => oldestWaiting(records, options),
     repeated: async (options) => repeatedJobs(client, records, options),
+    deleteRepeated: async (name, options) => deleteRepeated(client, records, name, options),
+    schedules: schedulesOf({ ...parts, records, pusher }, codec),
     active: async (options) => activeJobs(records, options),
     idle: async (options) => idleWorkers(client, records, options),
     delayed: async (options) => delayedJobs(client, records, options),

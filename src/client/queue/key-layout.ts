@@ -16,6 +16,7 @@
  *   hung/LEASE     the slots of a worker that hung handlers occupy (`worker/hung-handlers.ts`)
  *   settings       queue-wide settings (`settings.ts`)
  *
+ * Stored schedules have `schedules/` and `timetable/` (protocol/wire/schedule-record.ts).
  * A queue with groups or a rate also has `groups/`, which only servers write (protocol/wire/queue-flow.ts).
  * A batched queue also has `segments/`, `held/` and `cursor`, which only servers write (protocol/wire/packed-jobs.ts).
  *
@@ -114,6 +115,8 @@ export type Records = {
   readonly results: View<Uint8Array>
   readonly ticks: View<string>
   readonly next: View<string>
+  readonly schedules: View<Uint8Array>
+  readonly timetable: View<string>
   readonly workers: View<string>
   readonly hung: View<string>
   readonly segments: View<Uint8Array>
@@ -159,6 +162,8 @@ export function recordsOf(client: StoreCalls, name: Bytes): Records {
     results: view(codecs.bytes, 'results/'),
     ticks: view(codecs.text, 'ticks/'),
     next: view(codecs.text, 'next/'),
+    schedules: view(codecs.bytes, 'schedules/'),
+    timetable: view(codecs.text, 'timetable/'),
     workers: view(codecs.text, 'workers/'),
     hung: view(codecs.text, 'hung/'),
     segments: view(codecs.bytes, 'segments/'),

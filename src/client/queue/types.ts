@@ -11,6 +11,7 @@ import type { JobState, ListJobsOptions } from './inspection/list-jobs.ts'
 import type { PushManyOptions, PushOptions, PushOutcome, SinglePushOptions } from './producer/push.ts'
 import type { Repetition } from './schedules/repeat.ts'
 import type { Schedule } from './schedules/schedule.ts'
+import type { Schedules } from './schedules/stored.ts'
 import type { ActiveJob, DeadJob, DelayedJob, JobCounts, RepeatedJob } from './inspection/inspect.ts'
 import type { QueueSettings } from './settings.ts'
 import type { Worker, WorkOptions } from './worker/worker.ts'
@@ -171,6 +172,13 @@ export interface JobQueue<T, R = unknown> {
    * ```
    */
   repeat(name: string, schedule: Schedule, value: T, options?: RepeatOptions): Repetition
+  /**
+   * Deletes what a stopped `repeat` has left, so that it is no longer listed or reported as overdue. Resolves with false
+   * if there is nothing. A client that still repeats the job registers it again.
+   */
+  deleteRepeated(name: string, options?: CallOptions): Promise<boolean>
+  /** The schedules that are stored with the queue, and fired by its workers. */
+  readonly schedules: Schedules<T>
   /**
    * Pauses the queue for all clients. Active jobs continue and pushes still work; delayed jobs that become due start
    * after `resume`. Clients before 0.3.0 ignore the pause.

@@ -20,6 +20,7 @@ import type { JobName, JobAtRevisions, JobStates } from './job-states.ts'
 import { jobsNamedBy, keepsWaiting, SECTIONS, segmentKey } from './job-states.ts'
 import { enforces, hasOrderedGroups, queueRulesIn } from './queue-rules.ts'
 import { dueKeysOf, revertJob } from './revert-job.ts'
+import { revertSchedule } from './schedule-steps.ts'
 import { differs, hasCode, type KeyName, type Snapshots, type Versions } from './snapshots.ts'
 import type { UndoStep, Write } from './step.ts'
 
@@ -45,6 +46,8 @@ export async function queueSteps(reader: QueueReader, difference: Versions): Pro
     if (isSegment) return await segmentSteps(reader, name, segmentQueue, segment)
     if (held.length > 0) return await jobSteps(reader, name, batchQueue ?? '', new Set(held.map(({ id }) => id)))
     if (isCursor) return await cursorSteps(reader, name, stored)
+    const schedule = await revertSchedule(reader.snapshots, difference)
+    if (schedule !== undefined) return schedule.step ? [withinRange(reader, schedule.step, schedule.queue)] : []
     return settingsSteps(name, difference) ?? (await ownKeySteps(reader, name, difference))
   } catch (error) {
     if (!hasCode(error, 'permission-denied')) throw error

@@ -5,7 +5,7 @@ import { fromLatin1, latin1, text } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 
 const SETTINGS = '/settings'
-const DUE_KEY = /\/due\/\d{15}-/
+const DUE_KEY = /\/(?:due|timetable)\/\d{15}-/
 const JOB_SECTION = /\/(?=(about|jobs|later)\/)/g
 
 /** A queue that is paused, or has limits or defaults. `name` is Latin-1 text. */
@@ -25,7 +25,7 @@ const shownName = ({ name }: Pick<RestrictedQueue, 'name'>): string => text(from
 export const limitedQueueIn = (queues: readonly RestrictedQueue[]): string | undefined =>
   queues.filter(({ flow }) => flow !== undefined).map(shownName)[0]
 
-/** Whether a key indexes a delayed job. A worker drops one that is due before its job is there, which then never runs. */
+/** Whether a key indexes a delayed job or a schedule. A worker drops one that is due before its target is there. */
 export const isDueKey = ({ key }: KeyValue): boolean => DUE_KEY.test(latin1(key))
 
 /** The strictly ordered groups that lose their order if the keys are written as `readKeys` passes them, in key order. */

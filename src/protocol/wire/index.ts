@@ -329,3 +329,4 @@ export {
   splitSlotName,
 } from './scaling.ts'
 export * from './scaling-service.ts'
+export { decodeScheduleRecord, encodeScheduleRecord, type ScheduleRecord } from './schedule-record.ts'

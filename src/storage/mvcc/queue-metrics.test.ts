@@ -28,6 +28,9 @@ function metricsWith(jobs: number): { readonly figures: readonly QueueMetrics[];
   note(2_000)
   for (let i = 1; i < jobs; i++) put(`mails/jobs/${i}`)
   put('mails/next/nightly', '000000000005000')
+  for (const name of ['nightly', 'stored'])
+    put(`mails/schedules/${name}`, '{"nextMs":7000,"pushedMs":[],"schedule":{"everyMs":7000},"options":{}}\nvalue')
+  put('mails/schedules/of-the-application', '8000')
   note(3_000)
   let reads = 0
   const counting: EngineReader = {
@@ -51,7 +54,16 @@ function metricsWith(jobs: number): { readonly figures: readonly QueueMetrics[];
 test('queue metrics report the next job’s wait and when repeating jobs are due', () => {
   assert.deepEqual(metricsWith(5).figures, [
     { name: 'idle', waitsSinceMs: undefined, groups: 0, hungHandlers: 0, ticks: [] },
-    { name: 'mails', waitsSinceMs: 2_000, groups: 0, hungHandlers: 0, ticks: [{ name: 'nightly', dueMs: 5_000 }] },
+    {
+      name: 'mails',
+      waitsSinceMs: 2_000,
+      groups: 0,
+      hungHandlers: 0,
+      ticks: [
+        { name: 'nightly', dueMs: 5_000 },
+        { name: 'stored', dueMs: 7_000 },
+      ],
+    },
   ])
 })
 

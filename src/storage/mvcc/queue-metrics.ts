@@ -3,7 +3,7 @@
  * and the schedule keys, so the cost does not depend on the backlog.
  */
 import { concatBytes, text, utf8, type SpaceId } from '../../platform/base/index.ts'
-import { jsonObjectIn, leaseName } from '../../protocol/wire/index.ts'
+import { decodeScheduleRecord, jsonObjectIn, leaseName } from '../../protocol/wire/index.ts'
 import type { EngineReader } from '../engine/index.ts'
 import { queueKey, queuePrefix, queuesEnd } from './key-layout.ts'
 import { QueueIndex } from './queue-index.ts'
@@ -28,8 +28,15 @@ const MAX_QUEUES = 100
 const MAX_TICKS = 100
 /** Maximum records scanned when reading job schedules or counting workers; tombstones count too. */
 const MAX_SCAN_STEPS = 1_000
-/** Key range where clients store each repeating job's next run time, in Unix milliseconds. */
-const NEXT = { from: utf8('next/'), to: utf8('next0') } as const
+/** The key ranges with the next run time of each repeating job and each stored schedule, in Unix milliseconds. */
+const NEXT_TICKS = [
+  { from: utf8('next/'), to: utf8('next0'), dueMsOf: (value: Uint8Array) => Number(text(value)) },
+  {
+    from: utf8('schedules/'),
+    to: utf8('schedules0'),
+    dueMsOf: (value: Uint8Array) => decodeScheduleRecord(value)?.nextMs ?? 0,
+  },
+] as const
 
 /** Key range where clients register workers that have waited for a job. */
 const WORKERS = { from: 'workers/', to: 'workers0' } as const
@@ -53,13 +60,17 @@ export function readQueueMetrics(
   let ticksLeft = MAX_TICKS
   return prefixes.map((prefix) => {
     const ticks: { name: string; dueMs: number }[] = []
-    const from = concatBytes([prefix, NEXT.from])
-    if (budget.left > 0)
-      visitLive(reader, versionInterval(space, from, concatBytes([prefix, NEXT.to])), revision, budget, (stored) => {
-        const dueMs = Number(text(storedValue(stored)))
-        if (dueMs > 0) ticks.push({ name: text(storedKey(stored).subarray(from.length)), dueMs })
+    for (const range of NEXT_TICKS) {
+      if (budget.left <= 0) break
+      const from = concatBytes([prefix, range.from])
+      visitLive(reader, versionInterval(space, from, concatBytes([prefix, range.to])), revision, budget, (stored) => {
+        const name = text(storedKey(stored).subarray(from.length))
+        const dueMs = range.dueMsOf(storedValue(stored))
+        // A name is a label, and so must not come twice.
+        if (dueMs > 0 && !ticks.some((tick) => tick.name === name)) ticks.push({ name, dueMs })
         return --ticksLeft > 0
       })
+    }
     const next = index.firstReady(prefix)
     const waitsSinceMs = next === undefined ? undefined : (notes.timeOf(next)?.timeMs ?? nowMs)
     const queue = index.find(prefix.subarray(0, -1))

@@ -19,7 +19,7 @@ const MAX_PAGE = 8_192
  * Matches a queue's key and captures the queue's name. Every non-empty queue has a key under one of these sub-prefixes.
  */
 const QUEUE_KEY =
-  /^(?:(.*?)\/(?:jobs|why|ticks|done)\/|(.*?)\/(?:due\/(?=\d{15}-)|workers\/(?=[0-9a-f]{16}$)|segments\/(?=\d{16}-[0-9a-f]{14}$)|held\/(?=[0-9a-f]{16}\/)))./s
+  /^(?:(.*?)\/(?:jobs|why|ticks|done)\/|(.*?)\/(?:(?:due|timetable)\/(?=\d{15}-)|workers\/(?=[0-9a-f]{16}$)|segments\/(?=\d{16}-[0-9a-f]{14}$)|held\/(?=[0-9a-f]{16}\/)))./s
 
 /** The name of the queue whose existence this key shows, if any. Both are Latin-1, one character per byte. */
 export function queueNameIn(key: string): string | undefined {

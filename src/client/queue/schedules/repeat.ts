@@ -12,9 +12,10 @@ import type { Entry } from '../../keys/entry.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import type { ErrorReporter } from '../../background-errors.ts'
+import type { CallOptions } from '../../rpc/index.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import { beginText, timeText, type Records } from '../key-layout.ts'
-import { lastTick, MAX_TIMER_MS, tickOf, type Schedule, type TickAfter } from './schedule.ts'
+import { lastTick, LATE_MS, MAX_TIMER_MS, tickOf, type Schedule, type TickAfter } from './schedule.ts'
 
 /** This client's part in pushing a repeated job. */
 export interface Repetition {
@@ -45,8 +46,6 @@ type TickState = {
   readonly nextAt: number
 }
 
-/** Scheduled runs missed by less than this are all pushed; of older ones, only the last. */
-const LATE_MS = 60_000
 /** Retry delay after a failure to push a repeated job. */
 const RETRY_MS = 1_000
 
@@ -138,7 +137,10 @@ function skipUnscheduled(tickAfter: TickAfter, { lastMs, nextMs }: TickState, fr
   return nextMs <= beganMs && leadsToAnnounced(nextMs - 1) ? Math.max(fromMs, nextMs - 1) : beganMs
 }
 
-/** Returns the scheduled time of the next job to push after `fromMs`. It is in the past if a run was missed. */
+/**
+ * Returns the scheduled time of the next job to push after `fromMs`. It is in the past if a run was missed. Ticks that are
+ * not late are all pushed; of late ones, only the last.
+ */
 function nextOf(tickAfter: TickAfter, fromMs: number, nowMs: number, catchUpMs: number): number | undefined {
   const lateMs = nowMs - LATE_MS
   const first = tickAfter(fromMs)
@@ -146,6 +148,17 @@ function nextOf(tickAfter: TickAfter, fromMs: number, nowMs: number, catchUpMs: 
   const next = tickAfter(lateMs)
   if (next !== undefined && next <= nowMs) return next
   return lastTick(tickAfter, Math.max(fromMs, nowMs - catchUpMs), lateMs) ?? next
+}
+
+/** Deletes a repeated job's stored state. Resolves with false if there is none. */
+export async function deleteRepeated(
+  client: StoreCalls,
+  { ticks, next }: Records,
+  name: string,
+  options?: CallOptions,
+): Promise<boolean> {
+  const { results } = await commitUnconditionally(client, [ticks.op.delete(name), next.op.delete(name)], options)
+  return results.some(({ deleted }) => deleted > 0)
 }
 
 async function read({ client, records: { ticks, next } }: Repeating, name: string): Promise<TickState> {

@@ -24,6 +24,8 @@ export type TickAfter = (afterMs: number) => number | undefined
 
 /** While waiting for a tick, re-read the wall clock at least this often, in case it is stepped. */
 export const MAX_TIMER_MS = 60_000
+/** A tick counts as missed once it is this old. */
+export const LATE_MS = 60_000
 
 const FIELDS = ['cron', 'zone', 'everyMs'] as const
 const MIN_INTERVAL_MS = 1_000

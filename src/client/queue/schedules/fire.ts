@@ -1,0 +1,75 @@
+/** Fires one due entry of the timetable. Every worker may try: a compare-and-swap on the record lets one succeed. */
+import type { ScheduleRecord } from '../../../protocol/wire/index.ts'
+import type { Operation } from '../../keys/transaction.ts'
+import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
+import { dueKey, readDueKey } from '../key-layout.ts'
+import { revisionOf } from '../reused-ids.ts'
+import { lastTick, LATE_MS, tickJobId, tickOf, type Schedule } from './schedule.ts'
+import { noTick, pushOperation, recordIn, writeOperations, type ScheduleHost, type ScheduleOptions } from './stored.ts'
+
+/** The unfinished jobs that a record remembers. Each takes three of a transaction's 128 reads. */
+const MAX_TRACKED_JOBS = 32
+
+/** Resolves with false if another client has changed the schedule first. */
+export async function fire(host: ScheduleHost, key: string): Promise<boolean> {
+  const { client, records } = host
+  const { schedules, timetable } = records
+  const { atMs, id: name } = readDueKey(key)
+  const { results } = await commitUnconditionally(client, [schedules.op.get(name), timetable.op.get(key)])
+  const [entry, indexed] = results
+  if (indexed === undefined) return false
+  const record = entry && recordIn(records, entry)
+  // The record is the truth. An entry that disagrees was left by a write to single keys, such as a partial restore.
+  const repair = [timetable.op.delete(key), ...(record ? [timetable.op.put(dueKey(record.nextMs, name), '')] : [])]
+  const operations = record?.nextMs === atMs ? await tickOperations(host, name, record) : repair
+  const { succeeded } = await client
+    .txn()
+    .if(schedules.when(name).unchangedSince(entry))
+    .do(...operations)
+    .commit()
+  return succeeded
+}
+
+/** The operations that advance a schedule past all its due ticks, and push a job for the latest unless it is skipped. */
+async function tickOperations(
+  host: ScheduleHost,
+  name: string,
+  record: ScheduleRecord,
+): Promise<readonly Operation<unknown>[]> {
+  const { world, records } = host
+  const tickAfter = tickOf(record.schedule as Schedule, world)
+  const nowMs = world.clock.wallMs()
+  const atMs = lastTick(tickAfter, record.nextMs, Math.floor(nowMs)) ?? record.nextMs
+  const nextMs = tickAfter(atMs) ?? noTick()
+  const { catchUpMs = Infinity } = record.options as ScheduleOptions
+  const isTooLate = nowMs - atMs > Math.max(catchUpMs, LATE_MS)
+  const earlier = await readJobs(host, name, record.pushedMs)
+  if (isTooLate || earlier.some(({ state }) => state === 'waiting'))
+    return writeOperations(records, name, { ...record, nextMs }, record.nextMs)
+  // An active job stays in the record, because it waits again if its attempt fails.
+  const activeMs = earlier.filter(({ state }) => state === 'active').map(({ tickMs }) => tickMs)
+  const pushedMs = [...activeMs, atMs].slice(-MAX_TRACKED_JOBS)
+  return [
+    ...writeOperations(records, name, { ...record, nextMs, pushedMs }, record.nextMs),
+    pushOperation(host, name, record, atMs),
+  ]
+}
+
+/** `waiting` includes a job that waits for its retry. */
+type TickJob = { readonly tickMs: number; readonly state: 'waiting' | 'active' | 'finished' }
+
+async function readJobs(
+  { client, records: { jobs, claims, later } }: ScheduleHost,
+  name: string,
+  ticksMs: readonly number[],
+): Promise<readonly TickJob[]> {
+  if (ticksMs.length === 0) return []
+  const ids = ticksMs.map((tickMs) => tickJobId(name, tickMs))
+  const reads = ids.flatMap((id) => [revisionOf(jobs, id), revisionOf(claims, id), revisionOf(later, id)])
+  const { results } = await commitUnconditionally(client, reads)
+  return ticksMs.map((tickMs, i) => {
+    const [isReady, isClaimed, isDelayed] = results.slice(3 * i, 3 * i + 3).map((revision) => revision > 0)
+    if (isReady === true) return { tickMs, state: isClaimed === true ? 'active' : 'waiting' }
+    return { tickMs, state: isDelayed === true ? 'waiting' : 'finished' }
+  })
+}

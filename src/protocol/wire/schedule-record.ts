@@ -1,0 +1,42 @@
+/**
+ * The keys of a queue's stored schedules. Only clients write them, so they need no feature level.
+ *
+ *   QUEUE/schedules/NAME       the record: one line of JSON, then the value of each job
+ *   QUEUE/timetable/TIME-NAME  the index of the records by their next tick, with empty values
+ */
+import { concatBytes, utf8 } from '../../platform/base/index.ts'
+import { jsonObjectIn } from './queue-flow.ts'
+
+type ScheduleFields = Readonly<Record<string, unknown>>
+
+export type ScheduleRecord = {
+  /** `{ cron, zone }` or `{ everyMs }`. */
+  readonly schedule: ScheduleFields
+  /** `catchUpMs`, and the push options of each job. */
+  readonly options: ScheduleFields
+  /** The next tick, in Unix milliseconds. */
+  readonly nextMs: number
+  /** The ticks whose jobs were unfinished at the last tick, oldest first. It always has the last that was pushed. */
+  readonly pushedMs: readonly number[]
+  readonly value: Uint8Array
+}
+
+const LINE_END = 0x0a
+const START = utf8('{"nextMs":')
+
+export function encodeScheduleRecord({ nextMs, pushedMs, schedule, options, value }: ScheduleRecord): Uint8Array {
+  return concatBytes([utf8(`${JSON.stringify({ nextMs, pushedMs, schedule, options })}\n`), value])
+}
+
+/** Undefined for anything else, such as an application's own value under such a key. */
+export function decodeScheduleRecord(bytes: Uint8Array): ScheduleRecord | undefined {
+  const lineEnd = START.every((byte, i) => bytes[i] === byte) ? bytes.indexOf(LINE_END) : -1
+  if (lineEnd < 0) return undefined
+  const { nextMs, pushedMs, schedule, options } = jsonObjectIn(bytes.subarray(0, lineEnd)) ?? {}
+  if (!isTime(nextMs) || !Array.isArray(pushedMs) || !pushedMs.every(isTime)) return undefined
+  if (!isObject(schedule) || !isObject(options)) return undefined
+  return { nextMs, pushedMs, schedule, options, value: bytes.subarray(lineEnd + 1) }
+}
+
+const isTime = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0
+const isObject = (value: unknown): value is ScheduleFields => typeof value === 'object' && value !== null
