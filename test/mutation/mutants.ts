@@ -35,6 +35,7 @@ import { REGRESSION_MUTANTS } from './mutants/regressions.ts'
 import { REPLICA_MUTANTS } from './mutants/replica.ts'
 import { RESTORE_MUTANTS } from './mutants/restore.ts'
 import { SAME_DATA_MUTANTS } from './mutants/same-data.ts'
+import { SCHEDULE_MUTANTS } from './mutants/schedules.ts'
 import { SITE_MUTANTS } from './mutants/sites.ts'
 import { CHURN_MUTANTS } from './mutants/churn.ts'
 import { SCALING_MUTANTS } from './mutants/scaling.ts'
@@ -63,6 +64,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...WORKER_MUTANTS,
   ...JOB_CONTROL_MUTANTS,
   ...QUEUE_FLOW_MUTANTS,
+  ...SCHEDULE_MUTANTS,
   ...UNDO_MUTANTS,
   ...TRANSPORT_MUTANTS,
   ...CLIENT_MUTANTS,

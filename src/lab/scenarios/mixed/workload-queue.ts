@@ -6,6 +6,7 @@ import { withWorkers } from '../queue-workers.ts'
 import { QUEUE } from '../queue.ts'
 import { startTemplate } from '../scenario-template.ts'
 import { RESULT_PREFIX, slowWorkerOf } from './queue-backlog.ts'
+import { withSchedules } from './queue-schedules.ts'
 import { levelOfMix } from './shape.ts'
 import type { MixedWorkload, Revertible } from './workload.ts'
 
@@ -58,7 +59,8 @@ export const JOBS: MixedWorkload = {
       isSmall: mix.operators.includes('quota'),
       hasJobOrder: levelOfMix(mix) >= LEVELS.jobOrder,
     })
-    return { ...worked, clients: { ...worked.clients, ...slow.clients }, revertible: { prefix: 'jobs/', mark } }
+    const scheduled = withSchedules(stage, worked, { kind: hooks.state.kind, isUndone: () => reverted !== undefined })
+    return { ...scheduled, clients: { ...scheduled.clients, ...slow.clients }, revertible: { prefix: 'jobs/', mark } }
   },
 }
 
