@@ -29,7 +29,7 @@ clusterTest(
       const answers = await Promise.all(names.map(async (path) => ask(0, { method: 'DELETE', path })))
       statuses = answers.map(({ status }) => status)
     }
-    assert.ok((await ask(0, put)).status >= 500)
+    assert.equal((await ask(0, put)).status, FULL)
     // This delete frees a blob, and must write a record of that.
     assert.equal((await ask(0, { method: 'DELETE', path: `/photos/large?versionId=${large}` })).status, 204)
     assert.equal((await ask(0, { method: 'PUT', path: '/photos?lifecycle', body: utf8(RULE) })).status, 200)

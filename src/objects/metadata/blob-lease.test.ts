@@ -1,6 +1,7 @@
 /** Tests the lifetime of blob upload leases. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { err, ok } from '../../platform/base/index.ts'
 import type { TrackedLease } from '../../client/rpc/keep-alive-stream.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { createBlobLeases, type LeaseRef } from './blob-lease.ts'
@@ -21,13 +22,14 @@ function begin() {
     },
     take(): LeaseRef | undefined {
       let taken: LeaseRef | undefined
-      leases.take(world.clock.monotonicMs() + 1_000, (lease) => void (taken = lease))
+      leases.take(world.clock.monotonicMs() + 1_000, (lease) => void (taken = lease.ok ? lease.value : undefined))
       return taken
     },
   }
   let granted = 0n
   const leases = createBlobLeases(world, {
-    grantLease: (_seconds, _untilMs, done) => done(stage.isReached ? ++granted : undefined),
+    grantLease: (_seconds, _untilMs, done) =>
+      done(stage.isReached ? ok(++granted) : err({ code: 'ServiceUnavailable', message: '' })),
     leases: { add: (lease) => void kept.set(lease.id, lease), remove: (id) => void kept.delete(id) },
   })
   return stage

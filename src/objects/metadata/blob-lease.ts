@@ -2,8 +2,10 @@
  * Leases for blob uploads. Records of unfinished blobs expire with the lease if this server dies, so that their data is
  * garbage-collected. Uploads share a lease, because each lease costs Raft log entries.
  */
+import { ok, type Done } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { MetadataSpace } from './metadata-space.ts'
+import type { StoreError } from './store.ts'
 
 const LEASE_MS = 60_000
 const RENEW_MS = 15_000
@@ -21,8 +23,8 @@ export type LeaseRef = {
 }
 
 export interface BlobLeases {
-  /** Calls back with a lease that is kept alive until released, or undefined if none could be granted. */
-  take(untilMs: number, done: (lease: LeaseRef | undefined) => void): void
+  /** Calls back with a lease that is kept alive until released. */
+  take(untilMs: number, done: Done<LeaseRef, StoreError>): void
 }
 
 type Lease = { readonly id: bigint; readonly grantedMs: number; renewedMs: number; users: number }
@@ -33,7 +35,7 @@ export function createBlobLeases(
 ): BlobLeases {
   /** The lease for new uploads. */
   let newest: Lease | undefined
-  let waiting: ((lease: LeaseRef | undefined) => void)[] = []
+  let waiting: Done<LeaseRef, StoreError>[] = []
 
   const keepAlive = (lease: Lease): void => {
     const { id, renewedMs } = lease
@@ -73,16 +75,16 @@ export function createBlobLeases(
 
   return {
     take(untilMs, done) {
-      if (newest !== undefined && isFresh(newest)) return done(share(newest))
+      if (newest !== undefined && isFresh(newest)) return done(ok(share(newest)))
       waiting.push(done)
       if (waiting.length > 1) return undefined
       const requestedMs = clock.monotonicMs()
       return metadata.grantLease(LEASE_MS / 1_000, untilMs, (id) => {
-        const granted = id === undefined ? undefined : { id, grantedMs: requestedMs, renewedMs: requestedMs, users: 0 }
-        newest = granted ?? newest
+        const granted = id.ok ? ok({ id: id.value, grantedMs: requestedMs, renewedMs: requestedMs, users: 0 }) : id
+        if (granted.ok) newest = granted.value
         const waiters = waiting
         waiting = []
-        for (const waiter of waiters) waiter(granted === undefined ? undefined : share(granted))
+        for (const waiter of waiters) waiter(granted.ok ? ok(share(granted.value)) : granted)
       })
     },
   }

@@ -85,7 +85,7 @@ export {
   INLINE_CONTENT,
   STORED_BLOB,
 } from './records.ts'
-export type { MetadataStore, SpaceStore } from './store.ts'
+export type { MetadataStore, SpaceStore, StoreError } from './store.ts'
 export { createStore, rangesOf } from './store.ts'
 export {
   deleteOp,

@@ -2,7 +2,7 @@
  * A server's client for the object metadata space. Watches and lease keep-alives reuse the client's streams, which fail
  * over to another server.
  */
-import { failure } from '../../platform/base/index.ts'
+import { failure, ok, type Done } from '../../platform/base/index.ts'
 import { createLeaseStream, createWatchStreams, type LeaseStream, type StreamServers } from '../../client/rpc/index.ts'
 import type { InnerCalls, CallContext } from '../../api/etcd/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
@@ -10,7 +10,7 @@ import { LEASE_GRANT_RESPONSE, LEASE_GRANT_REQUEST } from '../../protocol/etcd/i
 import { OBJECT_METADATA_SPACE, SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { watchPrefix, type PrefixWatcher, type PrefixWatchContext } from './prefix-watch.ts'
-import type { MetadataStore } from './store.ts'
+import { storeErrorOf, type MetadataStore, type StoreError } from './store.ts'
 import { prefixRange } from './transactions.ts'
 
 export type MetadataSpace = Pick<MetadataStore, 'read' | 'commit'> & {
@@ -23,8 +23,8 @@ export type MetadataSpace = Pick<MetadataStore, 'read' | 'commit'> & {
   readonly range: PrefixWatchContext['read']
   /** Lists a prefix, then watches it. Returns a function that cancels the watch. */
   readonly follow: (follower: PrefixWatcher) => () => void
-  /** Calls back with the id of a new lease, or undefined on failure. */
-  readonly grantLease: (seconds: number, untilMs: number, done: (id: bigint | undefined) => void) => void
+  /** Calls back with the id of a new lease. */
+  readonly grantLease: (seconds: number, untilMs: number, done: Done<bigint, StoreError>) => void
   readonly leases: Pick<LeaseStream, 'add' | 'remove'>
   readonly close: () => void
 }
@@ -65,7 +65,11 @@ export function createMetadataSpace(context: MetadataSpaceContext): MetadataSpac
         outer(untilMs),
         '/etcdserverpb.Lease/LeaseGrant',
         LEASE_GRANT_REQUEST.encode({ id: 0n, ttl: BigInt(seconds) }),
-        { decode: LEASE_GRANT_RESPONSE.decode, done: ({ id }) => done(id), fail: () => done(undefined) },
+        {
+          decode: LEASE_GRANT_RESPONSE.decode,
+          done: ({ id }) => done(ok(id)),
+          fail: (status) => done(storeErrorOf(status)),
+        },
       ),
     leases,
     close() {

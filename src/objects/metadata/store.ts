@@ -213,12 +213,14 @@ function reasonOf({ metadata, message }: GrpcStatus): string {
   return detail === undefined ? message.replace(/^skein: /, '') : decodeGrpcMessage(detail)
 }
 
-function storeErrorOf(status: GrpcStatus): Result<never, StoreError> {
+export function storeErrorOf(status: GrpcStatus): Result<never, StoreError> {
   const code = codeOf(status)
   if (code === 'space-unknown') return problem('InvalidAccessKeyId', 'This cluster has no access keys yet.')
   if (code === 'too-many-requests') return SLOW_DOWN
-  if (code === 'quota-exceeded' || code === 'disk-full')
-    return problem('InsufficientStorage', 'The cluster has no space for this: delete objects, or raise its quota.')
+  if (code === 'quota-exceeded')
+    return problem('InsufficientStorage', 'The object metadata has reached its quota: delete objects, or raise it.')
+  if (code === 'disk-full')
+    return problem('InsufficientStorage', 'A server’s disk is full: free space there, or make it larger.')
   if (code === 'stopping') return problem('ServiceUnavailable', 'The server is shutting down: try again.')
   if (isTransient(status))
     return problem(

@@ -21,12 +21,13 @@ function begin() {
     isReached: true,
     good: (_shard: number): boolean => true,
     pass: (ms: number) => void simulation.run({ untilMs: simulation.nowMs + ms }),
-    ask: (told: (named: ReservedBlob | undefined) => void): void => names.take(told),
+    ask: (told: (named: ReservedBlob | undefined) => void): void =>
+      names.take((named) => told(named.ok ? named.value : undefined)),
     /** Takes a blob id, and returns how long that took. */
     take(): { readonly tookMs: number; readonly named: ReservedBlob | undefined } {
       const beganMs = simulation.nowMs
       let told: { readonly tookMs: number; readonly named: ReservedBlob | undefined } | undefined
-      names.take((named) => (told = { tookMs: simulation.nowMs - beganMs, named }))
+      stage.ask((named) => (told = { tookMs: simulation.nowMs - beganMs, named }))
       assert.equal(told, undefined, 'nothing is called back before the function has returned')
       stage.pass(100)
       return told ?? assert.fail()
@@ -52,7 +53,7 @@ function begin() {
   const names = createBlobAllocator({
     world,
     metadata: { commit } as unknown as Parameters<typeof createBlobAllocator>[0]['metadata'],
-    leases: { take: (_untilMs, done) => done(lease()) },
+    leases: { take: (_untilMs, done) => done(ok(lease())) },
     choice: { choose: () => group++ % 256, isGood: (number) => stage.good(number) },
   })
   return stage

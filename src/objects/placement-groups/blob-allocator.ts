@@ -3,12 +3,12 @@
  * of demand, which saves each upload a transaction. The pool of reserved ids grows with the upload rate, and is empty
  * when idle.
  */
-import { toHex } from '../../platform/base/index.ts'
+import { err, failure, ok, toHex, type Done, type Failure } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import type { GroupChooser } from './group-chooser.ts'
-import type { MetadataSpace, BlobLeases, LeaseRef } from '../metadata/index.ts'
+import type { MetadataSpace, BlobLeases, LeaseRef, StoreError } from '../metadata/index.ts'
 import { deleteOp, encodeBlobRecord, isFirstVersion, blobKey, putOp } from '../metadata/index.ts'
 
 const ID_BYTES = 16
@@ -24,7 +24,7 @@ const MAX_BATCH = 64
 export type ReservedBlob = { readonly blob: BlobName; readonly lease: LeaseRef }
 
 export interface BlobAllocator {
-  /** Calls back with a reserved blob id, or undefined if its metadata record cannot be written now. */
+  /** Calls back with a reserved blob id. Errors: `quota-exceeded` if its record does not fit, else `no-leader`. */
   take(done: OnReserved): void
   /**
    * Deletes the metadata records of abandoned uploads, retrying until it succeeds: other uploads may keep their shared
@@ -33,7 +33,16 @@ export interface BlobAllocator {
   abandon(blobs: readonly BlobName[]): void
 }
 
-type OnReserved = (reserved: ReservedBlob | undefined) => void
+type OnReserved = Done<ReservedBlob>
+
+export const TOO_FEW_SERVERS: Failure = failure(
+  'no-leader',
+  'cannot store the object: too few servers that could store the content can be reached',
+)
+
+/** A client must not take a full quota for an outage, and retry. */
+const refusalOf = ({ code, message }: StoreError): Failure =>
+  code === 'InsufficientStorage' ? failure('quota-exceeded', message) : TOO_FEW_SERVERS
 
 export type BlobAllocatorContext = {
   readonly world: Pick<World, 'clock' | 'random' | 'endOfTurn'>
@@ -92,7 +101,7 @@ export function createBlobAllocator({ world, metadata, leases, choice }: BlobAll
     const served = waiting.slice(0, blobNames.length)
     waiting = waiting.slice(blobNames.length)
     spare = [...spare, ...blobNames.slice(served.length)]
-    for (const [at, done] of served.entries()) done(blobNames[at])
+    for (const [at, reserved] of blobNames.entries()) served[at]?.(ok(reserved))
   }
 
   /** Reserves a blob id for each waiting upload, plus spares if uploads are frequent. */
@@ -102,28 +111,29 @@ export function createBlobAllocator({ world, metadata, leases, choice }: BlobAll
     isReserving = true
     const count = Math.min(MAX_BATCH, waiting.length + Math.max(0, ahead - spare.length))
     const waitingCount = waiting.length
-    const fail = (): void => {
+    const fail = (reason: Failure): void => {
       isReserving = false
       const failed = waiting.slice(0, waitingCount)
       waiting = waiting.slice(waitingCount)
-      for (const done of failed) done(undefined)
+      for (const done of failed) done(err(reason))
       if (waiting.length > 0) reserve()
     }
-    leases.take(untilMs(), (lease) => {
-      if (lease === undefined) return fail()
+    leases.take(untilMs(), (granted) => {
+      if (!granted.ok) return fail(refusalOf(granted.error))
+      const lease = granted.value
       const groups = Array.from({ length: count }, choice.choose).filter((group) => group !== undefined)
       const blobNames = groups.map((group) => ({
         blob: { group, id: toHex(random.bytes(ID_BYTES)) },
         lease: lease.share(),
       }))
       lease.release()
-      if (blobNames.length === 0) return fail()
+      if (blobNames.length === 0) return fail(TOO_FEW_SERVERS)
       const success = blobNames.map(({ blob }) => putOp(blobKey(blob), encodeBlobRecord({ sizeBytes: 0 }), lease.id))
       return metadata.commit({ compare: [], success, failure: [] }, { untilMs: untilMs() }, (result) => {
         if (!result.ok) {
           // Delete the blob records anyway: the commit may have succeeded although its response was lost.
           forget(blobNames)
-          return fail()
+          return fail(refusalOf(result.error))
         }
         isReserving = false
         serve(blobNames)
@@ -142,7 +152,7 @@ export function createBlobAllocator({ world, metadata, leases, choice }: BlobAll
       forget(spare.slice(0, reserved === undefined ? spare.length : at))
       spare = reserved === undefined ? [] : spare.slice(at + 1)
       if (reserved === undefined) waiting = [...waiting, done]
-      else world.endOfTurn(() => done(reserved))
+      else world.endOfTurn(() => done(ok(reserved)))
       reserve()
     },
   }

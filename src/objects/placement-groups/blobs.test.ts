@@ -33,7 +33,7 @@ function blobsWith(world: World, peers: object, more: object = {}): Blobs {
         done(ok({ succeeded: true, responses: [] })),
     },
     map: { get: shardOf, whenCreated: (done: (made: unknown) => void) => done(ok()) },
-    leases: { take: (_untilMs: number, done: (lease: unknown) => void) => done(lease) },
+    leases: { take: (_untilMs: number, done: (lease: unknown) => void) => done(ok(lease)) },
     peers,
     places: () => [1n, 2n, 3n, 4n, 5n].map((id) => ({ server: memberId(id), address: String(id), awayMs: 0 })),
     open: (done: (own: undefined) => void) => done(undefined),
@@ -100,7 +100,7 @@ test('an upload always releases its lease, and deletes its record unless it fini
       if (end === 'refused') around.later(() => onFailure(failure('disk-full', 'there is no room')))
       return { waitingBytes: 0, write: () => true, finish: around.later, drop() {} }
     }
-    const leases = { take: (_untilMs: number, done: (lease: object) => void) => done(share()) }
+    const leases = { take: (_untilMs: number, done: (lease: object) => void) => done(ok(share())) }
     const told: unknown[] = []
     const blob = blobsWith(around.world, { write }, { metadata, leases }).begin({
       onRoom() {},

@@ -1,10 +1,10 @@
 /** The blob store: writes each blob to the replicas of its placement group, and reads it from them. */
-import { failure, type Failure, type MemberId } from '../../platform/base/index.ts'
+import type { Failure, MemberId } from '../../platform/base/index.ts'
 import type { ChunkStore, BlobName, BlobReader, Blobs, WrittenBlob } from '../../storage/blobs/index.ts'
 import { copyBlob } from '../../storage/blobs/index.ts'
 import type { AddressedServer } from '../../cluster/placement/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { createBlobAllocator, type ReservedBlob } from './blob-allocator.ts'
+import { createBlobAllocator, TOO_FEW_SERVERS, type ReservedBlob } from './blob-allocator.ts'
 import { readReplicas } from './blob-reader.ts'
 import { createBlobUpload, PIECE_BYTES, type IsDurable, type Target } from './blob-upload.ts'
 import type { Peers } from './peer-client.ts'
@@ -97,12 +97,14 @@ export function createBlobs(context: BlobsContext): Blobs {
       map.whenCreated((reserved) => {
         if (isFinished) return undefined
         if (!reserved.ok) return upload.fail(reserved.error)
-        return names.take((taken) => {
+        return names.take((allocated) => {
+          if (!allocated.ok) return upload.fail(allocated.error)
+          const taken = allocated.value
           // The client has disconnected. Delete the blob's record now: other uploads may keep its lease alive for long.
-          if (isFinished) return taken === undefined ? undefined : discard(taken)
+          if (isFinished) return discard(taken)
           named = taken
-          const group = taken === undefined ? undefined : map.get(taken.blob.group)
-          if (taken === undefined || group === undefined) return upload.fail(TOO_FEW_SERVERS)
+          const group = map.get(taken.blob.group)
+          if (group === undefined) return upload.fail(TOO_FEW_SERVERS)
           const targets = targetsOf(context, choice, group, localChunks)
           const pieceBytes =
             localChunks === undefined ? undefined : Math.min(PIECE_BYTES, localChunks.chunkBytes / MIN_PIECES)
@@ -199,8 +201,3 @@ export function createBlobs(context: BlobsContext): Blobs {
 
   return { begin, abandon: giveUp, read, ensureReplicated: secure }
 }
-
-const TOO_FEW_SERVERS = failure(
-  'no-leader',
-  'cannot store the object: too few servers that could store the content can be reached',
-)

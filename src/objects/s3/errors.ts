@@ -64,6 +64,14 @@ export function s3Error(code: S3Error['code'], message: string): { readonly ok: 
   return { ok: false, error: { code, message } }
 }
 
+/** Converts the failure of a blob write into an S3 error. */
+export function blobWriteError({ code, message }: Failure): Result<never, S3Error> {
+  if (code === 'quota-exceeded') return s3Error('InsufficientStorage', message)
+  if (code === 'disk-full')
+    return s3Error('InsufficientStorage', 'The disk has no space for this: delete objects, or add a disk.')
+  return s3Error('ServiceUnavailable', 'The content could not be stored on enough disks: try again.')
+}
+
 /** Converts a failed feature level check into an S3 error. */
 export function featureLevelError({ code, message }: Failure, feature: string): Result<never, S3Error> {
   if (code === 'unimplemented') return s3Error('NotImplemented', message)

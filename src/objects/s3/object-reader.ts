@@ -1,7 +1,7 @@
 /** Reads and copies object content, whether inline or in blobs. */
 import { EMPTY, ok, type Result } from '../../platform/base/index.ts'
 import { copyBlob, type BlobReader, type Blobs, type WrittenBlob } from '../../storage/blobs/index.ts'
-import { s3Error, type S3Error } from './errors.ts'
+import { blobWriteError, s3Error, type S3Error } from './errors.ts'
 import type { StoredBlob } from '../metadata/index.ts'
 
 /** Reads a byte range of an object. `blobs` is its complete blob list. */
@@ -34,10 +34,7 @@ export function readBlobs(
   return { next, close: () => reading?.close() }
 }
 
-const PROBLEMS = {
-  unreadable: s3Error('InternalError', 'The content of the object cannot be read.'),
-  unsaved: s3Error('ServiceUnavailable', 'The content could not be stored on enough disks: try again.'),
-} as const
+const UNREADABLE = s3Error('InternalError', 'The content of the object cannot be read.')
 
 /** Wraps inline content in a reader. */
 export function readInline(bytes: Uint8Array): BlobReader {
@@ -59,5 +56,13 @@ export function copyContent(
   done: (copy: Result<WrittenBlob, S3Error>) => void,
   onBytes?: (bytes: Uint8Array) => void,
 ): void {
-  copyBlob(blobs.begin, reading, (copy) => done(copy.ok ? copy : PROBLEMS[copy.error]), onBytes)
+  copyBlob(
+    blobs.begin,
+    reading,
+    (copy) => {
+      if (copy.ok) return done(copy)
+      return done(copy.error === 'unreadable' ? UNREADABLE : blobWriteError(copy.error))
+    },
+    onBytes,
+  )
 }

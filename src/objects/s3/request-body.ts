@@ -8,7 +8,7 @@ import type { HttpExchange } from '../../protocol/http/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
 import type { Clock, Timer } from '../../platform/world/index.ts'
 import type { BodyVerifier, ContentSummary } from './body-verifier.ts'
-import { s3Error, type S3Error } from './errors.ts'
+import { blobWriteError, s3Error, type S3Error } from './errors.ts'
 
 /**
  * A client must upload at least `PACE_BYTES` per `PACE_MS`. Intervals in which the server applied backpressure are
@@ -109,7 +109,7 @@ export function createBodyReceiver(
         isPaused = false
         out.resume()
       },
-      onFailure: (reason) => reject(reason.code === 'disk-full' ? FULL : s3Error('ServiceUnavailable', UNSAVED)),
+      onFailure: (reason) => reject(blobWriteError(reason)),
     })
     for (const bytes of inMemory) if (!blob.write(bytes)) pause()
     inMemory = []
@@ -179,5 +179,3 @@ const TOO_SLOW = s3Error(
   `A client must send at least ${PACE_BYTES} bytes in ${PACE_MS / 1000} seconds.`,
 )
 export const SLOW_DOWN: Result<never, S3Error> = s3Error('SlowDown', 'Too many uploads are in progress: try again.')
-const FULL = s3Error('InsufficientStorage', 'The disk has no space for this: delete objects, or add a disk.')
-const UNSAVED = 'The content could not be stored on enough disks: try again.'

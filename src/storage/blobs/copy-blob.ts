@@ -1,12 +1,12 @@
 /** Copies a blob, e.g. to keep only a byte range of it or to store it elsewhere. */
-import { err, ok, type Result } from '../../platform/base/index.ts'
+import { err, ok, type Failure, type Result } from '../../platform/base/index.ts'
 import type { BlobReader, Blobs, WrittenBlob } from './types.ts'
 
-/** Streams `reading` into a new blob, also passing the bytes to `onBytes`. */
+/** Streams `reading` into a new blob, also passing the bytes to `onBytes`. A `Failure` is the new blob's. */
 export function copyBlob(
   begin: Blobs['begin'],
   reading: BlobReader,
-  done: (copy: Result<WrittenBlob, 'unreadable' | 'unsaved'>) => void,
+  done: (copy: Result<WrittenBlob, 'unreadable' | Failure>) => void,
   onBytes: (bytes: Uint8Array) => void = () => {},
 ): void {
   const proceed = (): void =>
@@ -21,9 +21,9 @@ export function copyBlob(
     })
   const copy = begin({
     onRoom: proceed,
-    onFailure() {
+    onFailure(reason) {
       reading.close()
-      done(err('unsaved'))
+      done(err(reason))
     },
   })
   proceed()
