@@ -54,6 +54,23 @@ tests:
             exp_annotations:
               summary: '2 servers of skein-one are down: nothing can be written.'
               action: 'Bring servers back until there is a quorum. What happened: `skein status --since 15m`.'
+  # Each space has its own quota, so a database may be larger than one.
+  - interval: 1m
+    input_series:
+      - { series: 'etcd_mvcc_db_total_size_in_bytes{job="skein", instance="a"}', values: '230x20' }
+      - { series: 'etcd_server_quota_backend_bytes{job="skein", instance="a"}', values: '100x20' }
+      - { series: 'skein_space_size_bytes{job="skein", instance="a", space="default"}', values: '60x20' }
+      - { series: 'skein_space_quota_bytes{job="skein", instance="a", space="default"}', values: '100x20' }
+      - { series: 'skein_space_size_bytes{job="skein", instance="a", space=".files"}', values: '170x20' }
+      - { series: 'skein_space_quota_bytes{job="skein", instance="a", space=".files"}', values: '200x20' }
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: SkeinQuotaNearlyReached
+        exp_alerts:
+          - exp_labels: { severity: warning, job: skein, space: .files }
+            exp_annotations:
+              summary: 'The space .files of skein fills 85% of its quota.'
+              action: 'Delete data, compact and defragment, or raise --quota-bytes (for .files, --object-quota-bytes). What happened: `skein status --since 15m`.'
   # Kubernetes' own etcd has metrics of the same names. Whatever is wrong with it is no alert about Skein.
   - interval: 1m
     input_series:

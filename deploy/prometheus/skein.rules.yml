@@ -189,12 +189,12 @@ groups:
           summary: 'Server {{ $labels.instance }} knows of {{ $value }} alarms: writes are rejected.'
           action: 'See which: etcdctl alarm list. NOSPACE: delete or compact, defragment, then disarm. What happened: `skein status --since 15m`.'
       - alert: SkeinQuotaNearlyReached
-        expr: etcd_mvcc_db_total_size_in_bytes{job=~".*skein.*"} / (etcd_server_quota_backend_bytes{job=~".*skein.*"} > 0) > 0.8
+        expr: max by (namespace, job, space) (skein_space_size_bytes / skein_space_quota_bytes) > 0.8
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'The database of {{ $labels.instance }} fills {{ $value | humanizePercentage }} of its quota.'
-          action: 'Compact and defragment, or raise --quota-bytes. What happened: `skein status --since 15m`.'
+          summary: 'The space {{ $labels.space }} of {{ $labels.job }} fills {{ $value | humanizePercentage }} of its quota.'
+          action: 'Delete data, compact and defragment, or raise --quota-bytes (for .files, --object-quota-bytes). What happened: `skein status --since 15m`.'
       - alert: SkeinLoopDelay
         expr: skein:loop_delay_seconds:p99 > 0.1
         for: 10m

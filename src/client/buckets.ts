@@ -14,6 +14,7 @@ import {
   MEASURE_REQUEST,
   UNDELETE_REQUEST,
   OBJECT_PATHS,
+  OBJECT_QUOTA_RESPONSE,
   permissionToNumber,
   permissionFromNumber,
   PUBLIC_ACCESS_REQUEST,
@@ -175,6 +176,16 @@ export type BucketSizeOptions = CallOptions & {
   readonly quick?: boolean
 }
 
+/** The result of `buckets.quota`. */
+export type BucketQuota = {
+  /** The size of the metadata of all buckets, with inline objects and history. Absent until it is measured. */
+  readonly sizeBytes?: number
+  /** Its quota on the server that responded. Absent if there is none. */
+  readonly quotaBytes?: number
+  /** The size up to which a new object is stored inline, and so counts towards the quota. */
+  readonly inlineBytes: number
+}
+
 /** Options of `buckets.makePublic` and `buckets.makePrivate`. */
 export type PublicAccessOptions = CallOptions & {
   /** The key prefix, such as `avatars/`. Default: the whole bucket. */
@@ -235,6 +246,8 @@ export interface BucketCalls {
     files(name: string, options?: ListObjectsOptions): Promise<ObjectList>
     /** Counts the objects and their bytes, without noncurrent versions. A million objects take a few seconds. */
     size(name: string, options?: BucketSizeOptions): Promise<BucketSize>
+    /** Resolves with the size and the quota of the object metadata, which all buckets share. */
+    quota(options?: CallOptions): Promise<BucketQuota>
     /** Reports unreadable objects and the servers' replication backlog. */
     check(options?: BucketCheckOptions): Promise<BucketCheck>
   }
@@ -382,6 +395,12 @@ async function measure(
   }
 }
 
+async function quotaOf(call: Call, options: CallOptions | undefined): Promise<BucketQuota> {
+  const rpc = { path: OBJECT_PATHS.quota, message: EMPTY, writes: false, decode: OBJECT_QUOTA_RESPONSE.decode }
+  const { sizeBytes, quotaBytes, inlineBytes } = await call(rpc, options)
+  return { ...(sizeBytes > 0 && { sizeBytes }), ...(quotaBytes > 0 && { quotaBytes }), inlineBytes }
+}
+
 export function createBucketCalls(call: Call): BucketCalls {
   const invoke = async (
     path: string,
@@ -442,6 +461,7 @@ export function createBucketCalls(call: Call): BucketCalls {
       listObjects: (bucket, options = {}) => listObjects(call, bucket, options),
       files: (bucket, options = {}) => listObjects(call, bucket, options),
       size: (bucket, options = {}) => measure(call, bucket, options),
+      quota: (options) => quotaOf(call, options),
       ...createSingleObjectCalls(call),
       check: (options = {}) => check(call, options),
     },

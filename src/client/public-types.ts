@@ -33,6 +33,7 @@ export type {
   BucketCheckOptions,
   BucketInfo,
   BucketPermission,
+  BucketQuota,
   BucketSize,
   BucketSizeOptions,
   BucketUser,

@@ -11,12 +11,13 @@ import {
   readLastBackup,
   createRuleCache,
 } from '../objects/s3/index.ts'
-import { clientTlsOf, type ServerOptions } from '../cluster/member/index.ts'
+import { clientTlsOf, quotaOf, quotaOptionOf, type ServerOptions } from '../cluster/member/index.ts'
 import { createBlobStorage, type BlobStorage, type BlobMetrics } from '../objects/placement-groups/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import { OBJECT_METADATA_SPACE } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 import { measureObjectSpace } from './object-disk-space.ts'
+import { createObjectQuota } from './object-quota.ts'
 import { knownHosts } from './known-hosts.ts'
 import { manageMetadataReplicas, type MetadataReplicas } from './metadata-replicas.ts'
 import { createPool } from './connection-pool.ts'
@@ -71,7 +72,7 @@ export function startObjectStorage(
   { routes, supportsChecksums }: ObjectRoutes,
 ): ObjectStorage {
   const { spaces } = server
-  const { inlineBytes, scrubMs, dayMs, pageRecords, ...sizes } = options.tuning?.files ?? {}
+  const { scrubMs, dayMs, pageRecords, chunkBytes, blockBytes } = { ...SIZES, ...options.tuning?.files }
   const calls = createInnerCalls(world, routes)
   // Use the cluster's clock, so one skewed server cannot affect upload expiry, signature checks or object dates.
   const clusterClockWorld: World = { ...world, clock: server.clock }
@@ -111,7 +112,7 @@ export function startObjectStorage(
     pageRecords,
     roomBytes,
     openChunks: (generation) =>
-      createChunkStore(world, `${options.dataDirectory}/files/${generation}`, { ...SIZES, ...sizes }, roomBytes),
+      createChunkStore(world, `${options.dataDirectory}/files/${generation}`, { chunkBytes, blockBytes }, roomBytes),
   })
   server.setBlobLocations({ ...blobStorage, blobBytes: () => blobStorage.metrics().stored.bytes })
   const counters = countRequests(world)
@@ -122,7 +123,6 @@ export function startObjectStorage(
     store,
     blobs: blobStorage.blobs,
     inspect: blobStorage.inspect,
-    ...(inlineBytes !== undefined && { inlineBytes }),
     ...(dayMs !== undefined && { dayMs }),
     pageRecords,
     rules,
@@ -181,7 +181,13 @@ const clusterContextOf = (
   | 'confirmPins'
   | 'hosts'
   | 'hasTls'
+  | 'quota'
 > => ({
+  quota: createObjectQuota(world.clock, {
+    quotaBytes: quotaOf(quotaOptionOf(options, OBJECT_METADATA_SPACE)),
+    tuning: options.tuning?.files,
+    readings: () => server.spaces.sizeReadings(OBJECT_METADATA_SPACE),
+  }),
   nameCopies: () => server.spaces.caughtUpMembers(OBJECT_METADATA_SPACE),
   missingNameCopies: () => server.spaces.missingReplicas(OBJECT_METADATA_SPACE),
   refresh: server.spaces.refresh,

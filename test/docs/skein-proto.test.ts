@@ -66,6 +66,7 @@ const CODECS: Readonly<Record<string, Again>> = {
   SpacesResponse: again(wire.SPACES_RESPONSE.decode, wire.SPACES_RESPONSE.encode),
   FilesRequest: again(wire.OBJECT_ADMIN_REQUEST.decode, wire.OBJECT_ADMIN_REQUEST.encode),
   FilesResponse: again(wire.OBJECT_ADMIN_RESPONSE.decode, wire.OBJECT_ADMIN_RESPONSE.encode),
+  QuotaResponse: again(wire.OBJECT_QUOTA_RESPONSE.decode, wire.OBJECT_QUOTA_RESPONSE.encode),
   CheckFilesRequest: again(wire.CHECK_OBJECTS_REQUEST.decode, wire.CHECK_OBJECTS_REQUEST.encode),
   CheckFilesResponse: again(wire.CHECK_OBJECTS_RESPONSE.decode, wire.CHECK_OBJECTS_RESPONSE.encode),
   KeepRequest: again(wire.VERSIONING_REQUEST.decode, wire.VERSIONING_REQUEST.encode),

@@ -4,7 +4,7 @@
  */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { formatSize } from '../../src/ops/health/index.ts'
+import { formatQuotaUse, formatSize } from '../../src/ops/health/index.ts'
 import { text, utf8 } from '../../src/platform/base/index.ts'
 import type { BucketSize, Client, ListedObject } from '../../src/client/index.ts'
 import { BucketDetails } from './bucket-details.tsx'
@@ -96,6 +96,7 @@ function Buckets(): JSX.Element {
               <small class="notes">
                 {count(found.length, 'bucket')}: {describeSize(total)}
               </small>
+              <QuotaNote />
             </>
           )
         }
@@ -103,6 +104,14 @@ function Buckets(): JSX.Element {
       <Command words={['bucket', 'list']} />
     </section>
   )
+}
+
+/** Shows nothing while the size is unknown, as with an older server. */
+function QuotaNote(): JSX.Element | null {
+  const { cluster, logins } = usePage()
+  const { value } = usePolledRequest((signal) => cluster.client(HOME).buckets.quota({ signal }), [logins], PACE)
+  if (value?.sizeBytes === undefined) return null
+  return <small class="notes">Object metadata: {formatQuotaUse(value.sizeBytes, value.quotaBytes)}</small>
 }
 
 function CreateBucket({ existing }: { readonly existing: readonly string[] }): JSX.Element {

@@ -204,6 +204,7 @@ test('only root manages spaces and object storage, and users manage their own ac
     OBJECT_PATHS.deleteKey,
     OBJECT_PATHS.listKeys,
     OBJECT_PATHS.listBuckets,
+    OBJECT_PATHS.quota,
     OBJECT_PATHS.undelete,
     OBJECT_PATHS.list,
     OBJECT_PATHS.measure,

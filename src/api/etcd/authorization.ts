@@ -116,6 +116,7 @@ const SELF_SERVICE_PATHS: ReadonlySet<string> = new Set([
   OBJECT_PATHS.deleteKey,
   OBJECT_PATHS.listKeys,
   OBJECT_PATHS.listBuckets,
+  OBJECT_PATHS.quota,
   // For the next six RPCs, the space that stores the object metadata checks the caller's bucket permission.
   OBJECT_PATHS.undelete,
   OBJECT_PATHS.list,

@@ -1,6 +1,7 @@
 /** `skein bucket` and `skein access-key`: manage buckets and S3 credentials. */
-import { formatSize } from '../../ops/health/index.ts'
+import { formatQuotaUse, formatSize } from '../../ops/health/index.ts'
 import { connectObjectBackup, type Client } from '../../client/index.ts'
+import { objectQuotaOf } from '../../ops/restore/index.ts'
 import { CLIENT_OPTIONS, withClient, type CommandSession } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { checkBucket } from './bucket-check.ts'
@@ -183,7 +184,8 @@ function describeCopy({ files, bytes, leftOut, failed }: CopyReport, location: s
 
 async function listBuckets(client: Client, output: Output): Promise<void> {
   const buckets = await client.buckets.list()
-  if (output.json) return output.object({ buckets })
+  const quota = await objectQuotaOf(client)
+  if (output.json) return output.object({ buckets, ...(quota && { quota }) })
   const rows = buckets.map((info) => {
     const { name, createdMs, counts } = info
     const { objects, bytes, oldVersions, oldBytes } = counts ?? {}
@@ -206,6 +208,9 @@ async function listBuckets(client: Client, output: Output): Promise<void> {
     ...(buckets.some(({ publicPrefixes }) => publicPrefixes !== undefined) ? [{ title: 'PUBLIC', leaveOut: 0 }] : []),
   ]
   for (const line of table(output, columns, rows)) output.print(line)
+  // Scripts read the table, one bucket a line.
+  if (quota?.sizeBytes !== undefined)
+    output.progress(`Object metadata: ${formatQuotaUse(quota.sizeBytes, quota.quotaBytes)}`)
 }
 
 export function accessKey(parsed: Parsed, output: Output): Promise<number> {

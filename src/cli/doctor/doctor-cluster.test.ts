@@ -140,6 +140,10 @@ test('reports problems in one server’s metrics', () => {
   assert.deepEqual(withMetrics('skein_files_parts 3\nskein_files_room_bytes 0\n'), ['no-room-for-files S1'])
   assert.deepEqual(withMetrics('skein_files_parts 3\nskein_files_room_bytes 9\n'), [])
   assert.deepEqual(withMetrics('skein_files_parts 0\nskein_files_room_bytes 0\n'), [])
+  const objectsAt = (sizeBytes: number): string =>
+    `skein_space_size_bytes{space=".files"} ${sizeBytes}\nskein_space_quota_bytes{space=".files"} 100\n`
+  assert.deepEqual(withMetrics(objectsAt(79)), [])
+  assert.deepEqual(withMetrics(objectsAt(80)), ['object-quota'])
   assert.deepEqual(withMetrics('process_open_fds 900\nprocess_max_fds 1024\n'), ['few-files S1'])
   assert.deepEqual(withMetrics('process_open_fds 30\nprocess_max_fds 1024\n'), ['few-files S1'])
   assert.deepEqual(withMetrics('process_open_fds 30\nprocess_max_fds 65536\n'), [])

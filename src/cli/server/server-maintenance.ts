@@ -13,6 +13,10 @@ export const MAINTENANCE_OPTIONS: OptionSpecs = {
     'BYTES',
     'storage quota of the database and of each space, above which writes are rejected; -1 disables it (default 2147483648)',
   ),
+  'object-quota-bytes': option(
+    'BYTES',
+    'storage quota of the object metadata, which includes small objects; -1 disables it (default: --quota-bytes)',
+  ),
   'auto-compaction-mode': option(
     'MODE',
     'unit of --auto-compaction-retention: periodic for time, revision for revisions (default periodic)',
@@ -45,6 +49,7 @@ export const MAINTENANCE_OPTIONS: OptionSpecs = {
 type Maintenance = Pick<
   ServerOptions,
   | 'quotaBytes'
+  | 'objectQuotaBytes'
   | 'autoCompaction'
   | 'corruptCheckMs'
   | 'replaceAfterMs'
@@ -57,6 +62,7 @@ type Maintenance = Pick<
 
 export function maintenanceOf(parsed: Parsed): Maintenance {
   const quotaBytes = parsed.number('quota-bytes', -1, Number.MAX_SAFE_INTEGER)
+  const objectQuotaBytes = parsed.number('object-quota-bytes', -1, Number.MAX_SAFE_INTEGER)
   const autoCompaction = autoCompactionOf(parsed)
   const interval = parsed.text('corrupt-check-interval') ?? '0'
   const corruptCheckMs = durationMs(interval)
@@ -74,6 +80,7 @@ export function maintenanceOf(parsed: Parsed): Maintenance {
     ...(replaceAfterMs !== undefined && { replaceAfterMs }),
     ...(corruptCheckMs > 0 && { corruptCheckMs }),
     ...(quotaBytes !== undefined && { quotaBytes }),
+    ...(objectQuotaBytes !== undefined && { objectQuotaBytes }),
     ...(autoCompaction !== undefined && { autoCompaction }),
     ...watchProgressOf(parsed.text('watch-progress-notify-interval')),
   }

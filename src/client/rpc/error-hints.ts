@@ -33,6 +33,8 @@ const HINTS: readonly (readonly [said: RegExp | string, way: string])[] = [
 /** Returns a hint specific to this error message, or undefined to use the error code's default hint. */
 export function hintFor(code: FailureCode, message: string, writes: boolean): string | undefined {
   if (code === 'request-too-large') return writes ? undefined : FEWER_KEYS
+  if (code === 'quota-exceeded' && message.includes(PHRASE.objectQuota))
+    return 'See its size: skein bucket list. Give every server the same --object-quota-bytes.'
   // An available space raises no alarm that would have to be disarmed.
   if (code === 'quota-exceeded')
     return message.includes(PHRASE.replicaFull)

@@ -25,7 +25,7 @@ import { createMemberRequests, createMoveLeader } from './members/member-request
 import type { Metadata } from './metadata/metadata.ts'
 import { measureServer, serverMetrics } from './metrics.ts'
 import { createShardQuota } from './storage/shard-quota.ts'
-import { createQuota, freesOf, type Quota, quotaOf } from './storage/quota.ts'
+import { createQuota, freesOf, type Quota, quotaOf, quotaOptionOf } from './storage/quota.ts'
 import { forecastQuota, type QuotaForecastHost } from './storage/quota-forecast.ts'
 import { createReadiness } from './members/readiness.ts'
 import type { Requests } from './requests.ts'
@@ -187,14 +187,14 @@ const usedBytesOf = ({ settings, storage }: Pick<MemberState, 'settings' | 'stor
 
 function createForecastHost(
   member: MemberState,
-  { space, replica }: ServedSpace,
+  { name, space, replica }: ServedSpace,
   ownSize: () => SpaceSize | undefined,
   compactor: QuotaCompactor | undefined,
 ): QuotaForecastHost {
   return {
     space,
     engine: member.storage.engine,
-    limitBytes: quotaOf(member.options.quotaBytes),
+    limitBytes: quotaOf(quotaOptionOf(member.options, name)),
     usedBytes: () => usedBytesOf(member),
     isShared: () => ownSize() !== undefined,
     compactableTo: (pinnedRevision) => (compactor === undefined ? replica.store.compactedRevision : pinnedRevision),
@@ -204,10 +204,10 @@ function createForecastHost(
 /** Tracks the space's stored bytes, excluding keys that a shard has split off but not yet deleted. */
 function trackStoredBytes(
   { world, options, storage }: MemberState,
-  { space, replica, sizeBytes }: ServedSpace,
+  { name, space, replica, sizeBytes }: ServedSpace,
 ): SpaceSize {
   return trackSpaceSize(world, {
-    quotaBytes: quotaOf(options.quotaBytes),
+    quotaBytes: quotaOf(quotaOptionOf(options, name)),
     scan(done) {
       const { end } = replica.bounds ?? {}
       const splitOff = end === undefined || end.length === 0 ? undefined : versionsFrom(space, end)
@@ -252,7 +252,7 @@ function openQuota(
       },
       refusal: (sizes) => (hasFullPartitionKey() ? partitionKeyFull(name, sizes) : shardFull(name, sizes)),
     })
-  const quota = createQuota(options.quotaBytes, {
+  const quota = createQuota(quotaOptionOf(options, name), {
     self,
     reservesForDeletes: name === OBJECT_METADATA_SPACE,
     sizeBytes,
@@ -321,7 +321,7 @@ function startAutoCompaction(
   const history = createQuotaCompactor(world, {
     ...host,
     ...(name === OBJECT_METADATA_SPACE && { maxRevisions: MAX_OBJECT_METADATA_REVISIONS }),
-    limitBytes: quotaOf(options.quotaBytes),
+    limitBytes: quotaOf(quotaOptionOf(options, name)),
     store: () => replica.store,
     // With several spaces, each space's leader measures its size and broadcasts it.
     usedBytes: () => (ownSize() === undefined ? storage.sizes().inUseBytes : (sizeBytes() ?? 0)),

@@ -69,6 +69,8 @@ export type ServerOptions = {
   readonly requestTimeoutMs?: number
   /** The storage quota, like etcd's `--quota-backend-bytes`. Default (also for 0): 2 GiB. Negative: no quota. */
   readonly quotaBytes?: number
+  /** The quota of the object metadata, which includes small objects. Default: `quotaBytes`. Negative: no quota. */
+  readonly objectQuotaBytes?: number
   /** Idle lifetime of an auth token, like etcd's `--auth-token-ttl`. Default: 5 minutes. */
   readonly authTokenTtlMs?: number
   /**
@@ -237,13 +239,15 @@ export type Tuning = {
   /** Progress notification interval for idle watches. Default, as in etcd: 600,000. */
   readonly watchProgressMs: number
   /**
-   * Object storage. Objects up to `inlineBytes` are stored inline, larger ones in chunks of `chunkBytes` with a
+   * Object storage. Objects up to `inlineBytes` may be stored inline, larger ones in chunks of `chunkBytes` with a
    * checksum per `blockBytes`. `scrubMs` is the scrub period, `dayMs` the length of a day in lifecycle rules, and
    * `pageRecords` (at least 2) the page size of full scans.
    */
   readonly files: {
-    /** The size up to which an object is stored with its metadata. */
+    /** The size up to which an object is stored with its metadata, until objects spill. */
     readonly inlineBytes?: number
+    /** The size of the object metadata from which small objects spill to blobs. Default: a quarter of its quota. */
+    readonly spillBytes?: number
     /** The size of a blob's chunks. */
     readonly chunkBytes?: number
     /** The bytes covered by one checksum. */

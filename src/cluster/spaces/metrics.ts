@@ -2,6 +2,7 @@
 import { Metrics, type Metric } from '../../platform/base/index.ts'
 import type { Replica, ReplicaStats } from '../../replication/replica/index.ts'
 import type { ReplicaLagView } from '../../protocol/wire/index.ts'
+import { quotaOf, quotaOptionOf, type ServerOptions } from '../member/index.ts'
 
 export type MeasuredSpace = { readonly name: string; readonly replica: Replica }
 
@@ -106,6 +107,22 @@ export function blockedMetrics({
   for (const { name } of damaged) metrics.gauge('skein_space_replica_damaged', damagedHelp, 1, { space: name })
   const strandedHelp = 'Set while this server is drained, and no other server may take the last replica of the space.'
   for (const { name } of stranded) metrics.gauge('skein_space_replica_stranded', strandedHelp, 1, { space: name })
+  return metrics.list
+}
+
+export function quotaMetrics(
+  options: ServerOptions,
+  spaces: readonly { readonly name: string; readonly sizeBytes: number }[],
+): readonly Metric[] {
+  const metrics = new Metrics()
+  const sizeHelp = 'Size of the space with its history, as its quota counts it. 0 until measured.'
+  for (const { name, sizeBytes } of spaces)
+    metrics.gauge('skein_space_size_bytes', sizeHelp, sizeBytes, { space: name })
+  const quotaHelp = 'Quota of the space on this server. Absent without one. The space .files is the object metadata.'
+  for (const { name } of spaces) {
+    const quotaBytes = quotaOf(quotaOptionOf(options, name))
+    if (Number.isFinite(quotaBytes)) metrics.gauge('skein_space_quota_bytes', quotaHelp, quotaBytes, { space: name })
+  }
   return metrics.list
 }
 

@@ -45,11 +45,11 @@ import { createServerTokens, type ServerTokens } from './server-tokens.ts'
 import { createSpacePermissions, type SpacePermissionCalls } from './permissions.ts'
 import type { Credentials, Requests, Users } from '../member/index.ts'
 import { createNumberedUsers, type NumberedUsers } from './user-numbers.ts'
-import { availableMetrics, blockedMetrics, objectMetadataMetrics, spaceMetrics } from './metrics.ts'
+import { availableMetrics, blockedMetrics, objectMetadataMetrics, quotaMetrics, spaceMetrics } from './metrics.ts'
 import { spaceMargins, type SpaceMargin } from './failure-margins.ts'
 import { createSpaceZones, type SpaceZones } from './leader-zones.ts'
 import { legacyViews } from './legacy-views.ts'
-import { allSpaces, viewOf } from './views.ts'
+import { allSpaces, homeStats, viewOf } from './views.ts'
 import type { SpacesContext } from './context.ts'
 import type { Capacity, Plan, AddressedServer } from '../placement/index.ts'
 import { createShardSplits, type ShardSplits } from './sharding/split-requests.ts'
@@ -70,6 +70,15 @@ export type Location =
   | { readonly type: 'elsewhere'; readonly servers: readonly Address[] }
   /** No such space. `names` lists the known ones. */
   | { readonly type: 'unknown'; readonly names: readonly string[] }
+
+export type SizeReadings = {
+  /** The size that the leader last broadcast, seconds ago. Undefined until a new leader has scanned the space. */
+  readonly reportedBytes: number | undefined
+  /** The bytes that the local replica has applied since it opened. Undefined without one. */
+  readonly appliedBytes: number | undefined
+  /** The bytes in use in this server's database, by all spaces. */
+  readonly databaseBytes: () => number
+}
 
 export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePermissionCalls, SpaceZones, ShardedSpaces {
   /**
@@ -103,6 +112,8 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
    * Issues a token that asserts a certificate-authenticated user to another server. Undefined if the space is unknown.
    */
   vouchFor(user: string, name: string): string | undefined
+  /** What this server knows of the space's size. */
+  sizeReadings(name: string): SizeReadings
   /** Metrics of each space with a local replica. */
   metrics(): readonly Metric[]
   /** Brings the local catalogue up to date. Errors: those of a linearizable read. */
@@ -267,6 +278,7 @@ export function createSpaces(
     expected: rebalancer.expected,
     minServers: () => minServersOf(home),
     announcePorts: served.announcePorts,
+    sizeReadings: (name) => sizeReadingsOf(context, spaceOf(name)),
     metrics: () => localMetrics(context, copies),
     vouchFor(user, name) {
       const space = spaceOf(name)
@@ -412,10 +424,14 @@ const createReplicaPlanner =
       spaces.length,
     )
 
-function localMetrics(
-  { member, home, available, served }: SpacesContext,
-  copies: Pick<ReplicaReconciler, 'get' | 'isDamaged'>,
-): readonly Metric[] {
+const sizeReadingsOf = ({ member, served }: SpacesContext, space: SpaceRecord | undefined): SizeReadings => ({
+  reportedBytes: space && served.statsOf(space)?.sizeBytes,
+  appliedBytes: space && member.groups.get(space.number)?.store.addedBytes,
+  databaseBytes: () => member.storage.sizes().inUseBytes,
+})
+
+function localMetrics(context: SpacesContext, copies: Pick<ReplicaReconciler, 'get' | 'isDamaged'>): readonly Metric[] {
+  const { member, home, available, served } = context
   const { self } = member
   const local = spacesOn(home.spaces(), self)
   const strong = [{ name: 'default', number: HOME_GROUP }, ...local].flatMap(({ name, number }) => {
@@ -431,8 +447,13 @@ function localMetrics(
   const blocked = blockedMetrics({ damaged, stranded: strandedOn(home, self) })
   const objects = local.find(({ name }) => name === OBJECT_METADATA_SPACE)
   const objectBytes = (objects && served.statsOf(objects)?.sizeBytes) ?? 0
+  const sizes = [
+    { name: 'default', sizeBytes: homeStats(context).sizeBytes },
+    ...local.map((space) => ({ name: space.name, sizeBytes: served.statsOf(space)?.sizeBytes ?? 0 })),
+  ]
   return [
     ...spaceMetrics(strong),
+    ...quotaMetrics(member.options, sizes),
     ...availableMetrics(availableSpaces),
     ...blocked,
     ...objectMetadataMetrics(objectBytes),

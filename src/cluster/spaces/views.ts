@@ -133,7 +133,7 @@ function replicaViewOn({ member, served }: SpacesContext, server: MemberId, stat
 
 type ViewStats = Pick<SpaceView, 'sizeBytes' | 'writesAndOne'>
 
-function homeStats({ home, served, member }: SpacesContext): ViewStats {
+export function homeStats({ home, served, member }: SpacesContext): ViewStats {
   const { leader } = home.status()
   if (home.spaces().length > 0) return viewStatsOf(leader && served.homeStatsOf(leader))
   // If `default` is the only space, its size is not measured separately: report the database size.

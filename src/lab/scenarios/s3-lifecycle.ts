@@ -18,7 +18,10 @@ import type { OperationContext } from './scenario-template.ts'
 export const DAY_MS = 600_000
 const PREFIX = 'ended/'
 /** Objects larger than this are stored as blobs on disk instead of inline in the metadata. */
+/** Larger versions are always blobs. */
 const INLINE_BYTES = 65_536
+/** Versions between the two sizes are blobs if they were written while objects spilled. */
+const SPILLED_INLINE_BYTES = 512
 /** Size of each forward clock jump. After a longer one, servers would consider each other lost. */
 const LEAP_MS = 200_000
 /** Lifecycle rules pause for this long after a clock jump. */
@@ -117,12 +120,25 @@ async function whatIsLeft(servers: readonly SimServer[], ask: SendS3): Promise<r
   const late = all.filter(({ path }) => path.startsWith(PREFIX))
   if (late.length > 0) return [`lifecycle: ${late.length} versions have not expired, such as ${late[0]?.path}`]
   const listed = all.filter(({ sizeBytes }) => sizeBytes > INLINE_BYTES).length
-  const stored = new Set(
-    servers.flatMap(({ process: { disk } }) =>
-      disk.files().flatMap(({ path }) => /\/files\/.*\/([0-9a-f]{32})-\d+$/.exec(path)?.[1] ?? []),
-    ),
-  ).size
-  return stored === listed
+  const maySpill = all.filter(({ sizeBytes }) => sizeBytes > SPILLED_INLINE_BYTES).length - listed
+  const sizes = blobSizesOn(servers)
+  const stored = sizes.filter((sizeBytes) => sizeBytes > INLINE_BYTES).length
+  if (stored !== listed)
+    return [`orphaned-blobs: the disks have the content of ${stored} versions, and ${listed} are listed`]
+  const spilled = sizes.length - stored
+  return spilled <= maySpill
     ? []
-    : [`orphaned-blobs: the disks have the content of ${stored} versions, and ${listed} are listed`]
+    : [`orphaned-blobs: the disks have the content of ${spilled} small versions, and ${maySpill} are listed`]
+}
+
+/** The size of each blob that has a chunk on some disk. */
+function blobSizesOn(servers: readonly SimServer[]): readonly number[] {
+  const blobs = new Map<string, Map<string, number>>()
+  for (const { path, size } of servers.flatMap(({ process }) => process.disk.files())) {
+    const [, id, chunk = ''] = /\/files\/.*\/([0-9a-f]{32})-(\d+)$/.exec(path) ?? []
+    if (id === undefined) continue
+    const chunks = blobs.get(id) ?? new Map<string, number>()
+    blobs.set(id, chunks.set(chunk, Math.max(size, chunks.get(chunk) ?? 0)))
+  }
+  return Array.from(blobs.values(), (chunks) => Array.from(chunks.values()).reduce((sum, size) => sum + size, 0))
 }

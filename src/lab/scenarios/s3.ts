@@ -36,6 +36,7 @@ import { drawWithSpaces } from './space-plan.ts'
 const RACE_MS = 700
 /** How many of every five seeds use bucket versioning. */
 const KEEPING = 3
+const MAX_SPILL_BYTES = 150_000
 
 type Race = { readonly winners: string[]; readonly racers: Set<string>; losers: number }
 
@@ -55,6 +56,13 @@ type State = S3Context & {
 }
 
 const usesVersioning = ({ seed }: Pick<Stage, 'seed'>): boolean => seed % 5 < KEEPING
+
+/**
+ * Some seeds spill small objects to blobs, from a size that the metadata may reach. Servers then disagree, and change
+ * their minds after elections and restarts.
+ */
+const spillingOf = (seed: number): { readonly spillBytes?: number } =>
+  seed % 7 === 6 ? { spillBytes: drawsOf(seed, 'files', 'spill').integer(0, MAX_SPILL_BYTES) } : {}
 
 /** Sends an S3 request with retries, and records any object version that it creates. */
 const surely = async (state: State, asker: Requester, request: SimS3Request): Promise<SimS3Response> =>
@@ -122,7 +130,7 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'objects',
   summary:
     'clients store objects through the S3 API: reads are linearizable, one creator wins, and no old content reappears',
-  server: { tuning: { files: { dayMs: DAY_MS } } },
+  server: (seed) => ({ tuning: { files: { dayMs: DAY_MS, ...spillingOf(seed) } } }),
   begin: (stage) => ({
     stage,
     registers: createRegisters(),

@@ -4,7 +4,16 @@
  * Guarantees: (1) reads are linearizable; (2) a transaction takes effect at most once, because retries are deduplicated
  * by session; (3) every request completes by its deadline.
  */
-import { EMPTY, err, labChecksEnabled, ok, type Done, type Err, type Result } from '../../platform/base/index.ts'
+import {
+  EMPTY,
+  err,
+  labChecksEnabled,
+  ok,
+  PHRASE,
+  type Done,
+  type Err,
+  type Result,
+} from '../../platform/base/index.ts'
 import { createSessions, type SessionSlot } from '../../client/rpc/index.ts'
 import type { InnerCalls } from '../../api/etcd/index.ts'
 import { decodeGrpcMessage, type GrpcStatus, type Metadata } from '../../protocol/http/index.ts'
@@ -218,7 +227,7 @@ export function storeErrorOf(status: GrpcStatus): Result<never, StoreError> {
   if (code === 'space-unknown') return problem('InvalidAccessKeyId', 'This cluster has no access keys yet.')
   if (code === 'too-many-requests') return SLOW_DOWN
   if (code === 'quota-exceeded')
-    return problem('InsufficientStorage', 'The object metadata has reached its quota: delete objects, or raise it.')
+    return problem('InsufficientStorage', `The ${PHRASE.objectQuota}: delete objects, or raise --object-quota-bytes.`)
   if (code === 'disk-full')
     return problem('InsufficientStorage', 'A server’s disk is full: free space there, or make it larger.')
   if (code === 'stopping') return problem('ServiceUnavailable', 'The server is shutting down: try again.')

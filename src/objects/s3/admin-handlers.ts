@@ -8,6 +8,7 @@ import {
   OBJECT_ADMIN_REQUEST,
   OBJECT_ADMIN_RESPONSE,
   OBJECT_PATHS,
+  OBJECT_QUOTA_RESPONSE,
   NO_COUNTS,
   permissionToNumber,
   permissionFromNumber,
@@ -18,6 +19,7 @@ import type { S3Users } from './authorization.ts'
 import { accessKeyId, addKey, ID_RANDOM_BYTES, listKeys, ownerOf, revokeKey, type KeyOwner } from './access-keys.ts'
 import { addBucket, readBuckets, removeBucket, type Bucket } from './buckets.ts'
 import { addGrant, readableBy, readGrants, removeGrant } from './grants.ts'
+import type { ObjectQuota } from './context.ts'
 import type { S3Error } from './errors.ts'
 import { countsIn, countsRange } from './lifecycle/bucket-usage.ts'
 import type { Store } from './store.ts'
@@ -69,6 +71,17 @@ export function adminHandlers(context: HandlersContext): ReadonlyMap<string, Una
     [OBJECT_PATHS.listUsers, handler(listUsers, false)],
   ])
 }
+
+export const quotaHandler =
+  ({ quotaBytes, sizeBytes, inlineBytes }: ObjectQuota): UnaryHandler =>
+  (_message, call) =>
+    call.respond([
+      OBJECT_QUOTA_RESPONSE.encode({
+        sizeBytes: sizeBytes() ?? 0,
+        quotaBytes: Number.isFinite(quotaBytes) ? quotaBytes : 0,
+        inlineBytes: inlineBytes(),
+      }),
+    ])
 
 const ENTRY: ObjectAdminEntry = {
   name: '',

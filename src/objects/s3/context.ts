@@ -12,12 +12,23 @@ import type { ObjectLocks } from './versioning/object-locks.ts'
 import type { RuleCache } from './lifecycle/rule-cache.ts'
 import type { Store } from './store.ts'
 
+/** The quota of the object metadata space, as this server sees it. */
+export type ObjectQuota = {
+  /** Infinity if there is none. */
+  readonly quotaBytes: number
+  /** The space's size, or undefined until it is measured. */
+  readonly sizeBytes: () => number | undefined
+  /** The size up to which a new object is stored inline. It changes, so a request reads it once. */
+  readonly inlineBytes: () => number
+}
+
 export type OperationContext = {
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>
   readonly random: Pick<Random, 'bytes'>
   readonly digests: Digests
   readonly store: Store
   readonly blobs: Blobs
+  readonly quota: Pick<ObjectQuota, 'inlineBytes'>
   readonly versionedBuckets: VersionedBuckets
   readonly objectLocks: ObjectLocks
   readonly rules: RuleCache

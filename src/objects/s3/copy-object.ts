@@ -113,7 +113,7 @@ export const copyObject: Operation = (context, req, reply) =>
       )
     }
     if (keepsContent) return finish(ok({}))
-    if (seen.blobs.length === 0) {
+    if (seen.blobs.length === 0 && bytes.length <= context.quota.inlineBytes()) {
       copying.update(bytes)
       return finish(ok({ content: { bytes } }))
     }

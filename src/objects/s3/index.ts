@@ -16,13 +16,13 @@ import type { World } from '../../platform/world/index.ts'
 import type { S3Users } from './authorization.ts'
 import { checkHandler, type CheckObjectsContext } from './check-objects.ts'
 import { browseHandlers } from './browse-handlers.ts'
-import { adminHandlers } from './admin-handlers.ts'
+import { adminHandlers, quotaHandler } from './admin-handlers.ts'
 import { createObjectService } from './service.ts'
 import { digestsOf } from './digests.ts'
 import { runLifecycle, type LifecycleContext } from './lifecycle/daily-task.ts'
 import { DAY_MS } from './lifecycle/keys.ts'
 import type { RuleCache } from './lifecycle/rule-cache.ts'
-import type { OperationContext } from './context.ts'
+import type { ObjectQuota, OperationContext } from './context.ts'
 import { createVersionedBuckets } from './versioning/versioned-buckets.ts'
 import { createObjectLocks } from './versioning/object-locks.ts'
 import { versioningHandlers } from './versioning/admin-handlers.ts'
@@ -42,6 +42,7 @@ export { policyFor } from './public/policy-document.ts'
 export { RULES } from './lifecycle/keys.ts'
 export { createRuleCache } from './lifecycle/rule-cache.ts'
 export { expireUploads } from './multipart/cleanup.ts'
+export type { ObjectQuota } from './context.ts'
 export type { S3Users } from './authorization.ts'
 export { readListPage, type ListPage } from './list-page.ts'
 export { createRequestCounts, type RequestCounts, type RequestMetrics } from './request-metrics.ts'
@@ -56,8 +57,7 @@ export type S3Context = {
   readonly clockReadings?: () => readonly number[]
   readonly store: Store
   readonly blobs: Blobs
-  /** Objects up to this size are stored inline in the object metadata space. */
-  readonly inlineBytes?: number
+  readonly quota: ObjectQuota
   readonly secretOf: (accessKey: string) => string
   readonly acceptedKey?: AcceptedKey | undefined
   readonly counts: RequestCounts
@@ -113,6 +113,7 @@ export function createS3Api(context: S3Context): S3Api {
     digests: digestsOf(world),
     store,
     blobs,
+    quota: context.quota,
     pageRecords,
     needPublicAccess,
     ...versions,
@@ -126,6 +127,7 @@ export function createS3Api(context: S3Context): S3Api {
       ...versioningHandlers(operationContext, users),
       ...publicAccessHandlers(operationContext),
       ...browseHandlers({ ...operationContext, users, secretOf: context.secretOf }),
+      [OBJECT_PATHS.quota, quotaHandler(context.quota)],
       [OBJECT_PATHS.check, checkHandler(context)],
     ]),
     streaming: new Map([[OBJECT_BACKUP_PATHS.writeBlob, restoreBlobHandler(context)]]),

@@ -37,8 +37,9 @@ export const NO_USERS: S3Users = {
 /** The versioning part of an operation's context, for a cluster whose feature level supports it. */
 export const knowsVersions = (): Pick<
   OperationContext,
-  'versionedBuckets' | 'objectLocks' | 'rules' | 'dayMs' | 'needVersions' | 'needPublicAccess'
+  'quota' | 'versionedBuckets' | 'objectLocks' | 'rules' | 'dayMs' | 'needVersions' | 'needPublicAccess'
 > => ({
+  quota: { inlineBytes: () => 65_536 },
   versionedBuckets: createVersionedBuckets(),
   objectLocks: createObjectLocks(),
   rules: createRuleCache(),

@@ -47,7 +47,7 @@ test('bodies of pending writes count towards the memory limit, even after their 
     counts,
     store,
     blobs: NO_BLOBS,
-    inlineBytes: BODY_BYTES,
+    quota: { inlineBytes: () => BODY_BYTES },
     secretOf: () => SECRET,
     users: NO_USERS,
     needVersions: (_untilMs, done) => done(ok()),

@@ -76,7 +76,7 @@ export class Service extends FakeEnvironment {
       world: this.world,
       store: this.store,
       blobs: this.blobs,
-      inlineBytes: INLINE_BYTES,
+      quota: { quotaBytes: Infinity, sizeBytes: () => undefined, inlineBytes: () => INLINE_BYTES },
       secretOf: (id) => `secret of ${id}`,
       counts: this.counts,
       onRefusedUpload: (code) => void this.refusedUploads.push(code),

@@ -52,11 +52,6 @@ const MAX_BYTES = {
 } as const
 /** Uploads larger than this have their access and preconditions checked before the body is read. */
 const PRECHECK_BYTES = 1_048_576
-/**
- * The maximum size of an object stored inline in the metadata. Larger ones go into blobs: inline content passes through
- * the Raft leader and is written twice on each server.
- */
-const MAX_INLINE_BYTES = 65_536
 
 export type ObjectsContext = {
   readonly world: World
@@ -64,8 +59,7 @@ export type ObjectsContext = {
   readonly clockReadings?: () => readonly number[]
   readonly store: Store
   readonly blobs: Blobs
-  /** Objects up to this size are stored inline in the object metadata space. */
-  readonly inlineBytes?: number
+  readonly quota: OperationContext['quota']
   readonly secretOf: (id: string) => string
   readonly acceptedKey?: AcceptedKey | undefined
   readonly users: S3Users
@@ -86,7 +80,7 @@ export type ObjectsContext = {
 type AcceptedRequest = { readonly request: S3Request; readonly proof: SignedBy }
 
 export function createObjectService(context: ObjectsContext): ObjectService {
-  const { world, blobs, users, inlineBytes = MAX_INLINE_BYTES } = context
+  const { world, blobs, users, quota } = context
   const unrestricted = operationContextOf(context)
   const { store, digests } = unrestricted
   const held: BodyMemory = { bytes: 0 }
@@ -157,7 +151,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
         held,
         out,
         blobs: target,
-        inlineBytes: found.body === 'part' ? 0 : inlineBytes,
+        inlineBytes: found.body === 'content' ? quota.inlineBytes() : 0,
         limitBytes,
         excess,
       },
@@ -230,7 +224,6 @@ export function createObjectService(context: ObjectsContext): ObjectService {
     unsigned: createUnsignedService({
       ...context,
       operating: unrestricted,
-      inlineBytes,
       held,
       openForms: new Set(),
       findSecret,
@@ -241,13 +234,14 @@ export function createObjectService(context: ObjectsContext): ObjectService {
 
 /** The context of an operation, before its store is restricted to the request's user. */
 function operationContextOf(context: ObjectsContext): OperationContext {
-  const { world, store, blobs, dayMs, rules, needVersions, needPublicAccess } = context
+  const { world, store, blobs, quota, dayMs, rules, needVersions, needPublicAccess } = context
   return {
     clock: world.clock,
     random: world.random,
     digests: digestsOf(world),
     store: { ...store, read: shareReads(world, store.read) },
     blobs,
+    quota,
     versionedBuckets: createVersionedBuckets(),
     objectLocks: createObjectLocks(),
     dayMs,

@@ -30,7 +30,7 @@ export { clusterSource, listSpaces, NO_QUORUM_HINT, ownerOf, sourcesOf, stateOf 
 export { adoptTarget, requireTarget } from './target-owner.ts'
 export { mayRestoreAccessKeys } from './access-keys.ts'
 export type { ObjectCounts } from './restore-preview.ts'
-export { bucketsToRestore, countObjects, findPublished } from './restore-preview.ts'
+export { bucketsToRestore, countObjects, findPublished, metadataBytesOf } from './restore-preview.ts'
 export type { RestoreReport, RestoreOptions } from './restore.ts'
 export { restoreObjects, storedName } from './restore.ts'
 export type { BackupSource, SaveReport } from './save.ts'

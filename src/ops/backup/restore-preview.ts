@@ -69,6 +69,30 @@ export async function countObjects(
   }
 }
 
+/** The least that the database stores for a key beside its name, which it stores twice, and its value. */
+const KEY_OVERHEAD_BYTES = 40
+/** The length of a blob record's key. */
+const BLOB_KEY_BYTES = 37
+
+/** A lower bound on the object metadata that the selected objects take once restored. Each keeps its form. */
+export async function metadataBytesOf(
+  context: BackupContext,
+  { listings }: SavedObjects,
+  { start, isExactName = false }: RestoreOptions,
+): Promise<number> {
+  const storedBytes = (keyBytes: number, valueBytes: number): number => KEY_OVERHEAD_BYTES + 2 * keyBytes + valueBytes
+  let totalBytes = 0
+  for await (const { name, head, isMarker, content } of mergeObjects(context, listings, start, () => {})) {
+    if (isExactName && name !== start) break
+    if (content === undefined) continue
+    totalBytes += storedBytes(name.length, head.length)
+    if (isMarker) continue
+    if ('value' in content) totalBytes += storedBytes(name.length, content.value.length)
+    else totalBytes += storedBytes(name.length, content.list.length) + storedBytes(BLOB_KEY_BYTES, 0)
+  }
+  return totalBytes
+}
+
 /** Finds the objects that were private in the backup, and that the restore would write under a public prefix. */
 export async function findPublished(
   context: BackupContext,

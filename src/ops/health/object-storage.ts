@@ -1,4 +1,6 @@
-/** Object storage health checks: lost data, under-replication, and disks too full for more objects. */
+/** Object storage health checks: lost data, under-replication, a full quota, and disks too full for more objects. */
+import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
+import { formatSize } from './format.ts'
 import type { Commands } from './commands.ts'
 import { singleSample, type Scrape } from './prometheus.ts'
 import type { Finding } from './findings.ts'
@@ -10,8 +12,18 @@ type ObjectStorageInput = {
   readonly line: Commands['line']
 }
 
+const NEARLY_FULL_FRACTION = 0.8
+/** Uploads are rejected from 15/16 of the quota, and the broadcast size may be 5% behind. */
+const FULL_FRACTION = 0.89
+
+/** Such as `1.2 GiB of 2 GiB (60%)`. */
+export function formatQuotaUse(sizeBytes: number, quotaBytes: number | undefined): string {
+  if (quotaBytes === undefined) return `${formatSize(sizeBytes)}, no quota`
+  return `${formatSize(sizeBytes)} of ${formatSize(quotaBytes)} (${Math.floor((100 * sizeBytes) / quotaBytes)}%)`
+}
+
 export function examineObjectStorage(input: ObjectStorageInput): readonly Finding[] {
-  return [...lostObjects(input), ...underReplicated(input), ...withoutCapacity(input)]
+  return [...lostObjects(input), ...underReplicated(input), ...nearQuota(input), ...withoutCapacity(input)]
 }
 
 /**
@@ -47,6 +59,28 @@ function underReplicated(input: ObjectStorageInput): readonly Finding[] {
   const what = 'Some objects may be under-replicated.'
   const fix = `Wait: anti-entropy repairs them automatically. For progress, run ${input.line('bucket check')}`
   return [{ code: 'files-thin', severity: 'warning', what, evidence, fix }]
+}
+
+/** The object metadata raises no NOSPACE alarm. If the servers' quotas differ, the smallest rejects uploads first. */
+function nearQuota({ cluster, scrapes }: ObjectStorageInput): readonly Finding[] {
+  const replicas = cluster.probes.flatMap(({ name }, i) => {
+    const valueOf = (metric: string): number | undefined =>
+      scrapes[i]?.get(metric)?.find(({ labels }) => labels['space'] === OBJECT_METADATA_SPACE)?.value
+    const sizeBytes = valueOf('skein_space_size_bytes') ?? 0
+    const quotaBytes = valueOf('skein_space_quota_bytes')
+    return quotaBytes === undefined ? [] : [{ name, sizeBytes, quotaBytes, fraction: sizeBytes / quotaBytes }]
+  })
+  const fullest = Math.max(0, ...replicas.map(({ fraction }) => fraction))
+  if (fullest < NEARLY_FULL_FRACTION) return []
+  const evidence = replicas.map(
+    ({ name, sizeBytes, quotaBytes }) => `${name}: ${formatQuotaUse(sizeBytes, quotaBytes)}`,
+  )
+  const fix = 'Delete objects or old versions, or restart every server with a larger --object-quota-bytes.'
+  const isFull = fullest >= FULL_FRACTION
+  const what = isFull
+    ? 'The object metadata is at its quota: uploads are rejected, or soon will be.'
+    : 'The object metadata has nearly reached its quota.'
+  return [{ code: 'object-quota', severity: isFull ? 'error' : 'warning', what, evidence, fix }]
 }
 
 /** Reports disks too full for more objects, if the cluster has any objects. Key-value writes still work there. */

@@ -7,6 +7,7 @@ import { bucketsToRestore, countObjects, findPublished, mayRestoreAccessKeys, re
 import { count } from '../health/index.ts'
 import { anyStatus, denialOf, type Cluster } from './destination.ts'
 import { intentOf, type Intent } from './intents.ts'
+import { checkObjectQuota } from './object-quota.ts'
 import { refusal } from './plan.ts'
 import { withMetadataSettings, type CommandLine, type Reporter } from './settings.ts'
 import type { Catalogue, OnProgress } from './space-backup.ts'
@@ -94,6 +95,8 @@ async function checkDestination(
       `See all buckets: ${commandLine('bucket list')}`,
     )
   const buckets = await bucketsToRestore(context, saved, options)
+  const overQuota = await checkObjectQuota(client, { context, saved }, options)
+  if (overQuota !== undefined) return overQuota
   const { level = 0, knownLevel = 0 } = await anyStatus(operator)
   const createsVersioned = to === undefined && buckets.some(({ isVersioned }) => isVersioned)
   // Creating a versioned bucket raises the cluster above the feature level of pins.
@@ -120,7 +123,9 @@ export async function previewObjects(
   raisesLevel = false,
 ): Promise<ObjectsPlan> {
   const { context, calls, saved } = source
-  const refusal = raisesLevel ? undefined : await checkObjects(operator, source, options)
+  const refusal = await (raisesLevel
+    ? checkObjectQuota(operator.client, source, options)
+    : checkObjects(operator, source, options))
   const savedBuckets = await bucketsToRestore(context, saved, options)
   const buckets = options.to === undefined ? savedBuckets.map(({ name }) => name) : [options.to]
   const { spaces } = await operator.client.spaces.drain()

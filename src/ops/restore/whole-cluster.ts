@@ -12,6 +12,7 @@ import { restoreSize, sleep } from '../backup/index.ts'
 import { count } from '../health/index.ts'
 import { HOOK_LEASE } from '../scale/index.ts'
 import type { Cluster } from './destination.ts'
+import { checkObjectQuota } from './object-quota.ts'
 import { isComplete, previewObjects, restoreAllObjects, type RestoredObjects } from './objects.ts'
 import {
   notEmpty,
@@ -152,6 +153,10 @@ export async function restoreWholeCluster(whole: WholeClusterRestore): Promise<r
   const { spaces, steps } = stepsOf(whole)
   const begin = (step: number): void => onStep(step + 1, steps.length, steps[step] ?? '')
 
+  if (objects !== undefined && whole.status.restore === undefined) {
+    const overQuota = await checkObjectQuota(client, objects, { start: '' })
+    if (overQuota !== undefined) throw new SkeinError(overQuota)
+  }
   if ((whole.status.restore?.done ?? 0) === 0) begin(0)
   const useDefault = async (path: string): Promise<readonly [SpaceBackup, ClusterRestore]> => {
     const file = await describeBackup(world, path)

@@ -9,6 +9,7 @@ export const PHRASE = {
   keyTooLong: 'the key has',
   watchTooLong: 'the watched names have',
   replicaFull: 'the replica on this server has',
+  objectQuota: 'object metadata has reached its quota',
   noSpacePermission: 'has no permission on the space',
   badSpaceName: 'is no name of a space',
   hasOwnUsers: 'is strong, and has users',

@@ -61,6 +61,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     SPACE_PATHS.users,
     OBJECT_PATHS.listBuckets,
     OBJECT_PATHS.listRestoring,
+    OBJECT_PATHS.quota,
     OBJECT_PATHS.listKeys,
     OBJECT_PATHS.listUsers,
     OBJECT_PATHS.check,

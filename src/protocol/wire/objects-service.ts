@@ -14,6 +14,8 @@ export const OBJECT_PATHS = {
   listBuckets: '/skein.v1.Files/ListBuckets',
   /** Lists the buckets that a restore has not opened yet. Servers before 0.7.0 answer `unimplemented`. */
   listRestoring: '/skein.v1.Files/ListRestoringBuckets',
+  /** An empty message → `QuotaResponse`. Servers before 0.7.0 answer `unimplemented`. */
+  quota: '/skein.v1.Files/Quota',
   createKey: '/skein.v1.Files/CreateKey',
   deleteKey: '/skein.v1.Files/DeleteKey',
   listKeys: '/skein.v1.Files/ListKeys',
@@ -102,6 +104,15 @@ const OBJECT_ADMIN_ENTRY: MessageCodec<ObjectAdminEntry> = message('FilesEntry',
 })
 export const OBJECT_ADMIN_RESPONSE: MessageCodec<ObjectAdminResponse> = message('FilesResponse', {
   entries: repeatedField(1, OBJECT_ADMIN_ENTRY),
+})
+
+/** `sizeBytes` is 0 until it is measured, and `quotaBytes` if there is no quota. */
+type ObjectQuotaResponse = { readonly sizeBytes: number; readonly quotaBytes: number; readonly inlineBytes: number }
+
+export const OBJECT_QUOTA_RESPONSE: MessageCodec<ObjectQuotaResponse> = message('QuotaResponse', {
+  sizeBytes: uint64Field(1),
+  quotaBytes: uint64Field(2),
+  inlineBytes: uint64Field(3),
 })
 
 /** The empty prefix is the whole bucket. */

@@ -23,6 +23,7 @@ const START_OPTION_NAMES: OptionNames<StartOptions> = {
   insecure: true,
   requestTimeoutMs: true,
   quotaBytes: true,
+  objectQuotaBytes: true,
   authTokenTtlMs: true,
   jwt: true,
   bcryptCost: true,

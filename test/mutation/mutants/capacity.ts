@@ -5,6 +5,7 @@ const SIZE = 'src/cluster/member/storage/space-size.ts'
 const SIZE_TESTS = 'src/cluster/member/storage/space-size.test.ts'
 const INDEX = 'src/storage/mvcc/creation-index.ts'
 const INDEX_TESTS = 'src/storage/mvcc/creation-index.test.ts'
+const OBJECT_TESTS = 'src/ops/restore/object-quota.long.test.ts'
 
 export const CAPACITY_MUTANTS: readonly Mutant[] = [
   {
@@ -32,6 +33,48 @@ export const CAPACITY_MUTANTS: readonly Mutant[] = [
     test: {
       file: 'src/cluster/member/storage/shard-garbage.long.test.ts',
       name: 'under a sliding window of keys, the stored bytes of a sharded space level off',
+    },
+  },
+  {
+    name: 'copy-never-spills',
+    bug: 'copies of an inline object stay inline, and fill the object quota',
+    edits: [
+      {
+        file: 'src/objects/s3/copy-object.ts',
+        text: ' && bytes.length <= context.quota.inlineBytes()',
+        replacement: '',
+      },
+    ],
+    test: { file: OBJECT_TESTS, name: 'ten quotas of small objects are stored, copied, backed up and restored' },
+  },
+  {
+    name: 'spilling-waits-for-report',
+    bug: 'a burst of small objects fills the quota before the leader reports its size',
+    edits: [
+      {
+        file: 'src/server/object-quota.ts',
+        text: 'Math.max(0, now.appliedBytes - baseline.appliedBytes)',
+        replacement: 'Math.min(0, now.appliedBytes - baseline.appliedBytes)',
+      },
+    ],
+    test: {
+      file: 'src/server/object-quota.test.ts',
+      name: 'a burst counts before the leader reports it, and is forgotten if the leader never does',
+    },
+  },
+  {
+    name: 'full-quota-looks-like-outage',
+    bug: 'a large upload at a full object quota gets a retryable 503',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/blob-allocator.ts',
+        text: "code === 'InsufficientStorage' ?",
+        replacement: "code === 'InternalError' ?",
+      },
+    ],
+    test: {
+      file: OBJECT_TESTS,
+      name: 'a full object quota rejects uploads and copies of every size with 507, and no keys',
     },
   },
   {

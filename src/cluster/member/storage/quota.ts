@@ -11,17 +11,18 @@
  *
  * While a history pin holds that compaction back, writes are rejected without an alarm.
  *
- * The object metadata space reserves the last sixteenth for deletes, which must also write cleanup records. They may
- * exceed the quota too.
+ * The object metadata space has a quota of its own. It reserves the last sixteenth for deletes, which must also write
+ * cleanup records. They may exceed the quota too.
  *
  * In-flight writes are not counted and may overshoot the quota. Source: etcd 3.4 `etcdserver/quota.go`,
  * `etcdserver/api/v3rpc/quota.go`.
  */
 import { failure, type Failure, type MemberId } from '../../../platform/base/index.ts'
+import type { ServerOptions } from '../types.ts'
 import type { QuotaCompactor } from './quota-compactor.ts'
 import { MAX_OVERSHOOT_FACTOR, type SpaceSize } from './space-size.ts'
 import { createWaitingWrites, type Admitted, type Fit, type WaitingHost } from './quota-wait-queue.ts'
-import { describePin, type HistoryPin } from '../../../protocol/wire/index.ts'
+import { describePin, OBJECT_METADATA_SPACE, type HistoryPin } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { ALARM_ACTION, ALARM_TYPE, ALARM_REQUEST, type AlarmMember } from '../../../protocol/etcd/index.ts'
 
@@ -88,6 +89,14 @@ export type QuotaHost = {
 export function quotaOf(quotaBytes: number | undefined): number {
   const configured = quotaBytes ?? 0
   return configured < 0 ? Number.POSITIVE_INFINITY : configured === 0 ? DEFAULT_QUOTA_BYTES : configured
+}
+
+/** The option that sets a space's quota, for `quotaOf`. */
+export function quotaOptionOf(
+  { quotaBytes, objectQuotaBytes = 0 }: Pick<ServerOptions, 'quotaBytes' | 'objectQuotaBytes'>,
+  space: string,
+): number | undefined {
+  return space === OBJECT_METADATA_SPACE && objectQuotaBytes !== 0 ? objectQuotaBytes : quotaBytes
 }
 
 export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Quota {

@@ -52,7 +52,7 @@ export type FormContext = FormsFeature & {
   readonly hosts: () => readonly string[]
   readonly hasTls: boolean
   readonly blobs: OperationContext['blobs']
-  readonly inlineBytes: number
+  readonly quota: OperationContext['quota']
   readonly held: BodyMemory
   readonly openForms: Set<object>
   readonly clockReadings?: () => readonly number[]
@@ -203,8 +203,8 @@ export function openFormUpload(
         verifier: createBodyVerifier(req, proof, operationContext.digests, { needed: undefined, onContent }),
       })
     })
-  const { held, blobs, inlineBytes } = context
-  const limits = { inlineBytes, limitBytes: MAX_PART_BYTES, excess: tooLarge(MAX_PART_BYTES) }
+  const { held, blobs, quota } = context
+  const limits = { inlineBytes: quota.inlineBytes(), limitBytes: MAX_PART_BYTES, excess: tooLarge(MAX_PART_BYTES) }
   const upload = createBodyReceiver(
     { clock: world.clock, held, out: counted.out, blobs, ...limits },
     verify,

@@ -1,0 +1,45 @@
+/** Tests when small objects spill to blobs. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { createObjectQuota } from './object-quota.ts'
+
+const [INLINE, SPILLING] = [65_536, 512]
+
+function begin(quotaBytes: number = 1_000) {
+  const state = { nowMs: 0, reportedBytes: 0 as number | undefined, appliedBytes: 0 as number | undefined, database: 0 }
+  const readings = () => ({ ...state, databaseBytes: () => state.database })
+  const { inlineBytes } = createObjectQuota({ monotonicMs: () => state.nowMs }, { quotaBytes, readings })
+  return (change: Partial<typeof state>): number => {
+    Object.assign(state, change)
+    return inlineBytes()
+  }
+}
+
+test('objects spill from a quarter of the quota, and no longer once the metadata has shrunk', () => {
+  const after = begin()
+  assert.deepEqual(
+    [249, 250, 100].map((reportedBytes) => after({ reportedBytes })),
+    [INLINE, SPILLING, INLINE],
+  )
+})
+
+test('a burst counts before the leader reports it, and is forgotten if the leader never does', () => {
+  const after = begin()
+  assert.equal(after({ reportedBytes: 100, appliedBytes: 5_000 }), INLINE)
+  assert.equal(after({ appliedBytes: 5_150 }), SPILLING)
+  assert.equal(after({ nowMs: 60_000 }), INLINE)
+})
+
+test('until a new leader has measured, a replica goes by its database, and another server by the last report', () => {
+  const replica = begin()
+  assert.equal(replica({ reportedBytes: undefined, database: 100 }), INLINE)
+  assert.equal(replica({ database: 300 }), SPILLING)
+  const other = begin()
+  assert.equal(other({ reportedBytes: 300, appliedBytes: undefined }), SPILLING)
+  assert.equal(other({ reportedBytes: undefined }), SPILLING)
+})
+
+test('without a quota, objects spill as with the default one', () => {
+  const after = begin(Infinity)
+  assert.deepEqual([after({ reportedBytes: 2 ** 29 - 1 }), after({ reportedBytes: 2 ** 29 })], [INLINE, SPILLING])
+})
