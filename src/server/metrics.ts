@@ -100,7 +100,8 @@ export function addStorage(
   addMargins(metrics, margins, objects.weakest)
 }
 
-function addBlobs(metrics: Metrics, { stored, damage, refused, roomBytes, lastBackupMs }: ObjectStorageMetrics): void {
+function addBlobs(metrics: Metrics, objects: ObjectStorageMetrics): void {
+  const { stored, damage, refused, roomBytes, freeInodes, lastBackupMs } = objects
   metrics.gauge('skein_files_parts', 'Blobs (data of large objects) placed on this server.', stored.blobs)
   metrics.gauge('skein_files_bytes', 'Size of the blobs placed on this server.', stored.bytes)
   metrics.gauge(
@@ -122,6 +123,8 @@ function addBlobs(metrics: Metrics, { stored, damage, refused, roomBytes, lastBa
       'Disk space left for blobs, excluding the reserve for the database.',
       roomBytes,
     )
+  const inodesHelp = 'Inodes left for blobs, excluding the reserve. Absent if the file system has no fixed number.'
+  if (Number.isFinite(freeInodes)) metrics.gauge('skein_files_free_inodes', inodesHelp, freeInodes)
   const corruptHelp = 'Corrupt chunks read from this disk.'
   metrics.counter('skein_files_damaged_total', corruptHelp, damage.found)
   metrics.counter('skein_files_mended_total', 'Corrupt chunks repaired from other replicas.', damage.repaired)

@@ -1,6 +1,6 @@
-/** Measures the disk space available to objects, keeping a reserve for the WAL and the database. */
+/** Measures the disk space and inodes available to objects, keeping a reserve for the WAL and the database. */
 import type { StepDone, Tasks } from '../platform/tasks/index.ts'
-import type { World } from '../platform/world/index.ts'
+import type { DiskSpace, World } from '../platform/world/index.ts'
 
 /**
  * Disk space that objects may not use: this many bytes, or this fraction of a small disk. A full disk would block all
@@ -8,31 +8,38 @@ import type { World } from '../platform/world/index.ts'
  */
 const RESERVED_BYTES = 2_147_483_648
 const RESERVED_FRACTION = 0.05
+/** Each blob is a file, so small ones can exhaust the inodes of a half-empty disk, and the WAL needs new segments. */
+const RESERVED_INODES = 65_536
 const POLL_MS = 5_000
 
-/**
- * Returns a getter for the bytes available to objects (Infinity if unknown). While `isUsed`, logs when the space runs
- * out or recovers.
- */
+/** What objects may still use. Infinity if unknown. Without an inode, no bytes are available either. */
+export type ObjectSpace = { readonly bytes: number; readonly inodes: number }
+
+export function objectSpaceOf(space: DiskSpace | undefined): ObjectSpace {
+  if (space === undefined) return { bytes: Infinity, inodes: Infinity }
+  const beyondReserve = (free: number, total: number, maxReserve: number): number =>
+    Math.max(0, free - Math.min(maxReserve, total * RESERVED_FRACTION))
+  const { free = Infinity, total = 0 } = space.inodes ?? {}
+  const inodes = Math.floor(beyondReserve(free, total, RESERVED_INODES))
+  return { bytes: inodes === 0 ? 0 : beyondReserve(space.freeBytes, space.sizeBytes, RESERVED_BYTES), inodes }
+}
+
+/** Returns a getter for the space available to objects. While `isUsed`, logs when it runs out or recovers. */
 export function measureObjectSpace(
   { diskSpace, diagnostics }: World,
   tasks: Tasks,
   directory: string,
   isUsed: () => boolean,
-): () => number {
+): () => ObjectSpace {
   let isFull = false
-  const availableBytes = (): number => {
-    const space = diskSpace?.(directory)
-    if (space === undefined) return Number.POSITIVE_INFINITY
-    return Math.max(0, space.freeBytes - Math.min(RESERVED_BYTES, space.sizeBytes * RESERVED_FRACTION))
-  }
+  const available = (): ObjectSpace => objectSpaceOf(diskSpace?.(directory))
   const step = (ended: StepDone): void => {
-    if ((availableBytes() === 0) !== isFull && isUsed()) {
+    if ((available().bytes === 0) !== isFull && isUsed()) {
       isFull = !isFull
       diagnostics.log(isFull ? 'warn' : 'info', isFull ? 'no-room-for-files' : 'room-for-files')
     }
     ended()
   }
   tasks.begin({ name: 'measure-room-for-files', everyMs: POLL_MS, step }).wake()
-  return availableBytes
+  return available
 }

@@ -50,6 +50,8 @@ export type ObjectStorageMetrics = BlobMetrics & {
   readonly requests: RequestMetrics
   /** Disk space available to objects. Infinity if unknown. */
   readonly roomBytes: number
+  /** Inodes available to objects. Infinity if unknown. */
+  readonly freeInodes: number
   /** Unix time of the last full backup, if any. */
   readonly lastBackupMs: number | undefined
 }
@@ -86,7 +88,8 @@ export function startObjectStorage(
   }
   const exists = (): boolean => spaces.locate(OBJECT_METADATA_SPACE).type !== 'unknown'
   const lastBackupMs = readLastBackup(world, server.tasks, store, exists)
-  const roomBytes = measureObjectSpace(world, server.tasks, options.dataDirectory, exists)
+  const space = measureObjectSpace(world, server.tasks, options.dataDirectory, exists)
+  const roomBytes = (): number => space().bytes
   const rules = createRuleCache(dayMs)
   const blobStorage = createBlobStorage({
     world,
@@ -141,6 +144,7 @@ export function startObjectStorage(
       refused: counters.refused,
       requests: counters.counts.metrics(),
       roomBytes: roomBytes(),
+      freeInodes: space().inodes,
       lastBackupMs: lastBackupMs(),
     }),
     close() {

@@ -91,11 +91,13 @@ function withoutCapacity({ cluster, scrapes }: ObjectStorageInput): readonly Fin
       singleSample(scrapes[i], 'skein_files_room_bytes') === 0 && singleSample(scrapes[i], 'skein_log_full') !== 1
     if (!isFull) return []
     const missingReplicas = singleSample(scrapes[i], 'skein_files_late_parts') ?? 0
+    const lacksInodes = singleSample(scrapes[i], 'skein_files_free_inodes') === 0
     const evidence = [
-      'skein_files_room_bytes 0',
+      lacksInodes ? 'skein_files_free_inodes 0' : 'skein_files_room_bytes 0',
       ...(missingReplicas > 0 ? [`skein_files_late_parts ${missingReplicas}`] : []),
     ]
-    const what = `The disk of ${server} accepts no more objects: the rest is reserved for the database.`
+    const rest = lacksInodes ? 'its last inodes are' : 'the rest is'
+    const what = `The disk of ${server} accepts no more objects: ${rest} reserved for the database.`
     const fix = 'Free space there, make the disk larger, or add a server, to which objects then move automatically.'
     return [{ code: 'no-room-for-files', severity: 'warning' as const, server, what, evidence, fix }]
   })

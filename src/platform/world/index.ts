@@ -59,7 +59,12 @@ export type Hasher = {
 }
 
 /** Free and total space of a file system, which other programs may share. */
-export type DiskSpace = { readonly freeBytes: number; readonly sizeBytes: number }
+export type DiskSpace = {
+  readonly freeBytes: number
+  readonly sizeBytes: number
+  /** Absent if the file system has no fixed number of inodes. */
+  readonly inodes?: { readonly free: number; readonly total: number }
+}
 
 export interface World {
   readonly clock: Clock

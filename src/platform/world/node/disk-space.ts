@@ -20,7 +20,7 @@ const FUSE = 0x65_73_55_46
 /** Timeout for `df`, which can hang for hours on an unresponsive disk. */
 const DF_TIMEOUT_MS = 10_000
 
-type BlockStats = Pick<fs.StatsFs, 'type' | 'bsize' | 'blocks' | 'bavail'> & { readonly frsize?: number }
+type BlockStats = Pick<fs.StatsFs, 'type' | 'bsize' | 'blocks' | 'bavail' | 'files' | 'ffree'> & { readonly frsize?: number }
 type Reading = { readonly atMs: number; readonly space: DiskSpace | undefined }
 type SpaceFound<T> = (value: T | undefined) => void
 /** Yields the size in bytes of the file system holding `path`, or undefined if unknown. */
@@ -50,8 +50,9 @@ export function createSpaceReader(sizeOf: SizeOf = sizeByDf): (path: string, don
   return (path, done) =>
     fs.statfs(path, (error, stats: BlockStats) => {
       if (error) return done(undefined)
+      const inodes = inodesOf(stats)
       const report = (blockBytes: number): void =>
-        done({ freeBytes: stats.bavail * blockBytes, sizeBytes: stats.blocks * blockBytes })
+        done({ freeBytes: stats.bavail * blockBytes, sizeBytes: stats.blocks * blockBytes, ...(inodes && { inodes }) })
       const { frsize = 0, bsize, blocks } = stats
       if (frsize > 0) return report(frsize)
       if (process.platform !== 'linux' || bsize <= USUAL_BLOCK_BYTES || blocks === 0) return report(bsize)
@@ -72,6 +73,10 @@ export function createSpaceReader(sizeOf: SizeOf = sizeByDf): (path: string, don
 /** Resolves with the disk space at `path`, or undefined if unknown. */
 export const diskSpaceOf = (path: string): Promise<DiskSpace | undefined> =>
   new Promise((report) => createSpaceReader()(path, report))
+
+/** Btrfs reports no inodes, and a FUSE file system whatever it likes. */
+const inodesOf = ({ type, files, ffree }: BlockStats): DiskSpace['inodes'] =>
+  files > 0 && type !== FUSE ? { free: ffree, total: files } : undefined
 
 /** The fallback block size. Underestimating free space is the safe side: a full disk would stop the WAL. */
 const assumed = ({ type, bsize }: BlockStats): number => (type === FUSE ? USUAL_BLOCK_BYTES : bsize)
