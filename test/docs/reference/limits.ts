@@ -115,7 +115,7 @@ const KEPT: readonly (readonly [what: string, bound: string])[] = [
 
 export function limitsPage(): string {
   return page('Limits', [
-    'Only the quota has a flag. A request that exceeds a size limit fails with `request-too-large` or `invalid-request`, and changes nothing. An overloaded server returns `too-many-requests`. See [Errors](errors.md).',
+    'Only the quotas have flags. A request that exceeds a size limit fails with `request-too-large` or `invalid-request`, and changes nothing. An overloaded server returns `too-many-requests`. See [Errors](errors.md).',
     ...Object.entries(SECTIONS).flatMap(([title, rows]) => [`## ${title}`, table(['What', 'Maximum'], rows)]),
     '## What a server remembers',
     table(['What', 'Kept'], KEPT),

@@ -20,7 +20,9 @@ const FUSE = 0x65_73_55_46
 /** Timeout for `df`, which can hang for hours on an unresponsive disk. */
 const DF_TIMEOUT_MS = 10_000
 
-type BlockStats = Pick<fs.StatsFs, 'type' | 'bsize' | 'blocks' | 'bavail' | 'files' | 'ffree'> & { readonly frsize?: number }
+type BlockStats = Pick<fs.StatsFs, 'type' | 'bsize' | 'blocks' | 'bavail' | 'files' | 'ffree'> & {
+  readonly frsize?: number
+}
 type Reading = { readonly atMs: number; readonly space: DiskSpace | undefined }
 type SpaceFound<T> = (value: T | undefined) => void
 /** Yields the size in bytes of the file system holding `path`, or undefined if unknown. */
