@@ -82,7 +82,7 @@ function secure(blob: WrittenBlob, servers: readonly bigint[], hasRecord: boolea
       get: (number: number) => shardOn(number, number === blob.group ? servers : [4n, 5n, 6n]),
       whenCreated: (done: (made: unknown) => void) => done(ok()),
     },
-    leases: { take: (_untilMs: number, done: (lease: unknown) => void) => done(lease) },
+    leases: { take: (_untilMs: number, done: (lease: unknown) => void) => done(ok(lease)) },
     peers: { write, read },
     places: () => [1n, 2n, 3n, 4n, 5n, 6n].map((id) => ({ server: memberId(id), address: String(id), awayMs: 0 })),
     open: (done: (own: unknown) => void) => done(chunks),

@@ -288,7 +288,7 @@ test('disk errors are reported and counted, and never look like a complete objec
       (one) => one.outcome,
     )
   }
-  assert.deepEqual(outcomes('full'), ['503 ServiceUnavailable', '200', '507 InsufficientStorage'])
+  assert.deepEqual(outcomes('full'), ['507 InsufficientStorage', '200', '507 InsufficientStorage'])
   assert.deepEqual(outcomes('gone'), ['503 ServiceUnavailable', '200', '503 ServiceUnavailable'])
   assert.deepEqual(outcomes('unreadable'), ['500 InternalError', '0', '200'])
   assert.deepEqual(service.refusedUploads, ['InsufficientStorage', 'ServiceUnavailable'])
