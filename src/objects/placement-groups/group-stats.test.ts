@@ -94,7 +94,7 @@ test('deleted blobs are removed whether complete or in progress, and all others 
     }
     simulation.run({ untilMs: simulation.nowMs + seed * 0.4 })
     const gone = numbers.filter((number) => (seed >> (number % 5)) % 2 === 1)
-    for (const number of gone) deletions.record(blobOf(number))
+    for (const number of gone) deletions.record(blobOf(number), seed % 2 === 0 ? 0 : 90)
     deletions.flush(() => assert.fail('the disk works'))
     simulation.run()
     const left = new Set(disk.files().map(({ path }) => path.slice('files/00/'.length)))

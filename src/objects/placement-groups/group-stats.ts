@@ -39,7 +39,8 @@ export interface GroupStatsTable {
 /** The effect of one blob record change on a placement group's blob and byte counts. */
 type Difference = Pick<BlobChange, 'id' | 'revision'> & Pick<GroupStats, 'blobs' | 'bytes'>
 
-const sizeOf = (record: KeyValue | undefined): number => {
+/** The size in a blob's record. 0 without one, and during the upload. */
+export const sizeOf = (record: KeyValue | undefined): number => {
   const blob = record === undefined ? undefined : decodeBlobRecord(record.value)
   return blob?.ok === true ? blob.value.sizeBytes : 0
 }

@@ -20,7 +20,7 @@ import { needsAntiEntropy, fingerprintOf, afterVerified } from './records.ts'
 import { verifyBlob, scrub } from './scrubber.ts'
 import type { PlacementMap } from './placement-map.ts'
 import { readBlobState } from './group-scan.ts'
-import { createGroupStats, type GroupStatsTable } from './group-stats.ts'
+import { createGroupStats, sizeOf, type GroupStatsTable } from './group-stats.ts'
 import { decodeBlobRecord, BLOB_RECORDS, type WatchChange } from '../metadata/index.ts'
 
 /**
@@ -169,7 +169,7 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
       stats.change(blob.group, { id, revision: stored.modRevision, before, after: isDeleted ? undefined : stored })
       if (isDeleted) {
         written.delete(id)
-        deletions.record(blob)
+        deletions.record(blob, sizeOf(before))
         return collect()
       }
       // Chunks are deleted some time after their record, which is safe only if it never returns.
