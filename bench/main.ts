@@ -12,6 +12,8 @@
  *   optionally with the servers built in DIRECTORY.
  * - `flow`: queues with default options and with ordered groups, against BullMQ on Redis and on PostgreSQL.
  * - `backlog [JOBS]`: job throughput and server memory with a million waiting jobs.
+ * - `capacity [LOAD...] [--fraction=F[,F...]] [--scale-quotas]`: maintenance of millions of objects, keys or jobs, and
+ *   thousands of clients, against its aims.
  * - `large-cluster [SERVERS... | planner | real | load | growth] [--write]`: large simulated clusters, their planner,
  *   40 real processes, a hot shard, autoscaling.
  * - `sites [latency | blackout | loss | load | snapshot]`: a link between two clusters, against its targets.
@@ -20,6 +22,7 @@
  */
 import { benchApplications } from './applications/index.ts'
 import { benchBacklog } from './backlog.ts'
+import { benchCapacity } from './capacity/index.ts'
 import { benchFlow } from './flow.ts'
 import { benchLargeCluster } from './large-cluster/index.ts'
 import { benchOtherBuild, benchPerformance } from './performance/index.ts'
@@ -40,6 +43,7 @@ const FORMER_NAMES: ReadonlyMap<string, string> = new Map([
 const isSmoke = process.argv.includes('--smoke')
 const effort = isSmoke ? 'smoke' : process.argv.includes('--quick') ? 'quick' : 'full'
 const [name, count, ...more] = process.argv.slice(2).filter((argument) => !argument.startsWith('--'))
+const options = process.argv.slice(2).filter((argument) => argument.startsWith('--'))
 const what = FORMER_NAMES.get(name ?? '') ?? name
 if (what === undefined) await benchPerformance(['keys'], effort, false)
 else if (what === 'performance')
@@ -53,6 +57,7 @@ else if (what === 'histogram') benchHistogram()
 else if (what === 'applications') await benchApplications(Number(count ?? 4_000), isSmoke, more[0])
 else if (what === 'flow') await benchFlow(isSmoke)
 else if (what === 'backlog') await benchBacklog(Number(count ?? (isSmoke ? 5_000 : 1_000_000)))
+else if (what === 'capacity') await benchCapacity(count === undefined ? [] : [count, ...more], options)
 else if (what === 'sites') await benchSites(count === undefined ? [] : [count, ...more], isSmoke)
 else if (what === 'sizing') await benchSizing(count, more[0] ?? '', isSmoke)
 else if (what === 'large-cluster')
