@@ -1,4 +1,4 @@
-/** Administers buckets and access keys for the S3 API. Objects are read and written with any S3 client. */
+/** Administers buckets and access keys for the S3 API. `objects/` reads and writes the objects. */
 import { EMPTY, isWellFormedText, refuse, text, unknownOption, utf8 } from '../platform/base/index.ts'
 import {
   CHECK_OBJECTS_RESPONSE,
@@ -194,7 +194,7 @@ export type PublicAccessOptions = CallOptions & {
 
 const MAX_REPORTED_OBJECTS = 10_000
 
-/** The client's administration of object storage. Any S3 client reads and writes the objects. */
+/** The client's administration of object storage. `bucket`, or any S3 client, reads and writes the objects. */
 export interface BucketCalls {
   /** Manages buckets, their permissions and their versioning. */
   readonly buckets: SingleObjectCalls & {

@@ -30,6 +30,8 @@ import { createWarnOnce } from './pitfalls.ts'
 import { createScalingCalls } from './scaling.ts'
 import { createServerCalls } from './server-calls.ts'
 import { createBucketCalls } from './buckets.ts'
+import { openBucket } from './objects/bucket.ts'
+import { createObjectRequests } from './objects/requests.ts'
 import { createSpaceCalls, inSpace } from './spaces.ts'
 import { createForeignLeases } from './leases/foreign-leases.ts'
 import { createTtlLeases } from './leases/ttl-leases.ts'
@@ -64,8 +66,9 @@ export function connectClient(world: World, options: ClientOptions): Client {
   const openSpace = (name: string): Client => {
     const { space, spaces, scaling, memberList, memberAdd, memberRemove, memberUpdate, memberPromote } = publicClient
     const own = connectClient(world, { ...options, metadata: inSpace(options.metadata, name) })
-    // Member and space calls are cluster-wide, and must use the home group's sessions.
-    return { ...own, space, spaces, scaling, memberList, memberAdd, memberRemove, memberUpdate, memberPromote }
+    // Member, space and object calls are cluster-wide, and must use the home group's sessions.
+    const { bucket } = publicClient
+    return { ...own, bucket, space, spaces, scaling, memberList, memberAdd, memberRemove, memberUpdate, memberPromote }
   }
 
   const availableSpaces = createAvailableSpaces(world, options)
@@ -85,6 +88,7 @@ export function connectClient(world: World, options: ClientOptions): Client {
     ...(normalizeStack && { normalizeStack }),
   }
   const time = createClusterTime(world, calls.connections)
+  const objects = createObjectRequests(calls, options.tls, closing.signal)
   const client: Client = {
     ...leases.calls,
     ...createCoordination(environment, () => client, {
@@ -106,6 +110,7 @@ export function connectClient(world: World, options: ClientOptions): Client {
     spaces: createSpaceCalls(call),
     scaling: createScalingCalls(call),
     ...createBucketCalls(call),
+    bucket: (bucket) => openBucket(objects, bucket),
     space: ((name: string, chosen?: { readonly kind: 'available' | 'sharded' | 'wide' }) => {
       if (chosen?.kind === 'available') return availableSpaces.space(name)
       if (chosen?.kind === 'sharded' || chosen?.kind === 'wide') return shardedSpaces.space(name)

@@ -5,7 +5,7 @@
  * Start with `interface.ts` (the public API), then `rpc/retry-policy.ts` (the retry policy). Guarantees: (1) every
  * error is a `SkeinError` with a stable code and a `retryable` flag; (2) retries are exactly-once: a write that may
  * have been applied is resent only to the same Skein cluster, with the same session and sequence number
- * (`rpc/sessions.ts`, `protocol/wire/session-handshake.ts`); (3) an unknown outcome is reported as such; (4) a call
+ * (`rpc/sessions.ts`, `protocol/wire/session-handshake.ts`), except for `bucket.put` (`objects/requests.ts`); (3) an unknown outcome is reported as such; (4) a call
  * fails over from a dead or silent server within its deadline; (5) all I/O goes through a World, so the client runs in
  * the simulator. Never: resends a write with an unknown outcome to etcd; lets a call outlive its deadline. Source: etcd
  * 3.4 `clientv3` (retry interceptor, balancer); Raft dissertation, section 6.3.

@@ -14,6 +14,7 @@ import type {
 } from './available/available.ts'
 import type { Bytes } from './bytes.ts'
 import type { Codec } from './codec.ts'
+import type { Bucket } from './objects/types.ts'
 import type { Client } from './interface.ts'
 import type { DeleteOptions, Operations, PutOptions, ViewRange } from './keys/operations.ts'
 import type { ScanOptions } from './keys/scan.ts'
@@ -294,6 +295,12 @@ const BUCKETS: Table<Client['buckets']> = {
   deleteObject: [2, { ...CALL, ifMatch: true }],
   check: [0, { ...CALL, bucket: true, without: true, limit: true }],
 }
+/** `put` and `delete` reject unknown options instead. */
+const BUCKET: Table<Omit<Bucket, 'put' | 'delete'>> = {
+  get: [1, { ...CALL, range: true }],
+  head: [1, CALL],
+  list: [0, { ...CALL, prefix: true, after: true, limit: true }],
+}
 const ACCESS_KEYS: Table<Client['accessKeys']> = {
   create: [0, { ...CALL, user: true }],
   revoke: [1, CALL],
@@ -379,6 +386,7 @@ export function withNameChecks(client: Client, warn: Warn): Client {
     spaces: check('spaces', client.spaces, SPACES),
     scaling: check('scaling', client.scaling, SCALING),
     users: { ...check('users', client.users, USERS), roles: check('users.roles', client.users.roles, ROLES) },
+    bucket: (name) => check('bucket', client.bucket(name), BUCKET as Table<Bucket>),
     buckets: check('buckets', client.buckets, BUCKETS),
     accessKeys: check('accessKeys', client.accessKeys, ACCESS_KEYS),
     maintenance: check('maintenance', client.maintenance, MAINTENANCE),

@@ -45,6 +45,19 @@ export type {
   UndeleteOptions,
   UnreadableObject,
 } from './buckets.ts'
+export type {
+  Bucket,
+  BucketListOptions,
+  ByteRange,
+  GetObjectOptions,
+  ObjectBody,
+  ObjectCalls,
+  ObjectInfo,
+  ObjectSummary,
+  PutObjectOptions,
+  PutObjectResult,
+  StoredObject,
+} from './objects/types.ts'
 export type { Bytes } from './bytes.ts'
 export type { Codec } from './codec.ts'
 export type { CoordinationCalls } from './coordination-calls.ts'

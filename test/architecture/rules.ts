@@ -24,6 +24,7 @@ const FEATURES: Readonly<Record<string, readonly string[]>> = {
   watches: ['leases', 'keys'],
   'store-calls.ts': ['keys', 'watches'],
   available: [],
+  objects: [],
   sharded: ['leases', 'keys', 'watches'],
   locks: ['leases', 'keys', 'store-calls.ts'],
   primitives: ['leases', 'keys', 'watches', 'store-calls.ts'],

@@ -37,6 +37,7 @@ import { RESTORE_MUTANTS } from './mutants/restore.ts'
 import { SAME_DATA_MUTANTS } from './mutants/same-data.ts'
 import { SCHEDULE_MUTANTS } from './mutants/schedules.ts'
 import { SITE_MUTANTS } from './mutants/sites.ts'
+import { BUCKET_CLIENT_MUTANTS } from './mutants/bucket-client.ts'
 import { CHURN_MUTANTS } from './mutants/churn.ts'
 import { SCALING_MUTANTS } from './mutants/scaling.ts'
 import { SPACES_MUTANTS } from './mutants/spaces.ts'
@@ -88,6 +89,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MANY_OBJECTS_MUTANTS,
   ...OBJECT_VERSION_MUTANTS,
   ...PUBLIC_ACCESS_MUTANTS,
+  ...BUCKET_CLIENT_MUTANTS,
   ...MIGRATION_MUTANTS,
   ...MIXED_MUTANTS,
   ...NOTARY_MUTANTS,

@@ -6,6 +6,7 @@
  * - single-writer objects; after an acknowledged write, no earlier one reappears;
  * - immutable objects, which always survive the loss of any one server (`s3-durability.ts`);
  * - multipart uploads, which either complete or abort (`s3-multipart.ts`);
+ * - in some runs, objects written through `client.bucket`, which has its own retries (`s3-bucket-client.ts`);
  * - uploads from forms, which anonymous clients can read exactly while they are public (`s3-public.ts`).
  *
  * In the end all blobs are fully replicated (`s3-repair.ts`). Some runs also toggle versioning, and check version
@@ -18,6 +19,7 @@ import type { Scenario, Workload } from '../scenario.ts'
 import { drawsOf } from '../sim/keyed-random.ts'
 import { type Requester, type S3Context, sendOnce, sendWithRetries, BUCKET, nameOf } from './s3-retries.ts'
 import { openBucket, type SimS3Response, type SimS3Request } from './s3-client.ts'
+import { createBucketClientCheck, type BucketClientCheck } from './s3-bucket-client.ts'
 import { watchClocks } from './s3-clock-accuracy.ts'
 import { checkBlobRepair } from './s3-repair.ts'
 import { createLifecycleCheck, DAY_MS, type LifecycleCheck } from './s3-lifecycle.ts'
@@ -52,6 +54,7 @@ type State = S3Context & {
   readonly ended: LifecycleCheck
   readonly multipart: MultipartCheck
   readonly anonymous: PublicAccessCheck
+  readonly library: BucketClientCheck
   readonly problems: string[]
 }
 
@@ -63,6 +66,9 @@ const usesVersioning = ({ seed }: Pick<Stage, 'seed'>): boolean => seed % 5 < KE
  */
 const spillingOf = (seed: number): { readonly spillBytes?: number } =>
   seed % 7 === 6 ? { spillBytes: drawsOf(seed, 'files', 'spill').integer(0, MAX_SPILL_BYTES) } : {}
+
+/** Three in eleven seeds, a period that is independent of versioning and of the cluster's size. */
+const usesLibrary = ({ seed }: Pick<Stage, 'seed'>): boolean => seed % 11 >= 8
 
 /** Sends an S3 request with retries, and records any object version that it creates. */
 const surely = async (state: State, asker: Requester, request: SimS3Request): Promise<SimS3Response> =>
@@ -140,6 +146,7 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     versions: createVersions(),
     multipart: createMultipartCheck('multipart/'),
     anonymous: createPublicAccessCheck(stage),
+    library: createBucketClientCheck(),
     problems: [],
     signer: { id: '', secret: '' },
     ...timed(watchClocks(stage)),
@@ -152,6 +159,7 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
       )
   },
   async act(turn, state) {
+    if (usesLibrary(state.stage) && turn.fraction(30) < 0.4) return state.library.access(turn)
     const which = turn.fraction(0)
     if (which < 0.15) return race(state, turn)
     if (which < 0.35) return replaceOwn(state, turn)
@@ -182,8 +190,9 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     await past.compareAll(ask)
   },
   lines: ({ registers }) => registers.record.lines,
-  check: ({ registers, races, kept, versions, past, ended, multipart, anonymous, problems }) => [
+  check: ({ registers, races, kept, versions, past, ended, multipart, anonymous, library, problems }) => [
     ...problems,
+    ...library.problems,
     ...multipart.problems,
     ...anonymous.problems,
     ...versions.problems,
@@ -194,12 +203,13 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     ...checkRaces(races),
     ...checkRecord('linearizable', registers.record, 'cas-register'),
   ],
-  tally: ({ races, kept, versions, multipart, anonymous }) => ({
+  tally: ({ races, kept, versions, multipart, anonymous, library }) => ({
     races: races.size,
     kept: kept.count,
     versions: versions.count,
     multipart: multipart.completed(),
     public: anonymous.served(),
+    library: library.verified(),
   }),
 }
 

@@ -224,7 +224,7 @@ function reasonOf({ metadata, message }: GrpcStatus): string {
 
 export function storeErrorOf(status: GrpcStatus): Result<never, StoreError> {
   const code = codeOf(status)
-  if (code === 'space-unknown') return problem('InvalidAccessKeyId', 'This cluster has no access keys yet.')
+  if (code === 'space-unknown') return problem('InvalidAccessKeyId', PHRASE.noObjectStorage)
   if (code === 'too-many-requests') return SLOW_DOWN
   if (code === 'quota-exceeded')
     return problem('InsufficientStorage', `The ${PHRASE.objectQuota}: delete objects, or raise --object-quota-bytes.`)

@@ -1,9 +1,9 @@
 /**
- * RPCs for browsing, transferring and deleting objects without an access key, used by the console. Transfers use a
+ * RPCs for browsing, transferring and deleting objects without an access key, for the console and `client.bucket`. Transfers use a
  * presigned URL. That of a download forces an attachment unless the caller asks otherwise, and that of an upload is
  * bound to the page's origin. Stored HTML is sandboxed either way (`responder.ts`).
  */
-import { EMPTY, failure, fromLatin1, latin1, type Failure } from '../../platform/base/index.ts'
+import { EMPTY, failure, fromLatin1, latin1, ok, PHRASE, type Failure } from '../../platform/base/index.ts'
 import { toStatus } from '../../api/etcd/index.ts'
 import type { Call, UnaryHandler } from '../../api/listener/index.ts'
 import {
@@ -30,6 +30,7 @@ import { failureOf } from './admin-handlers.ts'
 import { type Entry, listObjects } from './listing.ts'
 import { percentEncoded } from './percent-encoding.ts'
 import type { OperationContext } from './context.ts'
+import { uploadRequest } from './presigned-uploads.ts'
 import { presignedPath } from './signer.ts'
 import { MAX_EXPIRES_S } from './sigv4.ts'
 import { type ListedVersion, listVersions } from './versioning/listing.ts'
@@ -78,12 +79,12 @@ function bucketHandlers(context: BrowseContext): Handlers {
   const list: UnaryHandler = (message, call) => {
     const request = LIST_OBJECTS_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
-    const { bucket, prefix, after, most } = request.value
+    const { bucket, prefix, after, most, isRecursive } = request.value
     const req = requestFor(context, bucket, call)
     if (req === undefined) return call.fail(toStatus(NO_PERMISSION))
     const listing = {
       prefix: latin1(prefix),
-      delimiter: '/',
+      delimiter: isRecursive === true ? '' : '/',
       after: latin1(after),
       limit: most === 0 ? MAX_ENTRIES : Math.min(most, MAX_ENTRIES),
     }
@@ -180,20 +181,26 @@ function presignHandler(context: BrowseContext): UnaryHandler {
   return (message, call) => {
     const request = PRESIGN_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
-    const { bucket, key, host, uploadOrigin, validSeconds = VALID_S } = request.value
+    const { bucket, key, host, uploadOrigin, upload, validSeconds = VALID_S } = request.value
     const isUpload = uploadOrigin !== ''
     // Without a key, a PUT would create the bucket, and a GET would list it for as long as the link is valid.
     const needsKey = isUpload || validSeconds !== VALID_S
     if (needsKey && (bucket === '' || key.length === 0)) return call.fail(toStatus(NO_OBJECT_NAMED))
     if (validSeconds < 1 || validSeconds > (isUpload ? VALID_S : MAX_EXPIRES_S))
       return call.fail(toStatus(BAD_VALIDITY))
+    if (upload !== undefined && !namesObject(request.value)) return call.fail(toStatus(NO_OBJECT_NAMED))
+    const transfer =
+      isUpload || upload !== undefined
+        ? uploadRequest(uploadOrigin, upload)
+        : ok({ parameters: downloadParameters(request.value) })
+    if (!transfer.ok) return call.fail(toStatus(transfer.error))
     const response = (owner: KeyOwner): void => {
       const id = downloadKeyId(owner, random.bytes(ID_RANDOM_BYTES))
       const path = `/${percentEncoded(fromLatin1(bucket))}/${percentEncoded(key, true)}`
       const signer = { id, secret: secretOf(id) }
-      const transfer = isUpload ? { parameters: {}, uploadOrigin } : { parameters: downloadParameters(request.value) }
-      const signed = presignedPath({ host, path, ...transfer, seconds: validSeconds }, signer, clock.wallMs())
-      return call.respond([PRESIGN_RESPONSE.encode({ path: signed, isUpload, validSeconds })])
+      const signed = presignedPath({ host, path, ...transfer.value, seconds: validSeconds }, signer, clock.wallMs())
+      const confirmed = { isUpload, validSeconds, ...(upload && { operation: upload.operation }) }
+      return call.respond([PRESIGN_RESPONSE.encode({ path: signed, ...confirmed })])
     }
     // Bucket permissions are checked when the presigned URL is used.
     const caller = users.callerOf(call)
@@ -222,7 +229,7 @@ const NO_PERMISSION: Failure = failure('permission-denied', 'browsing a bucket n
 const NO_DELETING: Failure = failure('permission-denied', 'deleting an object needs write permission on the bucket')
 const REPLACED: Failure = failure(
   'invalid-request',
-  'the object was not deleted, because it has been overwritten since it was listed',
+  `the object was not deleted, because it ${PHRASE.overwritten} since it was listed`,
 )
 const BAD_TOKEN: Failure = failure('invalid-request', 'the pagination token was not issued by a server')
 const BAD_VALIDITY: Failure = failure(

@@ -3,7 +3,7 @@
  * and no object can be created in a concurrently deleted bucket. For an anonymous read, the bucket's policy takes the
  * place of the access key.
  */
-import { latin1, ok, utf8, type Result } from '../../platform/base/index.ts'
+import { latin1, ok, PHRASE, utf8, type Result } from '../../platform/base/index.ts'
 import type { Compare, KeyValue, RangeRequest, RangeResponse } from '../../protocol/etcd/index.ts'
 import { isDownloadKeyId } from './access-keys.ts'
 import { ANONYMOUS_ACCESS_KEY, INTERNAL_ACCESS_KEY, type S3Request } from './request.ts'
@@ -65,12 +65,9 @@ export function checkGuards(
   const [key, bucket, grant] = responses.slice(0, count)
   if (principal.accessKey === ANONYMOUS_ACCESS_KEY && !isPublic(principal, key)) return NOT_PUBLIC
   if (hasRecord(principal) && key?.kvs.length !== 1) return NO_KEY
-  if (bucket === undefined || bucket.kvs.length === 0) return s3Error('NoSuchBucket', 'The bucket does not exist.')
+  if (bucket === undefined || bucket.kvs.length === 0) return s3Error('NoSuchBucket', PHRASE.noBucket)
   if (principal.user !== undefined && grant?.kvs.length !== 1)
-    return s3Error(
-      'AccessDenied',
-      `The user of this access key may not ${principal.right} the bucket ${principal.bucket}.`,
-    )
+    return s3Error('AccessDenied', `${PHRASE.noGrant} ${principal.right} the bucket ${principal.bucket}.`)
   return ok(responses.slice(count))
 }
 

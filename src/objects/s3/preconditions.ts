@@ -2,7 +2,7 @@
  * Evaluates HTTP preconditions (`if-match` etc.) and ranges against an object's metadata. For writes this is only an
  * early check: the transaction repeats it. Source: RFC 9110 sections 13.2.2 and 14.
  */
-import { err, ok, type Result } from '../../platform/base/index.ts'
+import { err, ok, PHRASE, type Result } from '../../platform/base/index.ts'
 import type { S3Request } from './request.ts'
 import { s3Error, type S3Error } from './errors.ts'
 import { parseHttpDate } from './dates.ts'
@@ -46,7 +46,7 @@ export function checkWritePreconditions(
   current: ObjectHead | undefined,
 ): Result<void, S3Error> {
   const [match, noneMatch] = [fields.get('if-match'), fields.get('if-none-match')]
-  if (match !== undefined && current === undefined) return s3Error('NoSuchKey', 'The object does not exist.')
+  if (match !== undefined && current === undefined) return s3Error('NoSuchKey', PHRASE.noObject)
   if (match !== undefined && !matchesEtag(match, current?.etag)) return FAILED
   if (noneMatch !== undefined && matchesEtag(noneMatch, current?.etag)) return FAILED
   return ok()

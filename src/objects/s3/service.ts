@@ -10,7 +10,7 @@ import type { ObjectService, UnsignedObjectService } from '../../api/listener/in
 import type { World } from '../../platform/world/index.ts'
 import { shareReads } from '../metadata/index.ts'
 import { authorizedStore, userOf, type S3Users } from './authorization.ts'
-import { isKeyId } from './access-keys.ts'
+import { isDownloadKeyId, isKeyId } from './access-keys.ts'
 import type { Reply } from './response.ts'
 import { respondEarly, createResponder, whenWritable, type Responder } from './responder.ts'
 import { parseRequest, OPERATION_TIMEOUT_MS, withFreshDeadline, withBucket, type S3Request } from './request.ts'
@@ -200,7 +200,8 @@ export function createObjectService(context: ObjectsContext): ObjectService {
     if (!accepted.ok) return respondEarly(world, sending.reply, accepted)
     const { request: req, proof } = accepted.value
     const host = classifyHost(req.fields.get('host'), context.hosts)
-    if (host === 'cluster') return execute(accepted.value, counted, sending)
+    // A server presigns only path-style URLs, even for a host whose first label is also the name of a bucket.
+    if (host === 'cluster' || isDownloadKeyId(req.accessKey)) return execute(accepted.value, counted, sending)
     const inPath = { ...req, isHostUnclear: true }
     if (host === 'unknown') return execute({ request: inPath, proof }, counted, sending)
     const waiting = bufferExchange(out)

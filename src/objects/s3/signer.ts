@@ -56,21 +56,22 @@ export type PresignOptions = {
   readonly path: string
   readonly parameters: Readonly<Record<string, string>>
   readonly seconds: number
-  /** Presigns a PUT instead of a GET. The `Origin` header is signed, so a page of another origin cannot use the URL. */
-  readonly uploadOrigin?: string
+  /** Default: GET. */
+  readonly method?: string
+  /** Headers that the request must have, by lower-case name, with Latin-1 values. */
+  readonly headers?: ReadonlyMap<string, string>
 }
 
 /** Returns the path and query of a presigned URL. */
 export function presignedPath(
-  { host, path, parameters, seconds, uploadOrigin }: PresignOptions,
+  { host, path, parameters, seconds, method = 'GET', headers = new Map() }: PresignOptions,
   { id, secret, region = 'us-east-1' }: Signer,
   nowMs: number,
 ): string {
   const time = basicDate(nowMs)
   const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`
-  const fields = new Map([['host', host]])
-  if (uploadOrigin !== undefined) fields.set('origin', uploadOrigin)
-  const names = [...fields.keys()]
+  const fields = new Map([['host', host], ...headers])
+  const names = Array.from(fields.keys()).sort()
   const all = {
     ...parameters,
     'X-Amz-Algorithm': 'AWS4-HMAC-SHA256',
@@ -80,7 +81,7 @@ export function presignedPath(
     'X-Amz-SignedHeaders': names.join(';'),
   }
   const query = Object.entries(all).map(([name, value]) => `${name}=${percentEncoded(utf8(value))}`)
-  const request = { method: uploadOrigin === undefined ? 'GET' : 'PUT', path: `${path}?${query.join('&')}`, fields }
+  const request = { method, path: `${path}?${query.join('&')}`, fields }
   const unsigned: Signature = {
     keyId: id,
     scope,

@@ -7,7 +7,7 @@
  */
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
-import { fromLatin1, latin1, ok, toHex, utf8, type Result } from '../../platform/base/index.ts'
+import { fromLatin1, latin1, ok, PHRASE, toHex, utf8, type Result } from '../../platform/base/index.ts'
 import type { HttpRequest } from '../../protocol/http/index.ts'
 import { parametersOf, percentDecoded, percentEncoded, type Parameter } from './percent-encoding.ts'
 import { s3Error, type S3Error } from './errors.ts'
@@ -174,7 +174,7 @@ export function checkTime({ timeMs, expiresMs }: Signature, nowMs: number): Resu
       'RequestTimeTooSkewed',
       'The time of the request differs from that of the server by more than 15 minutes: set the clocks.',
     )
-  if (expiresMs !== undefined && nowMs > timeMs + expiresMs) return s3Error('AccessDenied', 'Request has expired')
+  if (expiresMs !== undefined && nowMs > timeMs + expiresMs) return s3Error('AccessDenied', PHRASE.presignExpired)
   return ok()
 }
 

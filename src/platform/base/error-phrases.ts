@@ -23,6 +23,12 @@ export const PHRASE = {
   callTimeout: 'did not answer in time',
   silent: 'does not answer',
   keyMismatch: 'the key is not the private key of the certificate',
+  noBucket: 'The bucket does not exist.',
+  noObject: 'The object does not exist.',
+  noObjectStorage: 'This cluster has no access keys yet.',
+  noGrant: 'The user of this access key may not',
+  presignExpired: 'Request has expired',
+  overwritten: 'has been overwritten',
 } as const
 
 /** Matches the error for a key over the size limit. */

@@ -67,6 +67,7 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
   'backup-damaged': 'The backup is truncated or corrupt.',
   'not-found': 'The file or directory does not exist.',
   'already-exists': 'The file or directory already exists.',
+  'precondition-failed': 'An object does not meet `ifMatch` or `ifNoneMatch`, or was replaced during its download.',
   'permission-denied': 'The operating system denied access to a file, or the cluster denied access to keys.',
   'protocol-error': 'The peer violated the protocol.',
   unimplemented: 'The server does not implement this call, or not every server in the cluster supports it yet.',

@@ -82,6 +82,7 @@ export type FailureCode =
   | 'backup-damaged'
   | 'not-found'
   | 'already-exists'
+  | 'precondition-failed'
   | 'permission-denied'
   | 'protocol-error'
   | 'unimplemented'
@@ -204,6 +205,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   'backup-damaged': kind(false, 'Use another backup. `skein backup status FILE` checks whether one is complete.'),
   'not-found': kind(false, 'Check the path.'),
   'already-exists': kind(false, 'Choose another path.'),
+  'precondition-failed': kind(false, 'Read the object again, and use its current ETag.'),
   'permission-denied': kind(
     false,
     'Check owner and mode of the path. For keys, the user needs a role that allows them: skein role allow.',

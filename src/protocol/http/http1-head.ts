@@ -62,7 +62,7 @@ export function readHead(text: string): Head {
 }
 
 /** Trims spaces and tabs. A regular expression would take quadratic time on hostile input (ReDoS). */
-function trimWhitespace(text: string): string {
+export function trimWhitespace(text: string): string {
   const isBlank = (at: number): boolean => text[at] === ' ' || text[at] === '\t'
   let [from, to] = [0, text.length]
   while (from < to && isBlank(from)) from++
@@ -70,7 +70,7 @@ function trimWhitespace(text: string): string {
   return text.slice(from, to)
 }
 
-function framingOf(fields: ReadonlyMap<string, string>, mayBeChunked: boolean): number | 'chunked' | undefined {
+export function framingOf(fields: ReadonlyMap<string, string>, mayBeChunked: boolean): number | 'chunked' | undefined {
   const coding = fields.get('transfer-encoding')
   const length = fields.get('content-length')
   // Reject Transfer-Encoding together with Content-Length, which enables request smuggling.

@@ -3,7 +3,16 @@
  * change; fields may be added.
  */
 import type { MessageCodec } from '../etcd/index.ts'
-import { boolField, bytesField, message, optional, repeatedField, stringField, uint64Field } from '../etcd/index.ts'
+import {
+  boolField,
+  bytesField,
+  message,
+  messageField,
+  optional,
+  repeatedField,
+  stringField,
+  uint64Field,
+} from '../etcd/index.ts'
 
 export type ListObjectsRequest = {
   readonly bucket: string
@@ -13,6 +22,8 @@ export type ListObjectsRequest = {
   readonly after: Uint8Array
   /** The page size. 0 lets the server choose. */
   readonly most: number
+  /** Lists all objects with the prefix, and no folders. Servers before 0.7.0 ignore it. */
+  readonly isRecursive?: boolean
 }
 /** An object, or a folder (common prefix), whose name ends with a slash and whose other fields are 0. */
 export type ListedEntry = {
@@ -29,6 +40,7 @@ export const LIST_OBJECTS_REQUEST: MessageCodec<ListObjectsRequest> = message('L
   prefix: bytesField(2),
   after: bytesField(3),
   most: uint64Field(4),
+  isRecursive: optional(boolField(5)),
 })
 const LISTED_ENTRY: MessageCodec<ListedEntry> = message('ListedEntry', {
   name: bytesField(1),
@@ -63,6 +75,28 @@ export const MEASURE_RESPONSE: MessageCodec<MeasureResponse> = message('MeasureR
   next: bytesField(3),
 })
 
+type ObjectHeader = { readonly name: string; readonly value: Uint8Array }
+const OBJECT_HEADER: MessageCodec<ObjectHeader> = message('ObjectHeader', {
+  name: stringField(1),
+  value: bytesField(2),
+})
+
+/** An upload request other than a plain PutObject: one with metadata, or a step of a multipart upload. */
+export type UploadToPresign = {
+  /** The S3 operation: PutObject, UploadPart, or Create-, Complete- or AbortMultipartUpload. */
+  readonly operation: string
+  readonly uploadId: string
+  readonly partNumber: number
+  /** The `x-amz-meta-*` headers that the request will have. */
+  readonly metadata: readonly ObjectHeader[]
+}
+const UPLOAD_TO_PRESIGN: MessageCodec<UploadToPresign> = message('UploadToPresign', {
+  operation: stringField(1),
+  uploadId: stringField(2),
+  partNumber: uint64Field(3),
+  metadata: repeatedField(4, OBJECT_HEADER),
+})
+
 export type PresignRequest = {
   readonly bucket: string
   readonly key: Uint8Array
@@ -76,12 +110,20 @@ export type PresignRequest = {
   readonly version?: string
   /** Serves the object with its stored headers, instead of as an attachment. */
   readonly isInline?: boolean
+  /** The upload request to presign. It needs `uploadOrigin`. Default: a PutObject without metadata. */
+  readonly upload?: UploadToPresign
 }
 /**
  * Path and query of a presigned URL. Servers before 0.5.0 ignore `uploadOrigin` and presign a download, so `isUpload`
- * stays false. Servers before 0.6.0 ignore the request's optional fields, and report no `validSeconds`.
+ * stays false. Servers before 0.6.0 ignore the request's optional fields, and report no `validSeconds`. Servers before
+ * 0.7.0 ignore `upload`, and report no `operation`.
  */
-export type PresignResponse = { readonly path: string; readonly isUpload: boolean; readonly validSeconds?: number }
+export type PresignResponse = {
+  readonly path: string
+  readonly isUpload: boolean
+  readonly validSeconds?: number
+  readonly operation?: string
+}
 
 export const PRESIGN_REQUEST: MessageCodec<PresignRequest> = message('AddressRequest', {
   bucket: stringField(1),
@@ -91,11 +133,13 @@ export const PRESIGN_REQUEST: MessageCodec<PresignRequest> = message('AddressReq
   validSeconds: optional(uint64Field(5)),
   version: optional(stringField(6)),
   isInline: optional(boolField(7)),
+  upload: messageField(8, UPLOAD_TO_PRESIGN),
 })
 export const PRESIGN_RESPONSE: MessageCodec<PresignResponse> = message('AddressResponse', {
   path: stringField(1),
   isUpload: boolField(2),
   validSeconds: optional(uint64Field(3)),
+  operation: optional(stringField(4)),
 })
 
 export type ObjectVersionsRequest = {
@@ -106,7 +150,6 @@ export type ObjectVersionsRequest = {
   /** The page size. 0 lets the server choose. */
   readonly most: number
 }
-type ObjectHeader = { readonly name: string; readonly value: Uint8Array }
 export type ObjectVersionView = {
   /** The S3 version id: `null` if the version was written without versioning. */
   readonly version: string
@@ -125,10 +168,6 @@ export const OBJECT_VERSIONS_REQUEST: MessageCodec<ObjectVersionsRequest> = mess
   key: bytesField(2),
   after: stringField(3),
   most: uint64Field(4),
-})
-const OBJECT_HEADER: MessageCodec<ObjectHeader> = message('ObjectHeader', {
-  name: stringField(1),
-  value: bytesField(2),
 })
 const OBJECT_VERSION: MessageCodec<ObjectVersionView> = message('ObjectVersion', {
   version: stringField(1),

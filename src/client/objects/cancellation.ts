@@ -1,0 +1,38 @@
+/** Ends the waits of an object call when its signal aborts or the client closes. */
+import { SkeinError } from '../../platform/base/index.ts'
+import { cancelled, CLOSED, type CallOptions, type Calls } from '../rpc/index.ts'
+
+type ClientSignals = { readonly calls: Pick<Calls, 'signals'>; readonly closed: AbortSignal }
+
+/** Awaits `promise`, but rejects as soon as the signal aborts or the client closes. */
+export function untilAborted<T>(
+  { calls, closed }: ClientSignals,
+  { signal }: CallOptions,
+  promise: Promise<T>,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const onAbort = (): void => reject(closed.aborted ? new SkeinError(CLOSED) : cancelled('the call', signal))
+    if (closed.aborted || signal?.aborted === true) onAbort()
+    const subscriptions = [calls.signals.on(signal, onAbort), calls.signals.on(closed, onAbort)]
+    void promise.then(resolve, reject).finally(() => subscriptions.forEach((unsubscribe) => unsubscribe()))
+  })
+}
+
+/** Iterates over the application's source, but does not wait for a stalled one once the call is cancelled. */
+export async function* cancellable<T>(
+  client: ClientSignals,
+  options: CallOptions,
+  source: AsyncIterable<T> | Iterable<T>,
+): AsyncGenerator<T> {
+  const iterator = Symbol.asyncIterator in source ? source[Symbol.asyncIterator]() : source[Symbol.iterator]()
+  try {
+    for (;;) {
+      const next = await untilAborted(client, options, Promise.resolve(iterator.next()))
+      if (next.done === true) return
+      yield next.value
+    }
+  } finally {
+    // Not awaited, because it waits for a pending `next`.
+    Promise.resolve(iterator.return?.()).catch(() => {})
+  }
+}

@@ -1,0 +1,311 @@
+/**
+ * Sends the requests of `client.bucket`, with retries and failover. For a transfer, the client has the chosen server
+ * presign an S3 request for its user, and sends that to the same server. So the client's clock does not matter, and no
+ * access key exists. Servers check the user's permission when they read or commit the object.
+ *
+ * S3 has no sessions, so the request that commits an object follows these rules:
+ *
+ * | attempt | next step |
+ * | --- | --- |
+ * | failed before its last byte was sent | retry: it cannot commit |
+ * | the server responded with 5xx, or the connection broke | retry, as S3 SDKs do: the server has stopped trying |
+ * | the server is silent | report the outcome as unknown: it may yet commit, even over the caller's next write |
+ * | rejected, after an attempt that may have committed | report the outcome as unknown |
+ */
+import {
+  concatBytes,
+  failure,
+  fromLatin1,
+  jitteredBackoffMs,
+  messageOf,
+  SkeinError,
+  text,
+  toHex,
+  utf8,
+} from '../../platform/base/index.ts'
+import type { Address, TlsOptions, World } from '../../platform/world/index.ts'
+import type { ResponseHead } from '../../protocol/http/index.ts'
+import { OBJECT_PATHS, PRESIGN_REQUEST, PRESIGN_RESPONSE } from '../../protocol/wire/index.ts'
+import { cancelled, CLOSED, type Call, type CallOptions, type Calls } from '../rpc/index.ts'
+import { cancellable, untilAborted } from './cancellation.ts'
+import { errorOfResponse, errorOfRpc, tooOld } from './errors.ts'
+import { createHttpPool, type HttpConnection, type HttpPool } from './http-connection.ts'
+
+/** Further requests wait, so that a burst of calls cannot exhaust the servers' connections. */
+const MAX_CONCURRENT_REQUESTS = 64
+const BACKOFF = { firstMs: 50, longestMs: 1_000 } as const
+/** A server responds within 15 s, unless it has to replicate the content again. */
+const MAX_SILENCE_MS = 60_000
+const MAX_XML_BYTES = 65_536
+/** Servers presign an upload for one `Origin`. No web page can have this one. */
+const ORIGIN = 'skein://client'
+
+const METHODS = {
+  GetObject: 'GET',
+  PutObject: 'PUT',
+  CreateMultipartUpload: 'POST',
+  UploadPart: 'PUT',
+  CompleteMultipartUpload: 'POST',
+  AbortMultipartUpload: 'DELETE',
+} as const
+
+export type ObjectName = { readonly bucket: string; readonly key: string }
+
+/** A request body that can be sent more than once. */
+export type ReplayableBody = {
+  readonly sizeBytes: number
+  readonly chunks: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>
+}
+
+export type ObjectRequest = ObjectName & {
+  readonly operation: keyof typeof METHODS
+  readonly uploadId?: string
+  readonly partNumber?: number
+  /** By lower-case name, with Latin-1 values. */
+  readonly headers?: ReadonlyMap<string, string>
+  readonly body?: ReplayableBody
+}
+
+/** Reads a successful response, and releases its connection unless it rejects. If it does, the request is retried. */
+export type ReadResponse<T> = (head: ResponseHead, connection: HttpConnection) => Promise<T>
+
+export type ObjectRequests = {
+  readonly calls: Calls
+  readonly closed: AbortSignal
+  readonly pool: HttpPool
+  /** The calls that wait for one of the `MAX_CONCURRENT_REQUESTS`, oldest first. */
+  readonly waiting: Set<() => void>
+  running: number
+}
+
+export function createObjectRequests(calls: Calls, tls: TlsOptions | undefined, closed: AbortSignal): ObjectRequests {
+  const pool = createHttpPool(calls.world, tls)
+  calls.signals.on(closed, () => pool.abortAll(new SkeinError(CLOSED)))
+  return { calls, closed, pool, waiting: new Set(), running: 0 }
+}
+
+async function backOff(requests: ObjectRequests, options: CallOptions, pauseMs: number): Promise<void> {
+  let resume = (): void => {}
+  const timer = requests.calls.world.clock.setTimer(pauseMs, () => resume())
+  await untilAborted(requests, options, new Promise<void>((resolve) => (resume = resolve))).finally(() =>
+    timer.cancel(),
+  )
+}
+
+const pauseMsOf = ({ random }: World, failures: number): number =>
+  jitteredBackoffMs(BACKOFF, failures, random.fraction())
+
+/** Returns a `Call` for the object RPCs of a bucket. Like a transfer, it outlasts an election. */
+export function patientCall(requests: ObjectRequests, bucket: string): Call {
+  const { call, world, deadlineOf } = requests.calls
+  return async (rpc, options = {}) => {
+    const deadlineMs = deadlineOf(options)
+    for (let failures = 0; ; failures++) {
+      try {
+        return await call(rpc, { ...options, timeoutMs: deadlineMs - world.clock.monotonicMs() })
+      } catch (error) {
+        const pauseMs = pauseMsOf(world, failures)
+        const hasTime = world.clock.monotonicMs() + 2 * pauseMs < deadlineMs
+        if (!(error instanceof SkeinError && error.retryable && hasTime)) throw errorOfRpc(bucket, error)
+        await backOff(requests, options, pauseMs)
+      }
+    }
+  }
+}
+
+/** One request, over all its attempts. */
+type Transfer = {
+  readonly requests: ObjectRequests
+  readonly request: ObjectRequest
+  readonly options: CallOptions
+  /** How long a server may be silent before the next one is tried. */
+  readonly silenceMs: number
+  /** Time spent sending the body postpones it. */
+  deadlineMs: number
+  /** Whether the current attempt may commit the object. */
+  isCommitting: boolean
+}
+
+/** Sends an S3 request. Rejects with a `SkeinError`, or with what the body's source has thrown. */
+export async function send<T>(
+  requests: ObjectRequests,
+  request: ObjectRequest,
+  options: CallOptions,
+  read: ReadResponse<T>,
+): Promise<T> {
+  const { waiting, calls } = requests
+  if (requests.running < MAX_CONCURRENT_REQUESTS) requests.running++
+  else {
+    let start = (): void => {}
+    const turn = new Promise<void>((resolve) => waiting.add((start = resolve)))
+    await untilAborted(requests, options, turn).catch((error: unknown) => {
+      if (!waiting.delete(start)) passOn(requests)
+      throw error
+    })
+  }
+  try {
+    const deadlineMs = calls.deadlineOf(options)
+    const timeoutMs = deadlineMs - calls.world.clock.monotonicMs()
+    const silenceMs = Math.min(MAX_SILENCE_MS, timeoutMs / Math.min(3, calls.connections.length))
+    return await sendWithRetries({ requests, request, options, silenceMs, deadlineMs, isCommitting: false }, read)
+  } finally {
+    passOn(requests)
+  }
+}
+
+/** Gives a finished request's place to the next waiting one. */
+function passOn(requests: ObjectRequests): void {
+  const [next] = requests.waiting
+  if (next === undefined) return void requests.running--
+  requests.waiting.delete(next)
+  next()
+}
+
+async function sendWithRetries<T>(transfer: Transfer, read: ReadResponse<T>): Promise<T> {
+  const { requests, request, options } = transfer
+  const { world, balancer, connections, resendWrites } = requests.calls
+  const tried = new Set<number>()
+  const outdated = new Set<number>()
+  let mayHaveCommitted = false
+  try {
+    for (let failures = 0; ; failures++) {
+      if (new Set([...tried, ...outdated]).size === connections.length) tried.clear()
+      const server = balancer.pick(new Set([...tried, ...outdated])) ?? 0
+      tried.add(server)
+      transfer.isCommitting = false
+      try {
+        return await attempt(transfer, connections[server]?.address ?? '', read)
+      } catch (error) {
+        mayHaveCommitted ||= transfer.isCommitting
+        if (!(error instanceof SkeinError)) throw error
+        const isSilent = error.code === 'timed-out'
+        if (isSilent || error.code === 'unreachable') balancer.failed(server)
+        // A repeated CompleteMultipartUpload has no effect, however late it arrives.
+        const mayRepeatWrite = transfer.isCommitting && request.operation === 'PutObject'
+        if (mayRepeatWrite && (isSilent || !resendWrites)) throw error
+        if (error.code === 'unimplemented' && outdated.add(server).size < connections.length) continue
+        const pauseMs = pauseMsOf(world, failures)
+        if (!(error.retryable || isSilent) || world.clock.monotonicMs() + pauseMs >= transfer.deadlineMs) throw error
+        await backOff(requests, options, pauseMs)
+      }
+    }
+  } catch (error) {
+    if (mayHaveCommitted) throw unknownOutcome(request, error)
+    if (!(error instanceof SkeinError)) throw error
+    // For a write, `timed-out` would mean that the outcome is unknown.
+    throw error.code === 'timed-out' ? new SkeinError(failure('unreachable', error.message)) : error
+  }
+}
+
+function unknownOutcome({ key }: ObjectName, cause: unknown): SkeinError {
+  const message = `the object ${JSON.stringify(key)} may or may not have been stored: ${messageOf(cause)}`
+  return new SkeinError({ ...failure('outcome-unknown', message), hint: 'Read the object to find out.' }, { cause })
+}
+
+async function attempt<T>(transfer: Transfer, address: Address, read: ReadResponse<T>): Promise<T> {
+  const { requests, request, options, silenceMs } = transfer
+  const { operation, body, bucket } = request
+  const { pool, calls } = requests
+  const path = await untilAborted(requests, options, presign(transfer, address))
+  const fields = new Map([['host', address], ...(request.headers ?? [])])
+  if (operation !== 'GetObject') fields.set('origin', ORIGIN).set('content-length', String(body?.sizeBytes ?? 0))
+  const hasBody = body !== undefined && body.sizeBytes > 0
+  // Before `100 Continue`, the server reads the object's metadata. So a server without a quorum never gets the body.
+  if (hasBody) fields.set('expect', '100-continue')
+  const commits = operation === 'PutObject' || operation === 'CompleteMultipartUpload'
+
+  // `untilAborted` has seen neither signal, but one may have aborted since.
+  if (requests.closed.aborted) throw new SkeinError(CLOSED)
+  if (options.signal?.aborted === true) throw cancelled('the call', options.signal)
+  const connection = pool.take(address, silenceMs)
+  const unsubscribe = calls.signals.on(options.signal, () => connection.abort(cancelled('the call', options.signal)))
+  try {
+    await connection.begin({ method: METHODS[operation], path, fields }, silenceMs)
+    const sent = hasBody ? await sendBody(transfer, connection, body) : { isWhole: true, md5: undefined }
+    transfer.isCommitting = commits && sent.isWhole
+    const leftMs = Math.min(MAX_SILENCE_MS, transfer.deadlineMs - calls.world.clock.monotonicMs())
+    const mustWait = transfer.isCommitting && operation === 'PutObject'
+    const head = await connection.response(mustWait ? Math.max(silenceMs, leftMs) : silenceMs)
+    if (head.status >= 300) {
+      if (head.status < 500 || head.status === 507) transfer.isCommitting = false
+      throw errorOfResponse(bucket, head.status, await readText(connection))
+    }
+    if (METHODS[operation] === 'PUT' && sent.md5 !== undefined && head.fields.get('etag') !== `"${sent.md5}"`)
+      throw new SkeinError(failure('connection-lost', `the upload to ${address} was corrupted in transit`))
+    return await read(head, connection)
+  } catch (error) {
+    pool.release(connection)
+    throw error
+  } finally {
+    unsubscribe()
+  }
+}
+
+async function presign({ requests, request, options, silenceMs }: Transfer, host: Address): Promise<string> {
+  const { bucket, key, operation, uploadId = '', partNumber = 0, headers = [] } = request
+  const metadata = Array.from(headers).flatMap(([name, value]) =>
+    name.startsWith('x-amz-meta-') ? [{ name, value: fromLatin1(value) }] : [],
+  )
+  const isDownload = operation === 'GetObject'
+  const isPlain = isDownload || (operation === 'PutObject' && metadata.length === 0)
+  const message = PRESIGN_REQUEST.encode({
+    bucket,
+    key: utf8(key),
+    host,
+    ...(isDownload ? { uploadOrigin: '', isInline: true } : { uploadOrigin: ORIGIN }),
+    ...(!isPlain && { upload: { operation, uploadId, partNumber, metadata } }),
+  })
+  const rpc = { path: OBJECT_PATHS.address, message, writes: false, decode: PRESIGN_RESPONSE.decode }
+  const callOptions = { timeoutMs: silenceMs, ...(options.signal && { signal: options.signal }) }
+  const presigned = await requests.calls.callAt(host, rpc, callOptions).catch((error: unknown) => {
+    throw errorOfRpc(bucket, error)
+  })
+  // An older server ignores the fields that it does not know, and so has signed another request.
+  if (presigned.validSeconds === undefined) throw tooOld('client.bucket', '0.6.0')
+  if (!isPlain && presigned.operation !== operation) throw tooOld('metadata, or a stream of more than 8 MiB,', '0.7.0')
+  return presigned.path
+}
+
+/** Sends the body unless the server responds first. `md5` is undefined if the World has no native hasher. */
+async function sendBody(
+  transfer: Transfer,
+  connection: HttpConnection,
+  { sizeBytes, chunks }: ReplayableBody,
+): Promise<{ readonly isWhole: boolean; readonly md5: string | undefined }> {
+  const { requests, options } = transfer
+  const { clock, hasher } = requests.calls.world
+  const md5 = hasher?.('md5')
+  const refused = { isWhole: false, md5: undefined }
+  if (!(await connection.isWritable())) return refused
+  let progressMs = clock.monotonicMs()
+  let sentBytes = 0
+  // The last chunk commits the object, so it waits until the source has ended at the announced size.
+  let lastChunk: Uint8Array | undefined
+  for await (const chunk of cancellable(requests, options, chunks())) {
+    if (chunk.length === 0) continue
+    sentBytes += chunk.length
+    if (sentBytes > sizeBytes) break
+    md5?.update(chunk)
+    if (!(await connection.isWritable())) return refused
+    if (sentBytes === sizeBytes) lastChunk = chunk
+    else connection.write(chunk)
+    transfer.deadlineMs += clock.monotonicMs() - progressMs
+    progressMs = clock.monotonicMs()
+  }
+  if (sentBytes !== sizeBytes || lastChunk === undefined)
+    throw new SkeinError(failure('invalid-request', `the content no longer has its size of ${sizeBytes} bytes`))
+  connection.write(lastChunk)
+  return { isWhole: true, md5: md5 && toHex(md5.digest()) }
+}
+
+/** Reads a response that is an XML document or empty. */
+export async function readText(connection: HttpConnection): Promise<string> {
+  const chunks: Uint8Array[] = []
+  for (let sizeBytes = 0; sizeBytes < MAX_XML_BYTES;) {
+    const chunk = await connection.read()
+    if (chunk === undefined) break
+    chunks.push(chunk)
+    sizeBytes += chunk.length
+  }
+  return text(concatBytes(chunks))
+}

@@ -1,0 +1,59 @@
+/** Mutants of `client.bucket` and of the requests that servers presign for it. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const REQUESTS = 'src/client/objects/requests.ts'
+const DOWNLOAD = 'src/client/objects/download.ts'
+const FAILOVER_TESTS = 'src/client/objects/failover.long.test.ts'
+const RESUMES = 'a download resumes after its connection fails, but not with another object'
+
+export const BUCKET_CLIENT_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'bucket-hides-unknown-outcome',
+    bug: 'a put that may have committed is reported as failed',
+    edits: [
+      { file: REQUESTS, text: 'mayHaveCommitted ||= transfer.isCommitting', replacement: 'mayHaveCommitted ||= false' },
+    ],
+    scenario: 'objects',
+    check: 'bucket-client',
+    seeds: 200,
+    needs: ({ seed }) => seed % 11 >= 8,
+  },
+  {
+    name: 'bucket-range-ignored',
+    bug: 'a download returns the bytes from the start of the object instead of its range',
+    edits: [{ file: DOWNLOAD, text: '`bytes=${offset}-', replacement: '`bytes=0-' }],
+    scenario: 'objects',
+    check: 'bucket-client',
+    seeds: 30,
+    needs: ({ seed }) => seed % 11 >= 8,
+  },
+  {
+    name: 'bucket-resends-past-silent-server',
+    bug: 'a put is acknowledged by a second server while the first may still commit it over a later write',
+    edits: [{ file: REQUESTS, text: '(isSilent || !resendWrites)', replacement: '!resendWrites' }],
+    test: { file: FAILOVER_TESTS, name: 'a put that a silent server may yet commit is not sent to another' },
+  },
+  {
+    name: 'bucket-resumes-other-object',
+    bug: 'a resumed download continues with the bytes of the object that has replaced its own',
+    edits: [{ file: DOWNLOAD, text: ', \'if-match\': `"${etag}"`', replacement: '' }],
+    test: { file: FAILOVER_TESTS, name: RESUMES },
+  },
+  {
+    name: 'bucket-retry-fails-own-condition',
+    bug: 'the retry of a conditional put fails against the object that its first attempt has written',
+    edits: [{ file: 'src/client/objects/upload.ts', text: "'amz-sdk-invocation-id'", replacement: "'attempt'" }],
+    test: { file: FAILOVER_TESTS, name: 'a conditional put whose response is lost recognizes its own write' },
+  },
+  {
+    name: 'bucket-presigned-as-root',
+    bug: 'every user’s transfers have the permissions of root',
+    edits: [
+      { file: 'src/objects/s3/browse-handlers.ts', text: "caller.name === 'root'", replacement: "caller.name !== ''" },
+    ],
+    test: {
+      file: 'src/client/objects/bucket.test.ts',
+      name: 'calls have the permissions that the user has at the time',
+    },
+  },
+]
