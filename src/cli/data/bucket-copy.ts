@@ -1,17 +1,20 @@
 /** `skein bucket copy`: uploads a directory to a bucket concurrently. One failed file does not stop the others. */
-import { createHash } from 'node:crypto'
 import { open, type FileHandle } from 'node:fs/promises'
-import { strictText, utf8 } from '../../platform/base/index.ts'
-import { percentEncoded } from '../../objects/s3/index.ts'
+import { SkeinError, strictText } from '../../platform/base/index.ts'
+import type { Bucket, ObjectBody } from '../../client/index.ts'
 import { refuse } from '../exit.ts'
-import { ATTEMPTS, openRequest, PAUSE_MS, type Servers } from './s3-request.ts'
 import { filesBelow, readable, reasonOf, type FailedFile, type DirectoryFile } from './walk-directory.ts'
 import { mediaTypeOf } from './media-types.ts'
 
 const CONCURRENCY = 4
+const READ_BYTES = 262_144
+/** Attempts for a file that becomes shorter during its upload. */
+const MAX_ATTEMPTS = 10
+/** How long a transfer may make no progress: enough for a restart of a server. */
+export const TRANSFER_TIMEOUT_MS = 60_000
 
-/** The upload's destination. `place` is `BUCKET/PREFIX`. */
-export type Target = Servers & { readonly place: string }
+/** The upload's destination. `folder` is empty for the top of the bucket. */
+export type Target = { readonly bucket: Pick<Bucket, 'put'>; readonly folder: string }
 
 /** The result of uploading a directory. `leftOut` counts skipped symlinks and special files, such as sockets. */
 export type CopyReport = {
@@ -51,106 +54,57 @@ export async function copyFiles(directory: string, target: Target): Promise<Copy
 async function copyFile(file: DirectoryFile, target: Target): Promise<number | Pick<FailedFile, 'reason'>> {
   const name = strictText(file.name)
   if (name === undefined) return { reason: 'its name is not UTF-8, which object keys must be' }
-  return putFile(file, { name, place: `${target.place.replace(/\/?$/, '/')}${name}` }, target)
+  const { bucket, folder } = target
+  return putFile(
+    file,
+    { name, key: folder === '' || folder.endsWith('/') ? folder + name : `${folder}/${name}` },
+    bucket,
+  )
 }
 
 /**
- * Uploads a file to `place` (`BUCKET/KEY`), and returns its size or the reason why this file failed. `name` is used in
- * messages and determines the content type.
+ * Uploads a file, and returns its size or the reason why this file failed. Throws if other files would fail too. `name`
+ * is used in messages and determines the content type.
  */
 export async function putFile(
   file: Pick<DirectoryFile, 'path'>,
-  { name, place: location }: { readonly name: string; readonly place: string },
-  target: Servers,
+  { name, key }: { readonly name: string; readonly key: string },
+  bucket: Target['bucket'],
 ): Promise<number | Pick<FailedFile, 'reason'>> {
-  const path = `/${percentEncoded(utf8(location), true)}`
-  for (let attempt = 0; ; attempt++) {
-    const address = target.addresses[attempt % target.addresses.length] ?? ''
-    const sent = await sendOnce(file, { path, type: mediaTypeOf(name), address }, target)
-    if (typeof sent === 'number') return sent
-    if (!sent.isTransient || attempt >= ATTEMPTS) {
-      if (sent.scope === 'file') return { reason: sent.message }
-      refuse('invalid-request', `${name} was not copied: ${sent.message}`)
+  for (let attempt = 1; ; attempt++) {
+    // The file is held open, so deleting it meanwhile is harmless.
+    let content: FileHandle | undefined
+    try {
+      content = await open(file.path)
+      const blob = blobOf(content, (await content.stat()).size, mediaTypeOf(name) ?? '')
+      return (await bucket.put(key, blob, { timeoutMs: TRANSFER_TIMEOUT_MS })).sizeBytes
+    } catch (error) {
+      if (error instanceof FileShrank && attempt < MAX_ATTEMPTS) continue
+      if (!(error instanceof SkeinError)) return { reason: reasonOf(error) }
+      if (error.code === 'invalid-request' || error.code === 'request-too-large') return { reason: error.message }
+      refuse('invalid-request', `${name} was not copied: ${error.message}`)
+    } finally {
+      await content?.close()
     }
-    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
   }
 }
 
-type Destination = { readonly path: string; readonly type: string | undefined; readonly address: string }
-/** An upload error. `of` says whether it affects only the file being uploaded, or all files. */
-type SendProblem = { readonly message: string; readonly isTransient: boolean; readonly scope: 'file' | 'all' }
+class FileShrank extends Error {}
 
-/** Makes one upload attempt and returns the bytes sent. The file is held open, so deleting it meanwhile is harmless. */
-async function sendOnce(
-  file: Pick<DirectoryFile, 'path'>,
-  destination: Destination,
-  target: Servers,
-): Promise<number | SendProblem> {
-  let content: FileHandle | undefined
-  try {
-    content = await open(file.path)
-    const { size } = await content.stat()
-    return (await send(content, size, destination, target)) ?? size
-  } catch (error) {
-    return { message: reasonOf(error), isTransient: false, scope: 'file' }
-  } finally {
-    await content?.close()
+/** The first `size` bytes of a file, which may grow meanwhile. The Blob of `fs.openAsBlob` would fail then. */
+function blobOf(file: FileHandle, size: number, type: string): ObjectBody {
+  const stream = (): ReadableStream<Uint8Array> => {
+    let position = 0
+    return new ReadableStream({
+      async pull(controller) {
+        if (position === size) return controller.close()
+        const buffer = new Uint8Array(Math.min(READ_BYTES, size - position))
+        const { bytesRead } = await file.read({ buffer, position })
+        if (bytesRead === 0) throw new FileShrank('it became shorter while it was copied')
+        position += bytesRead
+        return controller.enqueue(buffer.subarray(0, bytesRead))
+      },
+    })
   }
-}
-
-/** Sends one PutObject request. Rejects with the file system's error if the local file cannot be read. */
-function send(
-  file: FileHandle,
-  size: number,
-  { path, type, address }: Destination,
-  servers: Servers,
-): Promise<SendProblem | undefined> {
-  const fields = new Map([
-    ['content-length', String(size)],
-    ['expect', '100-continue'],
-  ])
-  if (type !== undefined) fields.set('content-type', type)
-  return new Promise((resolve, reject) => {
-    const md5 = createHash('md5')
-    const request = openRequest(servers, address, { method: 'PUT', path, fields }, (response) => {
-      const chunks: Buffer[] = []
-      response.on('data', (chunk: Buffer) => void chunks.push(chunk))
-      response.on('error', fail)
-      response.on('end', () => {
-        const { statusCode = 500, headers: responseHeaders } = response
-        if (statusCode !== 200) return resolve(classifyError(statusCode, String(Buffer.concat(chunks))))
-        const isSame = responseHeaders.etag === `"${md5.digest('hex')}"`
-        return resolve(
-          isSame ? undefined : { message: 'it was corrupted in transit', isTransient: true, scope: 'file' },
-        )
-      })
-    })
-    const fail = (error: Error): void => resolve({ message: error.message, isTransient: true, scope: 'all' })
-    request.on('error', fail)
-    request.flushHeaders()
-    request.on('continue', () => {
-      if (size === 0) return request.end()
-      const content = file.createReadStream({ start: 0, end: size - 1, autoClose: false })
-      content.on('data', (chunk) => void md5.update(chunk))
-      content.on('error', (error) => {
-        reject(error)
-        request.destroy()
-      })
-      content.on('end', () => {
-        if (content.bytesRead === size) return
-        // The file shrank during the upload: abort, or the server would wait for the rest of `Content-Length`.
-        resolve({ message: 'it became shorter while it was copied', isTransient: true, scope: 'file' })
-        request.destroy()
-      })
-      request.on('close', () => content.destroy())
-      return content.pipe(request)
-    })
-  })
-}
-
-/** Classifies an S3 error response: 403, 404 and transient 5xx abort the whole upload, anything else fails one file. */
-function classifyError(status: number, body: string): SendProblem {
-  const [, message = `the server answered ${status}`] = /<Message>([^<]*)/.exec(body) ?? []
-  const isTransient = status >= 500 && status !== 501
-  return { message, isTransient, scope: isTransient || status === 403 || status === 404 ? 'all' : 'file' }
+  return { size, type, stream }
 }

@@ -1,27 +1,26 @@
 /** `skein bucket ls`, `get`, `put` and `rm`: basic object operations without an S3 client. */
-import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { createWriteStream } from 'node:fs'
 import { rename, stat } from 'node:fs/promises'
-import type { IncomingMessage } from 'node:http'
 import { basename, dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { formatSize } from '../../ops/health/index.ts'
 import { failure, SkeinError } from '../../platform/base/index.ts'
-import { readListPage, type ListPage } from '../../objects/s3/index.ts'
+import type { Bucket, Client, ListedObject, ObjectList } from '../../client/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandName } from '../command-name.ts'
 import { paint, type Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { temporaryAt, temporaryDirectory, type Temporary } from '../../ops/node/index.ts'
-import { bytesOf, errorOfResponse, requestWithRetry, TransientError, type Servers } from './s3-request.ts'
-import { putFile } from './bucket-copy.ts'
+import { putFile, TRANSFER_TIMEOUT_MS } from './bucket-copy.ts'
 
 const SIZE_WIDTH = 10
 const DATE_WIDTH = 20
 const DELETE_CONCURRENCY = 8
 /** This many deletes in a row without a response mean an outage, rather than a fault of single objects. */
 const MAX_TRANSIENT_FAILURES = 2 * DELETE_CONCURRENCY
+const OUTAGE_CODES: readonly string[] = ['unreachable', 'no-leader', 'connection-lost', 'timed-out', 'outcome-unknown']
+const DELETE_BATCH = 1_000
 const STANDARD = '-'
 
 type ObjectPath = { readonly bucket: string; readonly key: string }
@@ -40,64 +39,52 @@ function parseObjectName(text: string): ObjectPath {
   return location
 }
 
-/** Yields the ListObjectsV2 pages for a prefix. `byFolder` sets the delimiter `/`. */
-async function* pagesOf(servers: Servers, { bucket, key }: ObjectPath, byFolder: boolean): AsyncGenerator<ListPage> {
-  let continuationToken: string | undefined
-  do {
-    const query = new Map([
-      ...(continuationToken === undefined ? [] : [['continuation-token', continuationToken] as const]),
-      ...(byFolder ? [['delimiter', '/'] as const] : []),
-      ['encoding-type', 'url'],
-      ['list-type', '2'],
-      ['prefix', key],
-    ])
-    const body = await requestWithRetry(servers, () => ({ method: 'GET', place: bucket, query }), readBody)
-    const page = readListPage(body)
-    if (!page.ok) throw new SkeinError(page.error)
-    yield page.value
-    continuationToken = page.value.next
-  } while (continuationToken !== undefined)
+type ObjectClient = Pick<Client, 'bucket' | 'buckets'>
+
+/** Yields the objects and folders directly under a prefix, page by page. Each page has its folders first. */
+async function* entriesOf({ buckets }: ObjectClient, { bucket, key }: ObjectPath): AsyncGenerator<ListedObject> {
+  let prefix = key
+  for (let after: string | undefined = ''; after !== undefined;) {
+    const { entries, next }: ObjectList = await buckets.listObjects(bucket, { prefix, after })
+    // If the prefix matches exactly one folder, list that folder: its name may be given without the trailing slash.
+    const [first] = entries
+    const isOnly = after === '' && prefix !== '' && entries.length === 1 && next === undefined
+    if (isOnly && first?.key === `${prefix}/` && isFolderEntry(first)) {
+      prefix = first.key
+      continue
+    }
+    yield* entries.filter(isFolderEntry)
+    yield* entries.filter((entry) => !isFolderEntry(entry))
+    after = next
+  }
 }
 
-async function readBody(response: IncomingMessage): Promise<Uint8Array> {
-  if (response.statusCode !== 200) throw await errorOfResponse(response)
-  return bytesOf(response)
-}
+const isFolderEntry = ({ sizeBytes }: ListedObject): boolean => sizeBytes === undefined
 
 /**
  * `skein bucket ls`: lists one folder, or all below it with `isDeep`. Prints names as `bucket get` and `rm` accept
  * them.
  */
 export async function listObjects(
-  servers: Servers,
+  client: ObjectClient,
   text: string,
   isRecursive: boolean,
   output: Output,
 ): Promise<number> {
   const location = parseObjectPath(text)
   let listedCount = 0
-  const show = async (from: ObjectPath): Promise<void> => {
-    for await (const { files, folders, next } of pagesOf(servers, from, !isRecursive)) {
-      // If the prefix matches exactly one folder, list that folder: its name may be given without the trailing slash.
-      const folderPrefix = `${from.key}/`
-      const isFolder = from.key !== '' && files.length === 0 && folders.length === 1 && folders[0] === folderPrefix
-      if (listedCount === 0 && isFolder && next === undefined)
-        return show({ bucket: location.bucket, key: folderPrefix })
-      if (listedCount === 0 && !output.json && files.length + folders.length > 0)
-        output.print(paint(output, 'dim', lineOf('CHANGED', 'SIZE', 'NAME')))
-      listedCount += files.length + folders.length
-      for (const folder of folders) {
-        if (output.json) output.object({ folder })
-        else output.print(lineOf('', '', inOneLine(`${location.bucket}/${folder}`)))
-      }
-      for (const { key, sizeBytes, modified } of files) {
-        const modifiedMs = Date.parse(modified)
-        if (output.json) output.object({ key, sizeBytes, modifiedMs })
-        else output.print(lineOf(dateOf(modifiedMs), formatSize(sizeBytes), inOneLine(`${location.bucket}/${key}`)))
-      }
-    }
+  const entries: AsyncIterable<ListedObject> = isRecursive
+    ? client.bucket(location.bucket).list({ prefix: location.key })
+    : entriesOf(client, location)
+  for await (const { key, sizeBytes, modifiedMs } of entries) {
+    if (listedCount++ === 0 && !output.json) output.print(paint(output, 'dim', lineOf('CHANGED', 'SIZE', 'NAME')))
+    const name = inOneLine(`${location.bucket}/${key}`)
+    if (sizeBytes === undefined || modifiedMs === undefined) {
+      if (output.json) output.object({ folder: key })
+      else output.print(lineOf('', '', name))
+    } else if (output.json) output.object({ key, sizeBytes, modifiedMs })
+    else output.print(lineOf(dateOf(modifiedMs), formatSize(sizeBytes), name))
   }
-  await show(location)
   if (listedCount === 0 && location.key !== '')
     refuse('not-found', `there is nothing in ${inOneLine(text)}`, listHint(location))
   return EXIT.ok
@@ -122,13 +109,13 @@ function unlessMissing(request: Promise<number>, output: Output): Promise<number
 }
 
 /** Downloads an object. `to` is a path, a directory, `-` for stdout, or empty for the object's base name. */
-export const getObject = (servers: Servers, text: string, destination: string, output: Output): Promise<number> =>
-  unlessMissing(saveFile(servers, text, destination, output), output)
+export const getObject = (client: ObjectClient, text: string, destination: string, output: Output): Promise<number> =>
+  unlessMissing(saveFile(client, text, destination, output), output)
 
-async function saveFile(servers: Servers, text: string, destination: string, output: Output): Promise<number> {
+async function saveFile(client: ObjectClient, text: string, destination: string, output: Output): Promise<number> {
   const location = parseObjectName(text)
   if (destination === STANDARD) {
-    await receive(servers, text, async (chunk) => {
+    await receive(client, text, async (chunk) => {
       if (!process.stdout.write(chunk)) await once(process.stdout, 'drain')
     })
     return EXIT.ok
@@ -140,7 +127,7 @@ async function saveFile(servers: Servers, text: string, destination: string, out
   const failed = once(file, 'error').then(([error]) => Promise.reject(error as Error))
   failed.catch(() => {})
   try {
-    const sizeBytes = await receive(servers, text, async (chunk) => {
+    const sizeBytes = await receive(client, text, async (chunk) => {
       if (!file.write(chunk)) await Promise.race([once(file, 'drain'), failed])
     })
     await Promise.race([new Promise<void>((done) => void file.end(done)), failed])
@@ -164,59 +151,29 @@ async function pathFor(destination: string, name: string): Promise<string> {
   return name
 }
 
-/** Streams an object to `write` and returns its size. After a failure it resumes with `Range` and `If-Match`. */
+/** Streams an object to `write` and returns its size. */
 async function receive(
-  servers: Servers,
-  location: string,
+  client: ObjectClient,
+  text: string,
   write: (chunk: Uint8Array) => Promise<void>,
 ): Promise<number> {
-  let offset = 0
-  let etag = ''
-  const md5 = createHash('md5')
-  const resumeHeaders = (): ReadonlyMap<string, string> =>
-    offset === 0
-      ? new Map()
-      : new Map([
-          ['range', `bytes=${offset}-`],
-          ['if-match', etag],
-        ])
-  const consume = async (response: IncomingMessage): Promise<void> => {
-    const { statusCode, headers } = response
-    if (statusCode === 412)
-      refuse('invalid-request', `${inOneLine(location)} was changed while it was read`, 'Read it again.')
-    if (statusCode === 404) throw new ObjectNotFound(failure('not-found', `there is no object ${inOneLine(location)}`))
-    if (statusCode !== (offset === 0 ? 200 : 206)) throw await errorOfResponse(response)
-    etag = headers.etag ?? ''
-    const end = offset + Number(headers['content-length'])
-    const chunks = response[Symbol.asyncIterator]()
-    for (;;) {
-      const next = await chunks.next().catch((error: Error) => {
-        throw new TransientError(`the download was interrupted: ${error.message}`)
-      })
-      if (next.done === true) break
-      const chunk = next.value as Buffer
-      md5.update(chunk)
-      await write(chunk)
-      offset += chunk.length
-    }
-    if (offset < end) throw new TransientError('the download was interrupted')
-  }
-  await requestWithRetry(servers, () => ({ method: 'GET', place: location, fields: resumeHeaders() }), consume)
-  // The ETag of a multipart upload is not the content's MD5, so it cannot be verified.
-  if (/^"[0-9a-f]{32}"$/.test(etag) && etag !== `"${md5.digest('hex')}"`)
-    throw new SkeinError(failure('connection-lost', `${inOneLine(location)} was corrupted in transit`))
-  return offset
+  const { bucket, key } = parseObjectPath(text)
+  const object = await client.bucket(bucket).get(key, { timeoutMs: TRANSFER_TIMEOUT_MS })
+  if (object === undefined) throw new ObjectNotFound(failure('not-found', `there is no object ${inOneLine(text)}`))
+  for await (const chunk of object.body) await write(chunk)
+  return object.sizeBytes
 }
 
 /** Uploads a local file, or stdin for `-`. */
-export async function putObject(servers: Servers, from: string, text: string, output: Output): Promise<number> {
+export async function putObject(client: ObjectClient, from: string, text: string, output: Output): Promise<number> {
   const { bucket, key } = parseObjectPath(text)
   const isFolder = key === '' || key.endsWith('/')
   if (isFolder && from === STANDARD) usage(`${JSON.stringify(text)} names no object: write BUCKET/KEY`)
   const location = isFolder ? `${bucket}/${key}${basename(from)}` : text
+  const destination = { name: location, key: parseObjectPath(location).key }
   const { path, remove } = from === STANDARD ? await savedInput() : { path: from, remove: () => {} }
   try {
-    const stored = await putFile({ path: Buffer.from(path) }, { name: location, place: location }, servers)
+    const stored = await putFile({ path: Buffer.from(path) }, destination, client.bucket(bucket))
     if (typeof stored !== 'number')
       return refuse('invalid-request', `${inOneLine(from)} was not stored: ${stored.reason}`)
     if (output.json) output.object({ event: 'stored', place: location, sizeBytes: stored })
@@ -227,7 +184,7 @@ export async function putObject(servers: Servers, from: string, text: string, ou
   }
 }
 
-/** Spools stdin to a temporary file, because PutObject needs a `Content-Length`. */
+/** Spools stdin to a temporary file, so that its object gets an MD5 as its ETag, like any other file. */
 async function savedInput(): Promise<Temporary> {
   const { path: directory, remove } = temporaryDirectory('skein-put-')
   const path = join(directory, 'input')
@@ -245,7 +202,7 @@ type Removal = { removed: number; readonly failed: FailedDelete[] }
 
 /** Deletes one object, or with `isDeep` everything in a folder or bucket. One that fails does not stop the others. */
 export async function removeObjects(
-  servers: Servers,
+  client: ObjectClient,
   text: string,
   isRecursive: boolean,
   output: Output,
@@ -254,16 +211,15 @@ export async function removeObjects(
   const { bucket, key } = location
   // Append a slash, or the prefix would also match sibling keys that start with the folder's name.
   const start = key === '' || key.endsWith('/') || !isRecursive ? key : `${key}/`
+  const objects = client.bucket(bucket)
   const removal: Removal = { removed: 0, failed: [] }
   try {
-    for await (const { files } of pagesOf(servers, { bucket, key: start }, !isRecursive)) {
-      const names = files.map((file) => file.key).filter((name) => isRecursive || name === key)
-      await removeEach(servers, bucket, names, removal)
+    for await (const names of keysToRemove(objects, start, isRecursive)) {
+      await removeEach(objects, names, removal)
       // A user who may delete nothing gets an error, not a list of all objects.
       const [first] = removal.failed
       const isDenied = removal.removed === 0 && removal.failed.every(({ error }) => error.code === 'permission-denied')
       if (first !== undefined && (isDenied || !isRecursive)) throw first.error
-      if (!isRecursive) break
     }
   } catch (error) {
     if (removal.removed > 0) reportRemoval(text, isRecursive, removal, output)
@@ -275,8 +231,21 @@ export async function removeObjects(
   return removal.failed.length === 0 ? EXIT.ok : EXIT.refused
 }
 
+/** Yields the existing objects that `rm` names, in batches. */
+async function* keysToRemove(bucket: Bucket, prefix: string, isRecursive: boolean): AsyncGenerator<readonly string[]> {
+  let batch: string[] = []
+  // A key sorts before all others that have it as their prefix.
+  for await (const { key } of bucket.list(isRecursive ? { prefix } : { prefix, limit: 1 })) {
+    if (isRecursive || key === prefix) batch.push(key)
+    if (batch.length < DELETE_BATCH) continue
+    yield batch
+    batch = []
+  }
+  yield batch
+}
+
 /** Deletes objects concurrently. Throws only if no server takes any delete, after those in flight have completed. */
-async function removeEach(servers: Servers, bucket: string, names: readonly string[], removal: Removal): Promise<void> {
+async function removeEach(bucket: Bucket, names: readonly string[], removal: Removal): Promise<void> {
   const pending = [...names]
   /** The deletes since the last successful one that used up their retries. */
   let unanswered: SkeinError[] = []
@@ -286,13 +255,13 @@ async function removeEach(servers: Servers, bucket: string, names: readonly stri
       const key = pending.pop()
       if (key === undefined) return
       try {
-        await removeOne(servers, `${bucket}/${key}`)
+        await removeOne(bucket, key)
         removal.removed++
         unanswered = []
       } catch (error) {
         if (!(error instanceof SkeinError)) throw error
         removal.failed.push({ key, error })
-        if (error.code === 'unreachable') unanswered.push(error)
+        if (OUTAGE_CODES.includes(error.code)) unanswered.push(error)
       }
     }
   }
@@ -300,15 +269,12 @@ async function removeEach(servers: Servers, bucket: string, names: readonly stri
   if (isOutage()) throw unanswered[0] as SkeinError
 }
 
-async function removeOne(servers: Servers, location: string): Promise<void> {
-  await requestWithRetry(
-    servers,
-    () => ({ method: 'DELETE', place: location }),
-    async (response) => {
-      if (response.statusCode !== 204) throw await errorOfResponse(response)
-      response.resume()
-    },
-  )
+/** A delete is safe to repeat if its response was lost, because this command writes nothing afterwards. */
+async function removeOne(bucket: Bucket, key: string): Promise<void> {
+  await bucket.delete(key).catch((error: unknown) => {
+    if (error instanceof SkeinError && OUTAGE_CODES.includes(error.code)) return bucket.delete(key)
+    throw error
+  })
 }
 
 function reportRemoval(text: string, isRecursive: boolean, removal: Removal, output: Output): void {

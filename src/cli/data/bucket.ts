@@ -5,7 +5,6 @@ import { objectQuotaOf } from '../../ops/restore/index.ts'
 import { CLIENT_OPTIONS, withClient, type CommandSession } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { checkBucket } from './bucket-check.ts'
-import type { Servers } from './s3-request.ts'
 import type { CopyReport } from './bucket-copy.ts'
 import { commandName } from '../command-name.ts'
 import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
@@ -84,16 +83,14 @@ export function bucket(parsed: Parsed, output: Output): Promise<number> {
     usage(`--${misplaced} can only be used with skein bucket undelete`)
   return withClient(parsed, async (client, session) => {
     if (form === 'list') await listBuckets(client, output)
-    else if (form === 'copy') return copyTo(client, session, { directory: name, place: location }, output)
+    else if (form === 'copy') return copyTo(client, { directory: name, place: location }, output)
     else if (form === 'ls' || form === 'get' || form === 'put' || form === 'rm') {
       const { getObject, listObjects, removeObjects, putObject } = await import('./bucket-objects.ts')
       await requireBucket(client, (form === 'put' ? location : name).split('/', 1)[0] ?? '')
-      return withKey(client, session, (servers) => {
-        if (form === 'ls') return listObjects(servers, name, isRecursive, output)
-        if (form === 'get') return getObject(servers, name, location, output)
-        if (form === 'put') return putObject(servers, name, location, output)
-        return removeObjects(servers, name, isRecursive, output)
-      })
+      if (form === 'ls') return listObjects(client, name, isRecursive, output)
+      if (form === 'get') return getObject(client, name, location, output)
+      if (form === 'put') return putObject(client, name, location, output)
+      return removeObjects(client, name, isRecursive, output)
     } else if (form === 'users' || form === 'allow' || form === 'disallow') {
       const shared = { kind: 'bucket', name, permissions: ['read', 'readwrite'], calls: client.buckets } as const
       await managePermissions(form, shared, [location, permission], output)
@@ -138,36 +135,14 @@ async function openRestored(
 
 type CopyPaths = { readonly directory: string; readonly place: string }
 
-/** Calls `use` with a temporary access key, which is revoked afterwards. */
-async function withKey(
-  client: Client,
-  { endpoints, options }: CommandSession,
-  use: (servers: Servers) => Promise<number>,
-): Promise<number> {
-  const signer = await client.accessKeys.create()
-  try {
-    return await use({ addresses: endpoints.addresses, tls: options.tls, signer })
-  } finally {
-    await client.accessKeys.revoke(signer.id)
-  }
-}
-
-async function copyTo(
-  client: Client,
-  session: CommandSession,
-  { directory, place: location }: CopyPaths,
-  output: Output,
-): Promise<number> {
+async function copyTo(client: Client, { directory, place: location }: CopyPaths, output: Output): Promise<number> {
   const [name = ''] = location.split('/', 1)
   await requireBucket(client, name)
-  // Imported lazily: SigV4 signing pulls in server code, which other commands should not load.
   const { copyFiles } = await import('./bucket-copy.ts')
-  return withKey(client, session, async (servers) => {
-    const copied = await copyFiles(directory, { ...servers, place: location })
-    if (output.json) output.object({ event: 'copied', ...copied })
-    else for (const line of describeCopy(copied, location)) output.print(line)
-    return copied.failed.length === 0 ? EXIT.ok : EXIT.refused
-  })
+  const copied = await copyFiles(directory, { bucket: client.bucket(name), folder: location.slice(name.length + 1) })
+  if (output.json) output.object({ event: 'copied', ...copied })
+  else for (const line of describeCopy(copied, location)) output.print(line)
+  return copied.failed.length === 0 ? EXIT.ok : EXIT.refused
 }
 
 /**
