@@ -17,7 +17,19 @@ async function bucketAt(t: TestContext, version: string): Promise<Bucket> {
   const address = `127.0.0.1:${await freePortRange(1)}`
   const keyFile = join(directory.path, 'key')
   writeFileSync(keyFile, '07'.repeat(32), { mode: 0o600 })
-  const flags = ['server', '--name', 'S1', '--data', join(directory.path, 'S1'), '--listen', address, '--cluster', `S1=${address}`, '--cluster-key-file', keyFile]
+  const flags = [
+    'server',
+    '--name',
+    'S1',
+    '--data',
+    join(directory.path, 'S1'),
+    '--listen',
+    address,
+    '--cluster',
+    `S1=${address}`,
+    '--cluster-key-file',
+    keyFile,
+  ]
   const server = spawn(process.execPath, [buildOlder(commitOf(version)), ...flags], { stdio: 'ignore' })
   const exited = once(server, 'exit')
   const client = Skein.connect({ endpoints: [address], timeoutMs: 60_000 })
