@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
-import { parseHttpDate } from './dates.ts'
+import { parseHttpDate } from '../../protocol/http/index.ts'
 import { parsePostPolicy } from './post-object/post-policy.ts'
 import { Service } from './service.testkit.ts'
 import { checkSignature, sign, targetOf, UNSIGNED } from './sigv4.ts'

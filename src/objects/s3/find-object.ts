@@ -24,7 +24,7 @@ import { guardRanges, headOf, checkGuards, versioningOf, blobListOf, type Object
 import { readBlobs, readInline } from './object-reader.ts'
 import { s3Error, type S3Error } from './errors.ts'
 import type { OperationContext } from './context.ts'
-import { httpDate } from './dates.ts'
+import { httpDate } from '../../protocol/http/index.ts'
 import { idOf, NULL_VERSION } from './versioning/version-ids.ts'
 
 export type FoundObject = {

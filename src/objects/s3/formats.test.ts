@@ -7,7 +7,7 @@ import type { S3Error } from './errors.ts'
 import { isBucketName } from './request.ts'
 import { digestsOf } from './digests.ts'
 import { parametersOf, percentDecoded, percentEncoded } from './percent-encoding.ts'
-import { httpDate, isoDate, parseBasicDate, parseHttpDate } from './dates.ts'
+import { httpDate, isoDate, parseBasicDate, parseHttpDate } from '../../protocol/http/index.ts'
 import { readXml, xmlOf } from './xml.ts'
 
 test('every digest matches its published check value for 123456789', () => {

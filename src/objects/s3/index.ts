@@ -48,7 +48,7 @@ export { readListPage, type ListPage } from './list-page.ts'
 export { createRequestCounts, type RequestCounts, type RequestMetrics } from './request-metrics.ts'
 export { percentDecoded, percentEncoded } from './percent-encoding.ts'
 export { digestsOf } from './digests.ts'
-export { isoDate, parseHttpDate } from './dates.ts'
+export { isoDate, parseHttpDate } from '../../protocol/http/index.ts'
 export { signedFields, signedFormFields, type Signer } from './signer.ts'
 export { readXml } from './xml.ts'
 

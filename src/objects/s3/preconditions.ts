@@ -5,7 +5,7 @@
 import { err, ok, PHRASE, type Result } from '../../platform/base/index.ts'
 import type { S3Request } from './request.ts'
 import { s3Error, type S3Error } from './errors.ts'
-import { parseHttpDate } from './dates.ts'
+import { parseHttpDate } from '../../protocol/http/index.ts'
 import type { ObjectHead } from '../metadata/index.ts'
 
 const FAILED = s3Error('PreconditionFailed', 'At least one of the conditions of the request does not hold.')

@@ -1,12 +1,11 @@
 /** Sends an S3 response: adds the common headers, and streams content with backpressure. */
 import { toHex } from '../../platform/base/index.ts'
-import type { HttpExchange, HttpReply, HttpRequest } from '../../protocol/http/index.ts'
+import { httpDate, type HttpExchange, type HttpReply, type HttpRequest } from '../../protocol/http/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { errorResponse, type S3Response, type Reply } from './response.ts'
 import { corsHeaders } from './cors.ts'
 import { sendContent, type ContentSender } from './send-content.ts'
-import { httpDate } from './dates.ts'
 
 export type Responder = ContentSender & { readonly reply: Reply }
 

@@ -1,11 +1,10 @@
 /** Builds S3 responses: XML bodies, errors, and the headers stored with an object. */
 import { EMPTY, type Result } from '../../platform/base/index.ts'
 import type { BlobReader } from '../../storage/blobs/index.ts'
-import type { HttpReply } from '../../protocol/http/index.ts'
+import { httpDate, type HttpReply } from '../../protocol/http/index.ts'
 import type { S3Request } from './request.ts'
 import { checksumHeaders, CHECKSUM_PREFIX } from './checksum-headers.ts'
 import { STATUS_OF, type S3Error } from './errors.ts'
-import { httpDate } from './dates.ts'
 import { xmlOf, type Tree } from './xml.ts'
 import type { ObjectHead, StoredHeader } from '../metadata/index.ts'
 

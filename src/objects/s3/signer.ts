@@ -1,7 +1,6 @@
 /** Client-side SigV4 signing of S3 requests, presigned URLs and forms. */
-import type { HttpRequest } from '../../protocol/http/index.ts'
+import { isoDate, type HttpRequest } from '../../protocol/http/index.ts'
 import { toBase64, utf8 } from '../../platform/base/index.ts'
-import { isoDate } from './dates.ts'
 import { percentEncoded } from './percent-encoding.ts'
 import { basicDate, sign, signatureFor, signingKey, targetOf, UNSIGNED, type Signature } from './sigv4.ts'
 

@@ -8,10 +8,9 @@
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { fromLatin1, latin1, ok, PHRASE, toHex, utf8, type Result } from '../../platform/base/index.ts'
-import type { HttpRequest } from '../../protocol/http/index.ts'
+import { isoDate, parseBasicDate, parseHttpDate, type HttpRequest } from '../../protocol/http/index.ts'
 import { parametersOf, percentDecoded, percentEncoded, type Parameter } from './percent-encoding.ts'
 import { s3Error, type S3Error } from './errors.ts'
-import { isoDate, parseBasicDate, parseHttpDate } from './dates.ts'
 
 const ALGORITHM = 'AWS4-HMAC-SHA256'
 export const UNSIGNED = 'UNSIGNED-PAYLOAD'

@@ -4,7 +4,7 @@ import type { PrefixWatcher, ObjectHead } from '../../metadata/index.ts'
 import type { HeaderList } from '../response.ts'
 import type { S3Request } from '../request.ts'
 import { percentEncoded } from '../percent-encoding.ts'
-import { httpDate } from '../dates.ts'
+import { httpDate } from '../../../protocol/http/index.ts'
 import { DAY_MS, RULES } from './keys.ts'
 import { expiryOf, storedRules, type LifecycleRule } from './rules.ts'
 

@@ -5,7 +5,7 @@
 import { excerpt, latin1, ok, utf8, type Result } from '../../../platform/base/index.ts'
 import type { ObjectHead } from '../../metadata/index.ts'
 import { s3Error, type S3Error } from '../errors.ts'
-import { parseBasicDate } from '../dates.ts'
+import { parseBasicDate } from '../../../protocol/http/index.ts'
 import { childOf, readXml, type Element } from '../xml.ts'
 import { conditionsOf, isUnreadable, prefixesOf } from './filter.ts'
 import { parseCount } from '../scalars.ts'

@@ -3,7 +3,7 @@
  * the whole policy invalid. Source: AWS, "Creating a POST Policy".
  */
 import { EMPTY, fromBase64, latin1, ok, utf8, type Result } from '../../../platform/base/index.ts'
-import { parseBasicDate } from '../dates.ts'
+import { parseBasicDate } from '../../../protocol/http/index.ts'
 import { s3Error, type S3Error } from '../errors.ts'
 import { isJsonObject, readJsonObject, unknownMember } from '../json.ts'
 import { decodeKey } from '../request.ts'
