@@ -1,6 +1,6 @@
 /** `bucket.get`. After a connection fails, the download resumes at the next byte, if the object still has its ETag. */
 import { concatBytes, failure, fromLatin1, refuse, SkeinError, text, toHex } from '../../platform/base/index.ts'
-import type { ResponseHead } from '../../protocol/http/index.ts'
+import { parseHttpDate, type Http1ResponseHead } from '../../protocol/http/index.ts'
 import { cancelled } from '../rpc/index.ts'
 import { describeHeaders, unquotedEtag, versionField } from './headers.ts'
 import type { HttpConnection } from './http-connection.ts'
@@ -11,7 +11,7 @@ type Download = { readonly requests: ObjectRequests; readonly name: ObjectName; 
 
 /** A response, with the start of its body. `connection` has the rest, and is undefined if there is none. */
 type OpenResponse = {
-  readonly head: ResponseHead
+  readonly head: Http1ResponseHead
   readonly chunks: Uint8Array[]
   connection: HttpConnection | undefined
 }
@@ -62,11 +62,11 @@ function open({ requests, name, options }: Download, headers: ReadonlyMap<string
   })
 }
 
-function infoOf({ key }: ObjectName, { fields }: ResponseHead): ObjectInfo {
+function infoOf({ key }: ObjectName, { fields }: Http1ResponseHead): ObjectInfo {
   return {
     key,
     sizeBytes: Number(fields.get('content-range')?.split('/')[1] ?? fields.get('content-length')),
-    modifiedMs: Date.parse(fields.get('last-modified') ?? ''),
+    modifiedMs: parseHttpDate(fields.get('last-modified') ?? '') ?? 0,
     etag: unquotedEtag(fields.get('etag')),
     ...versionField(fields.get('x-amz-version-id')),
     ...describeHeaders(new Map(Array.from(fields, ([name, value]) => [name, text(fromLatin1(value))]))),

@@ -5,7 +5,7 @@ import {
   encodeRequestHead,
   Http1ResponseReader,
   type HttpRequest,
-  type ResponseHead,
+  type Http1ResponseHead,
 } from '../../protocol/http/index.ts'
 
 /** Reading from the socket pauses while this much of a response is unread. */
@@ -24,7 +24,7 @@ type RequestState = {
   unreadBytes: number
   unsentBytes: number
   hasContinue: boolean
-  head: ResponseHead | undefined
+  head: Http1ResponseHead | undefined
   isComplete: boolean
 }
 
@@ -107,10 +107,10 @@ export class HttpConnection {
     this.#isFull = this.#socket?.write(bytes) === false
   }
 
-  async response(silenceMs?: number): Promise<ResponseHead> {
+  async response(silenceMs?: number): Promise<Http1ResponseHead> {
     const state = this.#current()
     await this.#until(() => state.head !== undefined, silenceMs)
-    return state.head as ResponseHead
+    return state.head as Http1ResponseHead
   }
 
   /** Resolves with the next bytes of the response's body, or with undefined at its end. */

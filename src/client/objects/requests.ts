@@ -24,7 +24,7 @@ import {
   utf8,
 } from '../../platform/base/index.ts'
 import type { Address, TlsOptions, World } from '../../platform/world/index.ts'
-import type { ResponseHead } from '../../protocol/http/index.ts'
+import type { Http1ResponseHead } from '../../protocol/http/index.ts'
 import { OBJECT_PATHS, PRESIGN_REQUEST, PRESIGN_RESPONSE } from '../../protocol/wire/index.ts'
 import { cancelled, CLOSED, type Call, type CallOptions, type Calls } from '../rpc/index.ts'
 import { cancellable, untilAborted } from './cancellation.ts'
@@ -67,7 +67,7 @@ export type ObjectRequest = ObjectName & {
 }
 
 /** Reads a successful response, and releases its connection unless it rejects. If it does, the request is retried. */
-export type ReadResponse<T> = (head: ResponseHead, connection: HttpConnection) => Promise<T>
+export type ReadResponse<T> = (head: Http1ResponseHead, connection: HttpConnection) => Promise<T>
 
 export type ObjectRequests = {
   readonly calls: Calls

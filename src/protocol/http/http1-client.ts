@@ -9,11 +9,11 @@ import { framingOf, HeadReader, trimWhitespace } from './http1-head.ts'
 import { isBodiless } from './http-status.ts'
 
 /** A response's status, and its headers by lower-case name, with Latin-1 values. */
-export type ResponseHead = { readonly status: number; readonly fields: ReadonlyMap<string, string> }
+export type Http1ResponseHead = { readonly status: number; readonly fields: ReadonlyMap<string, string> }
 
 type ResponseHandlers = BodyReader & {
   /** Also called for interim responses, such as `100 Continue`. */
-  onHead(head: ResponseHead): void
+  onHead(head: Http1ResponseHead): void
 }
 
 /** Encodes the request line and headers, which must not contain line breaks. */
@@ -64,7 +64,7 @@ export class Http1ResponseReader {
   }
 }
 
-function parseResponseHead(text: string): ResponseHead | undefined {
+function parseResponseHead(text: string): Http1ResponseHead | undefined {
   const [first = '', ...lines] = text.split('\r\n')
   const status = /^HTTP\/1\.[01] (\d{3})(?: |$)/.exec(first)?.[1]
   if (status === undefined) return undefined
