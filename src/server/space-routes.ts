@@ -10,6 +10,7 @@ import {
   AVAILABLE_PATHS,
   DEVICE_PATHS,
   FORWARDED_METADATA,
+  SHARD_PATHS,
   SPACE_METADATA,
   shardedSpaceNameOf,
 } from '../protocol/wire/index.ts'
@@ -121,7 +122,7 @@ export function routeSpaces(context: RoutingContext): SpaceServices {
 
   return {
     unary: new Map(
-      Array.from([...home.unary, ...availableOnlyHandlers], ([path, handler]) => [path, unary(path, handler)] as const),
+      Array.from([...home.unary, ...otherKindsHandlers], ([path, handler]) => [path, unary(path, handler)] as const),
     ),
     streaming: new Map(
       Array.from(
@@ -147,9 +148,11 @@ const FORWARD_ON_ERROR: ReadonlyMap<string, string> = new Map([
 const AVAILABLE_ONLY_PATHS: readonly string[] = [...Object.values(AVAILABLE_PATHS), ...Object.values(DEVICE_PATHS)]
 const AVAILABLE_STREAMS: readonly string[] = [AVAILABLE_PATHS.watch, AVAILABLE_PATHS.exchange, DEVICE_PATHS.pull]
 
-/** `default` is a strong space, so it rejects the RPCs of available spaces. */
-const availableOnlyHandlers: ReadonlyMap<string, UnaryHandler> = new Map(
-  AVAILABLE_ONLY_PATHS.filter((path) => !AVAILABLE_STREAMS.includes(path)).map((path) => [
+const SHARD_ONLY_PATHS: readonly string[] = Object.values(SHARD_PATHS)
+
+/** `default` is a strong space, so it rejects the RPCs of available spaces and shards. */
+const otherKindsHandlers: ReadonlyMap<string, UnaryHandler> = new Map(
+  [...AVAILABLE_ONLY_PATHS.filter((path) => !AVAILABLE_STREAMS.includes(path)), ...SHARD_ONLY_PATHS].map((path) => [
     path,
     (_message, call) => call.fail(toStatus(wrongSpaceKind('default', path))),
   ]),
@@ -159,6 +162,7 @@ function wrongSpaceKind(name: string, path: string): Failure {
   const shardedSpace = shardedSpaceNameOf(name)
   if (shardedSpace !== undefined)
     return failure('space-kind', `the space ${shardedSpace} is sharded, and has keys, transactions and watches only`)
+  if (SHARD_ONLY_PATHS.includes(path)) return failure('space-kind', `the space ${name} is not a shard`)
   if (AVAILABLE_ONLY_PATHS.includes(path))
     return failure('space-kind', `the space ${name} is strong, and this call needs an available one`)
   return failure('space-kind', `the space ${name} is available, and this call needs a strong one`)

@@ -31,6 +31,7 @@ import { startDowntimeCounter } from './downtime-counter.ts'
 import { startMetricsSampler } from './metrics-sampler.ts'
 import { createPool } from './connection-pool.ts'
 import { closeAll, drainAll, openSpacePorts } from './space-ports.ts'
+import { createShardCalls } from './shard-calls.ts'
 import { routeSpaces } from './space-routes.ts'
 
 const SCALE_PATH = '/scale'
@@ -93,10 +94,11 @@ export function startServer(
       servicesOf(requests: Requests, shardAuth: ShardAuth | undefined) {
         const services = etcdServices(world, requests, { version: VERSION, backups, ...progress })
         if (shardAuth === undefined) return services
-        return { ...servicesOfShard(services, home.unary, server, shardAuth), stop: services.stop }
+        return { ...servicesOfShard(services, requests, home.unary, server, shardAuth), stop: services.stop }
       },
       availableServicesOf: (replica) => available.servicesOf(server, replica, home.unary.get(AUTHENTICATE_PATH)),
     })
+    server.setShardCalls(createShardCalls(world, server.spaces, services))
     const objectStorage: MetricSources['objectStorage'] = startObjectStorage(world, options, server, {
       routes: services,
       supportsChecksums,
@@ -224,12 +226,14 @@ const isLeaderless = ({ requests }: Server): boolean => requests.status().leader
 /** Builds a shard's gRPC services. Like an available space, a shard uses the users of the space `default`. */
 function servicesOfShard(
   services: Parameters<typeof shardServices>[0],
+  requests: Requests,
   home: Services['unary'],
   server: Server,
   { refusalOf }: ShardAuth,
 ): ReturnType<typeof shardServices> {
   const { users } = server.requests
-  return shardServices(services, {
+  return shardServices(services, requests, {
+    isServer: server.spaces.isServer,
     users: createValueUsers({ users, refusalOf, isLeaderless: () => isLeaderless(server) }),
     refusalOfRoot: (caller) => users.refusal('root', caller),
     home,

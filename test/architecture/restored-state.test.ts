@@ -50,6 +50,7 @@ const METADATA: Readonly<Record<RecordKind, string>> = {
   authRole: COPIED,
   bounds: WITH_SPACE,
   cuts: WITH_SPACE,
+  lock: 'is not part of a snapshot of a sharded space, which waits for its intents',
   settings: WITH_SPACE,
   later: 'wraps a record of the store',
 }

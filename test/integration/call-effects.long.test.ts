@@ -12,6 +12,7 @@ import {
   DO_PATH,
   GET_KEY_PATH,
   SCALING_PATHS,
+  SHARD_PATHS,
   SPACE_PATHS,
 } from '../../src/protocol/wire/index.ts'
 
@@ -145,8 +146,8 @@ clusterTest(
       assert.equal(outcomes[1], outcomes[0], path)
     }
     plain.close()
-    // These share their handlers with methods above, and need a running learner or change who may call.
-    const siblings = ['Cluster/MemberPromote', 'Auth/AuthEnable', 'Auth/AuthDisable']
+    // These share their handlers with methods above, or their write path, and need a running learner or a shard, or change who may call.
+    const siblings = [SHARD_PATHS.step, 'Cluster/MemberPromote', 'Auth/AuthEnable', 'Auth/AuthDisable']
     const tested = [...steps.map(([path]) => path), ...siblings].map((p) =>
       p.startsWith('/') ? p : `/etcdserverpb.${p}`,
     )

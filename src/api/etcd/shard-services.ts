@@ -2,7 +2,7 @@
  * The etcd services of one shard of a sharded space. Leases, locks and queues are space-wide and so omitted. A shard
  * has no users of its own: as in an available space, the catalogue grants permissions to users of `default`.
  */
-import type { Failure } from '../../platform/base/index.ts'
+import { EMPTY, type Failure } from '../../platform/base/index.ts'
 import {
   AUTHENTICATE_PATH,
   DELETE_RANGE_REQUEST,
@@ -12,9 +12,10 @@ import {
   RANGE_STREAM_PATH,
 } from '../../protocol/etcd/index.ts'
 import type { Call, StreamHandler, UnaryHandler } from '../listener/index.ts'
-import type { Credentials } from '../../cluster/member/index.ts'
+import type { Credentials, Requests } from '../../cluster/member/index.ts'
 import type { ValueUsers } from '../../cluster/spaces/index.ts'
 import { DESCRIBE_PATH } from '../../protocol/wire/index.ts'
+import { crossShardHandlers, type CrossShardAccess } from './cross-shard.ts'
 import { toStatus } from './errors.ts'
 
 export type ShardServices = {
@@ -63,6 +64,7 @@ const ROOT_PATHS: readonly string[] = ['/etcdserverpb.KV/Compact', '/etcdserverp
 
 export type ShardAccess = {
   readonly users: ValueUsers
+  readonly isServer: CrossShardAccess['isServer']
   /** Returns an error unless the caller is root of `default` or auth is disabled. */
   readonly refusalOfRoot: (by: Credentials) => Failure | undefined
   /** The unary handlers of the space `default`. */
@@ -73,8 +75,8 @@ export type ShardAccess = {
   readonly refresh: (deadlineMs: number, done: () => void) => void
 }
 
-export function shardServices(services: ShardServices, access: ShardAccess): ShardServices {
-  const { users, refusalOfRoot, home } = access
+export function shardServices(services: ShardServices, requests: Requests, access: ShardAccess): ShardServices {
+  const { users, isServer, refusalOfRoot, home } = access
   const guarded =
     (authorize: (message: Uint8Array, call: Call) => Failure | undefined, handler: UnaryHandler): UnaryHandler =>
     (message, call) =>
@@ -93,13 +95,16 @@ export function shardServices(services: ShardServices, access: ShardAccess): Sha
     if (ROOT_PATHS.includes(path)) return guarded((_message, call) => refusalOfRoot(call), handler)
     return AUTH_PATHS.includes(path) ? home.get(path) : undefined
   }
+  const asUser: CrossShardAccess['asUser'] = (needed, call, serve) =>
+    guarded(() => rejectionOf(users, needed, call), serve)(EMPTY, call)
   return {
-    unary: new Map(
-      Array.from(services.unary).flatMap(([path, handler]) => {
+    unary: new Map([
+      ...Array.from(services.unary).flatMap(([path, handler]) => {
         const guardedHandler = guard(path, handler)
         return guardedHandler === undefined ? [] : [[path, guardedHandler] as const]
       }),
-    ),
+      ...crossShardHandlers(requests, { asUser, isServer }),
+    ]),
     streaming: new Map(
       Array.from(services.streaming).flatMap(([path, handler]) =>
         path === WATCH || path === RANGE_STREAM_PATH ? [[path, guardedReadStream(access, handler)] as const] : [],

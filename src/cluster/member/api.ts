@@ -296,6 +296,7 @@ function startAutoCompaction(
   { name, replica, sizeBytes, hasFullPartitionKey }: ServedSpace,
   ownSize: () => SpaceSize | undefined,
 ): { readonly history: QuotaCompactor | undefined; readonly stop: () => void } {
+  const isShard = hasFullPartitionKey !== undefined
   const arePinsEnforced = (): boolean => levels.current >= LEVELS.historyPins
   const host: CompactorHost = {
     leads: () => replica.status().role === 'leader',
@@ -306,7 +307,8 @@ function startAutoCompaction(
     compact(revision, done) {
       const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
       const bytes = COMPACTION_REQUEST.encode({ revision, physical: false })
-      const kind = arePinsEnforced() ? 'autoCompact' : 'compact'
+      const overridesPin = isShard && revision > (oldestPin(replica.store)?.revision ?? revision)
+      const kind = arePinsEnforced() && !overridesPin ? 'autoCompact' : 'compact'
       replica.propose({ kind, bytes, session: undefined, deadlineMs }, (result) =>
         done(result.ok || result.error.code === 'compacted' ? undefined : result.error),
       )
@@ -322,13 +324,14 @@ function startAutoCompaction(
     ...host,
     ...(name === OBJECT_METADATA_SPACE && { maxRevisions: MAX_OBJECT_METADATA_REVISIONS }),
     limitBytes: quotaOf(quotaOptionOf(options, name)),
+    // A shard's pins are those of snapshots, and a long backup must not fill it.
+    pinsYield: isShard,
     store: () => replica.store,
     // With several spaces, each space's leader measures its size and broadcasts it.
     usedBytes: () => (ownSize() === undefined ? storage.sizes().inUseBytes : (sizeBytes() ?? 0)),
     whenRemoved: (revision, callback) => replica.whenOldVersionsRemoved(revision, callback),
   })
   const stops = [history.close]
-  const isShard = hasFullPartitionKey !== undefined
   if (isShard) {
     const storedBytes = (): number => sizeBytes() ?? 0
     const liveBytes = (): number =>

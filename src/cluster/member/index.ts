@@ -20,7 +20,7 @@ export type { Keyring } from './users/keyring.ts'
 export { rootToken, rootTokenCheck, issueToken } from './users/tokens.ts'
 // Re-exported: permission checks and their errors are defined in `replication/replica`.
 export { authorizeRoot, unknownRole, unknownUser } from '../../replication/replica/index.ts'
-export type { MemberChangeRequest, RangeSink, Read, Requests, WatchCallbacks, WriteKind } from './requests.ts'
+export type { MemberChangeRequest, RangeSink, Read, Requests, WatchCallbacks, Write, WriteKind } from './requests.ts'
 export type { Answer, Backup } from '../../replication/replica/index.ts'
 export type { BackupSummary } from './storage/restore.ts'
 export type { AutoCompaction } from './storage/compactor.ts'

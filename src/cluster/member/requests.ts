@@ -15,7 +15,13 @@ import type {
   WatchStream,
 } from '../../replication/replica/index.ts'
 import type { AlarmMember, Member, RangeRequest } from '../../protocol/etcd/index.ts'
-import type { ClusterRestore, BackupFormat, ClientSession, FollowRecord } from '../../protocol/wire/index.ts'
+import type {
+  ClusterRestore,
+  BackupFormat,
+  ClientSession,
+  FollowRecord,
+  ShardQuery,
+} from '../../protocol/wire/index.ts'
 import type { TaskStatus } from '../../platform/tasks/index.ts'
 import type { LeaseRequests } from './requests/lease-requests.ts'
 import type { ReadyCondition } from './members/readiness.ts'
@@ -38,6 +44,7 @@ export type WriteKind =
   | 'leaseRevoke'
   | 'follow'
   | 'restore'
+  | 'crossShard'
 
 export type Write = {
   readonly kind: WriteKind
@@ -124,6 +131,8 @@ export interface Requests {
   keyFingerprints(): readonly string[]
   write(write: Write, done: (result: Result<Answer>) => void): void
   read(read: Read, done: (result: Result<Answer>) => void): void
+  /** Shards only: answers a query linearizably, with the encoded response. */
+  readonly queryShard?: (query: ShardQuery, deadlineMs: number, done: (result: Result<Uint8Array>) => void) => void
   /** Authentication and authorization for this space. */
   readonly users: Users
   /** Authentication and authorization for cluster-wide operations, which use the users of the space `default`. */

@@ -3,6 +3,7 @@ import type { MemberState, Metadata } from '../member/index.ts'
 import type { AvailableReplicas } from './available-replicas.ts'
 import type { ReplicaLocations } from './replica-locations.ts'
 import type { Reports } from './reports.ts'
+import type { CallShard } from './sharding/resolver.ts'
 
 export type SpacesContext = {
   /** Replica locations, as announced by their servers. */
@@ -13,4 +14,6 @@ export type SpacesContext = {
   readonly reports: Reports
   readonly member: MemberState
   readonly home: Metadata
+  /** Replaced once the server has its routes, so do not keep it. */
+  readonly callShard: CallShard
 }

@@ -26,6 +26,8 @@ import type { SpacesContext } from './context.ts'
 import type { SpaceStatsTracker } from './space-stats.ts'
 import { movedTo } from './views.ts'
 import { createEarlyRequests } from './sharding/early-requests.ts'
+import { withLockWaits } from './sharding/locked-requests.ts'
+import { startResolver, type CallShard } from './sharding/resolver.ts'
 import { driveSplits } from './sharding/split-driver.ts'
 import { requestsOfShard } from './sharding/shard-requests.ts'
 
@@ -61,6 +63,8 @@ type LocalReplica = {
   readonly reconfigureTask: Task
   /** The task that carries out this shard's splits. Undefined if the space is not sharded. */
   readonly splitTask: Task | undefined
+  /** The task that completes this shard's transactions across shards. */
+  readonly resolverTask: Task | undefined
   isVoter: boolean
 }
 
@@ -122,6 +126,7 @@ export function createLocalReplicas({
     if (local === undefined) return
     local.reconfigureTask.end()
     local.splitTask?.end()
+    local.resolverTask?.end()
     local.api.close()
     served.changed()
     onEnd(local.api.requests)
@@ -153,6 +158,7 @@ export function createLocalReplicas({
           served.changed()
           locals.get(number)?.reconfigureTask.wake()
           locals.get(number)?.splitTask?.wake()
+          locals.get(number)?.resolverTask?.wake()
           // Wake the parent shard's split task, which may be waiting for this child shard to elect a leader.
           if (part?.cutFrom !== undefined) locals.get(part.cutFrom.parent)?.splitTask?.wake()
           const server = leader === undefined ? undefined : addresses.serverOf(leader)
@@ -177,22 +183,12 @@ export function createLocalReplicas({
         { ...local, serverOf: addresses.serverOf, replicaAt: addresses.replicaAt, isJoining },
         home,
       )
-      const earlyRequests = space.part === undefined ? undefined : createEarlyRequests(world, replica)
-      const requests =
-        earlyRequests === undefined
-          ? spaceApi.requests
-          : requestsOfShard(spaceApi.requests, {
-              replica,
-              movedTo: (handoff) => movedTo(context, spaceNameOf(space), handoff),
-              early: earlyRequests,
-            })
-      const close = (): void => {
-        // Release the requests waiting for this shard to open before closing the API that handles them.
-        earlyRequests?.close()
-        spaceApi.close()
+      const api = {
+        ...(space.part === undefined ? spaceApi : apiOfShard(context, space, replica, spaceApi)),
+        isJoining,
       }
-      const api = { ...spaceApi, requests, isJoining, close }
       const splitTask = space.part === undefined ? undefined : startSplitTask(context, name, replica)
+      const resolverTask = space.part === undefined ? undefined : startResolverTask(context, space, replica)
       const reconfigureTask = reconfigure({
         world,
         tasks: member.tasks,
@@ -203,7 +199,7 @@ export function createLocalReplicas({
         nameOf: member.directory.nameOf,
         space: () => spaceNumbered(home.spaces(), number),
       })
-      locals.set(number, { api, reconfigureTask, splitTask, isVoter: false })
+      locals.set(number, { api, reconfigureTask, splitTask, resolverTask, isVoter: false })
       updateVoterStatus(number)
       if (founders[0] === copy && replica.status().term <= 1)
         campaignEarly(member, replica, () => groups.get(number) === replica)
@@ -221,6 +217,35 @@ export function createLocalReplicas({
       for (const space of Array.from(locals.keys())) end(space)
     },
   }
+}
+
+/** Wraps a shard's API, so that requests wait for it to open and for its locks, and are redirected after a split. */
+function apiOfShard(context: SpacesContext, space: SpaceRecord, replica: Replica, api: SpaceApi): SpaceApi {
+  const { world, settings } = context.member
+  const early = createEarlyRequests(world, replica)
+  const { requestTimeoutMs } = settings
+  const lockWaits = withLockWaits({ clock: world.clock, replica, requests: api.requests, requestTimeoutMs })
+  return {
+    ...api,
+    requests: requestsOfShard(lockWaits.requests, {
+      replica,
+      movedTo: (handoff) => movedTo(context, spaceNameOf(space), handoff),
+      early,
+    }),
+    close() {
+      // Release the waiting requests before closing the API that handles them.
+      early.close()
+      lockWaits.close()
+      api.close()
+    },
+  }
+}
+
+function startResolverTask(context: SpacesContext, space: SpaceRecord, replica: Replica): Task {
+  const { world, tasks, settings } = context.member
+  const callShard: CallShard = (request, done) => context.callShard(request, done)
+  const { electionTimeoutMs } = settings
+  return startResolver({ clock: world.clock, tasks, electionTimeoutMs, space: spaceNameOf(space), replica, callShard })
 }
 
 /** Starts a shard's split task. */

@@ -1,5 +1,5 @@
 /** Combines a member with its spaces: `default`, the other local replicas, and the replica and leader rebalancers. */
-import { ok, type MemberId, type Metric, type Result } from '../../platform/base/index.ts'
+import { err, failure, ok, type MemberId, type Metric, type Result } from '../../platform/base/index.ts'
 import type { Tasks } from '../../platform/tasks/index.ts'
 import type { Address, Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
 import type { EventHistoryQuery } from '../../protocol/wire/index.ts'
@@ -46,6 +46,7 @@ import { rebalanceLeaders } from './leader-rebalancer.ts'
 import { type LoadBalancer, startLoadBalancer } from './load/load-balancer.ts'
 import { createLoadMeter } from './load/load-meter.ts'
 import { startAutoSplit } from './sharding/auto-split.ts'
+import type { CallShard } from './sharding/resolver.ts'
 import { shardHistoryOf } from './sharding/shard-history.ts'
 
 /** A server without its listener. The API handlers call it, and the listener hands it peer connections. */
@@ -86,6 +87,8 @@ export interface Server {
    * Registers the functions that tell which servers store blobs. A member is not removed until its blobs have moved.
    */
   setBlobLocations(files: BlobLocations): void
+  /** Registers the function by which a shard's leader calls other shards. */
+  setShardCalls(call: CallShard): void
   readonly closings: Closings
   acceptPeer(connection: Connection, firstBytes: Uint8Array): ConnectionHandlers
   status(): ServerStatus
@@ -114,9 +117,11 @@ export function openServer(
   )
 }
 
+const NOT_STARTED: CallShard = (_request, done) => done(err(failure('unreachable', 'this server is starting')))
+
 function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMember<SpaceListener>): Server {
   const { served, available, reports } = listener
-  const context = { member, home, served, available, reports }
+  const context = { member, home, served, available, reports, callShard: NOT_STARTED }
   let onReplicaClosed: (requests: Requests) => void = () => undefined
   const api = createDefaultApi(member, home, () => served.homeStatsOf(home.status().leader ?? member.self)?.sizeBytes)
   const statsTracker = createSpaceStatsTracker(context)
@@ -188,6 +193,7 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
     jobCounts: member.jobCounts,
     onReplicaClosed: (callback) => void (onReplicaClosed = callback),
     setBlobLocations: listener.setBlobLocations,
+    setShardCalls: (call) => void (context.callShard = call),
     closings: createClosings(member, home),
     acceptPeer: member.acceptPeer,
     status: () => api.requests.status(),

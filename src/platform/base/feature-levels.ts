@@ -110,6 +110,8 @@ const FEATURES = {
    * cluster to this level.
    */
   jobOrder: 34,
+  /** Snapshots and transactions across shards: `crossShard` commands. No call raises the cluster to this level. */
+  crossShard: 35,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES

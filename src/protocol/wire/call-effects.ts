@@ -6,6 +6,7 @@ import { AUTHENTICATE_PATH, HEALTH_CHECK_PATH } from '../etcd/index.ts'
 import { AVAILABLE_PATHS } from './available-service.ts'
 import { BLOB_PATHS } from './blob-service.ts'
 import { IDENTIFY_PATH } from './cluster-identity.ts'
+import { SHARD_PATHS } from './cross-shard.ts'
 import { DEVICE_PATHS } from './device-service.ts'
 import { OBJECT_BACKUP_PATHS } from './objects-backup.ts'
 import { OBJECT_PATHS } from './objects-service.ts'
@@ -56,6 +57,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     AVAILABLE_PATHS.watch,
     AVAILABLE_PATHS.distance,
     SCALING_PATHS.status,
+    SHARD_PATHS.query,
     SPACE_PATHS.list,
     SPACE_PATHS.parts,
     SPACE_PATHS.users,
@@ -83,6 +85,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     ...etcd('Auth', 'RoleAdd RoleDelete RoleGrantPermission RoleRevokePermission'),
     DO_PATH,
     SCALING_PATHS.setPolicy,
+    SHARD_PATHS.step,
     SPACE_PATHS.create,
     SPACE_PATHS.createAvailable,
     SPACE_PATHS.reserve,

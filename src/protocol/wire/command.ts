@@ -67,6 +67,7 @@ const KIND = {
   cut: 35,
   follow: 36,
   restore: 37,
+  crossShard: 38,
   auth: 48,
 } as const
 const KINDS: ReadonlyMap<number, CommandKind> = new Map<number, CommandKind>(
@@ -87,7 +88,7 @@ const TIMED: ReadonlySet<CommandKind | undefined> = new Set<CommandKind>([
 
 const DATED: ReadonlySet<CommandKind | undefined> = new Set<CommandKind | undefined>([
   ...TIMED,
-  ...(['put', 'deleteRange', 'txn', 'leaseRevoke', 'leaseExpiry'] as const),
+  ...(['put', 'deleteRange', 'txn', 'leaseRevoke', 'leaseExpiry', 'crossShard'] as const),
 ])
 
 /** The cluster feature level (platform/base/feature-levels.ts) required to propose each kind. Unlisted kinds need none. */
@@ -104,6 +105,7 @@ export const COMMAND_LEVELS: Partial<Readonly<Record<CommandKind, number>>> = {
   cut: LEVELS.shardSplits,
   follow: LEVELS.follow,
   restore: LEVELS.restores,
+  crossShard: LEVELS.crossShard,
 }
 
 /** Identifies a client's write, to deduplicate retries. The id has 1 to MAX_SESSION_ID_BYTES bytes. */
@@ -132,7 +134,7 @@ export type Command = {
   readonly timeMs?: number
   /**
    * The etcd request for `kind`, or a format from lease-command.ts, clock-command.ts, member-change.ts,
-   * space-change.ts, shard-bounds.ts, shard-split.ts, etcd-migration.ts or auth-change.ts.
+   * space-change.ts, shard-bounds.ts, shard-split.ts, cross-shard.ts, etcd-migration.ts or auth-change.ts.
    */
   readonly body: Uint8Array
 }

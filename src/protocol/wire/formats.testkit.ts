@@ -14,6 +14,7 @@ import {
   encodeVector,
 } from './crdt-codec.ts'
 import type { CrdtMessage, Change, DottedValue, VersionVector } from './crdt-types.ts'
+import { LOCK_RECORD, SHARD_STEP, STEP_RESPONSE } from './cross-shard.ts'
 import { decodeSplitEntry, decodeShardSplits, encodeSplitEntry, encodeShardSplits } from './shard-split.ts'
 import type { SplitEntry, ShardSplits } from './shard-split.ts'
 import {
@@ -227,6 +228,13 @@ const splitEntries: Readonly<Record<string, SplitEntry>> = {
   },
   open: { type: 'open', revision: 258 },
 }
+const txn = { shard: G, index: logIndex(258) }
+const vote = { shard: groupId(9), index: logIndex(5) }
+const deletion = {
+  compare: [],
+  success: [{ type: 'deleteRange', deleteRange: { key: utf8('a/1'), rangeEnd: new Uint8Array(0), prevKv: false } }],
+  failure: [],
+} as const
 const shardSplits: Readonly<Record<string, ShardSplits>> = {
   none: { highest: 0, handoffs: [] },
   running: { highest: 7, running: { child: G, at: utf8('m/'), since: 258 }, handoffs: [] },
@@ -392,6 +400,30 @@ export const SAMPLES: readonly Sample[] = [
   ...samplesOf('bounds of a part', encodeShardBounds, decodeShardBounds, { first: low, middle, last: high }),
   ...samplesOf('entry of a cut', encodeSplitEntry, decodeSplitEntry, splitEntries),
   ...samplesOf('cuts of a part', encodeShardSplits, decodeShardSplits, shardSplits),
+  ...samplesOf('step across shards', SHARD_STEP.encode, SHARD_STEP.decode, {
+    begin: { type: 'begin', request: deletion },
+    prepare: { type: 'prepare', txn, request: deletion },
+    commit: { type: 'commit', txn, votes: [vote] },
+    abort: { type: 'abort', txn, votes: [] },
+    resolve: { type: 'resolve', resolutions: [{ txn, vote, isCommitted: true }] },
+    forget: { type: 'forget', txns: [txn.index] },
+    hold: { type: 'hold' },
+    release: { type: 'release', hold: txn.index },
+    pin: { type: 'pin', pin: 7, revision: 258 },
+    unpin: { type: 'unpin', pin: 7 },
+  }),
+  ...samplesOf('response to a step', STEP_RESPONSE.encode, STEP_RESPONSE.decode, {
+    locked: { outcome: { type: 'locked', id: vote, existing: [true, false] }, revision: 9 },
+    conflict: { outcome: { type: 'conflict' }, revision: 9 },
+    'compare failed': { outcome: { type: 'compareFailed' }, revision: 9 },
+    done: { outcome: { type: 'done' }, revision: 9 },
+  }),
+  ...samplesOf('lock record', LOCK_RECORD.encode, LOCK_RECORD.decode, {
+    intent: { type: 'intent', index: vote.index, txn, request: deletion },
+    decision: { type: 'decision', index: txn.index, isCommitted: true, votes: [vote] },
+    hold: { type: 'hold', index: txn.index },
+    fence: { type: 'fence', index: txn.index, child: G },
+  }),
   ...samplesOf('entry of following', encodeFollowEntry, decodeFollowEntry, followEntries),
   ...samplesOf('record of following', encodeFollowRecord, decodeFollowRecord, { one: following }),
   ...samplesOf('state of following', encodeFollowState, decodeFollowState, {

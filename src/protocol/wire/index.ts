@@ -189,6 +189,7 @@ export * from './device-service.ts'
 export type { SpacePermission } from './space-permission.ts'
 export { permissionToNumber, permissionFromNumber } from './space-permission.ts'
 export * from './space-service.ts'
+export * from './cross-shard.ts'
 export type { ShardRedirect } from './shard-redirect.ts'
 export {
   decodeShardRedirect,

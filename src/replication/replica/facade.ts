@@ -28,6 +28,13 @@ export function replicaInterface(replica: ReplicaState): Replica {
       replica.splitListeners.add(listener)
       return () => void replica.splitListeners.delete(listener)
     },
+    get locks() {
+      return applier.locks
+    },
+    onLocks(listener) {
+      replica.lockListeners.add(listener)
+      return () => void replica.lockListeners.delete(listener)
+    },
     alarms: () => applier.alarms.list(),
     refusalOfClients: () => checkClientsAllowed(applier.follow) ?? restoreRefusal(applier.restoreRecord),
     clusterRestore: () => applier.restoreRecord?.cluster,

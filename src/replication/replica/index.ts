@@ -10,7 +10,10 @@
  */
 export type { Membership, MemberView } from './members/members.ts'
 export { createMembers, memberMessage, memberWithId } from './members/members.ts'
-export { isMisplacedWrite, loadBounds, checkReadInShard, checkShardOpen } from './spaces/shard-bounds.ts'
+export { isMisplacedWrite, loadBounds, checkOwnsKeys, checkReadInShard, checkShardOpen } from './spaces/shard-bounds.ts'
+export { blockedWrite, isHandoffPinned, KEYS_LOCKED } from './spaces/cross-shard.ts'
+export { hasMovingIntents, resolutionOf } from './spaces/intents.ts'
+export type { Intent } from './spaces/lock-table.ts'
 export { metadataIn } from './metadata-journal.ts'
 export { createMetadataDecoder, type MetadataView, serversConcerned } from './metadata-view.ts'
 export { NOTE_EVERY_MS } from './maintenance/revision-timestamps.ts'

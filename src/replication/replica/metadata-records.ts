@@ -1,7 +1,7 @@
 /**
  * A replica's metadata records, stored in the space's key interval so that snapshots include them: deduplication
  * windows (`dedup-window.ts`), client sessions (`sessions.ts`), term and configuration at the applied index, cluster
- * time (`cluster-time.ts`), members, users and roles, shard bounds and splits, etcd mirroring progress and, in the home
+ * time (`cluster-time.ts`), members, users and roles, shard bounds, splits and locks, etcd mirroring progress and, in the home
  * group, the catalogue.
  */
 import type { Result, SpaceId, Term } from '../../platform/base/index.ts'
@@ -51,6 +51,7 @@ const KIND = {
   authRole: 66,
   bounds: 80,
   cuts: 81,
+  lock: 82,
   /** Record type that appears only in backups: the space's settings from the catalogue. */
   settings: 95,
   /** Record type that appears only in backups, for compatibility between versions: see snapshots/backup-compat.ts. */

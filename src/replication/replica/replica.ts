@@ -82,6 +82,13 @@ function raftOptionsOf(
 }
 
 /** Creates the replica's components in dependency order. Their callbacks run in later turns, once `state` exists. */
+const noListeners = (): Pick<ReplicaState, `${'auth' | 'split' | 'lock' | 'job'}Listeners`> => ({
+  authListeners: new Set(),
+  splitListeners: new Set(),
+  lockListeners: new Set(),
+  jobListeners: new Set(),
+})
+
 function createState(
   world: World,
   options: ReplicaOptions,
@@ -155,9 +162,7 @@ function createState(
     delayedAppendTimer: undefined,
     resumeAtMs: undefined,
     deadlinesCheckedMs: nowMs(),
-    authListeners: new Set(),
-    splitListeners: new Set(),
-    jobListeners: new Set(),
+    ...noListeners(),
     isClosed: false,
   }
   return state
@@ -193,6 +198,9 @@ function openApplier(replica: () => ReplicaState, start: RaftStart, dependencies
       for (const listener of Array.from(replica().authListeners)) listener()
     },
     onRestored: () => replica().leases.onLeadership(),
+    onLocks() {
+      for (const listener of Array.from(replica().lockListeners)) listener()
+    },
     onSplits() {
       for (const listener of Array.from(replica().splitListeners)) listener()
     },

@@ -83,6 +83,7 @@ export type ReplicaState = {
   readonly authListeners: Set<() => void>
   /** Called when this shard's split state may have changed. */
   readonly splitListeners: Set<() => void>
+  readonly lockListeners: Set<() => void>
   /** Called whenever a queue gains a ready or delayed job. */
   readonly jobListeners: Set<() => void>
   isClosed: boolean

@@ -24,6 +24,7 @@ import type {
 import type { Auth } from './auth/auth.ts'
 import type { Clocks } from './cluster-time.ts'
 import type { UserPermissions } from './spaces/space-permissions.ts'
+import type { Locks } from './spaces/lock-table.ts'
 import type { ServerMarks } from './spaces/server-marks.ts'
 import type { UserNumbers } from './spaces/user-numbers.ts'
 import type { Config, RaftMessage, RaftOptions, RaftStart, RaftBasicStatus, Ready, Role } from '../../raft/index.ts'
@@ -272,6 +273,10 @@ export interface Replica {
   readonly splits: ShardSplits
   /** Subscribes to changes of the shard's split state. Returns an unsubscribe function. */
   onSplits(listener: () => void): () => void
+  /** The shard's intents, decisions and holds. A snapshot install replaces this object, so do not keep it across turns. */
+  readonly locks: Locks
+  /** Subscribes to changes of `locks`. Returns an unsubscribe function. */
+  onLocks(listener: () => void): () => void
   /** The error for clients while the cluster mirrors an etcd or the space is being restored, otherwise undefined. */
   refusalOfClients(): Failure | undefined
   /** Progress of a restore of the whole cluster. Undefined unless this is the home group, and one has begun. */

@@ -29,7 +29,7 @@ import type { Slice } from './time-slice.ts'
 import { encodedKeyValue, isTombstone } from './version-encoding.ts'
 import { openReadOnly } from './read-only-txn.ts'
 import { readUnfinished, rollBack, writeUnfinished } from './rollback.ts'
-import { liveVersion, versionAt } from './versions.ts'
+import { isUnchangedSince, liveVersion, versionAt } from './versions.ts'
 
 /** Read-only requests, which bypass the Raft log and run in time slices. */
 export type ReadRequest = RangeRequest | TxnRequest | HistoryQuery
@@ -127,6 +127,8 @@ export interface MvccStore {
   planTake(queue: IndexedQueue, timeMs: number, limit: number): TakePlan
   /** The encoded KeyValue that a key had at `revision`, which must be readable. Undefined if the key did not exist. */
   valueAt(key: Uint8Array, revision: number): Uint8Array | undefined
+  /** Whether the key was certainly neither put nor deleted after `revision`. */
+  isUnchangedSince(key: Uint8Array, revision: number): boolean
 }
 
 /** Opens the store of a space. A space without records becomes a new store at revision 1. */
@@ -241,6 +243,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
       }
       cursor.close()
     },
+    isUnchangedSince: (key, revision) => isUnchangedSince(engine, space, key, revision, state.compactedRevision),
     valueAt(key, at) {
       const stored = liveVersion(engine, space, key, at)
       return stored === undefined ? undefined : encodedKeyValue(stored)

@@ -51,6 +51,19 @@ export function liveVersion(
   return stored === undefined || isTombstone(stored) ? undefined : stored
 }
 
+/** Whether `key` has no version after revision `main`. */
+export function isUnchangedSince(
+  reader: EngineReader,
+  space: SpaceId,
+  key: Uint8Array,
+  main: number,
+  compacted: number,
+): boolean {
+  const newest = keyFits(key) ? reader.get(newestKey(space, key)) : undefined
+  // Compaction removes tombstones, so a key without versions may have been created and deleted.
+  return newest === undefined ? compacted <= main : storedMain(newest) <= main
+}
+
 /**
  * Returns a key's latest superseded version at or below revision `main`, possibly a tombstone. `newest` is the engine
  * key of its newest version.

@@ -5,7 +5,7 @@
  * Tombstones slow range reads until compacted, so a space may also cap its number of old revisions.
  *
  * The last minute is kept until three quarters of the quota are used, so that interrupted watches and reads can resume.
- * Backups read an immutable snapshot and are unaffected. Pinned history is kept at any size.
+ * Backups read an immutable snapshot and are unaffected. Pinned history is kept at any size, unless `pinsYield`.
  *
  * The leader proposes an ordinary compaction. A follower does so if the leader does not (an older version, say), or if
  * local writes wait for space.
@@ -44,6 +44,8 @@ export type QuotaCompactorHost = {
   readonly store: () => Versions
   /** The oldest revision that a history pin protects, if any. */
   readonly pinned?: () => number | undefined
+  /** Whether a nearly full space compacts pinned history too. */
+  readonly pinsYield?: boolean
   /** The space's size in bytes, or 0 if unknown. */
   readonly usedBytes: () => number
   readonly compact: (revision: number, done: (problem: Failure | undefined) => void) => void
@@ -100,7 +102,8 @@ export function createQuotaCompactor(
   /** The target revision of the next compaction, or undefined if none is worthwhile. */
   const nextTarget = (usedBytes: number, isFull: boolean): number | undefined => {
     const { revision, compactedRevision, addedBytes } = host.store()
-    const pinned = host.pinned?.() ?? revision
+    const ignoresPins = host.pinsYield === true && usedBytes >= limitBytes * URGENT_FRACTION
+    const pinned = (ignoresPins ? undefined : host.pinned?.()) ?? revision
     const to = Math.min(newestCompactable(usedBytes), pinned)
     const from = Math.max(1, compactedRevision)
     if (to <= from) return undefined

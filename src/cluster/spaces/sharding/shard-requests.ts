@@ -16,13 +16,15 @@ export type ShardSource = {
   readonly early: Pick<EarlyRequests, 'whenOpen'>
 }
 
-export function requestsOfShard(requests: Requests, source: ShardSource): Requests {
+export function requestsOfShard(requests: Required<Requests>, source: ShardSource): Requests {
   const addRedirect = <T>(result: Result<T>): Result<T> =>
     result.ok ? result : err(withRedirect(result.error, source))
   return {
     ...requests,
     write: (write, done) => source.early.whenOpen(() => requests.write(write, (result) => done(addRedirect(result)))),
     read: (read, done) => source.early.whenOpen(() => requests.read(read, (result) => done(addRedirect(result)))),
+    queryShard: (query, deadlineMs, done) =>
+      source.early.whenOpen(() => requests.queryShard(query, deadlineMs, (result) => done(addRedirect(result)))),
     watch: (credentials, sink) => watchShard(source, sink, (shardSink) => requests.watch(credentials, shardSink)),
   }
 }

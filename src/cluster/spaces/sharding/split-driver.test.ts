@@ -68,6 +68,7 @@ test('moved keys are discarded after their retention, even if the leader has cha
     bounds: { start: EMPTY, end: EMPTY },
     splits: { highest: CHILD, handoffs: [{ child: CHILD, phase: 'given' }] },
     status: () => ({ role }),
+    store: { leases: { visit: () => false }, compactedRevision: -1 },
     propose: () => void discards++,
   }
   const parent = driveSplits({

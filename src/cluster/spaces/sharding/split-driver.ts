@@ -5,6 +5,8 @@
 import { equalBytes, ok, whenAll, deleteWhere, type GroupId } from '../../../platform/base/index.ts'
 import type { Metadata } from '../../member/index.ts'
 import {
+  hasMovingIntents,
+  isHandoffPinned,
   nextSplitSteps,
   splittingShards,
   type SplitStep,
@@ -29,6 +31,8 @@ const FIRST_RETRY_MS = 20
  * this long.
  */
 const WITHOUT_CHILD_MS = 10_000
+/** How often a split checks whether a snapshot still reads the split-off keys. */
+const PINNED_POLL_MS = 1_000
 /** How long the parent shard keeps split-off keys for lagging watches. */
 const RETAIN_MOVED_KEYS_MS = 600_000
 
@@ -98,6 +102,7 @@ export function driveSplits({
     return replica.whenWhole(({ store }) => {
       const child = replicaOf(wanted.child)
       const steps = stepsOf(wanted, child, store)
+      if (waitsForIntents(replica, steps)) return ended(ok(), FIRST_RETRY_MS)
       if (steps.length > 0) return runSteps(steps, wanted, child, ended)
       if (isPausing() && progress !== undefined && nowMs() - progress.sinceMs > WITHOUT_CHILD_MS) transferLeadership()
       return ended(ok(), electionTimeoutMs / 2)
@@ -169,12 +174,16 @@ export function driveSplits({
   const discard = (ended: StepDone): void => {
     let untilMs = Number.POSITIVE_INFINITY
     deleteWhere(childOpenedMs, (group) => !replica.splits.handoffs.some(({ child }) => child === group))
-    for (const { child, phase } of replica.splits.handoffs) {
+    for (const { child, phase, revision } of replica.splits.handoffs) {
       if (phase !== 'given') continue
       const sinceMs = childOpenedMs.get(child) ?? nowMs()
       childOpenedMs.set(child, sinceMs)
       if (nowMs() < sinceMs + retainMs) {
         untilMs = Math.min(untilMs, sinceMs + retainMs)
+        continue
+      }
+      if (isHandoffPinned(replica.store, { revision })) {
+        untilMs = Math.min(untilMs, nowMs() + PINNED_POLL_MS)
         continue
       }
       const bytes = encodeSplitEntry({ type: 'discard', child })
@@ -190,6 +199,12 @@ export function driveSplits({
   // keys. The child's next leader wakes the task.
   const backoff = { firstMs: FIRST_RETRY_MS, longestMs: electionTimeoutMs }
   return tasks.begin({ name: 'give-keys', everyMs: UNTIL_WOKEN, backoff, step: advance })
+}
+
+/** Whether an earlier `give` has barred new intents from the moving keys, and the older ones are not resolved yet. */
+function waitsForIntents(replica: Replica, [next]: readonly SplitStep[]): boolean {
+  const isGive = next?.to === 'parent' && next.entry.type === 'give'
+  return isGive && replica.locks.fence !== undefined && hasMovingIntents(replica)
 }
 
 function isSamePosition(a: SplitPosition | undefined, b: SplitPosition | undefined): boolean {

@@ -17,6 +17,7 @@ import type { World } from '../../../platform/world/index.ts'
 import { openAuth, type Auth } from '../auth/auth.ts'
 import { openAlarms, type Alarms } from '../maintenance/alarms.ts'
 import { loadBounds } from '../spaces/shard-bounds.ts'
+import { LockTable, type Locks } from '../spaces/lock-table.ts'
 import { loadFollow } from '../etcd-mirror.ts'
 import { holdsOldVersions, loadSplits, resumeDiscards } from '../spaces/splits.ts'
 import { isRestoring, loadRestore } from '../spaces/restoring.ts'
@@ -86,6 +87,8 @@ export type ApplierHandlers = {
   readonly onMetadata: () => void
   /** Called after applying entries that changed this shard's split state, and after a snapshot install. */
   readonly onSplits: () => void
+  /** Called after applying entries that changed this shard's locks, and after a snapshot install. */
+  readonly onLocks: () => void
   /** Called once a restore from backup has been applied. The restored leases were not announced by `onLease`. */
   readonly onRestored: () => void
 }
@@ -102,6 +105,7 @@ export interface Applier {
   readonly bounds: ShardBounds | undefined
   /** The shard's split state. Immutable: each change creates a new object. */
   readonly splits: ShardSplits
+  readonly locks: Locks
   /** The store's watchers. They survive a snapshot install. */
   readonly watches: WatchHub
   /** Delivers applied changes to watchers; schedules another turn if more remain. */
@@ -194,6 +198,9 @@ export function createApplier(
     },
     get splits() {
       return state.splits
+    },
+    get locks() {
+      return state.locks
     },
     get appliedIndex() {
       return state.appliedIndex
@@ -310,6 +317,7 @@ function loadState(
     store,
     restore,
     splits,
+    locks: new LockTable(engine, space, clock.monotonicMs()),
     bounds: loadBounds(engine, space) ?? initialBounds,
     alarms: openAlarms(engine, space),
     catalogue: openCatalogue(engine, space),
@@ -410,6 +418,7 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
   const { auth } = state
   const authBefore = auth.changes
   const splitsBefore = state.splits
+  const locksBefore = state.locks.changes
   let batch: Batch = { count: 0, config: configBefore, sizeBytes: 0 }
   // How many log entries fit in a time slice is known only afterwards, so the engine asks for the applied index at the
   // batch's end.
@@ -447,6 +456,7 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
   if (hasMetadata) handlers.onMetadata()
   if (state.store !== store) handlers.onRestored()
   if (state.splits !== splitsBefore) handlers.onSplits()
+  if (state.locks.changes !== locksBefore) handlers.onLocks()
 }
 
 type Batch = { readonly count: number; readonly config: Position['config']; readonly sizeBytes: number }
@@ -564,6 +574,7 @@ function restore(state: ApplierState, staged: EngineRestore, meta: SnapshotMeta,
     handlers.onAuth()
     handlers.onMetadata()
     handlers.onSplits()
+    handlers.onLocks()
     handlers.wake()
   })
 }

@@ -26,6 +26,8 @@ import { operationOf, termOf, type Operation } from './operations.ts'
 import { earlierResult, fingerprintOf, cacheResult } from '../proposals/sessions.ts'
 import { checkWriteInShard, writeBounds } from '../spaces/shard-bounds.ts'
 import { applySplit } from '../spaces/splits.ts'
+import { applyShardStep, checkUnlocked, defersSplitStep } from '../spaces/cross-shard.ts'
+import type { LockTable } from '../spaces/lock-table.ts'
 import { applyFollow, checkWriteWhileFollowing } from '../etcd-mirror.ts'
 import { applyRestore, refusalWhileRestoring } from '../spaces/restoring.ts'
 import { checkPlacement } from '../spaces/placement-check.ts'
@@ -52,6 +54,7 @@ export type LoadedState = {
   /** The Raft group's key range, if it is a shard. */
   bounds: ShardBounds | undefined
   splits: ShardSplits
+  locks: LockTable
 }
 
 /** The replicated state as applied so far, and what applying an entry needs besides. */
@@ -209,6 +212,10 @@ function applyRequest(state: AppliedState, command: Command, entry: Entry, slice
       ),
     )
   }
+  if (operation.value.type === 'crossShard')
+    return applyShardStep(state, operation.value.request, entry.index, slice.writer)
+  if (operation.value.type === 'cut' && defersSplitStep(state, operation.value.request, entry.index, slice.writer))
+    return ok({ body: EMPTY, revision: state.store.revision })
   const result =
     'timeMs' in operation.value
       ? applyTimed(state, operation.value, command.user, slice)
@@ -239,7 +246,7 @@ function applyTimed(
 
 function applyOperation(
   state: AppliedState,
-  operation: Operation,
+  operation: Exclude<Operation, { type: 'crossShard' }>,
   user: CommandUser | undefined,
   slice: Slice,
 ): Result<Answer> | undefined {
@@ -248,6 +255,7 @@ function applyOperation(
   const needsAuthCheck = auth.isEnabled && store.isWhole()
   const rejection =
     (bounds !== undefined && store.isWhole() ? checkWriteInShard({ bounds, splits }, operation) : undefined) ??
+    (store.isWhole() ? checkUnlocked(state.locks, operation) : undefined) ??
     (store.isWhole() ? checkWriteWhileFollowing(state.follow, operation) : undefined) ??
     refusalWhileRestoring(state.restore, operation) ??
     alarms.refusal(operation) ??

@@ -23,11 +23,13 @@ import {
   decodeShardBounds,
   decodeRestoreEntry,
   decodeSpaceChange,
+  SHARD_STEP,
   type AuthChange,
   type Command,
   type SplitEntry,
   type FollowEntry,
   type ShardBounds,
+  type ShardStep,
   type RestoreEntry,
   type SpaceChange,
 } from '../../../protocol/wire/index.ts'
@@ -39,6 +41,7 @@ export type Operation =
   | { readonly type: 'auth'; readonly request: AuthChange }
   | { readonly type: 'bounds'; readonly request: ShardBounds }
   | { readonly type: 'cut'; readonly request: SplitEntry }
+  | { readonly type: 'crossShard'; readonly request: ShardStep }
   | { readonly type: 'restore'; readonly request: RestoreEntry }
   | { readonly type: 'follow'; readonly request: FollowEntry; readonly timeMs: number }
 
@@ -88,6 +91,8 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
       return toOperation('bounds', decodeShardBounds(command.body))
     case 'cut':
       return toOperation('cut', decodeSplitEntry(command.body))
+    case 'crossShard':
+      return toOperation('crossShard', SHARD_STEP.decode(command.body))
     case 'restore':
       return toOperation('restore', decodeRestoreEntry(command.body))
     case 'follow': {

@@ -93,6 +93,8 @@ const ALWAYS_ALLOWED: ReadonlySet<Operation['type']> = new Set([
 const BLOCKED_SPLIT_STEPS: ReadonlySet<SplitEntry['type']> = new Set(['begin', 'give', 'discard'])
 
 function isAlwaysAllowed(operation: Operation): boolean {
+  // A transaction that has locked its keys must be able to complete, and a snapshot stores no data.
+  if (operation.type === 'crossShard') return !('request' in operation.request)
   return (
     ALWAYS_ALLOWED.has(operation.type) && !(operation.type === 'cut' && BLOCKED_SPLIT_STEPS.has(operation.request.type))
   )
@@ -104,6 +106,7 @@ function isAlwaysAllowed(operation: Operation): boolean {
  */
 function grows(operation: Operation): boolean {
   if (operation.type === 'put' || operation.type === 'leaseGrant') return true
+  if (operation.type === 'crossShard') return 'request' in operation.request && hasPut(operation.request.request)
   if (operation.type === 'restore') return operation.request.type === 'records'
   return (operation.type === 'txn' || operation.type === 'do') && hasPut(operation.request)
 }

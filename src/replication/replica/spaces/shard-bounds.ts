@@ -36,6 +36,8 @@ export function writeBounds(writer: EngineWriter, space: SpaceId, bounds: ShardB
 /** The error if this shard cannot accept the write, otherwise undefined. */
 export function checkWriteInShard(shard: ShardKeys, operation: Operation): Failure | undefined {
   const { type } = operation
+  if (type === 'crossShard')
+    return checkOwnsKeys(shard, 'request' in operation.request ? keysOfTransaction(operation.request.request) : [])
   const rejection = CLIENT_OPERATIONS.has(type) ? checkShardOpen(shard.splits) : undefined
   if (rejection !== undefined) return rejection
   if (type === 'put') return checkKeysInShard(shard, [{ key: operation.request.key, rangeEnd: EMPTY }])
@@ -75,7 +77,24 @@ export function checkReadInShard(shard: ShardKeys, request: ReadRequest): Failur
   const rejection = checkShardOpen(shard.splits)
   if (rejection !== undefined) return rejection
   if ('compare' in request) return checkKeysInShard(shard, keysOfTransaction(request))
-  return covers(shard.bounds, request.key, request.rangeEnd) ? undefined : shardMovedError(shard, request)
+  const bounds = 'nowMs' in request || request.revision <= 0 ? shard.bounds : boundsAt(shard, request.revision)
+  return covers(bounds, request.key, request.rangeEnd) ? undefined : shardMovedError(shard, request)
+}
+
+/** The keys that the shard owned at a revision. A child has no history, so snapshots keep reading from its parent. */
+function boundsAt({ bounds, splits }: ShardKeys, revision: number): ShardBounds {
+  const nextHandoff = splits.handoffs.find((handoff) => handoff.revision >= revision)
+  return nextHandoff === undefined ? bounds : { start: bounds.start, end: nextHandoff.end }
+}
+
+/** The error unless this is an open shard that owns all these keys, whatever their partition keys. */
+export function checkOwnsKeys(
+  { bounds, splits }: { readonly bounds: ShardBounds | undefined; readonly splits: ShardSplits },
+  keys: readonly KeyInterval[],
+): Failure | undefined {
+  if (bounds === undefined) return failure('transfer-in-progress', 'this shard is being created')
+  const foreign = keys.find(({ key, rangeEnd }) => !covers(bounds, key, rangeEnd))
+  return checkShardOpen(splits) ?? (foreign && shardMovedError({ bounds, splits }, foreign))
 }
 
 function checkKeysInShard(shard: ShardKeys, keys: readonly KeyInterval[]): Failure | undefined {
