@@ -227,6 +227,7 @@ const SHARDED_SPACE: Table<ShardedSpace> = {
       wholePartitions: true,
     },
   ],
+  snapshot: [0, CALL],
   watch: [0, { ...RANGE, key: true, prevKv: true, noPut: true, noDelete: true, signal: true, after: true }],
 }
 

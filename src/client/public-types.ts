@@ -117,6 +117,7 @@ export type { ScalingCalls } from './scaling.ts'
 export type { ServerCalls } from './server-calls.ts'
 export type { ShardedScan, ShardedScanOptions } from './sharded/sharded-scan.ts'
 export type { ShardedBatch, ShardedSpace, ShardedView } from './sharded/sharded-space.ts'
+export type { ShardedSnapshot } from './sharded/snapshot.ts'
 export type { ShardedWatch, ShardedWatchOptions } from './sharded/sharded-watch.ts'
 export type {
   DeleteObjectOptions,

@@ -17,7 +17,7 @@ export async function saveWithObjects(parsed: Parsed, output: Output, location: 
   const inS3 = s3 && { s3Prefix: storedName(`${s3.bucket}/${s3.prefix}`) }
   return withClient(parsed, async (client, { world, endpoints, options }) => {
     const target = await openTarget(world)
-    const source = await clusterSource(client, sourceOptions(parsed))
+    const source = await clusterSource(client, sourceOptions(parsed, output))
     const objectCalls = connectObjectBackup(world, { ...options, endpoints: endpoints.addresses })
     try {
       const backup = { ...source, files: objectCalls, ...lockHolder(output), ...inS3 }

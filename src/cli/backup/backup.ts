@@ -59,7 +59,7 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
 async function saveToFiles(path: string, parsed: Parsed, output: Output, withClients: WithClients): Promise<number> {
   const { rejectExisting, saveDirectory, saveFile } = await import('../../ops/node/backup/index.ts')
   const { listSpaces, PARTLY_RESTORED, sourcesOf, stateOf } = await import('../../ops/backup/index.ts')
-  const readOptions = sourceOptions(parsed)
+  const readOptions = sourceOptions(parsed, output)
   const options = { replaces: parsed.flag('force'), isForEtcd: isForEtcd(parsed), cipher: await cipherOf(parsed) }
   const printSaved = (file: string, saved: VerifiedFile): number => {
     const code =

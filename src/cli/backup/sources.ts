@@ -5,6 +5,7 @@ import { reachableAddresses } from '../cluster/survey.ts'
 import { findEndpoints } from '../endpoints.ts'
 import { usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
+import type { Output } from '../output.ts'
 
 export function isForEtcd(parsed: Parsed): boolean {
   const format = parsed.text('as')
@@ -12,9 +13,10 @@ export function isForEtcd(parsed: Parsed): boolean {
   return format !== undefined
 }
 
-export const sourceOptions = (parsed: Parsed): SourceOptions => ({
+export const sourceOptions = (parsed: Parsed, output: Output): SourceOptions => ({
   checksums: nodeChecksums,
   serializable: parsed.flag('serializable'),
   format: isForEtcd(parsed) ? 'etcd' : 'skein',
   servers: async (client) => reachableAddresses(client, findEndpoints(parsed).addresses),
+  warn: (message) => output.progress(`warning: ${message}`),
 })

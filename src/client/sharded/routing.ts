@@ -42,7 +42,7 @@ export interface Routing {
   open(shard: Shard): OpenShard
   /** Opens a watch on one shard. */
   watch(shard: Shard, options: WatchOptions, onClusterId: (clusterId: bigint) => void): Watch
-  close(): void
+  readonly close: () => void
 }
 
 /** A call fails after this many wrong-shard rejections without a redirect. */

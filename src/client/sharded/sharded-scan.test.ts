@@ -6,7 +6,7 @@ import { SORT_ORDER, type KeyValue, type RangeRequest, type RangeResponse } from
 import { boundsBetween } from '../../protocol/wire/index.ts'
 import type { Shard, ShardMap } from './shard-map.ts'
 import type { OpenShard } from './routing.ts'
-import { createShardedScan } from './sharded-scan.ts'
+import { createShardedScan, currentShards } from './sharded-scan.ts'
 
 const KEYS = Array.from('abcdefghijklmnopqrstuvwxyz', (letter) => `${letter}/1`)
 const ALL = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }
@@ -57,15 +57,12 @@ function spaceOf(
     learn: () => assert.fail('no refusal names a part'),
     rolesOf: () => assert.fail('nobody asks for servers'),
   }
-  return {
-    map,
-    routing: {
-      open(part) {
-        const keys = { range: async (request: RangeRequest) => range(part, request) }
-        return { keys } as unknown as OpenShard
-      },
+  return currentShards(map, {
+    open(part) {
+      const keys = { range: async (request: RangeRequest) => range(part, request) }
+      return { keys } as unknown as OpenShard
     },
-  }
+  })
 }
 
 test('a scan resumes after its last key on a compaction or split', async () => {

@@ -5,13 +5,14 @@
  * consistent at one revision of its shard. The scan as a whole is no snapshot: after a compaction or split it continues
  * at a newer revision, with `wholePartitions` from the start of a partition key.
  */
-import { compareBytes, EMPTY, equalBytes, SkeinError } from '../../platform/base/index.ts'
+import { compareBytes, EMPTY, equalBytes, failure, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { intersectBounds, partitionKeyOf } from '../../protocol/wire/index.ts'
 import { keyAfter, type Interval } from '../bytes.ts'
-import { createScan, type ScanOptions } from '../keys/scan.ts'
+import { createScan, type RangeCall, type ScanOptions } from '../keys/scan.ts'
+import type { CallOptions } from '../rpc/index.ts'
 import { isWrongShard, redirectIn } from './redirects.ts'
-import type { ShardMap } from './shard-map.ts'
+import type { Shard, ShardMap } from './shard-map.ts'
 import type { Routing } from './routing.ts'
 
 /** The options of a scan across shards. `timeoutMs` applies per page. */
@@ -35,8 +36,32 @@ export interface ShardedScan<E> extends AsyncIterable<E> {
 const MAX_ATTEMPTS = 5
 const MAX_BUFFERED_BYTES = 64 * 1024 * 1024
 
-export function createShardedScan<E>(
-  { map, routing }: { readonly map: ShardMap; readonly routing: Pick<Routing, 'open'> },
+/** The shards that a scan reads: the current ones, or those of a snapshot. */
+export type ScanSource<S extends Shard = Shard> = {
+  /** See `ShardMap`. */
+  readonly at: (key: Uint8Array, options: CallOptions) => Promise<S>
+  readonly before: (rangeEnd: Uint8Array, options: CallOptions) => Promise<S>
+  readonly rangeOf: (shard: S) => RangeCall
+  /** Whether the scan may continue after its last key, following this error of a shard. */
+  readonly mayResume: (shard: S, error: unknown) => boolean
+}
+
+export function currentShards(map: ShardMap, routing: Pick<Routing, 'open'>): ScanSource {
+  return {
+    at: async (key, options) => map.at(key, options),
+    before: async (rangeEnd, options) => map.before(rangeEnd, options),
+    rangeOf: (shard) => routing.open(shard).keys.range,
+    mayResume(shard, error) {
+      const redirect = redirectIn(error)
+      if (redirect !== undefined) map.learn(shard, redirect.child)
+      else if (isWrongShard(error)) map.invalidate(shard)
+      return isWrongShard(error) || (error instanceof SkeinError && error.code === 'compacted')
+    },
+  }
+}
+
+export function createShardedScan<E, S extends Shard>(
+  source: ScanSource<S>,
   interval: Interval,
   options: ShardedScanOptions,
   wrap: (kv: KeyValue) => E,
@@ -49,11 +74,10 @@ export function createShardedScan<E>(
     let remaining = options.limit ?? Number.POSITIVE_INFINITY
     let attempts = 0
     while (remaining > 0) {
-      const shard = await (isReverse ? map.before(rangeEnd, options) : map.at(key, options))
+      const shard = await (isReverse ? source.before(rangeEnd, options) : source.at(key, options))
       const inShard = intersectBounds(shard, { key, rangeEnd })
       if (inShard === undefined) return
-      const { keys } = routing.open(shard)
-      const read = createScan(keys.range, inShard, { ...options, limit: remaining }, (kv) => kv).pages()
+      const read = createScan(source.rangeOf(shard), inShard, { ...options, limit: remaining }, (kv) => kv).pages()
       const position = { isInsidePartition: false }
       try {
         for await (const page of options.wholePartitions === true ? inWholePartitions(read, position) : read) {
@@ -64,11 +88,9 @@ export function createShardedScan<E>(
           attempts = 0
         }
       } catch (error) {
-        if (position.isInsidePartition) throw error
-        const redirect = redirectIn(error)
-        if (redirect === undefined && (!isResumable(error) || ++attempts >= MAX_ATTEMPTS)) throw error
-        if (redirect !== undefined) map.learn(shard, redirect.child)
-        else if (isWrongShard(error)) map.invalidate(shard)
+        if (position.isInsidePartition) throw insidePartition(error)
+        if (!source.mayResume(shard, error)) throw error
+        if (redirectIn(error) === undefined && ++attempts >= MAX_ATTEMPTS) throw error
         continue
       }
       // Stop if this shard covers the end of the scanned range: looking up the next shard is needless, and could fail.
@@ -129,7 +151,9 @@ async function* inWholePartitions(
   yield* held
 }
 
-/** Whether a scan can resume after its last key following this error. */
-function isResumable(error: unknown): boolean {
-  return isWrongShard(error) || (error instanceof SkeinError && error.code === 'compacted')
+/** Tells the caller that it cannot continue with another scan either. */
+function insidePartition(error: unknown): unknown {
+  if (!(error instanceof SkeinError)) return error
+  const { code, message, details } = error
+  return new SkeinError(failure(code, message, { ...details, isInsidePartition: true }), { cause: error })
 }

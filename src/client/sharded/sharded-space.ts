@@ -5,7 +5,7 @@
 import { EMPTY, throttleWarnings } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
-import { checkTypes, type Calls, type ClientOptions } from '../rpc/index.ts'
+import { checkTypes, type CallOptions, type Calls, type ClientOptions } from '../rpc/index.ts'
 import { codecs } from '../codec.ts'
 import { createConflictBackoff } from '../conflict-backoff.ts'
 import { entryOf, type Entry } from '../keys/entry.ts'
@@ -16,8 +16,9 @@ import { scopeOf, type ViewScope } from '../watches/view-scope.ts'
 import { createWarnOnce } from '../pitfalls.ts'
 import { createShardMap } from './shard-map.ts'
 import { createRouting } from './routing.ts'
-import { createShardedScan, type ShardedScan, type ShardedScanOptions } from './sharded-scan.ts'
+import { createShardedScan, currentShards, type ShardedScan, type ShardedScanOptions } from './sharded-scan.ts'
 import { openShardedWatch, type ShardedWatch, type ShardedWatchOptions } from './sharded-watch.ts'
+import { openSnapshot, type ShardedSnapshot } from './snapshot.ts'
 
 /**
  * A sharded space. Each key is linearizable. A transaction or range deletion must stay within one partition key, the
@@ -35,6 +36,16 @@ export interface ShardedSpace<T = string> extends PartitionView<T> {
    * Reads entries across shards, in key order or its `reverse`. Not a snapshot, but a key that exists throughout appears exactly once.
    */
   scan(options?: ViewRange & ShardedScanOptions): ShardedScan<Entry<T>>
+  /**
+   * Opens a snapshot of all shards at one instant during this call. In a busy space, writes pause for a few round trips.
+   * It needs write permission, and rejects with `contended` if the shards did not stand still in time.
+   *
+   * ```ts
+   * await using snapshot = await client.space('users', { kind: 'sharded' }).snapshot()
+   * for await (const { key, value } of snapshot.scan()) console.log(key, value)
+   * ```
+   */
+  snapshot(options?: CallOptions): Promise<ShardedSnapshot<T>>
   /**
    * Watches a key, a range or (by default) the whole space. Changes under one partition key arrive once and in order;
    * there is no order across shards.
@@ -70,6 +81,8 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
   const map = createShardMap(calls, name)
   const warnOnce = createWarnOnce(calls.world.warn)
   const routing = createRouting(calls, map, onCall, warnOnce)
+  const context = { calls, map, routing }
+  const onClose = new Set([routing.close])
   const dependencies = {
     client: routing.keys,
     pause: createConflictBackoff(calls.world),
@@ -88,8 +101,9 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
       scan({ prefix: under, from, to, ...scanOptions } = {}) {
         checkTypes(scanOptions)
         const range = intervalOf(defined({ prefix: under, from, to }))
-        return createShardedScan({ map, routing }, range, scanOptions, entry)
+        return createShardedScan(currentShards(map, routing), range, scanOptions, entry)
       },
+      snapshot: async (options) => openSnapshot(context, onClose, scope, options),
       watch({ key, prefix: under, from, to, ...watchOptions } = {}) {
         checkTypes(watchOptions)
         const range = defined({ prefix: under, from, to })
@@ -106,5 +120,5 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
       },
     }
   }
-  return { space: viewOf(root as ViewScope<string>, true), close: routing.close }
+  return { space: viewOf(root as ViewScope<string>, true), close: () => onClose.forEach((close) => close()) }
 }

@@ -77,7 +77,13 @@ export class BackupDirectory {
 export async function backUp({ world, client, options }: CommandMachine, context: BackupContext): Promise<SaveReport> {
   const servers = async (queried: Client): Promise<readonly string[]> =>
     memberAddresses(queried, world.clock, options.endpoints)
-  const source = await clusterSource(client, { checksums: world, serializable: false, format: 'skein', servers })
+  const source = await clusterSource(client, {
+    checksums: world,
+    serializable: false,
+    format: 'skein',
+    servers,
+    warn() {},
+  })
   const files = connectObjectBackup(world, options)
   return saveCluster(context, { ...source, files, owner: 'the operator' }).finally(() => files.close())
 }

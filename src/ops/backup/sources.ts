@@ -15,6 +15,8 @@ export type SourceOptions = {
   readonly format: 'skein' | 'etcd'
   /** Resolves with an address for each member. */
   readonly servers: (client: Client) => Promise<readonly string[]>
+  /** Called for a sharded space that was saved, but not at one instant. */
+  readonly warn: (message: string) => void
 }
 
 export const NO_QUORUM_HINT: string =
@@ -57,7 +59,7 @@ export function sourcesOf(
   const sharded = Array.from(shardedSpacesIn(spaces), ([name, shards]) => {
     const source = {
       minRevision: async () => Promise.resolve(0),
-      chunks: () => saveShardedSpace(options.checksums, client, name, shards),
+      chunks: () => saveShardedSpace(options.checksums, client, name, shards, options.warn),
       servers: noOtherServers,
     }
     return [name, source] as const

@@ -236,19 +236,4 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     seeds,
     needs: (drawn) => has(drawn, 'restore'),
   },
-  {
-    name: 'mixed-backup-tears-partition-key',
-    bug: 'after a split, a backup continues at a newer revision inside a partition key',
-    edits: [
-      {
-        file: 'src/ops/backup/formats/sharded-space.ts',
-        text: 'wholePartitions: true',
-        replacement: 'wholePartitions: false',
-      },
-    ],
-    scenario,
-    check: 'outcome',
-    seeds,
-    needs: (drawn) => has(drawn, 'backup'),
-  },
 ]

@@ -18,7 +18,33 @@ const SPLIT_OUTCOME = {
 const PAUSES = 'src/cluster/spaces/sharding/auto-split-backoff.test.ts'
 const CHOICE = 'src/replication/replica/spaces/split-point.test.ts'
 
+const SNAPSHOTS = 'src/cluster/spaces/sharding/snapshots.long.test.ts'
+
 export const SHARDING_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'backup-tears-partition-key',
+    bug: 'without a snapshot, a backup continues at a newer revision inside a partition key',
+    edits: [
+      {
+        file: 'src/ops/backup/formats/sharded-space.ts',
+        text: 'wholePartitions: true',
+        replacement: 'wholePartitions: false',
+      },
+    ],
+    test: { file: SNAPSHOTS, name: 'a backup does not raise the feature level, and tears no partition key without it' },
+  },
+  {
+    name: 'split-discards-pinned-keys',
+    bug: 'a parent shard deletes the moved keys while a snapshot reads them',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/cross-shard.ts',
+        text: 'return pin !== undefined && pin.revision <= revision',
+        replacement: 'return false',
+      },
+    ],
+    test: { file: SNAPSHOTS, name: 'a snapshot outlasts a split and its pin’s TTL, and closing it frees the history' },
+  },
   {
     name: 'wide-token-ahead-of-reader',
     bug: 'a watch’s resume token covers events that are still buffered, so a slow reader that resumes misses changes',

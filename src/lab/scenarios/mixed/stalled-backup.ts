@@ -70,7 +70,11 @@ export async function stalledBackup(operator: OperatorStage, processName: string
       const onPairs = (pairs: readonly BackupPair[]): void => {
         for (const { value } of pairs.filter(isShardedKey)) balances.push(Number(text(value)))
       }
-      const chunks = verifiedChunks({ world }, saveShardedSpace(world, own, SPACE, shards), { onPairs })
+      const chunks = verifiedChunks(
+        { world },
+        saveShardedSpace(world, own, SPACE, shards, () => undefined),
+        { onPairs },
+      )
       while ((await chunks.next()).done !== true);
       return balances
     },

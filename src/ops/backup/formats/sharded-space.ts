@@ -4,7 +4,8 @@
  */
 import type { Result } from '../../../platform/base/index.ts'
 import { compareBytes, concatBytes, EMPTY, equalBytes, LEVELS, SkeinError, utf8 } from '../../../platform/base/index.ts'
-import { codecs, type Client, type SpaceInfo, type ShardedSpace } from '../../../client/index.ts'
+import { codecs, type Client, type Entry, type SpaceInfo, type ShardedSpace } from '../../../client/index.ts'
+import type { ShardedSnapshot } from '../../../client/index.ts'
 import type { BackupPair, HashFunctions, SpaceSettings } from '../../../protocol/wire/index.ts'
 import {
   createBackupEncoder,
@@ -45,6 +46,7 @@ export async function* saveShardedSpace(
   client: Client,
   name: string,
   shards: readonly SpaceInfo[],
+  warn: (message: string) => void,
 ): AsyncGenerator<Uint8Array> {
   const encoder = createBackupEncoder(checksums)
   const record = (kind: number, key: Uint8Array, value: Uint8Array): BackupPair => ({
@@ -57,16 +59,18 @@ export async function* saveShardedSpace(
   const createRequest = CREATE_SHARDED_REQUEST.encode({ name, copies: shards[0]?.wanted ?? 0, cuts: splitKeys })
   yield encoder.block([record(RECORD.parts, EMPTY, createRequest)])
   const space = bytesOf(client, name)
-  // The scan is no snapshot, so it could miss the marker of a restore that completes or begins meanwhile.
+  // A scan without a snapshot could miss the marker of a restore that completes or begins meanwhile.
   const markerAtStart = await space.get(RESTORE_MARKER_KEY)
   const missedMarker = async (): Promise<readonly BackupPair[]> => {
     const marker = markerAtStart ?? (await space.get(RESTORE_MARKER_KEY))
     return marker === undefined ? [] : [record(RECORD.key, MARKER, marker.bytes)]
   }
+  const onNoSnapshot = ({ message }: SkeinError): void =>
+    warn(`the backup of ${name} is consistent only within each partition key, because it has no snapshot: ${message}`)
   let isPastMarker = false
   let block: BackupPair[] = []
   let sizeBytes = 0
-  for await (const { keyBytes, bytes } of space.scan({ wholePartitions: true })) {
+  for await (const { keyBytes, bytes } of entriesOf(space, onNoSnapshot)) {
     // A backup's keys must ascend.
     if (!isPastMarker && compareBytes(keyBytes, MARKER) >= 0) {
       isPastMarker = true
@@ -85,6 +89,38 @@ export async function* saveShardedSpace(
   if (users.length > 0) yield encoder.block([record(RECORD.users, EMPTY, SPACE_USERS_RESPONSE.encode({ users }))])
   yield encoder.block([record(RECORD.settings, EMPTY, encodeSpaceSettings(shards.map(settingsOfInfo)))])
   yield encoder.end()
+}
+
+/** Reads from a snapshot. If there is none, or a full shard compacts it, the rest is read one partition key at a time. */
+async function* entriesOf(
+  space: ShardedSpace<Uint8Array>,
+  onNoSnapshot: (cause: SkeinError) => void,
+): AsyncGenerator<Entry<Uint8Array>> {
+  const options = { wholePartitions: true }
+  let lastKey: Uint8Array | undefined
+  let cause: SkeinError
+  let snapshot: ShardedSnapshot<Uint8Array> | undefined
+  try {
+    snapshot = await space.snapshot()
+    for await (const entry of snapshot.scan(options)) {
+      yield entry
+      lastKey = entry.keyBytes
+    }
+    return
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    const mayContinue = error.code === 'compacted' && error.details['isInsidePartition'] !== true
+    if (snapshot !== undefined && !mayContinue) throw error
+    cause = error
+  } finally {
+    await snapshot?.close()
+  }
+  const lastPartition = lastKey && partitionKeyOf(lastKey)
+  for await (const entry of space.scan({ ...options, from: lastKey ?? EMPTY })) {
+    // The last partition key is complete, and its newer keys would tear it.
+    if (lastPartition === undefined || !equalBytes(partitionKeyOf(entry.keyBytes), lastPartition)) yield entry
+  }
+  onNoSnapshot(cause)
 }
 
 const bytesOf = (client: Client, name: string): ShardedSpace<Uint8Array> =>

@@ -1,0 +1,82 @@
+/** What snapshots, transactions and reads across shards share: calls to one shard, and retries within one deadline. */
+import { failure, refuse, SkeinError } from '../../platform/base/index.ts'
+import type { ShardStep, StepResponse } from '../../protocol/wire/index.ts'
+import { SHARD_PATHS, SHARD_STEP, STEP_RESPONSE } from '../../protocol/wire/index.ts'
+import { createConflictBackoff } from '../conflict-backoff.ts'
+import { checkTypes, type CallOptions, type Calls } from '../rpc/index.ts'
+import { isWrongShard, redirectIn } from './redirects.ts'
+import type { Routing } from './routing.ts'
+import type { Shard, ShardMap } from './shard-map.ts'
+
+export type ShardedCalls = { readonly calls: Calls; readonly map: ShardMap; readonly routing: Routing }
+
+/** Returns the caller's options with the time that is left. */
+export type TimeLeft = () => CallOptions
+
+const MAX_BACKOFF_STEPS = 100
+
+/** Repeats `attempt` while it resolves with undefined. Each time the backoff grows by `backoffSteps`. */
+export async function retryConflicts<T>(
+  { calls }: ShardedCalls,
+  { what, backoffSteps = 1 }: { readonly what: string; readonly backoffSteps?: number },
+  options: CallOptions | undefined,
+  attempt: (left: TimeLeft) => Promise<T | undefined>,
+): Promise<T> {
+  checkTypes(options)
+  const pause = createConflictBackoff(calls.world)
+  const deadlineMs = calls.deadlineOf(options)
+  const leftMs = (): number => deadlineMs - calls.world.clock.monotonicMs()
+  for (let attempts = 1; ; attempts++) {
+    const result = await attempt(() => ({ ...options, timeoutMs: Math.max(1, leftMs()) }))
+    if (result !== undefined) return result
+    await pause(Math.min(attempts * backoffSteps, MAX_BACKOFF_STEPS))
+    if (leftMs() <= 0) refuse('contended', `${what} conflicted with other clients in each of ${attempts} attempts`)
+  }
+}
+
+/** Resolves with undefined, after correcting the shard map, if the shard does not own the call's keys. */
+export async function unlessMoved<T>({ map }: ShardedCalls, shard: Shard, call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call
+  } catch (error) {
+    if (!isWrongShard(error)) throw error
+    const redirect = redirectIn(error)
+    if (redirect === undefined) map.invalidate(shard)
+    else map.learn(shard, redirect.child)
+    return undefined
+  }
+}
+
+/** Sends one step. Only a `commit` changes keys, so only its outcome can be unknown to the application. */
+export async function sendStep(
+  { routing }: ShardedCalls,
+  shard: Shard,
+  step: ShardStep,
+  options: CallOptions,
+): Promise<StepResponse> {
+  const rpc = { path: SHARD_PATHS.step, message: SHARD_STEP.encode(step), writes: true, decode: STEP_RESPONSE.decode }
+  try {
+    return await routing.open(shard).calls.call(rpc, options)
+  } catch (error) {
+    const isUnknown = error instanceof SkeinError && (error.code === 'outcome-unknown' || error.code === 'timed-out')
+    if (!isUnknown || step.type === 'commit') throw error
+    const code = options.signal?.aborted === true ? 'cancelled' : 'unreachable'
+    throw new SkeinError(failure(code, `the shard ${shard.name} did not respond, and no key was changed`), {
+      cause: error,
+    })
+  }
+}
+
+/** Steps that free something have their own time, because they also follow a timeout or a cancellation. */
+const CLEANUP = { timeoutMs: 2_000 } as const
+
+/** Sends a step that the servers take by themselves if it fails. Never rejects. */
+export async function sendCleanup(context: ShardedCalls, shard: Shard, step: ShardStep): Promise<void> {
+  await sendStep(context, shard, step, CLEANUP).catch(() => undefined)
+}
+
+/** Like `Promise.all`, but rejects only once all have settled, so that the caller knows everything that it must free. */
+export async function allSettled<T>(promises: readonly Promise<T>[]): Promise<readonly T[]> {
+  await Promise.allSettled(promises)
+  return Promise.all(promises)
+}
