@@ -79,7 +79,7 @@ export function createdAt(key: Uint8Array, revision: number): Compare {
 }
 
 /** Does what `waiterRequest` asks a server to do. */
-export function waiterAt(waiters: readonly KeyValue[], end: QueueEnd, before = Infinity): KeyValue | undefined {
+export function waiterAt(waiters: readonly KeyValue[], end: QueueEnd, before: number = Infinity): KeyValue | undefined {
   const older = waiters.filter(({ createRevision }) => createRevision < before)
   return older.sort((a, b) => a.createRevision - b.createRevision).at(end === 'oldest' ? 0 : -1)
 }

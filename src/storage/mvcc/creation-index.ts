@@ -58,7 +58,7 @@ export class CreationIndexes {
    * Undefined if no index can answer this kind of request. The request reads at revision `main`. Inside a write,
    * `committed` is the revision before it: an index must not hold changes that may be rolled back.
    */
-  lookUp(request: RangeRequest, main: number, committed = main): Lookup | undefined {
+  lookUp(request: RangeRequest, main: number, committed: number = main): Lookup | undefined {
     if (!isIndexable(request)) return undefined
     const name = `${request.key.length} ${latin1(request.key)}${latin1(request.rangeEnd)}`
     let index: RangeIndex | undefined

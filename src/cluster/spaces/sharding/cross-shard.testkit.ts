@@ -17,7 +17,7 @@ export type Bank = {
   readonly step: (shard: 0 | 1, step: ShardStep) => Promise<StepOutcome>
 }
 
-export async function bank(it: ClusterTest, { isUpgraded = true } = {}): Promise<Bank> {
+export async function bank(it: ClusterTest, { isUpgraded = true }: { isUpgraded?: boolean } = {}): Promise<Bank> {
   await it.leader()
   const client = clientOf(it)
   if (isUpgraded) await client.maintenance.finishUpgrade()
