@@ -1,5 +1,5 @@
 /** Assembles a `Client` from the RPC layer and the feature modules. */
-import { throttleWarnings } from '../platform/base/index.ts'
+import { throttleWarnings, type Warn } from '../platform/base/index.ts'
 import type { World } from '../platform/world/index.ts'
 import { createAvailableSpace, type AvailableSpace } from './available/available.ts'
 import { createAvailableWatches } from './available/available-watch.ts'
@@ -18,9 +18,10 @@ import {
 } from './rpc/index.ts'
 import { checkOptions } from './client-options.ts'
 import { createConflictBackoff } from './conflict-backoff.ts'
-import { createClusterTime } from './primitives/cluster-time.ts'
-import { createCoordination } from './coordination-calls.ts'
+import { createClusterTime, type ClusterTime } from './primitives/cluster-time.ts'
+import { createCoordination, type CoordinationCalls } from './coordination-calls.ts'
 import { createJobWaits } from './queue/dispatch/await-job.ts'
+import type { ObservedRevision } from './queue/producer/push.ts'
 import { createKeyCalls } from './keys/key-calls.ts'
 import { mergeCalls } from './keys/coalescing.ts'
 import { createLeases } from './leases/leases.ts'
@@ -34,10 +35,11 @@ import { openBucket } from './objects/bucket.ts'
 import { createObjectRequests } from './objects/requests.ts'
 import { createSpaceCalls, inSpace } from './spaces.ts'
 import { createForeignLeases } from './leases/foreign-leases.ts'
-import { createTtlLeases } from './leases/ttl-leases.ts'
+import { createTtlLeases, type TtlLeases } from './leases/ttl-leases.ts'
 import type { Client } from './interface.ts'
 import { undo } from './undo/undo.ts'
 import { createUserCalls } from './users.ts'
+import type { ClientEnvironment } from './wait-scope.ts'
 import { scopeOf } from './watches/view-scope.ts'
 import { createView } from './watches/views.ts'
 import { openShardedSpace, type ShardedSpace } from './sharded/sharded-space.ts'
@@ -52,14 +54,8 @@ import { openWatch, type WatchHost } from './watches/watch.ts'
  * ```
  */
 export function connectClient(world: World, options: ClientOptions): Client {
-  checkOptions(options)
-  const calls = withCallReports(createCalls(world, options), options.onCall)
-  const { call, signals } = calls
-  const name = options.name ?? world.processName
-  const leases = createLeases(streamServersOf(calls, true), signals, call, name)
-  const ttlLeases = createTtlLeases(leases.calls.grantLease)
-  const foreignLeases = createForeignLeases(leases.calls, world.clock)
-  const watches = createWatches(calls, () => client)
+  const core = createCore(world, options)
+  const { calls, closed, warnThrottled } = core
 
   /** One client per space, because sessions, watches and leases are per space. */
   const opened = new Map<string, Client>()
@@ -71,6 +67,67 @@ export function connectClient(world: World, options: ClientOptions): Client {
     return { ...own, bucket, space, spaces, scaling, memberList, memberAdd, memberRemove, memberUpdate, memberPromote }
   }
 
+  const objects = createObjectRequests(calls, options.tls, closed)
+  const client: Client = Object.assign(core.client, {
+    ...createCoordination(core.environment, () => client, {
+      ttlLeases: core.ttlLeases,
+      warnSparingly: warnThrottled,
+      closed,
+      time: core.time,
+      lastObserved: core.lastObserved,
+      // Workers long-poll the leader: each server wakes one worker per job, so using several would wake too many.
+      awaitJob: createJobWaits(streamServersOf(calls, true, true), calls.signals, closed),
+    }),
+    bucket: (bucket: string) => openBucket(objects, bucket),
+    space: ((name: string, chosen?: { readonly kind: 'available' | 'sharded' | 'wide' }) => {
+      if (chosen?.kind === 'available') return core.availableSpace(name)
+      if (chosen?.kind === 'sharded' || chosen?.kind === 'wide') return core.shardedSpace(name)
+      const cached = opened.get(name) ?? openSpace(name)
+      opened.set(name, cached)
+      return cached
+    }) as Client['space'],
+    close: () => core.close(opened.values()),
+    [Symbol.asyncDispose]() {
+      client.close()
+      return Promise.resolve()
+    },
+  })
+  const publicClient = withNameChecks(client, warnThrottled)
+  return publicClient
+}
+
+/** The calls that every kind of client has. */
+export type CoreCalls = Omit<
+  Client,
+  keyof CoordinationCalls | 'bucket' | 'space' | 'close' | typeof Symbol.asyncDispose
+>
+
+/** A client's common calls, and what its other features are built from. */
+type Core = {
+  /** Features are added to this object, so that they all call each other through it. */
+  readonly client: CoreCalls
+  readonly calls: Calls
+  readonly environment: ClientEnvironment
+  readonly ttlLeases: TtlLeases
+  readonly time: ClusterTime
+  readonly warnThrottled: Warn
+  readonly closed: AbortSignal
+  readonly lastObserved: () => ObservedRevision
+  readonly availableSpace: (name: string) => AvailableSpace
+  readonly shardedSpace: (name: string) => ShardedSpace
+  /** Also closes `children`, the clients of other strong spaces. */
+  readonly close: (children: Iterable<Client>) => void
+}
+
+export function createCore(world: World, options: ClientOptions): Core {
+  checkOptions(options)
+  const calls = withCallReports(createCalls(world, options), options.onCall)
+  const { call, signals } = calls
+  const name = options.name ?? world.processName
+  const leases = createLeases(streamServersOf(calls, true), signals, call, name)
+  const ttlLeases = createTtlLeases(leases.calls.grantLease)
+  const foreignLeases = createForeignLeases(leases.calls, world.clock)
+  const watches = createWatches(calls, () => client)
   const availableSpaces = createAvailableSpaces(world, options)
   const shardedSpaces = createShardedSpaces(calls, options.onCall)
   const closing = new AbortController()
@@ -88,18 +145,8 @@ export function connectClient(world: World, options: ClientOptions): Client {
     ...(normalizeStack && { normalizeStack }),
   }
   const time = createClusterTime(world, calls.connections)
-  const objects = createObjectRequests(calls, options.tls, closing.signal)
-  const client: Client = {
+  const client: CoreCalls = {
     ...leases.calls,
-    ...createCoordination(environment, () => client, {
-      ttlLeases,
-      warnSparingly: warnThrottled,
-      closed: closing.signal,
-      time,
-      lastObserved: () => ({ revision: calls.cluster.last.revision, atMs: calls.cluster.lastMs }),
-      // Workers long-poll the leader: each server wakes one worker per job, so using several would wake too many.
-      awaitJob: createJobWaits(streamServersOf(calls, true, true), signals, closing.signal),
-    }),
     ...createMemberCalls(call),
     ...createKeyCalls(call, { ttlLeases, foreignLeases }, warnOnce, () => client),
     undo: async (given) => undo({ call, client, pinHistory: leases.pinHistory, warn: warnThrottled }, given),
@@ -110,32 +157,30 @@ export function connectClient(world: World, options: ClientOptions): Client {
     spaces: createSpaceCalls(call),
     scaling: createScalingCalls(call),
     ...createBucketCalls(call),
-    bucket: (bucket) => openBucket(objects, bucket),
-    space: ((name: string, chosen?: { readonly kind: 'available' | 'sharded' | 'wide' }) => {
-      if (chosen?.kind === 'available') return availableSpaces.space(name)
-      if (chosen?.kind === 'sharded' || chosen?.kind === 'wide') return shardedSpaces.space(name)
-      const cached = opened.get(name) ?? openSpace(name)
-      opened.set(name, cached)
-      return cached
-    }) as Client['space'],
-    close() {
+  }
+  mergeCalls(world, client, time)
+  return {
+    client,
+    calls,
+    environment,
+    ttlLeases,
+    time,
+    warnThrottled,
+    closed: closing.signal,
+    lastObserved: () => ({ revision: calls.cluster.last.revision, atMs: calls.cluster.lastMs }),
+    availableSpace: availableSpaces.space,
+    shardedSpace: shardedSpaces.space,
+    close(children) {
       closing.abort()
       availableSpaces.close()
       shardedSpaces.close()
-      for (const space of opened.values()) space.close()
+      for (const child of children) child.close()
       watches.close()
       leases.close()
       calls.invoker.close()
       calls.direct?.close()
     },
-    [Symbol.asyncDispose]() {
-      client.close()
-      return Promise.resolve()
-    },
   }
-  mergeCalls(world, client, time)
-  const publicClient = withNameChecks(client, warnThrottled)
-  return publicClient
 }
 
 type OpenedSpaces<Space> = { readonly space: (name: string) => Space; readonly close: () => void }
@@ -190,7 +235,7 @@ function createShardedSpaces(calls: Calls, onCall: ClientOptions['onCall']): Ope
 }
 
 /** Watches use two streams, with and without `requireLeader`, because a leaderless server rejects a whole stream. */
-function createWatches(calls: Calls, clientOf: () => Client): { watch: Client['watch']; close: () => void } {
+function createWatches(calls: Calls, clientOf: () => CoreCalls): { watch: Client['watch']; close: () => void } {
   const requiringLeader = createWatchStreams(streamServersOf(calls, true))
   const anyServer = createWatchStreams(streamServersOf(calls, false))
   const host: WatchHost = {

@@ -13,6 +13,7 @@
 export type * from './public-types.ts'
 export type { Exchange } from './available/exchange.ts'
 export { keyAfter, prefixEnd } from './bytes.ts'
+export { connectAdminClient, type AdminClient } from './admin-client.ts'
 export { connectClient } from './client.ts'
 export { freeQuotaBytes } from './keys/free-quota.ts'
 export { createHttpReader, httpGetText } from './http-get.ts'

@@ -33,6 +33,7 @@ const FEATURES: Readonly<Record<string, readonly string[]>> = {
 }
 /** The files that join the features to one client. No others import them. */
 const JOINS: readonly string[] = [
+  'admin-client.ts',
   'client.ts',
   'coordination-calls.ts',
   'index.ts',

@@ -5,9 +5,9 @@
 import {
   type AvailableSpace,
   type CallOptions,
-  type Client,
+  type AdminClient,
   type ClientOptions,
-  connectClient,
+  connectAdminClient,
   type ShardedSpace,
   type SpaceInfo,
   type UserOptions,
@@ -36,7 +36,7 @@ export interface Cluster {
   readonly servers: readonly Server[]
   readonly large: LargeCluster | undefined
   /** The client of a strong space. Do not cache it: a login or a failover replaces it. */
-  client(space: string): Client
+  client(space: string): AdminClient
   /** The client of an available space. Do not cache it: a login or a failover replaces it. */
   available(space: string): AvailableSpace
   /** The client of a sharded space. Do not cache it either. */
@@ -73,9 +73,9 @@ export function createCluster(
   let ownId: bigint | undefined
   let offset = 0
   const users = new Map<string, UserOptions>()
-  const clients = new Map<string, Client>()
+  const clients = new Map<string, AdminClient>()
   /** Clients of available and sharded spaces. Separate from `clients`, because these name the space in each call. */
-  const namingClients = new Map<string, Client>()
+  const namingClients = new Map<string, AdminClient>()
   const readText = createTextReader(world, isSecure)
   const listeners = new Set<(isLogin: boolean) => void>()
 
@@ -96,18 +96,18 @@ export function createCluster(
     ...(auth !== undefined && { auth }),
     ...(space !== HOME && { metadata: { 'skein-space': space } }),
   })
-  const client = (space: string): Client => {
-    const known = clients.get(space) ?? connectClient(world, optionsOf(space))
+  const client = (space: string): AdminClient => {
+    const known = clients.get(space) ?? connectAdminClient(world, optionsOf(space))
     clients.set(space, known)
     return known
   }
-  const namingClient = (space: string): Client => {
+  const namingClient = (space: string): AdminClient => {
     const known =
-      namingClients.get(space) ?? connectClient(world, { ...optionsOf(HOME), endpoints: endpointsOf(space) })
+      namingClients.get(space) ?? connectAdminClient(world, { ...optionsOf(HOME), endpoints: endpointsOf(space) })
     namingClients.set(space, known)
     return known
   }
-  const retire = (all: Map<string, Client>, space: string): void => {
+  const retire = (all: Map<string, AdminClient>, space: string): void => {
     const old = all.get(space)
     all.delete(space)
     if (old !== undefined) setTimeout(() => old.close(), GRACE_MS)
@@ -157,8 +157,8 @@ export function createCluster(
     own,
     isSecure,
     client,
-    available: (space) => namingClient(space).space(space, { kind: 'available' }),
-    sharded: (space) => namingClient(space).space(space, { kind: 'sharded' }),
+    available: (space) => namingClient(space).availableSpace(space),
+    sharded: (space) => namingClient(space).shardedSpace(space),
     closeOtherClients(space) {
       for (const all of [clients, namingClients])
         for (const name of all.keys()) if (name !== HOME && name !== space) retire(all, name)
@@ -189,7 +189,7 @@ export function createCluster(
     userOf: (space) => users.get(space)?.username,
     async login(space, user) {
       if (user !== undefined) {
-        const trial = connectClient(world, optionsOf(space, user))
+        const trial = connectAdminClient(world, optionsOf(space, user))
         try {
           await trial.users.login(user.username, user.password)
         } finally {

@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import {
   type CallOptions,
-  type Client,
+  type AdminClient,
   codecs,
   type JobLabels,
   jobLabels,
@@ -25,7 +25,7 @@ type ListedJob = Partial<JobSummary> & Pick<JobSummary, 'id'>
 type JobSource = {
   readonly columns: { readonly detail?: string; readonly time: string }
   readonly list: (
-    client: Client,
+    client: AdminClient,
     queue: string,
     options: CallOptions & { readonly limit: number },
   ) => Promise<readonly ListedJob[]>

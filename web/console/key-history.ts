@@ -1,6 +1,6 @@
 /** Reads the latest changes to key ranges that pass a filter, newest first. */
 import { latin1 } from '../../src/platform/base/index.ts'
-import { type Client, type Keys, type PastChange, queueNameIn } from '../../src/client/index.ts'
+import { type AdminClient, type Keys, type PastChange, queueNameIn } from '../../src/client/index.ts'
 import { escapeBytes } from './escape.ts'
 
 export type ChangeKind = 'created' | 'changed' | 'deleted'
@@ -38,7 +38,7 @@ const BYTES_PER_CHANGE = 80 * 1024
 const READ_MS = 5_000
 
 export async function readKeyHistory(
-  client: Client,
+  client: AdminClient,
   { ranges, filter, most }: KeyHistoryRequest,
   signal: AbortSignal,
 ): Promise<KeyHistory> {

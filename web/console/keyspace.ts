@@ -1,6 +1,6 @@
 /** Reads and writes the keys of a strong or a sharded space in the same way. */
 import {
-  type Client,
+  type AdminClient,
   codecs,
   type Entry,
   type ShardedSpace,
@@ -36,7 +36,7 @@ export function useKeyspace(): () => Keyspace {
   return () => (kind === 'wide' ? sharded(cluster.sharded(route.space)) : strong(cluster.client(route.space)))
 }
 
-function strong(client: Client): Keyspace {
+function strong(client: AdminClient): Keyspace {
   return {
     list: (range, limit, { serializable, signal }) =>
       client.range({ ...range, ...SIZES, limit, withoutCount: true, serializable }, { timeoutMs: READ_MS, signal }),

@@ -1,6 +1,6 @@
 /** Lists the objects in a bucket's folder and an object's versions, and gets an object's URLs. */
 import { utf8 } from '../../src/platform/base/index.ts'
-import type { Client, ListedObject, ObjectVersion } from '../../src/client/index.ts'
+import type { AdminClient, ListedObject, ObjectVersion } from '../../src/client/index.ts'
 import { commandOf } from './command.tsx'
 
 /** `folder` is empty for the bucket's root, and otherwise ends with a slash. */
@@ -10,11 +10,11 @@ export type ObjectName = { readonly bucket: string; readonly key: string }
 
 /** Paginates until there are `most` entries, because servers cap the page size. */
 export async function listObjects(
-  buckets: Pick<Client['buckets'], 'listObjects'>,
+  buckets: Pick<AdminClient['buckets'], 'listObjects'>,
   { bucket, folder }: FolderPlace,
   most: number,
   signal: AbortSignal,
-): ReturnType<Client['buckets']['listObjects']> {
+): ReturnType<AdminClient['buckets']['listObjects']> {
   const entries: ListedObject[] = []
   for (let after = ''; ;) {
     const page = await buckets.listObjects(bucket, { prefix: folder, after, limit: most - entries.length, signal })
@@ -25,11 +25,11 @@ export async function listObjects(
 }
 
 export async function listVersions(
-  buckets: Pick<Client['buckets'], 'objectVersions'>,
+  buckets: Pick<AdminClient['buckets'], 'objectVersions'>,
   { bucket, key }: ObjectName,
   most: number,
   signal: AbortSignal,
-): ReturnType<Client['buckets']['objectVersions']> {
+): ReturnType<AdminClient['buckets']['objectVersions']> {
   const versions: ObjectVersion[] = []
   for (let after = ''; ;) {
     const page = await buckets.objectVersions(bucket, key, { after, limit: most - versions.length, signal })
@@ -54,16 +54,16 @@ export const publicUrl = (object: ObjectName): string =>
   urlOf(object, `/${object.bucket}/${object.key.split('/').map(encodeURIComponent).join('/')}`)
 
 export async function downloadUrl(
-  buckets: Pick<Client['buckets'], 'presign'>,
+  buckets: Pick<AdminClient['buckets'], 'presign'>,
   object: ObjectName,
-  options: Parameters<Client['buckets']['presign']>[3],
+  options: Parameters<AdminClient['buckets']['presign']>[3],
 ): Promise<string> {
   return urlOf(object, await buckets.presign(object.bucket, object.key, location.host, options))
 }
 
 /** Makes the browser save an object, by default its current version. */
 export async function download(
-  buckets: Pick<Client['buckets'], 'presign'>,
+  buckets: Pick<AdminClient['buckets'], 'presign'>,
   object: ObjectName,
   version?: string,
 ): Promise<void> {
@@ -75,7 +75,7 @@ export async function download(
 
 /** Returns the URL path to which this page, and no other origin, can upload an object. */
 export async function uploadPath(
-  buckets: Pick<Client['buckets'], 'presign'>,
+  buckets: Pick<AdminClient['buckets'], 'presign'>,
   bucket: string,
   key: string,
 ): Promise<string> {

@@ -6,7 +6,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatQuotaUse, formatSize } from '../../src/ops/health/index.ts'
 import { text, utf8 } from '../../src/platform/base/index.ts'
-import type { BucketSize, Client, ListedObject } from '../../src/client/index.ts'
+import type { BucketSize, AdminClient, ListedObject } from '../../src/client/index.ts'
 import { BucketDetails } from './bucket-details.tsx'
 import { Action } from './action.tsx'
 import { HOME } from './cluster.ts'
@@ -146,7 +146,7 @@ function BucketTable({
   buckets,
   sizes,
 }: {
-  readonly buckets: Awaited<ReturnType<Client['buckets']['list']>>
+  readonly buckets: Awaited<ReturnType<AdminClient['buckets']['list']>>
   readonly sizes: Sizes
 }): JSX.Element {
   return (

@@ -1,7 +1,7 @@
 /** The context of every view: the cluster, the current route and the confirmation dialog. */
 import { createContext, type JSX } from 'preact'
 import { useContext } from 'preact/hooks'
-import type { Client, SpaceInfo } from '../../src/client/index.ts'
+import type { AdminClient, SpaceInfo } from '../../src/client/index.ts'
 import type { Cluster } from './cluster.ts'
 import type { Confirmation } from './confirm-dialog.tsx'
 import type { IconName } from './controls.tsx'
@@ -44,7 +44,7 @@ export function usePage(): Page {
 }
 
 /** The current space's client, which changes after a failover. */
-export function useClient(): Client {
+export function useClient(): AdminClient {
   const { cluster, route } = usePage()
   return cluster.client(route.space)
 }

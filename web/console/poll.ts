@@ -3,7 +3,7 @@
  * overload a server.
  */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Client } from '../../src/client/index.ts'
+import type { AdminClient } from '../../src/client/index.ts'
 import { usePage } from './page.tsx'
 
 /** A poll's state. The last value and its time are kept when a later request fails. */
@@ -34,7 +34,7 @@ export const BACKOFF_FACTOR = 20
  * failover. `ask` may call `show` with a partial result.
  */
 export function usePoll<T>(
-  ask: (client: Client, signal: AbortSignal, show: (value: T) => void) => Promise<T>,
+  ask: (client: AdminClient, signal: AbortSignal, show: (value: T) => void) => Promise<T>,
   inputs: readonly unknown[],
   pace: PollInterval<T> = {},
 ): PollState<T> {

@@ -2,7 +2,7 @@
 import { formatDuration } from '../../src/ops/health/index.ts'
 import {
   type ActiveJob,
-  type Client,
+  type AdminClient,
   codecs,
   type FlowStatus,
   flowStatus,
@@ -47,7 +47,7 @@ export type QueueFacts = {
   readonly idle: readonly IdleWorker[]
 }
 
-export async function readQueue(client: Client, name: string, signal: AbortSignal): Promise<QueueFacts> {
+export async function readQueue(client: AdminClient, name: string, signal: AbortSignal): Promise<QueueFacts> {
   const options = { timeoutMs: READ_MS, signal }
   const queue = client.queue(name, codecs.bytes)
   const [counts, settings] = await Promise.all([queue.counts(options), queue.settings(options)])

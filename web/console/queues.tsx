@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { EMPTY, SkeinError, text, utf8 } from '../../src/platform/base/index.ts'
-import { type Client, listQueuesIn } from '../../src/client/index.ts'
+import { type AdminClient, listQueuesIn } from '../../src/client/index.ts'
 import { Command } from './command.tsx'
 import { Badge } from './controls.tsx'
 import { escapeText } from './escape.ts'
@@ -30,7 +30,7 @@ export function Queues(): JSX.Element {
 type Listed = QueueFacts | { readonly name: string; readonly problem: string }
 
 /** Reads a queue's state. A name collision, or a role that covers only part of a queue, must not hide the other queues. */
-async function readListed(client: Client, name: string, signal: AbortSignal): Promise<Listed> {
+async function readListed(client: AdminClient, name: string, signal: AbortSignal): Promise<Listed> {
   try {
     return await readQueue(client, name, signal)
   } catch (error) {

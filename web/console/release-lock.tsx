@@ -4,7 +4,7 @@
  */
 import type { JSX } from 'preact'
 import { equalBytes } from '../../src/platform/base/index.ts'
-import type { Client, Contender } from '../../src/client/index.ts'
+import type { AdminClient, Contender } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { Command } from './command.tsx'
 import { escapeBytes } from './escape.ts'
@@ -63,7 +63,7 @@ export function ReleaseLock({ name, held, onDone }: Props): JSX.Element {
 
 /** Returns the keys attached to the holder's lease, or undefined if it no longer holds the lock. */
 async function readLeaseKeys(
-  client: Client,
+  client: AdminClient,
   { key, lease, token }: Contender,
 ): Promise<readonly Uint8Array[] | undefined> {
   const options = { timeoutMs: READ_MS }

@@ -1,5 +1,5 @@
 /** Fetches every server's status and the list of spaces, and runs the health checks of `skein doctor` on them. */
-import type { Client, SpaceInfo } from '../../src/client/index.ts'
+import type { AdminClient, SpaceInfo } from '../../src/client/index.ts'
 import {
   type Commands,
   examineResponses,
@@ -92,7 +92,7 @@ async function scrapeAll(
   )
 }
 
-async function ask(client: Client, address: string): Promise<MemberResponse & { readonly why?: unknown }> {
+async function ask(client: AdminClient, address: string): Promise<MemberResponse & { readonly why?: unknown }> {
   const beganMs = performance.now()
   try {
     const status = await client.status(address, { timeoutMs: REQUEST_TIMEOUT_MS })

@@ -3,7 +3,7 @@
  * gap and resumes at the oldest remaining revision.
  */
 import { SkeinError, text } from '../../src/platform/base/index.ts'
-import type { AvailableChange, AvailableSpace, Client, ShardedSpace, WatchEvent } from '../../src/client/index.ts'
+import type { AvailableChange, AvailableSpace, AdminClient, ShardedSpace, WatchEvent } from '../../src/client/index.ts'
 import { codecs } from '../../src/client/index.ts'
 import { escapeText, escapeBytes } from './escape.ts'
 import { keyValueOf } from './keyspace.ts'
@@ -27,7 +27,7 @@ export type OnLines = (lines: readonly Line[]) => void
 export type ResumePoint = { revision?: number; token?: string | undefined }
 
 export async function watchStrong(
-  client: Client,
+  client: AdminClient,
   range: KeyRange,
   place: ResumePoint,
   onLines: OnLines,

@@ -127,7 +127,7 @@ export function createQueues(given: QueueDependencies): Queues {
 }
 
 /** Replaces the wall clock with cluster time, so that producers' and workers' clock skew does not matter. */
-function withClusterTime({ world, time }: QueueDependencies): ClientEnvironment {
+function withClusterTime({ world, time }: AdminDependencies): ClientEnvironment {
   const { clock } = world
   return {
     ...world,
@@ -174,14 +174,69 @@ function dispatcherFor(
 }
 
 function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec<T>): JobQueue<T, R> {
-  const { client, warnSparingly } = parts
+  const { client } = parts
   const { records, pusher } = known
-  const encode = (value: T): Uint8Array => encodeValue(codec, keyIn(records.jobs, ''), value)
   const taking = async (options: HoldOptions & WaitOptions, waits: boolean): Promise<Job<T> | undefined> => {
     const [attempt] = await dispatcherFor(parts, known, options).take(options, waits)
     attempt?.startTimeLimit()
     return attempt && jobOf(attempt, codec)
   }
+  return {
+    ...adminCalls<T, R>(parts, known, codec),
+    async take(options = {}) {
+      const job = await taking(options, true)
+      if (job === undefined) throw new SkeinError(failure('internal', 'a blocking take returned without a job'))
+      return job
+    },
+    tryTake: async (options = {}) => taking(options, false),
+    work(handle, options = {}) {
+      const { ttlSeconds } = options
+      const dispatcher = (): Dispatcher => dispatcherFor(parts, known, ttlSeconds === undefined ? {} : { ttlSeconds })
+      const name = `the function onEvent of a worker of ${records.name}`
+      const onEvent = options.onEvent ? callback(parts.world.warn, name, options.onEvent) : undefined
+      return known.scheduler(startWork(dispatcher, callbacksOf(codec, handle, onEvent), options), options)
+    },
+    repeat(tick, schedule, value, given = {}) {
+      checkTypes(given)
+      encodeWritableName('the name of the repeated job', tick)
+      checkGroup(given.group)
+      const { onError, makeUpMs, catchUpMs = makeUpMs, ...options } = given
+      const { world, closed, time } = parts
+      const trouble = createErrorReporter(
+        world,
+        `the repeated job ${tick} of the queue ${records.name} cannot be added`,
+        onError,
+      )
+      const bytes = encodeValue(codec, keyIn(records.jobs, ''), value)
+      const jobAt = (atMs: number): Operation<unknown> =>
+        pusher.operation(bytes, { ...options, id: tickJobId(tick, atMs), atMs })
+      return repeatJob(
+        { client, records, world, closed, time, jobAt, catchUpMs: catchUpMs ?? CATCH_UP_MS, trouble },
+        tick,
+        schedule,
+      )
+    },
+  }
+}
+
+/** A queue without the calls that run in the background: workers, claims and `repeat`. */
+export type AdminQueue<T, R = unknown> = Omit<JobQueue<T, R>, 'take' | 'tryTake' | 'work' | 'repeat'>
+type AdminDependencies = Pick<QueueDependencies, 'world' | 'client' | 'time' | 'warnSparingly' | 'heard'>
+
+export function openAdminQueue<T>(given: AdminDependencies, name: Bytes, codec: Codec<T>): AdminQueue<T> {
+  const parts = { ...given, world: withClusterTime(given) }
+  const queue = { records: recordsOf(parts.client, name), batching: { isOn: false, recheckMs: 0 } }
+  return adminCalls(parts, { ...queue, pusher: createPusher(parts.world, parts.client, queue, parts.heard) }, codec)
+}
+
+function adminCalls<T, R>(
+  parts: AdminDependencies,
+  known: Pick<KnownQueue, 'records' | 'batching' | 'pusher'>,
+  codec: Codec<T>,
+): AdminQueue<T, R> {
+  const { client, warnSparingly } = parts
+  const { records, pusher } = known
+  const encode = (value: T): Uint8Array => encodeValue(codec, keyIn(records.jobs, ''), value)
   return {
     async push(value: T, options: SinglePushOptions & WithOutcome = {}) {
       const bytes = encode(value)
@@ -209,19 +264,6 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
     purge: async (options) => purgeJobs({ client, records }, options),
     groups: async (options) => (await readFlowStatus(client, records, () => parts.time.wallMs(), options)).groups,
     result: async (id, options = {}) => (await awaitResult({ ...parts, records }, id, options)) as never,
-    async take(options = {}) {
-      const job = await taking(options, true)
-      if (job === undefined) throw new SkeinError(failure('internal', 'a blocking take returned without a job'))
-      return job
-    },
-    tryTake: async (options = {}) => taking(options, false),
-    work(handle, options = {}) {
-      const { ttlSeconds } = options
-      const dispatcher = (): Dispatcher => dispatcherFor(parts, known, ttlSeconds === undefined ? {} : { ttlSeconds })
-      const name = `the function onEvent of a worker of ${records.name}`
-      const onEvent = options.onEvent ? callback(parts.world.warn, name, options.onEvent) : undefined
-      return known.scheduler(startWork(dispatcher, callbacksOf(codec, handle, onEvent), options), options)
-    },
     async size(options) {
       return countReadyJobs(client, records, options)
     },
@@ -239,26 +281,6 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
         await retryDeadJob(client, records, { id, value: value === undefined ? undefined : encode(value) }, options)
       },
       delete: async (id, options) => deleteDeadJob(client, records, id, options),
-    },
-    repeat(tick, schedule, value, given = {}) {
-      checkTypes(given)
-      encodeWritableName('the name of the repeated job', tick)
-      checkGroup(given.group)
-      const { onError, makeUpMs, catchUpMs = makeUpMs, ...options } = given
-      const { world, closed, time } = parts
-      const trouble = createErrorReporter(
-        world,
-        `the repeated job ${tick} of the queue ${records.name} cannot be added`,
-        onError,
-      )
-      const bytes = encode(value)
-      const jobAt = (atMs: number): Operation<unknown> =>
-        pusher.operation(bytes, { ...options, id: tickJobId(tick, atMs), atMs })
-      return repeatJob(
-        { client, records, world, closed, time, jobAt, catchUpMs: catchUpMs ?? CATCH_UP_MS, trouble },
-        tick,
-        schedule,
-      )
     },
     done: {
       get: async (id, options) => doneJob({ client, records }, codec, id, options),

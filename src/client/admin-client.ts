@@ -1,0 +1,33 @@
+/**
+ * The client of an operator's tool. It inspects and changes data, but runs no worker, holds no lock and transfers no
+ * object, so a bundler leaves that code out of the console.
+ */
+import type { World } from '../platform/world/index.ts'
+import type { AvailableSpace } from './available/available.ts'
+import { createCore, type CoreCalls } from './client.ts'
+import type { Codec } from './codec.ts'
+import { openAdminQueue, type AdminQueue } from './queue/job-queue.ts'
+import type { ClientOptions } from './rpc/index.ts'
+import type { ShardedSpace } from './sharded/sharded-space.ts'
+
+export type AdminClient = CoreCalls & {
+  queue<T>(name: string, codec: Codec<T>): AdminQueue<T>
+  availableSpace(name: string): AvailableSpace
+  shardedSpace(name: string): ShardedSpace
+  close(): void
+}
+
+export function connectAdminClient(world: World, options: ClientOptions): AdminClient {
+  const { client, environment, time, warnThrottled, lastObserved, availableSpace, shardedSpace, close } = createCore(
+    world,
+    options,
+  )
+  const host = { world: environment, client, time, warnSparingly: warnThrottled, heard: lastObserved }
+  return {
+    ...client,
+    queue: (name, codec) => openAdminQueue(host, name, codec),
+    availableSpace,
+    shardedSpace,
+    close: () => close([]),
+  }
+}
