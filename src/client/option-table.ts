@@ -286,6 +286,7 @@ const BUCKETS: Table<Client['buckets']> = {
   makePublic: [1, { ...CALL, prefix: true }],
   makePrivate: [1, { ...CALL, prefix: true }],
   restoring: [0, CALL],
+  quota: [0, CALL],
   undelete: [2, { ...CALL, prefix: true, dryRun: true, expired: true, allowPublic: true, onExpiration: true }],
   listObjects: [1, LIST_OBJECTS],
   files: [1, LIST_OBJECTS],
