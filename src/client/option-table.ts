@@ -209,7 +209,8 @@ const VALUES: Table<AvailableValues> = {
 const SHARDED_SPACE: Table<ShardedSpace> = {
   get: VIEW.get,
   put: VIEW.put,
-  getMany: VIEW.getMany,
+  getMany: [1, { ...READ, acrossPartitions: true }],
+  txn: [0, { acrossPartitions: true }],
   delete: VIEW.delete,
   deleteRange: VIEW.deleteRange,
   update: VIEW.update,

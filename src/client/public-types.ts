@@ -116,7 +116,7 @@ export type { CallOptions, CallReport, ClientOptions, HedgeOptions, ReadOptions,
 export type { ScalingCalls } from './scaling.ts'
 export type { ServerCalls } from './server-calls.ts'
 export type { ShardedScan, ShardedScanOptions } from './sharded/sharded-scan.ts'
-export type { ShardedBatch, ShardedSpace, ShardedView } from './sharded/sharded-space.ts'
+export type { PartitionOptions, ShardedBatch, ShardedSpace, ShardedView } from './sharded/sharded-space.ts'
 export type { ShardedSnapshot } from './sharded/snapshot.ts'
 export type { ShardedWatch, ShardedWatchOptions } from './sharded/sharded-watch.ts'
 export type {

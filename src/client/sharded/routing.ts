@@ -3,7 +3,7 @@
  * after a shard rejected it without effect. A write with an unknown outcome never moves to another shard, which could
  * not deduplicate it.
  */
-import { failure, refuse, SkeinError } from '../../platform/base/index.ts'
+import { failure, refuse, SkeinError, type Failure } from '../../platform/base/index.ts'
 import { keysOfTransaction, rejectCrossPartition, type KeyInterval } from '../../protocol/wire/index.ts'
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
 import {
@@ -129,7 +129,7 @@ export function createRouting(
   }
 }
 
-const WITHOUT_LEASES = failure('space-kind', 'a sharded space has no leases, so its keys cannot expire')
+export const WITHOUT_LEASES: Failure = failure('space-kind', 'a sharded space has no leases, so its keys cannot expire')
 
 const rejectLease = async (): Promise<never> => Promise.reject(new SkeinError(WITHOUT_LEASES))
 const NO_LEASES: Parameters<typeof createKeyCalls>[1] = {

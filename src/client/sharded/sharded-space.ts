@@ -5,25 +5,34 @@
 import { EMPTY, throttleWarnings } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
-import { checkTypes, type CallOptions, type Calls, type ClientOptions } from '../rpc/index.ts'
+import { checkTypes, type CallOptions, type Calls, type ClientOptions, type ReadOptions } from '../rpc/index.ts'
 import { codecs } from '../codec.ts'
 import { createConflictBackoff } from '../conflict-backoff.ts'
 import { entryOf, type Entry } from '../keys/entry.ts'
 import type { ViewRange } from '../keys/operations.ts'
+import { createTransaction, type Transaction } from '../keys/transaction.ts'
 import type { ViewEvent, ViewOptions } from '../watches/view-types.ts'
 import { createPartitionView, defined, viewBatch, type PartitionView } from '../watches/views.ts'
 import { scopeOf, type ViewScope } from '../watches/view-scope.ts'
 import { createWarnOnce } from '../pitfalls.ts'
+import { readAcrossPartitions } from './cross-shard-read.ts'
+import { commitAcrossPartitions } from './cross-shard-txn.ts'
 import { createShardMap } from './shard-map.ts'
 import { createRouting } from './routing.ts'
 import { createShardedScan, currentShards, type ShardedScan, type ShardedScanOptions } from './sharded-scan.ts'
 import { openShardedWatch, type ShardedWatch, type ShardedWatchOptions } from './sharded-watch.ts'
 import { openSnapshot, type ShardedSnapshot } from './snapshot.ts'
 
+/** The option of `txn` and `getMany` in a sharded space. */
+export type PartitionOptions = {
+  /** Allows up to 16 partition keys, in any shards, and 128 keys. Experimental. Default: false. */
+  readonly acrossPartitions?: boolean
+}
+
 /**
  * A sharded space. Each key is linearizable. A transaction or range deletion must stay within one partition key, the
  * prefix through the first `/` (`ann/profile` and `ann/orders/7` share one), or it rejects with `folders-apart`.
- * Revisions are per shard, so compare them only for the same key.
+ * `txn` and `getMany` lift that rule with `acrossPartitions`. Revisions are per shard, so compare them only for the same key.
  *
  * ```ts
  * const users = client.space('users', { kind: 'sharded' })
@@ -32,6 +41,26 @@ import { openSnapshot, type ShardedSnapshot } from './snapshot.ts'
  * ```
  */
 export interface ShardedSpace<T = string> extends PartitionView<T> {
+  /**
+   * Begins a transaction. With `acrossPartitions` it is atomic and strictly serializable across shards, by two-phase
+   * commit. It then takes only compares of single keys, `op.put` and `op.delete`, and no `else`. Its `revision` is that
+   * of one of the shards. It rejects with `contended` if its keys stay locked until the deadline.
+   *
+   * ```ts
+   * const users = client.space('users', { kind: 'sharded' })
+   * const { succeeded } = await users
+   *   .txn({ acrossPartitions: true })
+   *   .if(users.when('ann/ticket').exists())
+   *   .do(users.op.delete('ann/ticket'), users.op.put('zoe/ticket', 'row 7'))
+   *   .commit()
+   * ```
+   */
+  txn(options?: PartitionOptions): Transaction
+  /**
+   * Reads keys at one instant. Results are in the order given, with undefined for missing keys. With `acrossPartitions`
+   * it takes no locks, and rejects with `contended` if the keys keep changing until the deadline.
+   */
+  getMany(keys: readonly Bytes[], options?: ReadOptions & PartitionOptions): Promise<readonly (Entry<T> | undefined)[]>
   /**
    * Reads entries across shards, in key order or its `reverse`. Not a snapshot, but a key that exists throughout appears exactly once.
    */
@@ -96,8 +125,18 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
   const viewOf = <T>(scope: ViewScope<T>, allNameCodecs: boolean): ShardedView<T> => {
     const { prefix, intervalOf, keyOf } = scope.naming
     const entry = (kv: KeyValue): Entry<T> => entryOf(scope.codec, prefix.length, kv)
+    const inPartition = createPartitionView(dependencies, scope)
     return {
-      ...createPartitionView(dependencies, scope),
+      ...inPartition,
+      txn(options) {
+        if (options?.acrossPartitions !== true) return inPartition.txn()
+        return createTransaction(async (request, given) => commitAcrossPartitions(context, request, given), warnOnce)
+      },
+      async getMany(keys, options) {
+        if (options?.acrossPartitions !== true) return inPartition.getMany(keys, options)
+        const found = await readAcrossPartitions(context, keys.map(keyOf), options)
+        return found.map((kv) => kv && entry(kv))
+      },
       scan({ prefix: under, from, to, ...scanOptions } = {}) {
         checkTypes(scanOptions)
         const range = intervalOf(defined({ prefix: under, from, to }))

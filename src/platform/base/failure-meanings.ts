@@ -18,7 +18,7 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
   'no-slot': 'The scaling policy has no place for this server.',
   'too-many-spaces': 'The cluster has reached its limit of spaces.',
   'folders-apart':
-    'A transaction in a sharded space must stay within one partition key: the key prefix up to the first slash.',
+    'By default, a transaction in a sharded space must stay within one partition key: the key prefix up to the first slash.',
   'part-moved': 'The shard no longer owns these keys. Nothing was changed.',
   following: 'The cluster is replicating from an etcd, and rejects clients until the cutover.',
   restoring: 'The space is being restored from a backup, and rejects clients until that completes.',

@@ -118,7 +118,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   'no-slot': kind(false, 'Raise the minimum with `skein scale --min N`, or end the policy with `skein scale --off`.'),
   'folders-apart': kind(
     false,
-    'Give the keys one partition key, as in `ann/profile` and `ann/orders`, or use a strong space.',
+    'Give the keys one partition key, as in `ann/profile` and `ann/orders`, or pass `acrossPartitions: true` to `txn` or `getMany`.',
   ),
   'part-moved': kind(true, 'Retry: Skein’s client finds the right shard.'),
   stale: kind(true, 'Restart or remove the server that the message names, or read without `atMostStaleMs`.'),

@@ -81,7 +81,6 @@ function raftOptionsOf(
   return { ...raft, id: self, spares, random: () => random.fraction() }
 }
 
-/** Creates the replica's components in dependency order. Their callbacks run in later turns, once `state` exists. */
 const noListeners = (): Pick<ReplicaState, `${'auth' | 'split' | 'lock' | 'job'}Listeners`> => ({
   authListeners: new Set(),
   splitListeners: new Set(),
@@ -89,6 +88,7 @@ const noListeners = (): Pick<ReplicaState, `${'auth' | 'split' | 'lock' | 'job'}
   jobListeners: new Set(),
 })
 
+/** Creates the replica's components in dependency order. Their callbacks run in later turns, once `state` exists. */
 function createState(
   world: World,
   options: ReplicaOptions,

@@ -2,7 +2,7 @@
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { RequestOp } from '../../../protocol/etcd/index.ts'
 import { DO_REQUEST, KEY_VALUE, PUT_REQUEST, TXN_REQUEST } from '../../../protocol/etcd/index.ts'
-import { isDoKind } from '../../../protocol/wire/index.ts'
+import { isDoKind, SHARD_STEP } from '../../../protocol/wire/index.ts'
 import type { Write } from '../requests.ts'
 
 type Store = Pick<Replica['store'], 'valueAt' | 'revision'>
@@ -11,6 +11,10 @@ export function makesLarger(store: Store, { kind, bytes }: Pick<Write, 'kind' | 
   if (kind === 'put') {
     const put = PUT_REQUEST.decode(bytes)
     return !put.ok || growthOf(store, [{ type: 'put', put: put.value }]) > 0
+  }
+  if (kind === 'crossShard') {
+    const step = SHARD_STEP.decode(bytes)
+    return !step.ok || ('request' in step.value && growthOf(store, step.value.request.success) > 0)
   }
   if (kind !== 'txn' && !isDoKind(kind)) return true
   const request = kind === 'txn' ? TXN_REQUEST.decode(bytes) : DO_REQUEST.decode(bytes)
