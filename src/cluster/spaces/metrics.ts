@@ -1,7 +1,7 @@
 /** Per-space metrics of the local replicas, including `default`, labelled with the space name. */
 import { Metrics, type Metric } from '../../platform/base/index.ts'
 import type { Replica, ReplicaStats } from '../../replication/replica/index.ts'
-import type { ReplicaLagView } from '../../protocol/wire/index.ts'
+import { shardedSpaceNameOf, shardNameOf, type ReplicaLagView } from '../../protocol/wire/index.ts'
 import { quotaOf, quotaOptionOf, type ServerOptions } from '../member/index.ts'
 
 export type MeasuredSpace = { readonly name: string; readonly replica: Replica }
@@ -46,6 +46,19 @@ export function spaceMetrics(spaces: readonly MeasuredSpace[]): readonly Metric[
   counter('skein_space_puts_total', 'Keys written in the space.', ({ stats }) => stats.watches.puts)
   counter('skein_space_deletes_total', 'Keys deleted in the space.', ({ stats }) => stats.watches.deletes)
   for (const { labels, status, stats } of measured) if (status.role === 'leader') addQueues(metrics, labels, stats)
+  return metrics.list
+}
+
+/** A follower may lag, so only a shard's leader reports its intents. */
+export function intentMetrics(spaces: readonly MeasuredSpace[], nowMs: number): readonly Metric[] {
+  const metrics = new Metrics()
+  const help = 'Age of a shard’s oldest intent, which only the shard `primary` can decide. Absent without intents.'
+  for (const { name, replica } of spaces) {
+    const [oldest] = replica.locks.intents.values()
+    if (oldest === undefined || replica.status().role !== 'leader') continue
+    const primary = shardNameOf(shardedSpaceNameOf(name) ?? name, oldest.txn.shard)
+    metrics.gauge('skein_space_oldest_intent_seconds', help, (nowMs - oldest.sinceMs) / 1_000, { space: name, primary })
+  }
   return metrics.list
 }
 

@@ -45,7 +45,14 @@ import { createServerTokens, type ServerTokens } from './server-tokens.ts'
 import { createSpacePermissions, type SpacePermissionCalls } from './permissions.ts'
 import type { Credentials, Requests, Users } from '../member/index.ts'
 import { createNumberedUsers, type NumberedUsers } from './user-numbers.ts'
-import { availableMetrics, blockedMetrics, objectMetadataMetrics, quotaMetrics, spaceMetrics } from './metrics.ts'
+import {
+  availableMetrics,
+  blockedMetrics,
+  intentMetrics,
+  objectMetadataMetrics,
+  quotaMetrics,
+  spaceMetrics,
+} from './metrics.ts'
 import { spaceMargins, type SpaceMargin } from './failure-margins.ts'
 import { createSpaceZones, type SpaceZones } from './leader-zones.ts'
 import { legacyViews } from './legacy-views.ts'
@@ -453,6 +460,7 @@ function localMetrics(context: SpacesContext, copies: Pick<ReplicaReconciler, 'g
   ]
   return [
     ...spaceMetrics(strong),
+    ...intentMetrics(strong, member.world.clock.monotonicMs()),
     ...quotaMetrics(member.options, sizes),
     ...availableMetrics(availableSpaces),
     ...blocked,

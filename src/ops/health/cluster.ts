@@ -20,6 +20,7 @@ import { peerRejection } from './root-causes.ts'
 import { examineMetrics } from './server-metrics.ts'
 import { type Probes, examineReachability, isClusterUnreachable, unreachableFinding } from './server-reachability.ts'
 import { examineHungHandlers } from './hung-handlers.ts'
+import { examineIntents } from './old-intents.ts'
 import { examineRestore } from './unfinished-restore.ts'
 import { canFinishUpgrade, commonLevelIn, levelIn, versionsIn } from './versions.ts'
 import { examineBlockedReplicas } from './blocked-replicas.ts'
@@ -54,6 +55,7 @@ export function examineCluster(live: LiveState, nowMs: number): readonly Finding
     ...examineObjectStorage({ ...live, line: live.commands.line }),
     ...examineBackups(scrapes, live.commands.line, nowMs),
     ...examineBlockedReplicas(cluster, scrapes, live.commands.line),
+    ...examineIntents(scrapes),
     ...examineRestore(cluster, scrapes, live.commands.line),
     ...examineHungHandlers(scrapes),
     ...examineUnfinishedMigration(cluster, live.commands.line),

@@ -1,6 +1,7 @@
 /** Transactions and reads across shards in a simulated cluster, through the client and step by step. */
 import assert from 'node:assert/strict'
 import { connectClient, type Client, type ShardedSpace } from '../../../client/index.ts'
+import { httpGet, type HttpReply } from '../../../lab/http-get.ts'
 import type { EntryId, StepOutcome } from '../../../protocol/wire/index.ts'
 import type { TxnRequest } from '../../../protocol/etcd/index.ts'
 import { clusterTest, type ClusterTest } from '../../member/scenario.testkit.ts'
@@ -43,23 +44,42 @@ async function transfer(space: ShardedSpace, from: string, to: string): Promise<
 const newClient = (it: ClusterTest, name: string, more: Partial<Parameters<typeof connectClient>[1]> = {}): Client =>
   connectClient(it.simulation.process(name).world, { endpoints: it.cluster.endpoints, ...more })
 
+async function scrapeAll({ simulation, cluster }: ClusterTest): Promise<string> {
+  const { world } = simulation.process('scraper')
+  const scrape = async (address: string): Promise<HttpReply | undefined> =>
+    simulation.call((done) => httpGet(world, address, '/metrics', done))
+  const replies = await Promise.all(cluster.servers.map(async ({ address }) => scrape(address)))
+  return replies.map((reply) => reply?.body).join('\n')
+}
+
 clusterTest('a transaction across shards writes all its keys, or none', {}, async (it) => {
   const { space } = await bank(it)
   const { op, when } = space
   const writes = [op.put('ann/balance', '40'), op.delete('zoe/balance'), op.delete('zoe/none')] as const
   for (const key of ACCOUNTS) {
-    const refused = await space.txn(ACROSS).if(when(key).missing()).do(...writes).commit()
+    const refused = await space
+      .txn(ACROSS)
+      .if(when(key).missing())
+      .do(...writes)
+      .commit()
     assert.deepEqual([refused.succeeded, refused.results], [false, []])
     assert.equal(await balances(space), '100 100')
   }
-  const { results } = await space.txn(ACROSS).if(when('max/balance').missing()).do(...writes).commit()
+  const { results } = await space
+    .txn(ACROSS)
+    .if(when('max/balance').missing())
+    .do(...writes)
+    .commit()
   assert.deepEqual(results, [{ previous: undefined }, { deleted: 1, previous: [] }, { deleted: 0, previous: [] }])
   assert.equal(await balances(space), '40 ')
 
   const sameShard = await space.txn(ACROSS).do(op.put('ann/x', '1'), op.put('bob/x', '2')).commit()
   assert.ok(sameShard.succeeded)
   const found = await space.with<number>({}).getMany(['bob/x', 'eve/x', 'ann/x', 'bob/x'], ACROSS)
-  assert.deepEqual(found.map((entry) => entry?.value), [2, undefined, 1, 2])
+  assert.deepEqual(
+    found.map((entry) => entry?.value),
+    [2, undefined, 1, 2],
+  )
   assert.deepEqual(await space.getMany([], ACROSS), [])
 })
 
@@ -68,7 +88,8 @@ clusterTest('a transaction past the limits is refused, and changes nothing', {},
   const { op, when } = space
   const base = space.txn(ACROSS)
   const debit = op.put('ann/balance', '0')
-  const puts = (count: number, keyOf: (n: number) => string) => Array.from({ length: count }, (_, n) => op.put(keyOf(n), ''))
+  const puts = (count: number, keyOf: (n: number) => string) =>
+    Array.from({ length: count }, (_, n) => op.put(keyOf(n), ''))
   const refused = [
     [space.txn().do(debit, op.put('zoe/a', '')), { code: 'folders-apart', hint: /acrossPartitions/ }],
     [base, /at least one key/],
@@ -96,6 +117,7 @@ clusterTest('a client that dies before its commit leaves nothing behind, and aft
   const { space, step } = accounts
   const late = await prepared(accounts)
   await assert.rejects(space.get('zoe/balance', { timeoutMs: 1_000 }), { code: /^(timed-out|transfer-in-progress)$/ })
+  assert.equal((await scrapeAll(it)).match(/^skein_space_oldest_intent_seconds\{/gm)?.length, 2)
   assert.equal(await balances(space), '100 100')
   assert.equal((await step(0, { type: 'commit', ...late })).type, 'conflict')
 
@@ -161,23 +183,33 @@ clusterTest('getMany notices a key that was created and deleted between its roun
   reader.close()
 })
 
-clusterTest('a full shard takes a transfer, and refuses one that grows it', { server: { quotaBytes: 200_000 } }, async (it) => {
-  const { space } = await bank(it)
-  const { op } = space
-  const fill = async (): Promise<never> => {
-    for (let n = 0; ; n++) await space.put(`zoe/${n}`, 'x'.repeat(n < 30 ? 5_000 : 200), { timeoutMs: 5_000 })
-  }
-  await assert.rejects(fill(), { code: /^(folder|part)-full$/ })
-  const growing = space.txn(ACROSS).do(op.put('ann/balance', '0'), op.put('zoe/large', 'x'.repeat(5_000)))
-  await assert.rejects(growing.commit(), { code: /^(folder|part)-full$/ })
-  await space.txn(ACROSS).do(op.put('ann/balance', '40'), op.delete('zoe/0'), op.put('zoe/new', 'x'.repeat(4_000))).commit()
-  assert.equal(await balances(space), '40 100')
-})
+clusterTest(
+  'a full shard takes a transfer, and refuses one that grows it',
+  { server: { quotaBytes: 200_000 } },
+  async (it) => {
+    const { space } = await bank(it)
+    const { op } = space
+    const fill = async (): Promise<never> => {
+      for (let n = 0; ; n++) await space.put(`zoe/${n}`, 'x'.repeat(n < 30 ? 5_000 : 200), { timeoutMs: 5_000 })
+    }
+    await assert.rejects(fill(), { code: /^(folder|part)-full$/ })
+    const growing = space.txn(ACROSS).do(op.put('ann/balance', '0'), op.put('zoe/large', 'x'.repeat(5_000)))
+    await assert.rejects(growing.commit(), { code: /^(folder|part)-full$/ })
+    await space
+      .txn(ACROSS)
+      .do(op.put('ann/balance', '40'), op.delete('zoe/0'), op.put('zoe/new', 'x'.repeat(4_000)))
+      .commit()
+    assert.equal(await balances(space), '40 100')
+  },
+)
 
 clusterTest('fifty clients on ten accounts all make progress', {}, async (it) => {
   const { space } = await bank(it)
   const keys = Array.from({ length: 10 }, (_, n) => `${n < 5 ? 'a' : 'z'}${n}/balance`)
-  await space.txn(ACROSS).do(...keys.map((key) => space.op.put(key, '0'))).commit()
+  await space
+    .txn(ACROSS)
+    .do(...keys.map((key) => space.op.put(key, '0')))
+    .commit()
   const work = async (n: number): Promise<void> => {
     const pair = [keys[n % 5] ?? '', keys[5 + (Math.floor(n / 5) % 5)] ?? '']
     const [from = '', to = ''] = n % 2 === 0 ? pair : pair.toReversed()
@@ -185,8 +217,14 @@ clusterTest('fifty clients on ten accounts all make progress', {}, async (it) =>
   }
   await Promise.all(Array.from({ length: 50 }, async (_, n) => work(n)))
   const entries = await space.getMany(keys, ACROSS)
-  assert.equal(entries.reduce((sum, entry) => sum + Number(entry?.value), 0), 0)
-  assert.equal(entries.reduce((sum, entry) => sum + (entry?.version ?? 0), 0), 10 + 50 * 2)
+  assert.equal(
+    entries.reduce((sum, entry) => sum + Number(entry?.value), 0),
+    0,
+  )
+  assert.equal(
+    entries.reduce((sum, entry) => sum + (entry?.version ?? 0), 0),
+    10 + 50 * 2,
+  )
 })
 
 clusterTest('a transaction across shards needs write permission, and a read does not', {}, async (it) => {
@@ -201,7 +239,9 @@ clusterTest('a transaction across shards needs write permission, and a read does
   await client.users.enable()
   await assert.rejects(step(0, { type: 'commit', ...pending }))
   await it.simulation.sleep(ABORT_MS)
-  const [reader, writer] = ['reader', 'writer'].map((user) => newClient(it, user, { auth: { username: user, password: 'secret' } }))
+  const [reader, writer] = ['reader', 'writer'].map((user) =>
+    newClient(it, user, { auth: { username: user, password: 'secret' } }),
+  )
   const spaceOf = (own: Client | undefined): ShardedSpace => own?.space(SPACE, { kind: 'sharded' }) ?? assert.fail()
   await assert.rejects(transfer(spaceOf(reader), ...ACCOUNTS), { code: 'permission-denied' })
   assert.ok(await transfer(spaceOf(writer), ...ACCOUNTS))
@@ -210,9 +250,13 @@ clusterTest('a transaction across shards needs write permission, and a read does
   it.cluster.access = { auth: { username: 'root', password: 'secret' } }
 })
 
-clusterTest('a transaction across shards does not raise the feature level', { server: { beginsAsOlder: true } }, async (it) => {
-  const { client, space } = await bank(it, { isUpgraded: false })
-  await assert.rejects(transfer(space, ...ACCOUNTS), { code: 'unimplemented', message: /upgrade finish/ })
-  await client.maintenance.finishUpgrade()
-  assert.ok(await transfer(space, ...ACCOUNTS))
-})
+clusterTest(
+  'a transaction across shards does not raise the feature level',
+  { server: { beginsAsOlder: true } },
+  async (it) => {
+    const { client, space } = await bank(it, { isUpgraded: false })
+    await assert.rejects(transfer(space, ...ACCOUNTS), { code: 'unimplemented', message: /upgrade finish/ })
+    await client.maintenance.finishUpgrade()
+    assert.ok(await transfer(space, ...ACCOUNTS))
+  },
+)
