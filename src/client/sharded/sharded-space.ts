@@ -104,6 +104,8 @@ export type ShardedBatch<T> = {
   readonly events: readonly ViewEvent<T>[]
 }
 
+const SLASH = 0x2f
+
 export type OpenedShardedSpace = { readonly space: ShardedSpace; readonly close: () => void }
 
 export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptions['onCall']): OpenedShardedSpace {
@@ -125,6 +127,8 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
   const viewOf = <T>(scope: ViewScope<T>, allNameCodecs: boolean): ShardedView<T> => {
     const { prefix, intervalOf, keyOf } = scope.naming
     const entry = (kv: KeyValue): Entry<T> => entryOf(scope.codec, prefix.length, kv)
+    // A leading slash does not end a partition key.
+    if (prefix.includes(SLASH, 1)) warnOnce('onePartition')
     const inPartition = createPartitionView(dependencies, scope)
     return {
       ...inPartition,

@@ -36,12 +36,14 @@ clusterTest('views of a sharded space nest, except as released programs chain th
   await client.spaces.createSharded('users', { splits: ['m/'] })
   const users = client.space('users', { kind: 'sharded' })
   const codec = codecs.text
+  users.with({ prefix: '/user:' })
+  assert.equal(scene.warnings.length, 0)
   await users.with({ prefix: 'ann/' }).with({ prefix: 'json/' }).put('1', { a: 1 })
   await users.with({ prefix: 'ann/', codec }).with({ prefix: 'text/' }).put('1', 'a')
   await users.with({ prefix: 'ann/' }).with({ prefix: 'text/', codec }).put('2', 'b', { keepTtl: true })
-  assert.deepEqual(scene.warnings, [])
+  assert.match(scene.warnings.join('\n'), /^one-partition: .*$/)
   await users.with({ prefix: 'ann/', codec }).with({ prefix: 'zoe/', codec }).put('1', 'c')
-  assert.match(scene.warnings.join(), /^option-ignored: .* dropped its prefix/)
+  assert.match(scene.warnings.slice(1).join(), /^option-ignored: .* dropped its prefix/)
   const all = await users.scan({ reverse: true, pageSize: 2 }).all()
   assert.deepEqual(
     all.map(({ key, value }) => `${key}=${value}`),
