@@ -38,4 +38,16 @@ console.log('number 3 again:', await order('ann', 3, 'pen'))
 // The two users are in different shards. A scan reads all shards in key order.
 for await (const { key, value } of users.scan()) if (key.includes('/orders/')) console.log(key, value)
 
+// A transfer between them needs a transaction across shards.
+const balances = users.with<number>({})
+await balances.put('ann/balance', 100)
+const accounts = ['ann/balance', 'zoe/balance'] as const
+const [ann, zoe] = await balances.getMany(accounts, { acrossPartitions: true })
+await balances
+  .txn({ acrossPartitions: true })
+  .if(balances.when('ann/balance').unchangedSince(ann), balances.when('zoe/balance').unchangedSince(zoe))
+  .do(balances.op.put('ann/balance', (ann?.value ?? 0) - 60), balances.op.put('zoe/balance', (zoe?.value ?? 0) + 60))
+  .commit()
+for (const entry of await balances.getMany(accounts, { acrossPartitions: true })) console.log(entry?.key, entry?.value)
+
 await client.spaces.delete(name)
