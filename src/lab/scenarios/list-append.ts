@@ -3,7 +3,7 @@
  * and the checker looks for dependency cycles, which isolation anomalies are. Source: Alvaro and Kingsbury, Elle (VLDB
  * 2020).
  */
-import { codecs } from '../../client/index.ts'
+import { codecs, type Transaction, type View } from '../../client/index.ts'
 import { createRecord, checkRecord, type Record } from './history-recorder.ts'
 import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
 
@@ -20,8 +20,11 @@ export const APPEND: ScenarioTemplate<Record> = {
   name: 'append',
   summary: 'transactions that append to lists and read them, across keys: strictly serializable, without a cycle',
   begin: createRecord,
-  act: (turn, record) =>
-    record.run({ process: turn.id, f: 'txn', value: stepsOf(turn) }, async () => commit(turn, stepsOf(turn))),
+  act(turn, record) {
+    const lists = turn.client.with({ codec: codecs.json<readonly number[]>() })
+    const steps = stepsOf(turn, (round, list) => `append/${round}/${list}`)
+    return record.run({ process: turn.id, f: 'txn', value: steps }, async () => commitSteps(lists, lists.txn(), steps))
+  },
   settle: async (client) => void (await client.put('append/last', '0')),
   lines: ({ lines }) => lines,
   check: (record) => checkRecord('serializable', record, 'append', { strict: true }),
@@ -36,20 +39,23 @@ export function elementOf(id: string, step: number): number {
   return (number * MAX_CLIENTS + client) * MAX_STEPS + step
 }
 
-function stepsOf({ id, number, integer, fraction }: OperationContext): readonly AppendStep[] {
+export function stepsOf(
+  { id, number, integer, fraction }: OperationContext,
+  keyOf: (round: number, list: number) => string,
+): readonly AppendStep[] {
   const round = Math.floor(number / EACH)
   return Array.from({ length: 1 + integer(0, MAX_STEPS) }, (_, i) => {
-    const key = `append/${round}/${integer(1 + i, KEYS)}`
+    const key = keyOf(round, integer(1 + i, KEYS))
     return fraction(10 + i) < 0.5 ? ['r', key, null] : ['append', key, elementOf(id, i)]
   })
 }
 
 /** Optimistic transaction: reads the lists and commits only if they are unchanged. Returns undefined on conflict. */
-async function commit(
-  { client }: OperationContext,
+export async function commitSteps(
+  lists: Pick<View<readonly number[]>, 'get' | 'when' | 'op'>,
+  txn: Transaction,
   steps: readonly AppendStep[],
 ): Promise<readonly AppendStep[] | undefined> {
-  const lists = client.with({ codec: codecs.json<readonly number[]>() })
   const keys = [...new Set(steps.map(([, key]) => key))]
   const entries = await Promise.all(keys.map((key) => lists.get(key)))
   const now = new Map(keys.map((key, i) => [key, entries[i]?.value ?? []]))
@@ -67,8 +73,7 @@ async function commit(
     return entry === undefined ? is.missing() : is.unchangedSince(entry)
   })
   const puts = [...written].map((key) => lists.op.put(key, now.get(key) ?? []))
-  const { succeeded } = await client
-    .txn()
+  const { succeeded } = await txn
     .if(...unchanged)
     .do(...puts)
     .commit()
