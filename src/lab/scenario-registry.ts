@@ -33,6 +33,7 @@ import { BURSTS } from './scenarios/bursts.ts'
 import { BANK } from './scenarios/bank.ts'
 import { RESOURCE_LEAKS } from './scenarios/resource-leaks.ts'
 import { CRDT_REPLICA_CHANGES } from './scenarios/crdt-replica-changes.ts'
+import { CROSS_SHARD } from './scenarios/cross-shard.ts'
 import { COUNTER } from './scenarios/counter.ts'
 import { ELECTION } from './scenarios/election.ts'
 import { RATE_LIMIT } from './scenarios/rate-limit.ts'
@@ -108,6 +109,7 @@ export const SCENARIOS: readonly Scenario[] = [
   SITES,
   MIXED,
   BURSTS,
+  CROSS_SHARD,
 ].map(withDataServers)
 
 /** Returns the scenario of this current or former name, if there is one. Its `name` is the one given. */

@@ -16,6 +16,7 @@ const NAMES: ReadonlySet<string> = new Set([
   'users',
   'spaces',
   'sharding',
+  'cross-shard',
   'available',
   'crdt-replica-changes',
   'decommissioning',

@@ -20,7 +20,117 @@ const CHOICE = 'src/replication/replica/spaces/split-point.test.ts'
 
 const SNAPSHOTS = 'src/cluster/spaces/sharding/snapshots.long.test.ts'
 
+const TRANSACTIONS = 'src/cluster/spaces/sharding/transactions.long.test.ts'
+
 export const SHARDING_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'cross-shard-begin-revives-transaction',
+    bug: 'a repeated begin has the id of the first, whose commit then succeeds again',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/intents.ts',
+        text: 'const intent = primaryIntent(locks, entry.shard, txn)',
+        replacement: 'const intent = primaryIntent(locks, entry.shard, txn) ?? [...locks.intents.values()].at(0)',
+      },
+    ],
+    test: { file: TRANSACTIONS, name: 'a repeated begin or prepare does not write twice' },
+  },
+  {
+    name: 'cross-shard-commits-unlisted-vote',
+    bug: 'a repeated prepare is committed too, over a newer write',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/intents.ts',
+        text: 'decision.isCommitted && hasVoted',
+        replacement: 'decision.isCommitted || hasVoted',
+      },
+    ],
+    test: {
+      file: 'src/replication/replica/spaces/intents.test.ts',
+      name: 'a primary commits only the votes in its record, and presumes an abort without one',
+    },
+  },
+  {
+    name: 'cross-shard-secondary-times-out',
+    bug: 'a secondary aborts an old intent that its primary then commits',
+    edits: [
+      {
+        file: 'src/cluster/spaces/sharding/resolver.ts',
+        text: 'if (isShardGone(result)) return intents',
+        replacement: 'if (isShardGone(result) || intents.length > 0) return intents',
+      },
+    ],
+    test: { file: TRANSACTIONS, name: 'a split waits for the intents on its keys' },
+  },
+  {
+    name: 'cross-shard-forgets-before-resolve',
+    bug: 'a primary forgets a commit that a secondary has not resolved, which then presumes an abort',
+    edits: [
+      {
+        file: 'src/cluster/spaces/sharding/resolver.ts',
+        text: 'if (open.size === 0) resolved',
+        replacement: 'if (open.size >= 0) resolved',
+      },
+    ],
+    scenario: 'cross-shard',
+    check: 'sum',
+    seeds: 60,
+  },
+  {
+    name: 'cross-shard-split-leaves-intent',
+    bug: 'a split hands over keys whose intent stays in the parent',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/cross-shard.ts',
+        text: "step.type === 'give' && hasMovingIntents(state)",
+        replacement: "step.type === 'drop' && hasMovingIntents(state)",
+      },
+    ],
+    test: { file: TRANSACTIONS, name: 'a split waits for the intents on its keys' },
+  },
+  {
+    name: 'cross-shard-read-passes-intent',
+    bug: 'a read returns the old value of a key whose transaction may have committed',
+    edits: [
+      {
+        file: 'src/cluster/spaces/sharding/locked-requests.ts',
+        text: 'afterIntentsOn(shard, [body], untilMs',
+        replacement: 'afterIntentsOn(shard, [], untilMs',
+      },
+    ],
+    test: {
+      file: TRANSACTIONS,
+      name: 'a client that dies before its commit leaves nothing behind, and after it everything',
+    },
+  },
+  {
+    name: 'cross-shard-snapshot-passes-intent',
+    bug: 'a snapshot has a committed transaction on its primary only',
+    edits: [
+      {
+        file: 'src/cluster/spaces/sharding/locked-requests.ts',
+        text: '? UNBOUNDED : end }]\n      return afterIntentsOn(shard, keys,',
+        replacement: '? UNBOUNDED : end }]\n      return afterIntentsOn(shard, [],',
+      },
+    ],
+    scenario: 'cross-shard',
+    check: 'sum',
+    seeds: 60,
+  },
+  {
+    name: 'cross-shard-snapshot-reads-once',
+    bug: 'a snapshot takes each shard’s revision at a different instant',
+    edits: [
+      {
+        file: 'src/client/sharded/snapshot-revisions.ts',
+        text: 'revision === previous[at]?.revision',
+        replacement: 'revision === (previous[at]?.revision ?? revision)',
+      },
+    ],
+    scenario: 'cross-shard',
+    check: 'sum',
+    seeds: 60,
+  },
   {
     name: 'backup-tears-partition-key',
     bug: 'without a snapshot, a backup continues at a newer revision inside a partition key',

@@ -1,9 +1,11 @@
 /** The workloads that `mixed` draws from. Most are those of the scenarios for single features. */
+import { LEVELS } from '../../../platform/base/index.ts'
 import { originalScenarioName } from '../../former-names.ts'
 import type { Stage } from '../../run-case.ts'
 import { TOPOLOGIES } from '../../topologies.ts'
 import { BANK } from '../bank.ts'
 import { COUNTER } from '../counter.ts'
+import { CROSS_SHARD_KEYS } from '../cross-shard.ts'
 import { ELECTION } from '../election.ts'
 import { LEAPING_FAULTS, startLeases } from '../lease.ts'
 import { APPEND } from '../list-append.ts'
@@ -17,6 +19,7 @@ import { type ScenarioTemplate, startTemplate } from '../scenario-template.ts'
 import { SET } from '../set.ts'
 import { SHARDED_KEYS, SHARDED_SPACE } from '../sharding.ts'
 import { startWatches } from '../watch.ts'
+import { levelOfMix } from './shape.ts'
 import { CONFIG } from './workload-config.ts'
 import { CRDT_SPACE, CRDTS } from './workload-crdts.ts'
 import { JOBS } from './workload-queue.ts'
@@ -33,6 +36,22 @@ function fromTemplate<State>(
     ...(typeof server === 'object' && { server }),
     start: (stage, { clients }) => startTemplate(template, stage, clients, name),
     ...more,
+  }
+}
+
+/** Also runs transactions across shards, in a space of their own, if the cluster starts at their feature level. */
+const startSharded: MixedWorkload['start'] = (stage, { clients, mix }) => {
+  const within = startTemplate(SHARDED_KEYS, stage, clients, originalScenarioName(SHARDED_KEYS.name))
+  if (levelOfMix(mix) < LEVELS.crossShard) return within
+  const across = startTemplate(CROSS_SHARD_KEYS, stage, clients, CROSS_SHARD_KEYS.name)
+  return {
+    clients: { ...within.clients, ...across.clients },
+    prepare: async () => void (await Promise.all([within.prepare(), across.prepare()])),
+    settle: async (members) => void (await Promise.all([within.settle?.(members), across.settle?.(members)])),
+    check() {
+      const [first, second] = [within.check(), across.check()]
+      return { ...first, tally: second.tally ?? {}, problems: [first, second].flatMap(({ problems = [] }) => problems) }
+    },
   }
 }
 
@@ -65,7 +84,7 @@ export const WORKLOADS: readonly MixedWorkload[] = [
     needsHistory: true,
     start: (stage, { clients }) => startLocks(stage, clients),
   },
-  fromTemplate(SHARDED_KEYS, { data: { kind: 'sharded', name: SHARDED_SPACE } }),
+  fromTemplate(SHARDED_KEYS, { data: { kind: 'sharded', name: SHARDED_SPACE }, start: startSharded }),
   fromTemplate(CRDTS, { data: { kind: 'available', name: CRDT_SPACE } }),
   fromTemplate(OFFLINE_CLIENTS, { data: { kind: 'available', name: OFFLINE_SPACE } }),
   fromTemplate(OBJECTS, { data: { kind: 'bucket', name: BUCKET }, settlesLast: true }),
