@@ -39,6 +39,7 @@ spec:
               image: &image skein:0.7.0
               args:
                 - backup
+                - create
                 - &target s3://backups/skein
                 - --all-spaces
                 - --files
@@ -61,7 +62,7 @@ spec:
           containers:
             - name: prune
               image: *image
-              args: [backup, forget, *target, --keep-days, '14']
+              args: [backup, prune, *target, --keep, 14d]
               envFrom: *credentials
               resources: *resources
               securityContext: *restricted

@@ -71,7 +71,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The queue {{ $labels.queue }} is backing up: its next job has waited for {{ $value | humanizeDuration }}.'
-          action: 'See `skein queue "{{ $labels.queue }}" --space {{ $labels.space }}`: whether it is paused, and whether enough workers run. What happened: `skein status --since 15m`.'
+          action: 'See `skein queue show "{{ $labels.queue }}" --space {{ $labels.space }}`: whether it is paused, and whether enough workers run. What happened: `skein status --since 15m`.'
       - alert: SkeinTickMissed
         expr: max by (namespace, job, space, queue, tick) (skein_queue_tick_late_seconds) > 120
         for: 3m
@@ -85,7 +85,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Server {{ $labels.instance }} has seen {{ $value | humanize }} leader changes in 15 minutes.'
-          action: 'Look for slow disks, a busy event loop or a bad network; raise --election-timeout-ms if servers are far apart. What happened: `skein status --since 15m`.'
+          action: 'Look for slow disks, a busy event loop or a bad network; raise --election-timeout if servers are far apart. What happened: `skein status --since 15m`.'
       - alert: SkeinPeerUnreachable
         expr: skein_link_up{lane="control"} == 0
         for: 5m
@@ -132,7 +132,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'Objects of {{ $labels.job }} have lost data on all servers.'
-          action: '`skein bucket check` names them. If an old disk still has them, start its server again. What happened: `skein status --since 15m`.'
+          action: '`skein bucket verify` names them. If an old disk still has them, start its server again. What happened: `skein status --since 15m`.'
       # A server that restarts is back long before, and a large disk takes hours to fill.
       - alert: SkeinFilesThin
         expr: max by (namespace, job) (skein_files_thin_parts + skein_files_late_parts) > 0 or max by (namespace, job) (skein_files_unchecked_shards) > 0
@@ -140,7 +140,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Objects of {{ $labels.job }} have been under-replicated for six hours.'
-          action: 'See `skein bucket check`: which server is down or full. `skein member remove` removes one permanently. What happened: `skein status --since 15m`.'
+          action: 'See `skein bucket verify`: which server is down or full. `skein member remove` removes one permanently. What happened: `skein status --since 15m`.'
       - alert: SkeinFilesDamaged
         expr: increase(skein_files_damaged_total[1d]) > 0
         labels: { severity: warning }
@@ -154,20 +154,20 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'No backup of {{ $labels.job }} has ever succeeded.'
-          action: 'See why `skein backup TARGET --all-spaces --files` does not run, or fails. What happened: `skein status --since 15m`.'
+          action: 'See why `skein backup create TARGET --all-spaces --files` does not run, or fails. What happened: `skein status --since 15m`.'
       - alert: SkeinBackupOld
         expr: time() - max by (namespace, job) (skein_backup_last_success_timestamp_seconds) > 2 * 86400
         labels: { severity: warning }
         annotations:
           summary: 'The last backup of {{ $labels.job }} was made {{ $value | humanizeDuration }} ago.'
-          action: 'See why `skein backup TARGET --all-spaces --files` no longer runs, or fails. What happened: `skein status --since 15m`.'
+          action: 'See why `skein backup create TARGET --all-spaces --files` no longer runs, or fails. What happened: `skein status --since 15m`.'
       - alert: SkeinFilesFail
         expr: sum by (namespace, job) (rate(skein_files_requests_total{code=~"InternalError|ServiceUnavailable|SlowDown"}[5m])) / sum by (namespace, job) (rate(skein_files_requests_total[5m])) > 0.01
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: '{{ $value | humanizePercentage }} of the S3 requests to {{ $labels.job }} fail.'
-          action: 'See `skein doctor` and `skein bucket check`. What happened: `skein status --since 15m`.'
+          action: 'See `skein doctor` and `skein bucket verify`. What happened: `skein status --since 15m`.'
       - alert: SkeinFilesSlow
         expr: histogram_quantile(0.99, sum by (namespace, job, operation, le) (rate(skein_files_request_seconds_bucket{operation=~"GetObject|HeadObject|PutObject|ListObjects"}[5m]))) > 2
         for: 10m

@@ -7,7 +7,7 @@ import { FAILURES, TLS_CAUSES, tlsHintFor } from '../platform/base/index.ts'
 import { freePortRange, runHere, temporaryDirectory } from './cli.testkit.ts'
 import { COMMANDS, withSubcommands } from './commands.ts'
 import { withFlags } from './flag-wording.ts'
-import { formsOf } from './help.ts'
+import { formsOf } from './noun.ts'
 
 test('no usage line is split inside brackets', async () => {
   assert.deepEqual(formsOf({ usage: 'a [--b | --c [D]…] | e (f | g)' }), ['a [--b | --c [D]…]', 'e (f | g)'])

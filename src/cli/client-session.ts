@@ -14,7 +14,7 @@ import { sendControlRequest } from '../ops/node/supervisor/index.ts'
 import { brief, DATA_OPTION, findEndpoints, type Endpoints } from './endpoints.ts'
 import { refuse, usage } from './exit.ts'
 import { commandLine, howToStart } from './command-name.ts'
-import { option, type OptionSpecs, type Parsed } from './options.ts'
+import { duration, option, type OptionSpecs, type Parsed } from './options.ts'
 import { withFlags } from './flag-wording.ts'
 import { readPemFile } from './option-files.ts'
 import { explainRejectedUser, USER_OPTION, userOf } from './password.ts'
@@ -26,7 +26,7 @@ export const CLIENT_OPTIONS: OptionSpecs = {
     'servers to connect to; one is enough (default: SKEIN_ENDPOINTS, else the cluster in --data, else local ports 7701 to 7705)',
   ),
   ...DATA_OPTION,
-  'timeout-ms': option('MS', 'request timeout (default 10000)'),
+  timeout: duration('request timeout (default 10s)', { oldName: 'timeout-ms', unitMs: 1 }),
   ...USER_OPTION,
   'tls-ca': option('FILE', 'use TLS, and verify the servers with this CA certificate (default: SKEIN_TLS_CA)'),
   'tls-cert': option('FILE', 'client certificate for mTLS (default: none)'),
@@ -63,7 +63,7 @@ export async function withSession(
   use: (session: CommandSession) => Promise<number>,
 ): Promise<number> {
   const endpoints = findEndpoints(parsed)
-  const timeoutMs = parsed.number('timeout-ms', 1, 3_600_000)
+  const timeoutMs = parsed.durationMs('timeout', 1, 3_600_000)
   const connectOptions = {
     ...clientTls(parsed, endpoints),
     ...(await userOf(parsed)),
@@ -216,7 +216,7 @@ async function throwUnreachable({ endpoints, options }: CommandSession, error: S
   if (tls !== undefined) refuse('unreachable', `no server could be reached ${endpointsText}: ${reason}`, tls)
   if (hasAny(reason, TIMEOUTS)) {
     const withinTimeout = options.timeoutMs === undefined ? '' : ` within ${options.timeoutMs} ms`
-    const hint = 'If they are busy, wait longer with --timeout-ms N. skein status shows their state.'
+    const hint = 'If they are busy, wait longer with --timeout DURATION. skein status shows their state.'
     refuse('unreachable', `no server answered ${endpointsText}${withinTimeout}`, hint)
   }
   // Omit the reason if the connection was simply refused: "is it running?" already says that.

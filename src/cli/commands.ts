@@ -4,7 +4,8 @@ import type { Command, Subcommand } from './command.ts'
 import { completion } from './completion.ts'
 import { EXIT, usage } from './exit.ts'
 import { explain } from './explain.ts'
-import { BUCKET_COMMANDS } from './data/bucket-commands.ts'
+import { ACCESS_KEY_COMMAND, BUCKET_COMMAND, OBJECT_COMMAND } from './data/bucket-commands.ts'
+import { FOLLOW_COMMAND } from './follow/command.ts'
 import { keygen } from './server/keygen.ts'
 import { withYesOption } from './feature-level-needs.ts'
 import { MIGRATION_COMMANDS } from './migration/commands.ts'
@@ -29,7 +30,7 @@ const TABLE: readonly Command[] = [
   ...SERVER_COMMANDS,
   {
     name: 'keygen',
-    group: 'cluster',
+    group: 'servers',
     summary: 'generate a key that authenticates a cluster’s members, or encrypts backups',
     usage: 'FILE',
     options: {},
@@ -39,7 +40,10 @@ const TABLE: readonly Command[] = [
   ...CLUSTER_COMMANDS,
   SITE_COMMAND,
   ...DATA_COMMANDS,
-  ...BUCKET_COMMANDS,
+  BUCKET_COMMAND,
+  OBJECT_COMMAND,
+  ACCESS_KEY_COMMAND,
+  FOLLOW_COMMAND,
   ...MIGRATION_COMMANDS,
   {
     name: 'lab',
@@ -63,7 +67,7 @@ const TABLE: readonly Command[] = [
   },
   {
     name: 'explain',
-    group: 'other',
+    group: 'diagnosis',
     summary: 'explain an error code and how to fix it',
     usage: '[CODE]',
     options: {},

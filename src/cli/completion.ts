@@ -3,7 +3,6 @@
  * `commands.ts`.
  */
 import { FAILURES } from '../platform/base/index.ts'
-import { ALARM_FORMS } from './cluster/alarm.ts'
 import type { Command } from './command.ts'
 import { EXIT, usage } from './exit.ts'
 import { COMMON_OPTIONS, type OptionSpec, type OptionSpecs, type Parsed } from './options.ts'
@@ -56,8 +55,8 @@ function wordsOf(command: CompletedCommand, commands: readonly CompletedCommand[
       return Object.keys(FAILURES)
     case 'completion':
       return SHELLS
-    case 'alarm':
-      return ALARM_FORMS
+    case 'lock':
+      return ['list']
     case 'kill':
     case 'pause':
     case 'restart':

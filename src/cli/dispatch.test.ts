@@ -30,13 +30,17 @@ async function run(...args: string[]): Promise<Ran> {
 
 test('help lists every command, and each has help of its own', async () => {
   const all = await run('help')
+  const lines = all.stdout.trimEnd().split('\n')
+  assert.ok(lines.length < 24 && lines.every(({ length }) => length <= 78), all.stdout)
+  const summaries = await run('help', '--all')
   assert.equal(all.code, EXIT.ok)
   for (const command of COMMANDS) {
-    assert.match(all.stdout, new RegExp(`^  ${command.name} .*${command.summary.slice(0, 10)}`, 'm'))
+    assert.match(all.stdout, new RegExp(` ${command.name}(?:,|$)`, 'm'))
+    assert.match(summaries.stdout, new RegExp(`^  ${command.name} .*${command.summary.slice(0, 10)}`, 'm'))
     const help = await run('help', command.name)
     assert.equal(help.code, EXIT.ok)
     assert.match(help.stdout, new RegExp(`^skein ${command.name}: `))
-    for (const [name, spec] of Object.entries(command.options)) {
+    for (const [name, spec] of Object.entries(command.subcommands === undefined ? command.options : {})) {
       assert.equal(help.stdout.includes(`  --${name}`), spec.hidden !== true, `${command.name} --${name}`)
     }
     assert.deepEqual(await run(command.name, '--help'), help)
@@ -48,8 +52,8 @@ test('help lists every command, and each has help of its own', async () => {
     assert.match(lab.stdout, new RegExp(`^  ${subcommand.name} .*${subcommand.summary.slice(0, 10)}`, 'm'))
     const help = await run('lab', subcommand.name, '--help')
     assert.match(help.stdout, new RegExp(`^skein lab ${subcommand.name}: [^]*\n  skein lab ${subcommand.name}`))
-    for (const name of Object.keys(subcommand.options))
-      assert.ok(help.stdout.includes(`  --${name}`), `${subcommand.name} --${name}`)
+    for (const [name, { hidden }] of Object.entries(subcommand.options))
+      assert.ok(hidden === true || help.stdout.includes(`  --${name}`), `${subcommand.name} --${name}`)
     assert.deepEqual(await run('help', 'lab', subcommand.name), help)
   }
   assert.equal((await run('help', 'help')).stdout, all.stdout)
@@ -78,11 +82,8 @@ test('help fits a terminal of 100 columns', async () => {
 })
 
 test('help shows each form of a command on its own line', async () => {
-  const { stdout } = await run('help', 'value')
-  assert.match(
-    stdout,
-    /\n {2}skein value counter NAME \[add N \| delete\]\n {2}skein value set NAME \[add ELEMENT \| delete ELEMENT\]\n/,
-  )
+  const { stdout } = await run('help', 'value', 'add')
+  assert.match(stdout, /\n {2}skein value add counter NAME N\n {2}skein value add set NAME ELEMENT\n/)
 })
 
 test('a missing backup file is reported by name', async () => {
@@ -107,7 +108,7 @@ test('an unknown command is rejected, with a suggestion if one is close', async 
   assert.match((await run('lab')).stderr, /skein lab needs a subcommand: run, replay/)
   assert.match(
     (await run('lab', 'replay', 'x', '--seeds', '3')).stderr,
-    /skein lab replay has no option --seeds\n {2}See: skein help lab replay\n/,
+    /--seeds can only be used with skein lab run.*\n {2}See: skein help lab replay\n/,
   )
   assert.equal((await run()).code, EXIT.usage)
   assert.match((await run('get', 'a', '--prefx')).stderr, /did you mean --prefix\?\n {2}See: skein help get/)

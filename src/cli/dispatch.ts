@@ -1,15 +1,12 @@
-/** Finds the command that a command line names, runs it, and turns errors into messages and exit codes. */
-import { nearest } from '../platform/base/index.ts'
+/** Runs the command that a command line names, and turns errors into messages and exit codes. */
 import type { GuardedParsed } from './client-session.ts'
-import type { Command } from './command.ts'
-import { COMMANDS, withSubcommands } from './commands.ts'
 import { describe, describeForPrograms, EXIT, exitCodeOf, usage } from './exit.ts'
-import { helpFor, overview } from './help.ts'
+import { helpFor, listAll, overview } from './help.ts'
 import { levelGuard, terminalConfirm } from './feature-level-guard.ts'
 import { levelNeedOf } from './feature-level-needs.ts'
-import { parseOptions } from './options.ts'
 import { createOutput, toJson, type Output } from './output.ts'
 import { printable } from './printable.ts'
+import { find, resolve, type Resolved } from './resolve.ts'
 
 /** Runs the command line `args` (without node and the script) and resolves with the exit code; never rejects. */
 export async function runCommandLine(
@@ -19,79 +16,50 @@ export async function runCommandLine(
   // Detect `--json` before parsing the options, so that a parse error is printed as JSON too.
   const end = args.indexOf('--')
   const output = outputFor((end === -1 ? args : args.slice(0, end)).includes('--json'))
+  const [first = 'help', ...rest] = args
+  const name = ['--version', '-v', '-V'].includes(first) ? 'version' : first
+  let resolved: Resolved | undefined
   try {
-    return await run(args, output)
+    // Reject arguments with U+FFFD: Node.js substitutes it for invalid UTF-8, so the original bytes are lost.
+    if (args.some((word) => word.includes('\uFFFD')))
+      usage('an argument is not valid UTF-8: give a key as hex digits with --hex, and a value on standard input')
+    if (name === 'help' || name === '--help' || name === '-h') {
+      print(output, await help(rest, output))
+      return args.length === 0 ? EXIT.usage : EXIT.ok
+    }
+    resolved = await resolve(name, rest)
+    return await run(resolved, output)
   } catch (error) {
-    const [name, next] = args
-    const command = COMMANDS.find((candidate) => candidate.name === name)
-    const { subcommands } = command === undefined ? {} : await withSubcommands(command)
-    const subcommand = subcommands?.find((candidate) => candidate.name === next)
-    const fullName = subcommand === undefined ? command?.name : `${name} ${subcommand.name}`
-    output.progress(output.json ? toJson(describeForPrograms(error)) : printable(describe(error, fullName)))
+    const command =
+      resolved?.command ??
+      (await find(name, rest[0])
+        .catch(async () => find(name))
+        .catch(() => undefined))
+    output.progress(output.json ? toJson(describeForPrograms(error)) : printable(describe(error, command?.name)))
     return exitCodeOf(error)
   }
 }
 
-async function run(args: readonly string[], output: Output): Promise<number> {
-  const [name = 'help', ...rest] = args
-  if (name === '--version' || name === '-v' || name === '-V') return run(['version', ...rest], output)
-  // Reject arguments with U+FFFD: Node.js substitutes it for invalid UTF-8, so the original bytes are lost.
-  if (args.some((word) => word.includes('\uFFFD')))
-    usage('an argument is not valid UTF-8: give a key as hex digits with --hex, and a value on standard input')
-  if (name === 'help' || name === '--help' || name === '-h') {
-    const [fullName, subcommand] = rest.filter((word) => !word.startsWith('-'))
-    print(
-      output,
-      fullName === undefined || fullName === 'help'
-        ? overview(output)
-        : helpFor(await find(fullName, subcommand), output),
-    )
-    return args.length === 0 ? EXIT.usage : EXIT.ok
-  }
-  const command = await find(name, rest[0])
-  const parsed = parseOptions(command.name, command.isForeign === true ? passThrough(rest) : rest, command.options)
+async function help(args: readonly string[], output: Output): Promise<readonly string[]> {
+  const [name = 'help', verb] = args.filter((word) => !word.startsWith('-'))
+  if (name !== 'help') return helpFor(await find(name, verb), output)
+  return args.includes('--all') ? listAll(output) : overview(output)
+}
+
+async function run({ command, parsed, ignored }: Resolved, output: Output): Promise<number> {
   if (parsed.flag('help')) {
     print(output, helpFor(command, output))
     return EXIT.ok
   }
+  const warnings = ignored.map((option) => `skein ${command.name} ignores --${option}`)
+  if (!output.json) for (const message of warnings) output.progress(`warning: ${message}`)
   const levelNeed = levelNeedOf(command.name, parsed)
-  if (levelNeed === undefined) return command.run(parsed, output)
-  const confirm = parsed.flag('yes') ? undefined : terminalConfirm(output)
-  const guarded: GuardedParsed = { ...parsed, guard: levelGuard(levelNeed, output, confirm) }
-  return command.run(guarded, output)
-}
-
-/** Passes arguments in another program's syntax through as positionals, except for `--help` and `--json`. */
-const passThrough = (words: readonly string[]): readonly string[] =>
-  words.some((word) => /^--?h(?:elp)?$/.test(word)) ? ['--help'] : ['--', ...words.filter((word) => word !== '--json')]
-
-/** Looks up a command by name, or its subcommand if `next`, the following argument, names one. */
-async function find(name: string, next?: string): Promise<Omit<Command, 'group'>> {
-  const command = COMMANDS.find((candidate) => candidate.name === name)
-  if (command === undefined) {
-    if (name.startsWith('-')) usage(`the command comes first: skein COMMAND ${name}`)
-    return rejectUnknown(name, COMMANDS)
-  }
-  const found = await withSubcommands(command)
-  if (found.subcommands === undefined || next === undefined || next.startsWith('-')) return found
-  const subcommand =
-    found.subcommands.find((subcommand) => subcommand.name === next) ??
-    rejectUnknown(`${name} ${next}`, found.subcommands, `${name} `)
-  return {
-    ...subcommand,
-    name: `${name} ${subcommand.name}`,
-    examples: subcommand.examples.map((example) => `${name} ${example}`),
-  }
-}
-
-function rejectUnknown(name: string, commands: readonly { readonly name: string }[], prefix = ''): never {
-  const suggestion = nearest(
-    name.slice(prefix.length),
-    commands.map((command) => command.name),
-  )
-  return usage(
-    `there is no command ${JSON.stringify(name)}${suggestion === undefined ? '' : `; did you mean ${prefix}${suggestion}?`}`,
-  )
+  const confirm = levelNeed === undefined || parsed.flag('yes') ? undefined : terminalConfirm(output)
+  const guarded: GuardedParsed = { ...parsed, ...(levelNeed && { guard: levelGuard(levelNeed, output, confirm) }) }
+  const code = await command.run(guarded, output)
+  // Only now, because programs expect nothing but the error object on stderr if a command fails.
+  if (output.json) for (const message of warnings) output.progress(toJson({ event: 'warning', message }))
+  return code
 }
 
 function print(output: Output, lines: readonly string[]): void {

@@ -3,8 +3,8 @@
  * manual against the server's calls of `Levels.need`.
  */
 import { NEWEST_FEATURE, type GatedFeature } from '../platform/base/index.ts'
-import type { Command } from './command.ts'
-import { flag, type Parsed } from './options.ts'
+import type { Command, Subcommand } from './command.ts'
+import { flag, parseOptions, type Parsed } from './options.ts'
 
 export type LevelNeed = {
   readonly feature: GatedFeature
@@ -32,7 +32,6 @@ const RULES: Readonly<Record<string, Rule>> = {
       resize: 'spaces',
       move: 'spaces',
       split: 'shardSplits',
-      cut: 'shardSplits',
       lead: 'zones',
       allow: 'spacePermissions',
       disallow: 'spacePermissions',
@@ -41,7 +40,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   auth: changesAuth,
   user: changesAuth,
   role: changesAuth,
-  // `bucket put` and `bucket copy` need no entry: creating the bucket already excluded every release that lacks them.
+  // `skein object` needs no entry: creating the bucket already excluded every release that lacks objects.
   bucket: (parsed) =>
     byForm({
       create: 'objects',
@@ -59,13 +58,24 @@ const RULES: Readonly<Record<string, Rule>> = {
   upgrade: () => ({ feature: NEWEST_FEATURE }),
 }
 
-export function levelNeedOf(command: string, parsed: Parsed): LevelNeed | undefined {
+/** `name` is that of a command, or the full name of a verb. */
+export function levelNeedOf(name: string, parsed: Parsed): LevelNeed | undefined {
+  const [command = ''] = name.split(' ', 1)
   return Object.hasOwn(RULES, command) ? RULES[command]?.(parsed) : undefined
 }
 
-/** Adds `--yes`, which skips the confirmation prompt, to a command that can raise the cluster feature level. */
+/** Adds `--yes`, which skips the confirmation prompt, to each command and verb that can raise the feature level. */
 export function withYesOption(command: Command): Command {
   if (!Object.hasOwn(RULES, command.name)) return command
+  if (command.subcommands === undefined) return withYes(command)
+  const subcommands = command.subcommands.map((verb) => {
+    const canRaise = levelNeedOf(command.name, parseOptions(command.name, [verb.name, 'NAME', 'VALUE'], {}))
+    return canRaise === undefined ? { ...verb, ignores: [...(verb.ignores ?? []), 'yes'] } : withYes(verb)
+  })
+  return { ...command, subcommands }
+}
+
+function withYes<Entry extends Subcommand>(command: Entry): Entry {
   const help = 'do not ask before raising the cluster feature level, which rules out a rollback'
   const ownHelp = command.options['yes']?.help
   return {

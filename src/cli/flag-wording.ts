@@ -5,7 +5,7 @@ const PHRASES: readonly (readonly [library: string | RegExp, cli: string])[] = [
   [/, or the options? `\w+`(?: and `\w+`)?(?: of `tls`)?/, ''],
   [/ The `cause` is [^.]+\./, ''],
   ['`scan` reads page by page', '--limit N, or a longer prefix'],
-  ['without `atMostStaleMs`', 'without --at-most-stale-ms'],
+  ['without `atMostStaleMs`', 'without --at-most-stale'],
   [/, or `ignore(?:Value|Lease)`/, ''],
   [': `ignoreValue` and `ignoreLease` keep what is there', ''],
   ['Read the entry’s `bytes`, or use the codec', 'In a program, read the entry’s bytes, or use the codec'],

@@ -1,43 +1,68 @@
 /** The texts of `skein help` and `skein help COMMAND`. */
-import type { Command, Subcommand } from './command.ts'
+import type { CommandGroup, Subcommand } from './command.ts'
 import { COMMANDS } from './commands.ts'
 import { EXIT } from './exit.ts'
 import { commandName } from './command-name.ts'
+import { formsOf } from './noun.ts'
 import { COMMON_OPTIONS } from './options.ts'
 import { paint, type Output } from './output.ts'
+import type { Runnable } from './resolve.ts'
 import { wrap } from './wrap.ts'
 
-const GROUPS = [
-  ['cluster', 'Cluster'],
-  ['data', 'Data'],
-  ['other', 'Other'],
-] as const
+const GROUPS: Readonly<Record<CommandGroup, string>> = {
+  local: 'Try it locally',
+  keys: 'Keys and values',
+  coordination: 'Jobs and locks',
+  objects: 'Objects (S3)',
+  servers: 'Run a server',
+  cluster: 'Change a cluster',
+  diagnosis: 'Find a problem',
+  storage: 'Reclaim storage',
+  backup: 'Back up, restore',
+  security: 'Secure and audit',
+  migration: 'Migrate data',
+  other: 'Other',
+}
 
+const commandsIn = (group: string): readonly Subcommand[] => COMMANDS.filter((command) => command.group === group)
+
+/** Fits a terminal of 80 columns and 24 lines. */
 export function overview(output: Output): string[] {
   const skein = commandName()
-  const lines = [
-    `${paint(output, 'bold', 'skein')}: an etcd-compatible distributed store`,
-    '',
-    `  ${skein} COMMAND [options]`,
-  ]
-  const width = Math.max(...COMMANDS.map(({ name }) => name.length)) + 2
-  for (const [group, title] of GROUPS) {
-    lines.push('', paint(output, 'bold', title))
-    for (const command of COMMANDS) {
-      if (command.group === group) lines.push(`  ${command.name.padEnd(width)}${command.summary}`)
-    }
-  }
+  const width = Math.max(...Object.values(GROUPS).map(({ length }) => length)) + 3
+  const groups = Object.entries(GROUPS).map(([group, title]) => {
+    const names = commandsIn(group).map(({ name }) => name)
+    return `  ${paint(output, 'bold', title.padEnd(width))}${names.join(', ')}`
+  })
   return [
-    ...lines,
+    `${paint(output, 'bold', 'skein')}: replicated jobs, locks, state and objects`,
     '',
-    `Start with: ${skein} up      More: ${skein} help COMMAND`,
-    `Exit codes: ${EXIT.ok} success, ${EXIT.refused} rejected, ${EXIT.notFound} no such key, ${EXIT.usage} usage error, ${EXIT.unreachable} no server or no leader,`,
-    `            ${EXIT.unknown} outcome unknown, ${EXIT.removed} removed from its cluster (server),`,
-    `            ${EXIT.withoutFiles} objects skipped (backup, restore), ${EXIT.withoutSome} object data missing (backup), ${EXIT.internal} internal error`,
+    `  ${skein} COMMAND [VERB] [options]`,
+    '',
+    ...groups,
+    '',
+    `Start with:  ${skein} up`,
+    `More:        ${skein} help COMMAND [VERB]`,
+    `All commands and exit codes:  ${skein} help --all`,
   ]
 }
 
-export function helpFor(command: Omit<Command, 'group'>, output: Output): string[] {
+export function listAll(output: Output): string[] {
+  const width = Math.max(...COMMANDS.map(({ name }) => name.length)) + 2
+  const section = ([group, title]: readonly [string, string]): readonly string[] => [
+    paint(output, 'bold', title),
+    ...commandsIn(group).map(({ name, summary }) => `  ${name.padEnd(width)}${summary}`),
+    '',
+  ]
+  return [
+    ...Object.entries(GROUPS).flatMap(section),
+    `Exit codes: ${EXIT.ok} success, ${EXIT.refused} rejected, ${EXIT.notFound} no such key, ${EXIT.usage} usage error, ${EXIT.unreachable} no server or no leader,`,
+    `            ${EXIT.unknown} outcome unknown, ${EXIT.removed} removed from its cluster (server),`,
+    `            ${EXIT.withoutFiles} objects skipped (backup, restore), ${EXIT.withoutSome} backup incomplete, ${EXIT.internal} internal error`,
+  ]
+}
+
+export function helpFor(command: Runnable, output: Output): string[] {
   if (command.subcommands !== undefined) return helpForMany(command, command.subcommands, output)
   const options = Object.entries({ ...command.options, ...COMMON_OPTIONS })
     .filter(([, spec]) => spec.hidden !== true)
@@ -51,35 +76,27 @@ export function helpFor(command: Omit<Command, 'group'>, output: Output): string
     '',
     paint(output, 'bold', 'Options'),
     ...options.flatMap(([label, help]) => optionLines(label, help, width)),
-    '',
     ...examplesOf(command, output),
   ]
 }
 
-/** Splits a usage string into its alternatives, at each ` | ` that is outside all brackets and parentheses. */
-export function formsOf({ usage }: Pick<Command, 'usage'>): string[] {
-  const forms: string[] = []
-  const isOpen = (form: string): boolean => form.split(/[[(]/).length > form.split(/[\])]/).length
-  for (const part of usage.split(' | ')) forms.push(isOpen(forms.at(-1) ?? '') ? `${forms.pop()} | ${part}` : part)
-  return forms
-}
-
-function helpForMany(command: Omit<Command, 'group'>, subcommands: readonly Subcommand[], output: Output): string[] {
-  const { name, summary } = command
+function helpForMany(command: Runnable, subcommands: readonly Subcommand[], output: Output): string[] {
+  const { name, summary, details } = command
   const width = Math.max(...subcommands.map((subcommand) => subcommand.name.length))
   return [
     `${paint(output, 'bold', `skein ${name}`)}: ${summary}`,
     '',
     ...subcommands.flatMap((subcommand) => optionLines(subcommand.name, subcommand.summary, width)),
+    ...(details === undefined ? [] : ['', ...details.flatMap(paragraph)]),
     '',
-    `More: ${commandName()} help ${name} COMMAND`,
-    '',
+    `More: ${commandName()} help ${name} VERB`,
     ...examplesOf(command, output),
   ]
 }
 
-function examplesOf({ examples }: Pick<Command, 'examples'>, output: Output): string[] {
-  return [paint(output, 'bold', 'Examples'), ...examples.map((example) => `  ${commandName()} ${example}`)]
+function examplesOf({ examples }: Runnable, output: Output): string[] {
+  if (examples.length === 0) return []
+  return ['', paint(output, 'bold', 'Examples'), ...examples.map((example) => `  ${commandName()} ${example}`)]
 }
 
 const WIDTH = 96

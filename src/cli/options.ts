@@ -3,6 +3,7 @@
  * put balance -5`.
  */
 import { nearest, resolveAlias } from '../platform/base/index.ts'
+import { durationMs, durationOrCountMs, durationText } from './duration.ts'
 import { usage } from './exit.ts'
 
 export type OptionSpec = {
@@ -14,12 +15,19 @@ export type OptionSpec = {
   readonly hidden?: boolean
   /** An older name, which the parser accepts but help and completion do not show. */
   readonly oldName?: string
+  /** The unit of a duration that is given as a bare number: under `oldName` if there is one, else under its own name. */
+  readonly unitMs?: number
 }
 export type OptionSpecs = Readonly<Record<string, OptionSpec>>
 
 export const flag = (help: string): OptionSpec => ({ kind: 'flag', value: '', help })
 export const option = (value: string, help: string): OptionSpec => ({ kind: 'text', value, help })
 export const formerly = (oldName: string, spec: OptionSpec): OptionSpec => ({ ...spec, oldName })
+/** An option that takes a duration. `before` describes the bare number that it took in earlier releases. */
+export const duration = (help: string, before: Pick<OptionSpec, 'oldName' | 'unitMs'> = {}): OptionSpec => ({
+  ...option('DURATION', help),
+  ...before,
+})
 
 /** Options that every command understands. */
 export const COMMON_OPTIONS: OptionSpecs = {
@@ -40,7 +48,11 @@ export type Parsed = {
    * `max`.
    */
   number(name: string, min: number, max: number): number | undefined
+  /** Returns a duration in whole milliseconds, or undefined if absent. Throws a usage error if it is out of range. */
+  durationMs(name: string, minMs: number, maxMs: number): number | undefined
 }
+
+export const isGiven = (parsed: Parsed, name: string): boolean => parsed.flag(name) || parsed.text(name) !== undefined
 
 /** Parses a command's arguments, or throws a usage error. For a repeated option, `text` returns the last value. */
 export function parseOptions(command: string, args: readonly string[], specs: OptionSpecs): Parsed {
@@ -77,32 +89,61 @@ export function parseOptions(command: string, args: readonly string[], specs: Op
     }
     const next = args[i + 1]
     const value = inline ?? (next?.startsWith('--') === true ? undefined : next)
-    if (value === undefined) usage(`--${name} needs a value: --${name} ${spec.value}`)
+    if (value === undefined)
+      usage(`--${name} needs a value: --${name} ${spec.oldName === name && spec.unitMs ? 'N' : spec.value}`)
     if (inline === undefined) i++
     texts.set(name, [...(texts.get(name) ?? []), value])
   }
-  for (const [name, { oldName }] of Object.entries(all)) {
+  for (const [name, { oldName, unitMs }] of Object.entries(all)) {
     if (oldName === undefined) continue
     if (flags.has(oldName)) flags.add(name)
-    const values = resolveAlias([`--${name}`, texts.get(name)], [`--${oldName}`, texts.get(oldName)], 'usage')
+    const withUnit = (text: string): string =>
+      unitMs !== undefined && /^\d+(\.\d+)?$/.test(text) ? durationText(Number(text) * unitMs) : text
+    const old = texts.get(oldName)?.map(withUnit)
+    const values = resolveAlias([`--${name}`, texts.get(name)], [`--${oldName}`, old], 'usage')
     if (values !== undefined) texts.set(name, values)
   }
+  return { positionals, literals, ...readersOf(all, texts), flag: (name) => flags.has(name) }
+}
+
+function readersOf(
+  specs: OptionSpecs,
+  texts: ReadonlyMap<string, readonly string[]>,
+): Pick<Parsed, 'text' | 'texts' | 'number' | 'durationMs'> {
+  const text = (name: string): string | undefined => texts.get(name)?.at(-1)
+  const number = (name: string, min: number, max: number): number | undefined => {
+    const value = text(name)
+    if (value === undefined) return undefined
+    if (!/^-?\d+$/.test(value) || Number(value) < min || Number(value) > max)
+      usage(`--${name} must be a whole number from ${min} to ${max}, not ${JSON.stringify(value)}`)
+    return Number(value)
+  }
   return {
-    positionals,
-    literals,
-    text: (name) => texts.get(name)?.at(-1),
+    text,
     texts: (name) => texts.get(name) ?? [],
-    flag: (name) => flags.has(name),
-    number(name, min, max) {
-      const value = texts.get(name)?.at(-1)
+    number,
+    durationMs(name, minMs, maxMs) {
+      const value = text(name)
       if (value === undefined) return undefined
-      const number = Number(value)
-      if (!/^-?\d+$/.test(value) || number < min || number > max) {
-        usage(`--${name} must be a whole number from ${min} to ${max}, not ${JSON.stringify(value)}`)
-      }
-      return number
+      const { oldName, unitMs = 1 } = specs[name] ?? {}
+      if (oldName !== undefined && texts.has(oldName))
+        return (number(oldName, Math.ceil(minMs / unitMs), Math.floor(maxMs / unitMs)) ?? 0) * unitMs
+      const takesCount = value === '0' || (oldName === undefined && specs[name]?.unitMs !== undefined)
+      const ms = takesCount ? durationOrCountMs(value, unitMs) : durationMs(value)
+      if (ms === undefined)
+        usage(`--${name} must be a duration such as 500ms, 30s or 14d, not ${JSON.stringify(value)}`)
+      if (ms < minMs) usage(`--${name} must be at least ${durationText(minMs)}, not ${value}`)
+      if (ms > maxMs) usage(`--${name} must be at most ${durationText(maxMs)}, not ${value}`)
+      return Math.round(ms)
     },
   }
+}
+
+/** Reads a TTL, which servers count in whole seconds. */
+export function secondsOf(parsed: Parsed, name: string, maxSeconds: number): number | undefined {
+  const ms = parsed.durationMs(name, 1_000, maxSeconds * 1_000)
+  if (ms !== undefined && ms % 1_000 !== 0) usage(`--${name} must be whole seconds, not ${parsed.text(name)}`)
+  return ms && ms / 1_000
 }
 
 function visible(specs: OptionSpecs): string[] {

@@ -1,5 +1,8 @@
-/** The `users`, `allow` and `disallow` subcommands, which manage the permissions of a space or a bucket. */
-import { usage } from './exit.ts'
+/** The verbs `users`, `allow` and `disallow`, which manage the permissions of a space or a bucket. */
+import type { Client } from '../client/index.ts'
+import { withClient } from './client-session.ts'
+import { EXIT, usage } from './exit.ts'
+import type { Verb } from './noun.ts'
 import type { Output } from './output.ts'
 import { permissionText } from './permission-text.ts'
 
@@ -15,7 +18,29 @@ type PermissionTarget<Right extends string> = {
   }
 }
 
-export async function managePermissions<Right extends string>(
+export function permissionVerbs<Right extends string>(
+  kind: PermissionTarget<Right>['kind'],
+  permissions: readonly Right[],
+  callsOf: (client: Client) => PermissionTarget<Right>['calls'],
+): Readonly<Record<'users' | 'allow' | 'disallow', Verb>> {
+  const verb = (form: 'users' | 'allow' | 'disallow', parameters: string, summary: string): Verb => ({
+    name: form,
+    summary,
+    usage: parameters,
+    run: async ([name = '', user = '', word = ''], parsed, output) =>
+      withClient(parsed, async (client) => {
+        await managePermissions(form, { kind, name, permissions, calls: callsOf(client) }, [user, word], output)
+        return EXIT.ok
+      }),
+  })
+  return {
+    users: verb('users', 'NAME', `list the users who may use a ${kind}`),
+    allow: verb('allow', `NAME USER ${permissions.join('|')}`, `let a user use a ${kind}`),
+    disallow: verb('disallow', 'NAME USER', `revoke a user’s permission for a ${kind}`),
+  }
+}
+
+async function managePermissions<Right extends string>(
   form: 'users' | 'allow' | 'disallow',
   { kind, name, permissions, calls }: PermissionTarget<Right>,
   [user, word]: readonly [string, string],

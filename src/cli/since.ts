@@ -3,13 +3,10 @@ import { durationMs } from './duration.ts'
 import { usage } from './exit.ts'
 
 export const SINCE_HELP = 'in the last 30m, 1h or 2d, or after a time such as 2026-03-01T14:30'
-const DAY_MS = 86_400_000
 
 /** Parses the value of an option. A timestamp without a time zone is local time. */
 export function sinceOf(text: string, name = 'since'): { readonly withinMs: number } | { readonly since: Date } {
-  const days = /^(\d+)d$/.exec(text)
-  // Reject a bare number: it could mean hours, as in etcd's flags, or a year.
-  const withinMs = days === null ? (/^\d+$/.test(text) ? undefined : durationMs(text)) : Number(days[1]) * DAY_MS
+  const withinMs = durationMs(text)
   if (withinMs !== undefined) return { withinMs }
   const isTime = /^\d{4}-\d\d-\d\d([T ]\d\d:\d\d.*)?$/.test(text)
   // Append midnight to a bare date, which JavaScript would otherwise parse as UTC rather than local time.

@@ -31,7 +31,7 @@ const BUILDERS = new Set(['commandLine', 'line', 'command'])
 /** Words after `skein` that are not commands: hash inputs and other programs' arguments. */
 const NOT_COMMANDS = /^(?:cluster|in|s3)$/
 /** After the name of a command with subcommands, these words continue the sentence. */
-const PROSE = new Set('and or needs has takes in with was'.split(' '))
+const PROSE = new Set('and or needs has takes in with was saves'.split(' '))
 
 type Node = { readonly type: string; readonly [field: string]: unknown }
 
@@ -86,6 +86,9 @@ function check([name = '', ...rest]: readonly string[], isWhole: boolean): void 
   const command = top.subcommands?.find((one) => one.name === rest[0]) ?? top
   const forms = top.subcommands?.map((one) => one.name) ?? formsOf(top)
   const [form = ''] = rest
+  if (top.subcommands !== undefined && form.includes(ANY)) return
+  if (top.subcommands !== undefined && command === top && isWhole && form !== '')
+    assert.fail(`skein ${name} needs a verb`)
   if (forms !== undefined && /^[a-z]/.test(form) && !forms.includes(form))
     assert.ok(!isWhole && PROSE.has(form), `skein ${name} has no form ${form}`)
   const usageWords = new Set(command.usage.match(/[a-z][a-z-]*/g))

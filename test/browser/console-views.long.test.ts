@@ -74,7 +74,7 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     }
     await page.getByRole('img', { name: /Dead-lettered: max 1 at/ }).waitFor()
     await page.locator('summary').click()
-    await shows(page, `--retry=${dead}`)
+    await shows(page, `skein queue retry '${MARKUP}' ${dead}`)
     await page.getByRole('button', { name: 'Retry', exact: true }).click()
     await page.locator('summary').waitFor({ state: 'detached' })
     assert.deepEqual(await queue.counts(), { waiting: 3, active: 1, delayed: 1, dead: 0 })
@@ -135,7 +135,7 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     await page.locator('.stack-trace', { hasText: 'console-views' }).waitFor()
     await page.getByRole('button', { name: 'Edit and retry' }).click()
     await page.getByLabel('New value').fill('to Ann')
-    await shows(page, `skein queue --retry=${ids[0]} '--value=to Ann' parcels`)
+    await shows(page, `skein queue retry '--value=to Ann' parcels ${ids[0]}`)
     await page.getByRole('button', { name: 'Retry with this value' }).click()
     await page.getByRole('button', { name: 'Retry these 3 jobs' }).waitFor()
     const job = await queue.take()

@@ -37,9 +37,12 @@ function assertBackupThenPrune(commands: readonly ReturnType<typeof understand>[
   const [backup, prune] = commands
   assert.deepEqual(
     commands.map(({ positionals }) => positionals),
-    [[target], ['forget', target]],
+    [
+      ['create', target],
+      ['prune', target],
+    ],
   )
-  assert.deepEqual([backup?.flag('all-spaces'), backup?.flag('files'), prune?.text('keep-days')], [true, true, '14'])
+  assert.deepEqual([backup?.flag('all-spaces'), backup?.flag('files'), prune?.text('keep')], [true, true, '14d'])
 }
 
 const VARIANTS: readonly (readonly string[])[] = [

@@ -6,7 +6,7 @@ import { test, type TestContext } from 'node:test'
 import { MAX_SUPPORTED_LEVEL, LEVELS, RELEASED, type GatedFeature } from '../../src/platform/base/index.ts'
 import { runHere } from '../../src/cli/cli.testkit.ts'
 import { CLIENT_OPTIONS, withSession } from '../../src/cli/client-session.ts'
-import { COMMANDS } from '../../src/cli/commands.ts'
+import { resolve } from '../../src/cli/resolve.ts'
 import { levelGuard } from '../../src/cli/feature-level-guard.ts'
 import { levelNeedOf, type LevelNeed } from '../../src/cli/feature-level-needs.ts'
 import { parseOptions } from '../../src/cli/options.ts'
@@ -49,7 +49,7 @@ test('the table knows the level that a command needs, and a script is told when 
   ]
   for (const line of lines) {
     const [name = '', ...words] = line.split(' ')
-    const need = levelNeedOf(name, parseOptions(name, words, COMMANDS.find((one) => one.name === name)?.options ?? {}))
+    const need = levelNeedOf(name, (await resolve(name, words)).parsed)
     const before = level()
     const { code, stderr } = await runHere([name, ...words, ...at])
     assert.equal(code, 0, `${line}: ${stderr}`)

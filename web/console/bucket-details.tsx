@@ -49,7 +49,7 @@ export function BucketDetails({ bucket }: { readonly bucket: string }): JSX.Elem
         <Action run={check}>Check for damaged objects</Action>
       </p>
       {checked !== undefined && <DamagedObjects checked={checked} />}
-      <Command words={['bucket', 'check', bucket]} />
+      <Command words={['bucket', 'verify', bucket]} />
     </section>
   )
 }

@@ -15,7 +15,7 @@ export type CommandParts = {
   readonly keys?: readonly Uint8Array[]
   /** Whether the command accepts `--hex` for binary keys. */
   readonly takesHex?: boolean
-  /** Options with untrusted values, such as `['--retry', id]`. */
+  /** Options with untrusted values, such as `['--value', text]`. */
   readonly options?: readonly (readonly [string, string])[]
   /** Positional arguments after the keys. */
   readonly rest?: readonly string[]

@@ -69,8 +69,6 @@ type KeepProps = { readonly space: string; readonly value: Value; readonly kept:
 function Keep({ space, value: { name, map }, kept }: KeepProps): JSX.Element | null {
   if (strictText(kept) === undefined) return null
   const options = map === undefined ? [] : [['--map', map] as const]
-  const words = ['value', 'register']
-  return (
-    <Command words={words} space={space} keys={[utf8(name), utf8('put'), kept]} takesHex={false} options={options} />
-  )
+  const words = ['value', 'put', 'register']
+  return <Command words={words} space={space} keys={[utf8(name), kept]} takesHex={false} options={options} />
 }

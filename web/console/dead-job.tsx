@@ -68,7 +68,7 @@ function Opened({ queue, job, onDone }: Props): JSX.Element {
     onDone()
   }
   const remove = async (): Promise<void> => {
-    const detail = <JobCommand queue={queue} option="--forget" id={id} />
+    const detail = <JobCommand queue={queue} verb="delete" id={id} />
     if (!(await ask({ title: `Delete the job ${escapeText(id)}?`, action: 'Delete job', detail }))) return
     await dead.delete(id)
     onDone()
@@ -91,7 +91,7 @@ function Opened({ queue, job, onDone }: Props): JSX.Element {
               Delete
             </Action>
           </div>
-          <JobCommand queue={queue} option="--retry" id={id} />
+          <JobCommand queue={queue} verb="retry" id={id} />
         </>
       )}
     </>
@@ -128,28 +128,27 @@ function Changed({ queue, job: { id, value: old }, onDone, onCancel }: Props & {
           Cancel
         </button>
       </div>
-      {value !== undefined && <JobCommand queue={queue} option="--retry" id={id} value={value} />}
+      {value !== undefined && <JobCommand queue={queue} verb="retry" id={id} value={value} />}
     </div>
   )
 }
 
 type CommandProps = {
   readonly queue: string
-  readonly option: '--retry' | '--forget'
-  readonly id: string
+  readonly verb: 'retry' | 'delete'
+  /** Omitted for every job in the dead-letter queue. */
+  readonly id?: string
   /** The new value of the job. */
   readonly value?: Uint8Array
-  /** True if the id `all` means every job. */
-  readonly isEvery?: boolean
 }
 
-export function JobCommand({ queue, option, id, value, isEvery = false }: CommandProps): JSX.Element {
+export function JobCommand({ queue, verb, id, value }: CommandProps): JSX.Element {
   const { space } = usePage().route
-  // The CLI would read a job whose id is `all` as every job.
-  if (id === 'all' && !isEvery) return <p class="dim">No command does this, because “all” means every job there.</p>
   const isLong = value !== undefined && value.length > MAX_COMMAND_VALUE_BYTES
   if (isLong || (value !== undefined && editableText(value) === undefined))
     return <p class="dim">There is no equivalent one-line command.</p>
-  const options = [[option, id] as const, ...(value === undefined ? [] : [['--value', text(value)] as const])]
-  return <Command words={['queue']} space={space} keys={[utf8(queue)]} takesHex={false} options={options} />
+  const options = value === undefined ? [] : [['--value', text(value)] as const]
+  const words = id === undefined ? ['queue', verb, '--all-dead'] : ['queue', verb]
+  const keys = id === undefined ? [utf8(queue)] : [utf8(queue), utf8(id)]
+  return <Command words={words} space={space} keys={keys} takesHex={false} options={options} />
 }

@@ -75,7 +75,7 @@ export function DeadJobs({ queue, total, onDone }: Props): JSX.Element {
                 <button type="button" class="more" onClick={() => setMost(most * 2)}>
                   Show more of {count(total, 'job')}
                 </button>
-                <JobCommand queue={queue} option="--retry" id="all" isEvery />
+                <JobCommand queue={queue} verb="retry" />
               </>
             )}
           </>

@@ -98,7 +98,7 @@ export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { reado
             </p>
           )}
           <Command
-            words={['bucket', 'undelete', '--since', found.span.short]}
+            words={['object', 'undelete', '--since', found.span.short]}
             keys={[utf8(`${bucket}/${folder}`)]}
             takesHex={false}
           />

@@ -57,7 +57,7 @@ export function ObjectDetails({ object }: Props): JSX.Element {
                       <Action run={() => download(cluster.client(HOME).buckets, object)}>Download</Action>
                       <Delete object={object} current={current} onDone={found.refresh} />
                     </div>
-                    <Command words={['bucket', 'get']} keys={[pathOf(object)]} takesHex={false} rest={['FILE']} />
+                    <Command words={['object', 'get']} keys={[pathOf(object)]} takesHex={false} rest={['FILE']} />
                   </section>
                   <Preview key={current.etag} object={object} current={current} />
                 </div>
@@ -146,7 +146,7 @@ function Delete({ object, current, onDone }: VersionProps & { readonly onDone: (
     const detail = (
       <>
         <p>{outcome}</p>
-        <Command words={['bucket', 'rm']} keys={[pathOf(object)]} takesHex={false} />
+        <Command words={['object', 'delete']} keys={[pathOf(object)]} takesHex={false} />
       </>
     )
     if (!(await ask({ title: `Delete ${escapeText(key)}?`, action: 'Delete object', detail }))) return

@@ -45,9 +45,9 @@ const DOT_SEGMENT = /(^|\/)\.\.?(\/|$)/
 /** Resolves the path against the page's URL, because a reverse proxy may mount the server under a path prefix. */
 function urlOf({ bucket, key }: ObjectName, path: string): string {
   if (!DOT_SEGMENT.test(key)) return new URL(`..${path}`, location.href).href
-  const words = ['bucket', 'get']
+  const words = ['object', 'get']
   const command = commandOf({ words, keys: [utf8(`${bucket}/${key}`)], takesHex: false, rest: ['FILE'] })
-  throw new Error(`type ${command ?? 'skein bucket get'} instead, because browsers change a path with . or .. in it`)
+  throw new Error(`type ${command ?? 'skein object get'} instead, because browsers change a path with . or .. in it`)
 }
 
 export const publicUrl = (object: ObjectName): string =>
@@ -80,6 +80,6 @@ export async function uploadPath(
   key: string,
 ): Promise<string> {
   if (DOT_SEGMENT.test(key))
-    throw new Error('use skein bucket put instead, because browsers change a path with . or .. in it')
+    throw new Error('use skein object put instead, because browsers change a path with . or .. in it')
   return buckets.presign(bucket, key, location.host, { uploadOrigin: location.origin })
 }

@@ -28,7 +28,7 @@ export function Upload({ bucket, folder, onDone }: FolderPlace & { readonly onDo
   const upload = async (files: readonly File[], signal: AbortSignal): Promise<number> => {
     const large = files.find(({ size }) => size > MAX_BYTES)
     if (large !== undefined)
-      throw new Error(`${large.name} exceeds ${formatSize(MAX_BYTES)}: upload it with skein bucket put`)
+      throw new Error(`${large.name} exceeds ${formatSize(MAX_BYTES)}: upload it with skein object put`)
     const existing = new Set<string>()
     for (const { name } of files) {
       const { entries } = await cluster

@@ -239,7 +239,7 @@ function Bucket({ bucket, folder, prefix }: FolderPlace & { readonly prefix: str
           )}
         </PollResult>
         <Command
-          words={['bucket', 'ls']}
+          words={['object', 'list']}
           keys={[utf8(prefix === '' ? bucket : `${bucket}/${prefix}`)]}
           takesHex={false}
         />

@@ -59,7 +59,7 @@ export function Queue({ name }: { readonly name: string }): JSX.Element {
             <QueueActions facts={facts} onDone={queue.refresh} />
             <QueueGroups flow={facts.flow} />
             <Command
-              words={['queue', facts.isPaused ? '--resume' : '--pause']}
+              words={['queue', facts.isPaused ? 'resume' : 'pause']}
               space={space}
               keys={[utf8(name)]}
               takesHex={false}

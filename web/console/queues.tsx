@@ -78,7 +78,7 @@ function List(): JSX.Element {
           </>
         )}
       </PollResult>
-      <Command words={['queue']} space={space} />
+      <Command words={['queue', 'list']} space={space} />
     </section>
   )
 }

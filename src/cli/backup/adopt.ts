@@ -3,7 +3,7 @@ import { adoptTarget, ownerOf, type Manifest } from '../../ops/backup/index.ts'
 import { count } from '../../ops/health/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import { withClient, type CommandSession } from '../client-session.ts'
-import { EXIT, usage } from '../exit.ts'
+import { EXIT } from '../exit.ts'
 import { clusterOptions } from '../follow-up.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -12,8 +12,6 @@ import { withObjectCalls, type RestoreSource } from './restore-source.ts'
 import { lockHolder, targetAt } from './targets.ts'
 
 export async function adopt(location: string, parsed: Parsed, output: Output): Promise<number> {
-  const misplaced = ['at', 'keep-days', 'space'].find((name) => parsed.text(name) !== undefined)
-  if (misplaced !== undefined) usage(`skein backup adopt takes the whole target, so it takes no --${misplaced}`)
   const openTarget = await targetAt(location, parsed, output)
   return withClient(parsed, async (client, session) => {
     const { world } = session
@@ -24,7 +22,7 @@ export async function adopt(location: string, parsed: Parsed, output: Output): P
     if (output.json) output.object({ event: 'adopted', ...owner, snapshots })
     else {
       output.print(`${location} now takes the backups of the cluster ${owner.cluster}, and of no other.`)
-      output.print(`  It has ${count(snapshots, 'snapshot')}, which skein backup forget prunes like the new ones.`)
+      output.print(`  It has ${count(snapshots, 'snapshot')}, which skein backup prune treats like the new ones.`)
     }
     return EXIT.ok
   })

@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Client, SnapshotPart } from '../../client/index.ts'
 import { freePortRange, startCluster, temporaryDirectory } from '../cli.testkit.ts'
-import { withWorld } from '../client-session.ts'
+import { DATA_OPTIONS, withWorld } from '../client-session.ts'
 import { parseOptions } from '../options.ts'
 import type { Output } from '../output.ts'
-import { backup, BACKUP_OPTIONS } from './backup.ts'
+import { createBackup } from './backup.ts'
 
 async function partsOf(parts: AsyncIterable<SnapshotPart>): Promise<readonly SnapshotPart[]> {
   const all: SnapshotPart[] = []
@@ -56,9 +56,9 @@ test('a stale backup is retried on other servers, and rejected if all are stale'
     const old = await partsOf(client.maintenance.snapshot())
     const { header } = await client.put('order', 'new')
     const save = async (name: string, late: readonly string[]): Promise<number> => {
-      const parsed = parseOptions('backup', [join(directory.path, name), '--endpoints', address], BACKUP_OPTIONS)
+      const parsed = parseOptions('backup', ['--endpoints', address], DATA_OPTIONS)
       const asked = behind(client, old, late)
-      return backup(parsed, output, async (use) => use(asked, asked))
+      return createBackup(join(directory.path, name), parsed, output, async (use) => use(asked, asked))
     }
     assert.equal(await save('whole', []), 0)
     assert.deepEqual(told, [String(header?.revision)])

@@ -1,4 +1,4 @@
-/** `skein backup TARGET --all-spaces --files`: an incremental backup of all spaces and objects. */
+/** `skein backup create TARGET --all-spaces --files`: an incremental backup of all spaces and objects. */
 import { count, formatSize } from '../../ops/health/index.ts'
 import { clusterSource, describeStale, saveCluster, storedName, type SaveReport } from '../../ops/backup/index.ts'
 import { connectObjectBackup } from '../../client/index.ts'
@@ -68,7 +68,7 @@ function printReport(
   output.print(`  sent ${sentChunks} of ${count(chunks, 'chunk')}, ${formatSize(sentBytes)}`)
   if (lostChunks > 0)
     output.print(
-      `  No server could provide ${count(lostChunks, 'chunk')}. skein backup check names the objects that need them.`,
+      `  No server could provide ${count(lostChunks, 'chunk')}. skein backup verify names the objects that need them.`,
     )
   for (const stale of staleSpaces ?? []) output.print(`  Incomplete: ${describeStale(stale)}`)
   if (lacksObjects !== undefined) output.print(`  The objects are not in it: ${lacksObjects.message}`)

@@ -1,59 +1,42 @@
-/** `skein backup`: saves spaces to files, and dispatches to the commands for incremental backups. */
-import { quote, SkeinError } from '../../platform/base/index.ts'
+/** `skein backup create` and `verify` for files. Targets of incremental backups have their own code, loaded on demand. */
+import { statSync } from 'node:fs'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { allSpaceFilesIn, requireFile } from '../../ops/node/backup-files/index.ts'
 import { printSummary, printEtcdSummary } from './print-summary.ts'
 import { warnInsideDataDirectory } from './data-directory-warning.ts'
 import type { FileKey, VerifiedFile } from '../../ops/node/backup/index.ts'
-import { cipherOf, ENCRYPTION_OPTION } from './encryption-key.ts'
+import { cipherOf } from './encryption-key.ts'
 import { isTarget } from './known-target.ts'
-import { isBucket, S3_OPTIONS } from './s3-settings.ts'
+import { isBucket } from './s3-settings.ts'
 import { isForEtcd, sourceOptions } from './sources.ts'
-import { DATA_OPTIONS, spaceName } from '../client-session.ts'
+import { spaceName } from '../client-session.ts'
 import { EXIT, usage } from '../exit.ts'
-import { commandLine } from '../command-name.ts'
-import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
+import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 
-export const BACKUP_OPTIONS: OptionSpecs = {
-  ...DATA_OPTIONS,
-  'all-spaces': flag('back up every space into DIR, one file each'),
-  files: flag('with --all-spaces: also back up objects, buckets, permissions and access keys, incrementally'),
-  at: option('SNAPSHOT', 'forget, check: only this snapshot, as named by backup list (default: all for check)'),
-  'keep-days': option('DAYS', 'forget: prune older snapshots, except the newest one (required without --at)'),
-  as: option('etcd', 'write an etcd snapshot, with everything that etcd can represent (default: Skein’s format)'),
-  ...ENCRYPTION_OPTION,
-  ...S3_OPTIONS,
-  force: flag('replace an existing file once the new backup is complete'),
-  serializable: flag('back up one server’s local state, which may lack the latest writes; works without a quorum'),
-}
+/** Calls `use` with the cluster's client and the selected space's client. */
+type WithClients = (use: (client: Client, spaceClient: Client) => Promise<number>) => Promise<number>
 
-export async function backup(parsed: Parsed, output: Output, withClients: WithClients): Promise<number> {
-  const [first, second, ...extra] = parsed.positionals
+export async function createBackup(
+  location: string,
+  parsed: Parsed,
+  output: Output,
+  withClients: WithClients,
+): Promise<number> {
   const isAllSpaces = parsed.flag('all-spaces')
-  if (first === undefined || extra.length > 0) usage('skein backup takes the name of a file, or status and a file')
-  if (second !== undefined) {
-    if (first === 'adopt') return (await import('./adopt.ts')).adopt(second, parsed, output)
-    if (isTargetSubcommand(first)) {
-      const { useTarget } = await import('./snapshot-commands.ts')
-      return useTarget(first, second, parsed, output)
-    }
-    if (isBucket(second)) usage('skein backup status takes a file: see skein backup list and check')
-    if (first !== 'status') usage(`skein backup takes one file, not also ${JSON.stringify(second)}`)
-    return showStatus(second, parsed, output)
-  }
   if (isAllSpaces && parsed.text('space') !== undefined) usage('give either --space or --all-spaces, not both')
   if (isForEtcd(parsed) && isAllSpaces) usage('--as etcd saves one space: name it with --space')
   if (isForEtcd(parsed) && parsed.text('encryption-key-file') !== undefined)
     usage('etcd cannot read an encrypted snapshot: give either --as etcd or --encryption-key-file')
-  if (!isBucket(first)) warnInsideDataDirectory(first, output)
+  if (!isBucket(location)) warnInsideDataDirectory(location, output)
   if (parsed.flag('files')) {
     if (!isAllSpaces) usage('--files requires --all-spaces, because objects and their metadata belong together')
     const { saveWithObjects } = await import('./backup-objects.ts')
-    return saveWithObjects(parsed, output, first)
+    return saveWithObjects(parsed, output, location)
   }
-  if (isBucket(first)) usage('backups in s3://BUCKET need --all-spaces --files')
-  return saveToFiles(first, parsed, output, withClients)
+  if (isBucket(location)) usage('backups in s3://BUCKET need --all-spaces --files')
+  return saveToFiles(location, parsed, output, withClients)
 }
 
 async function saveToFiles(path: string, parsed: Parsed, output: Output, withClients: WithClients): Promise<number> {
@@ -89,11 +72,15 @@ async function saveToFiles(path: string, parsed: Parsed, output: Output, withCli
   })
 }
 
-/** `skein backup status`: verifies a backup file, or all files of an `--all-spaces` directory. */
-async function showStatus(location: string, parsed: Parsed, output: Output): Promise<number> {
-  if (isTarget(location))
-    usage(`${location} holds many backups. Verify them: ${commandLine(`backup check ${quote(location)}`)}`)
+/** Verifies a backup file, all files of an `--all-spaces` directory, or the snapshots of a target. */
+export async function verifyBackup(location: string, parsed: Parsed, output: Output): Promise<number> {
+  // A target that has lost files may not look like one, and its own code explains what is missing.
+  const isOtherDirectory = isDirectory(location) && allSpaceFilesIn(location).length === 0
+  if (isTarget(location) || isOtherDirectory)
+    return (await import('./snapshot-commands.ts')).useTarget('verify', location, parsed, output)
   requireFile(location)
+  if (parsed.text('at') !== undefined && !output.json)
+    output.progress(`warning: ${location} has no snapshots, so --at is ignored`)
   const { keysOfDirectory, verifyFile } = await import('../../ops/node/backup/index.ts')
   const cipher = await cipherOf(parsed)
   const verify = async (path: string, key: FileKey): Promise<number> => {
@@ -116,11 +103,4 @@ async function showStatus(location: string, parsed: Parsed, output: Output): Pro
   return code
 }
 
-type TargetSubcommand = 'list' | 'check' | 'forget'
-
-function isTargetSubcommand(word: string): word is TargetSubcommand {
-  return word === 'list' || word === 'check' || word === 'forget'
-}
-
-/** Calls `use` with the cluster's client and the selected space's client. */
-export type WithClients = (use: (client: Client, spaceClient: Client) => Promise<number>) => Promise<number>
+const isDirectory = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isDirectory() === true

@@ -5,7 +5,7 @@ import { refuse, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import { isBucket } from './s3-settings.ts'
 
-/** Whether `place` is a target of `skein backup --files`, rather than a backup file or a directory of them. */
+/** Whether `place` is a target of `skein backup create --files`, rather than a backup file or a directory of them. */
 export function isTarget(location: string): boolean {
   const has = (name: string): boolean => existsSync(join(location, name))
   return isBucket(location) || (has('moments') && (has('cluster') || has('pieces')))
@@ -25,6 +25,6 @@ export function checkSelection(parsed: Parsed, location: string): void {
     refuse(
       'not-found',
       `${location} has no backups with objects, so --${targetOption} selects nothing`,
-      'skein backup TARGET --all-spaces --files creates them.',
+      'skein backup create TARGET --all-spaces --files creates them.',
     )
 }

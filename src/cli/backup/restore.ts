@@ -14,7 +14,7 @@ export const RESTORE_OPTIONS: OptionSpecs = {
   'dry-run': flag('print the plan, change nothing, and exit as the restore would'),
   abandon: flag('with --whole-cluster and no backup: give up an unfinished restore, and keep what it has restored'),
   space: option('NAME', 'restore into this space of a running cluster, created if missing (default: none)'),
-  'all-spaces': flag('restore every space except default from a directory written by skein backup --all-spaces'),
+  'all-spaces': flag('restore every space except default from a directory written by skein backup create --all-spaces'),
   replicas: formerly(
     'copies',
     option('N', 'with --space or --all-spaces: number of replicas of a new space (default: as in the backup, else 3)'),

@@ -1,5 +1,5 @@
 /**
- * `skein backup list`, `check` and `forget`. They read the backup directory or S3 bucket, and contact no Skein server.
+ * `skein backup list`, `verify` and `prune`. They read the backup directory or S3 bucket, and contact no Skein server.
  */
 import { count, formatSize } from '../../ops/health/index.ts'
 import { checkTarget, prune, readManifests, requireTarget, type BackupContext } from '../../ops/backup/index.ts'
@@ -11,10 +11,10 @@ import { table } from '../table.ts'
 import { withDisk } from '../../ops/node/backup-files/index.ts'
 import { lockHolder, targetAt } from './targets.ts'
 
-const DAY_MS = 86_400_000
+const MAX_KEEP_MS = 100_000 * 86_400_000
 
 export async function useTarget(
-  subcommand: 'list' | 'check' | 'forget',
+  subcommand: 'list' | 'verify' | 'prune',
   location: string,
   parsed: Parsed,
   output: Output,
@@ -24,7 +24,7 @@ export async function useTarget(
     const context = { world, target: await openTarget(world) }
     await requireTarget(context)
     if (subcommand === 'list') return list(context, output)
-    return subcommand === 'check' ? check(context, parsed, output) : pruneSnapshots(context, parsed, output)
+    return subcommand === 'verify' ? check(context, parsed, output) : pruneSnapshots(context, parsed, output)
   })
 }
 
@@ -93,14 +93,13 @@ async function check(context: BackupContext, parsed: Parsed, output: Output): Pr
 }
 
 async function pruneSnapshots(context: BackupContext, parsed: Parsed, output: Output): Promise<number> {
-  const days = parsed.number('keep-days', 0, 100_000)
+  const keepMs = parsed.durationMs('keep', 0, MAX_KEEP_MS)
   const snapshot = parsed.text('at')
-  if ((days === undefined) === (snapshot === undefined))
-    usage('skein backup forget needs --keep-days N or --at SNAPSHOT')
-  if (parsed.text('space') !== undefined) usage('skein backup forget deletes whole backups, so it takes no --space')
+  if ((keepMs === undefined) === (snapshot === undefined))
+    usage('skein backup prune needs --keep DURATION or --at SNAPSHOT')
   const report = await prune(context, {
     ...lockHolder(output),
-    ...(days !== undefined && { beforeMs: Date.now() - days * DAY_MS }),
+    ...(keepMs !== undefined && { beforeMs: Date.now() - keepMs }),
     ...(snapshot !== undefined && { snapshot }),
   })
   if (output.json) output.object(report)
@@ -112,7 +111,7 @@ async function pruneSnapshots(context: BackupContext, parsed: Parsed, output: Ou
   }
   if (report.unreadable.length === 0) return EXIT.ok
   output.progress(
-    `No content was deleted, because it is not known which content these damaged backups need: ${report.unreadable.join(', ')}. Forget each of them with --at.`,
+    `No content was deleted, because it is not known which content these damaged backups need: ${report.unreadable.join(', ')}. Prune each of them with --at.`,
   )
   return EXIT.refused
 }

@@ -3,17 +3,41 @@ import type { Client } from '../../client/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import { ALARM_TYPE, type AlarmMember } from '../../protocol/etcd/index.ts'
 import { EXIT, exitCodeOf, usage } from '../exit.ts'
-import { commandName } from '../command-name.ts'
-import type { Parsed } from '../options.ts'
+import { DATA_OPTIONS, withSpaceAndCluster } from '../client-session.ts'
+import { flag, type Parsed } from '../options.ts'
+import type { Command } from '../command.ts'
+import { noun, type Verb } from '../noun.ts'
 import type { Output } from '../output.ts'
 
-export const ALARM_FORMS = ['list', 'disarm'] as const
+type Form = 'list' | 'disarm'
+
+const verb = (name: Form, summary: string, allSpaces: string): Verb => ({
+  name,
+  summary,
+  usage: '[--all-spaces]',
+  options: { 'all-spaces': flag(allSpaces) },
+  run: async (_words, parsed, output) =>
+    withSpaceAndCluster(parsed, async (client, spaceClient) => alarm(name, client, spaceClient, parsed, output)),
+})
+
+export const ALARM_COMMAND: Command = noun({
+  name: 'alarm',
+  group: 'storage',
+  summary: 'list or disarm the alarms that block writes',
+  details: [
+    'NOSPACE: a server’s database has reached --quota-bytes. Raise that, or delete data and run skein compact and skein defrag. Then disarm the alarm.',
+    'CORRUPT: a server’s replica differs from the others. If a majority of them agrees, replace that server, then disarm the alarm.',
+  ],
+  options: DATA_OPTIONS,
+  examples: ['alarm list', 'alarm disarm --all-spaces'],
+  verbs: [
+    verb('list', 'list the active alarms', 'every strong space, each of which has its own alarms'),
+    verb('disarm', 'disarm all alarms of a space', 'every strong space, but only NOSPACE'),
+  ],
+})
 
 /** Prints the active alarms, or those that were disarmed. */
-export async function alarm(client: Client, spaceClient: Client, parsed: Parsed, output: Output): Promise<number> {
-  const [word, ...extra] = parsed.positionals
-  const form = ALARM_FORMS.find((candidate) => candidate === word)
-  if (form === undefined || extra.length > 0) usage(`usage: ${commandName()} alarm ${ALARM_FORMS.join(' | ')}`)
+async function alarm(form: Form, client: Client, spaceClient: Client, parsed: Parsed, output: Output): Promise<number> {
   const runOn = async ({ maintenance }: Client): Promise<readonly AlarmMember[]> => {
     if (form === 'list') return maintenance.alarms()
     if (!parsed.flag('all-spaces')) return maintenance.disarm()

@@ -1,7 +1,4 @@
-/**
- * `skein member list | add | replace | remove | promote | update | voters` changes the members of a running cluster. For a new
- * member, it prints the command that starts the server.
- */
+/** `skein member` changes the members of a running cluster. For a new member, it prints the command that starts it. */
 import { resolve } from 'node:path'
 import { quote } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
@@ -12,27 +9,11 @@ import type { Member } from '../../protocol/etcd/index.ts'
 import { CLIENT_OPTIONS, withClient, type CommandSession } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandName } from '../command-name.ts'
-import { flag, type OptionSpecs, type Parsed } from '../options.ts'
+import { flag, type Parsed } from '../options.ts'
+import type { Command } from '../command.ts'
+import { noun, type Verb } from '../noun.ts'
 import type { Output } from '../output.ts'
 import { table, type Column, type Row } from '../table.ts'
-
-export const MEMBER_OPTIONS: OptionSpecs = {
-  ...CLIENT_OPTIONS,
-  learner: flag('add: join as a learner, which replicates but does not vote until it is promoted'),
-  'disk-lost': flag('remove, replace: declare the old server’s disk permanently lost'),
-}
-
-/** The subcommands of `skein member`, with their arguments. */
-const FORMS = {
-  list: '',
-  add: '[NAME] HOST:PORT [--learner]',
-  replace: 'SERVER [NAME] HOST:PORT [--disk-lost]',
-  remove: 'SERVER [--disk-lost]',
-  promote: 'SERVER',
-  update: 'SERVER HOST:PORT',
-  voters: 'N',
-} as const
-type MemberForm = keyof typeof FORMS
 
 type MemberContext = {
   readonly client: Client
@@ -41,81 +22,118 @@ type MemberContext = {
   readonly parsed: Parsed
 }
 
-export async function member(parsed: Parsed, output: Output): Promise<number> {
-  const [word, ...words] = parsed.positionals
-  const form = Object.keys(FORMS).find((candidate): candidate is MemberForm => candidate === word)
-  if (form === undefined) usage(`usage: ${commandName()} member ${Object.keys(FORMS).join(' | ')}`)
-  if (parsed.flag('learner') && form !== 'add') usage('--learner can only be used with skein member add')
-  if (parsed.flag('disk-lost') && form !== 'remove' && form !== 'replace')
-    usage('--disk-lost can only be used with skein member remove and skein member replace')
-  return withClient(parsed, async (client, session) => run(form, words, { client, session, output, parsed }))
+const connected =
+  (act: (context: MemberContext, words: readonly string[]) => Promise<void>): Verb['run'] =>
+  async (words, parsed, output) =>
+    withClient(parsed, async (client, session) => {
+      await act({ client, session, output, parsed }, words)
+      return EXIT.ok
+    })
+
+const DISK_LOST = { 'disk-lost': flag('declare the old server’s disk permanently lost') }
+const PRINTS_COMMAND = 'Prints the command that starts the new server. It becomes a voter once it has caught up.'
+
+export const MEMBER_COMMAND: Command = noun({
+  name: 'member',
+  group: 'cluster',
+  summary: 'list, add, replace, remove, promote or update cluster members',
+  details: ['SERVER is a name, an id or an address. A change that would put the quorum at risk is rejected.'],
+  options: CLIENT_OPTIONS,
+  examples: ['member list', 'member add S4 10.0.0.4:7701', 'member replace S3 S6 10.0.0.6:7701'],
+  verbs: [
+    {
+      name: 'list',
+      summary: 'list the members, with their roles and addresses',
+      usage: '',
+      run: connected(async ({ client, output }) => list(client, output)),
+    },
+    {
+      name: 'add',
+      summary: 'add a server',
+      usage: '[NAME] HOST:PORT [--learner]',
+      options: { learner: flag('join as a learner, which replicates but does not vote until it is promoted') },
+      details: [PRINTS_COMMAND],
+      examples: ['add S4 10.0.0.4:7701'],
+      run: connected(async (context, words) =>
+        add(context, words.at(-2), words.at(-1) ?? '', undefined, context.parsed.flag('learner')),
+      ),
+    },
+    {
+      name: 'replace',
+      summary: 'swap a dead server for a new one, in one step',
+      usage: 'SERVER [NAME] HOST:PORT [--disk-lost]',
+      options: DISK_LOST,
+      details: [
+        'It uses joint consensus, so the change never needs more live servers than before. Prefer it to remove and add.',
+        PRINTS_COMMAND,
+      ],
+      examples: ['replace S3 S6 10.0.0.6:7701'],
+      run: connected(async (context, [server = '', ...words]) => {
+        const replaced = await findMember(context.client, server)
+        await add(context, words.at(-2) ?? replaced.name, words.at(-1) ?? '', replaced, false)
+      }),
+    },
+    {
+      name: 'remove',
+      summary: 'drain a server, and remove it from the cluster',
+      usage: 'SERVER [--disk-lost]',
+      options: DISK_LOST,
+      examples: ['remove S3'],
+      run: connected(remove),
+    },
+    { name: 'promote', summary: 'make a learner a voter', usage: 'SERVER', run: connected(promote) },
+    {
+      name: 'update',
+      summary: 'change a server’s address',
+      usage: 'SERVER HOST:PORT',
+      examples: ['update S2 10.0.0.22:7701'],
+      run: connected(update),
+    },
+    {
+      name: 'voters',
+      summary: 'set how many servers vote',
+      usage: 'N',
+      details: ['The leader promotes data servers, or makes voters learners, until that many vote.'],
+      examples: ['voters 7'],
+      run: connected(async (context, [count = '']) => {
+        if (!/^\d{1,9}$/.test(count)) usage(`usage: ${commandName()} member voters N`)
+        await setVoters(context, Number(count))
+      }),
+    },
+  ],
+})
+
+async function remove(
+  { client, session, output, parsed }: MemberContext,
+  [server = '']: readonly string[],
+): Promise<void> {
+  const member = await findMember(client, server)
+  if (parsed.flag('disk-lost')) await declareLostForRemoval(client, member.id, warnEmptied(output, member))
+  const { members } = await removeMember(session.world, client, member.id, ({ message }) => output.progress(message))
+  if (output.json) output.object({ event: 'removed', member: memberJson(member), members: members.map(memberJson) })
+  else
+    output.print(
+      parsed.flag('disk-lost')
+        ? `${memberName(member)} is no longer a member. If its disk turns up, it may hold data that no other server has.`
+        : `${memberName(member)} is no longer a member. Its server stops by itself, and you can delete its data directory.`,
+    )
 }
 
-async function run(form: MemberForm, words: readonly string[], context: MemberContext): Promise<number> {
-  const { client, output, parsed } = context
-  const rejectUsage = (): never => usage(`usage: ${commandName()} member ${form} ${FORMS[form]}`)
-  const [first = '', second = '', third, ...rest] = words
-  switch (form) {
-    case 'list':
-      if (words.length > 0) rejectUsage()
-      await list(client, output)
-      return EXIT.ok
-    case 'add': {
-      if (words.length < 1 || words.length > 2) rejectUsage()
-      const [name, address] = words.length === 2 ? [first, second] : [undefined, first]
-      await add(context, name, address, undefined, parsed.flag('learner'))
-      return EXIT.ok
-    }
-    case 'replace': {
-      if (words.length < 2 || rest.length > 0) rejectUsage()
-      const address = third ?? second
-      const member = await findMember(client, first)
-      const name = third === undefined ? member.name : second
-      await add(context, name, address, member, false)
-      return EXIT.ok
-    }
-    case 'remove': {
-      if (words.length !== 1) rejectUsage()
-      const member = await findMember(client, first)
-      if (parsed.flag('disk-lost')) await declareLostForRemoval(client, member.id, warnEmptied(output, member))
-      const { members } = await removeMember(context.session.world, client, member.id, ({ message }) =>
-        output.progress(message),
-      )
-      if (output.json) output.object({ event: 'removed', member: memberJson(member), members: members.map(memberJson) })
-      else
-        output.print(
-          parsed.flag('disk-lost')
-            ? `${memberName(member)} is no longer a member. If its disk turns up, it may hold data that no other server has.`
-            : `${memberName(member)} is no longer a member. Its server stops by itself, and you can delete its data directory.`,
-        )
-      return EXIT.ok
-    }
-    case 'promote': {
-      if (words.length !== 1) rejectUsage()
-      const learner = await findMember(client, first)
-      const { members } = await client.memberPromote(learner.id)
-      if (output.json)
-        output.object({ event: 'promoted', member: memberJson(learner), members: members.map(memberJson) })
-      else output.print(`${memberName(learner)} votes from now on.`)
-      return EXIT.ok
-    }
-    case 'update': {
-      if (words.length !== 2) rejectUsage()
-      const peerUrls = [urlOf(context, second)]
-      const moved = await findMember(client, first)
-      const { members } = await client.memberUpdate({ id: moved.id, peerUrls })
-      if (output.json) output.object({ event: 'updated', member: memberJson(moved), members: members.map(memberJson) })
-      else
-        output.print(`The other servers now expect ${memberName(moved)} at ${second}: start it with --listen ${second}`)
-      return EXIT.ok
-    }
-    case 'voters':
-      if (words.length !== 1 || !/^\d{1,9}$/.test(first)) rejectUsage()
-      await setVoters(context, Number(first))
-      return EXIT.ok
-    default:
-      return form satisfies never
-  }
+async function promote({ client, output }: MemberContext, [server = '']: readonly string[]): Promise<void> {
+  const learner = await findMember(client, server)
+  const { members } = await client.memberPromote(learner.id)
+  if (output.json) output.object({ event: 'promoted', member: memberJson(learner), members: members.map(memberJson) })
+  else output.print(`${memberName(learner)} votes from now on.`)
+}
+
+async function update(context: MemberContext, [server = '', address = '']: readonly string[]): Promise<void> {
+  const { client, output } = context
+  const peerUrls = [urlOf(context, address)]
+  const moved = await findMember(client, server)
+  const { members } = await client.memberUpdate({ id: moved.id, peerUrls })
+  if (output.json) output.object({ event: 'updated', member: memberJson(moved), members: members.map(memberJson) })
+  else
+    output.print(`The other servers now expect ${memberName(moved)} at ${address}: start it with --listen ${address}`)
 }
 
 const warnEmptied =

@@ -55,8 +55,7 @@ export async function scale(parsed: Parsed, output: Output): Promise<number> {
 function boundsOf(parsed: Parsed): Bounds | undefined {
   const [min, max] = ['min', 'max'].map((name) => parsed.number(name, MIN_SCALING_VOTERS, MAX_SERVERS))
   const after = parsed.text('shrink-after')
-  // A bare number would mean hours.
-  const afterMs = after === undefined || /^\d+$/.test(after) ? undefined : durationMs(after)
+  const afterMs = after === undefined ? undefined : durationMs(after)
   if (after !== undefined && (afterMs ?? 0) < 1_000)
     usage(`--shrink-after must be a time like 15m or 1h, at least 1s, not ${JSON.stringify(after)}`)
   return (min ?? max ?? after) === undefined ? undefined : { min, max, shrinkAfterMs: afterMs && Math.round(afterMs) }

@@ -10,96 +10,147 @@ import { followUp } from '../follow-up.ts'
 import { commandName } from '../command-name.ts'
 import { flag, formerly, option, type OptionSpecs, type Parsed } from '../options.ts'
 import { inOneLine } from '../printable.ts'
+import type { Command } from '../command.ts'
+import { noun, type Verb } from '../noun.ts'
 import type { Output } from '../output.ts'
 import { formatSize, movesOf } from '../../ops/health/index.ts'
-import { managePermissions } from '../permission-commands.ts'
+import { permissionVerbs } from '../permission-commands.ts'
 import { PERMISSION_TYPES } from './users.ts'
 import { describeLag, fetchLag, type LagBySpace } from './replication-lag.ts'
 import { table, type Column, type Row } from '../table.ts'
 
-export const SPACE_OPTIONS: OptionSpecs = {
+const connected =
+  (act: (client: Client, words: readonly string[], parsed: Parsed, output: Output) => Promise<void>): Verb['run'] =>
+  async (words, parsed, output) =>
+    withClient(parsed, async (client) => {
+      await act(client, words, parsed, output)
+      return EXIT.ok
+    })
+
+const replicasOption = (note: string): OptionSpecs => ({
   replicas: formerly(
     'copies',
-    option(
-      'N',
-      `create, resize: number of replicas, each on a different server; at most ${MAX_REPLICATION_FACTOR} (default 3)`,
-    ),
+    option('N', `number of replicas, each on a different server; at most ${MAX_REPLICATION_FACTOR} (${note})`),
   ),
-  zone: option('NAME', 'preferred zone of the leader, or any (required with lead)'),
-  available: flag('create: an eventually consistent space whose replicas accept writes during a partition'),
-  sharded: formerly('wide', flag('create: a sharded space, which can outgrow one server')),
-  splits: formerly(
-    'cut',
-    option('KEY', 'create --sharded: a split point; repeat the option for more (default: one shard)'),
-  ),
-  serializable: flag('list: read from one server, which works without a leader'),
-  yes: flag('delete: do not ask for confirmation'),
-  ...CLIENT_OPTIONS,
-}
+})
+const replicasOf = (parsed: Parsed): number | undefined => parsed.number('replicas', 1, MAX_REPLICATION_FACTOR)
 
-const FORMS = {
-  list: '',
-  create: 'NAME [--replicas N] [--available | --sharded [--splits KEY]…]',
-  split: 'NAME KEY',
-  resize: 'NAME --replicas N',
-  move: 'NAME FROM-SERVER TO-SERVER',
-  lead: 'NAME --zone NAME|any',
-  delete: 'NAME [--yes]',
-  users: 'NAME',
-  allow: 'NAME USER read|write|readwrite',
-  disallow: 'NAME USER',
-} as const
-type SpaceForm = keyof typeof FORMS
-const WORDS: Readonly<Record<SpaceForm, number>> = {
-  list: 0,
-  create: 1,
-  split: 2,
-  resize: 1,
-  move: 3,
-  lead: 1,
-  delete: 1,
-  users: 1,
-  allow: 3,
-  disallow: 2,
-}
+const PERMISSIONS = permissionVerbs('space', PERMISSION_TYPES, (client) => client.spaces)
 
-export async function space(parsed: Parsed, output: Output): Promise<number> {
-  const [word, ...names] = parsed.positionals
-  // `cut` is the old name of `split`.
-  const form = Object.keys(FORMS).find(
-    (candidate): candidate is SpaceForm => candidate === (word === 'cut' ? 'split' : word),
-  )
-  if (form === undefined) usage(`usage: ${commandName()} space ${Object.keys(FORMS).join(' | ')}`)
-  const replicas = parsed.number('replicas', 1, MAX_REPLICATION_FACTOR)
-  const zone = parsed.text('zone')
-  const isIncomplete = (form === 'resize' && replicas === undefined) || (form === 'lead' && !zone)
-  if (names.length !== WORDS[form] || isIncomplete) usage(`usage: ${commandName()} space ${form} ${FORMS[form]}`)
-  const [name = '', from = '', to = ''] = names
-  if (replicas !== undefined && form !== 'create' && form !== 'resize')
-    usage('--replicas can only be used with skein space create and resize')
-  if (parsed.flag('available') && form !== 'create') usage('--available can only be used with skein space create')
-  const splits = parsed.texts('splits')
-  if (parsed.flag('sharded') && (form !== 'create' || parsed.flag('available')))
-    usage('--sharded can only be used with skein space create, and not with --available')
-  if (splits.length > 0 && !parsed.flag('sharded')) usage('--splits can only be used with skein space create --sharded')
-  if (zone !== undefined && form !== 'lead') usage('--zone can only be used with skein space lead')
-  if (form === 'delete' && !parsed.flag('yes')) await confirm(name)
+export const SPACE_COMMAND: Command = noun({
+  name: 'space',
+  group: 'cluster',
+  summary: 'list, create, split, resize, move or delete spaces (independent keyspaces)',
+  details: [
+    'A space is like a database: it has its own revisions, transactions, watches, leases and leader. Every data command takes --space NAME, and any server serves any space.',
+  ],
+  options: CLIENT_OPTIONS,
+  ignores: ['serializable'],
+  formerVerbs: { cut: 'space split' },
+  examples: ['space create orders --replicas 3', 'put User_Balance 100 --space orders'],
+  verbs: [
+    {
+      name: 'list',
+      summary: 'list the spaces and shards, with their replicas, leaders and sizes',
+      usage: '',
+      options: { serializable: flag('read from one server, which works without a leader') },
+      run: connected(async (client, _words, parsed, output) => {
+        const spaces = await client.spaces.list({ serializable: parsed.flag('serializable') })
+        list(spaces, await fetchLag(client, spaces), output)
+      }),
+    },
+    {
+      name: 'create',
+      summary: 'create a space',
+      usage: 'NAME [--replicas N] [--available | --sharded [--splits KEY]…]',
+      options: {
+        ...replicasOption('default 3'),
+        available: flag('an eventually consistent space whose replicas accept writes during a partition'),
+        sharded: formerly('wide', flag('a sharded space, which can outgrow one server')),
+        splits: formerly(
+          'cut',
+          option('KEY', 'with --sharded: a split point; repeat the option for more (default: one shard)'),
+        ),
+      },
+      details: [
+        'Spaces are strong (linearizable) by default. An --available space is eventually consistent: it has no leader, every replica accepts writes, and its values are CRDTs. A --sharded space is divided into key ranges.',
+        'If there are more servers than replicas, the replicas are rebalanced automatically.',
+      ],
+      examples: ['create orders --replicas 3', 'create users --sharded --splits g/ --splits p/'],
+      run: runCreate,
+    },
+    {
+      name: 'split',
+      summary: 'split a shard online; the child shard takes the keys from KEY on',
+      usage: 'NAME KEY',
+      run: connected(async (client, [name = '', key = ''], _parsed, output) => split(client, name, key, output)),
+    },
+    {
+      name: 'resize',
+      summary: 'change the replication factor',
+      usage: 'NAME --replicas N',
+      options: replicasOption('required'),
+      async run([name = ''], parsed, output) {
+        const replicas = replicasOf(parsed) ?? usage(`usage: ${commandName()} space resize NAME --replicas N`)
+        return withClient(parsed, async (client) => {
+          printMoves(await client.spaces.resize(name, replicas), 'resized', output)
+          return EXIT.ok
+        })
+      },
+    },
+    {
+      name: 'move',
+      summary: 'move a replica to another server',
+      usage: 'NAME FROM-SERVER TO-SERVER',
+      run: connected(async (client, [name = '', from = '', to = ''], _parsed, output) =>
+        move(client, name, [from, to], output),
+      ),
+    },
+    {
+      name: 'lead',
+      summary: 'set the preferred zone of the leader; no replica moves',
+      usage: 'NAME --zone NAME|any',
+      options: { zone: option('NAME', 'a zone of skein server --zone, or any (required)') },
+      async run([name = ''], parsed, output) {
+        const zone = parsed.text('zone') || usage(`usage: ${commandName()} space lead NAME --zone NAME|any`)
+        return withClient(parsed, async (client) => {
+          await lead(client, name, zone === 'any' ? undefined : zone, output)
+          return EXIT.ok
+        })
+      },
+    },
+    {
+      name: 'delete',
+      summary: 'delete a space and all its data',
+      usage: 'NAME [--yes]',
+      options: { yes: flag('do not ask for the space’s name') },
+      examples: ['delete orders --yes'],
+      async run([name = ''], parsed, output) {
+        if (!parsed.flag('yes')) await confirm(name)
+        return withClient(parsed, async (client) => {
+          await remove(client, name, output)
+          return EXIT.ok
+        })
+      },
+    },
+    PERMISSIONS.users,
+    {
+      ...PERMISSIONS.allow,
+      details: [
+        'For available spaces, which share the users of the default space. Strong spaces have their own users.',
+      ],
+    },
+    PERMISSIONS.disallow,
+  ],
+})
+
+async function runCreate([name = '']: readonly string[], parsed: Parsed, output: Output): Promise<number> {
+  const [replicas, splits, isSharded] = [replicasOf(parsed), parsed.texts('splits'), parsed.flag('sharded')]
+  if (isSharded && parsed.flag('available')) usage('give either --sharded or --available, not both')
+  if (splits.length > 0 && !isSharded) usage('--splits can only be used with skein space create --sharded')
   return withClient(parsed, async (client) => {
-    if (parsed.flag('sharded'))
-      await createSharded(client, name, { splits, ...(replicas !== undefined && { replicas }) }, output)
-    else if (form === 'create') await create(client, name, { copies: replicas, parsed }, output)
-    else if (form === 'resize') printMoves(await client.spaces.resize(name, replicas ?? 1), 'resized', output)
-    else if (form === 'move') await move(client, name, [from, to], output)
-    else if (form === 'split') await split(client, name, from, output)
-    else if (form === 'lead') await lead(client, name, zone === 'any' ? undefined : zone, output)
-    else if (form === 'delete') await remove(client, name, output)
-    else if (form === 'users' || form === 'allow' || form === 'disallow') {
-      const shared = { kind: 'space', name, permissions: PERMISSION_TYPES, calls: client.spaces } as const
-      await managePermissions(form, shared, [from, to], output)
-    } else {
-      const spaces = await client.spaces.list({ serializable: parsed.flag('serializable') })
-      list(spaces, await fetchLag(client, spaces), output)
-    }
+    if (isSharded) await createSharded(client, name, { splits, ...(replicas !== undefined && { replicas }) }, output)
+    else await create(client, name, { copies: replicas, parsed }, output)
     return EXIT.ok
   })
 }
@@ -158,7 +209,7 @@ async function create(
     created.copies.length < created.wanted ? `; there are not enough servers for ${created.wanted} replicas` : ''
   output.print(`${name} is on ${serversOf(created)}${fewerReplicasNote}.`)
   const example = isAvailable
-    ? followUp(parsed, ['value', 'counter', 'views', 'add', '1'], { space: name })
+    ? followUp(parsed, ['value', 'add', 'counter', 'views', '1'], { space: name })
     : followUp(parsed, ['put', 'greeting', 'hello'], { space: name })
   return output.print(`Use it with --space ${name}, for instance: ${example}`)
 }

@@ -37,10 +37,10 @@ export async function underReplicationWarning(
   if (!spaces.some(isObjectMetadataSpace)) return undefined
   const check = await client.buckets.check().catch(() => undefined)
   if (check === undefined)
-    return `Could not verify that all objects are fully replicated. See ${commandName()} bucket check.`
+    return `Could not verify that all objects are fully replicated. See ${commandName()} bucket verify.`
   if (check.missing === 0) return undefined
   const [reason] = await fullDiskReasons(client, members)
-  return `Some objects are now under-replicated${reason === undefined ? '' : `: ${reason}`}. See ${commandName()} bucket check.`
+  return `Some objects are now under-replicated${reason === undefined ? '' : `: ${reason}`}. See ${commandName()} bucket verify.`
 }
 
 async function fullDiskReasons(client: Client, members: SpaceInfo['copies']): Promise<readonly string[]> {

@@ -3,74 +3,75 @@ import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client, PermissionType } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { followUp } from '../follow-up.ts'
-import { commandName } from '../command-name.ts'
-import { flag, type OptionSpecs, type Parsed } from '../options.ts'
+import { DATA_OPTIONS, withSpace, withSpaceAndCluster } from '../client-session.ts'
+import { flag, type Parsed } from '../options.ts'
+import type { Command } from '../command.ts'
+import { noun, type Verb } from '../noun.ts'
 import type { Output } from '../output.ts'
 import { permissionText } from '../permission-text.ts'
 import { newPassword } from '../password.ts'
 
-export const USER_OPTIONS: OptionSpecs = {
-  'no-password': flag('add: the user authenticates with a client certificate whose common name is NAME'),
-}
-export const ROLE_OPTIONS: OptionSpecs = {
-  prefix: flag('allow, disallow: all keys with the prefix KEY'),
-}
+const connected =
+  (
+    act: (users: Client['users'], words: readonly string[], output: Output, parsed: Parsed) => Promise<void>,
+  ): Verb['run'] =>
+  async (words, parsed, output) =>
+    withSpace(parsed, async ({ users }) => {
+      await act(users, words, output, parsed)
+      return EXIT.ok
+    })
 
-export const AUTH_FORMS = { status: '', enable: '', disable: '' } as const
-export const USER_FORMS = {
-  list: '',
-  show: 'NAME',
-  add: 'NAME',
-  password: 'NAME',
-  delete: 'NAME',
-  grant: 'NAME ROLE',
-  revoke: 'NAME ROLE',
-} as const
-export const ROLE_FORMS = {
-  list: '',
-  show: 'NAME',
-  add: 'NAME',
-  delete: 'NAME',
-  allow: 'NAME read|write|readwrite KEY [END]',
-  disallow: 'NAME KEY [END]',
-} as const
+export const AUTH_COMMAND: Command = noun({
+  name: 'auth',
+  group: 'security',
+  summary: 'show, enable or disable authentication',
+  details: [
+    'Each strong space has its own users. If authentication is enabled in the default space, new spaces start with its user root.',
+  ],
+  options: DATA_OPTIONS,
+  examples: ['user add root', 'user grant root root', 'auth enable', 'auth status --user root'],
+  verbs: [
+    {
+      name: 'status',
+      summary: 'show whether authentication is enabled',
+      usage: '',
+      run: connected(async (users, _words, output) => {
+        const { enabled, revision } = await users.status()
+        report(output, { enabled, revision }, `${enabled ? 'enabled' : 'disabled'}, revision ${revision}`)
+      }),
+    },
+    {
+      name: 'enable',
+      summary: 'require a user for every request',
+      usage: '',
+      details: ['First add the user root and grant it the role root, which has all permissions.'],
+      run: async (_words, parsed, output) =>
+        withSpaceAndCluster(parsed, async (client, space) => enable(client, space, parsed, output)),
+    },
+    {
+      name: 'disable',
+      summary: 'let any client read and write everything',
+      usage: '',
+      run: connected(async (users, _words, output) => {
+        await users.disable()
+        report(output, { enabled: false }, 'Authentication is disabled: any client may read and write everything.')
+      }),
+    },
+  ],
+})
 
-/** Finds the subcommand, and checks the number of its arguments. Arguments in brackets may be missing. */
-function formOf<Forms extends Readonly<Record<string, string>>>(
-  command: string,
-  forms: Forms,
-  [word, ...rest]: readonly string[],
-): { readonly form: keyof Forms; readonly words: readonly string[] } {
-  const form = Object.keys(forms).find((candidate) => candidate === word)
-  if (form === undefined) usage(`usage: ${commandName()} ${command} ${Object.keys(forms).join(' | ')}`)
-  const parameters = (forms[form] ?? '').split(' ').filter((parameter) => parameter !== '')
-  const requiredCount = parameters.filter((parameter) => !parameter.startsWith('[')).length
-  if (rest.length < requiredCount || rest.length > parameters.length)
-    usage(`usage: ${commandName()} ${command} ${form} ${forms[form]}`.trim())
-  return { form, words: rest }
-}
-
-/** `skein auth`. `client` is connected to the space `default`, and `space` to the one selected with `--space`. */
-export async function auth(client: Client, space: Client, parsed: Parsed, output: Output): Promise<number> {
-  const { form } = formOf('auth', AUTH_FORMS, parsed.positionals)
-  if (form === 'enable') {
-    // List the unprotected spaces before enabling authentication, which would lock out this client.
-    const unprotected = client === space ? await spacesWithoutAuth(client) : []
-    await space.users.enable()
-    if (output.json) output.object({ enabled: true, openSpaces: unprotected })
-    else {
-      output.print('Authentication is enabled. Every request needs a user: --user NAME')
-      if (unprotected.length > 0)
-        output.print(
-          `Any client can still use ${unprotected.join(', ')}. Each space has users of its own: ${followUp(parsed, ['auth', 'enable'], { space: unprotected[0] as string })}`,
-        )
-    }
-  } else if (form === 'disable') {
-    await space.users.disable()
-    report(output, { enabled: false }, 'Authentication is disabled: any client may read and write everything.')
-  } else {
-    const { enabled, revision } = await space.users.status()
-    report(output, { enabled, revision }, `${enabled ? 'enabled' : 'disabled'}, revision ${revision}`)
+/** `client` is connected to the space `default`, and `space` to the one selected with `--space`. */
+async function enable(client: Client, space: Client, parsed: Parsed, output: Output): Promise<number> {
+  // List the unprotected spaces before enabling authentication, which would lock out this client.
+  const unprotected = client === space ? await spacesWithoutAuth(client) : []
+  await space.users.enable()
+  if (output.json) output.object({ enabled: true, openSpaces: unprotected })
+  else {
+    output.print('Authentication is enabled. Every request needs a user: --user NAME')
+    if (unprotected.length > 0)
+      output.print(
+        `Any client can still use ${unprotected.join(', ')}. Each space has users of its own: ${followUp(parsed, ['auth', 'enable'], { space: unprotected[0] as string })}`,
+      )
   }
   return EXIT.ok
 }
@@ -95,94 +96,149 @@ async function spacesWithoutAuth(client: Client): Promise<readonly string[]> {
 
 const REFUSED: ReadonlySet<string> = new Set(['authentication-failed', 'permission-denied', 'invalid-request'])
 
-export async function user({ users }: Client, parsed: Parsed, output: Output): Promise<number> {
-  const { form, words } = formOf('user', USER_FORMS, parsed.positionals)
-  const [name = '', role = ''] = words
-  const isPasswordless = parsed.flag('no-password')
-  if (isPasswordless && form !== 'add') usage('--no-password can only be used with skein user add')
-  switch (form) {
-    case 'list':
-      list(output, 'users', await users.list())
-      break
-    case 'show':
-      list(output, 'roles', await users.get(name))
-      break
-    case 'add':
-      await users.add(name, isPasswordless ? undefined : await newPassword(name))
-      report(
-        output,
-        { user: name },
-        `${name} is a user, but has no role yet: ${followUp(parsed, ['user', 'grant', name, 'ROLE'])}`,
-      )
-      break
-    case 'password':
-      await users.changePassword(name, await newPassword(name))
-      report(output, { user: name }, `${name} has a new password, and must log in again.`)
-      break
-    case 'delete':
-      await users.delete(name)
-      report(output, { user: name }, `${name} is no longer a user.`)
-      break
-    case 'grant':
-      await users.grant(name, role)
-      report(output, { user: name, role }, `${name} has the role ${role}.`)
-      break
-    case 'revoke':
-      await users.revoke(name, role)
-      report(output, { user: name, role }, `${name} no longer has the role ${role}.`)
-      break
-    default:
-      form satisfies never
-  }
-  return EXIT.ok
-}
+const PROMPTS = 'Prompts for the new password. If standard input is not a terminal, its first line is the password.'
+
+export const USER_COMMAND: Command = noun({
+  name: 'user',
+  group: 'security',
+  summary: 'manage users, their passwords and their roles',
+  options: DATA_OPTIONS,
+  examples: ['user add ann --user root', 'user grant ann reader --user root'],
+  verbs: [
+    {
+      name: 'list',
+      summary: 'list the users',
+      usage: '',
+      run: connected(async (users, _words, output) => list(output, 'users', await users.list())),
+    },
+    {
+      name: 'show',
+      summary: 'list a user’s roles',
+      usage: 'NAME',
+      run: connected(async (users, [name = ''], output) => list(output, 'roles', await users.get(name))),
+    },
+    {
+      name: 'add',
+      summary: 'add a user',
+      usage: 'NAME [--no-password]',
+      options: { 'no-password': flag('the user authenticates with a client certificate whose common name is NAME') },
+      details: [PROMPTS],
+      run: connected(async (users, [name = ''], output, parsed) => {
+        await users.add(name, parsed.flag('no-password') ? undefined : await newPassword(name))
+        const next = followUp(parsed, ['user', 'grant', name, 'ROLE'])
+        report(output, { user: name }, `${name} is a user, but has no role yet: ${next}`)
+      }),
+    },
+    {
+      name: 'password',
+      summary: 'change a user’s password',
+      usage: 'NAME',
+      details: [PROMPTS],
+      run: connected(async (users, [name = ''], output) => {
+        await users.changePassword(name, await newPassword(name))
+        report(output, { user: name }, `${name} has a new password, and must log in again.`)
+      }),
+    },
+    {
+      name: 'delete',
+      summary: 'delete a user',
+      usage: 'NAME',
+      run: connected(async (users, [name = ''], output) => {
+        await users.delete(name)
+        report(output, { user: name }, `${name} is no longer a user.`)
+      }),
+    },
+    {
+      name: 'grant',
+      summary: 'grant a role to a user',
+      usage: 'NAME ROLE',
+      run: connected(async (users, [name = '', role = ''], output) => {
+        await users.grant(name, role)
+        report(output, { user: name, role }, `${name} has the role ${role}.`)
+      }),
+    },
+    {
+      name: 'revoke',
+      summary: 'revoke a role from a user',
+      usage: 'NAME ROLE',
+      run: connected(async (users, [name = '', role = ''], output) => {
+        await users.revoke(name, role)
+        report(output, { user: name, role }, `${name} no longer has the role ${role}.`)
+      }),
+    },
+  ],
+})
 
 export const PERMISSION_TYPES: readonly PermissionType[] = ['read', 'write', 'readwrite']
 
-export async function role({ users: { roles } }: Client, parsed: Parsed, output: Output): Promise<number> {
-  const { form, words } = formOf('role', ROLE_FORMS, parsed.positionals)
-  const [name = '', ...rest] = words
-  switch (form) {
-    case 'list':
-      list(output, 'roles', await roles.list())
-      break
-    case 'show':
-      show(name, await roles.get(name), output)
-      break
-    case 'add':
-      await roles.add(name)
-      report(
-        output,
-        { role: name },
-        `${name} is a role, but allows nothing yet: ${followUp(parsed, ['role', 'allow', name, 'read', 'KEY'])}`,
-      )
-      break
-    case 'delete':
-      await roles.delete(name)
-      report(output, { role: name }, `${name} is no longer a role.`)
-      break
-    case 'allow': {
-      const [word, ...keys] = rest
-      const permission = PERMISSION_TYPES.find((type) => type === word)
-      if (permission === undefined)
-        return usage(`a permission must be one of ${PERMISSION_TYPES.join(', ')}, not ${JSON.stringify(word)}`)
-      await roles.allow(name, permission, keysIn(keys, parsed))
-      report(
-        output,
-        { role: name, right: permission },
-        `${name} may ${permissionText(permission)} ${describeRange(keys, parsed.flag('prefix'))}.`,
-      )
-      break
-    }
-    case 'disallow':
-      await roles.disallow(name, keysIn(rest, parsed))
-      report(output, { role: name }, `${name} no longer has a permission for exactly these keys.`)
-      break
-    default:
-      form satisfies never
-  }
-  return EXIT.ok
-}
+const PREFIX_OPTION = { prefix: flag('all keys with the prefix KEY') }
+
+export const ROLE_COMMAND: Command = noun({
+  name: 'role',
+  group: 'security',
+  summary: 'manage roles and their permissions on key ranges',
+  options: DATA_OPTIONS,
+  ignores: ['prefix'],
+  examples: ['role add reader --user root', 'role allow reader read orders/ --prefix --user root'],
+  verbs: [
+    {
+      name: 'list',
+      summary: 'list the roles',
+      usage: '',
+      run: connected(async ({ roles }, _words, output) => list(output, 'roles', await roles.list())),
+    },
+    {
+      name: 'show',
+      summary: 'list a role’s permissions',
+      usage: 'NAME',
+      run: connected(async ({ roles }, [name = ''], output) => show(name, await roles.get(name), output)),
+    },
+    {
+      name: 'add',
+      summary: 'add a role',
+      usage: 'NAME',
+      run: connected(async ({ roles }, [name = ''], output, parsed) => {
+        await roles.add(name)
+        const next = followUp(parsed, ['role', 'allow', name, 'read', 'KEY'])
+        report(output, { role: name }, `${name} is a role, but allows nothing yet: ${next}`)
+      }),
+    },
+    {
+      name: 'delete',
+      summary: 'delete a role',
+      usage: 'NAME',
+      run: connected(async ({ roles }, [name = ''], output) => {
+        await roles.delete(name)
+        report(output, { role: name }, `${name} is no longer a role.`)
+      }),
+    },
+    {
+      name: 'allow',
+      summary: 'give a role a permission for a key or a range of keys',
+      usage: 'NAME read|write|readwrite KEY [END]',
+      options: PREFIX_OPTION,
+      examples: ['allow reader read orders/ --prefix'],
+      run: connected(async ({ roles }, [name = '', word, ...keys], output, parsed) => {
+        const permission =
+          PERMISSION_TYPES.find((type) => type === word) ??
+          usage(`a permission must be one of ${PERMISSION_TYPES.join(', ')}, not ${JSON.stringify(word)}`)
+        await roles.allow(name, permission, keysIn(keys, parsed))
+        const range = describeRange(keys, parsed.flag('prefix'))
+        report(output, { role: name, right: permission }, `${name} may ${permissionText(permission)} ${range}.`)
+      }),
+    },
+    {
+      name: 'disallow',
+      summary: 'revoke a role’s permission for exactly these keys',
+      usage: 'NAME KEY [END]',
+      options: PREFIX_OPTION,
+      run: connected(async ({ roles }, [name = '', ...keys], output, parsed) => {
+        await roles.disallow(name, keysIn(keys, parsed))
+        report(output, { role: name }, `${name} no longer has a permission for exactly these keys.`)
+      }),
+    },
+  ],
+})
 
 /** Describes a permission's key range as it was given on the command line. */
 function describeRange([key = '', end]: readonly string[], isPrefix: boolean): string {

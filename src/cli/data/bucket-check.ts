@@ -1,4 +1,4 @@
-/** `skein bucket check`: reports under-replicated and lost objects, or what would be lost without given servers. */
+/** `skein bucket verify`: reports under-replicated and lost objects, or what would be lost without given servers. */
 import { formatSize } from '../../ops/health/index.ts'
 import type { BucketCheck, UnreadableObject } from '../../client/index.ts'
 import { withClient } from '../client-session.ts'
@@ -12,12 +12,10 @@ import { requireBucket } from './require-bucket.ts'
 
 type NameOfMember = (id: bigint) => string
 
-export function checkBucket(parsed: Parsed, output: Output): Promise<number> {
-  const [, bucket, ...extra] = parsed.positionals
+export function checkBucket(bucket: string | undefined, parsed: Parsed, output: Output): Promise<number> {
   const withoutOption = parsed.text('without')
   const words = withoutOption?.split(',').map((word) => word.trim()) ?? []
-  if (extra.length > 0 || bucket === '' || words.includes(''))
-    usage(`usage: ${commandName()} bucket check [BUCKET] [--without S1,S2]`)
+  if (words.includes('')) usage(`usage: ${commandName()} bucket verify [BUCKET] [--without S1,S2]`)
   return withClient(parsed, async (client) => {
     if (bucket !== undefined) await requireBucket(client, bucket)
     const { members } = await client.memberList()
@@ -42,7 +40,7 @@ const lacksMetadataQuorum = ({ nameCopies, nameCopiesLeft }: BucketCheck): boole
 
 const wouldLose = (check: BucketCheck): boolean => check.files.length > 0 || lacksMetadataQuorum(check)
 
-/** Formats the output of `skein bucket check`: a one-sentence summary, then the affected objects. */
+/** Formats the output of `skein bucket verify`: a one-sentence summary, then the affected objects. */
 export function describeCheck(check: BucketCheck, without: readonly bigint[], nameOf: NameOfMember): readonly string[] {
   if (without.length > 0) {
     const unchecked = check.servers.filter(
@@ -62,7 +60,7 @@ export function describeCheck(check: BucketCheck, without: readonly bigint[], na
   return [present(check, nameOf), ...check.files.map(lineOf), ...moreLine(check)]
 }
 
-/** Server names for `skein bucket check --without`: assumed lost, not yet done verifying their objects, and down. */
+/** Server names for `skein bucket verify --without`: assumed lost, not yet done verifying their objects, and down. */
 type WhatIfServers = { readonly servers: string; readonly unchecked: string; readonly away: string }
 
 function describeWhatIf(check: BucketCheck, { servers, unchecked, away: unreachable }: WhatIfServers): string {

@@ -1,51 +1,243 @@
-/** The entries of `skein bucket` and `skein access-key` in the table of commands. */
+/** The verbs of `skein bucket`, `skein object` and `skein access-key`. */
+import type { Client } from '../../client/index.ts'
+import { CLIENT_OPTIONS, withClient, type CommandSession } from '../client-session.ts'
 import type { Command } from '../command.ts'
-import { accessKey, bucket, BUCKET_OPTIONS, ACCESS_KEY_OPTIONS } from './bucket.ts'
+import { EXIT } from '../exit.ts'
+import { noun, rejectUsage, type Verb } from '../noun.ts'
+import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
+import type { Output } from '../output.ts'
+import { permissionVerbs } from '../permission-commands.ts'
+import { SINCE_HELP } from '../since.ts'
+import { createAccessKey, deleteAccessKey, listAccessKeys } from './access-keys.ts'
+import { copyTo, createBucket, deleteBucket, listBuckets, openRestored } from './bucket.ts'
+import { checkBucket } from './bucket-check.ts'
+import { changePublicAccess } from './bucket-public.ts'
+import { changeVersions, undelete } from './bucket-versions.ts'
+import { requireBucket } from './require-bucket.ts'
 
-export const BUCKET_COMMANDS: readonly Command[] = [
-  {
-    name: 'bucket',
-    group: 'data',
-    summary: 'manage S3 buckets and their objects',
-    usage:
-      'list | create NAME | delete NAME | open NAME | ls BUCKET[/FOLDER] | get BUCKET/KEY [FILE] | put FILE BUCKET[/KEY] | rm BUCKET/KEY | copy FOLDER BUCKET/PREFIX | users NAME | allow NAME USER read|readwrite | disallow NAME USER | public BUCKET[/PREFIX] | private BUCKET[/PREFIX] | versions NAME [30d|off] | undelete BUCKET[/PREFIX] --since 1h [--dry-run] | check [BUCKET] [--without S1,S2]',
-    options: BUCKET_OPTIONS,
-    details: [
-      'Every server serves the S3 API on its port, for the AWS SDK, rclone, s3cmd and others. One request uploads up to 5 GiB.',
-      'ls lists a folder, or everything below it with --recursive. get without FILE saves the object under its own name in the current directory, unless that file exists. FILE may be - for a pipe. get exits with 2 if the object does not exist.',
-      'rm deletes an object, or a whole folder with --recursive. If an object fails, it reports it, deletes the others, and exits with 1.',
-      'copy sets each object’s content type from its file extension. If a file fails, it reports it, copies the others, and exits with 1.',
-      'delete requires an empty bucket.',
-      'open unblocks a bucket after an interrupted restore that cannot be repeated. The bucket holds only the objects restored so far.',
-      'With authentication enabled, root grants other users access with allow.',
-      'public lets anyone download the objects whose keys start with PREFIX, or all of them, without a signature. Listings and old versions stay private. private revokes that for PREFIX and every longer prefix. list shows what is public.',
-      'versions photos 30d retains overwritten and deleted versions for 30 days, unless another lifecycle rule expires them earlier. off retains no new versions. NAME alone shows the versioning state and the lifecycle rules.',
-      'undelete restores the objects deleted since the given time, except those written again since. An object keeps its age, so undelete reports when a lifecycle rule will expire it.',
-      'check reports under-replicated, damaged and lost objects, and exits with 1 if there are any. With --without, it reports the objects that would be lost with those servers, and exits with 1 if there are any.',
-    ],
-    examples: [
-      'bucket create photos',
-      'bucket allow photos ann readwrite',
-      'bucket copy ~/Pictures photos/2026',
-      'bucket ls photos/2026',
-      'bucket get photos/2026/cat.jpg',
-      'bucket public photos/avatars/',
-      'bucket versions photos 30d',
-      'bucket undelete photos/2026 --since 1h',
-      'bucket check --without S1,S2',
-    ],
-    run: bucket,
+type Context = {
+  readonly client: Client
+  readonly session: CommandSession
+  readonly parsed: Parsed
+  readonly output: Output
+}
+
+/** `act` resolves with an exit code, or with nothing if it succeeds. */
+const connected =
+  (act: (context: Context, first: string, second: string) => Promise<number | void>): Verb['run'] =>
+  async ([first = '', second = ''], parsed, output) =>
+    withClient(parsed, async (client, session) => {
+      const code = await act({ client, session, parsed, output }, first, second)
+      return typeof code === 'number' ? code : EXIT.ok
+    })
+
+/** An empty argument is usually an unset shell variable, and must not count as an omitted one. */
+const withoutEmptyWords = (name: string, verbs: readonly Verb[]): readonly Verb[] =>
+  verbs.map((verb) => ({
+    ...verb,
+    run: async (words, parsed, output) =>
+      words.includes('') ? rejectUsage(name, verb) : verb.run(words, parsed, output),
+  }))
+
+async function transfersIn(client: Client, location: string): Promise<typeof import('./bucket-objects.ts')> {
+  await requireBucket(client, location.split('/', 1)[0] ?? '')
+  return import('./bucket-objects.ts')
+}
+
+const UNDELETE_OPTIONS: OptionSpecs = {
+  since: option('TIME', `restore objects deleted ${SINCE_HELP} (required)`),
+  'dry-run': flag('only report what would be restored'),
+  'allow-public': flag('include objects that were deleted before their prefix became public'),
+  expired: flag('include objects that a lifecycle rule expired'),
+}
+/** Only verbs that change nothing may ignore `--dry-run`. */
+const IGNORED_BY_READS = Object.keys(UNDELETE_OPTIONS)
+const RECURSIVE = { recursive: flag('all objects below the folder') }
+const PERMISSIONS = permissionVerbs('bucket', ['read', 'readwrite'], (client) => client.buckets)
+
+const accessVerb = (form: 'public' | 'private', summary: string, details: readonly string[]): Verb => ({
+  name: form,
+  summary,
+  usage: 'BUCKET[/PREFIX]',
+  details,
+  examples: [`${form} photos/avatars/`],
+  run: connected(async ({ client, session, output }, place) =>
+    changePublicAccess(client, session, { form, place }, output),
+  ),
+})
+
+export const BUCKET_COMMAND: Command = noun({
+  name: 'bucket',
+  group: 'objects',
+  summary: 'manage S3 buckets, their permissions and versioning',
+  details: ['Every server serves the S3 API on its port, for the AWS SDK, rclone, s3cmd and others.'],
+  options: CLIENT_OPTIONS,
+  formerVerbs: {
+    ls: 'object list',
+    get: 'object get',
+    put: 'object put',
+    rm: 'object delete',
+    copy: 'object copy',
+    undelete: 'object undelete',
+    check: 'bucket verify',
   },
-  {
-    name: 'access-key',
-    group: 'data',
-    summary: 'list, create or revoke S3 access keys',
-    usage: 'list | create [USER] | revoke ID',
-    options: ACCESS_KEY_OPTIONS,
-    details: [
-      'Without authentication, an access key is valid for all buckets. With it, a key has the permissions of the user who created it, and is revoked with that user. root can create keys for other users. Keys created before authentication was enabled stop working.',
-    ],
-    examples: ['access-key create', 'access-key create ann', 'access-key revoke SKEINAXXXXXXXXXXXXXX'],
-    run: accessKey,
-  },
-]
+  examples: ['bucket create photos', 'bucket allow photos ann readwrite', 'bucket versions photos 30d'],
+  verbs: withoutEmptyWords('bucket', [
+    {
+      name: 'list',
+      summary: 'list the buckets, with their sizes and public prefixes',
+      usage: '',
+      ignores: IGNORED_BY_READS,
+      run: connected(async ({ client, output }) => listBuckets(client, output)),
+    },
+    {
+      name: 'create',
+      summary: 'create a bucket',
+      usage: 'NAME',
+      run: connected(async ({ client, output }, name) => createBucket(client, name, output)),
+    },
+    {
+      name: 'delete',
+      summary: 'delete an empty bucket',
+      usage: 'NAME',
+      run: connected(async ({ client, output }, name) => deleteBucket(client, name, output)),
+    },
+    { ...PERMISSIONS.users, ignores: IGNORED_BY_READS },
+    { ...PERMISSIONS.allow, details: ['With authentication enabled, root grants other users access.'] },
+    PERMISSIONS.disallow,
+    accessVerb('public', 'let anyone download the objects with a prefix, without a signature', [
+      'Listings and old versions stay private.',
+    ]),
+    accessVerb('private', 'require a signature again', ['It applies to PREFIX and to every longer prefix.']),
+    {
+      name: 'versions',
+      summary: 'show or set how long overwritten and deleted versions are retained',
+      usage: 'NAME [30d|off]',
+      details: [
+        'Another lifecycle rule may expire versions earlier. off retains no new versions. NAME alone also shows the lifecycle rules.',
+      ],
+      examples: ['versions photos 30d'],
+      run: connected(async ({ client, output }, name, retention) => changeVersions(client, name, retention, output)),
+    },
+    {
+      name: 'verify',
+      summary: 'report under-replicated, damaged and lost objects',
+      details: ['Exits with 1 if there are any.'],
+      usage: '[BUCKET] [--without S1,S2]',
+      options: {
+        without: option('S1,S2', 'report what would be lost with these servers and their disks (default: none)'),
+      },
+      ignores: [...IGNORED_BY_READS, 'recursive'],
+      examples: ['verify --without S1,S2'],
+      run: async ([bucket], parsed, output) => checkBucket(bucket, parsed, output),
+    },
+    {
+      name: 'open',
+      summary: 'unblock a bucket after an interrupted restore that cannot be repeated',
+      usage: 'NAME',
+      details: ['The bucket holds only the objects restored so far.'],
+      run: connected(async ({ session, output }, name) => openRestored(name, session, output)),
+    },
+  ]),
+})
+
+export const OBJECT_COMMAND: Command = noun({
+  name: 'object',
+  group: 'objects',
+  summary: 'list, download, upload, delete or undelete the objects of a bucket',
+  options: CLIENT_OPTIONS,
+  // `skein bucket` took it with every verb.
+  ignores: ['yes'],
+  examples: ['object copy ~/Pictures photos/2026', 'object list photos/2026', 'object get photos/2026/cat.jpg'],
+  verbs: withoutEmptyWords('object', [
+    {
+      name: 'list',
+      summary: 'list the objects in a folder',
+      usage: 'BUCKET[/FOLDER] [--recursive]',
+      options: RECURSIVE,
+      ignores: [...IGNORED_BY_READS, 'yes'],
+      run: connected(async ({ client, parsed, output }, place) =>
+        (await transfersIn(client, place)).listObjects(client, place, parsed.flag('recursive'), output),
+      ),
+    },
+    {
+      name: 'get',
+      summary: 'download an object; exits with 2 if it does not exist',
+      usage: 'BUCKET/KEY [FILE|-]',
+      details: ['Without FILE, saves the object under its own name in the current directory, unless that file exists.'],
+      run: connected(async ({ client, output }, place, file) =>
+        (await transfersIn(client, place)).getObject(client, place, file, output),
+      ),
+    },
+    {
+      name: 'put',
+      summary: 'upload a file, or standard input',
+      usage: 'FILE|- BUCKET[/KEY]',
+      examples: ['put cat.jpg photos/2026/'],
+      run: connected(async ({ client, output }, file, place) =>
+        (await transfersIn(client, place)).putObject(client, file, place, output),
+      ),
+    },
+    {
+      name: 'copy',
+      summary: 'upload a folder with everything below it',
+      usage: 'FOLDER BUCKET/PREFIX',
+      details: [
+        'Sets each object’s content type from its file extension. If a file fails, it reports it, copies the others, and exits with 1.',
+      ],
+      run: connected(async ({ client, output }, directory, place) => copyTo(client, { directory, place }, output)),
+    },
+    {
+      name: 'delete',
+      summary: 'delete an object, or a whole folder',
+      usage: 'BUCKET/KEY [--recursive]',
+      options: RECURSIVE,
+      details: ['If an object fails, it reports it, deletes the others, and exits with 1.'],
+      run: connected(async ({ client, parsed, output }, place) =>
+        (await transfersIn(client, place)).removeObjects(client, place, parsed.flag('recursive'), output),
+      ),
+    },
+    {
+      name: 'undelete',
+      summary: 'restore the objects deleted since a time, except those written again',
+      usage: 'BUCKET[/PREFIX] --since TIME [--dry-run]',
+      options: UNDELETE_OPTIONS,
+      details: ['An object keeps its age, so the command reports when a lifecycle rule will expire it.'],
+      examples: ['undelete photos/2026 --since 1h'],
+      run: connected(async ({ client, parsed, output }, place) => undelete(client, place, parsed, output)),
+    },
+  ]),
+})
+
+export const ACCESS_KEY_COMMAND: Command = noun({
+  name: 'access-key',
+  group: 'objects',
+  summary: 'list, create or delete S3 access keys',
+  options: CLIENT_OPTIONS,
+  formerVerbs: { revoke: 'access-key delete' },
+  examples: ['access-key create', 'access-key delete SKEINAXXXXXXXXXXXXXX'],
+  verbs: withoutEmptyWords('access-key', [
+    {
+      name: 'list',
+      summary: 'list the access keys',
+      usage: '',
+      run: connected(async ({ client, output }) => listAccessKeys(client, output)),
+    },
+    {
+      name: 'create',
+      summary: 'create an access key, and print its secret once',
+      usage: '[USER]',
+      details: [
+        'Without authentication, an access key is valid for all buckets. With it, a key has the permissions of the user who created it, and is revoked with that user. root can create keys for other users. Keys created before authentication was enabled stop working.',
+      ],
+      examples: ['create ann --user root'],
+      run: connected(async ({ client, session, output }, user) => createAccessKey(client, session, user, output)),
+    },
+    {
+      name: 'delete',
+      summary: 'revoke an access key',
+      usage: 'ID',
+      run: connected(async ({ client, output }, id) => deleteAccessKey(client, id, output)),
+    },
+  ]),
+})

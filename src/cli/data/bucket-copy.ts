@@ -1,4 +1,4 @@
-/** `skein bucket copy`: uploads a directory to a bucket concurrently. One failed file does not stop the others. */
+/** `skein object copy`: uploads a directory to a bucket concurrently. One failed file does not stop the others. */
 import { open, type FileHandle } from 'node:fs/promises'
 import { SkeinError, strictText } from '../../platform/base/index.ts'
 import type { Bucket, ObjectBody } from '../../client/index.ts'

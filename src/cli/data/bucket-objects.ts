@@ -1,4 +1,4 @@
-/** `skein bucket ls`, `get`, `put` and `rm`: basic object operations without an S3 client. */
+/** `skein object list`, `get`, `put` and `rm`: basic object operations without an S3 client. */
 import { once } from 'node:events'
 import { createWriteStream } from 'node:fs'
 import { rename, stat } from 'node:fs/promises'
@@ -62,7 +62,7 @@ async function* entriesOf({ buckets }: ObjectClient, { bucket, key }: ObjectPath
 const isFolderEntry = ({ sizeBytes }: ListedObject): boolean => sizeBytes === undefined
 
 /**
- * `skein bucket ls`: lists one folder, or all below it with `isDeep`. Prints names as `bucket get` and `rm` accept
+ * `skein object list`: lists one folder, or all below it with `isDeep`. Prints names as `object get` and `rm` accept
  * them.
  */
 export async function listObjects(
@@ -94,7 +94,7 @@ const lineOf = (date: string, size: string, name: string): string =>
   `${date.padEnd(DATE_WIDTH)}  ${size.padStart(SIZE_WIDTH)}  ${name}`
 const dateOf = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z')
 const listHint = ({ bucket }: ObjectPath): string =>
-  `See what is there: ${commandName()} bucket ls ${inOneLine(bucket)}`
+  `See what is there: ${commandName()} object list ${inOneLine(bucket)}`
 
 /** Thrown for a missing S3 object, which has its own exit code so that scripts can detect it. */
 class ObjectNotFound extends SkeinError {}

@@ -1,4 +1,4 @@
-/** `skein bucket versions` configures versioning, and `skein bucket undelete` restores deleted objects. */
+/** `skein bucket versions` configures versioning, and `skein object undelete` restores deleted objects. */
 import type { BucketVersions, Client, Expiration } from '../../client/index.ts'
 import { describeExpirations, describeRule } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
@@ -39,7 +39,7 @@ function describe(bucket: string, { state, days, rules = [] }: BucketVersions): 
 
 export async function undelete(client: Client, location: string, parsed: Parsed, output: Output): Promise<number> {
   const since = parsed.text('since')
-  if (since === undefined) return usage(`usage: ${commandName()} bucket undelete BUCKET/PREFIX --since 1h [--dry-run]`)
+  if (since === undefined) return usage(`usage: ${commandName()} object undelete BUCKET/PREFIX --since 1h [--dry-run]`)
   const slash = location.indexOf('/')
   const bucket = slash === -1 ? location : location.slice(0, slash)
   const prefix = slash === -1 ? '' : location.slice(slash + 1)

@@ -13,27 +13,24 @@ import { codecs } from '../../client/index.ts'
 import { MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { readInput } from '../input.ts'
-import { show, STALE_OPTION, WRITTEN_OPTIONS } from './kv.ts'
+import { REPLICAS_OPTION, show, STALE_OPTION, ttlSecondsOf, WRITTEN_OPTIONS } from './kv.ts'
 import { commandName } from '../command-name.ts'
-import { option, type OptionSpecs, type Parsed } from '../options.ts'
+import { option, type Parsed } from '../options.ts'
+import type { Command } from '../command.ts'
+import { DATA_OPTIONS, withSpace } from '../client-session.ts'
+import { noun, rejectUsage, type Verb } from '../noun.ts'
 import type { Output } from '../output.ts'
 
-/** Parses the staleness bound `--at-most-stale-ms`. */
+/** Parses the staleness bound `--at-most-stale`. */
 function readOptions(parsed: Parsed): AvailableReadOptions {
-  const atMostStaleMs = parsed.number('at-most-stale-ms', 0, Number.MAX_SAFE_INTEGER)
+  const atMostStaleMs = parsed.durationMs('at-most-stale', 0, Number.MAX_SAFE_INTEGER)
   return atMostStaleMs === undefined ? {} : { atMostStaleMs }
 }
 
 function writeOptions(parsed: Parsed): AvailableWriteOptions {
-  const ttlSeconds = parsed.number('ttl', 1, 999_999_999)
+  const ttlSeconds = ttlSecondsOf(parsed)
   const replicas = parsed.number('replicas', 1, MAX_REPLICATION_FACTOR)
   return { ...(ttlSeconds !== undefined && { ttlSeconds }), ...(replicas !== undefined && { replicas }) }
-}
-
-export const VALUE_OPTIONS: OptionSpecs = {
-  map: option('NAME', 'the map that contains the value (default: none)'),
-  ...STALE_OPTION,
-  ...WRITTEN_OPTIONS,
 }
 
 /** Options rejected in available (eventually consistent) spaces, which have no revisions, key ranges or leases. */
@@ -89,20 +86,66 @@ export async function deleteRegister(space: AvailableSpace, parsed: Parsed, outp
 const plainBytes = (bytes: Uint8Array): Readonly<Record<string, string>> =>
   strictText(bytes) === undefined ? { value: text(bytes), valueHex: toHex(bytes) } : { value: text(bytes) }
 
-const FORMS = 'counter NAME [add N | delete] | set NAME [add | delete ELEMENT] | register NAME [put VALUE | delete]'
+const TYPES: readonly string[] = ['counter', 'set', 'register']
 
-/** `skein value TYPE NAME` prints a counter, set or register. With a verb, such as `add`, it updates that CRDT. */
-export async function value(space: AvailableSpace, parsed: Parsed, output: Output): Promise<number> {
-  const [type = '', name = '', verb, word, ...rest] = parsed.positionals
+const verb = (entry: Omit<Verb, 'run'>): Verb => ({
+  ...entry,
+  run: async (words, parsed, output) =>
+    withSpace(parsed, () => usage('skein value needs an available space: --space NAME'), {
+      available: async (space) => value(space, entry, words, parsed, output),
+    }),
+})
+
+export const VALUE_COMMAND: Command = noun({
+  name: 'value',
+  group: 'keys',
+  summary: 'read and update the CRDTs of an available space: counters, sets, registers',
+  details: [
+    'A counter and a set with the same name are different values. In an available space, skein get, put and del operate on registers.',
+  ],
+  options: { map: option('NAME', 'the map that contains the value (default: none)'), ...DATA_OPTIONS },
+  ignores: Object.keys({ ...STALE_OPTION, ...WRITTEN_OPTIONS }),
+  formerForms: {
+    // `skein value TYPE NAME [VERB [ARGUMENT]]`
+    translate: ({ positionals: [type = '', name = '', act = 'get', ...rest] }) =>
+      TYPES.includes(type) ? { verb: act, words: [type, name, ...rest] } : undefined,
+  },
+  examples: ['value add counter views 1 --space carts', 'value get set ann --space carts'],
+  verbs: [
+    verb({ name: 'get', summary: 'print a value', usage: 'counter|set|register NAME', options: STALE_OPTION }),
+    verb({
+      name: 'add',
+      summary: 'add a number to a counter, or an element to a set',
+      usage: 'counter NAME N | set NAME ELEMENT',
+      options: WRITTEN_OPTIONS,
+      examples: ['add counter views 1 --space carts', 'add set ann book --ttl 14d --space carts'],
+    }),
+    verb({ name: 'put', summary: 'write a register', usage: 'register NAME VALUE', options: WRITTEN_OPTIONS }),
+    verb({
+      name: 'delete',
+      summary: 'delete a counter, a register, or an element of a set',
+      usage: 'counter|register NAME | set NAME ELEMENT',
+      options: REPLICAS_OPTION,
+    }),
+  ],
+})
+
+async function value(
+  space: AvailableSpace,
+  entry: Pick<Verb, 'name' | 'usage'>,
+  [type = '', name = '', word]: readonly string[],
+  parsed: Parsed,
+  output: Output,
+): Promise<number> {
   const map = parsed.text('map')
   const values = map === undefined ? space : space.map(map)
   const change = changeOf(values, name, {
-    what: verb === undefined ? type : `${type} ${verb}`,
+    what: entry.name === 'get' ? type : `${type} ${entry.name}`,
     word,
     reading: readOptions(parsed),
     writing: writeOptions(parsed),
   })
-  if (name === '' || rest.length > 0 || change === undefined) usage(`usage: ${commandName()} value ${FORMS}`)
+  if (name === '' || change === undefined) rejectUsage('value', entry)
   const result = await change()
   if (typeof result === 'object' && 'copies' in result) return printWritten(result, parsed, output)
   if (output.json) output.object({ type, name, ...(map !== undefined && { map }), value: result })

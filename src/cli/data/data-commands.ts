@@ -3,22 +3,21 @@ import { bench, BENCH_OPTIONS } from '../cluster/bench.ts'
 import type { Command } from '../command.ts'
 import { DATA_OPTIONS, withSession, withSpace } from '../client-session.ts'
 import { elect, ELECT_OPTIONS, lock, LOCK_OPTIONS } from './lock-and-elect.ts'
-import { usage } from '../exit.ts'
 import { del, DEL_OPTIONS, get, GET_OPTIONS, put, PUT_OPTIONS, txn } from './kv.ts'
 import { log, LOG_OPTIONS } from './log.ts'
 import { refuseUndo, undo, UNDO_OPTIONS } from './undo.ts'
-import { lease, LEASE_OPTIONS } from './lease.ts'
-import { queue, QUEUE_OPTIONS } from './queue.ts'
-import { deleteRegister, getRegister, putRegister, value, VALUE_OPTIONS } from './crdt-value.ts'
+import { LEASE_COMMAND } from './lease.ts'
+import { QUEUE_COMMAND } from './queue-command.ts'
+import { deleteRegister, getRegister, putRegister, VALUE_COMMAND } from './crdt-value.ts'
 import { watch, WATCH_OPTIONS } from './watch.ts'
 import { watchValues } from './crdt-watch.ts'
 import { delSharded, getSharded, putSharded } from './sharded-kv.ts'
-import { NOTARY_OPTIONS } from '../notary/options.ts'
+import { NOTARY_COMMAND } from '../notary/command.ts'
 
 export const DATA_COMMANDS: readonly Command[] = [
   {
     name: 'get',
-    group: 'data',
+    group: 'keys',
     summary: 'read a key or a range of keys',
     usage: 'KEY [END]',
     options: { ...GET_OPTIONS, ...DATA_OPTIONS },
@@ -36,14 +35,19 @@ export const DATA_COMMANDS: readonly Command[] = [
   },
   {
     name: 'put',
-    group: 'data',
+    group: 'keys',
     summary: 'write a value',
     usage: 'KEY [VALUE]',
     options: { ...PUT_OPTIONS, ...DATA_OPTIONS },
     details: [
       'Without VALUE, reads the value from standard input. Exits with 5 if the outcome of the write is unknown.',
     ],
-    examples: ['put User_Balance 100', 'put photo < photo.jpg', 'put -- --strange-key value'],
+    examples: [
+      'put User_Balance 100',
+      'put session/ann on --ttl 30m',
+      'put photo < photo.jpg',
+      'put -- --strange-key value',
+    ],
     run: (parsed, output) =>
       withSpace(parsed, (client) => put(client, parsed, output), {
         available: (space) => putRegister(space, parsed, output),
@@ -52,7 +56,7 @@ export const DATA_COMMANDS: readonly Command[] = [
   },
   {
     name: 'del',
-    group: 'data',
+    group: 'keys',
     summary: 'delete a key or a range of keys',
     usage: 'KEY [END]',
     options: { ...DEL_OPTIONS, ...DATA_OPTIONS },
@@ -66,7 +70,7 @@ export const DATA_COMMANDS: readonly Command[] = [
   },
   {
     name: 'txn',
-    group: 'data',
+    group: 'keys',
     summary: 'run a conditional transaction on several keys',
     usage: '< FILE',
     options: DATA_OPTIONS,
@@ -86,7 +90,7 @@ export const DATA_COMMANDS: readonly Command[] = [
   },
   {
     name: 'watch',
-    group: 'data',
+    group: 'keys',
     summary: 'stream the changes of a key or a range of keys',
     usage: 'KEY [END]',
     options: { ...WATCH_OPTIONS, ...DATA_OPTIONS },
@@ -103,7 +107,7 @@ export const DATA_COMMANDS: readonly Command[] = [
   },
   {
     name: 'log',
-    group: 'data',
+    group: 'keys',
     summary: 'show the change history of keys: what, when and by whom',
     usage: '[KEY [END]] [--since TIME]',
     options: { ...LOG_OPTIONS, ...DATA_OPTIONS },
@@ -116,7 +120,7 @@ export const DATA_COMMANDS: readonly Command[] = [
   },
   {
     name: 'undo',
-    group: 'data',
+    group: 'keys',
     summary: 'revert keys to an earlier time or revision (point-in-time recovery)',
     usage: 'KEY [END] --to TIME | KEY [END] --to-rev REVISION',
     options: { ...UNDO_OPTIONS, ...DATA_OPTIONS },
@@ -136,53 +140,25 @@ export const DATA_COMMANDS: readonly Command[] = [
         sharded: () => refuseUndo('sharded'),
       }),
   },
-  {
-    name: 'value',
-    group: 'data',
-    summary: 'read and update the CRDTs of an available space: counters, sets, registers',
-    usage:
-      'counter NAME [add N | delete] | set NAME [add ELEMENT | delete ELEMENT] | register NAME [put VALUE | delete]',
-    options: { ...VALUE_OPTIONS, ...DATA_OPTIONS },
-    details: [
-      'With only a name, prints the value. A counter and a set with the same name are different values.',
-      'In an available space, skein get, put and del operate on registers.',
-    ],
-    examples: ['value counter views add 1 --space carts', 'value set ann --space carts'],
-    run: (parsed, output) =>
-      withSpace(parsed, () => usage('skein value needs an available space: --space NAME'), {
-        available: (space) => value(space, parsed, output),
-      }),
-  },
-  {
-    name: 'lease',
-    group: 'data',
-    summary: 'grant, renew, revoke or list leases',
-    usage: 'grant SECONDS | revoke ID | keep-alive ID | timetolive ID | list',
-    options: { ...LEASE_OPTIONS, ...DATA_OPTIONS },
-    details: [
-      'A key written with skein put --lease ID is deleted when the lease expires or is revoked. Ids are hexadecimal.',
-      'timetolive exits with 2 if the lease does not exist. On a terminal and with --json, list names the client that holds each lease.',
-    ],
-    examples: ['lease grant 60', 'put worker/7 here --lease 58b2c0ffee01', 'lease keep-alive 58b2c0ffee01'],
-    run: (parsed, output) => withSpace(parsed, (client) => lease(client, parsed, output)),
-  },
+  VALUE_COMMAND,
+  LEASE_COMMAND,
   {
     name: 'lock',
-    group: 'data',
+    group: 'coordination',
     summary: 'hold a distributed lock until Ctrl-C, or while a command runs',
-    usage: 'NAME [--ttl SECONDS] [-- COMMAND ARGUMENT…] | list [NAME]',
+    usage: 'NAME [--ttl DURATION] [-- COMMAND ARGUMENT…] | list [NAME]',
     options: { ...LOCK_OPTIONS, ...DATA_OPTIONS },
     details: [
       'Acquires the same lock as etcdctl lock NAME and Skein’s client, and prints its key.',
       'COMMAND runs while the lock is held, and skein lock exits with its exit code. SKEIN_LOCK_KEY holds the lock’s key, and SKEIN_LOCK_TOKEN the fencing token. If the lock is lost or skein lock is ended, COMMAND’s process tree receives SIGTERM, and later SIGKILL.',
       'lock list shows the holder and the waiters of each lock and election, and when they requested it. NAME filters by prefix. --json adds leases and fencing tokens.',
     ],
-    examples: ['lock deploy', 'lock deploy --wait-ms 5000 -- ./deploy.sh', 'lock list'],
+    examples: ['lock deploy', 'lock deploy --wait 5s -- ./deploy.sh', 'lock list'],
     run: (parsed, output) => withSpace(parsed, (client) => lock(client, parsed, output)),
   },
   {
     name: 'elect',
-    group: 'data',
+    group: 'coordination',
     summary: 'campaign in a leader election until Ctrl-C, or observe it',
     usage: 'NAME PROPOSAL | NAME --listen',
     options: { ...ELECT_OPTIONS, ...DATA_OPTIONS },
@@ -190,48 +166,11 @@ export const DATA_COMMANDS: readonly Command[] = [
     examples: ['elect workers 10.0.0.1', 'elect workers --listen'],
     run: (parsed, output) => withSpace(parsed, (client) => elect(client, parsed, output)),
   },
-  {
-    name: 'queue',
-    group: 'data',
-    summary: 'inspect, pause and limit job queues, and requeue dead-lettered jobs',
-    usage:
-      '[NAME] [--pause | --resume | --batched | --unbatched] | NAME [--retry ID [--value TEXT] | --forget ID | --cancel ID] | NAME [--concurrency N] [--rate N/TIME] ...',
-    options: { ...QUEUE_OPTIONS, ...DATA_OPTIONS },
-    details: [
-      'NAME is the name in client.queue(NAME). Without it, lists all queues that have jobs. A job that has exhausted its attempts stays in the dead-letter queue until you requeue it with --retry.',
-    ],
-    examples: [
-      'queue',
-      'queue mails',
-      'queue mails --retry all',
-      'queue mails --pause',
-      'queue mails --rate 50/1s --group-concurrency 1',
-    ],
-    run: (parsed, output) => withSpace(parsed, (client) => queue(client, parsed, output)),
-  },
-  {
-    name: 'notary',
-    group: 'data',
-    summary: 'keep a signed, tamper-evident log of a space’s history',
-    usage:
-      '--dir DIR [--space NAME] | prove KEY VALUE --rev REVISION --notary-key KEY | verify FILE KEY VALUE --rev REVISION --notary-key KEY | check --dir DIR',
-    options: { ...NOTARY_OPTIONS, ...DATA_OPTIONS },
-    details: [
-      'Run it on a machine that the cluster’s operators do not control. It watches the space and signs a Merkle tree of all changes. It never writes to the cluster.',
-      'prove prints an inclusion proof for a change. verify checks a proof offline. check audits the cluster’s retained history against the tree in DIR.',
-      'If the history diverges from what was signed, the notary closes the log and reports why. It still serves proofs, and exits with 1 when it is stopped.',
-    ],
-    examples: [
-      'notary --dir /var/notary --space audit --endpoints 10.0.0.1:7701,10.0.0.2:7701',
-      'notary prove role/ann admin --rev 17 --notary-key KEY > ann.tlog-proof',
-      'notary verify ann.tlog-proof role/ann admin --rev 17 --notary-key KEY',
-      'notary check --dir /var/notary --space audit',
-    ],
-    run: async (parsed, output) => (await import('../notary/index.ts')).notary(parsed, output),
-  },
+  QUEUE_COMMAND,
+  NOTARY_COMMAND,
   {
     name: 'bench',
-    group: 'data',
+    group: 'diagnosis',
     summary: 'measure put and read throughput and latency of any etcd v3 cluster',
     usage: '[--requests N] [--concurrency N]',
     options: { ...BENCH_OPTIONS, ...DATA_OPTIONS },

@@ -5,7 +5,7 @@ import { EXIT, usage } from '../exit.ts'
 import { readInput, readInputText } from '../input.ts'
 import { leaseIdOf } from './lease-id.ts'
 import { commandName } from '../command-name.ts'
-import { flag, formerly, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { duration, flag, formerly, option, secondsOf, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { prefixEnd, type Client } from '../../client/index.ts'
 import { printable } from '../printable.ts'
@@ -16,12 +16,12 @@ const HEX_OPTION: OptionSpecs = { hex: flag('KEY and END are hexadecimal, for bi
  * The bounded-staleness option of available spaces. Strong spaces read linearizably unless `--serializable` is given.
  */
 export const STALE_OPTION: OptionSpecs = {
-  'at-most-stale-ms': option(
-    'MS',
+  'at-most-stale': duration(
     'available spaces: bounded staleness; fail if the result may lack an older write (default: unbounded)',
+    { oldName: 'at-most-stale-ms', unitMs: 1 },
   ),
 }
-export const WRITTEN_OPTIONS: OptionSpecs = {
+export const REPLICAS_OPTION: OptionSpecs = {
   replicas: formerly(
     'copies',
     option(
@@ -29,8 +29,13 @@ export const WRITTEN_OPTIONS: OptionSpecs = {
       'available spaces: wait up to a second for this number of replicas, and print how many have the write (default 1)',
     ),
   ),
-  ttl: option('SECONDS', 'available spaces: time until the value expires (default: never)'),
 }
+export const WRITTEN_OPTIONS: OptionSpecs = {
+  ...REPLICAS_OPTION,
+  ttl: duration('time until the value expires; not in sharded spaces (default: never)', { unitMs: 1_000 }),
+}
+export const ttlSecondsOf = (parsed: Parsed): number | undefined => secondsOf(parsed, 'ttl', 999_999_999)
+
 export const RANGE_OPTIONS: OptionSpecs = {
   prefix: flag('all keys with the prefix KEY'),
   'from-key': flag('KEY and all keys after it'),
@@ -105,11 +110,13 @@ export async function put(client: Client, parsed: Parsed, output: Output): Promi
   const value =
     valueArgument === undefined ? await readInput(`the value of ${key}, from standard input`) : utf8(valueArgument)
   const leaseId = parsed.text('lease')
-  if (parsed.text('ttl') !== undefined) usage('--ttl is for available spaces; in a strong space, use --lease ID')
+  const ttlSeconds = ttlSecondsOf(parsed)
+  if (ttlSeconds !== undefined && leaseId !== undefined) usage('give either --ttl or --lease, not both')
   if (parsed.text('replicas') !== undefined)
     usage('--replicas is for available spaces; in a strong space, a quorum of the replicas has each write')
   const response = await client.put(keyOf(key, parsed), value, {
     prevKv: parsed.flag('prev'),
+    ...(ttlSeconds !== undefined && { ttlSeconds }),
     ...(leaseId !== undefined && { lease: leaseIdOf(leaseId) }),
   })
   if (output.json) {

@@ -4,48 +4,79 @@ import type { Client } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { show } from './kv.ts'
 import { leaseIdOf } from './lease-id.ts'
-import { commandName } from '../command-name.ts'
-import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { DATA_OPTIONS, withSpace } from '../client-session.ts'
+import { durationMs } from '../duration.ts'
+import { flag, option, type Parsed } from '../options.ts'
+import type { Command } from '../command.ts'
+import { noun, type Verb } from '../noun.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { listenForStop } from '../../ops/node/index.ts'
 
-export const LEASE_OPTIONS: OptionSpecs = {
-  id: option('ID', 'grant: the lease id, in hexadecimal (default: chosen by the server)'),
-  keys: flag('timetolive: also print the attached keys'),
-  once: flag('keep-alive: renew once instead of until Ctrl-C'),
-}
+const connected =
+  (act: (client: Client, word: string, parsed: Parsed, output: Output) => Promise<number>): Verb['run'] =>
+  async ([word = ''], parsed, output) =>
+    withSpace(parsed, async (client) => act(client, word, parsed, output))
 
-const FORMS = 'grant SECONDS | revoke ID | keep-alive ID | timetolive ID | list'
+export const LEASE_COMMAND: Command = noun({
+  name: 'lease',
+  group: 'coordination',
+  summary: 'grant, renew, revoke or list leases',
+  details: [
+    'A key written with skein put --lease ID is deleted when the lease expires or is revoked. Ids are hexadecimal.',
+  ],
+  options: DATA_OPTIONS,
+  ignores: ['id', 'keys', 'once'],
+  examples: ['lease grant 60s', 'put worker/7 here --lease 58b2c0ffee01', 'lease keep-alive 58b2c0ffee01'],
+  verbs: [
+    {
+      name: 'grant',
+      summary: 'create a lease with a TTL',
+      usage: 'DURATION',
+      options: { id: option('ID', 'the lease id, in hexadecimal (default: chosen by the server)') },
+      examples: ['grant 60s'],
+      run: connected(async (client, ttl, parsed, output) => grant(client, secondsOf(ttl), parsed.text('id'), output)),
+    },
+    {
+      name: 'revoke',
+      summary: 'revoke a lease, and delete its keys',
+      usage: 'ID',
+      run: connected(async (client, id, _parsed, output) => revoke(client, leaseIdOf(id), output)),
+    },
+    {
+      name: 'keep-alive',
+      summary: 'renew a lease until Ctrl-C',
+      usage: 'ID [--once]',
+      options: { once: flag('renew it once') },
+      run: connected(async (client, id, parsed, output) =>
+        keepAlive(client, leaseIdOf(id), parsed.flag('once'), output),
+      ),
+    },
+    {
+      name: 'timetolive',
+      summary: 'show a lease’s remaining time; exits with 2 if it does not exist',
+      usage: 'ID [--keys]',
+      options: { keys: flag('also print the attached keys') },
+      run: connected(async (client, id, parsed, output) =>
+        timeToLive(client, leaseIdOf(id), parsed.flag('keys'), output),
+      ),
+    },
+    {
+      name: 'list',
+      summary: 'list the leases',
+      usage: '',
+      details: ['On a terminal and with --json, it names the client that holds each lease.'],
+      run: connected(async (client, _word, _parsed, output) => list(client, output)),
+    },
+  ],
+})
 
-export async function lease(client: Client, parsed: Parsed, output: Output): Promise<number> {
-  const [action, word, ...rest] = parsed.positionals
-  const isList = action === 'list'
-  if (rest.length > 0 || (word === undefined) !== isList) usage(howTo())
-  switch (action) {
-    case 'grant':
-      return grant(client, secondsOf(word ?? ''), parsed.text('id'), output)
-    case 'revoke':
-      return revoke(client, leaseIdOf(word ?? ''), output)
-    case 'keep-alive':
-      return keepAlive(client, leaseIdOf(word ?? ''), parsed.flag('once'), output)
-    case 'timetolive':
-      return timeToLive(client, leaseIdOf(word ?? ''), parsed.flag('keys'), output)
-    case 'list':
-      return list(client, output)
-    case undefined:
-    default:
-      return usage(howTo())
-  }
-}
-
-function howTo(): string {
-  return `usage: ${commandName()} lease ${FORMS}`
-}
-
+/** A bare number is in seconds, as in etcdctl. */
 function secondsOf(word: string): number {
-  if (!/^\d{1,15}$/.test(word)) usage(`a lease’s TTL must be a whole number of seconds, not ${JSON.stringify(word)}`)
-  return Number(word)
+  const seconds = /^\d{1,15}$/.test(word) ? Number(word) : (durationMs(word) ?? NaN) / 1_000
+  if (!Number.isSafeInteger(seconds))
+    usage(`a lease’s TTL must be a whole number of seconds, such as 60s or 5m, not ${JSON.stringify(word)}`)
+  return seconds
 }
 
 function formatLeaseId(id: bigint): string {

@@ -94,7 +94,7 @@ describe('skein lock and skein elect', () => {
     while (!(await isShown())) await new Promise((resolve) => setTimeout(resolve, 100))
     assert.match((await skein(['doctor', '--json', ...at])).stdout, /hung-handlers.*hooks/s)
     assert.match((await skein(['queue', 'hooks', ...at])).stdout, /^RETRYING.*\nh +1 .*took longer/m)
-    const { stdout } = await skein(['queue', 'hooks', '--job', 'h', ...at])
+    const { stdout } = await skein(['queue', 'show', 'hooks', 'h', ...at])
     assert.match(stdout, /^h is delayed\n\nh failed in attempt 1 on hooks-1:\n.*took longer.*\n +at /)
     await queue.purge()
   })

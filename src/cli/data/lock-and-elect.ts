@@ -5,13 +5,16 @@ import type { Client, Held } from '../../client/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { listLocks } from './lock-list.ts'
 import { commandName } from '../command-name.ts'
-import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { duration, flag, secondsOf, type OptionSpecs, type Parsed } from '../options.ts'
 import { onStdoutClosed, type Output } from '../output.ts'
 import { listenForStop, runGuarded, type StopSignals } from '../../ops/node/index.ts'
 
 const HOLD_OPTIONS: OptionSpecs = {
-  ttl: option('SECONDS', 'lease TTL: how long others wait if this command crashes (default 15)'),
-  'wait-ms': option('MS', 'how long to wait for the lock or the leadership; 0 tries once (default: no limit)'),
+  ttl: duration('lease TTL: how long others wait if this command crashes (default 15s)', { unitMs: 1_000 }),
+  wait: duration('how long to wait for the lock or the leadership; 0 tries once (default: no limit)', {
+    oldName: 'wait-ms',
+    unitMs: 1,
+  }),
 }
 export const LOCK_OPTIONS: OptionSpecs = HOLD_OPTIONS
 export const ELECT_OPTIONS: OptionSpecs = {
@@ -80,7 +83,7 @@ function rejectEmptyName(name: string, kind: string): void {
 }
 
 function ttlOf(parsed: Parsed): number {
-  return parsed.number('ttl', 1, MAX_TTL_SECONDS) ?? DEFAULT_TTL_SECONDS
+  return secondsOf(parsed, 'ttl', MAX_TTL_SECONDS) ?? DEFAULT_TTL_SECONDS
 }
 
 async function whileHolding(
@@ -90,7 +93,7 @@ async function whileHolding(
   use: (held: Held, signals: StopSignals) => Promise<number>,
 ): Promise<number> {
   const ttlSeconds = ttlOf(parsed)
-  const timeoutMs = parsed.number('wait-ms', 0, Number.MAX_SAFE_INTEGER)
+  const timeoutMs = parsed.durationMs('wait', 0, Number.MAX_SAFE_INTEGER)
   const signals = listenForStop()
   const stopped = new AbortController()
   let isStopped = false

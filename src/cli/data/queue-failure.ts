@@ -1,5 +1,5 @@
-/** Prints why a job has failed, for `skein queue`. */
-import type { JobFailure, JobQueue } from '../../client/index.ts'
+/** Prints why a job has failed, for `skein queue show`. */
+import type { JobFailure, JobQueue, JobStatus } from '../../client/index.ts'
 import { text } from '../../platform/base/index.ts'
 import { EXIT, refuse } from '../exit.ts'
 import type { Output } from '../output.ts'
@@ -9,13 +9,17 @@ export async function showJob(jobs: JobQueue<Uint8Array>, id: string, output: Ou
   const job = await jobs.get(id)
   if (job === undefined) return refuse('not-found', `there is no job ${id}`, 'It may be completed or cancelled.')
   if (output.json) {
-    const lease = job.state === 'active' ? job.lease.toString(16) : undefined
-    output.object({ ...job, value: job.value && text(job.value), lease })
+    output.object(jobJson(job))
     return EXIT.ok
   }
   output.print(inOneLine(`${id} is ${job.state}`))
   if (job.state !== 'done' && job.failure !== undefined) printFailure(output, id, job.failure)
   return EXIT.ok
+}
+
+export function jobJson(job: JobStatus<Uint8Array>): object {
+  const lease = job.state === 'active' ? job.lease.toString(16) : undefined
+  return { ...job, value: job.value && text(job.value), lease }
 }
 
 /** One stack is usually enough: the jobs of a queue tend to fail alike. */

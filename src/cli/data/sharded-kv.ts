@@ -13,7 +13,7 @@ type Space = ShardedSpace<Uint8Array>
 /** Options that sharded spaces lack: they have no revisions, leases or snapshot that span all shards. */
 const ONLY_STRONG = {
   flags: ['count-only', 'prev', 'serializable'],
-  texts: ['rev', 'order', 'sort-by', 'lease', 'ttl', 'replicas', 'at-most-stale-ms'],
+  texts: ['rev', 'order', 'sort-by', 'lease', 'ttl', 'replicas', 'at-most-stale'],
 } as const
 
 function rejectUnsupportedOptions(parsed: Parsed): void {

@@ -1,14 +1,15 @@
-/** `skein follow` replicates a running etcd into a Skein cluster, and `skein follow finish` cuts over to Skein. */
+/** `skein follow run` replicates a running etcd into a Skein cluster, and `skein follow finish` cuts over to Skein. */
 import { SkeinError, tlsHintFor } from '../../platform/base/index.ts'
 import type { ClientOptions } from '../../client/index.ts'
 import { withSession } from '../client-session.ts'
 import { parseEndpoints } from '../endpoints.ts'
-import { EXIT, refuse, usage } from '../exit.ts'
+import { EXIT, refuse } from '../exit.ts'
 import { withFlags } from '../flag-wording.ts'
 import { followUp } from '../follow-up.ts'
 import { readPemFile } from '../option-files.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
+import type { FollowVerb } from './command.ts'
 import { finish, withoutToken } from './finish.ts'
 import type { Progress, MigrationClusters } from '../../ops/follow/index.ts'
 import { startFollowing, follow, retry, transition, unblockWrites } from '../../ops/follow/index.ts'
@@ -16,14 +17,12 @@ import { migrationClustersOf } from '../../ops/node/follow/index.ts'
 
 const PROGRESS_INTERVAL_MS = 5_000
 
-export async function followEtcd(parsed: Parsed, output: Output): Promise<number> {
-  const [first, second, ...extra] = parsed.positionals
-  const word = first === 'finish' || first === 'cancel' ? first : undefined
-  const address = word === undefined ? first : second
-  if (extra.length > 0 || (word === undefined && second !== undefined))
-    usage('skein follow takes the addresses of one etcd')
-  if (address === undefined && word !== 'cancel')
-    usage(`skein follow ${word ?? ''} needs an address of the etcd, such as 10.0.0.1:2379`)
+export async function followEtcd(
+  word: FollowVerb,
+  address: string | undefined,
+  parsed: Parsed,
+  output: Output,
+): Promise<number> {
   const endpoints = address === undefined ? [] : parseEndpoints(address)
   return withSession(parsed, async (session) => {
     const { connect, options } = session

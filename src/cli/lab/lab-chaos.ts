@@ -25,7 +25,7 @@ const DEFAULT_MS = 60_000
  */
 export async function labChaos(parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 1)
-    usage(`usage: ${commandName()} lab chaos --target ${TARGETS.join('|')} --minutes M`)
+    usage(`usage: ${commandName()} lab chaos --target ${TARGETS.join('|')} --duration DURATION`)
   const targetName = parsed.text('target') ?? 'skein'
   const target =
     TARGETS.find((target) => target === targetName) ??

@@ -14,7 +14,7 @@ import {
 import { describe, describeForPrograms, EXIT, usage } from '../exit.ts'
 import { readPieces } from './history-file.ts'
 import { commandName } from '../command-name.ts'
-import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { duration, flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import { paint, toJson, type Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 
@@ -26,7 +26,7 @@ export const LAB_CHECK_OPTIONS: OptionSpecs = {
   initial: option('VALUE', 'initial value of a register (default: nil, or 0 in EDN files)'),
   'linearizable-keys': flag('rw-register: assume that each key is linearizable, so that real time orders its versions'),
   strict: flag('transactions: check strict serializability, which includes real-time order'),
-  late: option('MS', 'lease: how long a lease may outlive its TTL (default 10000)'),
+  late: duration('lease: how long a lease may outlive its TTL (default 10s)', { unitMs: 1 }),
   'max-steps': option('N', 'number of search steps after which the verdict is unknown (default 10000000)'),
 }
 
@@ -39,7 +39,7 @@ export function labCheck(parsed: Parsed, output: Output): number {
   const requestedFormat = option === undefined ? undefined : oneOf('format', option, FORMATS)
   const initial = parsed.text('initial')
   const maxSteps = parsed.number('max-steps', 1, Number.MAX_SAFE_INTEGER)
-  const lateMs = parsed.number('late', 0, Number.MAX_SAFE_INTEGER)
+  const lateMs = parsed.durationMs('late', 0, Number.MAX_SAFE_INTEGER)
   const linearizableKeys = parsed.flag('linearizable-keys')
   const options = {
     linearizableKeys,

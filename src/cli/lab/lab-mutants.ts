@@ -7,7 +7,7 @@ import { createTestHunt, type Hunted, huntInThread } from './mutant-hunt.ts'
 import { type MutableBuild, type Mutant, openMutantBuilder, WORKER } from './mutants.ts'
 import { mutantsTable } from './mutants-table.ts'
 import { commandName } from '../command-name.ts'
-import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { duration, flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import { type Output, paint } from '../output.ts'
 import { textOf } from './reproducer-file.ts'
 
@@ -16,9 +16,9 @@ export const LAB_MUTANTS_OPTIONS: OptionSpecs = {
   list: option('FILE', 'only the mutants that FILE names, one on each line (default: all)'),
   in: option('FOLDERS', 'only mutants that edit a file below one of these comma-separated folders (default: all)'),
   seeds: option('N', 'maximum number of seeds per mutant (default: each mutant’s own budget)'),
-  'search-minutes': option(
-    'MINUTES',
+  'search-time': duration(
     'time for all searches beyond the recorded seeds; the other mutants are listed as unchecked (default: no limit)',
+    { oldName: 'search-minutes', unitMs: 60_000 },
   ),
   workers: option('N', 'number of mutants that run at once (default: one per CPU)'),
   'skip-baseline': flag('do not check that each test passes without its mutant, because the tests have just run'),
@@ -50,7 +50,7 @@ export async function labMutants(parsed: Parsed, output: Output): Promise<number
   }
   const options: HuntOptions = {
     maxSeed: parsed.number('seeds', 1, 1_000_000),
-    searchMs: (parsed.number('search-minutes', 0, 1_000_000) ?? Infinity) * 60_000,
+    searchMs: parsed.durationMs('search-time', 0, Number.MAX_SAFE_INTEGER) ?? Infinity,
     isRecording: parsed.flag('record'),
     checksBaseline: !parsed.flag('skip-baseline'),
   }

@@ -21,7 +21,8 @@ const SHOWN_PROBLEMS = 10
  */
 export async function labReplay(parsed: Parsed, output: Output): Promise<number> {
   const [, path, ...rest] = parsed.positionals
-  if (path === undefined || rest.length > 0) usage(`usage: ${commandName()} lab replay FILE [--anyway] [--minutes M]`)
+  if (path === undefined || rest.length > 0)
+    usage(`usage: ${commandName()} lab replay FILE [--anyway] [--duration DURATION]`)
   const build = buildOf()
   const recorded = readRun(path, build, parsed.flag('anyway'))
   const check = checkOf(recorded.problem)

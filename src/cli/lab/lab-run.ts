@@ -20,7 +20,7 @@ export const LAB_RUN_OPTIONS: OptionSpecs = {
   scenario: option('NAME', `comma-separated scenarios: ${SCENARIOS.map(({ name }) => name).join(', ')} (default all)`),
   seeds: option(
     'N',
-    'number of runs, divided evenly among the scenarios (default: about 20, or no limit with --minutes)',
+    'number of runs, divided evenly among the scenarios (default: about 20, or no limit with --duration)',
   ),
   seed: option('SEED', 'first seed; each further scenario starts a million higher (default 1)'),
   workers: option('N', 'number of worker threads (default: one per CPU)'),
@@ -52,7 +52,7 @@ const SIGNALLED = 128
  */
 export async function labRun(parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 1)
-    usage(`usage: ${commandName()} lab run [--scenario NAME] [--seeds N | --minutes M]`)
+    usage(`usage: ${commandName()} lab run [--scenario NAME] [--seeds N | --duration DURATION]`)
   const scenarios = selectScenarios(parsed.text('scenario') ?? 'all')
   const limitMs = limitOf(parsed) ?? Number.POSITIVE_INFINITY
   const runs =

@@ -45,7 +45,7 @@ export async function labShow(parsed: Parsed, output: Output): Promise<number> {
 
 /** Parses `--from` and `--to`, which require `--shiviz`. */
 function spanOf(parsed: Parsed): Span {
-  const [fromMs, toMs] = ['from', 'to'].map((name) => parsed.number(name, 0, Number.MAX_SAFE_INTEGER))
+  const [fromMs, toMs] = ['from', 'to'].map((name) => parsed.durationMs(name, 0, Number.MAX_SAFE_INTEGER))
   if ((fromMs ?? toMs) !== undefined && !parsed.flag('shiviz')) usage('--from and --to can only be used with --shiviz')
   return { fromMs: fromMs ?? 0, toMs: toMs ?? Number.POSITIVE_INFINITY }
 }

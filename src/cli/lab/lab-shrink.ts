@@ -44,7 +44,8 @@ const BAR_WIDTH = 24
  */
 export async function labShrink(parsed: Parsed, output: Output): Promise<number> {
   const [, path, ...rest] = parsed.positionals
-  if (path === undefined || rest.length > 0) usage(`usage: ${commandName()} lab shrink FILE [--minutes M] [--out FILE]`)
+  if (path === undefined || rest.length > 0)
+    usage(`usage: ${commandName()} lab shrink FILE [--duration DURATION] [--out FILE]`)
   const build = buildOf()
   const recorded = readRun(path, build, parsed.flag('anyway'))
   const checkOption = parsed.text('check')
@@ -76,7 +77,7 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
       const reason = isStopped
         ? 'the command was stopped during the first run'
         : trial.isOver()
-          ? `the first run takes longer than ${totalMs / 1_000} s: allow more with --minutes`
+          ? `the first run takes longer than ${totalMs / 1_000} s: allow more with --duration`
           : `the run does not fail by ${check}`
       return reportNothingToShrink(output, { file: path, check }, reason)
     }

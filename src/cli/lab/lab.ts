@@ -13,18 +13,18 @@ import { LAB_REPLAY_OPTIONS, labReplay } from './lab-replay.ts'
 import { LAB_RUN_OPTIONS, labRun } from './lab-run.ts'
 import { labShow } from './lab-show.ts'
 import { LAB_SHRINK_OPTIONS, labShrink } from './lab-shrink.ts'
-import { flag, option } from '../options.ts'
+import { duration, flag, option } from '../options.ts'
 import { guarded, type Output } from '../output.ts'
 
 const OF_FAILURES = option('DIR', 'directory for reproducers, one file per failure (default ./skein-failures)')
 
-const LIMIT_OF_RUN = limitOptions('time limit of the run (default 15)')
+const LIMIT_OF_RUN = limitOptions('time limit of the run (default 15m)')
 
 const COMMANDS: readonly Subcommand[] = [
   {
     name: 'run',
     summary: 'run a campaign of deterministic simulations with fault injection',
-    usage: '[--scenario NAME] [--seeds N | --minutes MINUTES]',
+    usage: '[--scenario NAME] [--seeds N | --duration DURATION]',
     options: {
       ...LAB_RUN_OPTIONS,
       ...limitOptions('start no new run after this time (default: no limit)'),
@@ -52,17 +52,17 @@ const COMMANDS: readonly Subcommand[] = [
   {
     name: 'shrink',
     summary: 'minimise a failing run',
-    usage: 'FILE [--minutes MINUTES]',
+    usage: 'FILE [--duration DURATION]',
     options: {
       ...LAB_SHRINK_OPTIONS,
       ...LAB_REPLAY_OPTIONS,
-      ...limitOptions('time limit of the search (default 5)'),
+      ...limitOptions('time limit of the search (default 5m)'),
       out: option('FILE', 'output file; its HTML page is written beside it (default FILE.min.json)'),
     },
     details: [
       'Shortens the run and removes servers, faults and operations while it still fails. Ctrl-C stops the search and keeps the smallest run so far. The same command resumes from there.',
     ],
-    examples: ['shrink skein-failures/kv-17.json --minutes 10'],
+    examples: ['shrink skein-failures/kv-17.json --duration 10m'],
     run: withCheckerExitCodes('shrink', labShrink),
   },
   {
@@ -74,8 +74,8 @@ const COMMANDS: readonly Subcommand[] = [
       ...LIMIT_OF_RUN,
       out: option('FILE', 'output file (default: beside the recorded run)'),
       shiviz: flag('write a ShiViz log instead of an HTML page'),
-      from: option('MS', 'with --shiviz: start at this simulated time (default: the start of the run)'),
-      to: option('MS', 'with --shiviz: stop before this simulated time (default: the end of the run)'),
+      from: duration('with --shiviz: start at this simulated time (default: the start of the run)', { unitMs: 1 }),
+      to: duration('with --shiviz: stop before this simulated time (default: the end of the run)', { unitMs: 1 }),
     },
     details: [
       'Replays the run and writes one self-contained file. It shows the messages between servers, the faults, the operations that expose the failure, and each server’s state over time.',
@@ -130,10 +130,10 @@ const COMMANDS: readonly Subcommand[] = [
   {
     name: 'chaos',
     summary: 'kill, pause and partition real processes, and check the client history',
-    usage: '[--target NAME] [--netns] [--minutes MINUTES]',
+    usage: '[--target NAME] [--netns] [--duration DURATION]',
     options: {
       ...LAB_CHAOS_OPTIONS,
-      seed: option('SEED', 'seed for the fault schedule (default 1)'),
+      seed: option('SEED', 'seed for the fault schedule (default 1m)'),
       ...limitOptions('duration of the run (default 1)'),
       out: option('DIR', 'directory for history.jsonl and report.html (default ./skein-chaos)'),
     },
@@ -141,7 +141,7 @@ const COMMANDS: readonly Subcommand[] = [
       'Starts Skein, etcd or a naive Redis lock on this machine. Exit codes are those of skein lab check, and 1 also if a server exits by itself or does not recover within a minute after the faults. Ctrl-C stops the run early and checks the history so far.',
       'By default the servers are on loopback, behind proxies. --netns needs Linux, root or user namespaces, iproute2, nftables, and netem or vde-wirefilter with vdeplug. It leaves this machine’s own network alone.',
     ],
-    examples: ['chaos --target etcd --minutes 5', 'chaos --netns --servers 5'],
+    examples: ['chaos --target etcd --duration 5m', 'chaos --netns --servers 5'],
     run: withCheckerExitCodes('chaos', labChaos),
   },
   {

@@ -17,7 +17,7 @@ export type RerunOptions = {
   readonly about?: string
 }
 
-/** A simulation that exceeds `--minutes` is aborted, and its result has only a `hangs` entry in `problems`. */
+/** A simulation that exceeds `--duration` is aborted, and its result has only a `hangs` entry in `problems`. */
 export async function rerun(
   { scenario, given }: Pick<Reproducer, 'scenario' | 'given'>,
   { verify = false, traceFormat, about }: RerunOptions,
@@ -27,7 +27,7 @@ export async function rerun(
   const limitMs = limitOf(parsed) ?? RUN_LIMIT_MS
   const thread = openLabThread()
   const timer = setTimeout(() => {
-    output.progress(`still running; the run is stopped after ${limitMs / 60_000} minutes, or after --minutes M`)
+    output.progress(`still running; the run is stopped after ${limitMs / 60_000} minutes, or after --duration DURATION`)
   }, NOTICE_AFTER_MS)
   try {
     const traceOptions = { ...(traceFormat && { traceFormat }), ...(about !== undefined && { about }) }

@@ -1,20 +1,18 @@
-/** The options `--minutes` and `--seconds` of the `skein lab` commands. */
-import { option, type OptionSpecs, type Parsed } from '../options.ts'
+/** The option `--duration` of the `skein lab` commands. */
+import { duration, option, type OptionSpecs, type Parsed } from '../options.ts'
 
-/** `help` is the help text of `--minutes`. */
 export function limitOptions(help: string): OptionSpecs {
   return {
-    minutes: option('MINUTES', help),
-    seconds: option('SECONDS', 'the same limit in seconds (default: see --minutes)'),
+    duration: duration(help, { oldName: 'minutes', unitMs: 60_000 }),
+    seconds: { ...option('SECONDS', 'another former name of --duration'), hidden: true },
   }
 }
 
 /** The largest time limit, about three weeks: a Node.js timer's delay is limited to 2^31 ms. */
-const MAX_MINUTES = 30_000
+const MAX_LIMIT_MS = 1_800_000_000
 
-/** Returns `--minutes` or `--seconds` in milliseconds, or undefined if neither is given. */
+/** Returns the time limit in milliseconds, or undefined if none is given. */
 export function limitOf(parsed: Parsed): number | undefined {
-  const minutes = parsed.number('minutes', 1, MAX_MINUTES)
-  const seconds = parsed.number('seconds', 1, MAX_MINUTES * 60)
-  return minutes === undefined ? seconds && seconds * 1_000 : minutes * 60_000
+  const seconds = parsed.number('seconds', 1, MAX_LIMIT_MS / 1_000)
+  return parsed.durationMs('duration', 1_000, MAX_LIMIT_MS) ?? (seconds && seconds * 1_000)
 }

@@ -83,7 +83,7 @@ const EXPORTS: readonly Subcommand[] = [
 export const MIGRATION_COMMANDS: readonly Command[] = [
   {
     name: 'import',
-    group: 'data',
+    group: 'migration',
     summary: 'move jobs from BullMQ, or copy keys from Redis',
     usage: 'bullmq QUEUE | redis PREFIX',
     options: {},
@@ -93,7 +93,7 @@ export const MIGRATION_COMMANDS: readonly Command[] = [
   },
   {
     name: 'export',
-    group: 'data',
+    group: 'migration',
     summary: 'mirror keys to a PostgreSQL table',
     usage: 'postgresql PREFIX --table NAME',
     options: {},

@@ -1,4 +1,4 @@
-/** `skein notary`: signs a space's history into a transparency log, and audits, proves and verifies its entries. */
+/** `skein notary prove`, `verify` and `audit`: the uses of a space's transparency log. */
 import { text, utf8 } from '../../platform/base/index.ts'
 import { audit, openJournal, readTreeMetadata } from '../../ops/notary/index.ts'
 import { openNotary, verifyProof, type Change } from '../../ops/proof/index.ts'
@@ -10,38 +10,29 @@ import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { printable } from '../printable.ts'
-import { runNotary } from './run.ts'
 
-export async function notary(parsed: Parsed, output: Output): Promise<number> {
-  const [subcommand, ...words] = parsed.positionals
-  switch (subcommand) {
-    case undefined:
-      return runNotary(parsed, output)
-    case 'check':
-      return check(parsed, output)
-    case 'prove': {
-      const change = changeOf(parsed, words, 'prove')
-      const proof = await openNotary({ url: urlOf(parsed), key: keyOf(parsed) }).prove(change)
-      if (output.json) output.object({ proof })
-      else output.raw(utf8(proof))
-      return EXIT.ok
-    }
-    case 'verify': {
-      const [file, ...rest] = words
-      if (file === undefined) usage(`usage: ${commandName()} notary verify FILE KEY VALUE --rev R --notary-key KEY`)
-      const change = changeOf(parsed, rest, 'verify FILE')
-      // The signature covers lines that end in LF, which mail and Windows change.
-      const proof = `${readOptionFile(file, 'verify')
-        .replaceAll(/[ \t\r]+$/gm, '')
-        .trim()}\n`
-      const { origin, size } = await verifyProof(proof, change, [keyOf(parsed)])
-      if (output.json) output.object({ origin, size })
-      else output.print(`true: ${origin} has signed this change, as one of ${size}`)
-      return EXIT.ok
-    }
-    default:
-      return usage(`the subcommand of skein notary must be check, prove or verify, not ${JSON.stringify(subcommand)}`)
-  }
+export async function prove(words: readonly string[], parsed: Parsed, output: Output): Promise<number> {
+  const change = changeOf(parsed, words, 'prove')
+  const proof = await openNotary({ url: urlOf(parsed), key: keyOf(parsed) }).prove(change)
+  if (output.json) output.object({ proof })
+  else output.raw(utf8(proof))
+  return EXIT.ok
+}
+
+export async function verify(
+  [file = '', ...words]: readonly string[],
+  parsed: Parsed,
+  output: Output,
+): Promise<number> {
+  const change = changeOf(parsed, words, 'verify FILE')
+  // The signature covers lines that end in LF, which mail and Windows change.
+  const proof = `${readOptionFile(file, 'verify')
+    .replaceAll(/[ \t\r]+$/gm, '')
+    .trim()}\n`
+  const { origin, size } = await verifyProof(proof, change, [keyOf(parsed)])
+  if (output.json) output.object({ origin, size })
+  else output.print(`true: ${origin} has signed this change, as one of ${size}`)
+  return EXIT.ok
 }
 
 function urlOf(parsed: Parsed): string {
@@ -67,7 +58,7 @@ function changeOf(parsed: Parsed, words: readonly string[], subcommand: string):
 }
 
 /** Audits the cluster's uncompacted history against the notary's Merkle tree. Exits with 1 if they differ. */
-async function check(parsed: Parsed, output: Output): Promise<number> {
+export async function auditHistory(parsed: Parsed, output: Output): Promise<number> {
   const directory = parsed.text('dir') ?? usage('name the directory of the notary’s tree: --dir DIR')
   const world = openNodeWorld({
     onFail(violation) {

@@ -1,5 +1,5 @@
 /**
- * `skein notary --dir DIR` runs the notary (a signed Merkle log of a space's changes) in the foreground. It keeps
+ * `skein notary run` runs the notary (a signed Merkle log of a space's changes) in the foreground. It keeps
  * serving proofs while the cluster is unreachable, and after the log is closed because the history diverged.
  */
 import { randomBytes } from 'node:crypto'

@@ -24,8 +24,7 @@ export function jwtOf(text: string): Pick<ServerOptions, 'jwt'> {
 function optionsOf(settings: ReadonlyMap<string, string>): JwtOptions {
   const signMethod = settings.get('sign-method') ?? usage(`--auth-token jwt needs a sign-method: ${EXAMPLE}`)
   const ttl = settings.get('ttl')
-  // Reject a JWT `ttl` without a unit: durations default to hours, which would make tokens dangerously long-lived.
-  const ttlMs = ttl === undefined || /^\d+$/.test(ttl) ? undefined : durationMs(ttl)
+  const ttlMs = ttl === undefined ? undefined : durationMs(ttl)
   if (ttl !== undefined && !ttlMs) usage(`--auth-token: ttl must be a time like 10m or 30s, not ${JSON.stringify(ttl)}`)
   const read = (name: string, part: 'key' | 'publicKey'): Uint8Array | undefined => {
     const [path, source] = [settings.get(name), `--auth-token ${name}`]

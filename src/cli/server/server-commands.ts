@@ -1,13 +1,12 @@
-/** The command table entries for `skein server`, `skein etcd` and `skein follow`. */
+/** The command table entries for `skein server` and `skein etcd`. */
 import type { Command } from '../command.ts'
-import { FOLLOW_OPTIONS } from '../follow/options.ts'
 import { ETCD_OPTIONS } from './etcd-settings.ts'
 import { runServer, SERVER_OPTIONS } from './server.ts'
 
 export const SERVER_COMMANDS: readonly Command[] = [
   {
     name: 'server',
-    group: 'cluster',
+    group: 'servers',
     summary: 'run one server in the foreground',
     usage:
       '--name NAME --cluster S1=HOST:PORT,… --cluster-key-file FILE | --name NAME --join HOST:PORT,… --cluster-key-file FILE',
@@ -25,7 +24,7 @@ export const SERVER_COMMANDS: readonly Command[] = [
   },
   {
     name: 'etcd',
-    group: 'cluster',
+    group: 'servers',
     summary: 'run one server as a drop-in replacement for etcd, with etcd’s flags',
     usage: '[--data-dir DIR] [--listen-client-urls URL --advertise-client-urls URL]',
     options: ETCD_OPTIONS,
@@ -40,23 +39,5 @@ export const SERVER_COMMANDS: readonly Command[] = [
       'etcd -advertise-client-urls=http://10.0.0.1:2379 -listen-client-urls http://0.0.0.0:2379 \\\n    --data-dir /etcd',
     ],
     run: async (parsed, output) => (await import('./etcd.ts')).runEtcd(parsed, output),
-  },
-  {
-    name: 'follow',
-    group: 'cluster',
-    summary: 'replicate from a running etcd, then cut over to Skein',
-    usage: 'ETCD | finish ETCD | cancel',
-    options: FOLLOW_OPTIONS,
-    details: [
-      'The cluster must have been restored from a snapshot of that etcd: skein restore FILE --up-data DIR --follow. It applies every change at the same revision, and rejects clients until the cutover.',
-      'finish compares keys, leases and users with etcd, and opens the cluster to clients if they match. Clients must no longer be able to reach etcd.',
-      'cancel abandons the cluster, and is possible until finish completes. The data in etcd is never changed.',
-    ],
-    examples: [
-      'restore monday.db --up-data ./data --follow',
-      'follow 10.0.0.1:2379 --data ./data',
-      'follow finish 10.0.0.1:12379 --data ./data',
-    ],
-    run: async (parsed, output) => (await import('../follow/follow.ts')).followEtcd(parsed, output),
   },
 ]

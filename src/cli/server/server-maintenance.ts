@@ -1,9 +1,9 @@
 /** Server options for quota, compaction, watches, corruption checks and auth tokens. Most use etcd's flag names. */
 import type { ServerOptions } from '../../cluster/member/index.ts'
 import { jwtOf } from './auth-token.ts'
-import { durationMs } from '../duration.ts'
+import { durationMs, durationOrCountMs, HOUR_MS } from '../duration.ts'
 import { usage } from '../exit.ts'
-import { option, type OptionSpecs, type Parsed } from '../options.ts'
+import { duration, option, type OptionSpecs, type Parsed } from '../options.ts'
 
 /** The shortest interval of progress notifications, as in etcd. */
 export const MIN_WATCH_PROGRESS_MS = 100
@@ -37,7 +37,7 @@ export const MAINTENANCE_OPTIONS: OptionSpecs = {
     'KIND',
     'type of auth token: simple, or jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m (default simple)',
   ),
-  'auth-token-ttl': option('SECONDS', 'idle time after which an auth token expires (default 300)'),
+  'auth-token-ttl': duration('idle time after which an auth token expires (default 5m)', { unitMs: 1_000 }),
   'bcrypt-cost': option('COST', 'bcrypt cost of password hashes, 4 to 31; each step doubles the time (default 10)'),
   'replace-after': option(
     'DURATION',
@@ -65,17 +65,17 @@ export function maintenanceOf(parsed: Parsed): Maintenance {
   const objectQuotaBytes = parsed.number('object-quota-bytes', -1, Number.MAX_SAFE_INTEGER)
   const autoCompaction = autoCompactionOf(parsed)
   const interval = parsed.text('corrupt-check-interval') ?? '0'
-  const corruptCheckMs = durationMs(interval)
+  const corruptCheckMs = durationOrCountMs(interval, HOUR_MS)
   if (corruptCheckMs === undefined)
     usage(`--corrupt-check-interval must be a time like 10m or 1h30m, not ${JSON.stringify(interval)}`)
   const replaceAfterMs = replaceAfterOf(parsed.text('replace-after'))
-  const tokenTtl = parsed.number('auth-token-ttl', 1, 1_000_000_000)
+  const tokenTtlMs = parsed.durationMs('auth-token-ttl', 1_000, 1_000_000_000_000)
   const bcryptCost = parsed.number('bcrypt-cost', 4, 31)
   const voterCount = parsed.number('voters', 1, 32)
   return {
     ...(voterCount !== undefined && { voterCount }),
     ...jwtOf(parsed.text('auth-token') ?? 'simple'),
-    ...(tokenTtl !== undefined && { authTokenTtlMs: tokenTtl * 1_000 }),
+    ...(tokenTtlMs !== undefined && { authTokenTtlMs: tokenTtlMs }),
     ...(bcryptCost !== undefined && { bcryptCost }),
     ...(replaceAfterMs !== undefined && { replaceAfterMs }),
     ...(corruptCheckMs > 0 && { corruptCheckMs }),
@@ -88,8 +88,7 @@ export function maintenanceOf(parsed: Parsed): Maintenance {
 
 function watchProgressOf(text: string | undefined): Pick<ServerOptions, 'tuning'> {
   if (text === undefined) return {}
-  // A bare number would mean hours.
-  const watchProgressMs = /^\d+$/.test(text) ? undefined : durationMs(text)
+  const watchProgressMs = durationMs(text)
   if (watchProgressMs === undefined || watchProgressMs < MIN_WATCH_PROGRESS_MS)
     usage(`--watch-progress-notify-interval must be a time like 5s or 10m, at least 100ms, not ${JSON.stringify(text)}`)
   return { tuning: { watchProgressMs } }
@@ -98,7 +97,7 @@ function watchProgressOf(text: string | undefined): Pick<ServerOptions, 'tuning'
 function replaceAfterOf(text: string | undefined): number | undefined {
   if (text === undefined) return undefined
   if (text === 'never') return Number.POSITIVE_INFINITY
-  const afterMs = durationMs(text)
+  const afterMs = durationOrCountMs(text, HOUR_MS)
   if (afterMs === undefined || afterMs === 0)
     usage(`--replace-after must be a time like 10m or 1h30m, or never, not ${JSON.stringify(text)}`)
   return afterMs
@@ -114,7 +113,7 @@ function autoCompactionOf(parsed: Parsed): ServerOptions['autoCompaction'] {
     const revisions = parsed.number('auto-compaction-retention', 0, Number.MAX_SAFE_INTEGER) ?? 0
     return { mode, revisions }
   }
-  const retentionMs = durationMs(text)
+  const retentionMs = durationOrCountMs(text, HOUR_MS)
   if (retentionMs === undefined)
     usage(
       `--auto-compaction-retention must be a time like 10m or 1h30m, or a number of hours, not ${JSON.stringify(text)}`,

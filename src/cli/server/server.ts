@@ -17,7 +17,7 @@ import { dataDirectory, parseEndpoints } from '../endpoints.ts'
 import { refuse, usage } from '../exit.ts'
 import { commandLine } from '../command-name.ts'
 import { HOST_OPTIONS, httpHostsOf } from './http-hosts.ts'
-import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { duration, flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 
 export const LOG_LEVELS: readonly string[] = ['debug', 'info', 'warn', 'error'] satisfies LogLevel[]
@@ -64,14 +64,14 @@ export const SERVER_OPTIONS: OptionSpecs = {
     'dial these members at other addresses, such as a proxy (default: their advertised addresses)',
   ),
   engine: option('NAME', 'storage engine: lmdb, or memory, which holds all data in RAM (default lmdb)'),
-  'election-timeout-ms': option('MS', 'Raft election timeout (default 1000)'),
-  'heartbeat-interval-ms': option(
-    'MS',
-    'Raft heartbeat interval, at most a fifth of the election timeout (default 100)',
-  ),
-  'spare-copy-delay-ms': option(
-    'MS',
-    'lazy replication: maximum delay of small writes to followers outside the quorum; 0 disables it (default 5)',
+  'election-timeout': duration('Raft election timeout (default 1s)', { oldName: 'election-timeout-ms', unitMs: 1 }),
+  'heartbeat-interval': duration('Raft heartbeat interval, at most a fifth of the election timeout (default 100ms)', {
+    oldName: 'heartbeat-interval-ms',
+    unitMs: 1,
+  }),
+  'spare-copy-delay': duration(
+    'lazy replication: maximum delay of small writes to followers outside the quorum; 0 disables it (default 5ms)',
+    { oldName: 'spare-copy-delay-ms', unitMs: 1 },
   ),
   'cluster-token': option('TEXT', 'distinguishes this cluster from others with the same server names (default: empty)'),
   ...MAINTENANCE_OPTIONS,
@@ -199,9 +199,9 @@ function serverOptions(parsed: Parsed, etcdMode: EtcdModeOptions | undefined): S
   const engine = parsed.text('engine') ?? 'lmdb'
   if (engine !== 'lmdb' && engine !== 'memory') usage(`--engine must be lmdb or memory, not ${JSON.stringify(engine)}`)
   const advertise = parsed.text('advertise')
-  const electionTimeoutMs = parsed.number('election-timeout-ms', 50, 60_000)
-  const heartbeatIntervalMs = parsed.number('heartbeat-interval-ms', 5, 10_000)
-  const spareCopyDelayMs = parsed.number('spare-copy-delay-ms', 0, 100)
+  const electionTimeoutMs = parsed.durationMs('election-timeout', 50, 60_000)
+  const heartbeatIntervalMs = parsed.durationMs('heartbeat-interval', 5, 10_000)
+  const spareCopyDelayMs = parsed.durationMs('spare-copy-delay', 0, 100)
   const [zone, machine] = [parsed.text('zone'), parsed.text('machine')]
   const dial = parsed.text('dial')
   const listenSpace = parsed.text('listen-space')

@@ -97,8 +97,7 @@ function isWithin(inner: string, outer: string): boolean {
 }
 
 function everyMsOf(text: string): number {
-  // `durationMs` takes a bare number for hours, which nobody means here.
-  const ms = /^\d+$/.test(text) ? undefined : durationMs(text)
+  const ms = durationMs(text)
   if (ms !== undefined && ms >= MIN_EVERY_MS && ms <= MAX_EVERY_MS) return ms
   return usage(`--every takes a duration from 100ms to 168h, such as 30s, not ${JSON.stringify(text)}`)
 }

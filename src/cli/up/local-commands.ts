@@ -7,7 +7,7 @@ import { up, UP_OPTIONS } from './up.ts'
 export const LOCAL_COMMANDS: readonly Command[] = [
   {
     name: 'up',
-    group: 'cluster',
+    group: 'local',
     summary: 'start a local cluster',
     usage: '[--servers N] [--port PORT] [--data DIR]',
     options: UP_OPTIONS,
@@ -20,7 +20,7 @@ export const LOCAL_COMMANDS: readonly Command[] = [
   },
   {
     name: 'demo',
-    group: 'cluster',
+    group: 'local',
     summary: 'demonstrate failover, scaling, partitions, sharding and offline sync',
     usage: '[grow | cap | wide | train | mars | scale]',
     options: {},
@@ -39,7 +39,7 @@ export const LOCAL_COMMANDS: readonly Command[] = [
   },
   {
     name: 'kill',
-    group: 'cluster',
+    group: 'local',
     summary: 'crash a local server (SIGKILL)',
     usage: 'SERVER… | leader',
     options: CONTROL_OPTIONS,
@@ -48,7 +48,7 @@ export const LOCAL_COMMANDS: readonly Command[] = [
   },
   {
     name: 'pause',
-    group: 'cluster',
+    group: 'local',
     summary: 'freeze a local server (SIGSTOP); its connections stay open',
     usage: 'SERVER… | leader',
     options: CONTROL_OPTIONS,
@@ -57,7 +57,7 @@ export const LOCAL_COMMANDS: readonly Command[] = [
   },
   {
     name: 'resume',
-    group: 'cluster',
+    group: 'local',
     summary: 'resume a paused server (SIGCONT)',
     usage: 'SERVER…',
     options: CONTROL_OPTIONS,
@@ -66,7 +66,7 @@ export const LOCAL_COMMANDS: readonly Command[] = [
   },
   {
     name: 'restart',
-    group: 'cluster',
+    group: 'local',
     summary: 'restart a local server, stopping it gracefully first if it is running',
     usage: 'SERVER… | leader',
     options: CONTROL_OPTIONS,

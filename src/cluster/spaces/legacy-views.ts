@@ -1,6 +1,6 @@
 /**
  * The space list for early clients that predate sharded spaces. They must still see such a space and its replicas, or
- * `skein drain` would report a server empty and `skein backup --all-spaces` would silently skip it.
+ * `skein drain` would report a server empty and `skein backup create --all-spaces` would silently skip it.
  *
  * So a sharded space is listed once, as an available space: those also use the users of `default`, and calls on its
  * values fail with an explanation.

@@ -117,7 +117,7 @@ async function record({ target }: BackupContext, names: ReadonlySet<string>): Pr
 
 const NO_BACKUP = {
   ...failure('not-found', 'there is no completed backup to check'),
-  hint: 'skein backup TARGET --all-spaces --files creates one.',
+  hint: 'skein backup create TARGET --all-spaces --files creates one.',
 } as const
 
 /**

@@ -1,6 +1,6 @@
 /**
  * Stores object content (blobs) in a backup, in the servers' chunk format with a checksum per block. Blobs are
- * immutable, so each chunk is uploaded once, unless `skein backup check` finds it damaged.
+ * immutable, so each chunk is uploaded once, unless `skein backup verify` finds it damaged.
  */
 import { failure, SkeinError, concatBytes } from '../../platform/base/index.ts'
 import type { ChunkName } from '../../storage/blobs/index.ts'

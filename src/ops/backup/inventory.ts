@@ -2,7 +2,7 @@
  * Lists the content files (object chunks and content-addressed pieces) in a backup target. Other programs may share its
  * directories, so only names in Skein's exact format count.
  *
- * `skein backup check` marks damaged files under `damaged/`, so that the next backup uploads them again. The damaged
+ * `skein backup verify` marks damaged files under `damaged/`, so that the next backup uploads them again. The damaged
  * files are kept: their intact blocks may be all that is left.
  */
 import type { BackupContext } from './context.ts'
@@ -15,7 +15,7 @@ export const isContentName = (name: string): boolean => CONTENT.test(name)
 export interface Inventory {
   /** The size of each stored file by name, including damaged ones. */
   readonly sizes: ReadonlyMap<string, number>
-  /** The stored files that `skein backup check` has marked as damaged. */
+  /** The stored files that `skein backup verify` has marked as damaged. */
   readonly damaged: ReadonlySet<string>
   /** Whether the backup target has a file of this name and size that is not marked as damaged. */
   has(name: string, sizeBytes: number): boolean

@@ -136,7 +136,7 @@ export const noSuchSnapshot = (name: string): SkeinError =>
 export const foreignSnapshot = (path: string, reason: string): SkeinError =>
   new SkeinError({
     ...failure('backup-damaged', `${path} ${reason}, unlike the other snapshots`, { isForeign: true }),
-    hint: 'It was copied from elsewhere, or changed. Move it away, or delete it: skein backup forget TARGET --at SNAPSHOT',
+    hint: 'It was copied from elsewhere, or changed. Move it away, or delete it: skein backup prune TARGET --at SNAPSHOT',
   })
 
 export async function readManifest({ target }: BackupContext, name: string): Promise<Manifest> {

@@ -43,7 +43,7 @@ export async function getPiece(context: BackupContext, id: string): Promise<Uint
   const bytes = await context.target.get(pieceName(id))
   if (bytes !== undefined && idOf(context, bytes) === id) return bytes
   const reason = bytes === undefined ? 'is missing' : 'is damaged'
-  const hint = 'skein backup check TARGET finds everything that is damaged, and the next backup sends it again.'
+  const hint = 'skein backup verify TARGET finds everything that is damaged, and the next backup sends it again.'
   throw new SkeinError({ ...failure('backup-damaged', `the backup is damaged: ${pieceName(id)} ${reason}`), hint })
 }
 

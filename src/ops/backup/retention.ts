@@ -119,7 +119,7 @@ export async function irreplaceable(
 }
 
 /**
- * Whether `skein backup forget --at` may delete a snapshot: if it is superseded, or is damaged and another can replace
+ * Whether `skein backup prune --at` may delete a snapshot: if it is superseded, or is damaged and another can replace
  * it.
  */
 export async function mayDelete(

@@ -84,7 +84,7 @@ export function errorFor(
     return withHint(
       'disk-full',
       `${bucketText} is full`,
-      'Remove old snapshots with skein backup forget, or free space there.',
+      'Remove old snapshots with skein backup prune, or free space there.',
     )
   if (isRetryable(response))
     return withHint(

@@ -24,7 +24,7 @@ export function examineBackups(
 ): readonly Finding[] {
   const lastS = lastBackupSeconds(scrapes)
   const days = (nowMs / 1000 - lastS) / DAY_S
-  const fix = `Check the backup job, or run it now: ${line('backup TARGET --all-spaces --files')}`
+  const fix = `Check the backup job, or run it now: ${line('backup create TARGET --all-spaces --files')}`
   if (lastS === 0 && scrapes.some((metrics) => singleSample(metrics, EXPECTED) === 1)) {
     const evidence = [`${EXPECTED} 1, but no server has ${LAST}`]
     return [

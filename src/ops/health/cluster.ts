@@ -166,7 +166,7 @@ function alarms({ probes }: ClusterState): Finding[] {
       fix: /nospace/i.test(text)
         ? FAILURE_KINDS['quota-exceeded'].hint
         : /corrupt/i.test(text)
-          ? `${FAILURE_KINDS['data-corrupt'].hint} Without a majority the alarm may name the intact server: first save each with skein backup FILE --serializable.`
+          ? `${FAILURE_KINDS['data-corrupt'].hint} Without a majority the alarm may name the intact server: first save each with skein backup create FILE --serializable.`
           : 'Fix the cause, then disarm it: skein alarm disarm',
     }))
 }

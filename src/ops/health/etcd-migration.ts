@@ -57,7 +57,7 @@ export function examineUnfinishedMigration(cluster: ClusterState, line: Commands
       what: `This cluster rejects clients, because ${isCancelled ? 'its migration from etcd was cancelled' : `it ${etcd}`}.`,
       evidence: [`${state.phase}, ${distance(state)}`],
       fix: isCancelled
-        ? `Delete the cluster, or follow the etcd again: ${line('follow ADDRESS')}`
+        ? `Delete the cluster, or follow the etcd again: ${line('follow run ADDRESS')}`
         : `Use the etcd until you cut over: ${line('follow finish ADDRESS')}`,
     },
   ]
@@ -93,7 +93,7 @@ export function examineMigration(cluster: ClusterState, line: Commands['line']):
         ? `The follower of the etcd has not reported for ${formatDuration(state.silentMs)}.`
         : 'No follower of the etcd has started yet.',
       evidence,
-      fix: `Start it${hasStarted ? ' again' : ''}: ${line('follow ADDRESS')}`,
+      fix: `Start it${hasStarted ? ' again' : ''}: ${line('follow run ADDRESS')}`,
     },
   ]
 }

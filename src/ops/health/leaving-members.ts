@@ -41,7 +41,7 @@ export function examineLeaving(
               code: 'leaving-without-majority',
               evidence,
               what: `${name} was replaced and cannot leave: most replicas of ${namesOf(leaderless)} are lost or cannot be reached.`,
-              fix: `Start the servers that have them. If they are lost, back up the space and restore it: ${commands.line(`backup ${first.name}.skein --space ${first.name} --serializable`)}`,
+              fix: `Start the servers that have them. If they are lost, back up the space and restore it: ${commands.line(`backup create ${first.name}.skein --space ${first.name} --serializable`)}`,
             },
           ]),
       ...(soleReplicas.length === 0

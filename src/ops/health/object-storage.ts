@@ -43,7 +43,7 @@ function lostObjects(input: ObjectStorageInput): readonly Finding[] {
   const evidence = nonZeroSamples(input, ['skein_files_lost_parts'])
   if (evidence.length === 0) return []
   const what = 'Some objects have lost data on all servers.'
-  const fix = `If an old disk still has them, start its server again. See which: ${input.line('bucket check')}`
+  const fix = `If an old disk still has them, start its server again. See which: ${input.line('bucket verify')}`
   return [{ code: 'files-lost', severity: 'error', what, evidence, fix }]
 }
 
@@ -57,7 +57,7 @@ function underReplicated(input: ObjectStorageInput): readonly Finding[] {
   ])
   if (evidence.length === 0) return []
   const what = 'Some objects may be under-replicated.'
-  const fix = `Wait: anti-entropy repairs them automatically. For progress, run ${input.line('bucket check')}`
+  const fix = `Wait: anti-entropy repairs them automatically. For progress, run ${input.line('bucket verify')}`
   return [{ code: 'files-thin', severity: 'warning', what, evidence, fix }]
 }
 

@@ -126,7 +126,7 @@ function frequentElections(server: string, metrics: Scrape, nowMs: number): Find
       server,
       what: `${server} has seen frequent leader changes.`,
       evidence: [`${changes} changes in ${span}`],
-      fix: 'Look for a slow disk, a busy CPU or an unreliable network. If the servers are far apart, raise --election-timeout-ms.',
+      fix: 'Look for a slow disk, a busy CPU or an unreliable network. If the servers are far apart, raise --election-timeout.',
     })
   }
   const jumps = singleSample(metrics, 'skein_clock_jumps_total') ?? 0

@@ -202,7 +202,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
     false,
     'Compare the servers (etcdctl endpoint hashkv). If a majority agrees, replace the others, then disarm the alarm.',
   ),
-  'backup-damaged': kind(false, 'Use another backup. `skein backup status FILE` checks whether one is complete.'),
+  'backup-damaged': kind(false, 'Use another backup. `skein backup verify FILE` checks whether one is complete.'),
   'not-found': kind(false, 'Check the path.'),
   'already-exists': kind(false, 'Choose another path.'),
   'precondition-failed': kind(false, 'Read the object again, and use its current ETag.'),
@@ -227,7 +227,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   ),
   'history-changed': kind(
     false,
-    'Find out who restored, replaced or compacted the data. Signed changes stay provable. Start a new log in another directory: skein notary --dir DIR.',
+    'Find out who restored, replaced or compacted the data. Signed changes stay provable. Start a new log in another directory: skein notary run --dir DIR.',
   ),
   usage: kind(false, 'Run `skein help`.'),
   internal: kind(false, 'Please report it with the log.'),

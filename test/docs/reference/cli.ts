@@ -1,9 +1,10 @@
 /** docs/reference/cli.md, from the command table. */
 import { CLIENT_OPTIONS, DATA_OPTIONS } from '../../../src/cli/client-session.ts'
-import type { Subcommand } from '../../../src/cli/command.ts'
+import type { Command, Subcommand } from '../../../src/cli/command.ts'
 import { COMMANDS, withSubcommands } from '../../../src/cli/commands.ts'
 import { EXIT } from '../../../src/cli/exit.ts'
-import { formsOf } from '../../../src/cli/help.ts'
+import { formsOf } from '../../../src/cli/noun.ts'
+import { withFullName } from '../../../src/cli/resolve.ts'
 import { COMMON_OPTIONS, type OptionSpecs } from '../../../src/cli/options.ts'
 import { block, code, page, prose, table } from './markdown.ts'
 import { membersOf } from './source.ts'
@@ -12,12 +13,7 @@ const TOP_LEVEL = await Promise.all(COMMANDS.map(withSubcommands))
 
 /** Every runnable command. A subcommand has its full name, such as `lab run`. */
 export const ALL_COMMANDS: readonly Subcommand[] = TOP_LEVEL.flatMap(
-  (command): readonly Subcommand[] =>
-    command.subcommands?.map((subcommand) => ({
-      ...subcommand,
-      name: `${command.name} ${subcommand.name}`,
-      examples: subcommand.examples.map((example) => `${command.name} ${example}`),
-    })) ?? [command],
+  (command): readonly Subcommand[] => command.subcommands?.map((verb) => withFullName(command.name, verb)) ?? [command],
 )
 
 const sentence = (text: string): string => `${text.charAt(0).toUpperCase()}${prose(text.slice(1))}.`
@@ -47,24 +43,30 @@ function sectionOf(command: Subcommand): readonly string[] {
     .split(/\n\n((?: {2}.*\n\n)+)/)
     .flatMap((text, i) => (i % 2 === 1 ? [block([text.trimEnd()])] : text.split('\n').filter(Boolean).map(prose)))
   return [
-    `### skein ${name}`,
+    `${name.includes(' ') ? '####' : '###'} skein ${name}`,
     sentence(summary),
     block(formsOf(command).map((form) => `skein ${name} ${form}`.trim())),
     ...paragraphs,
     ...optionsOf(command),
-    'Examples:',
-    block(examples.map((example) => `skein ${example}`)),
+    ...(examples.length === 0 ? [] : ['Examples:', block(examples.map((example) => `skein ${example}`))]),
   ]
 }
 
+function sectionsOf(command: Command): readonly string[] {
+  const { name, summary, details = [], subcommands } = command
+  if (subcommands === undefined) return sectionOf(command)
+  const verbs = subcommands.flatMap((verb) => sectionOf(withFullName(name, verb)))
+  return [`### skein ${name}`, sentence(summary), ...details.map(prose), ...verbs]
+}
+
 export function cliPage(): string {
-  const index = ALL_COMMANDS.map(({ name }) => `[${name}](#skein-${name.replaceAll(' ', '-')})`)
+  const index = TOP_LEVEL.map(({ name }) => `[${name}](#skein-${name.replaceAll(' ', '-')})`)
   const exitCodes = membersOf('cli/exit.ts', 'EXIT').map(({ name, doc }) => [`${EXIT[name as keyof typeof EXIT]}`, doc])
   return page('Command line', [
     '`skein help COMMAND` prints the same text. Results go to standard output, progress and errors to standard error.',
     index.join(' · '),
     '## Common options',
-    'Options may come before or after arguments, as `--name VALUE` or `--name=VALUE`. Everything after `--` is an argument. `MS` is milliseconds, and a `DURATION` is written like `90s`, `10m` or `1h30m`. See also the [environment variables](configuration.md#environment-variables).',
+    'Options may come before or after arguments, as `--name VALUE` or `--name=VALUE`. Everything after `--` is an argument. A `DURATION` is written like `500ms`, `30s`, `1h30m` or `14d`. See also the [environment variables](configuration.md#environment-variables).',
     optionTable(COMMON_OPTIONS),
     '## Connection options',
     optionTable(DATA_OPTIONS),
@@ -72,6 +74,6 @@ export function cliPage(): string {
     'Exit codes are stable. [Errors](errors.md) has the exit code of each error. `skein lock -- COMMAND` and the `lab` commands have their own.',
     table(['Code', 'Meaning'], exitCodes),
     '## Commands',
-    ...ALL_COMMANDS.flatMap(sectionOf),
+    ...TOP_LEVEL.flatMap(sectionsOf),
   ])
 }

@@ -36,7 +36,7 @@ export function warnOf({ warnings }: Session, claim: Claim, notice: AttemptNotic
   if (notice.type === 'failure-recorded' && notice.isDead) return warnings.dead.report(new Error(summary))
   const next =
     notice.type === 'failure-recorded'
-      ? 'It will be retried, and `skein queue` shows the stack.'
+      ? 'It will be retried, and `skein queue show` has the stack.'
       : `That is not recorded yet: ${messageOf(notice.rejection)}`
   return warnings.failed.report(new Error(`${summary}. This was attempt ${attemptOf(claim)}. ${next}`))
 }

@@ -1,5 +1,5 @@
 /**
- * The directory written by `skein backup --all-spaces`. A manifest lists its spaces, as it may also hold unrelated or
+ * The directory written by `skein backup create --all-spaces`. A manifest lists its spaces, as it may also hold unrelated or
  * old files.
  */
 import {
@@ -104,7 +104,11 @@ export function spaceFilesIn(directory: string, warn: (line: string) => void): r
   const isPresent = (name: string): boolean => statSync(fileOf(name), { throwIfNoEntry: false })?.isFile() === true
   const spaces = readManifest(directory)?.spaces ?? found.filter((name) => isSpaceName(name) && isPresent(name))
   if (!spaces.some(isPresent))
-    refuse('not-found', `${directory} has no backups`, 'Name a directory that skein backup --all-spaces has written.')
+    refuse(
+      'not-found',
+      `${directory} has no backups`,
+      'Name a directory that skein backup create --all-spaces has written.',
+    )
   for (const name of found)
     if (!spaces.includes(name) && !name.startsWith('.'))
       warn(

@@ -234,7 +234,7 @@ function electionsOf(log: ServerLog): Finding[] {
         evidenceLine(last, `term ${numberOf(last, 'term')}, ${textOf(last, 'leader') || 'no server'} leads`),
         `${terms.size} terms within an hour`,
       ],
-      fix: 'Look for a slow disk, a busy CPU or an unreliable network. If the servers are far apart, raise --election-timeout-ms.',
+      fix: 'Look for a slow disk, a busy CPU or an unreliable network. If the servers are far apart, raise --election-timeout.',
     },
   ]
 }

@@ -1,0 +1,106 @@
+/** The verbs of `skein backup`. */
+import { CLIENT_OPTIONS, DATA_OPTIONS, withSpaceAndCluster } from '../client-session.ts'
+import type { Command, Translation } from '../command.ts'
+import { usage } from '../exit.ts'
+import { noun } from '../noun.ts'
+import { duration, flag, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { createBackup, verifyBackup } from './backup.ts'
+import { ENCRYPTION_OPTION } from './encryption-key.ts'
+import { S3_OPTIONS } from './s3-settings.ts'
+
+const CREATE_OPTIONS: OptionSpecs = {
+  'all-spaces': flag('back up every space into DIR, one file each'),
+  files: flag('with --all-spaces: also back up objects, buckets, permissions and access keys, incrementally'),
+  as: option('etcd', 'write an etcd snapshot, with everything that etcd can represent (default: Skein’s format)'),
+  force: flag('replace an existing file once the new backup is complete'),
+  serializable: flag('back up one server’s local state, which may lack the latest writes; works without a quorum'),
+  ...DATA_OPTIONS,
+}
+const IGNORED = [...Object.keys(CREATE_OPTIONS), 'at', 'keep']
+const FORMER_VERBS = { status: 'backup verify', check: 'backup verify', forget: 'backup prune' }
+
+export const BACKUP_COMMAND: Command = noun({
+  name: 'backup',
+  group: 'backup',
+  summary: 'back up spaces and objects, and list, verify or prune backups',
+  details: ['TARGET is a directory of incremental snapshots, or s3://BUCKET/PREFIX.'],
+  options: { ...ENCRYPTION_OPTION, ...S3_OPTIONS },
+  ignores: IGNORED,
+  formerVerbs: FORMER_VERBS,
+  formerForms: { translate },
+  examples: [
+    'backup create monday.skein',
+    'backup create /mnt/backup --all-spaces --files',
+    'backup prune /mnt/backup --keep 14d',
+  ],
+  verbs: [
+    {
+      name: 'create',
+      summary: 'back up a space, all spaces, or the whole cluster with its objects',
+      usage: 'FILE | DIR --all-spaces | TARGET --all-spaces --files',
+      options: CREATE_OPTIONS,
+      details: [
+        'Takes a consistent online snapshot from one server, with history, leases and every write acknowledged before. Without --space or --all-spaces, it backs up the default space.',
+        'FILE appears only when it is complete, verified and durable.',
+        'With --files, TARGET holds many incremental snapshots of one cluster, and may be s3://BUCKET/PREFIX.',
+        '--encryption-key-file encrypts and authenticates the backup. Every command that reads it then needs that key.',
+      ],
+      examples: [
+        'create monday.skein',
+        'create monday --all-spaces',
+        'create /mnt/backup --all-spaces --files --encryption-key-file backup-key',
+        'create s3://backups/skein --all-spaces --files --endpoint-url https://minio:9000',
+      ],
+      run: async ([location = ''], parsed, output) =>
+        createBackup(location, parsed, output, (use) => withSpaceAndCluster(parsed, use)),
+    },
+    {
+      name: 'list',
+      summary: 'list the snapshots in a target',
+      usage: 'TARGET',
+      run: async ([location = ''], parsed, output) =>
+        (await import('./snapshot-commands.ts')).useTarget('list', location, parsed, output),
+    },
+    {
+      name: 'verify',
+      summary: 'read a backup or an etcd snapshot, and verify its checksums',
+      usage: 'FILE | DIR | TARGET [--at SNAPSHOT]',
+      options: { at: option('SNAPSHOT', 'only this snapshot of a target, as named by backup list (default: all)') },
+      details: ['Exits with 1 if anything is damaged. The next backup to a target sends damaged content again.'],
+      examples: ['verify monday.skein', 'verify /mnt/backup'],
+      run: async ([location = ''], parsed, output) => verifyBackup(location, parsed, output),
+    },
+    {
+      name: 'prune',
+      summary: 'delete old snapshots of a target, and the content that only they need',
+      usage: 'TARGET --keep DURATION | TARGET --at SNAPSHOT',
+      options: {
+        keep: duration('delete older snapshots, except the newest one (required without --at)', {
+          oldName: 'keep-days',
+          unitMs: 86_400_000,
+        }),
+        at: option('SNAPSHOT', 'delete only this snapshot, as named by backup list (required without --keep)'),
+      },
+      ignores: IGNORED.filter((name) => name !== 'space'),
+      examples: ['prune /mnt/backup --keep 14d'],
+      run: async ([location = ''], parsed, output) =>
+        (await import('./snapshot-commands.ts')).useTarget('prune', location, parsed, output),
+    },
+    {
+      name: 'adopt',
+      summary: 'let this cluster continue the backups of another, for example after a restore',
+      usage: 'TARGET',
+      options: CLIENT_OPTIONS,
+      ignores: IGNORED.filter((name) => !['at', 'keep', 'space'].includes(name)),
+      run: async ([location = ''], parsed, output) => (await import('./adopt.ts')).adopt(location, parsed, output),
+    },
+  ],
+})
+
+/** `skein backup FILE`. A lone verb is no file name: its argument is missing, perhaps as an unset shell variable. */
+function translate({ positionals, literals }: Parsed): Translation | undefined {
+  const [first = '', second] = positionals
+  const isVerb = Object.hasOwn(FORMER_VERBS, first) || BACKUP_COMMAND.subcommands?.some(({ name }) => name === first)
+  if (second !== undefined && !isVerb) usage(`skein backup takes one file, not also ${JSON.stringify(second)}`)
+  return positionals.length === 1 && (!isVerb || literals > 0) ? { verb: 'create', words: [first] } : undefined
+}

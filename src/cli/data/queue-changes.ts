@@ -1,0 +1,69 @@
+/** `skein queue retry`, `delete`, `cancel` and `promote`, which change jobs. */
+import type { JobQueue } from '../../client/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
+import { EXIT, refuse } from '../exit.ts'
+import type { Output } from '../output.ts'
+import { inOneLine } from '../printable.ts'
+
+/** Errors after which `--all-dead` continues with the next job. */
+const OF_ONE_JOB: ReadonlySet<string> = new Set(['not-found', 'already-exists', 'request-too-large', 'invalid-request'])
+
+export async function cancel(jobs: JobQueue<Uint8Array>, id: string, output: Output): Promise<number> {
+  if (!(await jobs.cancel(id)))
+    refuse(
+      'not-found',
+      `cannot cancel: the job ${id} is neither waiting nor delayed`,
+      'It is active, completed or dead-lettered.',
+    )
+  if (output.json) output.object({ cancelled: [id] })
+  else output.print('1 job cancelled')
+  return EXIT.ok
+}
+
+export async function promote(jobs: JobQueue<Uint8Array>, id: string, output: Output): Promise<number> {
+  if (!(await jobs.promote(id)))
+    refuse('not-found', `cannot promote: the job ${id} is not delayed`, 'It may be due already, or gone.')
+  if (output.json) output.object({ promoted: [id] })
+  else output.print('1 job promoted')
+  return EXIT.ok
+}
+
+/** Acts on the dead-lettered job `which`, or on all of them if it is undefined. */
+export async function forDeadJobs(
+  jobs: JobQueue<Uint8Array>,
+  which: string | undefined,
+  output: Output,
+  done: string,
+  act: (id: string) => Promise<unknown>,
+): Promise<number> {
+  const ids: string[] = []
+  const left: { readonly id: string; readonly reason: string }[] = []
+  const report = (): void => {
+    if (output.json) return output.object({ [done]: ids, ...(left.length > 0 && { left }) })
+    output.print(`${ids.length} ${ids.length === 1 ? 'job' : 'jobs'} ${done}`)
+    for (const { id, reason } of left) output.print(inOneLine(`left ${id}: ${reason}`))
+  }
+  if (which !== undefined) {
+    if ((await act(which)) === false) return EXIT.notFound
+    ids.push(which)
+    report()
+    return EXIT.ok
+  }
+  // List all ids first, or a job that dies again meanwhile could be retried twice.
+  const listed: string[] = []
+  for await (const { id } of jobs.dead.list()) listed.push(id)
+  for (const id of listed) {
+    try {
+      if ((await act(id)) !== false) ids.push(id)
+    } catch (error) {
+      if (!(error instanceof SkeinError && OF_ONE_JOB.has(error.code))) {
+        if (ids.length + left.length > 0) report()
+        throw error
+      }
+      // Another operator has already dealt with a job that is not found.
+      if (error.code !== 'not-found') left.push({ id, reason: error.message })
+    }
+  }
+  report()
+  return left.length > 0 ? EXIT.refused : EXIT.ok
+}

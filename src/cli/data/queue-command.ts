@@ -1,0 +1,223 @@
+/** The verbs of `skein queue`. */
+import { codecs, type Client, type JobQueue } from '../../client/index.ts'
+import { utf8 } from '../../platform/base/index.ts'
+import { DATA_OPTIONS, withSpace } from '../client-session.ts'
+import type { Command, Translation } from '../command.ts'
+import { commandName } from '../command-name.ts'
+import { EXIT, usage } from '../exit.ts'
+import { noun, rejectUsage, type Verb } from '../noun.ts'
+import { flag, isGiven, option, type OptionSpecs, type Parsed } from '../options.ts'
+import type { Output } from '../output.ts'
+import { listQueues, showQueue } from './queue.ts'
+import { cancel, forDeadJobs, promote } from './queue-changes.ts'
+import { showJob } from './queue-failure.ts'
+import { FLOW_OPTIONS, flowChangeOf } from './queue-flow.ts'
+import { listJobs, LISTING_OPTIONS, listSchedules } from './queue-listings.ts'
+import { checkName, hasQueue, hasUnnamedQueue } from './queue-names.ts'
+
+type Context = {
+  readonly client: Client
+  readonly name: string
+  readonly queue: JobQueue<Uint8Array>
+  readonly parsed: Parsed
+  readonly output: Output
+}
+
+/** `act` gets the argument after the queue's name. It resolves with an exit code, or with nothing if it succeeds. */
+const inQueue =
+  (act: (context: Context, id: string | undefined) => Promise<number | void>): Verb['run'] =>
+  async ([name = '', id], parsed, output) =>
+    withSpace(parsed, async (client) => {
+      // It is probably an unset shell variable, unless a program has made such a queue.
+      if (name === '' && !(await hasUnnamedQueue(client))) usage('the name of a queue cannot be empty')
+      const code = await act({ client, name, queue: client.queue(name, codecs.bytes), parsed, output }, id)
+      return typeof code === 'number' ? code : EXIT.ok
+    })
+
+/** Rejects an unknown name. If it is a verb, the real name was probably left out. */
+async function requireQueue({ client, name, output }: Context): Promise<void> {
+  const verb = VERBS.find((candidate) => candidate.name === name)
+  await checkName(client, name, output, verb && `As a verb: ${commandName()} queue ${name} ${verb.usage}`)
+}
+
+const pauseVerb = (name: 'pause' | 'resume', summary: string): Verb => ({
+  name,
+  summary,
+  usage: 'NAME',
+  run: inQueue(async (context) => {
+    await requireQueue(context)
+    await context.queue[name]()
+    await showQueue(context.client, context.name, context.output)
+  }),
+})
+
+const ALL_DEAD: OptionSpecs = { 'all-dead': flag('every job in the dead-letter queue') }
+const SETTINGS: OptionSpecs = {
+  batched: flag('let jobs without options share keys, for several times the throughput'),
+  unbatched: flag('give every job its own keys again'),
+  ...FLOW_OPTIONS,
+}
+
+const RETRY: Verb = {
+  name: 'retry',
+  summary: 'requeue dead-lettered jobs',
+  usage: 'NAME ID [--value TEXT] | NAME --all-dead',
+  options: { ...ALL_DEAD, value: option('TEXT', 'replace the job’s value (default: unchanged)') },
+  details: ['A job that has exhausted its attempts stays in the dead-letter queue until you retry or delete it.'],
+  examples: ['retry mails --all-dead'],
+  run: inQueue(async (context, id) => {
+    const { queue, parsed, output } = context
+    const value = parsed.text('value')
+    if (value !== undefined && id === undefined) rejectUsage('queue', RETRY)
+    await checkSelection(context, id, RETRY)
+    const changed = value === undefined ? {} : { value: utf8(value) }
+    return forDeadJobs(queue, id, output, 'retried', async (dead) => queue.dead.retry(dead, changed))
+  }),
+}
+
+const DELETE: Verb = {
+  name: 'delete',
+  summary: 'delete dead-lettered jobs',
+  usage: 'NAME ID | NAME --all-dead',
+  options: ALL_DEAD,
+  run: inQueue(async (context, id) => {
+    const { queue, output } = context
+    await checkSelection(context, id, DELETE)
+    return forDeadJobs(queue, id, output, 'forgotten', async (dead) => queue.dead.delete(dead))
+  }),
+}
+
+async function checkSelection(context: Context, id: string | undefined, verb: Verb): Promise<void> {
+  if (context.parsed.flag('all-dead') !== (id === undefined)) rejectUsage('queue', verb)
+  if (id === undefined) await requireQueue(context)
+}
+
+const CONFIGURE: Verb = {
+  name: 'configure',
+  summary: 'set a queue’s limits, its default job options, or batching',
+  usage: 'NAME [--concurrency N] [--rate N/DURATION] [--batched | --unbatched] …',
+  options: SETTINGS,
+  examples: ['configure mails --rate 50/1s --group-concurrency 1', 'configure mails --attempts 5 --backoff 30s'],
+  run: inQueue(async (context) => {
+    const { client, name, queue, parsed, output } = context
+    const [batches, unbatches, flow] = [parsed.flag('batched'), parsed.flag('unbatched'), flowChangeOf(parsed)]
+    if ((batches && unbatches) || (!batches && !unbatches && flow === undefined)) rejectUsage('queue', CONFIGURE)
+    // A queue may be configured before its first job. But `queue configure --rate 5/1s` more likely lacks the name.
+    if ((!batches && flow === undefined) || parsed.flag(NAME_IS_VERB)) await requireQueue(context)
+    await queue.configure({ ...flow, ...((batches || unbatches) && { batched: batches }) })
+    await showQueue(client, name, output)
+  }),
+}
+
+const VERBS: readonly Verb[] = [
+  {
+    name: 'list',
+    summary: 'list the queues, with their numbers of jobs',
+    usage: '',
+    run: async (_words, parsed, output) =>
+      withSpace(parsed, async (client) => {
+        // Earlier releases showed the queue of that name.
+        if (!(await hasQueue(client, 'list'))) return listQueues(client, output)
+        if (!output.json) output.progress(`This is the queue named list. To list all queues: ${commandName()} queue`)
+        await showQueue(client, 'list', output)
+        return EXIT.ok
+      }),
+  },
+  {
+    name: 'show',
+    summary: 'show a queue’s state and latest failure, or a job’s, with the stack',
+    usage: 'NAME [ID]',
+    examples: ['show mails', 'show mails welcome-ann'],
+    run: inQueue(async (context, id) => {
+      const { client, name, queue, output } = context
+      if (id !== undefined) return showJob(queue, id, output)
+      await requireQueue(context)
+      await showQueue(client, name, output)
+      return EXIT.ok
+    }),
+  },
+  {
+    name: 'jobs',
+    summary: 'list a queue’s jobs, with their values and errors',
+    usage: 'NAME [--state STATE] [--limit N]',
+    options: LISTING_OPTIONS,
+    details: [
+      'Waiting jobs are in the order in which they will run, and dead and done ones newest first. TIME is when a job is due, has failed or has completed, or else when it was pushed.',
+    ],
+    examples: ['jobs mails --state dead'],
+    run: inQueue(async (context) => {
+      await requireQueue(context)
+      await listJobs(context.queue, context.parsed, context.output)
+    }),
+  },
+  {
+    name: 'schedules',
+    summary: 'list a queue’s stored schedules, with their last and next ticks',
+    usage: 'NAME',
+    run: inQueue(async (context) => {
+      await requireQueue(context)
+      await listSchedules(context.queue, context.output)
+    }),
+  },
+  {
+    name: 'promote',
+    summary: 'run a delayed job now, including one that awaits a retry',
+    usage: 'NAME ID',
+    run: inQueue(async ({ queue, output }, id = '') => promote(queue, id, output)),
+  },
+  {
+    name: 'cancel',
+    summary: 'cancel a waiting or delayed job',
+    usage: 'NAME ID',
+    run: inQueue(async ({ queue, output }, id = '') => cancel(queue, id, output)),
+  },
+  RETRY,
+  DELETE,
+  pauseVerb('pause', 'stop delivering jobs; active jobs continue'),
+  pauseVerb('resume', 'resume delivering jobs'),
+  CONFIGURE,
+]
+
+/** The options of `skein queue NAME` that have become verbs. */
+const FORMER_ACTIONS = { retry: 'retry', forget: 'delete', cancel: 'cancel', pause: 'pause', resume: 'resume' }
+const NAME_IS_VERB = 'name-is-verb'
+
+export const QUEUE_COMMAND: Command = noun({
+  name: 'queue',
+  group: 'coordination',
+  summary: 'inspect, pause and configure job queues, and retry or cancel their jobs',
+  details: ['NAME is the name in client.queue(NAME).'],
+  options: DATA_OPTIONS,
+  formerForms: {
+    options: {
+      retry: { ...option('ID', ''), hidden: true },
+      forget: { ...option('ID', ''), hidden: true },
+      cancel: { ...option('ID', ''), hidden: true },
+      pause: { ...flag(''), hidden: true },
+      resume: { ...flag(''), hidden: true },
+    },
+    translate,
+  },
+  examples: ['queue list', 'queue show mails', 'queue jobs mails --state dead', 'queue retry mails --all-dead'],
+  verbs: VERBS,
+  run: async (parsed, output) => withSpace(parsed, async (client) => listQueues(client, output)),
+})
+
+/** `skein queue [NAME]` with at most one action as an option. It never had a second argument, so NAME may be a verb. */
+function translate(parsed: Parsed): Translation | undefined {
+  const [name, ...extra] = parsed.positionals
+  const given = (options: object): readonly string[] => Object.keys(options).filter((one) => isGiven(parsed, one))
+  const [actions, settings] = [given(FORMER_ACTIONS), given(SETTINGS)]
+  const newer = given({ ...LISTING_OPTIONS, ...ALL_DEAD })
+  const [first] = [...actions, ...settings, ...newer, ...given({ value: true })]
+  if (name === undefined && first !== undefined) usage(`--${first} needs a verb and the name of a queue`)
+  if (name === undefined || extra.length > 0 || newer.length > 0) return undefined
+  if (actions.length + Math.min(settings.length, 1) > 1) usage(`usage: ${commandName()} queue VERB NAME, with one verb`)
+  if (settings.length > 0)
+    return { verb: 'configure', words: [name], flags: name === 'configure' ? [NAME_IS_VERB] : [] }
+  const [action, verb] = Object.entries(FORMER_ACTIONS).find(([one]) => actions.includes(one)) ?? []
+  if (verb === undefined) return name === 'list' && parsed.literals === 0 ? undefined : { verb: 'show', words: [name] }
+  const id = parsed.text(action ?? '')
+  if (id === 'all' && verb !== 'cancel') return { verb, words: [name], flags: ['all-dead'] }
+  return { verb, words: id === undefined ? [name] : [name, id] }
+}

@@ -1,0 +1,52 @@
+/** Tells a queue from a mistyped name, although an empty queue may have no keys. */
+import { codecs, listQueuesIn, prefixEnd, type Client } from '../../client/index.ts'
+import { SkeinError, utf8 } from '../../platform/base/index.ts'
+import { refuse } from '../exit.ts'
+import type { Output } from '../output.ts'
+
+/** How long to search the key history for past jobs. */
+const HISTORY_MS = 1_000
+
+/** Whether a queue has jobs, schedules, workers or settings that this user may read. */
+export async function hasQueue(client: Client, name: string): Promise<boolean> {
+  try {
+    const key = utf8(`${name}/`)
+    if ((await listQueuesIn(client, { key, rangeEnd: prefixEnd(key) }, {})).includes(name)) return true
+    return (await client.get(`${name}/settings`)) !== undefined
+  } catch (error) {
+    if (error instanceof SkeinError && error.code === 'permission-denied') return false
+    throw error
+  }
+}
+
+export async function hasUnnamedQueue(client: Client): Promise<boolean> {
+  const { waiting, active, delayed, dead } = await client.queue('', codecs.bytes).counts()
+  return waiting + active + delayed + dead > 0
+}
+
+/**
+ * Rejects an unknown queue name. An empty queue may have no keys, so the key history is searched too. If the history is
+ * compacted, only warns.
+ */
+export async function checkName(
+  client: Client,
+  name: string,
+  output: Output,
+  hint: string = 'Check the name.',
+): Promise<void> {
+  const prefix = `${name}/`
+  if ((await client.range({ prefix, countOnly: true })).count > 0) return
+  const nothing = `no key begins with ${name}/jobs/ or another prefix of the queue`
+  const watch = client.watch({ prefix, startRevision: 1, signal: AbortSignal.timeout(HISTORY_MS) })
+  try {
+    for await (const { events } of watch) if (events.length > 0) return
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    if (error.code === 'compacted')
+      return output.progress(`${nothing}: either all jobs of the queue ${name} are done, or there is no such queue`)
+    if (error.code !== 'cancelled') throw error
+  } finally {
+    watch.close()
+  }
+  refuse('not-found', `there is no queue ${name}: ${nothing}`, hint)
+}
