@@ -26,12 +26,21 @@ const RETRY_MS = 100
 const STEPS = 3
 const MAX_KILL_DELAY_MS = 2
 const DYING_TIMEOUT_MS = 3_000
+const SERVER = { replaceAfterMs: 2_000, tuning: { givenKeptMs: 2_500 } } as const
+const QUOTA_BYTES = 300_000
+/** Under the partition key of an account and a list, so that no split relieves their shard. */
+const BALLAST = 'val/ballast/'
+const BALLAST_BYTES = 30_000
+
+const hasSmallQuota = (seed: number): boolean => seed % 4 === 3
 
 type State = {
   readonly stage: Stage
+  /** Whether clients fill a shard to its quota. */
+  readonly fills: boolean
   readonly lists: Record
   readonly problems: string[]
-  readonly tally: { transfers: number; deaths: number; reads: number; snapshots: number; backups: number }
+  readonly tally: { transfers: number; deaths: number; reads: number; snapshots: number; backups: number; full: number }
 }
 
 /** An account starts at 0 and may be overdrawn, so the total is always 0. */
@@ -41,12 +50,12 @@ const accountsOf = (client: Client): ShardedSpace<number> =>
 export const CROSS_SHARD_KEYS: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'cross-shard',
   summary: 'transactions, snapshots and backups across shards, with clients that die: atomic and strictly serializable',
-  server: { replaceAfterMs: 2_000, tuning: { givenKeptMs: 2_500 } },
   begin: (stage) => ({
     stage,
+    fills: false,
     lists: createRecord(),
     problems: [],
-    tally: { transfers: 0, deaths: 0, reads: 0, snapshots: 0, backups: 0 },
+    tally: { transfers: 0, deaths: 0, reads: 0, snapshots: 0, backups: 0, full: 0 },
   }),
   async prepare(client, _state, sleep) {
     // Creation fails until every server is reachable.
@@ -65,10 +74,12 @@ export const CROSS_SHARD_KEYS: ScenarioTemplate<State, readonly [stage: Stage]> 
     if (kind < 0.55) return checkRead(client, state, id)
     if (kind < 0.67) return checkSnapshot(client, state, id)
     if (kind < 0.7) return checkBackup(client, state, id)
+    if (kind < 0.78 && state.fills) return addBallast(turn, state)
     return append(turn, state)
   },
   async settle(client, state, sleep) {
     const { stage, problems } = state
+    if (state.fills) await accountsOf(client).deleteRange({ prefix: BALLAST })
     problems.push(...(await awaitSplits(client, SPACE, () => stage.simulation.nowMs, sleep)))
     // A snapshot waits for all intents, so it fails if one is never resolved.
     await checkSnapshot(client, state, 'settle')
@@ -130,6 +141,14 @@ async function rewrite({ client, integer }: OperationContext): Promise<void> {
   await accountsOf(client).update(ACCOUNTS[integer(1, ACCOUNTS.length)] as string, (balance = 0) => balance)
 }
 
+async function addBallast({ client, id }: OperationContext, { tally }: State): Promise<void> {
+  const space = client.space(SPACE, { kind: 'sharded' })
+  const error = await space
+    .put(BALLAST + id, 'x'.repeat(BALLAST_BYTES), { timeoutMs: 1_000 })
+    .then(() => undefined, passOver)
+  if (error?.code === 'folder-full' || error?.code === 'part-full') tally.full++
+}
+
 async function append(turn: OperationContext, { lists }: State): Promise<void> {
   const space = turn.client.space(SPACE, { kind: 'sharded' }).with({ codec: codecs.json<readonly number[]>() })
   const steps = stepsOf(turn, (round, list) => `${OWNERS[4 * list]}/list/${round}`)
@@ -186,7 +205,11 @@ async function checkBackup(client: Client, state: State, by: string): Promise<vo
   state.tally.backups++
 }
 
-const drawn = scenarioFrom(CROSS_SHARD_KEYS)
+const drawn = scenarioFrom({
+  ...CROSS_SHARD_KEYS,
+  server: (seed) => ({ ...SERVER, ...(hasSmallQuota(seed) && { quotaBytes: QUOTA_BYTES }) }),
+  begin: (stage) => ({ ...CROSS_SHARD_KEYS.begin(stage), fills: hasSmallQuota(stage.seed) }),
+})
 
 export const CROSS_SHARD: Scenario = {
   ...drawn,
