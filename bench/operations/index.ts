@@ -5,6 +5,7 @@
  */
 import { etcdVersion, startEtcd, startSkein } from '../cluster.ts'
 import { clocks } from './lease-reads.ts'
+import { crossShard } from './cross-shard.ts'
 import { embedded } from './embedded.ts'
 import { failover } from './failover.ts'
 import { idle, idleSpaces, idleThousand } from './idle.ts'
@@ -32,6 +33,7 @@ const ROWS: readonly Row[] = [
   snapshots,
   compaction,
   embedded,
+  crossShard,
 ]
 const WIDTH = 60
 
