@@ -77,7 +77,7 @@ clusterTest('every kind of method suggests the intended option', async ({ client
       /set.add has .* replicas/,
     ],
     [
-      () => users.with({ codec: codecs.text, prefix: 'a/' }).get('b', wrong({ timeout: 5 })),
+      () => users.with({ codec: codecs.text, prefix: 'a:' }).get('b', wrong({ timeout: 5 })),
       /space.get has .* timeoutMs/,
     ],
   ]
