@@ -89,6 +89,7 @@ function buildCommonJs(buildSync) {
     stdin: {
       contents: [
         "export * as skein from './index.js'",
+        "export * as bullmq from './bullmq.js'",
         "export * as client from './client.js'",
         "export * as edge from './edge.js'",
         "export * as lab from './lab.js'",
@@ -125,7 +126,7 @@ function buildCommonJs(buildSync) {
       logLevel: 'warning',
     })
   writeFileSync(join(from, 'index.cjs'), "module.exports = require('./commonjs.cjs').skein\n")
-  for (const name of ['client', 'edge', 'lab', 'proof'])
+  for (const name of ['bullmq', 'client', 'edge', 'lab', 'proof'])
     writeFileSync(join(from, `${name}.cjs`), `module.exports = require('./commonjs.cjs').${name}\n`)
   writeFileSync(join(dist, THREAD_SHIM), "import './server/embedded/server-thread.js'\n")
 }

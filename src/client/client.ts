@@ -22,6 +22,7 @@ import { createClusterTime, type ClusterTime } from './primitives/cluster-time.t
 import { createCoordination, type CoordinationCalls } from './coordination-calls.ts'
 import { createJobWaits } from './queue/dispatch/await-job.ts'
 import type { ObservedRevision } from './queue/producer/push.ts'
+import { attachInternals } from './internals.ts'
 import { createKeyCalls } from './keys/key-calls.ts'
 import { mergeCalls } from './keys/coalescing.ts'
 import { createLeases } from './leases/leases.ts'
@@ -68,6 +69,8 @@ export function connectClient(world: World, options: ClientOptions): Client {
   }
 
   const objects = createObjectRequests(calls, options.tls, closed)
+  // Workers long-poll the leader: each server wakes one worker per job, so using several would wake too many.
+  const awaitJob = createJobWaits(streamServersOf(calls, true, true), calls.signals, closed)
   const client: Client = Object.assign(core.client, {
     ...createCoordination(core.environment, () => client, {
       ttlLeases: core.ttlLeases,
@@ -75,8 +78,7 @@ export function connectClient(world: World, options: ClientOptions): Client {
       closed,
       time: core.time,
       lastObserved: core.lastObserved,
-      // Workers long-poll the leader: each server wakes one worker per job, so using several would wake too many.
-      awaitJob: createJobWaits(streamServersOf(calls, true, true), calls.signals, closed),
+      awaitJob,
     }),
     bucket: (bucket: string) => openBucket(objects, bucket),
     space: ((name: string, chosen?: { readonly kind: 'available' | 'sharded' | 'wide' }) => {
@@ -92,6 +94,7 @@ export function connectClient(world: World, options: ClientOptions): Client {
       return Promise.resolve()
     },
   })
+  attachInternals(client, { world: core.environment, closed, time: core.time, awaitJob, shared: new Map() })
   const publicClient = withNameChecks(client, warnThrottled)
   return publicClient
 }

@@ -84,3 +84,9 @@ export { describeFlow, flowStatus, WAIT_REASONS, waitReason, type WaitReason } f
 export { findJob, jobLabels, jobValues, waitingJobs } from './queue/inspection/find-job.ts'
 export { createSignals } from './rpc/index.ts'
 export { createWaitScope, isTransient } from './wait-scope.ts'
+// For the BullMQ back end.
+export { internalsOf, type ClientInternals } from './internals.ts'
+export { createBatcher } from './keys/batcher.ts'
+export { isTxnRejection, merged } from './keys/coalescing.ts'
+export { expected } from './keys/transaction.ts'
+export { encodeWritableName } from './well-formed-names.ts'

@@ -55,6 +55,7 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
   client: [RPC, ...PROTOCOL],
   // Browsers and phones load as little as possible.
   'client/offline': [],
+  'client/bullmq': ['client', ...PROTOCOL],
   'objects/metadata': [TASKS, 'storage/blobs', 'api/etcd', RPC, ...PROTOCOL],
   'objects/s3': [TASKS, 'storage/blobs', ...API, RPC, 'objects/metadata', ...PROTOCOL],
   'objects/placement-groups': [
@@ -139,6 +140,7 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
   'lab/sandbox': ['lab', 'lab/checkers', NODE_WORLD],
   '': [
     'client',
+    'client/bullmq',
     'client/offline',
     'cluster/member',
     'server/embedded',

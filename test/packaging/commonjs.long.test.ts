@@ -16,6 +16,7 @@ const require = createRequire(join(repository(), 'package.json'))
 
 test('require gives the very same modules as import, so that errors are of one class', () => {
   assert.equal((require('skein') as typeof skein).SkeinError, skein.SkeinError)
+  assert.equal(typeof (require('skein/bullmq') as Record<string, unknown>)['createSkeinBackend'], 'function')
   assert.equal((require('skein/lab') as typeof lab).lab, lab.lab)
 })
 

@@ -30,6 +30,7 @@ import { warn } from './warnings.ts'
 import { zone } from './time-zones.ts'
 
 export { watchAddresses } from './address-changes.ts'
+export { applicationMs, requireBullmq } from './bullmq-host.ts'
 export { opensslCipher } from './ciphers.ts'
 export { damagedCertificatesIn, pemOf, pemProblem, type PemPart } from './pem.ts'
 export { secretVariable, variable, type Variables } from './environment.ts'

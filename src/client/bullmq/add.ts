@@ -1,0 +1,212 @@
+/** Adds jobs: singly, in bulk and as flows. */
+import type { ParentKeys } from 'bullmq'
+import { refuse, utf8 } from '../../platform/base/index.ts'
+import { createBatcher, encodeWritableName, isTxnRejection } from '../index.ts'
+import { deduplicate } from './deduplication.ts'
+import type { JobError } from './errors.ts'
+import { addChild, childKey, nameOfParent, releaseIfUnblocked } from './flows.ts'
+import { nextIds } from './ids.ts'
+import { homesOf, loadJob, makeDelayed, makeParentWait, makeWaiting, updateJob } from './job-store.ts'
+import type { Job, StoredJob } from './job-store.ts'
+import type { QueueKeys } from './keys.ts'
+import { jobKeyOf, parseRecord, type JobRecord } from './record.ts'
+import type { Session } from './session.ts'
+import { hasCode, transact, type Transaction } from './transaction.ts'
+
+export type Addition = {
+  readonly queue: QueueKeys
+  /** Undefined for an id from the counter. */
+  readonly id: string | undefined
+  readonly record: JobRecord
+  /** Whether the id is a UUID that BullMQ has just made up, which no job can have. */
+  readonly isUnique?: boolean
+  readonly waitsForChildren?: boolean
+}
+
+/** As many as need no read: each takes four compares. */
+const MAX_BATCH = 20
+const MAX_PRIORITY = 2 ** 21
+const MAX_DELAY_MS = 3_155_760_000_000
+/** Leaves room for a parent's and a child's names in one key of 1,900 bytes. */
+const MAX_NAME_BYTES = 900
+/** Leaves room for a result and stack traces in a request of 1.5 MiB. */
+const MAX_JOB_BYTES = 1_048_576
+
+export const parentError = ({ wording }: Session, problem: 'noParent' | 'otherParent', parent: ParentKeys): JobError =>
+  wording.error(problem, { command: 'addJob', parentKey: jobKeyOf(parent) })
+
+export function checkSize(value: unknown): void {
+  const json = JSON.stringify(value) ?? ''
+  // A UTF-16 unit takes at most three bytes.
+  if (json.length * 3 > MAX_JOB_BYTES && utf8(json).length > MAX_JOB_BYTES)
+    refuse('request-too-large', `a job has at most ${MAX_JOB_BYTES} bytes`, 'Keep large data in a bucket.')
+}
+
+export function checkPriority(priority: number | undefined): void {
+  if (priority && !(Number.isInteger(priority) && priority > 0 && priority <= MAX_PRIORITY))
+    refuse('invalid-request', `a priority is a whole number from 0 to ${MAX_PRIORITY}, not ${String(priority)}`)
+}
+
+export function checkDelay(delay: number | undefined): void {
+  if (delay && !(typeof delay === 'number' && delay <= MAX_DELAY_MS))
+    refuse('invalid-request', `a delay is a number of milliseconds, up to a hundred years, not ${String(delay)}`)
+}
+
+export function checkAddition({ queue, id, record }: Addition): void {
+  checkPriority(record.priority)
+  checkDelay(record.delay)
+  checkSize(record)
+  if (id !== undefined && encodeWritableName('the job id', queue.native('jobs', id)).length > MAX_NAME_BYTES)
+    refuse('invalid-request', `a queue's name and a job's id have at most ${MAX_NAME_BYTES} bytes together`)
+}
+
+/** Resolves with each job's id, or with the reason why it was left out. */
+async function addJobs(tx: Transaction, additions: readonly Addition[]): Promise<readonly (string | JobError)[]> {
+  const jobs = await withIds(tx, additions)
+  const homes = jobs.flatMap(({ queue, id }, i) => (additions[i]?.isUnique ? [] : homesOf(queue, id)))
+  if (jobs.length <= MAX_BATCH) for (const key of homes) tx.assume(key, undefined)
+  const holders = jobs.flatMap(({ queue, record: { deduplicationId: id } }) =>
+    id ? queue.own('deduplication', id) : [],
+  )
+  await tx.read([...homes, ...holders])
+  const results: (string | JobError)[] = []
+  for (const [i, job] of jobs.entries()) results.push(await addOne(tx, job, additions[i] as Addition))
+  return results
+}
+
+async function withIds(tx: Transaction, additions: readonly Addition[]): Promise<readonly Job[]> {
+  const lacking = additions.filter(({ id }) => id === undefined)
+  const generated = new Map<string, string[]>()
+  for (const { queue } of lacking) {
+    if (generated.has(queue.name)) continue
+    const count = lacking.filter((one) => one.queue.name === queue.name).length
+    generated.set(queue.name, (await nextIds(tx, queue, count)).toReversed())
+  }
+  return additions.map(({ queue, id, record }) => ({
+    queue,
+    id: id ?? (generated.get(queue.name)?.pop() as string),
+    record,
+    state: undefined,
+  }))
+}
+
+const exists = (tx: Transaction, { queue, id }: Job): boolean =>
+  homesOf(queue, id).some((key) => tx.peek(key) !== undefined)
+
+async function addOne(tx: Transaction, given: Job, addition: Addition): Promise<string | JobError> {
+  let job = given
+  const { queue, record } = job
+  const name = record.parent && nameOfParent(record.parent)
+  const parent = name && (await loadParent(tx, name))
+  if (record.parent !== undefined && parent === undefined) return parentError(tx.session, 'noParent', record.parent)
+  while (addition.id === undefined && exists(tx, job)) {
+    job = { queue, record, state: undefined, id: (await nextIds(tx, queue, 1))[0] as string }
+    await tx.read(homesOf(queue, job.id))
+  }
+  if (exists(tx, job)) return addDuplicate(tx, job, parent)
+  for (const key of homesOf(queue, job.id)) tx.fence(key)
+  const standIn = record.opts.deduplication && (await deduplicate(tx, job, record.opts.deduplication))
+  if (standIn !== undefined) return standIn
+  if (parent !== undefined) addChild(tx, parent, job)
+  await insertJob(tx, job, addition.waitsForChildren)
+  return job.id
+}
+
+/** A parent that this transaction has added needs neither a read nor a fence. */
+async function loadParent(tx: Transaction, { queue, id }: Pick<Job, 'queue' | 'id'>): Promise<StoredJob | undefined> {
+  const key = queue.own('records', id)
+  const added = tx.stored(key) === undefined ? tx.peek(key) : undefined
+  return added === undefined
+    ? loadJob(tx, queue, id)
+    : { queue, id, record: parseRecord(added), state: 'waiting-children' }
+}
+
+/** Stores a job whose id is free, in the state that its options call for. */
+export async function insertJob(tx: Transaction, job: Job, waitsForChildren = false): Promise<void> {
+  const { queue, id: jobId, record } = job
+  const { name, delay = 0, priority, timestamp, opts } = record
+  tx.emit(queue, { event: 'added', jobId, name })
+  if (waitsForChildren) {
+    makeParentWait(tx, { ...job, record: { ...record, hasChildren: true } }, timestamp)
+    tx.emit(queue, { event: 'waiting-children', jobId })
+  } else if (delay > 0) await makeDelayed(tx, job, delay, timestamp)
+  else {
+    await makeWaiting(tx, job, { priority, isFront: opts.lifo === true && !priority })
+    tx.emit(queue, { event: 'waiting', jobId })
+  }
+}
+
+/** The job with that id stays as it is, but is adopted by the parent unless it has another. */
+async function addDuplicate(tx: Transaction, job: Job, parent: StoredJob | undefined): Promise<string | JobError> {
+  const { queue, id, record } = job
+  if (parent !== undefined && record.parent !== undefined) {
+    const existing = await loadJob(tx, queue, id)
+    if (existing === undefined) refuse('internal', `the job ${id} vanished within a transaction`)
+    const former = existing.record.parent
+    if (former !== undefined && jobKeyOf(former) !== jobKeyOf(record.parent)) {
+      const other = nameOfParent(former)
+      if ((await loadJob(tx, other.queue, other.id)) !== undefined)
+        return parentError(tx.session, 'otherParent', record.parent)
+    }
+    updateJob(tx, existing, { parent: record.parent })
+    addChild(tx, parent, existing)
+    if (existing.state === 'completed') {
+      tx.delete(childKey(parent, 'unprocessed', existing))
+      tx.put(childKey(parent, 'processed', existing), existing.record.returnvalue ?? null)
+    }
+  }
+  tx.emit(queue, { event: 'duplicated', jobId: id })
+  return id
+}
+
+/** Adds jobs in one transaction. A parent whose children have all completed before is released at its end. */
+export async function addAll(tx: Transaction, additions: readonly Addition[]): Promise<readonly (string | JobError)[]> {
+  const results = await addJobs(tx, additions)
+  for (const [i, { queue, id, record }] of additions.entries()) {
+    if (record.parent === undefined || id === undefined || results[i] instanceof Error) continue
+    const parent = nameOfParent(record.parent)
+    if (tx.peek(childKey(parent, 'processed', { queue, id })) !== undefined) await releaseIfUnblocked(tx, parent)
+  }
+  return results
+}
+
+type Added = { readonly result: string | JobError } | { readonly error: unknown }
+
+/** One batch at a time, so that concurrent calls keep their order. */
+function createAdder(session: Session): (addition: Addition) => Promise<Added> {
+  const addBatch = async (additions: readonly Addition[]): Promise<readonly Added[]> => {
+    try {
+      return (await transact(session, async (tx) => addAll(tx, additions))).map((result) => ({ result }))
+    } catch (error) {
+      if (additions.length === 1 || !isTxnRejection(error)) return additions.map(() => ({ error }))
+      const added: Added[] = []
+      for (const addition of additions) added.push(...(await addBatch([addition])))
+      return added
+    }
+  }
+  return createBatcher(addBatch, MAX_BATCH)
+}
+
+export async function addJob(session: Session, addition: Addition): Promise<string> {
+  checkAddition(addition)
+  const added = await session.part(createAdder)(addition)
+  if ('error' in added) throw added.error
+  if (added.result instanceof Error) throw added.result
+  return added.result
+}
+
+/** Resolves with each job's id, or BullMQ's code for the reason why it was left out. */
+export async function addFlow(session: Session, additions: readonly Addition[]): Promise<readonly (string | number)[]> {
+  additions.forEach(checkAddition)
+  try {
+    const results = await transact(session, async (tx) => addAll(tx, additions))
+    return results.map((result) => (result instanceof Error ? result.code : result))
+  } catch (error) {
+    if (!hasCode(error, 'request-too-large')) throw error
+    return refuse(
+      'request-too-large',
+      `a flow of these ${additions.length} jobs does not fit one transaction, so none was added`,
+      'Add about 600 jobs and 1 MiB at once. A running parent can add more children with addBulk.',
+    )
+  }
+}

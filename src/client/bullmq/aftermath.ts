@@ -1,0 +1,71 @@
+/**
+ * What follows a finished job, in transactions of their own: retention, metrics and the `drained` event. Jobs that
+ * finish together share them. If the worker dies first, the next job's trim catches up, but the metrics miss the job.
+ */
+import { createBatcher } from '../index.ts'
+import { countFinished } from './metrics.ts'
+import { Trimmer, type Retention } from './retention.ts'
+import type { BoundQueue } from './session.ts'
+import { rangeOf, transact } from './transaction.ts'
+
+type Finished = { readonly state: 'completed' | 'failed'; readonly finishedOn: number; readonly retention: Retention }
+
+const MAX_BATCH = 1_000
+/** A look for jobs passes the tombstones of all recent ones. After a slower one, the next waits ten times as long. */
+const SLOW_LOOK_MS = 100
+
+export class Aftermath {
+  readonly #bound: BoundQueue
+  readonly #maxDataPoints: number | undefined
+  readonly #trimmer: Trimmer
+  readonly #record = createBatcher(async (jobs: readonly Finished[]) => this.#recordAll(jobs).then(() => []), MAX_BATCH)
+  readonly #look = createBatcher(async () => this.#emitIfDrained().then(() => []), Infinity)
+  readonly #closed = new AbortController()
+  #nextLookMs = 0
+
+  constructor(bound: BoundQueue, maxDataPoints: number | undefined) {
+    this.#bound = bound
+    this.#maxDataPoints = maxDataPoints
+    this.#trimmer = new Trimmer(bound)
+  }
+
+  async record(job: Finished): Promise<void> {
+    const { count = 0, age } = job.retention
+    if (this.#maxDataPoints || count > 0 || age !== undefined) await this.#record(job)
+  }
+
+  async reportIfDrained(): Promise<void> {
+    const mustWait = this.#nextLookMs > this.#bound.session.clusterMs()
+    const looking = this.#look(undefined)
+    if (mustWait) looking.catch(() => undefined)
+    else await looking
+  }
+
+  close(): void {
+    this.#closed.abort()
+  }
+
+  async #recordAll(jobs: readonly Finished[]): Promise<void> {
+    const lastOfEach = new Map(jobs.map((job) => [JSON.stringify([job.state, job.retention]), job]))
+    for (const { state, retention, finishedOn } of lastOfEach.values())
+      if (retention.count !== 0) await this.#trimmer.trim(state, retention, finishedOn)
+    for (const state of ['completed', 'failed'] as const) {
+      const timesMs = jobs.filter((job) => job.state === state).map(({ finishedOn }) => finishedOn)
+      if (this.#maxDataPoints && timesMs.length > 0)
+        await countFinished(this.#bound, state, timesMs, this.#maxDataPoints)
+    }
+  }
+
+  async #emitIfDrained(): Promise<void> {
+    const { session, queue } = this.#bound
+    if (this.#nextLookMs > session.clusterMs())
+      await session.pause(this.#nextLookMs - session.clusterMs(), this.#closed.signal)
+    await transact(session, async (tx) => {
+      const fromMs = session.clusterMs()
+      const [found] = await tx.ranges([rangeOf(queue.native('jobs'), { keysOnly: true, withoutCount: true, limit: 1 })])
+      const tookMs = session.clusterMs() - fromMs
+      this.#nextLookMs = tookMs > SLOW_LOOK_MS ? session.clusterMs() + 10 * tookMs : 0
+      if (found?.kvs.length === 0) tx.emit(queue, { event: 'drained' })
+    })
+  }
+}

@@ -1,0 +1,155 @@
+/** The ways in which an attempt ends. Each checks the lock, and is fenced on the job's record and claim. */
+import { insertJob } from './add.ts'
+import { releaseDeduplication } from './deduplication.ts'
+import { childKey, hasChild, nameOfParent, reportCompletion, reportFailure } from './flows.ts'
+import { changeJob, deleteJob, loadJob, lockOf, makeDelayed, makeFinished, makeParentWait } from './job-store.ts'
+import { makeWaiting, requireJob, type StoredJob } from './job-store.ts'
+import type { JobRecord } from './record.ts'
+import { detachFromParent } from './removal.ts'
+import type { BoundQueue } from './session.ts'
+import type { Transaction } from './transaction.ts'
+
+export type Attempt = BoundQueue & {
+  readonly id: string
+  readonly token: string
+  /** Whether to wait out an outage. Otherwise BullMQ's worker would report the outage as the job's failure. */
+  readonly persists: () => boolean
+}
+export type FailureFields = { readonly failedReason?: string | undefined; readonly stacktrace?: string | undefined }
+export type Outcome =
+  | { readonly state: 'completed'; readonly returnvalue: unknown }
+  | { readonly state: 'failed'; readonly failure: FailureFields }
+
+/** With this token, BullMQ skips the check of the lock. */
+export const ANY_TOKEN = '0'
+
+function checkLock(tx: Transaction, job: StoredJob, token: string, command: string): void {
+  const details = { command, jobId: job.id, state: 'active' }
+  const lock = lockOf(tx, job)
+  if (token !== ANY_TOKEN && (lock === undefined || lock.token !== token))
+    throw tx.session.wording.error(lock === undefined ? 'noLock' : 'foreignLock', details)
+  if (job.state !== 'active') throw tx.session.wording.error('wrongState', details)
+}
+
+async function endAttempt<T>(
+  attempt: Attempt,
+  command: string,
+  end: (tx: Transaction, job: StoredJob) => Promise<T>,
+): Promise<T> {
+  const { queue, id, persists } = attempt
+  return changeJob(attempt, id, async (tx) => end(tx, await requireJob(tx, queue, id, command)), { persists })
+}
+
+/** The job after an attempt that counts. */
+function counted(job: StoredJob, { failedReason, stacktrace }: FailureFields = {}): StoredJob {
+  const attemptsMade = (job.record.attemptsMade ?? 0) + 1
+  const failure = {
+    ...(failedReason !== undefined && { failedReason }),
+    ...(stacktrace !== undefined && { stacktrace }),
+  }
+  return { ...job, record: { ...job.record, ...failure, attemptsMade } }
+}
+
+export async function finishJob(
+  attempt: Attempt,
+  outcome: Outcome,
+  { finishedOn, isKept }: { readonly finishedOn: number; readonly isKept: boolean },
+): Promise<void> {
+  const command = 'moveToFinished'
+  const { session, id: jobId, token } = attempt
+  const { state } = outcome
+  await endAttempt(attempt, command, async (tx, active) => {
+    // An earlier run has committed, and its response was lost.
+    if (tx.mayHaveCommitted && active.state === state && active.record.finishedOn === finishedOn) return
+    if (state === 'completed') {
+      if (await hasChild(tx, active, 'unprocessed')) throw session.wording.error('pendingChildren', { command, jobId })
+      if (await hasChild(tx, active, 'failed')) throw session.wording.error('failedChildren', { command, jobId })
+    }
+    checkLock(tx, active, token, command)
+    const job = finished(active, outcome)
+    if (isKept) makeFinished(tx, job, state, finishedOn)
+    else deleteJob(tx, job)
+    await addSuccessor(tx, job, finishedOn)
+    await (state === 'completed' ? reportCompletion(tx, job) : reportFailure(tx, job))
+    if (!isKept) await detachFromParent(tx, job, 'release')
+    emitFinished(tx, job, state)
+  })
+}
+
+function finished(job: StoredJob, outcome: Outcome): StoredJob {
+  const fields: Partial<JobRecord> =
+    outcome.state === 'completed' ? { returnvalue: outcome.returnvalue ?? null } : { deferredFailure: undefined }
+  const { record } = counted(job, outcome.state === 'failed' ? outcome.failure : {})
+  return { ...job, record: { ...record, ...fields } }
+}
+
+function emitFinished(tx: Transaction, { queue, id: jobId, record }: StoredJob, state: Outcome['state']): void {
+  const { returnvalue, failedReason = '', attemptsMade = 0, opts } = record
+  const prev = 'active'
+  if (state === 'completed')
+    return tx.emit(queue, { event: state, jobId, returnvalue: JSON.stringify(returnvalue), prev })
+  tx.emit(queue, { event: state, jobId, failedReason, prev })
+  if (attemptsMade >= (opts.attempts ?? 0)) tx.emit(queue, { event: 'retries-exhausted', jobId, attemptsMade })
+}
+
+/** Frees the job's deduplication id, or passes it to the job that `keepLastIfActive` has kept. */
+async function addSuccessor(tx: Transaction, job: StoredJob, timestamp: number): Promise<void> {
+  const { queue, record } = job
+  const successor = await releaseDeduplication(tx, job, 'finished')
+  if (successor === undefined || record.deduplicationId === undefined) return
+  const { id } = successor
+  if ((await loadJob(tx, queue, id)) !== undefined) return tx.emit(queue, { event: 'duplicated', jobId: id })
+  tx.put(queue.own('deduplication', record.deduplicationId), { jobId: id })
+  await insertJob(tx, { queue, id, record: { ...successor.record, timestamp }, state: undefined })
+}
+
+/** With `failure`, the attempt counts. */
+export async function delayJob(
+  attempt: Attempt,
+  delayMs: number,
+  fromMs: number,
+  failure?: FailureFields,
+): Promise<void> {
+  await endAttempt(attempt, 'moveToDelayed', async (tx, job) => {
+    checkLock(tx, job, attempt.token, 'moveToDelayed')
+    await makeDelayed(tx, failure === undefined ? job : counted(job, failure), delayMs, fromMs)
+  })
+}
+
+export async function retryAtOnce(attempt: Attempt, isLifo: boolean, failure: FailureFields): Promise<void> {
+  await endAttempt(attempt, 'retryJob', async (tx, job) => {
+    checkLock(tx, job, attempt.token, 'retryJob')
+    const { priority } = job.record
+    await makeWaiting(tx, counted(job, failure), { priority, isFront: isLifo && !priority })
+    tx.emit(job.queue, { event: 'waiting', jobId: job.id, prev: 'active' })
+  })
+}
+
+/** Returns the job to the front of its priority, without counting the attempt. */
+export async function requeueActive(attempt: Attempt): Promise<void> {
+  await endAttempt(attempt, 'moveJobFromActiveToWait', async (tx, job) => {
+    if (attempt.token === ANY_TOKEN && job.state !== 'active') return
+    checkLock(tx, job, attempt.token, 'moveJobFromActiveToWait')
+    await makeWaiting(tx, job, { priority: job.record.priority, isFront: true })
+    tx.emit(job.queue, { event: 'waiting', jobId: job.id, prev: 'active' })
+  })
+}
+
+/** Resolves with false, and leaves the job active, if `child` is not pending or, without one, no child is. */
+export async function awaitChildren(
+  attempt: Attempt,
+  child: { readonly queue: string; readonly id: string } | undefined,
+): Promise<boolean> {
+  const command = 'moveToWaitingChildren'
+  const { session, queue, id: jobId } = attempt
+  return endAttempt(attempt, command, async (tx, job) => {
+    if (await hasChild(tx, job, 'failed')) throw session.wording.error('failedChildren', { command, jobId })
+    const key = child && childKey(job, 'unprocessed', nameOfParent({ queueKey: child.queue, id: child.id }))
+    const isPending = key === undefined ? await hasChild(tx, job, 'unprocessed') : (await tx.get(key)) !== undefined
+    if (!isPending) return false
+    checkLock(tx, job, attempt.token, command)
+    makeParentWait(tx, job, session.applicationMs())
+    tx.emit(queue, { event: 'waiting-children', jobId, prev: 'active' })
+    return true
+  })
+}

@@ -1,0 +1,80 @@
+/** Reads a parent's children in the shapes that BullMQ expects. */
+import type { DependenciesOpts, IQueueBackend, JobJson } from 'bullmq'
+import { refuse } from '../../platform/base/index.ts'
+import { CHILD_KINDS, childrenPrefix, readChildren, type Child, type ChildKind } from './flows.ts'
+import { readJob } from './job-store.ts'
+import { between } from './listing.ts'
+import { toJobJson } from './record.ts'
+import type { BoundQueue } from './session.ts'
+import { rangeOf, transact } from './transaction.ts'
+
+type Dependencies = Awaited<ReturnType<IQueueBackend['getDependencies']>>
+type Page = Awaited<ReturnType<IQueueBackend['paginate']>>
+
+const DEFAULT_PAGE_SIZE = 20
+const CURSOR_NAMES = {
+  unprocessed: 'nextUnprocessedCursor',
+  processed: 'nextProcessedCursor',
+  ignored: 'nextIgnoredCursor',
+  failed: 'nextFailedCursor',
+} as const
+
+export const valuesOf = <T>(children: readonly Child[]): Record<string, T> =>
+  Object.fromEntries(children.map(({ key, value }) => [key, JSON.parse(value) as T]))
+
+const shaped = (kind: ChildKind, children: readonly Child[]): unknown =>
+  kind === 'processed' || kind === 'ignored' ? valuesOf(children) : children.map(({ key }) => key)
+
+/** All children, or a page of each kind in `options`. A cursor is an offset, and 0 after the last page. */
+export async function readDependencies(
+  { session, queue }: BoundQueue,
+  id: string,
+  options: DependenciesOpts,
+): Promise<Dependencies> {
+  const dependencies: Record<string, unknown> = {}
+  if (CHILD_KINDS.every((kind) => !options[kind])) {
+    const all = await readChildren(session, { queue, id })
+    for (const kind of CHILD_KINDS)
+      dependencies[kind] = shaped(
+        kind,
+        all.filter((child) => child.kind === kind),
+      )
+  }
+  for (const kind of CHILD_KINDS.filter((one) => options[one])) {
+    const { cursor = 0, count = DEFAULT_PAGE_SIZE } = options[kind] ?? {}
+    const children = await readChildren(session, { queue, id }, { kind, limit: cursor + count + 1 })
+    dependencies[kind] = shaped(kind, children.slice(cursor, cursor + count))
+    dependencies[CURSOR_NAMES[kind]] = children.length > cursor + count ? cursor + count : 0
+  }
+  return dependencies
+}
+
+export async function countDependencies(
+  { session, queue }: BoundQueue,
+  id: string,
+  kinds: readonly string[],
+): Promise<number[]> {
+  const ranges = kinds.map((kind) => rangeOf(childrenPrefix({ queue, id }, kind as ChildKind), { countOnly: true }))
+  return (await transact(session, async (tx) => tx.ranges(ranges))).map(({ count }) => count)
+}
+
+/** `key` is a job's key, followed by `:processed` or `:dependencies`. */
+export async function pageOfChildren(
+  { session, queue }: BoundQueue,
+  key: string,
+  { start, end, fetchJobs }: Parameters<IQueueBackend['paginate']>[1],
+): Promise<Page> {
+  const [, id, list] = /^(.*):(processed|dependencies)$/s.exec(key.slice(queue.name.length + 1)) ?? []
+  if (id === undefined) refuse('invalid-request', `${key} is not a list of a job's children`)
+  const isProcessed = list === 'processed'
+  const all = await readChildren(session, { queue, id }, { kind: isProcessed ? 'processed' : 'unprocessed' })
+  const children = between(all, start, end)
+  const found = await Promise.all(
+    (fetchJobs ? children : []).map(async (child) => readJob({ session, queue: child.queue }, child.id)),
+  )
+  const jobs: JobJson[] = found.flatMap((job) => (job ? toJobJson(job.id, job.state, job.record) : []))
+  const items = children.map(({ key: child, value }) =>
+    isProcessed ? { id: child, v: JSON.parse(value) as unknown } : { id: child },
+  )
+  return { cursor: '0', items, total: all.length, jobs }
+}

@@ -1,0 +1,167 @@
+/**
+ * Job schedulers. Each has one pending job, and the worker that starts it adds the next. BullMQ computes the ticks of
+ * a cron pattern, and the back end those of `every`.
+ */
+import type { JobsOptions, RepeatableOptions } from 'bullmq'
+import { text } from '../../platform/base/index.ts'
+import { checkAddition, insertJob } from './add.ts'
+import { deleteJob, loadJob, type Job } from './job-store.ts'
+import { unescapeName, type QueueKeys } from './keys.ts'
+import type { BoundQueue } from './session.ts'
+import { transact, type Transaction } from './transaction.ts'
+
+type Scheduler = Omit<RepeatableOptions, 'offset'> & {
+  readonly offset?: number | undefined
+  readonly nextMs: number
+  readonly iterations: number
+  readonly template: { readonly data: unknown; readonly opts: JobsOptions }
+}
+export type Upsert = {
+  readonly id: string
+  /** The next tick of a cron pattern. */
+  readonly nextMs: number
+  readonly repeat: RepeatableOptions
+  readonly template: Scheduler['template']
+  readonly jobOptions: JobsOptions
+}
+
+/** How many ticks of `every` an upsert skips because their jobs exist. */
+const MAX_SKIPPED_TICKS = 32
+
+const jobIdOf = (id: string, tickMs: number): string => `repeat:${id}:${tickMs}`
+
+const readScheduler = async (tx: Transaction, queue: QueueKeys, id: string): Promise<Scheduler | undefined> =>
+  tx.get<Scheduler>(queue.own('schedulers', id))
+
+/** Whether a scheduler depends on this job to continue. */
+export async function isScheduled(tx: Transaction, { queue, id, record: { repeatJobKey } }: Job): Promise<boolean> {
+  if (repeatJobKey === undefined) return false
+  const scheduler = await readScheduler(tx, queue, repeatJobKey)
+  return scheduler !== undefined && id === jobIdOf(repeatJobKey, scheduler.nextMs)
+}
+
+/** Missed ticks are skipped. Ticks fall `offset` after the multiples of `every`. */
+function nextTick(
+  every: number,
+  { offset, startDate }: Pick<Scheduler, 'offset' | 'startDate'>,
+  lastMs: number | undefined,
+  nowMs: number,
+): number {
+  const inThisPeriodMs = nowMs - (nowMs % every) + (offset ?? 0)
+  const upcomingMs = Math.floor(inThisPeriodMs > nowMs ? inThisPeriodMs : inThisPeriodMs + every)
+  if (lastMs !== undefined) return lastMs + every >= nowMs ? Math.floor(lastMs + every) : upcomingMs
+  if (startDate) return Math.max(startDate, nowMs)
+  return (offset ?? 0) > 0 ? upcomingMs : nowMs
+}
+
+/** Stores the scheduler with its next job. Resolves with that job's id and delay. */
+async function schedule(
+  tx: Transaction,
+  queue: QueueKeys,
+  id: string,
+  scheduler: Scheduler,
+  options: JobsOptions,
+): Promise<[string, number]> {
+  const timestamp = tx.session.applicationMs()
+  const [jobId, delay] = [jobIdOf(id, scheduler.nextMs), Math.max(0, scheduler.nextMs - timestamp)]
+  const { name, template } = scheduler
+  const opts = { ...options, jobId, delay }
+  const record = { name, data: template.data, opts, timestamp, delay, priority: opts.priority ?? 0, repeatJobKey: id }
+  checkAddition({ queue, id: jobId, record })
+  tx.put(queue.own('schedulers', id), scheduler)
+  await insertJob(tx, { queue, id: jobId, record, state: undefined })
+  return [jobId, delay]
+}
+
+export async function upsertScheduler({ session, queue }: BoundQueue, upsert: Upsert): Promise<[string, number]> {
+  const { id, repeat, template, jobOptions } = upsert
+  const { every } = repeat
+  const upsertIn = async (tx: Transaction): Promise<[string, number]> => {
+    const old = await readScheduler(tx, queue, id)
+    const pending = old && (await loadJob(tx, queue, jobIdOf(id, old.nextMs)))
+    const isReplaced = pending !== undefined && ['delayed', 'waiting', 'prioritized'].includes(pending.state)
+    const lastMs = old?.every === every ? old?.nextMs : undefined
+    let nextMs = every ? nextTick(every, repeat, lastMs, session.applicationMs()) : upsert.nextMs
+    const phase = every ? Math.floor(nextMs % every) : 0
+    const offset = repeat.offset || (isReplaced ? old?.offset : phase)
+    if (isReplaced && every && lastMs !== undefined) nextMs = lastMs
+    if (isReplaced) deleteJob(tx, pending)
+    for (let skipped = 0; (await loadJob(tx, queue, jobIdOf(id, nextMs))) !== undefined; skipped++) {
+      const details = { command: 'addJobScheduler', jobId: jobIdOf(id, nextMs) }
+      if (!every || skipped === MAX_SKIPPED_TICKS)
+        throw session.wording.error(every ? 'ticksTaken' : 'tickTaken', details)
+      nextMs += every
+    }
+    return schedule(
+      tx,
+      queue,
+      id,
+      { ...repeat, offset, nextMs, iterations: old?.iterations ?? 1, template },
+      jobOptions,
+    )
+  }
+  return session.inOrder(queue.own('schedulers', id), async () => transact(session, upsertIn))
+}
+
+/** Adds the job after `producerId`, unless that is no longer the scheduler's. Resolves with its id. */
+export async function advanceScheduler(
+  { session, queue }: BoundQueue,
+  { id, nextMs: cronTickMs, jobOptions }: Pick<Upsert, 'id' | 'nextMs' | 'jobOptions'>,
+  producerId: string | undefined,
+  persists: () => boolean,
+): Promise<string | null> {
+  const advance = async (tx: Transaction): Promise<string | null> => {
+    const old = await readScheduler(tx, queue, id)
+    if (old === undefined || producerId !== jobIdOf(id, old.nextMs)) return null
+    const nextMs = old.every ? nextTick(old.every, old, old.nextMs, session.applicationMs()) : cronTickMs
+    if ((await loadJob(tx, queue, jobIdOf(id, nextMs))) !== undefined) {
+      tx.emit(queue, { event: 'duplicated', jobId: jobIdOf(id, nextMs) })
+      return null
+    }
+    return (await schedule(tx, queue, id, { ...old, nextMs, iterations: old.iterations + 1 }, jobOptions))[0]
+  }
+  return transact(session, advance, { persists })
+}
+
+/** Resolves with whether the scheduler existed. Its job is removed with it if that is still delayed. */
+export async function removeScheduler({ session, queue }: BoundQueue, id: string): Promise<boolean> {
+  return transact(session, async (tx) => {
+    const scheduler = await readScheduler(tx, queue, id)
+    if (scheduler === undefined) return false
+    tx.delete(queue.own('schedulers', id))
+    const pending = await loadJob(tx, queue, jobIdOf(id, scheduler.nextMs))
+    if (pending?.state !== 'delayed') return true
+    deleteJob(tx, pending)
+    tx.emit(queue, { event: 'removed', jobId: pending.id, prev: 'delayed' })
+    return true
+  })
+}
+
+/** A scheduler as the strings that BullMQ parses. */
+export async function describeScheduler(
+  { session, queue }: BoundQueue,
+  id: string,
+): Promise<{ readonly fields: Record<string, string>; readonly nextMs: number } | undefined> {
+  const scheduler = await transact(session, async (tx) => readScheduler(tx, queue, id))
+  if (scheduler === undefined) return undefined
+  const { nextMs, iterations, template, ...repeat } = scheduler
+  const [data, opts] = [template.data, template.opts]
+    .map((value) => JSON.stringify(value))
+    .map((json) => (json === '{}' ? undefined : json))
+  const entries = Object.entries({ ...repeat, ic: iterations, data, opts }).filter(
+    ([, value]) => (value ?? undefined) !== undefined,
+  )
+  return { fields: Object.fromEntries(entries.map(([name, value]) => [name, String(value)])), nextMs }
+}
+
+/** Each scheduler's id and next tick, soonest first. */
+export async function listSchedulers({ session, queue }: BoundQueue): Promise<readonly (readonly [string, number])[]> {
+  const prefix = queue.own('schedulers')
+  const found = await session.client.scan({ prefix }).all()
+  return found
+    .map(
+      ({ key, value }) =>
+        [unescapeName(text(key).slice(prefix.length)), (JSON.parse(text(value)) as Scheduler).nextMs] as const,
+    )
+    .toSorted(([, a], [, b]) => a - b)
+}

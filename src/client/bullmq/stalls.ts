@@ -1,0 +1,79 @@
+/** Locks of active jobs, and the stall check, which requeues the jobs whose lock has expired. */
+import { text } from '../../platform/base/index.ts'
+import { recoverBulks } from './bulk.ts'
+import type { BackendOptions } from './connection.ts'
+import { changeJob, loadJob, lockOf, makeWaiting, prefetchJobs, updateJob, type StoredJob } from './job-store.ts'
+import { unescapeName } from './keys.ts'
+import { parseRecord, type JobRecord } from './record.ts'
+import type { BoundQueue } from './session.ts'
+import { transact, transactInChunks, type Transaction } from './transaction.ts'
+
+/** Workers share one check per interval. It counts as over a little early, because their timers are not exact. */
+const SHARED_FRACTION = 0.9
+
+/** Resolves with whether the token still held the lock. */
+export async function extendLock(bound: BoundQueue, id: string, token: string, durationMs: number): Promise<boolean> {
+  return changeJob(bound, id, async (tx) => {
+    const job = await loadJob(tx, bound.queue, id)
+    const lock = job && lockOf(tx, job)
+    if (job === undefined || lock === undefined || lock.token !== token) return false
+    updateJob(tx, job, { lock: { ...lock, untilMs: tx.session.clusterMs() + durationMs } })
+    return true
+  })
+}
+
+/** Returns the record after a stall. A job that has stalled too often is failed by the next worker. */
+export async function countStall(
+  tx: Transaction,
+  { queue, id: jobId, record }: StoredJob,
+  { maxStalledCount = 1 }: BackendOptions,
+): Promise<JobRecord> {
+  const stalledCounter = (record.stalledCounter ?? 0) + 1
+  const scheduler = record.repeatJobKey && (await tx.get(queue.own('schedulers', record.repeatJobKey)))
+  const isSpent = stalledCounter > maxStalledCount && scheduler === undefined
+  tx.emit(queue, { event: 'waiting', jobId, prev: 'active' })
+  tx.emit(queue, { event: 'stalled', jobId })
+  return { ...record, stalledCounter, ...(isSpent && { deferredFailure: tx.session.wording.stalledTooOften() }) }
+}
+
+/** Resolves with the ids of the stalled jobs. A job is spared until the second check after its claim. */
+export async function checkStalls(bound: BoundQueue, options: BackendOptions): Promise<string[]> {
+  const { session, queue } = bound
+  const lastCheck = await transact(session, async (tx) => {
+    const key = queue.single('stall-check')
+    if (((await tx.get<number>(key)) ?? 0) > session.clusterMs()) return undefined
+    tx.put(key, session.clusterMs() + (options.stalledInterval ?? 0) * SHARED_FRACTION)
+    return tx.stored(key)?.modRevision ?? 0
+  })
+  if (lastCheck === undefined) return []
+  const prefix = queue.native('claims')
+  const claims = await session.client.scan({ prefix, keysOnly: true }).all()
+  const suspects = claims
+    .filter(({ modRevision }) => modRevision < lastCheck)
+    .map(({ key, modRevision: claim }) => ({ queue, id: unescapeName(text(key).slice(prefix.length)), claim }))
+  const stalled = await transactInChunks(session, suspects, async (tx, chunk) => {
+    await prefetchJobs(tx, chunk)
+    const ids: string[] = []
+    for (const { id, claim } of chunk) {
+      const claimKey = queue.native('claims', id)
+      // Loading fences, and the renewal of a healthy job's lock must not make the check conflict.
+      if (tx.stored(claimKey)?.modRevision !== claim || isLocked(tx, tx.peek(queue.native('jobs', id)), claim)) continue
+      const job = await loadJob(tx, queue, id)
+      if (job?.record.lock?.claim !== claim) {
+        tx.fence(claimKey)
+        tx.delete(claimKey)
+        continue
+      }
+      await makeWaiting(tx, { ...job, record: await countStall(tx, job, options) }, { isFront: true })
+      ids.push(id)
+    }
+    return ids
+  })
+  await recoverBulks(bound)
+  return stalled
+}
+
+function isLocked(tx: Transaction, value: string | undefined, claim: number): boolean {
+  const lock = value === undefined ? undefined : parseRecord(value).lock
+  return lock?.claim === claim && lock.untilMs > tx.session.clusterMs()
+}

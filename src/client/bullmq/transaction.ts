@@ -1,0 +1,364 @@
+/**
+ * Optimistic transactions, which stand in for BullMQ's server-side scripts. The body reads one revision and buffers its
+ * writes. The commit is fenced on the keys that the body relied on, and a conflict runs the body again.
+ */
+import { compareBytes, EMPTY, jitteredBackoffMs, refuse, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import type { Compare, KeyValue, RangeRequest, RangeResponse, RequestOp } from '../../protocol/etcd/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS, SORT_ORDER } from '../../protocol/etcd/index.ts'
+import { encodeWritableName, expected, isTransient, keyAfter, merged, prefixEnd } from '../index.ts'
+import type { QueueKeys } from './keys.ts'
+import type { Session, Snapshot, Stored } from './session.ts'
+
+export type QueueEvent = { readonly event: string } & Readonly<Record<string, string | number | undefined>>
+
+export type TransactOptions = {
+  /** Spares the first run its reads. If it is stale, the commit fails and the body runs again. */
+  readonly known?: Snapshot | undefined
+  /** While this holds, an outage is waited out. Only for bodies that are idempotent. */
+  readonly persists?: () => boolean
+}
+
+type Write = { readonly value: string; readonly ttlSeconds?: number | undefined } | undefined
+
+/** A list of a transaction has at most 128 items, including those of the lists around it, and a group commit uses 32. */
+const MAX_LIST = 96
+const MAX_OUTER_LIST = 32
+const MAX_OPERATIONS = 1_880
+const KEYS_PER_READ = 60
+const MAX_CONFLICTS = 100
+const BACKOFF = { firstMs: 2, longestMs: 250 } as const
+/** Event keys have a lease, so that an undo does not write old events again. */
+const EVENT_TTL_SECONDS = 600
+
+export const hasCode = (error: unknown, code: string): boolean => error instanceof SkeinError && error.code === code
+
+export const storedOf = ({ value, modRevision, version }: KeyValue): Stored => ({
+  value: text(value),
+  modRevision,
+  version,
+})
+
+export const rangeOf = (prefix: string, options: Partial<RangeRequest> = {}): RangeRequest => ({
+  ...RANGE_DEFAULTS,
+  key: utf8(prefix),
+  rangeEnd: prefixEnd(utf8(prefix)),
+  ...options,
+})
+
+function compareOf(key: Uint8Array, rangeEnd: Uint8Array, type: 'mod' | 'create', result: number, revision: number) {
+  return { key, rangeEnd, result, target: COMPARE_TARGET[type], operand: { type, revision } } satisfies Compare
+}
+
+const nested = (success: readonly RequestOp[], compare: readonly Compare[] = []): RequestOp => ({
+  type: 'txn',
+  txn: { compare, success, failure: [] },
+})
+
+const deletion = (key: Uint8Array, rangeEnd: Uint8Array): RequestOp => ({
+  type: 'deleteRange',
+  deleteRange: { key, rangeEnd, prevKv: false },
+})
+
+export function chunksOf<T>(items: readonly T[], size: number): readonly (readonly T[])[] {
+  return Array.from({ length: Math.ceil(items.length / size) }, (_, i) => items.slice(i * size, (i + 1) * size))
+}
+
+export class Transaction {
+  readonly session: Session
+  /** Whether this is the body's first run, which may rely on assumptions. */
+  readonly isFirst: boolean
+  /** Whether an earlier run may have committed. */
+  mayHaveCommitted = false
+  #hasAssumed: boolean
+  readonly #seen: Map<string, Stored | undefined>
+  readonly #fenced = new Set<string>()
+  readonly #compares = new Map<string, Compare>()
+  readonly #writes = new Map<string, Write>()
+  readonly #deletedPrefixes = new Set<string>()
+  readonly #deletedRanges: (readonly [string, string])[] = []
+  readonly #guards = new Map<string, RequestOp>()
+  readonly #events = new Map<string, QueueEvent[]>()
+  readonly #followUps: ((revision: number) => unknown)[] = []
+  #firstRead: Promise<unknown> | undefined
+  #revision = 0
+
+  constructor(session: Session, isFirst: boolean, known: Snapshot | undefined) {
+    this.session = session
+    this.isFirst = isFirst
+    this.#seen = new Map(known)
+    this.#hasAssumed = known !== undefined
+  }
+
+  /** The revision of this run's reads, after the first. */
+  get revision(): number {
+    return this.#revision
+  }
+
+  /** Reads ranges as stored, without this transaction's writes and without a fence. */
+  async ranges(requests: readonly RangeRequest[]): Promise<readonly RangeResponse[]> {
+    if (this.#firstRead !== undefined) await this.#firstRead
+    const revision = this.#revision
+    const request = nested(requests.map((range) => ({ type: 'range', range: { ...range, revision } })))
+    const reading = merged(this.session.client)
+      .read({ request, read: (response) => expected(response, 'txn').txn.responses })
+      .then((done) => {
+        this.#revision ||= done.revision
+        return done.result.map((response) => expected(response, 'range').range)
+      })
+    this.#firstRead ??= reading
+    return reading
+  }
+
+  /** Makes keys available to `peek`. */
+  async read(keys: readonly string[]): Promise<void> {
+    const unseen = keys.filter((key) => !this.#seen.has(key))
+    const readChunk = async (chunk: readonly string[]): Promise<void> => {
+      const responses = await this.ranges(chunk.map((key) => ({ ...RANGE_DEFAULTS, key: utf8(key) })))
+      for (const [i, key] of chunk.entries()) {
+        const found = responses[i]?.kvs[0]
+        this.#seen.set(key, found && storedOf(found))
+      }
+    }
+    await Promise.all(chunksOf(unseen, KEYS_PER_READ).map(readChunk))
+  }
+
+  /** Spares the first run a read. The caller must fence the key. */
+  assume(key: string, stored: Stored | undefined): void {
+    if (!this.isFirst || this.#seen.has(key)) return
+    this.#seen.set(key, stored)
+    this.#hasAssumed = true
+  }
+
+  /** The key before this transaction. */
+  stored(key: string): Stored | undefined {
+    return this.#seen.get(key)
+  }
+
+  /** The value of a key that has been read, including this transaction's writes. */
+  peek(key: string): string | undefined {
+    if (this.#writes.has(key)) return this.#writes.get(key)?.value
+    return this.#isInDeletedPrefix(key) ? undefined : this.#seen.get(key)?.value
+  }
+
+  /** Commits only if this key, which has been read, is unchanged. */
+  fence(key: string): void {
+    if (this.#seen.has(key)) this.#fenced.add(key)
+  }
+
+  /** Reads, fences and parses a key. */
+  async get<T>(key: string): Promise<T | undefined> {
+    if (!this.#writes.has(key)) await this.read([key])
+    this.fence(key)
+    const value = this.peek(key)
+    return value === undefined ? undefined : (JSON.parse(value) as T)
+  }
+
+  /**
+   * Whether any key has this prefix. A yes is fenced on one such key only, so that the children of a flow seldom
+   * conflict. They tend to finish in key order or none, so that is the last.
+   */
+  async hasAny(prefix: string): Promise<boolean> {
+    const written = [...this.#writes].filter(([key]) => key.startsWith(prefix))
+    if (written.some(([, write]) => write !== undefined)) return true
+    if (this.#isInDeletedPrefix(prefix)) return false
+    const options = { keysOnly: true, withoutCount: true, limit: written.length + 1, sortOrder: SORT_ORDER.descend }
+    const range = rangeOf(prefix, options)
+    const [found] = await this.ranges([range])
+    const witness = found?.kvs.find(({ key }) => !this.#writes.has(text(key)))
+    this.#compares.set(
+      prefix,
+      witness === undefined
+        ? compareOf(range.key, range.rangeEnd, 'create', COMPARE_RESULT.less, this.#revision + 1)
+        : compareOf(witness.key, EMPTY, 'create', COMPARE_RESULT.greater, 0),
+    )
+    return witness !== undefined
+  }
+
+  /** Creates a key that nearly always exists already. */
+  async ensure(key: string): Promise<void> {
+    if (this.isFirst) this.#compares.set(key, compareOf(utf8(key), EMPTY, 'create', COMPARE_RESULT.greater, 0))
+    else if ((await this.get(key)) === undefined) this.put(key, true)
+  }
+
+  put(key: string, value: unknown, ttlSeconds?: number): void {
+    this.putText(key, JSON.stringify(value), ttlSeconds)
+  }
+
+  putText(key: string, value: string, ttlSeconds?: number): void {
+    this.#writes.set(key, { value, ttlSeconds })
+  }
+
+  delete(key: string): void {
+    this.#writes.set(key, undefined)
+  }
+
+  deletePrefix(prefix: string): void {
+    for (const key of this.#writes.keys()) if (key.startsWith(prefix)) this.#writes.delete(key)
+    this.#deletedPrefixes.add(prefix)
+  }
+
+  /** The deleted keys must not be read or written by this transaction. */
+  deleteRange(from: string, to: string): void {
+    this.#deletedRanges.push([from, to])
+  }
+
+  /** Adds an action on the native queue, which servers reject unless they have its feature. */
+  guard({ nativeName }: QueueKeys, action: number): void {
+    const packed = { queue: utf8(nativeName), action, batch: '', ids: [] }
+    this.#guards.set(`${action} ${nativeName}`, { type: 'packed', packed })
+  }
+
+  emit(queue: QueueKeys, event: QueueEvent): void {
+    const prefix = queue.own('events')
+    const events = this.#events.get(prefix) ?? []
+    this.#events.set(prefix, events)
+    events.push(event)
+  }
+
+  /** `followUp` must not reject: the caller would take the transaction for failed. */
+  afterCommit(followUp: (revision: number) => unknown): void {
+    this.#followUps.push(followUp)
+  }
+
+  /** The given keys after the commit at `revision`. */
+  snapshot(keys: readonly string[], revision: number): Snapshot {
+    const after = (key: string): Stored | undefined => {
+      if (!this.#writes.has(key)) return this.#seen.get(key)
+      const value = this.#writes.get(key)?.value
+      const version = (this.#seen.get(key)?.version ?? 0) + 1
+      return value === undefined ? undefined : { value, modRevision: revision, version }
+    }
+    return new Map(keys.map((key) => [key, after(key)]))
+  }
+
+  /** Whether a result that no commit has confirmed may be wrong. */
+  isSpeculative(): boolean {
+    return this.#hasAssumed
+  }
+
+  /** Resolves with false after a conflict. */
+  async commit(): Promise<boolean> {
+    const changes = this.#changes()
+    const events = Array.from(this.#events, ([prefix, list]) =>
+      putOf(prefix + this.session.nextEventSlot(), { value: JSON.stringify(list), ttlSeconds: EVENT_TTL_SECONDS }),
+    )
+    if (changes.length + events.length === 0) return !this.#hasAssumed
+    const revision = await this.#send([...changes, ...events]).catch(async (error: unknown) => {
+      // A full store accepts only writes that shrink it, and it must be possible to remove jobs from one.
+      if (!hasCode(error, 'quota-exceeded') || events.length === 0) throw error
+      return changes.length === 0 ? 0 : this.#send(changes)
+    })
+    if (revision === undefined) return false
+    await Promise.all(this.#followUps.map((followUp) => followUp(revision)))
+    return true
+  }
+
+  #isInDeletedPrefix(key: string): boolean {
+    for (const prefix of this.#deletedPrefixes) if (key.startsWith(prefix)) return true
+    return false
+  }
+
+  #changes(): readonly RequestOp[] {
+    return [
+      ...this.#guards.values(),
+      ...Array.from(this.#deletedPrefixes, (prefix) => deletion(utf8(prefix), prefixEnd(utf8(prefix)))),
+      ...this.#deletedRanges.map(([from, to]) => deletion(utf8(from), utf8(to))),
+      ...Array.from(this.#writes, ([key, write]) => (write ? putOf(key, write) : deletion(utf8(key), EMPTY))),
+    ]
+  }
+
+  #fences(): readonly Compare[] {
+    const unchanged = (key: string): Compare =>
+      compareOf(utf8(key), EMPTY, 'mod', COMPARE_RESULT.equal, this.#seen.get(key)?.modRevision ?? 0)
+    const keys = [...this.#fenced]
+    if (keys.length + this.#compares.size <= MAX_LIST || this.#hasAssumed)
+      return [...this.#compares.values(), ...keys.map(unchanged)]
+    // One compare stands for all missing keys of a section: no key between them has been created since the read.
+    const sections = new Map<string, { readonly first: string; readonly last: string }>()
+    for (const key of keys.filter((one) => this.#seen.get(one) === undefined).toSorted(byCodePoint)) {
+      const section = key.slice(0, key.lastIndexOf('/'))
+      sections.set(section, { first: sections.get(section)?.first ?? key, last: key })
+    }
+    const stillMissing = Array.from(sections.values(), ({ first, last }) =>
+      compareOf(utf8(first), keyAfter(utf8(last)), 'create', COMPARE_RESULT.less, this.#revision + 1),
+    )
+    const existing = keys.filter((key) => this.#seen.get(key) !== undefined)
+    return [...this.#compares.values(), ...stillMissing, ...existing.map(unchanged)]
+  }
+
+  /** Resolves with the revision, or undefined after a conflict. */
+  async #send(operations: readonly RequestOp[]): Promise<number | undefined> {
+    const { client } = this.session
+    const compare = this.#fences()
+    if (compare.length > MAX_LIST && this.#hasAssumed) return undefined
+    if (compare.length > MAX_LIST || operations.length > MAX_OPERATIONS)
+      refuse('request-too-large', 'the call changes too many jobs for one transaction')
+    if (operations.length > MAX_LIST) {
+      const innerList = MAX_LIST + MAX_OUTER_LIST - Math.max(compare.length, MAX_OUTER_LIST)
+      const success = chunksOf(operations, innerList).map((chunk) => nested(chunk))
+      const { succeeded, revision } = await client.txn({ compare, success, failure: [] })
+      return succeeded ? revision : undefined
+    }
+    const { result, revision } = await merged(client).write({
+      request: nested(operations, compare),
+      read: (response) => expected(response, 'txn').txn.succeeded,
+    })
+    return result ? revision : undefined
+  }
+}
+
+/** The order of keys, which differs from that of UTF-16 strings. */
+const byCodePoint = (a: string, b: string): number => compareBytes(utf8(a), utf8(b))
+
+function putOf(key: string, { value, ttlSeconds }: NonNullable<Write>): RequestOp {
+  const put = { ...PUT_DEFAULTS, key: encodeWritableName('the key', key), value: utf8(value) }
+  return { type: 'put', put: ttlSeconds === undefined ? put : Object.assign(put, { ttlSeconds }) }
+}
+
+export async function transact<T>(
+  session: Session,
+  body: (tx: Transaction) => Promise<T> | T,
+  { known, persists }: TransactOptions = {},
+): Promise<T> {
+  const { world, closed, time } = session.internals
+  await time.synced()
+  let mayHaveCommitted = false
+  for (let run = 0, conflicts = 0; ; run++) {
+    const tx = new Transaction(session, run === 0, run === 0 ? known : undefined)
+    tx.mayHaveCommitted = mayHaveCommitted
+    let hasRun = false
+    try {
+      const result = await body(tx)
+      hasRun = true
+      if (await tx.commit()) return result
+      if (++conflicts === MAX_CONFLICTS) refuse('contended', `other clients changed the same jobs ${conflicts} times`)
+    } catch (error) {
+      const isUnfounded = !hasRun && tx.isSpeculative() && !isTransient(error)
+      const isOutage = isTransient(error) && !closed.aborted && persists?.() === true
+      mayHaveCommitted ||= hasRun && isOutage
+      const mayRunAgain = isUnfounded || isOutage || hasCode(error, 'compacted')
+      if (!mayRunAgain || conflicts === MAX_CONFLICTS) throw error
+    }
+    if (run > 0) await session.pause(jitteredBackoffMs(BACKOFF, run - 1, world.random.fraction()))
+  }
+}
+
+/** Runs `body` over the items, in order, in as few transactions as their limits allow. */
+export async function transactInChunks<Item, Result>(
+  session: Session,
+  items: readonly Item[],
+  body: (tx: Transaction, chunk: readonly Item[]) => Promise<readonly Result[]>,
+): Promise<Result[]> {
+  const results: Result[] = []
+  for (let from = 0, size = 40; from < items.length;) {
+    const chunk = items.slice(from, from + size)
+    try {
+      results.push(...(await transact(session, async (tx) => body(tx, chunk))))
+      from += chunk.length
+    } catch (error) {
+      if (!hasCode(error, 'request-too-large') || chunk.length === 1) throw error
+      size = chunk.length >> 1
+    }
+  }
+  return results
+}

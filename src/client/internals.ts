@@ -1,0 +1,25 @@
+/** What adapters in this package need of a client beyond its public interface. */
+import type { ClientEnvironment } from './wait-scope.ts'
+
+export type ClientInternals = {
+  readonly world: ClientEnvironment
+  readonly closed: AbortSignal
+  /** The cluster's time. */
+  readonly time: { wallMs(): number; synced(): Promise<void> }
+  /** Resolves when the queue may have a job, or the signal aborts. */
+  readonly awaitJob: (queue: Uint8Array, signal: AbortSignal) => Promise<void>
+  /** State that the adapters of one client share. */
+  readonly shared: Map<symbol, unknown>
+}
+
+/** A property of the client's `txn` function, so that shallow copies of the client keep it. */
+const INTERNALS: unique symbol = Symbol('internals')
+
+export function attachInternals({ txn }: { readonly txn: object }, internals: ClientInternals): void {
+  Object.assign(txn, { [INTERNALS]: internals })
+}
+
+/** Undefined for anything but a client of this copy of the package. */
+export function internalsOf(client: unknown): ClientInternals | undefined {
+  return (client as { readonly txn?: { readonly [INTERNALS]?: ClientInternals } } | undefined)?.txn?.[INTERNALS]
+}
