@@ -55,7 +55,8 @@ import {
   retryDeadJob,
 } from './inspection/inspect.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
-import type { Job, JobQueue } from './types.ts'
+import type { JobQueue } from './types.ts'
+import type { Job } from './worker/job-types.ts'
 import { callbacksOf, jobOf } from './worker/job.ts'
 import { Pacer } from './worker/pacer.ts'
 import { startWork } from './worker/worker.ts'
@@ -80,7 +81,8 @@ export type QueueDependencies = {
 }
 
 /** Cached per-queue state, shared by all handles for the same queue name. */
-type KnownQueue = Pick<Session, 'records' | 'batching' | 'warnings' | 'pacer' | 'outcomeListeners'> & {
+type KnownQueue = Pick<Session, 'records' | 'batching' | 'warnings' | 'pacer'> & {
+  readonly outcomeListeners: Dispatcher['outcomeListeners']
   readonly pusher: Pusher
   readonly scheduler: Scheduler
   /** By lease id or TTL. */
@@ -158,7 +160,7 @@ function knownOf({ world, client, heard, time, closed }: QueueDependencies, name
 /** Returns the dispatcher shared by this client's consumers with the same lease TTL, or the same lease of their own. */
 function dispatcherFor(
   parts: QueueDependencies,
-  { dispatchers, ...queue }: KnownQueue,
+  { dispatchers, outcomeListeners, ...queue }: KnownQueue,
   options: HoldOptions,
 ): Dispatcher {
   checkHold(options)
@@ -168,7 +170,7 @@ function dispatcherFor(
   if (known !== undefined) return known
   const mark = markOf(parts.world.name, toHex(parts.world.random.bytes(MARK_BYTES)))
   const forget = (): void => void (dispatchers.get(name) === created && dispatchers.delete(name))
-  const created = new Dispatcher(createSession({ ...parts, ...queue, options, mark, forget }))
+  const created = new Dispatcher(createSession({ ...parts, ...queue, options, mark, forget }), outcomeListeners)
   dispatchers.set(name, created)
   return created
 }

@@ -16,7 +16,6 @@ import type { AwaitJob } from './dispatch/await-job.ts'
 import type { Records } from './key-layout.ts'
 import type { Batching } from './packed.ts'
 import { settingsOf, type QueueSettings } from './settings.ts'
-import type { OutcomeListener } from './worker/attempt-driver.ts'
 import type { Pacer } from './worker/pacer.ts'
 
 const DEFAULT_BACKOFF: BackoffLimits = { firstMs: 100, longestMs: 5_000 }
@@ -38,8 +37,6 @@ type SessionParts = {
   readonly options: HoldOptions
   readonly awaitJob: AwaitJob
   readonly pacer: Pacer
-  /** Those of this client's workers of the queue. */
-  readonly outcomeListeners: Set<OutcomeListener>
   /** Tells this session's claims from others on the same lease. */
   readonly mark: string
   /** Called when nothing needs the session any more. */

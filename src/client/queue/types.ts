@@ -1,12 +1,12 @@
-/** The public types of queues and jobs. */
+/** The public types of queues. */
 import type { HoldOptions, WaitOptions } from '../wait-scope.ts'
-import type { Comparison, Operation } from '../keys/transaction.ts'
+import type { Operation } from '../keys/transaction.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import type { QueueConfiguration } from './configure.ts'
 import type { DoneJob } from './completed-jobs.ts'
 import type { JobGroup } from './groups.ts'
 import type { IdleWorker } from './worker/idle-workers.ts'
-import type { JobStatus } from './inspection/get-job.ts'
+import type { JobStatus } from './inspection/job-status.ts'
 import type { JobState, ListJobsOptions } from './inspection/list-jobs.ts'
 import type { PushManyOptions, PushOptions, PushOutcome, SinglePushOptions } from './producer/push.ts'
 import type { Repetition } from './schedules/repeat.ts'
@@ -14,6 +14,7 @@ import type { Schedule } from './schedules/schedule.ts'
 import type { Schedules } from './schedules/stored.ts'
 import type { ActiveJob, DeadJob, DelayedJob, JobCounts, RepeatedJob } from './inspection/inspect.ts'
 import type { QueueSettings } from './settings.ts'
+import type { HandlerResult, Job } from './worker/job-types.ts'
 import type { Worker, WorkOptions } from './worker/worker.ts'
 
 /** The options of `JobQueue.repeat`, which include those of each job that it pushes. */
@@ -31,61 +32,6 @@ export type RepeatOptions = Omit<PushOptions, 'id' | 'at' | 'delayMs' | 'priorit
   /** @deprecated Use `catchUpMs`. */
   readonly makeUpMs?: number
 }
-
-/** A job that a worker has claimed. `T` is the type of its value, and `R` that of its result. */
-export interface Job<T, R = unknown> {
-  /** The job's id, as `push` returned it. */
-  readonly id: string
-  /** The job's value. Throws `codec-failed` if decoding fails; the job can still be completed or requeued. */
-  readonly value: T
-  /** The group that the job was pushed with, if any. */
-  readonly group: string | undefined
-  /** The fencing token, greater than that of any earlier claim on this job. */
-  readonly token: number
-  /** The attempt number, from 1. Attempts whose worker crashed count; `requeue` does not. */
-  readonly attempt: number
-  /** The attempt after which the job is dead-lettered, so `attempt === maxAttempts` in its last. */
-  readonly maxAttempts: number
-  /**
-   * When the job was pushed, in Unix milliseconds and to about a second. If its only options are `id` or `priority`, this
-   * comes from the servers' history, and is undefined on etcd or once the push is compacted.
-   */
-  readonly pushedMs: number | undefined
-  /**
-   * Aborted once this worker no longer owns the job: its lease was lost, or the job was completed, requeued or failed.
-   */
-  readonly signal: AbortSignal
-  /** A compare that fences a transaction: it holds only while this worker owns the job. */
-  readonly held: Comparison
-  /**
-   * Completes the job and commits these operations atomically. Rejects with `lease-lost`, writing nothing, if the claim
-   * was lost, and with `outcome-unknown` like any write. After any other error this worker still owns the job: retry,
-   * or call `requeue`.
-   */
-  complete(...operations: readonly Operation<unknown>[]): Promise<void>
-  /** Like `complete`, and keeps `result` if the job was pushed with `keepResult`. */
-  completeWith(result: R, ...operations: readonly Operation<unknown>[]): Promise<void>
-  /**
-   * Requeues the job at its current position, without counting an attempt. With `delayMs` it waits that long and then
-   * goes to the back of the queue.
-   */
-  requeue(options?: { readonly delayMs?: number }): Promise<void>
-  /** @deprecated Use `requeue`. */
-  giveBack(options?: { readonly delayMs?: number }): Promise<void>
-  /**
-   * Fails this attempt. The job is retried after its backoff, and meanwhile keeps only its group's slot. It is
-   * dead-lettered if this was its last attempt, or with `final`. `delayMs` replaces the backoff of this retry. Rejects
-   * like `complete`. A handler of `work` may call it too, and then return.
-   */
-  fail(error: unknown, options?: { readonly final?: boolean; readonly delayMs?: number }): Promise<void>
-  /** Replaces the job's value, for this attempt and all later ones. Rejects like `complete`. */
-  setValue(value: T): Promise<void>
-  /** Reports progress, any JSON value, which `JobQueue.active` shows. */
-  progress(progress: unknown): Promise<void>
-}
-
-/** What a worker's handler resolves with: the job's result, operations to commit with its completion, or both. */
-export type HandlerResult<R> = R | Operation<unknown> | readonly (R | Operation<unknown>)[]
 
 /** A job queue. `T` is the type of its jobs' values, and `R` that of their results. */
 export interface JobQueue<T, R = unknown> {

@@ -11,7 +11,7 @@ import { freeStallsOf } from '../key-layout.ts'
 import { acquireSessionLease, backoffMs, hasCode, pause, release, releaseLeaseIfIdle, retain } from '../session.ts'
 import type { Session } from '../session.ts'
 import { hasFlowSettings } from '../settings.ts'
-import { AttemptDriver } from '../worker/attempt-driver.ts'
+import { AttemptDriver, type OutcomeListener } from '../worker/attempt-driver.ts'
 import { isReleased, type FailedEnding, type Requeue } from '../worker/attempt.ts'
 import { registerIdleWorker } from '../worker/idle-workers.ts'
 import { MAX_JOBS_PER_TAKE, type ClaimSource, type Demand } from './claim-source.ts'
@@ -41,6 +41,8 @@ type Waiter = {
 
 export class Dispatcher {
   readonly session: Session
+  /** Those of this client's workers of the queue. */
+  readonly outcomeListeners: Set<OutcomeListener>
   readonly #servers: ServerDispatch
   readonly #fallback: ClaimSource
   readonly #orphans: OrphanedClaims
@@ -53,8 +55,9 @@ export class Dispatcher {
   /** Interrupts the wait for a free job. */
   #sleep: AbortController | undefined
 
-  constructor(session: Session) {
+  constructor(session: Session, outcomeListeners: Set<OutcomeListener>) {
     this.session = session
+    this.outcomeListeners = outcomeListeners
     this.#servers = new ServerDispatch(session)
     this.#fallback = createClientDispatch(session)
     this.#orphans = new OrphanedClaims(session)
@@ -262,7 +265,7 @@ export class Dispatcher {
         const terms = { lease, token, sinceMs: nowMs, defaults: session.settings.defaults }
         const claims = taken.map((one) => claimOf(session.records, one, terms))
         return admit(
-          session,
+          this,
           claims,
           claims.map((claim) => obstacleTo(claim, nowMs)),
         )
@@ -278,11 +281,11 @@ export class Dispatcher {
 }
 
 async function admit(
-  session: Session,
+  { session, outcomeListeners }: Dispatcher,
   claims: readonly Claim[],
   obstacles: readonly (FailedEnding | Requeue | undefined)[],
 ): Promise<Attempts> {
-  const attempts = claims.map((claim) => new AttemptDriver(session, claim))
+  const attempts = claims.map((claim) => new AttemptDriver(session, claim, outcomeListeners))
   for (const [i, ending] of obstacles.entries())
     if (ending !== undefined) attempts[i]?.dispatch({ type: 'declined', ending })
   for (const attempt of attempts) if (attempt.state.type !== 'held') await attempt.until(isReleased)

@@ -12,8 +12,8 @@ import { readDone } from '../completed-jobs.ts'
 import { CURSOR, dueKey, readDueKey } from '../key-layout.ts'
 import { lacksAction, packedOperation } from '../packed.ts'
 import { hasCode } from '../session.ts'
-import type { JobStatus } from './get-job.ts'
-import { deadStatusOf, JOBS_PER_READ, readJobs, unfinishedStatusOf, type JobReader } from './job-status.ts'
+import type { JobReader, JobStatus } from './job-status.ts'
+import { deadStatusOf, JOBS_PER_READ, readJobs, unfinishedStatusOf } from './job-status.ts'
 import { heldJobs, waitingIn, type HeldJob } from './packed-listing.ts'
 
 /** The states of a job. */

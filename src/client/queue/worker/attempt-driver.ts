@@ -43,9 +43,11 @@ export class AttemptDriver {
   #waiters: { readonly isMet: (state: AttemptState) => boolean; readonly resolve: () => void }[] = []
   #cancelTimer: (() => void) | undefined
   readonly #unsubscribe: () => void
+  readonly #outcomeListeners: ReadonlySet<OutcomeListener>
 
-  constructor(session: Session, claim: Claim) {
+  constructor(session: Session, claim: Claim, outcomeListeners: ReadonlySet<OutcomeListener>) {
     this.session = session
+    this.#outcomeListeners = outcomeListeners
     this.claim = claim
     this.writer = new ClaimWriter(session, claim)
     const { signal } = claim.lease
@@ -83,7 +85,7 @@ export class AttemptDriver {
       if (waiter.isMet(this.#state)) waiter.resolve()
       else this.#waiters.push(waiter)
     }
-    if (event.type === 'declined' && this.owner === undefined) [this.#standIn] = this.session.outcomeListeners
+    if (event.type === 'declined' && this.owner === undefined) [this.#standIn] = this.#outcomeListeners
     const listener = this.owner?.onOutcome ?? this.#standIn
     const outcome = listener && outcomeOf(before, event, state)
     if (outcome !== undefined) listener?.(this, outcome)

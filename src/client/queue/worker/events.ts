@@ -1,5 +1,5 @@
 /** The events that a worker reports through `onEvent`, as a function of an attempt's transitions. */
-import type { Job } from '../types.ts'
+import type { Job } from './job-types.ts'
 import type { AttemptEvent, AttemptState } from './attempt.ts'
 
 /** What has happened to an attempt. */

@@ -71,7 +71,8 @@ export function startWork(
   if (concurrency > MAX_CONCURRENCY)
     refuse('invalid-request', `concurrency is at most ${MAX_CONCURRENCY}, not ${concurrency}`)
   const [stopping, late, ended] = [new AbortController(), new AbortController(), new AbortController()]
-  const { world, records, closed, outcomeListeners } = dispatcherOf().session
+  const { session: first, outcomeListeners } = dispatcherOf()
+  const { world, records, closed } = first
   const onError =
     options.onError && callback(world.warn, `the function onError of a worker of ${records.name}`, options.onError)
   const claimErrors = createErrorReporter(
