@@ -299,7 +299,7 @@ const BUCKETS: Table<Client['buckets']> = {
   check: [0, { ...CALL, bucket: true, without: true, limit: true }],
 }
 /** `put` and `delete` reject unknown options instead. */
-const BUCKET: Table<Omit<Bucket, 'put' | 'delete'>> = {
+const BUCKET: Table<Omit<Bucket, 'put' | 'delete' | 'signedBy'>> = {
   get: [1, { ...CALL, range: true }],
   head: [1, CALL],
   list: [0, { ...CALL, prefix: true, after: true, limit: true }],

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { get } from 'node:http'
+import { connect, createServer, type AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
@@ -59,6 +60,28 @@ test('a host that begins with the name of a bucket does not select that bucket',
     get(`http://${address}${path}`, { headers: { host } }, resolve),
   )
   assert.equal((await response.toArray()).join(''), 'meow')
+})
+
+test('a download that is corrupted in transit fails', async (t) => {
+  const { client, address } = await embed(t, { thread: false })
+  await client.buckets.create('photos')
+  await client.bucket('photos').put('cat', 'meow')
+  const proxy = createServer((near) => {
+    const far = connect(Number(address.split(':')[1]), '127.0.0.1').setEncoding('latin1')
+    far.on('data', (bytes: string) => near.write(bytes.replace('meow', 'woof'), 'latin1'))
+    near.pipe(far)
+    for (const socket of [near, far]) socket.on('error', () => {}).on('close', () => [near.destroy(), far.destroy()])
+  })
+  await new Promise<void>((resolve) => void proxy.listen(0, '127.0.0.1', resolve))
+  const proxied = Skein.connect({
+    endpoints: [`127.0.0.1:${(proxy.address() as AddressInfo).port}`],
+    timeoutMs: 60_000,
+  })
+  t.after(() => {
+    proxied.close()
+    proxy.close()
+  })
+  await assert.rejects(async () => (await proxied.bucket('photos').get('cat'))?.text(), /was corrupted in transit/)
 })
 
 test('a large stream is uploaded and downloaded in constant memory', async (t) => {

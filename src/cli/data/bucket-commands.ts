@@ -13,6 +13,7 @@ import { copyTo, createBucket, deleteBucket, listBuckets, openRestored } from '.
 import { checkBucket } from './bucket-check.ts'
 import { changePublicAccess } from './bucket-public.ts'
 import { changeVersions, undelete } from './bucket-versions.ts'
+import type { ObjectClient } from './object-client.ts'
 import { requireBucket } from './require-bucket.ts'
 
 type Context = {
@@ -39,9 +40,15 @@ const withoutEmptyWords = (name: string, verbs: readonly Verb[]): readonly Verb[
       words.includes('') ? rejectUsage(name, verb) : verb.run(words, parsed, output),
   }))
 
-async function transfersIn(client: Client, location: string): Promise<typeof import('./bucket-objects.ts')> {
+/** Imports lazily: SigV4 signing pulls in server code, which other commands should not load. */
+async function transferIn(
+  { client, session }: Context,
+  location: string,
+  transfer: (verbs: typeof import('./bucket-objects.ts'), objects: ObjectClient) => Promise<number>,
+): Promise<number> {
   await requireBucket(client, location.split('/', 1)[0] ?? '')
-  return import('./bucket-objects.ts')
+  const [verbs, { withObjectClient }] = await Promise.all([import('./bucket-objects.ts'), import('./object-client.ts')])
+  return withObjectClient(client, session, async (objects) => transfer(verbs, objects))
 }
 
 const UNDELETE_OPTIONS: OptionSpecs = {
@@ -156,8 +163,10 @@ export const OBJECT_COMMAND: Command = noun({
       usage: 'BUCKET[/FOLDER] [--recursive]',
       options: RECURSIVE,
       ignores: [...IGNORED_BY_READS, 'yes'],
-      run: connected(async ({ client, parsed, output }, place) =>
-        (await transfersIn(client, place)).listObjects(client, place, parsed.flag('recursive'), output),
+      run: connected(async (context, place) =>
+        transferIn(context, place, ({ listObjects }, objects) =>
+          listObjects(objects, place, context.parsed.flag('recursive'), context.output),
+        ),
       ),
     },
     {
@@ -165,8 +174,8 @@ export const OBJECT_COMMAND: Command = noun({
       summary: 'download an object; exits with 2 if it does not exist',
       usage: 'BUCKET/KEY [FILE|-]',
       details: ['Without FILE, saves the object under its own name in the current directory, unless that file exists.'],
-      run: connected(async ({ client, output }, place, file) =>
-        (await transfersIn(client, place)).getObject(client, place, file, output),
+      run: connected(async (context, place, file) =>
+        transferIn(context, place, ({ getObject }, objects) => getObject(objects, place, file, context.output)),
       ),
     },
     {
@@ -174,8 +183,8 @@ export const OBJECT_COMMAND: Command = noun({
       summary: 'upload a file, or standard input',
       usage: 'FILE|- BUCKET[/KEY]',
       examples: ['put cat.jpg photos/2026/'],
-      run: connected(async ({ client, output }, file, place) =>
-        (await transfersIn(client, place)).putObject(client, file, place, output),
+      run: connected(async (context, file, place) =>
+        transferIn(context, place, ({ putObject }, objects) => putObject(objects, file, place, context.output)),
       ),
     },
     {
@@ -185,7 +194,9 @@ export const OBJECT_COMMAND: Command = noun({
       details: [
         'Sets each object’s content type from its file extension. If a file fails, it reports it, copies the others, and exits with 1.',
       ],
-      run: connected(async ({ client, output }, directory, place) => copyTo(client, { directory, place }, output)),
+      run: connected(async (context, directory, place) =>
+        transferIn(context, place, (_, objects) => copyTo(objects, { directory, place }, context.output)),
+      ),
     },
     {
       name: 'delete',
@@ -193,8 +204,10 @@ export const OBJECT_COMMAND: Command = noun({
       usage: 'BUCKET/KEY [--recursive]',
       options: RECURSIVE,
       details: ['If an object fails, it reports it, deletes the others, and exits with 1.'],
-      run: connected(async ({ client, parsed, output }, place) =>
-        (await transfersIn(client, place)).removeObjects(client, place, parsed.flag('recursive'), output),
+      run: connected(async (context, place) =>
+        transferIn(context, place, ({ removeObjects }, objects) =>
+          removeObjects(objects, place, context.parsed.flag('recursive'), context.output),
+        ),
       ),
     },
     {

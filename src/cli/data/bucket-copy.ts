@@ -10,6 +10,8 @@ const CONCURRENCY = 4
 const READ_BYTES = 262_144
 /** Attempts for a file that becomes shorter during its upload. */
 const MAX_ATTEMPTS = 10
+/** `unimplemented` means that the file is too large for the servers' release. */
+const CODES_OF_ONE_FILE: readonly string[] = ['invalid-request', 'request-too-large', 'unimplemented']
 /** How long a transfer may make no progress: enough for a restart of a server. */
 export const TRANSFER_TIMEOUT_MS = 60_000
 
@@ -81,7 +83,7 @@ export async function putFile(
     } catch (error) {
       if (error instanceof FileShrank && attempt < MAX_ATTEMPTS) continue
       if (!(error instanceof SkeinError)) return { reason: reasonOf(error) }
-      if (error.code === 'invalid-request' || error.code === 'request-too-large') return { reason: error.message }
+      if (CODES_OF_ONE_FILE.includes(error.code)) return { reason: error.message }
       refuse('invalid-request', `${name} was not copied: ${error.message}`)
     } finally {
       await content?.close()

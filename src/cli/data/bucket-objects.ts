@@ -6,13 +6,14 @@ import { basename, dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { formatSize } from '../../ops/health/index.ts'
 import { failure, SkeinError } from '../../platform/base/index.ts'
-import type { Bucket, Client, ListedObject, ObjectList } from '../../client/index.ts'
+import type { ListedObject, ObjectList } from '../../client/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandName } from '../command-name.ts'
 import { paint, type Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { temporaryAt, temporaryDirectory, type Temporary } from '../../ops/node/index.ts'
 import { putFile, TRANSFER_TIMEOUT_MS } from './bucket-copy.ts'
+import type { ObjectClient } from './object-client.ts'
 
 const SIZE_WIDTH = 10
 const DATE_WIDTH = 20
@@ -39,7 +40,7 @@ function parseObjectName(text: string): ObjectPath {
   return location
 }
 
-type ObjectClient = Pick<Client, 'bucket' | 'buckets'>
+type Bucket = ReturnType<ObjectClient['bucket']>
 
 /** Yields the objects and folders directly under a prefix, page by page. Each page has its folders first. */
 async function* entriesOf({ buckets }: ObjectClient, { bucket, key }: ObjectPath): AsyncGenerator<ListedObject> {

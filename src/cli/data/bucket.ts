@@ -9,6 +9,7 @@ import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { table } from '../table.ts'
 import { publicPatterns } from './bucket-public.ts'
+import type { ObjectClient } from './object-client.ts'
 import { requireBucket } from './require-bucket.ts'
 
 export async function createBucket(client: Client, name: string, output: Output): Promise<void> {
@@ -47,12 +48,11 @@ export async function openRestored(
 type CopyPaths = { readonly directory: string; readonly place: string }
 
 export async function copyTo(
-  client: Client,
+  client: ObjectClient,
   { directory, place: location }: CopyPaths,
   output: Output,
 ): Promise<number> {
   const [name = ''] = location.split('/', 1)
-  await requireBucket(client, name)
   const { copyFiles } = await import('./bucket-copy.ts')
   const copied = await copyFiles(directory, { bucket: client.bucket(name), folder: location.slice(name.length + 1) })
   if (output.json) output.object({ event: 'copied', ...copied })

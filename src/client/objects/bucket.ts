@@ -9,7 +9,7 @@ import { createSingleObjectCalls } from '../single-objects.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 import { getObject } from './download.ts'
 import { describeHeaders, versionField } from './headers.ts'
-import { patientCall, type ObjectName, type ObjectRequests } from './requests.ts'
+import { patientCall, sendForXml, type ObjectName, type ObjectRequests } from './requests.ts'
 import type { Bucket, BucketListOptions, ObjectSummary, PutObjectOptions } from './types.ts'
 import { putObject } from './upload.ts'
 
@@ -65,6 +65,16 @@ export function openBucket(requests: ObjectRequests, bucket: string): Bucket {
       await deleteObject(bucket, key, options)
     },
     list: (options = {}) => listObjects(call, bucket, options),
+    signedBy(sign) {
+      const signed = (key: string): ObjectName => ({ ...checked(key, {}), sign })
+      return {
+        put: async (key, body, options = {}) => putObject(requests, signed(key), body, options),
+        get: async (key, options = {}) => getObject(requests, signed(key), options),
+        delete: async (key) => void (await sendForXml(requests, { ...signed(key), operation: 'DeleteObject' }, {})),
+        list: async (parameters) =>
+          (await sendForXml(requests, { bucket, key: '', sign, operation: 'ListObjectsV2', parameters }, {})).xml,
+      }
+    },
   }
 }
 

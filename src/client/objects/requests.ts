@@ -30,13 +30,15 @@ import { cancelled, CLOSED, type Call, type CallOptions, type Calls } from '../r
 import { cancellable, untilAborted } from './cancellation.ts'
 import { errorOfResponse, errorOfRpc, tooOld } from './errors.ts'
 import { createHttpPool, type HttpConnection, type HttpPool } from './http-connection.ts'
+import type { SignRequest } from './types.ts'
 
 /** Further requests wait, so that a burst of calls cannot exhaust the servers' connections. */
 const MAX_CONCURRENT_REQUESTS = 64
 const BACKOFF = { firstMs: 50, longestMs: 1_000 } as const
 /** A server responds within 15 s, unless it has to replicate the content again. */
 const MAX_SILENCE_MS = 60_000
-const MAX_XML_BYTES = 65_536
+/** Enough for a listing of 1,000 percent-encoded keys. */
+const MAX_XML_BYTES = 4_194_304
 /** Servers presign an upload for one `Origin`. No web page can have this one. */
 const ORIGIN = 'skein://client'
 
@@ -47,9 +49,12 @@ const METHODS = {
   UploadPart: 'PUT',
   CompleteMultipartUpload: 'POST',
   AbortMultipartUpload: 'DELETE',
+  DeleteObject: 'DELETE',
+  ListObjectsV2: 'GET',
 } as const
 
-export type ObjectName = { readonly bucket: string; readonly key: string }
+/** With `sign`, no server is asked to presign the object's requests. */
+export type ObjectName = { readonly bucket: string; readonly key: string; readonly sign?: SignRequest }
 
 /** A request body that can be sent more than once. */
 export type ReplayableBody = {
@@ -61,6 +66,8 @@ export type ObjectRequest = ObjectName & {
   readonly operation: keyof typeof METHODS
   readonly uploadId?: string
   readonly partNumber?: number
+  /** The query of a listing. */
+  readonly parameters?: Readonly<Record<string, string>>
   /** By lower-case name, with Latin-1 values. */
   readonly headers?: ReadonlyMap<string, string>
   readonly body?: ReplayableBody
@@ -208,7 +215,8 @@ async function attempt<T>(transfer: Transfer, address: Address, read: ReadRespon
   const { pool, calls } = requests
   const path = await untilAborted(requests, options, presign(transfer, address))
   const fields = new Map([['host', address], ...(request.headers ?? [])])
-  if (operation !== 'GetObject') fields.set('origin', ORIGIN).set('content-length', String(body?.sizeBytes ?? 0))
+  if (METHODS[operation] !== 'GET' && request.sign === undefined) fields.set('origin', ORIGIN)
+  if (METHODS[operation] !== 'GET') fields.set('content-length', String(body?.sizeBytes ?? 0))
   const hasBody = body !== undefined && body.sizeBytes > 0
   // Before `100 Continue`, the server reads the object's metadata. So a server without a quorum never gets the body.
   if (hasBody) fields.set('expect', '100-continue')
@@ -242,7 +250,9 @@ async function attempt<T>(transfer: Transfer, address: Address, read: ReadRespon
 }
 
 async function presign({ requests, request, options, silenceMs }: Transfer, host: Address): Promise<string> {
-  const { bucket, key, operation, uploadId = '', partNumber = 0, headers = [] } = request
+  const { bucket, key, operation, uploadId = '', partNumber = 0, headers = [], sign, parameters = {} } = request
+  if (sign !== undefined && operation === 'CreateMultipartUpload') throw tooOld('an upload in parts', '0.7.0')
+  if (sign !== undefined) return sign({ host, method: METHODS[operation], bucket, key, parameters })
   const metadata = Array.from(headers).flatMap(([name, value]) =>
     name.startsWith('x-amz-meta-') ? [{ name, value: fromLatin1(value) }] : [],
   )
@@ -298,8 +308,20 @@ async function sendBody(
   return { isWhole: true, md5: md5 && toHex(md5.digest()) }
 }
 
-/** Reads a response that is an XML document or empty. */
-export async function readText(connection: HttpConnection): Promise<string> {
+/** Sends a request whose response is an XML document or empty. */
+export function sendForXml(
+  requests: ObjectRequests,
+  request: ObjectRequest,
+  options: CallOptions,
+): Promise<{ readonly fields: ReadonlyMap<string, string>; readonly xml: string }> {
+  return send(requests, request, options, async ({ fields }, connection) => {
+    const xml = await readText(connection)
+    requests.pool.release(connection)
+    return { fields, xml }
+  })
+}
+
+async function readText(connection: HttpConnection): Promise<string> {
   const chunks: Uint8Array[] = []
   for (let sizeBytes = 0; sizeBytes < MAX_XML_BYTES;) {
     const chunk = await connection.read()

@@ -8,8 +8,7 @@ import { cancellable } from './cancellation.ts'
 import { elementText } from './errors.ts'
 import { conditionHeaders, storedHeaders, unquotedEtag, versionField } from './headers.ts'
 import {
-  readText,
-  send,
+  sendForXml,
   type ObjectName,
   type ObjectRequest,
   type ObjectRequests,
@@ -116,18 +115,10 @@ async function* partsOf(chunks: AsyncIterable<unknown>): AsyncGenerator<Part, un
   yield { bytes: buffer.subarray(0, usedBytes), isLast: true }
 }
 
-type UploadResponse = { readonly fields: ReadonlyMap<string, string>; readonly xml: string }
-
-function sendStep(
+const sendStep = (
   { requests, name, options }: Upload,
   request: Omit<ObjectRequest, keyof ObjectName>,
-): Promise<UploadResponse> {
-  return send(requests, { ...name, ...request }, options, async ({ fields }, connection) => {
-    const xml = await readText(connection)
-    requests.pool.release(connection)
-    return { fields, xml }
-  })
-}
+): ReturnType<typeof sendForXml> => sendForXml(requests, { ...name, ...request }, options)
 
 async function putWhole(upload: Upload, body: ReplayableBody): Promise<PutObjectResult> {
   // By this id a server recognizes its own write, which would otherwise fail the condition of a retry.

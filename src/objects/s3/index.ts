@@ -49,7 +49,7 @@ export { createRequestCounts, type RequestCounts, type RequestMetrics } from './
 export { percentDecoded, percentEncoded } from './percent-encoding.ts'
 export { digestsOf } from './digests.ts'
 export { isoDate, parseHttpDate } from '../../protocol/http/index.ts'
-export { signedFields, signedFormFields, type Signer } from './signer.ts'
+export { presignedPath, signedFields, signedFormFields, type Signer } from './signer.ts'
 export { readXml } from './xml.ts'
 
 export type S3Context = {

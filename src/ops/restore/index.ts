@@ -8,6 +8,7 @@
  */
 export { isComplete, previewObjects, restoreBucket } from './objects.ts'
 export type { ObjectsPlan, ObjectsSource, RestoredObjects } from './objects.ts'
+export { anyStatus } from './destination.ts'
 export { KIND_NAMES } from './plan.ts'
 export { spacesInSnapshot } from './saved-spaces.ts'
 export type { EtcdFileSummary, SavedSpaces, UseFile, WithScratchFile } from './saved-spaces.ts'

@@ -52,7 +52,7 @@ export const BUCKET_CLIENT_MUTANTS: readonly Mutant[] = [
       { file: 'src/objects/s3/browse-handlers.ts', text: "caller.name === 'root'", replacement: "caller.name !== ''" },
     ],
     test: {
-      file: 'src/client/objects/bucket.test.ts',
+      file: 'src/client/objects/bucket.long.test.ts',
       name: 'calls have the permissions that the user has at the time',
     },
   },
