@@ -42,22 +42,26 @@ export const anyStatus = ({ client, addresses }: Cluster): Promise<StatusRespons
   Promise.any(addresses.map(async (address) => client.status(address))).catch(throwFirst)
 
 async function levelOf(cluster: Cluster, file: SpaceBackup): Promise<ClusterLevel> {
-  const level = await restoreLevelOf(cluster, file)
-  return limitedQueueIn(file.queues) === undefined
-    ? level
-    : { ...level, lacksFlowControl: await lacksFlowControl(cluster) }
+  const status = await anyStatus(cluster)
+  const level = await restoreLevelOf(cluster, file, status)
+  const isLimited = limitedQueueIn(file.queues) !== undefined
+  return {
+    ...level,
+    ...(isLimited && { lacksFlowControl: await isBelow(cluster, LEVELS.flowControl, await anyStatus(cluster)) }),
+    ...(file.orderedQueue !== undefined && { lacksJobOrder: await isBelow(cluster, LEVELS.jobOrder, status) }),
+  }
 }
 
 /** Asks every server if the first says so, because it may lag. */
-async function lacksFlowControl(cluster: Cluster): Promise<boolean> {
-  const isBelow = ({ level = 0 }: StatusResponse): boolean => level < LEVELS.flowControl
-  if (!isBelow(await anyStatus(cluster))) return false
+async function isBelow(cluster: Cluster, needed: number, first: StatusResponse): Promise<boolean> {
+  const lacks = ({ level = 0 }: StatusResponse): boolean => level < needed
+  if (!lacks(first)) return false
   const responses = await Promise.allSettled(cluster.addresses.map(async (address) => cluster.client.status(address)))
-  return responses.every((response) => response.status === 'rejected' || isBelow(response.value))
+  return responses.every((response) => response.status === 'rejected' || lacks(response.value))
 }
 
-async function restoreLevelOf(cluster: Cluster, file: SpaceBackup): Promise<ClusterLevel> {
-  const { level = 0, knownLevel = 0 } = await anyStatus(cluster)
+async function restoreLevelOf(cluster: Cluster, file: SpaceBackup, status: StatusResponse): Promise<ClusterLevel> {
+  const { level = 0, knownLevel = 0 } = status
   const supported = Math.max(level, knownLevel) || undefined
   if (level >= LEVELS.restores) return { keepsRevisions: true, supported }
   // That server may lag, or a new cluster may be about to reach its level. A restore by value cannot be taken back.

@@ -24,6 +24,8 @@ export type SpaceRequest = {
   readonly hasAuth: boolean
   /** A queue of the backup that has limits or defaults. */
   readonly limitedQueue?: string | undefined
+  /** A queue of the backup that has a wide priority, a job at the front, or `keepDead`. */
+  readonly orderedQueue?: string | undefined
   readonly bumpRevision: number
   /** With several spaces, `bumpRevision` applies to the strong ones and is no error for the others. */
   readonly isOneOfSeveral: boolean
@@ -37,6 +39,8 @@ export type ClusterLevel = {
   readonly supported: number | undefined
   /** Whether the cluster is below the feature level `flowControl`. Found out only for a backup that needs it. */
   readonly lacksFlowControl?: boolean
+  /** The same for `jobOrder`. */
+  readonly lacksJobOrder?: boolean
 }
 
 /** The state of a space that accepts clients. */
@@ -100,11 +104,22 @@ export function planSpace(request: SpaceRequest, destination: Destination): Spac
   return unenforced === undefined ? plan : { type: 'refused', reason: unenforced }
 }
 
-/** Below their feature level, servers hand out a queue's jobs without its limits. */
+/** Below their feature level, servers hand out a queue's jobs without its limits, and out of order. */
 export function refusalOfLimits(
-  { name, limitedQueue, commandLine }: Pick<SpaceRequest, 'name' | 'limitedQueue' | 'commandLine'>,
+  {
+    name,
+    limitedQueue,
+    orderedQueue,
+    commandLine,
+  }: Pick<SpaceRequest, 'name' | 'limitedQueue' | 'orderedQueue' | 'commandLine'>,
   level: ClusterLevel | undefined,
 ): Failure | undefined {
+  if (orderedQueue !== undefined && level?.lacksJobOrder === true)
+    return refusal(
+      'unimplemented',
+      `the queue ${JSON.stringify(orderedQueue)} of ${name} has a priority beyond ±9, a job at the front or keepDead, which this cluster cannot enforce yet`,
+      `Upgrade all servers to 0.7.0 or newer, and finish that: ${commandLine('upgrade finish')}`,
+    )
   if (limitedQueue === undefined || level?.lacksFlowControl !== true) return undefined
   return refusal(
     'unimplemented',

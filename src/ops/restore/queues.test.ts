@@ -1,6 +1,6 @@
 /** Restores of queues that have limits, groups or delayed jobs. */
 import assert from 'node:assert/strict'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type JobQueue } from '../../client/index.ts'
 import { createSimCluster } from '../../lab/index.ts'
 import { previewOneSpace, restoreOneSpace } from './index.ts'
 import { operatorTest } from './operator.testkit.ts'
@@ -51,3 +51,61 @@ for (const feature of ['leaderLeases', 'restores'] as const)
       assert.equal((await restore.client.space('app').queue('q').settings()).concurrency, 1)
     },
   )
+
+operatorTest('a cluster below the level jobOrder refuses each option that it would ignore', async (operator) => {
+  const { it, client, save, open } = operator
+  const uses: Readonly<Record<string, (queue: JobQueue<unknown>) => Promise<unknown>>> = {
+    wide: async (queue) => queue.push(1, { priority: -10 }),
+    front: async (queue) => queue.push(1, { front: true }),
+    expiry: async (queue) => queue.configure({ keepDead: '1d' }),
+    schedule: async (queue) => queue.schedules.set('a', '@daily', 1, { priority: 10 }),
+    narrow: async (queue) => queue.push(1, { id: 'a', priority: 9 }),
+  }
+  for (const [name, use] of Object.entries(uses)) {
+    await client.spaces.create(name)
+    await use(client.space(name).queue('q'))
+  }
+  const saved = await open(await save())
+  const older = createSimCluster(it.simulation, 1, { beginsAsOlder: true }, [], 2)
+  await it.until('it has a leader', () => older.leader() !== undefined)
+  await it.completed<void>((done) => older.leader()?.running?.need('restores', Number.MAX_SAFE_INTEGER, done))
+  const { endpoints } = older
+  const restore = { ...saved, addresses: endpoints, client: connectClient(saved.world, { endpoints }) }
+  for (const name of ['wide', 'front', 'expiry', 'schedule'])
+    await assert.rejects(restoreOneSpace(restore, name), { code: 'unimplemented', message: /"q" .* beyond ±9/ })
+  assert.equal((await restore.client.spaces.list()).length, 1)
+  await restoreOneSpace(restore, 'narrow')
+  await restore.client.maintenance.finishUpgrade()
+  await restoreOneSpace(restore, 'wide')
+})
+
+for (const path of ['with revisions', 'by value'])
+  operatorTest(`a restore ${path} keeps places, values, dead jobs and schedules`, async ({ client, save, open }) => {
+    const name = path === 'by value' ? 'default' : 'app'
+    if (name === 'app') await client.spaces.create(name)
+    const queueIn = (): JobQueue<string> => (name === 'app' ? client.space(name) : client).queue('q')
+    const before = queueIn()
+    await before.configure({ batched: true, keepDead: '1d' })
+    await before.push('old')
+    const job = await before.take()
+    await job.setValue('dead')
+    await job.fail('no', { final: true })
+    await before.push('low', { priority: -300 })
+    await before.push('plain')
+    await before.push('old', { id: 'a' })
+    await before.push('replaced', { id: 'a', replace: true, front: true })
+    await before.promote(await before.push('promoted', { delayMs: 3_600_000, priority: 300 }))
+    await before.schedules.set('a', { everyMs: 1_000 }, 'tick', { priority: -400 })
+    const restore = await open(await save())
+    await (name === 'app' ? client.spaces.delete(name) : client.deleteRange({ prefix: '' }))
+    await restoreOneSpace(restore, name)
+
+    const after = queueIn()
+    const listed: (string | undefined)[] = []
+    for await (const { value } of after.list()) listed.push(value)
+    const inOrder = ['promoted', 'replaced', 'plain', 'low']
+    assert.deepEqual([listed, (await after.settings()).keepDead], [[...inOrder, 'dead'], '1d'])
+    const run: string[] = []
+    await new Promise<void>((done) => after.work(async ({ value }) => void (run.push(value) === 6 && done())))
+    assert.deepEqual(run, [...inOrder, 'tick', 'tick'])
+  })

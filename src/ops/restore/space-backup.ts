@@ -25,7 +25,7 @@ import {
   settingsInSharded,
 } from '../backup/formats/index.ts'
 import { hasMarkerAfter } from '../backup/index.ts'
-import { restrictedQueueOf, type RestrictedQueue } from './queues.ts'
+import { queueNeedingOrder, restrictedQueueOf, type RestrictedQueue } from './queues.ts'
 
 /** The replication factor and leader zone of each space's shards, by space name. */
 export type Catalogue = ReadonlyMap<string, readonly SpaceSettings[]>
@@ -44,6 +44,8 @@ export type SpaceBackup = {
   /** Collected only for a strong space. */
   readonly users: readonly UserOrRole[]
   readonly queues: readonly RestrictedQueue[]
+  /** A queue that needs the feature level `jobOrder`. */
+  readonly orderedQueue: string | undefined
   /**
    * The space's replication factor and leader zone. Undefined for the space `default`, and in backups from before
    * 0.5.0.
@@ -67,6 +69,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
   const catalogue = new Map<string, SpaceSettings[]>()
   let settings: SpaceBackup['settings']
   let shards: SavedShards | undefined
+  let orderedQueue: string | undefined
   let keys = 0
   let isPartial = false
   let size = UNKNOWN_SIZE
@@ -82,6 +85,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
       if (live?.type === 'pair') keys++
       const queue = live?.type === 'pair' ? restrictedQueueOf(live.pair) : undefined
       if (queue !== undefined) queues.push(queue)
+      if (live?.type === 'pair') orderedQueue ??= queueNeedingOrder(live.pair)
       size = withSizeIn(size, pair)
       const user = userOrRoleOf(pair.key, pair.value)
       if (user !== undefined) users.push(user)
@@ -100,6 +104,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
     shards,
     users,
     queues,
+    orderedQueue,
     settings,
     catalogue,
     size,

@@ -57,6 +57,7 @@ export function requestOf({ source, file, bumpRevision, commandLine, isOneOfSeve
     digest: digestOf(file),
     hasAuth: hasAuthEnabled(file.users),
     limitedQueue: limitedQueueIn(file.queues),
+    orderedQueue: file.orderedQueue,
     bumpRevision,
     isOneOfSeveral: isOneOfSeveral === true,
     commandLine,
@@ -108,7 +109,7 @@ async function reserveDespiteLevel(
   const { client, source, file } = restore
   if (file.kind !== 'strong' || level.keepsRevisions || denial !== undefined) return false
   // The plan refuses this, and must find nothing written.
-  if (level.lacksFlowControl === true) return false
+  if (level.lacksFlowControl === true || level.lacksJobOrder === true) return false
   try {
     await client.spaces.reserve(source.name, creationOptions(restore)).catch(ignoreExisting)
     return true

@@ -114,10 +114,14 @@ async function planSteps(
     keepsRevisions: true,
     supported: undefined,
     lacksFlowControl: (status.knownLevel ?? 0) < LEVELS.flowControl,
+    lacksJobOrder: (status.knownLevel ?? 0) < LEVELS.jobOrder,
   }
   const refusal =
     refusalOfCluster({ ...whole, steps: steps.length, home: backup }, earlier) ??
-    refusalOfLimits({ ...whole, name: 'default', limitedQueue: limitedQueueIn(home.queues) }, level)
+    refusalOfLimits(
+      { ...whole, name: 'default', limitedQueue: limitedQueueIn(home.queues), orderedQueue: home.orderedQueue },
+      level,
+    )
   if (refusal !== undefined) return { spaces: [], objects: undefined, refusal, lacksSpaces: false }
   const done = earlier?.done ?? 0
   const begun = earlier?.probe.type === 'restored' ? earlier.probe.progress.cluster : undefined
