@@ -288,6 +288,22 @@ const STORIES: Readonly<Record<string, TestBody>> = {
     for await (const { error } of queue.dead.list()) errors.push(error)
     return [seen[0], seen.toSorted(), errors, await queue.counts()]
   },
+  'a queue: replace, promote, a new value, a final failure, a listing and a schedule': async (client) => {
+    const queue = client.queue('queue/d', codecs.text)
+    for (const value of ['old', 'replaced']) await queue.push(value, { id: 'a', replace: true, delayMs: 3_600_000 })
+    await queue.promote('a')
+    const job = await queue.take()
+    await job.setValue(`${job.value}, changed`)
+    await job.fail('no', { final: true })
+    const listed: unknown[] = []
+    for await (const { state, value } of queue.list()) listed.push(state, value)
+    await queue.schedules.set('often', { everyMs: 1_000 }, 'tick')
+    const ticks = new Set<string>()
+    const worker = queue.work(async ({ id }) => void ticks.add(id))
+    await until(() => ticks.size >= 2)
+    await worker.stop()
+    return [listed, await queue.schedules.delete('often')]
+  },
 }
 
 const EXPECTED: Readonly<Record<string, unknown>> = {
@@ -333,6 +349,10 @@ const EXPECTED: Readonly<Record<string, unknown>> = {
     ['bad 1', 'bad 2', 'first 1', 'late 1', 'own 1'],
     ['it is bad'],
     { waiting: 0, active: 0, delayed: 0, dead: 1 },
+  ],
+  'a queue: replace, promote, a new value, a final failure, a listing and a schedule': [
+    ['dead', 'replaced, changed'],
+    true,
   ],
 }
 
@@ -410,5 +430,14 @@ describe('coordination', () => {
     for (const [name, body] of Object.entries(STORIES))
       test(name, async () => assert.deepEqual(await body(...pair, etcd.endpoints), EXPECTED[name]))
     test('shares a lock with etcdctl', { skip: missing('etcdctl') }, async () => besideEtcdctl(pair[0], etcd.endpoints))
+    test('refuses the queue options that need Skein’s servers', async () => {
+      const queue = pair[0].queue('queue/e')
+      const refused = { code: 'unimplemented' }
+      for (const options of [{ priority: 10 }, { front: true }]) {
+        await assert.rejects(queue.push(1, options), refused)
+        await assert.rejects(queue.schedules.set('a', '@daily', 1, options), refused)
+      }
+      await assert.rejects(queue.configure({ keepDead: '1d' }), refused)
+    })
   })
 })

@@ -175,6 +175,9 @@ clusterTest('keepDead expires dead jobs beside an idle worker, and an undo reviv
   assert.deepEqual([(await queue.counts()).dead, (await queue.settings()).keepDead], [1, '15s'])
   assert.notEqual(await clients[0].get('q/why/own'), undefined)
   await clients[0].undo({ prefix: 'q/', revision })
+  // A take may come at any moment of the undo, so the setting must be gone when the first dead job is back.
+  const { createRevision } = (await clients[0].range({ prefix: 'q/dead/' })).kvs[0] ?? assert.fail()
+  assert.equal((await clients[0].range({ key: 'q/settings', revision: createRevision })).count, 0)
   await simulation.sleep(3_000)
   assert.deepEqual([(await queue.counts()).dead, (await queue.settings()).keepDead], [71, undefined])
   await worker.stop()
@@ -212,3 +215,13 @@ clusterTest(
   },
   { beginsAsOlder: true },
 )
+
+inEveryDispatchMode('a requeued job with a new value stays before those of the same push', async (scene) => {
+  const queue = queueOf(scene.clients[0])
+  await queue.pushMany(numbers(4))
+  await (await queue.take()).complete()
+  const job = await queue.take()
+  await job.setValue('new')
+  await job.requeue()
+  for (const value of ['new', '2', '3']) assert.equal((await queue.take()).value, value)
+})
