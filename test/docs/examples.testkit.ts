@@ -126,6 +126,7 @@ export const LAB_EXAMPLES: Readonly<Record<string, Shown>> = {
 
 /** Examples that need another program or their own servers. Other tests run them, beside this file or in `test/integration/`. */
 export const TESTED_ELSEWHERE = [
+  'fan-out',
   'follow-the-sun',
   'from-bullmq',
   'from-redis',
