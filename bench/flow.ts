@@ -3,6 +3,7 @@
  * BullMQ on one Redis with `appendfsync always`, and on one PostgreSQL with fsync. Neither is replicated.
  */
 import { createPostgresBackend, Queue, withBackend, Worker } from 'bullmq'
+import { createSkeinBackend } from '../src/bullmq.ts'
 import type { FlowSettings, PushOptions } from '../src/client/index.ts'
 import { Skein } from '../src/index.ts'
 import { startPostgres } from '../test/support/postgres.testkit.ts'
@@ -109,6 +110,7 @@ export async function benchFlow(isSmoke: boolean): Promise<void> {
       skeinBroker(skein, 'groups', { groups: { concurrency: 1 } }, (n) => ({ group: `g${n % GROUPS}` })),
       skeinBroker(skein, 'options', {}, () => RETRIES),
       skeinBroker(single, 'options', {}, () => RETRIES),
+      bullmqBroker(withBackend(createSkeinBackend) as unknown as Backend, { endpoints: skein.endpoints }),
     ]
     const peerBrokers = [
       bullmqBroker({ Queue, Worker }, { host: '127.0.0.1', port: redis.port, maxRetriesPerRequest: null }),
@@ -120,13 +122,16 @@ export async function benchFlow(isSmoke: boolean): Promise<void> {
     const [own, peers] = [await Promise.all(ownBrokers.map(startLoad)), await Promise.all(peerBrokers.map(startLoad))]
     const rates = await measureRates(own, peers, isSmoke)
     for (const { stop } of [...own, ...peers]) await stop()
-    const [plain = 0, defaults = 0, groups = 0, options = 0, onOneServer = 0, onRedis = 0, onPostgres = 0] = rates
+    const [plain = 0, defaults = 0, groups = 0, options = 0, onOneServer = 0, adapted = 0] = rates
+    const [onRedis = 0, onPostgres = 0] = rates.slice(own.length)
     const rows = [
       ['`attempts: 3` as a default', defaults, 'a batched queue without options', plain],
       ['`attempts: 3` as a default', defaults, 'BullMQ on Redis', onRedis],
       ['`attempts: 3` on each push', options, 'BullMQ on Redis', onRedis],
       ['the same on one server', onOneServer, 'BullMQ on Redis, with equal guarantees', onRedis],
       ['1,000 ordered groups', groups, 'BullMQ on PostgreSQL, without groups', onPostgres],
+      ['BullMQ on Skein', adapted, 'BullMQ on PostgreSQL', onPostgres],
+      ['BullMQ on Skein', adapted, 'BullMQ on Redis', onRedis],
     ] as const
     console.log('| work | jobs a second | beside | jobs a second | ratio |\n| --- | --- | --- | --- | --- |')
     for (const [work, ours, peer, theirs] of rows)
