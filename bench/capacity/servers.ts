@@ -1,6 +1,8 @@
 /** The three servers of a capacity run: their restart and replacement, their memory, and their elections. */
 import { existsSync, readFileSync } from 'node:fs'
+import { connect } from 'node:http2'
 import { join } from 'node:path'
+import { json } from 'node:stream/consumers'
 import type { Client } from '../../src/index.ts'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 import { EVENT_HISTORY_PATH, type EventHistoryResponse } from '../../src/protocol/wire/index.ts'
@@ -56,8 +58,20 @@ const countSpaces = (ranges: string): number =>
     return sum + last - first + 1
   }, 0)
 
+/** Servers serve their history only over HTTP/2. */
+async function historyOf(endpoint: string): Promise<EventHistoryResponse> {
+  const session = connect(`http://${endpoint}`)
+  // The request fails with the same error.
+  session.on('error', () => undefined)
+  try {
+    return (await json(session.request({ ':path': EVENT_HISTORY_PATH }))) as EventHistoryResponse
+  } finally {
+    session.close()
+  }
+}
+
 async function electionsAt(endpoint: string, directory: string, name: string): Promise<number> {
-  const { events } = (await (await fetch(`http://${endpoint}${EVENT_HISTORY_PATH}`)).json()) as EventHistoryResponse
+  const { events } = await historyOf(endpoint)
   const deposed = events.map((event) => (event.by === name && event.type === 'ends' ? countSpaces(event.spaces) : 0))
   const log = readFileSync(join(directory, name, 'server.log'), 'utf8')
   const transfers = log.match(/leader-moves.*success"?[=:] ?true/g)?.length ?? 0
