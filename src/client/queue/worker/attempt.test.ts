@@ -71,6 +71,11 @@ test('what is written and reported when store and handler disagree', () => {
     'start requeue ok return': 'requeue operations-dropped',
     'start complete return ok': 'complete operations-dropped',
     'start complete timeout transient ok': 'complete fail failed failure-recorded',
+    'start complete ok throw': 'complete threw-late',
+    'start requeue ok throw': 'requeue threw-late',
+    'start expire throw': 'threw-late',
+    'start fail ok': 'fail failure-recorded',
+    'fail ok': 'fail',
     'decline start ok': 'requeue',
   }
   for (const [events, expected] of Object.entries(transcripts)) {

@@ -62,6 +62,8 @@ export type AttemptEvent =
 /** What the worker reports to the application. */
 export type AttemptNotice =
   | { readonly type: 'failed' | 'completion-delayed'; readonly error: unknown }
+  /** The handler has thrown after the attempt ended, so the store keeps no record of it. */
+  | { readonly type: 'threw-late'; readonly error: unknown }
   | { readonly type: 'failure-recorded'; readonly error: unknown; readonly isDead: boolean }
   | { readonly type: 'failure-unrecorded'; readonly error: unknown; readonly rejection: unknown }
   | { readonly type: 'lost' | 'operations-dropped' }
@@ -121,7 +123,7 @@ function commit(handler: HandlerState, ending: Ending, ...before: AttemptEffect[
 
 /** Reports a handler's outcome that comes after the application has ended the attempt itself. */
 function unused(ending: Ending | undefined): AttemptEffect[] {
-  if (ending?.type === 'fail') return [{ type: 'failed', error: ending.error }]
+  if (ending?.type === 'fail') return [{ type: 'threw-late', error: ending.error }]
   return ending?.type === 'complete' && ending.operations.length > 0 ? [{ type: 'operations-dropped' }] : []
 }
 
@@ -176,11 +178,13 @@ function onCommitted(state: AttemptState, isDead: boolean): Transition {
     by: 'application',
     handler: ending.type === 'complete' ? handler : aborted(handler),
   } as const
-  if (state.type === 'requested') return [own, disown, ...unused(state.fallback)]
+  const recorded: AttemptEffect[] =
+    ending.type === 'fail' ? [{ type: 'failure-recorded', error: ending.error, isDead }] : []
+  // The caller of `take` has seen its own failure, but nobody watches a worker's handler.
+  if (state.type === 'requested')
+    return [own, disown, ...(handler === 'none' ? [] : recorded), ...unused(state.fallback)]
   if (handler === 'running') return [own, disown]
-  const ended = { type: 'ended', by: 'worker', handler } as const
-  if (ending.type !== 'fail') return [ended, disown]
-  return [ended, disown, { type: 'failure-recorded', error: ending.error, isDead }]
+  return [{ type: 'ended', by: 'worker', handler }, disown, ...recorded]
 }
 
 function onRejected(state: AttemptState, { kind, error }: EventOf<'rejected'>): Transition {

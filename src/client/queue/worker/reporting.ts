@@ -9,6 +9,7 @@ import type { AttemptNotice } from './attempt.ts'
 export function errorOf({ job }: Claim, notice: AttemptNotice): { readonly error: unknown } | undefined {
   switch (notice.type) {
     case 'failed':
+    case 'threw-late':
       return notice
     case 'failure-unrecorded':
       return { error: notice.rejection }
@@ -30,9 +31,12 @@ export function errorOf({ job }: Claim, notice: AttemptNotice): { readonly error
 export function warnOf({ warnings }: Session, claim: Claim, notice: AttemptNotice): void {
   if (notice.type === 'lost' || notice.type === 'operations-dropped')
     return warnings.dropped.report(new Error(messageOf(errorOf(claim, notice)?.error)))
-  if (notice.type !== 'failure-recorded' && notice.type !== 'failure-unrecorded') return undefined
+  if (notice.type !== 'failure-recorded' && notice.type !== 'failure-unrecorded' && notice.type !== 'threw-late')
+    return undefined
   const { error, cause } = describeThrown(notice.error)
   const summary = `${claim.job.key}: ${error}${cause === undefined ? '' : ` (${cause})`}`
+  if (notice.type === 'threw-late')
+    return warnings.failed.report(new Error(`${summary}. The attempt had already ended, so this is not recorded.`))
   if (notice.type === 'failure-recorded' && notice.isDead) return warnings.dead.report(new Error(summary))
   const next =
     notice.type === 'failure-recorded'
