@@ -19,7 +19,7 @@ import {
 } from '../platform/base/index.ts'
 import { toBytes } from './bytes.ts'
 import type { WarnOnce } from './pitfalls.ts'
-import { differences, lacksFields, repeatedTransforms, type Validate } from './schema-round-trip.ts'
+import { differences, lacksFields, repeatedTransforms, scalarsOf, type Validate } from './schema-round-trip.ts'
 import { validatorOf, type StandardSchema } from './standard-schema.ts'
 
 /**
@@ -95,15 +95,19 @@ export function checkWriteBack<T>(
   const stored = decodeJson(read.bytes)
   const [before, after] = [JSON.stringify(stored), text(encodeValue(codec, read.keyBytes, value))]
   const [oldOutput, newOutput] = [validate(JSON.parse(before)), validate(JSON.parse(after))]
-  const repeated = [
-    ...repeatedTransforms(validate, before, oldOutput),
-    ...repeatedTransforms(validate, after, newOutput),
-  ]
+  const oldRepeated = repeatedTransforms(validate, before, oldOutput)
+  const repeated = [...oldRepeated, ...repeatedTransforms(validate, after, newOutput)]
   const readsDifferently = repeated.length > 0 ? differences(newOutput, value) : undefined
   const transformed = repeated.filter((path) => readsDifferently?.has(path) === true)
   // A field that the caller has set may be new input, which is transformed once.
   const setByCaller = transformed.length > 0 ? differences(oldOutput, value) : undefined
-  if (transformed.some((path) => setByCaller?.has(path) === false)) {
+  const hasMovedOutput = (): boolean => {
+    const [old, now] = [scalarsOf(oldOutput), scalarsOf(value)]
+    const outputs = new Set(oldRepeated.map((path) => old.get(path)))
+    return transformed.some((path) => now.has(path) && outputs.has(now.get(path)))
+  }
+  // Sorting or filtering a list moves the schema's output to other paths, where it only looks new.
+  if (transformed.some((path) => setByCaller?.has(path) === false) || (transformed.length > 0 && hasMovedOutput())) {
     const key = text(read.keyBytes)
     const refusal = failure('codec-failed', `cannot update ${JSON.stringify(key)}: ${NOT_IDEMPOTENT}`, {
       key,

@@ -165,3 +165,11 @@ clusterTest(
     assert.match(warnings.join(), /transform-repeats: update/)
   },
 )
+
+clusterTest('update refuses to repeat a transform on items that it moves', async ({ clients: [client] }) => {
+  const prices = client.with({ codec: codecs.json(z.array(z.number().transform((euros) => euros * 100))) })
+  await prices.put('list', [1, 2])
+  for (const move of [(list: number[] = []) => list.slice(1), (list: number[] = []) => list.toReversed()])
+    await assert.rejects(prices.update('list', move), { code: 'codec-failed' })
+  assert.deepEqual((await prices.get('list'))?.value, [100, 200])
+})
