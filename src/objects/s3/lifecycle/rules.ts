@@ -8,7 +8,7 @@ import { s3Error, type S3Error } from '../errors.ts'
 import { parseBasicDate } from '../../../protocol/http/index.ts'
 import { childOf, readXml, type Element } from '../xml.ts'
 import { conditionsOf, isUnreadable, prefixesOf } from './filter.ts'
-import { parseCount } from '../scalars.ts'
+import { isTrue, parseCount } from '../scalars.ts'
 
 export type LifecycleRule = {
   readonly id: string
@@ -57,7 +57,7 @@ export function ruleOf(element: Element): Result<LifecycleRule, S3Error> {
   const expiration = childOf(element, 'Expiration')
   const old = childOf(element, 'NoncurrentVersionExpiration')
   const [days, date] = [textOf(expiration, 'Days'), textOf(expiration, 'Date')]
-  const expiresMarkers = textOf(expiration, 'ExpiredObjectDeleteMarker') === 'true'
+  const expiresMarkers = isTrue(textOf(expiration, 'ExpiredObjectDeleteMarker'))
   if ([days, date, expiresMarkers || undefined].filter((value) => value !== undefined).length > 1)
     return malformed('An Expiration must have exactly one of Days, a Date, or ExpiredObjectDeleteMarker.')
   const [noncurrentDays, newerNoncurrentVersions] = [
