@@ -106,8 +106,8 @@ function checkTxn(request: TxnRequest, maxOps: number, budget: { left: number })
   if (ops > maxOps || budget.left < 0) {
     const text =
       ops > maxOps
-        ? `the transaction has ${ops} conditions or operations in one list, and at most ${maxOps} are allowed: split it`
-        : 'the transaction and those nested in it have too many operations: split it'
+        ? `the transaction has ${ops} conditions or ${PHRASE.operationListTooLong}, and at most ${maxOps} are allowed: split it`
+        : `the transaction and those nested in it have ${PHRASE.tooManyOperations}: split it`
     return failure('invalid-request', text, { etcd: 'ErrTooManyOps' })
   }
   for (const compare of request.compare) {

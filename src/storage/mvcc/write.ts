@@ -4,7 +4,7 @@
  * caller must call `undo`. Source: etcd 3.4 `mvcc/kvstore_txn.go`, `etcdserver/apply.go`.
  */
 import type { Failure, Result, SpaceId } from '../../platform/base/index.ts'
-import { EMPTY, err, failure, invariant, labChecksEnabled, ok } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, invariant, labChecksEnabled, ok, PHRASE } from '../../platform/base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
 import type { DeleteRangeRequest, KeyValue, PutRequest, RangeRequest } from '../../protocol/etcd/index.ts'
 import { encodeDeleteRangeBody, encodePrevKvs, encodePutBody } from '../../protocol/etcd/index.ts'
@@ -374,7 +374,7 @@ function isLarge(stored: Uint8Array): boolean {
 }
 
 export function keyNotFound(): Failure {
-  const text = 'ignore_value or ignore_lease is set and the key does not exist'
+  const text = `ignore_value or ignore_lease is set and ${PHRASE.missingKey}`
   return failure('invalid-request', text, { etcd: 'ErrKeyNotFound' })
 }
 

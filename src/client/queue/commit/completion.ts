@@ -1,5 +1,5 @@
 /** The transaction that completes jobs: it removes them, keeps their records, and commits their handlers' operations. */
-import { EMPTY, fromHex, SkeinError, text } from '../../../platform/base/index.ts'
+import { EMPTY, fromHex, PHRASE, SkeinError, text } from '../../../platform/base/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import type { Lease } from '../../lease-types.ts'
 import { isTransient } from '../../wait-scope.ts'
@@ -128,10 +128,11 @@ export function explainMalformed({ operations }: Completion, error: unknown): Sk
   const isOverflow = error instanceof RangeError
   if (!isOverflow && !hasCode(error, 'invalid-request', 'request-too-large')) return undefined
   const { code = 'invalid-request', message: cause } = error as Partial<SkeinError> & Error
+  const mentions = (...phrases: readonly string[]): boolean => phrases.some((phrase) => cause.includes(phrase))
   // The key that `ignoreValue` or `ignoreLease` needs may exist at the next attempt.
-  if (/key not found|key does not exist/.test(cause)) return undefined
+  if (mentions(PHRASE.missingKey, PHRASE.etcdMissingKey)) return undefined
   const isOversized =
-    isOverflow || code === 'request-too-large' || /too many operations|operations in one list/.test(cause)
+    isOverflow || code === 'request-too-large' || mentions(PHRASE.tooManyOperations, PHRASE.operationListTooLong)
   const readable = cause.replace(/key 0x((?:[0-9a-f]{2})+)/, (_, hex: string) => `key ${text(fromHex(hex) ?? EMPTY)}`)
   const problem = isOversized
     ? 'exceed one transaction, which has room for 120 and 1.5 MiB'
