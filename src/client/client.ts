@@ -34,7 +34,7 @@ import { createServerCalls } from './server-calls.ts'
 import { createBucketCalls } from './buckets.ts'
 import { openBucket } from './objects/bucket.ts'
 import { createObjectRequests } from './objects/requests.ts'
-import { createSpaceCalls, inSpace } from './spaces.ts'
+import { createSpaceCalls, inSpace, spaceOf } from './spaces.ts'
 import { createForeignLeases } from './leases/foreign-leases.ts'
 import { createTtlLeases, type TtlLeases } from './leases/ttl-leases.ts'
 import type { Client } from './interface.ts'
@@ -137,7 +137,7 @@ export function createCore(world: World, options: ClientOptions): Core {
   const { clock, random, warn, zone, normalizeStack } = world
   const warnThrottled = throttleWarnings(warn)
   const warnOnce = createWarnOnce(warn)
-  const views = { pause: createConflictBackoff(world), warn: warnThrottled, warnOnce }
+  const views = { pause: createConflictBackoff(world), warn: warnThrottled, warnOnce, space: spaceOf(options.metadata) }
   const environment = {
     clock,
     random,
@@ -151,7 +151,7 @@ export function createCore(world: World, options: ClientOptions): Core {
   const client: CoreCalls = {
     ...leases.calls,
     ...createMemberCalls(call),
-    ...createKeyCalls(call, { ttlLeases, foreignLeases }, warnOnce, () => client),
+    ...createKeyCalls(call, { ttlLeases, foreignLeases }, views, () => client),
     undo: async (given) => undo({ call, client, pinHistory: leases.pinHistory, warn: warnThrottled }, given),
     with: (view) => createView({ ...views, client }, scopeOf(view)),
     ...createServerCalls(calls),

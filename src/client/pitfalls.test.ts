@@ -133,3 +133,32 @@ clusterTest('deprecated names do what the current ones do', async ({ clients: [c
   assert.deepEqual(await client.buckets.files('photos'), await client.buckets.listObjects('photos'))
   assert.match(await client.buckets.address('photos', 'cat', 'localhost'), /^\/photos\/cat\?/)
 })
+
+clusterTest(
+  'an operation or condition never acts on another space in silence',
+  async ({ clients: [client], warnings }) => {
+    await client.spaces.create('other')
+    const other = client.space('other')
+    const [here, there] = [client.with<number>({}), other.with<number>({})]
+    await here.put('key', 1)
+    const refusal = { code: 'invalid-request', message: /cannot span spaces: this one is in default, .* from other/ }
+    await assert.rejects(client.txn().do(there.op.delete('key')).commit(), refusal)
+    await assert.rejects(client.txn().if(there.when('key').exists()).commit(), refusal)
+    await assert.rejects(
+      client
+        .txn()
+        .do(other.txn().do(there.op.delete('key')).nested())
+        .commit(),
+      refusal,
+    )
+
+    const jobs = client.queue('jobs', codecs.text)
+    await jobs.push('job')
+    const error = await new Promise((onError) => void jobs.work(async () => there.op.delete('key'), { onError }))
+    assert.match(String(error), refusal.message)
+    assert.equal((await here.get('key'))?.value, 1)
+
+    await other.txn().do(here.op.put('key', 2)).commit()
+    assert.deepEqual(codesOf(warnings), ['wrong-space'])
+  },
+)

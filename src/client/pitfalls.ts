@@ -26,6 +26,10 @@ const PITFALLS = {
     'operation-dropped',
     'a transaction was committed without an if(), do() or else() that was called on it: they return a new transaction, so commit that one',
   ],
+  foreignSpace: [
+    'wrong-space',
+    'a transaction has an operation or condition from the space default, which acts on the transaction’s own space: build it with a view of that space',
+  ],
   putIgnoresLease: ['option-ignored', 'put ignores lease when it has ttlSeconds: pass only one of them'],
   operationIgnoresTtl: [
     'option-ignored',

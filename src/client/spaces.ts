@@ -365,3 +365,8 @@ export function inSpace(
   const others = Object.entries(metadata ?? {}).filter(([key]) => key.toLowerCase() !== SPACE_METADATA)
   return { ...Object.fromEntries(others), [SPACE_METADATA]: name }
 }
+
+/** The space to which this gRPC metadata addresses calls. */
+export function spaceOf(metadata: Readonly<Record<string, string>> = {}): string {
+  return Object.entries(metadata).find(([key]) => key.toLowerCase() === SPACE_METADATA)?.[1] ?? 'default'
+}

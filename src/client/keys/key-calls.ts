@@ -24,11 +24,10 @@ import { checkDeletedRange } from './deleted-range.ts'
 import { writeMany } from './bulk.ts'
 import { commitWithLeases, keepingTtl, putResponseIn } from './expiring-puts.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
-import type { WarnOnce } from '../pitfalls.ts'
 import { createHistory, readBounds } from './history.ts'
 import { createScan } from './scan.ts'
 import { touch, type LeaseCaches } from './touch.ts'
-import { createTransaction } from './transaction.ts'
+import { createTransaction, type SpaceContext } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { WriteResponse } from '../types.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
@@ -36,7 +35,7 @@ import { encodeWritableName } from '../well-formed-names.ts'
 export function createKeyCalls(
   call: Call,
   leases: LeaseCaches,
-  warnOnce: WarnOnce,
+  context: SpaceContext,
   clientOf: () => KeyCalls,
 ): KeyCalls {
   const range: KeyCalls['range'] = async (request, options) => {
@@ -67,7 +66,7 @@ export function createKeyCalls(
     async put(key, value, options) {
       const { ttlSeconds, ...others } = options ?? {}
       if (ttlSeconds !== undefined) {
-        if (leaseId(others.lease ?? undefined) !== 0n) warnOnce('putIgnoresLease')
+        if (leaseId(others.lease ?? undefined) !== 0n) context.warnOnce('putIgnoresLease')
         return leases.ttlLeases.withLease(ttlSeconds, async (lease) => clientOf().put(key, value, { ...others, lease }))
       }
       const request = {
@@ -92,7 +91,7 @@ export function createKeyCalls(
       return (await deleteRange({ key }, options)).deleted > 0
     },
     deleteRange,
-    txn: transactionsOf(call, leases.ttlLeases, warnOnce),
+    txn: transactionsOf(call, leases.ttlLeases, context),
     async compact(revision, options) {
       const message = COMPACTION_REQUEST.encode({ revision, physical: options?.physical ?? false })
       const rpc = { path: '/etcdserverpb.KV/Compact', message, writes: true, decode: COMPACTION_RESPONSE.decode }
@@ -102,7 +101,7 @@ export function createKeyCalls(
 }
 
 /** `txn()` returns a builder; `txn(request)` commits a raw etcd `TxnRequest`. */
-function transactionsOf(call: Call, ttlLeases: TtlLeases, warnOnce: WarnOnce): KeyCalls['txn'] {
+function transactionsOf(call: Call, ttlLeases: TtlLeases, context: SpaceContext): KeyCalls['txn'] {
   const send = (request: TxnRequest, options: CallOptions | undefined): Promise<TxnResponse> => {
     const isOwn = takesJobs(request) || usesBatches(request)
     const message = isOwn ? DO_REQUEST.encode(request) : TXN_REQUEST.encode(request)
@@ -119,7 +118,7 @@ function transactionsOf(call: Call, ttlLeases: TtlLeases, warnOnce: WarnOnce): K
     return written(await commit(withBytes(request), options))
   }
   return ((request?: TxnRequest, options?: CallOptions) =>
-    request === undefined ? createTransaction(commit, warnOnce) : commitGiven(request, options)) as KeyCalls['txn']
+    request === undefined ? createTransaction(commit, context) : commitGiven(request, options)) as KeyCalls['txn']
 }
 
 /** Validates the keys of puts, which callers may pass as strings although the type says bytes. */

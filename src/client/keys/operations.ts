@@ -9,7 +9,7 @@ import { leaseId, type LeaseName } from '../lease-types.ts'
 import { checkTtl, type TtlOptions } from '../leases/ttl-leases.ts'
 import type { WarnOnce } from '../pitfalls.ts'
 import { keepingTtl, putResponseIn, type ExpiringPut } from './expiring-puts.ts'
-import { expected, type Operation } from './transaction.ts'
+import { expected, type Operation, type SpaceContext } from './transaction.ts'
 
 /** A key range in a view: a `prefix`, or `from` (inclusive) to `to` (exclusive). `{}` is the whole view. */
 export type ViewRange = {
@@ -67,9 +67,10 @@ export type Naming = {
   readonly intervalOf: (range: ViewRange) => Interval
 }
 
-export function createOperations<T>(codec: Codec<T>, naming: Naming, warnOnce: WarnOnce): Operations<T> {
+export function createOperations<T>(codec: Codec<T>, naming: Naming, { space, warnOnce }: SpaceContext): Operations<T> {
   const entry = (kv: KeyValue): Entry<T> => entryOf(codec, naming.prefix.length, kv)
   const deletion = (interval: Interval, options: DeleteOptions = {}): Operation<Deletion<T>> => ({
+    space,
     request: { type: 'deleteRange', deleteRange: { ...interval, prevKv: options.previous ?? false } },
     read(response) {
       const { deleted, prevKvs } = expected(response, 'deleteRange').deleteRange
@@ -81,13 +82,15 @@ export function createOperations<T>(codec: Codec<T>, naming: Naming, warnOnce: W
       const put = withTtl(putRequest(codec, naming.newKeyOf(key), value, options), options?.ttlSeconds, warnOnce)
       const resultOf = ({ prevKv }: PutResponse) => ({ previous: prevKv && entry(prevKv) })
       if (options?.keepTtl !== true)
-        return { request: { type: 'put', put }, read: (response) => resultOf(expected(response, 'put').put) }
+        return { space, request: { type: 'put', put }, read: (response) => resultOf(expected(response, 'put').put) }
       return {
+        space,
         request: { type: 'txn', txn: keepingTtl(put) },
         read: (response) => resultOf(putResponseIn(expected(response, 'txn').txn)),
       }
     },
     get: (key) => ({
+      space,
       request: { type: 'range', range: { ...RANGE_DEFAULTS, key: naming.keyOf(key) } },
       read(response) {
         const [kv] = expected(response, 'range').range.kvs
@@ -95,6 +98,7 @@ export function createOperations<T>(codec: Codec<T>, naming: Naming, warnOnce: W
       },
     }),
     list: (range = {}) => ({
+      space,
       request: {
         type: 'range',
         range: {

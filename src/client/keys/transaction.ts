@@ -17,6 +17,8 @@ import type { CallOptions } from '../rpc/index.ts'
 export type Comparison = {
   /** The compare as etcd's message. */
   readonly compare: Compare
+  /** The space of the view that built it. @internal */
+  readonly space?: string | undefined
 }
 
 /** A transaction operation with result type `R`, built by `view.op`. */
@@ -25,6 +27,8 @@ export type Operation<R> = {
   readonly request: RequestOp
   /** Converts the operation's response to its result. */
   readonly read: (response: ResponseOp | undefined) => R
+  /** The space of the view that built it. @internal */
+  readonly space?: string | undefined
 }
 
 /** The tuple of the results of a tuple of operations. */
@@ -91,18 +95,22 @@ type Steps = {
   readonly otherwise: readonly Operation<unknown>[]
 }
 
-export function createTransaction(call: TxnCall, warnOnce: WarnOnce): Transaction {
-  return transactionOf({ call, warnOnce }, { compare: [], done: [], otherwise: [] }, () => undefined) as Transaction
+/** The space in which views and transactions work, and where their warnings go. */
+export type SpaceContext = { readonly space: string; readonly warnOnce: WarnOnce }
+
+export function createTransaction(call: TxnCall, { space, warnOnce }: SpaceContext): Transaction {
+  const host = { call, space, warnOnce }
+  return transactionOf(host, { compare: [], done: [], otherwise: [] }, () => undefined) as Transaction
 }
 
 const IS_COMMITTED: unique symbol = Symbol('isCommitted')
 type Tracked = { readonly [IS_COMMITTED]: () => boolean }
 
-type TransactionHost = { readonly call: TxnCall; readonly warnOnce: WarnOnce }
+type TransactionHost = SpaceContext & { readonly call: TxnCall }
 
 /** `onUse` is called when this transaction, or one that was built from it, is committed or nested. */
 function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): Transaction<unknown, unknown> {
-  const { call, warnOnce } = host
+  const { call, space, warnOnce } = host
   const request: TxnRequest = {
     compare: steps.compare.map(({ compare }) => compare),
     success: steps.done.map(requestOf),
@@ -124,6 +132,7 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
   }
   let isCommitted = false
   const use = (): void => {
+    for (const parts of [steps.compare, steps.done, steps.otherwise]) for (const part of parts) checkSpace(host, part)
     if (isExtended && !isExtensionUsed) warnOnce('discardedStep')
     onUse()
   }
@@ -139,7 +148,7 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
     },
     nested() {
       use()
-      return { request: { type: 'txn', txn: request }, read: (response) => read(expected(response, 'txn').txn) }
+      return { request: { type: 'txn', txn: request }, read: (response) => read(expected(response, 'txn').txn), space }
     },
     async commit(options) {
       use()
@@ -159,6 +168,17 @@ export function uncommittedOperation(given: object): Operation<unknown> | undefi
   } catch {
     return undefined
   }
+}
+
+/**
+ * A step from another space would act on this space's key of the same name. The space `default` only warns, because a
+ * program may use its views to build the steps of any space.
+ */
+function checkSpace({ space, warnOnce }: SpaceContext, { space: origin }: Comparison | Operation<unknown>): void {
+  if (origin === undefined || origin === space) return
+  if (origin === 'default') return warnOnce('foreignSpace')
+  const message = `a transaction cannot span spaces: this one is in ${space}, and has an operation or condition from ${origin}`
+  refuse('invalid-request', message)
 }
 
 function dropsAny(before: readonly Operation<unknown>[], after: readonly Operation<unknown>[]): boolean {
@@ -246,9 +266,10 @@ export interface When<T> {
   readonly lease: Relations<bigint>
 }
 
-export function when<T>(codec: Codec<T>, key: Uint8Array): When<T> {
+export function when<T>(codec: Codec<T>, key: Uint8Array, space?: string): When<T> {
   const compare = (result: number, target: number, operand: Compare['operand']): Comparison => ({
     compare: { result, key, rangeEnd: EMPTY, target, operand },
+    space,
   })
   const relations = <V>(target: number, operandOf: (value: V) => Compare['operand']): Relations<V> => ({
     equals: (value) => compare(COMPARE_RESULT.equal, target, operandOf(value)),

@@ -17,9 +17,8 @@ import {
 } from '../rpc/index.ts'
 import { createKeyCalls } from '../keys/key-calls.ts'
 import type { KeyCalls } from '../keys/key-types.ts'
-import { createTransaction } from '../keys/transaction.ts'
+import { createTransaction, type SpaceContext } from '../keys/transaction.ts'
 import { leaseId } from '../lease-types.ts'
-import type { WarnOnce } from '../pitfalls.ts'
 import type { Watch, WatchOptions } from '../types.ts'
 import { openWatch } from '../watches/watch.ts'
 import { isWrongShard, redirectIn } from './redirects.ts'
@@ -52,7 +51,7 @@ export function createRouting(
   calls: Calls,
   map: ShardMap,
   onCall: ClientOptions['onCall'],
-  warnOnce: WarnOnce,
+  context: SpaceContext,
 ): Routing {
   const opened = new Map<string, OpenShard>()
 
@@ -60,7 +59,7 @@ export function createRouting(
     const cached = opened.get(shard.name)
     if (cached !== undefined) return cached
     const own = withCallReports(callsOfShard(calls, shard.name, map.rolesOf(shard.name)), onCall)
-    const keys: KeyCalls = createKeyCalls(own.call, NO_LEASES, warnOnce, () => keys)
+    const keys: KeyCalls = createKeyCalls(own.call, NO_LEASES, context, () => keys)
     const created = { calls: own, keys, watches: createWatchStreams(streamServersOf(own, true)) }
     opened.set(shard.name, created)
     return created
@@ -117,7 +116,7 @@ export function createRouting(
       txn: ((given, options) => {
         const commit: Parameters<typeof createTransaction>[0] = async (request, callOptions) =>
           at(keysOfTransaction(request), callOptions, async (keys, left) => keys.txn(request, left))
-        return given === undefined ? createTransaction(commit, warnOnce) : commit(withBytes(given), options)
+        return given === undefined ? createTransaction(commit, context) : commit(withBytes(given), options)
       }) as KeyCalls['txn'],
     },
     close() {

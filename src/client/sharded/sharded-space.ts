@@ -111,7 +111,7 @@ export type OpenedShardedSpace = { readonly space: ShardedSpace; readonly close:
 export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptions['onCall']): OpenedShardedSpace {
   const map = createShardMap(calls, name)
   const warnOnce = createWarnOnce(calls.world.warn)
-  const routing = createRouting(calls, map, onCall, warnOnce)
+  const routing = createRouting(calls, map, onCall, { space: name, warnOnce })
   const context = { calls, map, routing }
   const onClose = new Set([routing.close])
   const dependencies = {
@@ -119,6 +119,7 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
     pause: createConflictBackoff(calls.world),
     warn: throttleWarnings(calls.world.warn),
     warnOnce,
+    space: name,
   }
 
   const root: ViewScope<unknown> = scopeOf({ codec: codecs.text })
@@ -134,7 +135,10 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
       ...inPartition,
       txn(options) {
         if (options?.acrossPartitions !== true) return inPartition.txn()
-        return createTransaction(async (request, given) => commitAcrossPartitions(context, request, given), warnOnce)
+        return createTransaction(
+          async (request, given) => commitAcrossPartitions(context, request, given),
+          dependencies,
+        )
       },
       async getMany(keys, options) {
         if (options?.acrossPartitions !== true) return inPartition.getMany(keys, options)

@@ -50,17 +50,18 @@ export type PartitionView<T> = Pick<
 type PartitionViewDependencies = FollowDependencies & {
   readonly client: Pick<KeyCalls, 'range' | 'put' | 'deleteRange' | 'txn'>
   readonly warnOnce: WarnOnce
+  readonly space: string
 }
 
 export function createPartitionView<T>(
-  { client, pause, warn, warnOnce }: PartitionViewDependencies,
+  { client, pause, warn, warnOnce, space }: PartitionViewDependencies,
   of: ViewScope<T>,
 ): PartitionView<T> {
   const codec = checkedCodec('a view', of.codec, warn)
   const { naming } = of
   const { keyOf, newKeyOf, intervalOf, prefix } = naming
   const entry = (kv: KeyValue): Entry<T> => entryOf(codec, prefix.length, kv)
-  const op = createOperations(codec, naming, warnOnce)
+  const op = createOperations(codec, naming, { space, warnOnce })
 
   const view: PartitionView<T> = {
     async get(key, options) {
@@ -109,7 +110,7 @@ export function createPartitionView<T>(
         await pause(attempt)
       }
     },
-    when: (key) => when(codec, keyOf(key)),
+    when: (key) => when(codec, keyOf(key), space),
     op,
     txn: () => client.txn(),
   }
