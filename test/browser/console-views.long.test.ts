@@ -111,6 +111,51 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     await isSound(tab)
   })
 
+  test('an operator sees schedules and dead jobs, and runs or cancels a delayed job', async () => {
+    const { client, opened } = stage
+    const name = 'subscriptionrenewalreminders'
+    const queue = client.queue(name, codecs.text)
+    await queue.configure({ keepDone: '1d' })
+    for (const id of ['a', 'b']) {
+      await queue.push(`done ${id}`, { id })
+      await (await queue.take()).complete()
+    }
+    await queue.push('to nobody', { attempts: 1 })
+    await (await queue.take()).fail(new Error('no such address'))
+    for (const id of ['soon', 'unwanted']) await queue.push(id, { id, delayMs: 86_400_000 })
+    await queue.schedules.set(MARKUP, { cron: '0 9 1 1 *', zone: 'Europe/Berlin' }, 'x')
+
+    const tab = await opened('')
+    const { page } = tab
+    await page.getByRole('link', { name: `1 job in ${name}` }).click()
+    await shows(page, 'no such address')
+    await page.getByRole('link', { name: 'Schedules 1' }).click()
+    await shows(page, '0 9 1 1 * (Europe/Berlin)')
+    await page.getByRole('link', { name: 'Completed' }).click()
+    await shows(page, 'done a')
+    assert.deepEqual(await page.locator('summary code').allInnerTexts(), ['done b', 'done a'])
+    await page.getByRole('link', { name: 'Delayed 2' }).click()
+    await page.locator('summary', { hasText: 'soon' }).click()
+    await page.getByRole('button', { name: 'Run now' }).click()
+    await page.locator('summary', { hasText: 'soon' }).waitFor({ state: 'detached' })
+    await page.locator('summary', { hasText: 'unwanted' }).click()
+    await page.getByRole('button', { name: 'Cancel job' }).click()
+    await page.getByRole('button', { name: 'Delete job' }).click()
+    await shows(page, 'There are no delayed jobs.')
+    assert.deepEqual(await queue.counts(), { waiting: 1, active: 0, delayed: 0, dead: 1 })
+    await isSound(tab)
+
+    const all = await opened('#queues')
+    const box = await all.page.getByRole('link', { name }).boundingBox()
+    assert.ok((box?.height ?? Infinity) < 30, 'the name takes one line')
+    await isSound(all)
+
+    await client.buckets.create('photos')
+    const objects = await opened('#objects')
+    await shows(objects.page, 'Object metadata: ')
+    await isSound(objects)
+  })
+
   test('a queue shows that no worker is running if its only job is a delayed one that is due', async () => {
     const queue = stage.client.queue('reminders', codecs.text)
     await queue.push('overdue', { delayMs: 1 })

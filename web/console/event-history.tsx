@@ -123,7 +123,8 @@ function Metrics({ record, incidents, tooOld, isAll, setAll }: Props & LoadedHis
   // Memoised, because the survey re-renders the overview more often than the metrics change.
   const charts = useMemo(() => {
     const own = server === undefined ? responses : responses.filter(({ name }) => name === server)
-    return [...mainCharts(own, axis), ...(isAll ? moreCharts(own, axis) : [])]
+    const runs = incidents.incarnations.filter((run) => server === undefined || run.server === server)
+    return [...mainCharts(own, axis, runs), ...(isAll ? moreCharts(own, axis) : [])]
   }, [record, server, isAll])
   return (
     <>

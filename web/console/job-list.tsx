@@ -12,6 +12,7 @@ import {
 } from '../../src/client/index.ts'
 import { escapeText } from './escape.ts'
 import { JobColumns, JobRow, type JobSummary } from './job-row.tsx'
+import { PendingJobActions } from './pending-job.tsx'
 import { usePoll } from './poll.ts'
 import { PollResult } from './poll-result.tsx'
 import { ageOf, nameOf } from './queue-state.ts'
@@ -69,10 +70,11 @@ const SOURCES = {
   },
   completed: {
     columns: { detail: 'Attempts', time: 'Completed at' },
-    async list(client, queue, { limit, ...options }) {
+    async list(client, queue, options) {
       const jobs: ListedJob[] = []
-      for await (const { id, value, attempts, doneMs } of client.queue(queue, codecs.bytes).done.list(options))
-        if (jobs.push({ id, value, detail: count(attempts, 'attempt'), time: formatTimestamp(doneMs) }) === limit) break
+      const done = client.queue(queue, codecs.bytes).list({ ...options, state: 'done' })
+      for await (const { id, value, attempts, doneMs } of done)
+        jobs.push({ id, value, detail: count(attempts, 'attempt'), time: formatTimestamp(doneMs) })
       return jobs
     },
   },
@@ -140,6 +142,7 @@ export function JobList({
                   time={ageIn(labels.get(job.id))}
                   note={noteOf(labels.get(job.id), state)}
                   {...job}
+                  actions={(state === 'delayed' || state === 'waiting') && <PendingJobActions queue={queue} id={job.id} isDelayed={state === 'delayed'} onDone={jobs.refresh} />}
                 />
               ))}
             </ul>

@@ -39,11 +39,13 @@ type RowProps = JobSummary & {
   readonly note?: string
   /** A control in front of the row. */
   readonly before?: ComponentChildren
+  /** Follows the value in the expanded row. */
+  readonly actions?: ComponentChildren
   /** Replaces the value in the expanded row. */
   readonly children?: ComponentChildren
 }
 
-export function JobRow({ id, value, detail, time, failure, note = '', before, children }: RowProps): JSX.Element {
+export function JobRow({ id, value, detail, time, failure, note = '', before, actions, children }: RowProps): JSX.Element {
   const [isOpen, setOpen] = useState(false)
   return (
     <li>
@@ -72,6 +74,7 @@ export function JobRow({ id, value, detail, time, failure, note = '', before, ch
             </p>
             {failure !== undefined && <LastFailure {...failure} />}
             {children ?? (value !== undefined && <Formatted bytes={value} />)}
+            {actions}
           </div>
         )}
       </details>

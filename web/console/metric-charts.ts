@@ -54,12 +54,31 @@ function chartOf(
   return { title, unit, ...format, series: all }
 }
 
-export function mainCharts(responses: Responses, range: StepRange): readonly Chart[] {
+/** An interval in which a server was running. */
+type Run = { readonly server: string; readonly fromMs: number; readonly toMs: number | undefined }
+
+/**
+ * A crash loses a server's latest samples, and one that is down reports none. The idle servers then sum up to zero,
+ * which would look like an outage.
+ */
+function withGaps(values: Series['values'], responses: Responses, range: StepRange, runs: readonly Run[]): Series['values'] {
+  const sampled = new Map(responses.map((one) => [one.name, series([one], range, 'ranMs', MAX_POINTS)]))
+  const pointMs = (range.toMs - range.fromMs) / values.length
+  return values.map((value, i) => {
+    const atMs = range.fromMs + i * pointMs
+    const lacksSample = ({ server, fromMs, toMs = Infinity }: Run): boolean =>
+      fromMs <= atMs && atMs < toMs && sampled.get(server)?.[i] == null
+    return value === 0 && runs.some(lacksSample) ? null : value
+  })
+}
+
+export function mainCharts(responses: Responses, range: StepRange, runs: readonly Run[]): readonly Chart[] {
   const rateOf = (metric: HistoryMetric): Series['values'] => rate(responses, range, metric, MAX_POINTS)
+  const requests = (metric: HistoryMetric): Series['values'] => withGaps(rateOf(metric), responses, range, runs)
   const writes = latencyQuantiles(responses, range, 'write', MAX_POINTS)
   const reads = latencyQuantiles(responses, range, 'read', MAX_POINTS)
   return [
-    chartOf('Throughput', 'requests per second', RATE, { Writes: rateOf('writes'), Reads: rateOf('reads') }),
+    chartOf('Throughput', 'requests per second', RATE, { Writes: requests('writes'), Reads: requests('reads') }),
     chartOf('Latency', 'log scale', LATENCY, {
       'Write p99': writes(0.99),
       'Read p99': reads(0.99),

@@ -3,6 +3,7 @@ import type { JSX } from 'preact'
 import { keepsNoHistory } from '../../src/ops/health/index.ts'
 import { useEffect, useRef } from 'preact/hooks'
 import { HOME } from './cluster.ts'
+import { DeadJobNotice } from './dead-job-notice.tsx'
 import { EventHistory, useEventHistory } from './event-history.tsx'
 import { escapeText } from './escape.ts'
 import { KeyMetrics } from './key-figures.tsx'
@@ -36,6 +37,7 @@ export function Overview(): JSX.Element {
         <div class="stack">
           <p class="eyebrow">{escapeText(identityOf(found))}</p>
           {found.isWhole ? <HealthSummary health={found.health} known={lately.known} /> : <HealthLoading />}
+          <DeadJobNotice />
           <KeyMetrics survey={found} record={lately.known?.record} />
           <EventHistory
             {...lately}

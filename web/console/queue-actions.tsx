@@ -65,7 +65,7 @@ function NewJob({ facts: { name }, onDone }: Props): JSX.Element {
         Group (optional) <input {...field('group')} />
       </label>
       <label>
-        Priority from -9 to 9 (optional) <input {...field('priority')} />
+        Priority (optional) <input {...field('priority')} />
       </label>
       <div class="actions">
         <Action isOff={value === ''} run={push}>

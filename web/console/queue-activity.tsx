@@ -74,13 +74,24 @@ export function Sparkline({ activity, name }: Props): JSX.Element {
   return (
     <span class="sparkline">
       <svg viewBox={`0 0 ${HOUR.steps} ${UP + DOWN}`} preserveAspectRatio="none" aria-hidden="true">
-        <path class="unknown" d={`M0 ${UP}h${HOUR.steps}v.6H0Z`} />
+        <path class="unknown" d={series.done.map((value, i) => (value === null ? '' : `M${i} ${UP}h1v.6h-1Z`)).join('')} />
         <path class="well" d={bars(series.done, -UP)} />
         <path class="outage" d={bars(series.failed, DOWN)} />
       </svg>
       <small>{totalsOf(series)}</small>
     </span>
   )
+}
+
+/** A bar chart draws nothing for zero, so the steps without a count are shaded. */
+function unrecorded({ from, done }: JobSeries, { stepMs }: Period): readonly { fromMs: number; toMs: number }[] {
+  const gaps: { fromMs: number; toMs: number }[] = []
+  for (const [i, value] of done.entries()) {
+    if (value !== null) continue
+    const fromMs = done[i - 1] === null ? (gaps.pop()?.fromMs ?? 0) : (from + i) * stepMs
+    gaps.push({ fromMs, toMs: (from + i + 1) * stepMs })
+  }
+  return gaps
 }
 
 export function ActivityChart({ activity, name }: Props): JSX.Element {
@@ -95,6 +106,7 @@ export function ActivityChart({ activity, name }: Props): JSX.Element {
       </div>
       <Timeline
         axis={axis}
+        unknown={unrecorded(series, period)}
         nowMs={activity.nowMs}
         charts={[
           {

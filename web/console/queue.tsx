@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { text, utf8 } from '../../src/platform/base/index.ts'
-import { codecs, describeFlow, type RepeatedJob, WAIT_REASONS } from '../../src/client/index.ts'
+import { codecs, describeFlow, WAIT_REASONS } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { Command } from './command.tsx'
 import { Badge, Breadcrumbs } from './controls.tsx'
@@ -11,16 +11,14 @@ import { JobList } from './job-list.tsx'
 import { JobSearch } from './job-search.tsx'
 import { escapeText } from './escape.ts'
 import { useClient, usePage } from './page.tsx'
-import { Paginated } from './paginated.tsx'
 import { usePoll } from './poll.ts'
 import { QueueActions } from './queue-actions.tsx'
 import { QueueGroups } from './queue-groups.tsx'
 import { ActivityChart, useActivity } from './queue-activity.tsx'
 import { ageOf, type QueueFacts, readQueue, REASON_TITLES, toneOf, workersOf } from './queue-state.ts'
-import { READ_MS } from './stale-reads.ts'
 import { hrefOf } from './route.ts'
 import { PollResult } from './poll-result.tsx'
-import { formatTimestamp } from './units.ts'
+import { readSchedules, type ScheduleList, Schedules } from './schedules.tsx'
 
 /** The tabs' titles, by their name in the URL. */
 const TABS = {
@@ -29,12 +27,12 @@ const TABS = {
   delayed: 'Delayed',
   dead: 'Dead-letter',
   completed: 'Completed',
-  repeating: 'Repeating',
+  repeating: 'Schedules',
 } as const
 type Tab = keyof typeof TABS
 const TAB_NAMES = Object.keys(TABS) as readonly Tab[]
 
-type Facts = QueueFacts & { readonly repeated: readonly RepeatedJob[] }
+type Facts = QueueFacts & { readonly schedules: ScheduleList }
 type Props = { readonly facts: Facts; readonly onDone: () => void }
 
 export function Queue({ name }: { readonly name: string }): JSX.Element {
@@ -43,7 +41,7 @@ export function Queue({ name }: { readonly name: string }): JSX.Element {
   const queue = usePoll(
     async (client, signal): Promise<Facts> => ({
       ...(await readQueue(client, name, signal)),
-      repeated: await client.queue(name, codecs.bytes).repeated({ timeoutMs: READ_MS, signal }),
+      schedules: await readSchedules(client, name, signal),
     }),
     [name],
   )
@@ -102,13 +100,13 @@ function Status({ facts, onDone }: Props): JSX.Element {
 
 function Jobs({ facts, onDone }: Props): JSX.Element {
   const { space, place, item } = usePage().route
-  const { name, repeated, keepsCompleted } = facts
-  const counts: Partial<Record<Tab, number>> = { ...facts.counts, repeating: repeated.length }
+  const { name, schedules, keepsCompleted } = facts
+  const counts: Partial<Record<Tab, number>> = { ...facts.counts, repeating: schedules.rows.length }
   // Chosen once, so that the tab does not change under the user as jobs move on.
   const [first] = useState(() => TAB_NAMES.find((tab) => (counts[tab] ?? 0) > 0) ?? 'waiting')
   const tab = TAB_NAMES.find((one) => item !== undefined && one === text(item)) ?? first
   const list = (): JSX.Element => {
-    if (tab === 'repeating') return <Repeating jobs={repeated} />
+    if (tab === 'repeating') return <Schedules queue={name} {...schedules} />
     if (tab === 'dead') return <DeadJobs queue={name} total={facts.counts.dead} onDone={onDone} />
     if (tab === 'completed' && !keepsCompleted)
       return (
@@ -132,6 +130,7 @@ function Jobs({ facts, onDone }: Props): JSX.Element {
             {counts[one] !== undefined && (
               <Badge tone={counts[one] === 0 ? 'neutral' : one === 'dead' ? 'bad' : 'info'}>
                 {counts[one].toLocaleString('en-US')}
+{one === 'repeating' && schedules.hasMore && '+'}
               </Badge>
             )}
           </a>
@@ -139,35 +138,5 @@ function Jobs({ facts, onDone }: Props): JSX.Element {
       </nav>
       {list()}
     </section>
-  )
-}
-
-function Repeating({ jobs }: { readonly jobs: readonly RepeatedJob[] }): JSX.Element {
-  if (jobs.length === 0) return <p class="empty">There are no repeating jobs.</p>
-  return (
-    <Paginated items={jobs}>
-      {(shown) => (
-        <table>
-          <thead>
-            <tr>
-              <th>Name</th>
-              <th>Last run</th>
-              <th>Next run</th>
-            </tr>
-          </thead>
-          <tbody>
-            {shown.map(({ name, lastMs, nextMs }) => (
-              <tr key={name}>
-                <th scope="row">
-                  <bdi>{escapeText(name)}</bdi>
-                </th>
-                <td data-title="Last run">{lastMs === 0 ? 'never' : formatTimestamp(lastMs)}</td>
-                <td data-title="Next run">{nextMs !== undefined && formatTimestamp(nextMs)}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      )}
-    </Paginated>
   )
 }

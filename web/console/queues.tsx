@@ -90,7 +90,7 @@ type QueuesProps = {
 
 function Table({ facts, activity }: QueuesProps): JSX.Element {
   return (
-    <table>
+    <table class="queues">
       <thead>
         <tr>
           <th>Queue</th>

@@ -1,0 +1,39 @@
+/** Lets an operator run a delayed job now, or cancel a job that has not started. */
+import type { JSX } from 'preact'
+import { codecs } from '../../src/client/index.ts'
+import { utf8 } from '../../src/platform/base/index.ts'
+import { Action } from './action.tsx'
+import { Command } from './command.tsx'
+import { escapeText } from './escape.ts'
+import { useClient, usePage } from './page.tsx'
+
+type Props = { readonly queue: string; readonly id: string; readonly isDelayed: boolean; readonly onDone: () => void }
+
+export function PendingJobActions({ queue: name, id, isDelayed, onDone }: Props): JSX.Element {
+  const { ask, route } = usePage()
+  const queue = useClient().queue(name, codecs.bytes)
+  const at = utf8(`${name}/jobs/${id}`)
+  const promote = async (): Promise<void> => {
+    if (!(await queue.promote(id))) throw new Error('The job is no longer delayed.')
+    onDone()
+  }
+  const cancel = async (): Promise<void> => {
+    const keys = [utf8(name), utf8(id)]
+    const detail = <Command words={['queue', 'cancel']} space={route.space} keys={keys} takesHex={false} />
+    if (!(await ask({ title: `Cancel the job ${escapeText(id)}?`, action: 'Delete job', detail }))) return
+    if (!(await queue.cancel(id))) throw new Error('The job has already started, or is gone.')
+    onDone()
+  }
+  return (
+    <div class="actions">
+      {isDelayed && (
+        <Action does="retry a job" at={at} run={promote}>
+          Run now
+        </Action>
+      )}
+      <Action does="delete a job" at={at} run={cancel}>
+        Cancel job
+      </Action>
+    </div>
+  )
+}
