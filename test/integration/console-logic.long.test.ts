@@ -158,7 +158,7 @@ test('an object whose path browsers would normalise is not downloaded, and a com
   const buckets = { presign: async () => Promise.resolve('/signed') }
   for (const key of ['..', './a', 'a/../b', 'a/.']) {
     const isAdvice = (error: Error) =>
-      error.message.startsWith(`type skein bucket get photos/${key} FILE instead, because`)
+      error.message.startsWith(`type skein object get photos/${key} FILE instead, because`)
     assert.throws(() => parts.publicUrl({ bucket: 'photos', key }), isAdvice)
     await assert.rejects(parts.downloadUrl(buckets, { bucket: 'photos', key }), isAdvice)
   }
