@@ -20,7 +20,7 @@ const COMPILER = ['--strict', '--ignoreConfig', '--module', 'nodenext', '--targe
 const EMBEDDED = '127.0.0.1:7711'
 
 const PAGES: readonly (readonly [page: string, snippets: number, prints: RegExp, language?: 'js'])[] = [
-  ['README.md', 1, /^100\n$/, 'js'],
+  ['README.md', 1, /^invoiced\n$/, 'js'],
   ['docs/getting-started.md', 1, /^hello from a program\nruns: 1\n$/, 'js'],
   [
     'docs/guides/key-value.md',
