@@ -142,7 +142,16 @@ export function JobList({
                   time={ageIn(labels.get(job.id))}
                   note={noteOf(labels.get(job.id), state)}
                   {...job}
-                  actions={(state === 'delayed' || state === 'waiting') && <PendingJobActions queue={queue} id={job.id} isDelayed={state === 'delayed'} onDone={jobs.refresh} />}
+                  actions={
+                    (state === 'delayed' || state === 'waiting') && (
+                      <PendingJobActions
+                        queue={queue}
+                        id={job.id}
+                        isDelayed={state === 'delayed'}
+                        onDone={jobs.refresh}
+                      />
+                    )
+                  }
                 />
               ))}
             </ul>

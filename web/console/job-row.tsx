@@ -45,7 +45,17 @@ type RowProps = JobSummary & {
   readonly children?: ComponentChildren
 }
 
-export function JobRow({ id, value, detail, time, failure, note = '', before, actions, children }: RowProps): JSX.Element {
+export function JobRow({
+  id,
+  value,
+  detail,
+  time,
+  failure,
+  note = '',
+  before,
+  actions,
+  children,
+}: RowProps): JSX.Element {
   const [isOpen, setOpen] = useState(false)
   return (
     <li>

@@ -61,7 +61,12 @@ type Run = { readonly server: string; readonly fromMs: number; readonly toMs: nu
  * A crash loses a server's latest samples, and one that is down reports none. The idle servers then sum up to zero,
  * which would look like an outage.
  */
-function withGaps(values: Series['values'], responses: Responses, range: StepRange, runs: readonly Run[]): Series['values'] {
+function withGaps(
+  values: Series['values'],
+  responses: Responses,
+  range: StepRange,
+  runs: readonly Run[],
+): Series['values'] {
   const sampled = new Map(responses.map((one) => [one.name, series([one], range, 'ranMs', MAX_POINTS)]))
   const pointMs = (range.toMs - range.fromMs) / values.length
   return values.map((value, i) => {

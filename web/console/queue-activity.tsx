@@ -74,7 +74,10 @@ export function Sparkline({ activity, name }: Props): JSX.Element {
   return (
     <span class="sparkline">
       <svg viewBox={`0 0 ${HOUR.steps} ${UP + DOWN}`} preserveAspectRatio="none" aria-hidden="true">
-        <path class="unknown" d={series.done.map((value, i) => (value === null ? '' : `M${i} ${UP}h1v.6h-1Z`)).join('')} />
+        <path
+          class="unknown"
+          d={series.done.map((value, i) => (value === null ? '' : `M${i} ${UP}h1v.6h-1Z`)).join('')}
+        />
         <path class="well" d={bars(series.done, -UP)} />
         <path class="outage" d={bars(series.failed, DOWN)} />
       </svg>

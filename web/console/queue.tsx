@@ -130,7 +130,7 @@ function Jobs({ facts, onDone }: Props): JSX.Element {
             {counts[one] !== undefined && (
               <Badge tone={counts[one] === 0 ? 'neutral' : one === 'dead' ? 'bad' : 'info'}>
                 {counts[one].toLocaleString('en-US')}
-{one === 'repeating' && schedules.hasMore && '+'}
+                {one === 'repeating' && schedules.hasMore && '+'}
               </Badge>
             )}
           </a>

@@ -25,13 +25,18 @@ export async function readSchedules(client: AdminClient, name: string, signal: A
   const options = { timeoutMs: READ_MS, signal }
   const queue = client.queue(name, codecs.bytes)
   const repeated = await queue.repeated(options)
-  const rows = repeated.map(
-    (job): Row => ({ name: job.name, when: 'set by queue.repeat', lastMs: job.lastMs || undefined, nextMs: job.nextMs }),
-  )
+  const rows = repeated.map((job): Row => ({
+    name: job.name,
+    when: 'set by queue.repeat',
+    lastMs: job.lastMs || undefined,
+    nextMs: job.nextMs,
+  }))
   for await (const { name: stored, schedule, lastMs, nextMs } of queue.schedules.list(options)) {
     if (rows.length === repeated.length + MAX_STORED) return { rows, hasMore: true }
     const when =
-      'everyMs' in schedule ? `every ${formatDuration(schedule.everyMs)}` : `${schedule.cron} (${schedule.zone ?? 'UTC'})`
+      'everyMs' in schedule
+        ? `every ${formatDuration(schedule.everyMs)}`
+        : `${schedule.cron} (${schedule.zone ?? 'UTC'})`
     rows.push({ name: stored, when, lastMs, nextMs })
   }
   return { rows, hasMore: false }
