@@ -3,6 +3,7 @@ import type { Node } from 'oxc-parser'
 import type { ApiMember, Declaration } from './declarations.ts'
 import { apiMembersOf, bodiesOf, docBefore, exportsOf, flatten, isType, mentionedBy } from './declarations.ts'
 import { code, page, table } from './markdown.ts'
+import { SOURCES } from './source.ts'
 
 type Topic = {
   readonly file: string
@@ -43,11 +44,19 @@ const TOPICS: readonly Topic[] = [
 
 type Item = { readonly name: string; readonly declaration: Declaration; readonly topic: Topic }
 
+/** The names that an entry point lists after its comment on internals. */
+function internalsOf(path: string): ReadonlySet<string> {
+  const { text = '' } = SOURCES.find((file) => file.path === path) ?? {}
+  const [, list = ''] = /^\/\/ Internals .*\nexport \{([^}]*)\}/m.exec(text) ?? []
+  return new Set(list.match(/\w+/g))
+}
+
 const ITEMS = new Map<Declaration, Item>()
 for (const topic of TOPICS) {
   const exported = [...exportsOf(`src/${topic.entry}.ts`)].sort(([a], [b]) => a.localeCompare(b, 'en'))
+  const internals = internalsOf(`src/${topic.entry}.ts`)
   for (const [name, declaration] of exported)
-    if (!ITEMS.has(declaration) && topic.paths.test(declaration.module.path))
+    if (!internals.has(name) && !ITEMS.has(declaration) && topic.paths.test(declaration.module.path))
       ITEMS.set(declaration, { name, declaration, topic })
 }
 
@@ -61,6 +70,32 @@ const anchorOf = (heading: string): string =>
     .toLowerCase()
     .replaceAll(/[^\w -]/g, '')
     .replaceAll(' ', '-')
+
+/** What users call a type's methods on, where that is neither `client` nor the type's name in lower case. */
+const RECEIVERS: Readonly<Record<string, string>> = {
+  Skein: 'Skein',
+  SkeinError: 'SkeinError',
+  UserCalls: 'client.users',
+  ScalingCalls: 'client.scaling',
+  Maintenance: 'client.maintenance',
+  SingleObjectCalls: 'client.buckets',
+  JobQueue: 'queue',
+  Schedules: 'queue.schedules',
+  Operations: 'view.op',
+}
+
+function receiverOf(type: string): string {
+  if (type.endsWith('Options')) return type
+  return RECEIVERS[type] ?? (type.endsWith('Calls') ? 'client' : type.charAt(0).toLowerCase() + type.slice(1))
+}
+
+/** Anchors ignore case and dots, so `queue.settings` needs a suffix to differ from `QueueSettings`. */
+function methodHeadingOf({ name: type, topic }: Item, name: string): string {
+  const heading = `${receiverOf(type)}.${name}`.replace('.[', '[')
+  return itemsOf(topic).some((item) => anchorOf(headingOf(item)) === anchorOf(heading))
+    ? `${heading} (method)`
+    : heading
+}
 
 const link = (text: string, { file }: Topic, heading: string, folder = ''): string =>
   `[${code(text)}](${folder}${file}.md#${anchorOf(heading)})`
@@ -139,18 +174,15 @@ function methodsOf(of: Declaration): ReadonlyMap<string, readonly ApiMember[]> {
   return methods
 }
 
-function methodSection(
-  { name: owner, declaration: of }: Item,
-  name: string,
-  overloads: readonly ApiMember[],
-): string[] {
+function methodSection(item: Item, name: string, overloads: readonly ApiMember[]): string[] {
+  const { declaration: of } = item
   const blocks = overloads.flatMap((member) => {
     const behind = functionBehind(of, member)
     const [shown, node, start] = behind ? [behind, behind.node, behind.start] : [of, member.node, member.node.start]
     const types = member.members.length > 0 ? [] : typesIn(shown, [node])
     return [codeBlock([signatureOf(shown, node, true)]), docOf(shown, start), ...types]
   })
-  return [`### ${owner}.${name}`, ...blocks]
+  return [`### ${methodHeadingOf(item, name)}`, ...blocks]
 }
 
 /** Returns links to the methods of an interface, including those that it inherits. */
@@ -159,7 +191,7 @@ function methodLinks(of: Declaration): readonly string[] {
   if (item === undefined || of.node.type !== 'TSInterfaceDeclaration') return []
   const parents = of.node.extends.flatMap((parent) => mentionedBy(of, parent))
   const names = [...methodsOf(of).keys()].filter((name) => /^\w+$/.test(name))
-  return [...parents.flatMap(methodLinks), ...names.map((name) => link(name, item.topic, `${item.name}.${name}`))]
+  return [...parents.flatMap(methodLinks), ...names.map((name) => link(name, item.topic, methodHeadingOf(item, name)))]
 }
 
 function section(item: Item): readonly string[] {
