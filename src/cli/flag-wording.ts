@@ -9,6 +9,7 @@ const PHRASES: readonly (readonly [library: string | RegExp, cli: string])[] = [
   [/, or `ignore(?:Value|Lease)`/, ''],
   [': `ignoreValue` and `ignoreLease` keep what is there', ''],
   ['Read the entry’s `bytes`, or use the codec', 'In a program, read the entry’s bytes, or use the codec'],
+  [/, or pass `acrossPartitions: true` to `txn` or `getMany`/, ''],
   ['Push with keepResult.', 'Let the program that pushes the job keep its result.'],
   ['needs the option clusterKey', 'needs --cluster-key-file'],
   ['need the option tls with requestClientCert: true', 'need --client-cert-auth'],
