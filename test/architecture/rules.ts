@@ -320,7 +320,7 @@ export const RULES: readonly Rule[] = [
     check: (sources) =>
       scan(
         sources,
-        (path) => isSource(path) && !['lab', 'cli'].includes(layerOf(moduleOf(path) ?? '')),
+        (path) => isSource(path) && path !== 'src/lab.ts' && !['lab', 'cli'].includes(layerOf(moduleOf(path) ?? '')),
         /\b(?:is|in|when|if)?_?[sS]imulat(?:ed|ion|or|ing)\b/g,
       ),
   },

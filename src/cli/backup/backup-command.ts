@@ -16,8 +16,8 @@ const CREATE_OPTIONS: OptionSpecs = {
   serializable: flag('back up one server’s local state, which may lack the latest writes; works without a quorum'),
   ...DATA_OPTIONS,
 }
-const IGNORED = [...Object.keys(CREATE_OPTIONS), 'at', 'keep']
-const FORMER_VERBS = { status: 'backup verify', check: 'backup verify', forget: 'backup prune' }
+const IGNORED: readonly string[] = [...Object.keys(CREATE_OPTIONS), 'at', 'keep']
+const FORMER_VERBS = { status: 'backup verify', check: 'backup verify', forget: 'backup prune' } as const
 
 export const BACKUP_COMMAND: Command = noun({
   name: 'backup',

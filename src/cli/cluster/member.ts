@@ -30,7 +30,7 @@ const connected =
       return EXIT.ok
     })
 
-const DISK_LOST = { 'disk-lost': flag('declare the old server’s disk permanently lost') }
+const DISK_LOST = { 'disk-lost': flag('declare the old server’s disk permanently lost') } as const
 const PRINTS_COMMAND = 'Prints the command that starts the new server. It becomes a voter once it has caught up.'
 
 export const MEMBER_COMMAND: Command = noun({

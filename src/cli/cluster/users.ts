@@ -171,7 +171,7 @@ export const USER_COMMAND: Command = noun({
 
 export const PERMISSION_TYPES: readonly PermissionType[] = ['read', 'write', 'readwrite']
 
-const PREFIX_OPTION = { prefix: flag('all keys with the prefix KEY') }
+const PREFIX_OPTION = { prefix: flag('all keys with the prefix KEY') } as const
 
 export const ROLE_COMMAND: Command = noun({
   name: 'role',

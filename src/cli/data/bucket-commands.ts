@@ -59,7 +59,7 @@ const UNDELETE_OPTIONS: OptionSpecs = {
 }
 /** Only verbs that change nothing may ignore `--dry-run`. */
 const IGNORED_BY_READS = Object.keys(UNDELETE_OPTIONS)
-const RECURSIVE = { recursive: flag('all objects below the folder') }
+const RECURSIVE = { recursive: flag('all objects below the folder') } as const
 const PERMISSIONS = permissionVerbs('bucket', ['read', 'readwrite'], (client) => client.buckets)
 
 const accessVerb = (form: 'public' | 'private', summary: string, details: readonly string[]): Verb => ({

@@ -15,7 +15,7 @@ import { FLOW_OPTIONS, flowChangeOf } from './queue-flow.ts'
 import { listJobs, LISTING_OPTIONS, listSchedules } from './queue-listings.ts'
 import { checkName, hasQueue, hasUnnamedQueue } from './queue-names.ts'
 
-type Context = {
+type QueueContext = {
   readonly client: Client
   readonly name: string
   readonly queue: JobQueue<Uint8Array>
@@ -25,7 +25,7 @@ type Context = {
 
 /** `act` gets the argument after the queue's name. It resolves with an exit code, or with nothing if it succeeds. */
 const inQueue =
-  (act: (context: Context, id: string | undefined) => Promise<number | void>): Verb['run'] =>
+  (act: (context: QueueContext, id: string | undefined) => Promise<number | void>): Verb['run'] =>
   async ([name = '', id], parsed, output) =>
     withSpace(parsed, async (client) => {
       // It is probably an unset shell variable, unless a program has made such a queue.
@@ -35,7 +35,7 @@ const inQueue =
     })
 
 /** Rejects an unknown name. If it is a verb, the real name was probably left out. */
-async function requireQueue({ client, name, output }: Context): Promise<void> {
+async function requireQueue({ client, name, output }: QueueContext): Promise<void> {
   const verb = VERBS.find((candidate) => candidate.name === name)
   await checkName(client, name, output, verb && `As a verb: ${commandName()} queue ${name} ${verb.usage}`)
 }
@@ -87,7 +87,7 @@ const DELETE: Verb = {
   }),
 }
 
-async function checkSelection(context: Context, id: string | undefined, verb: Verb): Promise<void> {
+async function checkSelection(context: QueueContext, id: string | undefined, verb: Verb): Promise<void> {
   if (context.parsed.flag('all-dead') !== (id === undefined)) rejectUsage('queue', verb)
   if (id === undefined) await requireQueue(context)
 }
@@ -179,7 +179,7 @@ const VERBS: readonly Verb[] = [
 ]
 
 /** The options of `skein queue NAME` that have become verbs. */
-const FORMER_ACTIONS = { retry: 'retry', forget: 'delete', cancel: 'cancel', pause: 'pause', resume: 'resume' }
+const FORMER_ACTIONS = { retry: 'retry', forget: 'delete', cancel: 'cancel', pause: 'pause', resume: 'resume' } as const
 const NAME_IS_VERB = 'name-is-verb'
 
 export const QUEUE_COMMAND: Command = noun({
