@@ -151,7 +151,7 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     await isSound(all)
 
     await client.buckets.create('photos')
-    const objects = await opened('#objects')
+    const objects = await opened('#files')
     await shows(objects.page, 'Object metadata: ')
     await isSound(objects)
   })
