@@ -78,12 +78,12 @@ export class Fetcher {
     const over = new AbortController()
     const unsubscribe = world.signals.on(interrupted, () => over.abort())
     const untilMs = world.clock.monotonicMs() + timeoutMs
-    const isDue = (): boolean => session.skewMs() !== 0 && this.#dueOn <= session.applicationMs()
+    const isDue = (): boolean => (this.isPaused || session.skewMs() !== 0) && this.#dueOn <= session.applicationMs()
     const watchClock = async (): Promise<boolean> => {
       for (let leftMs = timeoutMs; leftMs > 0 && !over.signal.aborted; leftMs = untilMs - world.clock.monotonicMs()) {
         if (isDue()) return true
-        const mayJump = session.skewMs() !== 0 || this.#dueOn !== Infinity
-        await session.pause(mayJump ? Math.min(leftMs, CLOCK_POLL_MS) : leftMs, over.signal)
+        const mustPoll = this.isPaused || session.skewMs() !== 0 || this.#dueOn !== Infinity
+        await session.pause(mustPoll ? Math.min(leftMs, CLOCK_POLL_MS) : leftMs, over.signal)
         if (session.internals.closed.aborted) break
       }
       return false
@@ -135,8 +135,9 @@ export class Fetcher {
       const isLimited = allowed !== undefined && claimed.jobs.length >= allowed.jobs
       if (claimed.isPreparing || claimed.waiting > 0 || isLimited) continue
       const dueOn = claimed.nextDueMs === 0 ? 0 : claimed.nextDueMs - session.skewMs()
-      if (session.skewMs() === 0) this.#dueOn = dueOn || Infinity
-      return finish(0, this.isPaused || this.#dueOn === Infinity ? 0 : this.#dueOn)
+      if (this.isPaused) this.#dueOn = await promoteDue({ session, queue: this.#queue })
+      else if (session.skewMs() === 0) this.#dueOn = dueOn || Infinity
+      return finish(0, this.#dueOn === Infinity ? 0 : this.#dueOn)
     }
     return finish(0, 0)
   }
