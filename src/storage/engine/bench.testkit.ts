@@ -3,7 +3,7 @@
  * loss. lmdb runs on real files.
  */
 import assert from 'node:assert/strict'
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync, readFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Result } from '../../platform/base/index.ts'
@@ -92,6 +92,15 @@ async function simulatedBench(
   }
 }
 
+/** lmdb's writer thread may commit during a read, which then has a new meta page without the pages that it names. */
+function readAtOneInstant(path: string): Buffer {
+  for (let previous = readFileSync(path); ;) {
+    const current = readFileSync(path)
+    if (current.equals(previous)) return current
+    previous = current
+  }
+}
+
 /** A crash is the death of the process: the next one finds the files as they were written so far. */
 export async function lmdbBench(): Promise<Bench> {
   const root = mkdtempSync(join(tmpdir(), 'skein-engine-'))
@@ -133,7 +142,7 @@ export async function lmdbBench(): Promise<Bench> {
       const from = directory()
       generation++
       mkdirSync(directory())
-      copyFileSync(join(from, 'data.mdb'), join(directory(), 'data.mdb'))
+      writeFileSync(join(directory(), 'data.mdb'), readAtOneInstant(join(from, 'data.mdb')))
       await stop()
       world = openNodeWorld({ directory: root, onFail: (failed) => (violation = failed) })
       rmSync(from, { recursive: true })
