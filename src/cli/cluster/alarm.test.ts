@@ -23,8 +23,8 @@ test('a space without a quorum is named, and the others are still disarmed', asy
   const client = { ...space('default'), space, spaces } as unknown as Client
   const lines: string[] = []
   const keep = (line: string): void => void lines.push(line)
-  const parsed = parseOptions('alarm', ['disarm', '--all-spaces'], { 'all-spaces': flag('') })
-  const code = await alarm(client, client, parsed, { ...createOutput(false), print: keep, progress: keep })
+  const parsed = parseOptions('alarm', ['--all-spaces'], { 'all-spaces': flag('') })
+  const code = await alarm('disarm', client, client, parsed, { ...createOutput(false), print: keep, progress: keep })
   assert.equal(code, EXIT.unreachable)
   assert.deepEqual(lines, [
     'skein: the space broken is skipped: there is no leader',

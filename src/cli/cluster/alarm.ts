@@ -37,7 +37,13 @@ export const ALARM_COMMAND: Command = noun({
 })
 
 /** Prints the active alarms, or those that were disarmed. */
-async function alarm(form: Form, client: Client, spaceClient: Client, parsed: Parsed, output: Output): Promise<number> {
+export async function alarm(
+  form: Form,
+  client: Client,
+  spaceClient: Client,
+  parsed: Parsed,
+  output: Output,
+): Promise<number> {
   const runOn = async ({ maintenance }: Client): Promise<readonly AlarmMember[]> => {
     if (form === 'list') return maintenance.alarms()
     if (!parsed.flag('all-spaces')) return maintenance.disarm()

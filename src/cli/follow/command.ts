@@ -5,7 +5,7 @@ import { noun, type Verb } from '../noun.ts'
 import { flag, option, type OptionSpecs } from '../options.ts'
 
 const VERBS = ['run', 'finish', 'cancel'] as const
-export type FollowVerb = (typeof VERBS)[number]
+type FollowVerb = (typeof VERBS)[number]
 
 const FINISH_OPTIONS: OptionSpecs = {
   'stop-writes': flag(

@@ -9,7 +9,6 @@ import { followUp } from '../follow-up.ts'
 import { readPemFile } from '../option-files.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
-import type { FollowVerb } from './command.ts'
 import { finish, withoutToken } from './finish.ts'
 import type { Progress, MigrationClusters } from '../../ops/follow/index.ts'
 import { startFollowing, follow, retry, transition, unblockWrites } from '../../ops/follow/index.ts'
@@ -18,7 +17,7 @@ import { migrationClustersOf } from '../../ops/node/follow/index.ts'
 const PROGRESS_INTERVAL_MS = 5_000
 
 export async function followEtcd(
-  word: FollowVerb,
+  word: 'run' | 'finish' | 'cancel',
   address: string | undefined,
   parsed: Parsed,
   output: Output,

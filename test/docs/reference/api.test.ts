@@ -62,6 +62,7 @@ import { codecs, serveDevices, sessionStore, Skein } from 'skein'
 import { openEdge } from 'skein/edge'
 import { openNotary, verifyProof } from 'skein/proof'
 import { z } from 'zod'
+declare const photos: ReturnType<skein.Client['bucket']>, createReadStream: (path: string) => AsyncIterable<Uint8Array>
 type User = { name: string }
 type Mail = { to: string }
 type Plan = { city: string }
