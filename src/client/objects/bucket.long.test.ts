@@ -156,3 +156,17 @@ bucketTest('cancelling or closing ends a stalled upload, and leaves no connectio
   await simulation.sleep(100)
   assert.deepEqual(simulation.process('app').held(), { timers: 0, connections: 0, files: 0 })
 })
+
+bucketTest('a stream that was read before is refused, not taken for an empty one', 1, async ({ photos }) => {
+  async function* content(): AsyncGenerator<string> {
+    yield 'hello'
+  }
+  const stream = content()
+  await photos.put('once', stream)
+  await assert.rejects(photos.put('once', stream), { code: 'invalid-request', message: /already been read/ })
+  const object = (await photos.get('once')) ?? assert.fail()
+  const reader = object.body.getReader()
+  assert.equal((await reader.read()).value?.length, 5)
+  reader.releaseLock()
+  await assert.rejects(object.text(), { code: 'invalid-request', message: /only once/ })
+})

@@ -22,7 +22,7 @@ export async function getObject(
   options: GetObjectOptions,
 ): Promise<StoredObject | undefined> {
   const download = { requests, name, options }
-  const { range } = options
+  const range = options.range ?? undefined
   let response: OpenResponse
   try {
     response = await open(download, new Map(range === undefined ? [] : [['range', rangeHeader(range)]]))
@@ -31,9 +31,10 @@ export async function getObject(
     throw error
   }
   const info = infoOf(name, response.head)
-  const body = new ReadableStream<Uint8Array>(sourceOf(download, info, response), { highWaterMark: 0 })
+  const source = sourceOf(download, info, response)
+  const body = new ReadableStream<Uint8Array>(source, { highWaterMark: 0 })
   const bytes = async (): Promise<Uint8Array> => {
-    if (body.locked) refuse('invalid-request', 'the content of an object can be read only once')
+    if (body.locked || source.isUsed()) refuse('invalid-request', 'the content of an object can be read only once')
     const reader = body.getReader()
     const chunks: Uint8Array[] = []
     for (let next = await reader.read(); !next.done; next = await reader.read()) chunks.push(next.value)
@@ -76,6 +77,8 @@ function infoOf({ key }: ObjectName, { fields }: Http1ResponseHead): ObjectInfo 
 type ContentSource = {
   pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void>
   cancel(): void
+  /** Whether any content was read or discarded. */
+  isUsed(): boolean
 }
 
 function sourceOf(download: Download, { key, etag, sizeBytes }: ObjectInfo, first: OpenResponse): ContentSource {
@@ -133,6 +136,7 @@ function sourceOf(download: Download, { key, etag, sizeBytes }: ObjectInfo, firs
         release()
         throw error
       }),
+    isUsed: () => isCancelled || offset > (range?.offset ?? 0),
     cancel() {
       isCancelled = true
       response.connection?.abort(cancelled('the download', undefined))

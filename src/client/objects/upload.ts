@@ -48,6 +48,7 @@ export async function putObject(
   if (blob !== undefined && blob.size <= MAX_PUT_BYTES)
     return putWhole(upload, { sizeBytes: blob.size, chunks: () => inPieces(blob.stream()) })
 
+  if (blob === undefined) claimStream(body)
   const parts = partsOf(cancellable(requests, options, iterableOf(blob?.stream() ?? body)))
   try {
     const first = (await parts.next()).value as Part
@@ -67,6 +68,17 @@ function bytesOf(value: unknown): Uint8Array | undefined {
   if (typeof value === 'string') return utf8(value)
   const isBuffer = Object.prototype.toString.call(value) === '[object ArrayBuffer]'
   return isBuffer ? new Uint8Array(value as ArrayBuffer) : asBytes(value)
+}
+
+const usedStreams = new WeakSet<object>()
+
+/** A stream that was read before yields only its rest, which a repeated `put` would store as the whole object. */
+function claimStream(body: unknown): void {
+  if (!['getReader', 'next', 'pipe'].some((method) => hasMethod(body, method))) return
+  const stream = body as { readonly readableEnded?: boolean }
+  if (usedStreams.has(stream) || stream.readableEnded === true)
+    refuse('invalid-request', 'the body is a stream that has already been read', 'Open the stream again.')
+  usedStreams.add(stream)
 }
 
 function iterableOf(stream: unknown): AsyncIterable<unknown> {
