@@ -1,4 +1,5 @@
 /** Delayed jobs. Once a job is due, the next client that reads the queue promotes it from `later/` to `jobs/`. */
+import type { Entry } from '../keys/entry.ts'
 import type { Operation } from '../keys/transaction.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../store-calls.ts'
@@ -26,9 +27,8 @@ export async function promoteDueJobs(
   let moves: Operation<unknown>[] = []
   let bytes = 0
   for (const [i, { atMs, id }] of ready.entries()) {
-    const value = results[i]?.bytes
-    moves.push(moveOne(client, records, { atMs, id }, value, nowMs))
-    bytes += value?.length ?? 0
+    moves.push(moveOne(client, records, { atMs, id }, results[i], nowMs))
+    bytes += results[i]?.bytes.length ?? 0
     // A large job moves alone.
     if (bytes + (results[i + 1]?.bytes.length ?? 0) < MAX_MOVE_BYTES && i < ready.length - 1) continue
     await commitUnconditionally(client, moves)
@@ -41,20 +41,21 @@ function moveOne(
   client: StoreCalls,
   { jobs, later, due }: Records,
   { atMs, id }: Due,
-  value: Uint8Array | undefined,
+  delayed: Entry<Uint8Array> | undefined,
   nowMs: number,
 ): Operation<unknown> {
   const key = dueKey(atMs, id)
-  if (value === undefined) return client.txn().if(later.when(id).missing()).do(due.op.delete(key)).nested()
+  if (delayed === undefined) return client.txn().if(later.when(id).missing()).do(due.op.delete(key)).nested()
   // Retry later if the job's id is taken: a 0.1.0 client cannot see delayed jobs, and may have pushed one with that id.
+  // Also if `replace` has changed the job since it was read.
   const again = client
     .txn()
     .if(due.when(key).exists())
     .do(due.op.delete(key), due.op.put(dueKey(nowMs + ID_CONFLICT_RETRY_MS, id), ''))
   return client
     .txn()
-    .if(due.when(key).exists(), later.when(id).exists(), jobs.when(id).missing())
-    .do(due.op.delete(key), later.op.delete(id), jobs.op.put(id, value))
+    .if(due.when(key).exists(), later.when(id).unchangedSince(delayed), jobs.when(id).missing())
+    .do(due.op.delete(key), later.op.delete(id), jobs.op.put(id, delayed.bytes))
     .else(again.nested())
     .nested()
 }
