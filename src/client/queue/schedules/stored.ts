@@ -120,6 +120,12 @@ function definitionOf(schedule: Schedule, value: Uint8Array, options: ScheduleOp
     const message = 'a stored schedule is a cron expression, { cron, zone } or { everyMs }'
     refuse('invalid-request', message, 'Only queue.repeat takes a function.')
   }
+  if (
+    typeof schedule === 'object' &&
+    'everyMs' in schedule &&
+    (schedule as { readonly zone?: unknown }).zone !== undefined
+  )
+    refuse('invalid-request', 'a schedule with everyMs has no zone', 'Use { cron, zone } for local times.')
   if (value.length > MAX_VALUE_BYTES) {
     const message = `the value of a schedule has at most ${MAX_VALUE_BYTES} bytes, not ${value.length}`
     refuse('request-too-large', message, 'Store the data under a key, and schedule that key’s name.')
