@@ -147,12 +147,12 @@ test('a failed chunk removal is reported, and only recent deletions are remember
     const deletions = createDeletions(chunks)
     stage.here = [2, 0].map((number) => ({ blob: blobOf('a', 5), number }))
     stage.fails = fails
-    deletions.record(blobOf('a', 5))
+    deletions.record(blobOf('a', 5), 0)
     const failed: number[] = []
     for (let i = 0; i < 2; i++) deletions.flush((group) => failed.push(group))
     assert.deepEqual([failed, stage.here.length], fails === '' ? [[], 0] : [[5], 2])
     if (fails !== '') continue
-    for (let i = 0; i < 20_000; i++) deletions.record({ group: 1, id: `${i}` })
+    for (let i = 0; i < 20_000; i++) deletions.record({ group: 1, id: `${i}` }, 0)
     assert.deepEqual(
       [blobOf('a', 5), { group: 1, id: '0' }].map((blob) => deletions.has(blob)),
       [false, true],

@@ -56,6 +56,7 @@ export function authorizeWrite(
     case 'space':
     case 'bounds':
     case 'cut':
+    case 'crossShard':
     case 'followed':
       return undefined
     default:
