@@ -25,15 +25,13 @@ export const isValidSplitKey = (key: Uint8Array): boolean => key.length > 0 && p
 function isInPartition(partitionKey: Uint8Array, key: Uint8Array, rangeEnd: Uint8Array): boolean {
   if (!equalBytes(partitionKeyOf(key), partitionKey)) return false
   if (rangeEnd.length === 0) return true
-  // The partition's exclusive upper bound: its prefix with the final slash incremented.
-  const end =
-    partitionKey.at(-1) === SLASH && partitionKey.length > 1
-      ? partitionEnd(partitionKey)
-      : concatBytes([partitionKey, Uint8Array.of(0)])
-  return !(rangeEnd.length === 1 && rangeEnd[0] === 0) && compareBytes(rangeEnd, end) <= 0
+  return !(rangeEnd.length === 1 && rangeEnd[0] === 0) && compareBytes(rangeEnd, partitionEnd(partitionKey)) <= 0
 }
 
-function partitionEnd(partitionKey: Uint8Array): Uint8Array {
+/** The exclusive upper bound of a partition: a prefix with its final slash incremented, or a single key's successor. */
+export function partitionEnd(partitionKey: Uint8Array): Uint8Array {
+  const isPrefix = partitionKey.at(-1) === SLASH && partitionKey.length > 1
+  if (!isPrefix) return concatBytes([partitionKey, Uint8Array.of(0)])
   // Copy explicitly: `slice` of a Buffer shares memory, so the increment would change the request's key.
   const end = new Uint8Array(partitionKey)
   end[end.length - 1] = SLASH + 1
