@@ -7,7 +7,7 @@
  */
 import { compareBytes, EMPTY, equalBytes, failure, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import { intersectBounds, partitionKeyOf } from '../../protocol/wire/index.ts'
+import { intersectBounds, partitionEnd, partitionKeyOf } from '../../protocol/wire/index.ts'
 import { keyAfter, type Interval } from '../bytes.ts'
 import { createScan, type RangeCall, type ScanOptions } from '../keys/scan.ts'
 import type { CallOptions } from '../rpc/index.ts'
@@ -83,8 +83,9 @@ export function createShardedScan<E, S extends Shard>(
         for await (const page of options.wholePartitions === true ? inWholePartitions(read, position) : read) {
           yield page.map(wrap)
           remaining -= page.length
-          if (isReverse) rangeEnd = (page.at(-1) as KeyValue).key
-          else key = keyAfter((page.at(-1) as KeyValue).key)
+          const done = completedBy((page.at(-1) as KeyValue).key, options)
+          if (isReverse) rangeEnd = done.key
+          else key = done.rangeEnd
           attempts = 0
         }
       } catch (error) {
@@ -121,6 +122,13 @@ export function createShardedScan<E, S extends Shard>(
     },
     [Symbol.asyncIterator]: entries,
   }
+}
+
+/** The keys that a resumed scan skips with its last one. A newer key of a complete partition key would tear it. */
+function completedBy(last: Uint8Array, { wholePartitions }: ShardedScanOptions): Interval {
+  if (wholePartitions !== true) return { key: last, rangeEnd: keyAfter(last) }
+  const partitionKey = partitionKeyOf(last)
+  return { key: partitionKey, rangeEnd: partitionEnd(partitionKey) }
 }
 
 /**

@@ -112,7 +112,7 @@ export {
   MAX_MEMBER_URLS,
 } from './member-change.ts'
 export type { KeyInterval } from './partition-keys.ts'
-export { partitionKeyOf, isValidSplitKey, keysOfTransaction, rejectCrossPartition } from './partition-keys.ts'
+export { partitionEnd, partitionKeyOf, isValidSplitKey, keysOfTransaction, rejectCrossPartition } from './partition-keys.ts'
 export type { SplitEntry, SplitPosition, Handoff, ShardSplits, SplitPair } from './shard-split.ts'
 export { decodeSplitEntry, decodeShardSplits, encodeSplitEntry, encodeShardSplits } from './shard-split.ts'
 export type {
