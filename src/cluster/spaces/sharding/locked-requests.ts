@@ -8,6 +8,7 @@ import type { KeyInterval, ShardQuery } from '../../../protocol/wire/index.ts'
 import {
   INQUIRE_RESPONSE,
   keysOfTransaction,
+  rejectCrossPartition,
   STATUS_RESPONSE,
   VALIDATE_RESPONSE,
 } from '../../../protocol/wire/index.ts'
@@ -115,6 +116,9 @@ function read(shard: Shard, request: Read, done: Done<Answer>): void {
     if (!barrier.ok) return done(barrier)
     const untilMs = waitLimit(shard, request.deadlineMs)
     if ('compare' in body) return readUnlocked(shard, local, keysOfTransaction(body), untilMs, done)
+    // A partition key is linearizable as a whole, so a page must not have a write that follows an unresolved one.
+    const isWithinPartition = body.rangeEnd.length > 0 && rejectCrossPartition([body]) === undefined
+    if (isWithinPartition) return readUnlocked(shard, local, [body], untilMs, done)
     return afterIntentsOn(shard, [body], untilMs, (areResolved) =>
       areResolved ? requests.read(local, done) : done(err(KEYS_LOCKED)),
     )
@@ -139,7 +143,7 @@ function afterIntentsOn(
   return waitWhile(shard, isBlocked, untilMs, () => done(!isBlocked()))
 }
 
-/** Runs a read-only transaction at a revision at which none of its keys is locked. */
+/** Runs a read at a revision at which none of its keys is locked. */
 function readUnlocked(
   shard: Shard,
   request: Read,

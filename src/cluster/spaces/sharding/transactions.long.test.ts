@@ -138,6 +138,25 @@ clusterTest('a repeated begin or prepare does not write twice', {}, async (it) =
   assert.equal(await balances(space), '40 newer')
 })
 
+clusterTest('a scan within a partition key also waits for an intent that is newer than it', {}, async (it) => {
+  const accounts = await bank(it)
+  const { space, step } = accounts
+  const older = await prepared(accounts)
+  const scan = space.scan({ prefix: 'zoe/' }).all()
+  await it.simulation.sleep(20)
+  const txn = idOf(await step(0, { type: 'begin', request: putOf(space, 'bob/a', '') }))
+  const vote = idOf(await step(1, { type: 'prepare', txn, request: putOf(space, 'zoe/a', '') }))
+  // The shard cannot tell whether the primary has committed before this put.
+  await space.put('zoe/b', '')
+  await step(0, { type: 'abort', ...older })
+  await space.get('zoe/balance')
+  await step(0, { type: 'commit', txn, votes: [vote] })
+  assert.deepEqual(
+    (await scan).map(({ key }) => key),
+    ['zoe/a', 'zoe/b', 'zoe/balance'],
+  )
+})
+
 clusterTest('a split waits for the intents on its keys', {}, async (it) => {
   const accounts = await bank(it)
   const { client, space, step } = accounts
