@@ -14,6 +14,10 @@ export type ShardedCalls = { readonly calls: Calls; readonly map: ShardMap; read
 export type TimeLeft = () => CallOptions
 
 const MAX_BACKOFF_STEPS = 100
+/** A healthy shard may need this long to respond, because it waits for locks. */
+const FAIR_ATTEMPT_MS = 1_000
+/** The errors of an attempt that ran out of time without effect. A write in doubt has `outcome-unknown`. */
+const OUT_OF_TIME: readonly string[] = ['unreachable', 'timed-out']
 
 /** Repeats `attempt` while it resolves with undefined. Each time the backoff grows by `backoffSteps`. */
 export async function retryConflicts<T>(
@@ -26,11 +30,20 @@ export async function retryConflicts<T>(
   const pause = createConflictBackoff(calls.world)
   const deadlineMs = calls.deadlineOf(options)
   const leftMs = (): number => deadlineMs - calls.world.clock.monotonicMs()
+  const giveUp = (attempts: number): never =>
+    refuse('contended', `${what} conflicted with other clients in each of ${attempts} attempts`)
   for (let attempts = 1; ; attempts++) {
-    const result = await attempt(() => ({ ...options, timeoutMs: Math.max(1, leftMs()) }))
-    if (result !== undefined) return result
+    const isCutShort = attempts > 1 && leftMs() < FAIR_ATTEMPT_MS
+    try {
+      const result = await attempt(() => ({ ...options, timeoutMs: Math.max(1, leftMs()) }))
+      if (result !== undefined) return result
+    } catch (error) {
+      // The conflicts have used up the time, so this says nothing about the shard.
+      if (isCutShort && error instanceof SkeinError && OUT_OF_TIME.includes(error.code)) giveUp(attempts - 1)
+      throw error
+    }
     await pause(Math.min(attempts * backoffSteps, MAX_BACKOFF_STEPS))
-    if (leftMs() <= 0) refuse('contended', `${what} conflicted with other clients in each of ${attempts} attempts`)
+    if (leftMs() <= 0) giveUp(attempts)
   }
 }
 

@@ -126,6 +126,19 @@ clusterTest('a client that dies before its commit leaves nothing behind, and aft
   assert.equal(await balances(space), '40 160')
 })
 
+clusterTest('a transaction whose keys stay locked until its deadline is contended', {}, async (it) => {
+  const accounts = await bank(it)
+  const { space, step } = accounts
+  for (let timeoutMs = 100; timeoutMs < 1_300; timeoutMs += 50) {
+    const pending = await prepared(accounts)
+    for (const payer of ['ann', 'bob']) {
+      const txn = space.txn(ACROSS).do(space.op.put(`${payer}/balance`, '0'), space.op.put('zoe/balance', '0'))
+      await assert.rejects(txn.commit({ timeoutMs }), { code: 'contended' })
+    }
+    await step(0, { type: 'abort', ...pending })
+  }
+})
+
 clusterTest('a repeated begin or prepare does not write twice', {}, async (it) => {
   const accounts = await bank(it)
   const { space, step } = accounts
