@@ -316,7 +316,7 @@ function start(call: RunningCall, serverIndex: number): void {
       path: request.path,
       metadata: call.choose,
       message: request.message,
-      deadlineMs: request.deadlineMs,
+      deadlineMs: request.deadlineMs + (request.graceMs ?? 0),
       onSilent: () => events.push({ type: 'silent', serverIndex }),
       onSlow: (searching) => events.push({ type: 'slow', serverIndex, searching }),
     },

@@ -33,6 +33,8 @@ export type Rpc<T> = {
   readonly message: Uint8Array
   /** The call may have side effects, so it is retried only if servers can deduplicate it. */
   readonly writes: boolean
+  /** How long an attempt in flight outlasts the deadline. No retry starts in that time. */
+  readonly graceMs?: number
   readonly decode: (bytes: Uint8Array) => Result<T>
 }
 
@@ -122,10 +124,12 @@ export function createCalls(world: World, options: CallsOptions): Calls {
   }
   const invoker = createInvoker(world, { ...shared, connections, firstServer })
 
-  const requestOf = ({ path, message, writes }: Rpc<unknown>, callOptions: ReadOptions | undefined): CallRequest => {
+  const requestOf = (rpc: Rpc<unknown>, callOptions: ReadOptions | undefined): CallRequest => {
+    const { path, message, writes, graceMs = 0 } = rpc
     checkTypes(callOptions)
     const trustsClocks = !writes && callOptions?.trustClocks === true
-    return { path, message, writes, trustsClocks, deadlineMs: deadlineOf(callOptions), signal: callOptions?.signal }
+    const deadlineMs = deadlineOf(callOptions)
+    return { path, message, writes, trustsClocks, deadlineMs, graceMs, signal: callOptions?.signal }
   }
   const connectionTo = (endpoint: Address): BorrowedConnection => {
     const address = checkedEndpoint(endpoint)

@@ -16,6 +16,8 @@ export type CallRequest = {
   /** True for a leader lease read (`trustClocks`), which is sent to the leader first. */
   readonly trustsClocks?: boolean
   readonly deadlineMs: number
+  /** See `Rpc`. */
+  readonly graceMs?: number
   readonly signal?: AbortSignal | undefined
   /** Send without an auth token; set for the `Authenticate` call itself. */
   readonly isOpen?: boolean

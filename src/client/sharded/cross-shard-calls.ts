@@ -1,9 +1,9 @@
 /** What snapshots, transactions and reads across shards share: calls to one shard, and retries within one deadline. */
 import { failure, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { ShardStep, StepResponse } from '../../protocol/wire/index.ts'
-import { SHARD_PATHS, SHARD_STEP, STEP_RESPONSE } from '../../protocol/wire/index.ts'
+import { LOCK_GRACE_MS, SHARD_PATHS, SHARD_STEP, STEP_RESPONSE } from '../../protocol/wire/index.ts'
 import { createConflictBackoff } from '../conflict-backoff.ts'
-import { checkTypes, type CallOptions, type Calls } from '../rpc/index.ts'
+import { cancelled, checkTypes, type CallOptions, type Calls } from '../rpc/index.ts'
 import { isWrongShard, redirectIn } from './redirects.ts'
 import type { Routing } from './routing.ts'
 import type { Shard, ShardMap } from './shard-map.ts'
@@ -66,18 +66,63 @@ export async function sendStep(
   shard: Shard,
   step: ShardStep,
   options: CallOptions,
+  graceMs: number = 0,
 ): Promise<StepResponse> {
-  const rpc = { path: SHARD_PATHS.step, message: SHARD_STEP.encode(step), writes: true, decode: STEP_RESPONSE.decode }
+  const message = SHARD_STEP.encode(step)
+  const rpc = { path: SHARD_PATHS.step, message, writes: true, graceMs, decode: STEP_RESPONSE.decode }
   try {
     return await routing.open(shard).calls.call(rpc, options)
   } catch (error) {
     const isUnknown = error instanceof SkeinError && (error.code === 'outcome-unknown' || error.code === 'timed-out')
     if (!isUnknown || step.type === 'commit') throw error
-    const code = options.signal?.aborted === true ? 'cancelled' : 'unreachable'
-    throw new SkeinError(failure(code, `the shard ${shard.name} did not respond, and no key was changed`), {
-      cause: error,
-    })
+    throw noResponse(options.signal?.aborted === true ? 'cancelled' : 'unreachable', shard, error)
   }
+}
+
+const noResponse = (code: 'cancelled' | 'unreachable', { name }: Shard, cause?: unknown): SkeinError =>
+  new SkeinError(failure(code, `the shard ${name} did not respond, and no key was changed`), { cause })
+
+/** A call that is backing off fails at its deadline with the shard's own reason, which must come first. */
+const AFTER_DEADLINE_MS = 5
+
+/**
+ * Sends a `begin` or `prepare`, and rejects at the caller's signal or deadline. The step itself goes on a little longer,
+ * because only its response names the lock to free. `onAbandoned` then gets that response, if one arrives.
+ */
+export async function sendLock(
+  context: ShardedCalls,
+  shard: Shard,
+  step: ShardStep,
+  options: CallOptions,
+  onAbandoned: (late: Promise<StepResponse | undefined>) => void,
+): Promise<StepResponse> {
+  const { world, signals } = context.calls
+  const { signal } = options
+  if (signal?.aborted === true) throw cancelled('the transaction', signal)
+  const deadlineMs = context.calls.deadlineOf(options)
+  const leftMs = (): number => deadlineMs - world.clock.monotonicMs()
+  const grace = new AbortController()
+  const response = sendStep(context, shard, step, { ...options, signal: grace.signal }, LOCK_GRACE_MS)
+
+  let stopWaiting = (): void => undefined
+  const ending = await new Promise<'in-time' | 'deadline' | 'signal'>((resolve) => {
+    const timer = world.clock.setTimer(leftMs() + AFTER_DEADLINE_MS, () => resolve('deadline'))
+    const unsubscribe = signals.on(signal, () => resolve('signal'))
+    stopWaiting = () => {
+      timer.cancel()
+      unsubscribe()
+    }
+    response.then(
+      () => resolve(leftMs() > 0 ? 'in-time' : 'deadline'),
+      () => resolve('in-time'),
+    )
+  })
+  stopWaiting()
+  if (ending === 'in-time') return response
+
+  const graceTimer = world.clock.setTimer(LOCK_GRACE_MS, () => grace.abort())
+  onAbandoned(response.catch(() => undefined).finally(() => graceTimer.cancel()))
+  throw ending === 'signal' ? cancelled('the transaction', signal) : noResponse('unreachable', shard)
 }
 
 /** Steps that free something have their own time, because they also follow a timeout or a cancellation. */

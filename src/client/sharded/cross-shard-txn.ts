@@ -8,7 +8,7 @@ import type { RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../proto
 import type { EntryId, ShardStep, StepResponse } from '../../protocol/wire/index.ts'
 import { checkCrossPartitionTxn, keysOfTransaction, rejectCrossPartition } from '../../protocol/wire/index.ts'
 import type { CallOptions } from '../rpc/index.ts'
-import { allSettled, retryConflicts, sendCleanup, sendStep, unlessMoved } from './cross-shard-calls.ts'
+import { allSettled, retryConflicts, sendCleanup, sendLock, sendStep, unlessMoved } from './cross-shard-calls.ts'
 import type { ShardedCalls, TimeLeft } from './cross-shard-calls.ts'
 import { WITHOUT_LEASES } from './routing.ts'
 import type { Shard } from './shard-map.ts'
@@ -18,6 +18,7 @@ type Participant = { readonly shard: Shard; readonly request: TxnRequest }
 
 /** Undefined if the shard does not own the keys. */
 type LockResponse = StepResponse | undefined
+type OnAbandoned = (late: Promise<LockResponse>) => void
 
 export async function commitAcrossPartitions(
   context: ShardedCalls,
@@ -38,24 +39,35 @@ async function attempt(context: ShardedCalls, request: TxnRequest, left: TimeLef
   if (primary === undefined) return refuse('internal', 'a transaction without keys has passed validation')
   /** The writes whose key exists. It is locked, so that holds until the commit. */
   const onExistingKeys = new Set<RequestOp>()
-  const lock = async ({ shard, request: own }: Participant, step: ShardStep): Promise<LockResponse> => {
-    const response = await unlessMoved(context, shard, sendStep(context, shard, step, left()))
+  const lock = async (participant: Participant, step: ShardStep, onAbandoned: OnAbandoned): Promise<LockResponse> => {
+    const { shard, request: own } = participant
+    const response = await unlessMoved(context, shard, sendLock(context, shard, step, left(), onAbandoned))
     const existing = response?.outcome.type === 'locked' ? response.outcome.existing : []
     for (const [at, op] of own.success.entries()) if (existing[at] === true) onExistingKeys.add(op)
     return response
   }
 
-  const begun = await lock(primary, { type: 'begin', request: primary.request })
+  const abortLate = async (late: Promise<LockResponse>): Promise<void> => {
+    const txn = lockIn(await late)
+    if (txn !== undefined) await sendCleanup(context, primary.shard, { type: 'abort', txn, votes: [] })
+  }
+  const begun = await lock(primary, { type: 'begin', request: primary.request }, (late) => void abortLate(late))
   if (begun?.outcome.type !== 'locked') return failedCompare([begun])
   const txn = begun.outcome.id
 
   const votes: EntryId[] = []
+  const abandoned: Promise<LockResponse>[] = []
   const prepare = async (secondary: Participant): Promise<LockResponse> => {
-    const response = await lock(secondary, { type: 'prepare', txn, request: secondary.request })
+    const step = { type: 'prepare', txn, request: secondary.request } as const
+    const response = await lock(secondary, step, (late) => void abandoned.push(late))
     if (response?.outcome.type === 'locked') votes.push(response.outcome.id)
     return response
   }
-  const abort = async (): Promise<void> => sendCleanup(context, primary.shard, { type: 'abort', txn, votes })
+  const abort = async (): Promise<void> => {
+    // A secondary whose vote is missing here keeps its locks until it asks the primary.
+    const lateVotes = (await Promise.all(abandoned)).flatMap((response) => lockIn(response) ?? [])
+    await sendCleanup(context, primary.shard, { type: 'abort', txn, votes: [...votes, ...lateVotes] })
+  }
   try {
     const prepared = await allSettled(secondaries.map(prepare))
     if (votes.length < secondaries.length) {
@@ -76,6 +88,9 @@ async function attempt(context: ShardedCalls, request: TxnRequest, left: TimeLef
     throw error
   }
 }
+
+const lockIn = (response: LockResponse): EntryId | undefined =>
+  response?.outcome.type === 'locked' ? response.outcome.id : undefined
 
 /** Divides the transaction among its shards, in key order. One order for all makes deadlocks rare. */
 async function participantsOf(

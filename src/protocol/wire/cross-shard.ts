@@ -17,6 +17,8 @@ export const SHARD_PATHS = { step: '/skein.v1.Shards/Step', query: '/skein.v1.Sh
 export const CROSS_PARTITION_LIMITS = { keys: 128, partitionKeys: 16, bytes: 1_048_576 } as const
 /** How long a snapshot's history pin outlasts its client. */
 export const SNAPSHOT_PIN_TTL_SECONDS: number = 60
+/** The deadline of a `begin` or `prepare` is this much later than its caller's, so that the client can free a late lock. */
+export const LOCK_GRACE_MS: number = 1_000
 
 /** A log entry of a shard. That of `begin` is the transaction's id, and that of a `prepare` its vote. */
 export type EntryId = { readonly shard: GroupId; readonly index: LogIndex }

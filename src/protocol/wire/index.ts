@@ -112,7 +112,13 @@ export {
   MAX_MEMBER_URLS,
 } from './member-change.ts'
 export type { KeyInterval } from './partition-keys.ts'
-export { partitionEnd, partitionKeyOf, isValidSplitKey, keysOfTransaction, rejectCrossPartition } from './partition-keys.ts'
+export {
+  partitionEnd,
+  partitionKeyOf,
+  isValidSplitKey,
+  keysOfTransaction,
+  rejectCrossPartition,
+} from './partition-keys.ts'
 export type { SplitEntry, SplitPosition, Handoff, ShardSplits, SplitPair } from './shard-split.ts'
 export { decodeSplitEntry, decodeShardSplits, encodeSplitEntry, encodeShardSplits } from './shard-split.ts'
 export type {
@@ -190,6 +196,7 @@ export type { SpacePermission } from './space-permission.ts'
 export { permissionToNumber, permissionFromNumber } from './space-permission.ts'
 export * from './space-service.ts'
 export * from './cross-shard.ts'
+export { LOCK_GRACE_MS } from './cross-shard.ts'
 export type { ShardRedirect } from './shard-redirect.ts'
 export {
   decodeShardRedirect,

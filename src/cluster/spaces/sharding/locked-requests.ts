@@ -8,6 +8,7 @@ import type { KeyInterval, ShardQuery } from '../../../protocol/wire/index.ts'
 import {
   INQUIRE_RESPONSE,
   keysOfTransaction,
+  LOCK_GRACE_MS,
   rejectCrossPartition,
   STATUS_RESPONSE,
   VALIDATE_RESPONSE,
@@ -92,8 +93,9 @@ function release({ waiters }: Shard, waiter: Waiter): void {
 /** The log decides whether a write is blocked. Even one that stays blocked is proposed: it may be a duplicate. */
 function write(shard: Shard, request: Write, done: Done<Answer>, untilMs?: number): void {
   const blocked = blockedWrite(shard.replica, request)
-  const maxMs = blocked?.isPrepare === true ? MAX_PREPARE_WAIT_MS : MAX_WAIT_MS
-  const limitMs = untilMs ?? waitLimit(shard, request.deadlineMs, maxMs)
+  const maxMs = blocked?.step === 'prepare' ? MAX_PREPARE_WAIT_MS : MAX_WAIT_MS
+  const callerDeadlineMs = request.deadlineMs - (blocked?.step === undefined ? 0 : LOCK_GRACE_MS)
+  const limitMs = untilMs ?? waitLimit(shard, callerDeadlineMs, maxMs)
   const propose = (): void =>
     shard.requests.write(request, (result) => {
       const isLocked = !result.ok && result.error.details?.['isLocked'] === true

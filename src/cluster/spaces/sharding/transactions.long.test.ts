@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { connectClient, type Client, type ShardedSpace } from '../../../client/index.ts'
 import { httpGet, type HttpReply } from '../../../lab/http-get.ts'
+import type { SkeinError } from '../../../platform/base/index.ts'
 import type { EntryId, StepOutcome } from '../../../protocol/wire/index.ts'
 import type { TxnRequest } from '../../../protocol/etcd/index.ts'
 import { clusterTest, type ClusterTest } from '../../member/scenario.testkit.ts'
@@ -129,7 +130,7 @@ clusterTest('a client that dies before its commit leaves nothing behind, and aft
 clusterTest('a transaction whose keys stay locked until its deadline is contended', {}, async (it) => {
   const accounts = await bank(it)
   const { space, step } = accounts
-  for (let timeoutMs = 100; timeoutMs < 1_300; timeoutMs += 50) {
+  for (let timeoutMs = 100; timeoutMs < 700; timeoutMs += 75) {
     const pending = await prepared(accounts)
     for (const payer of ['ann', 'bob']) {
       const txn = space.txn(ACROSS).do(space.op.put(`${payer}/balance`, '0'), space.op.put('zoe/balance', '0'))
@@ -138,6 +139,27 @@ clusterTest('a transaction whose keys stay locked until its deadline is contende
     await step(0, { type: 'abort', ...pending })
   }
 })
+
+for (const by of ['signal', 'deadline'] as const)
+  clusterTest(`a transaction that its ${by} ends at any step frees its keys at once`, {}, async (it) => {
+    const { space } = await bank(it)
+    const txn = space.txn(ACROSS).do(...ACCOUNTS.map((key) => space.op.put(key, '0')))
+    await txn.commit()
+    const codes: string[] = []
+    for (let afterMs = 1; codes.at(-1) !== 'committed'; afterMs += 0.5) {
+      const stop = new AbortController()
+      it.simulation.at(it.simulation.nowMs + afterMs, () => stop.abort())
+      const options = by === 'signal' ? { signal: stop.signal } : { timeoutMs: afterMs }
+      const code = await txn.commit(options).then(
+        () => 'committed',
+        (error: SkeinError) => error.code,
+      )
+      codes.push(code)
+      await it.simulation.sleep(100)
+      for (const key of ACCOUNTS) await space.put(key, '100', { timeoutMs: 300 })
+    }
+    assert.equal(codes[0], by === 'signal' ? 'cancelled' : 'unreachable')
+  })
 
 clusterTest('a repeated begin or prepare does not write twice', {}, async (it) => {
   const accounts = await bank(it)

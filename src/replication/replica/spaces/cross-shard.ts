@@ -140,7 +140,7 @@ function keysOfWrite(operation: Operation): readonly KeyInterval[] | undefined {
 export function blockedWrite(
   shard: LockedShard,
   { kind, bytes }: Pick<ProposalRequest, 'kind' | 'bytes'>,
-): { readonly isPrepare: boolean; readonly isBlocked: () => boolean } | undefined {
+): { readonly step: 'begin' | 'prepare' | undefined; readonly isBlocked: () => boolean } | undefined {
   if (isUnlocked(shard.locks)) return undefined
   const decoded = operationOf({ kind, body: bytes })
   if (!decoded.ok) return undefined
@@ -148,7 +148,7 @@ export function blockedWrite(
   const step = operation.type === 'crossShard' && 'request' in operation.request ? operation.request : undefined
   const isBlocked = (): boolean =>
     step === undefined ? checkUnlocked(shard.locks, operation) !== undefined : isLockBlocked(shard, step)
-  return isBlocked() ? { isPrepare: step?.type === 'prepare', isBlocked } : undefined
+  return isBlocked() ? { step: step?.type, isBlocked } : undefined
 }
 
 /** Whether a snapshot may still read keys that the shard has handed off. Discarding them compacts their revisions. */
