@@ -70,7 +70,16 @@ test('backup targets', async (t) => {
     for (const [told, ...words] of [
       [/--at selects nothing/, 'restore', all, '--space', 'orders', '--at', '2020'],
       [/no bucket "nowhere"/, 'restore', target, '--bucket', 'photos', '--to', 'nowhere'],
-      [/takes no --space/, 'backup', 'forget', target, '--keep-days', '0', '--space', 'orders'],
+      [
+        /--space can only be used with skein backup create/,
+        'backup',
+        'forget',
+        target,
+        '--keep-days',
+        '0',
+        '--space',
+        'orders',
+      ],
       [/no snapshot 2020/, 'backup', 'check', target, '--at', '2020'],
     ] as const) {
       const { code, stderr } = await skein([...words, ...at])
