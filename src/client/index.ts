@@ -84,6 +84,7 @@ export { describeFlow, flowStatus, WAIT_REASONS, waitReason, type WaitReason } f
 export { findJob, jobLabels, jobValues, waitingJobs } from './queue/inspection/find-job.ts'
 export { createSignals } from './rpc/index.ts'
 export { createWaitScope, isTransient } from './wait-scope.ts'
+export { bullmqSummaryOf } from './queue/bullmq-queues.ts'
 // For the BullMQ back end.
 export { internalsOf, type ClientInternals } from './internals.ts'
 export { createBatcher } from './keys/batcher.ts'

@@ -1,8 +1,8 @@
 /** A job in a list: a preview of its data, which expands to the whole value and its id. */
 import type { ComponentChildren, JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { strictText, toHex } from '../../src/platform/base/index.ts'
-import type { JobFailure } from '../../src/client/index.ts'
+import { strictText, toHex, utf8 } from '../../src/platform/base/index.ts'
+import { bullmqSummaryOf, type JobFailure } from '../../src/client/index.ts'
 import { escapeLines, escapeText } from './escape.ts'
 import { Formatted } from './formatted-value.tsx'
 
@@ -11,7 +11,9 @@ const MAX_CHARACTER_BYTES = 4
 const MAX_ID_LENGTH = 24
 
 /** The first bytes of a value as text, or in hex if they are not UTF-8. */
-function previewOf(value: Uint8Array): string {
+function previewOf(whole: Uint8Array): string {
+  const summary = bullmqSummaryOf(whole)
+  const value = summary === undefined ? whole : utf8(summary)
   if (value.length === 0) return '(empty)'
   const isLong = value.length > PREVIEW_BYTES
   // The limit may fall inside a character.

@@ -1,5 +1,11 @@
 /** `skein queue jobs` and `schedules`. */
-import type { JobQueue, JobState, JobStatus, StoredSchedule } from '../../client/index.ts'
+import {
+  bullmqSummaryOf,
+  type JobQueue,
+  type JobState,
+  type JobStatus,
+  type StoredSchedule,
+} from '../../client/index.ts'
 import { text } from '../../platform/base/index.ts'
 import { durationText } from '../duration.ts'
 import { usage } from '../exit.ts'
@@ -53,7 +59,7 @@ export async function listJobs(queue: JobQueue<Uint8Array>, parsed: Parsed, outp
 }
 
 function jobCells(job: JobStatus<Uint8Array>): readonly string[] {
-  const value = job.value === undefined ? '' : text(job.value)
+  const value = job.value === undefined ? '' : (bullmqSummaryOf(job.value) ?? text(job.value))
   const error = job.state === 'done' ? '' : (job.error ?? '')
   const ms = stateTimeOf(job)
   return [job.id, job.state, String(job.attempts), ms === undefined ? '' : timeOf(ms), cut(value), cut(error)]

@@ -125,6 +125,8 @@ async function loadParent(tx: Transaction, { queue, id }: Pick<Job, 'queue' | 'i
 export async function insertJob(tx: Transaction, job: Job, waitsForChildren = false): Promise<void> {
   const { queue, id: jobId, record } = job
   const { name, delay = 0, priority, timestamp, opts } = record
+  // Skein's own calls recognise the queue by its counter, so jobs with custom ids need one too.
+  await tx.ensure(queue.single('last-id'), 0)
   tx.emit(queue, { event: 'added', jobId, name })
   if (waitsForChildren) {
     makeParentWait(tx, { ...job, record: { ...record, hasChildren: true } }, timestamp)

@@ -142,7 +142,7 @@ async function putMetadata(tx: Transaction, { queue, id, record }: Job, place: P
     error: record.failedReason?.slice(0, MAX_ERROR_LENGTH),
   })
   if (priority || isFront === true) tx.guard(queue, PACKED_ACTION.index)
-  if (priority) await tx.ensure(queue.single('uses-priorities'))
+  if (priority) await tx.ensure(queue.single('uses-priorities'), true)
 }
 
 const retryPolicyOf = ({ opts }: JobRecord): object => ({

@@ -175,9 +175,13 @@ export class Transaction {
   }
 
   /** Creates a key that nearly always exists already. */
-  async ensure(key: string): Promise<void> {
-    if (this.isFirst) this.#compares.set(key, compareOf(utf8(key), EMPTY, 'create', COMPARE_RESULT.greater, 0))
-    else if ((await this.get(key)) === undefined) this.put(key, true)
+  async ensure(key: string, value: unknown): Promise<void> {
+    if (this.#writes.has(key)) return
+    if (!this.isFirst) await this.read([key])
+    if (this.isFirst || this.peek(key) !== undefined)
+      return void this.#compares.set(key, compareOf(utf8(key), EMPTY, 'create', COMPARE_RESULT.greater, 0))
+    this.fence(key)
+    this.put(key, value)
   }
 
   put(key: string, value: unknown, ttlSeconds?: number): void {
@@ -239,9 +243,7 @@ export class Transaction {
   /** Resolves with false after a conflict. */
   async commit(): Promise<boolean> {
     const changes = this.#changes()
-    const events = Array.from(this.#events, ([prefix, list]) =>
-      putOf(prefix + this.session.nextEventSlot(), { value: JSON.stringify(list), ttlSeconds: EVENT_TTL_SECONDS }),
-    )
+    const events = this.#eventWrites()
     if (changes.length + events.length === 0) return !this.#hasAssumed
     const revision = await this.#send([...changes, ...events]).catch(async (error: unknown) => {
       // A full store accepts only writes that shrink it, and it must be possible to remove jobs from one.
@@ -251,6 +253,22 @@ export class Transaction {
     if (revision === undefined) return false
     await Promise.all(this.#followUps.map((followUp) => followUp(revision)))
     return true
+  }
+
+  /** For a caller that commits a small transaction itself, without follow-ups. The first fenced key is compared first. */
+  toRequest(): RequestOp {
+    const compare = [...Array.from(this.#fenced, (key) => this.#unchanged(key)), ...this.#compares.values()]
+    return nested([...this.#changes(), ...this.#eventWrites()], compare)
+  }
+
+  #eventWrites(): readonly RequestOp[] {
+    return Array.from(this.#events, ([prefix, list]) =>
+      putOf(prefix + this.session.nextEventSlot(), { value: JSON.stringify(list), ttlSeconds: EVENT_TTL_SECONDS }),
+    )
+  }
+
+  #unchanged(key: string): Compare {
+    return compareOf(utf8(key), EMPTY, 'mod', COMPARE_RESULT.equal, this.#seen.get(key)?.modRevision ?? 0)
   }
 
   #isInDeletedPrefix(key: string): boolean {
@@ -268,8 +286,7 @@ export class Transaction {
   }
 
   #fences(): readonly Compare[] {
-    const unchanged = (key: string): Compare =>
-      compareOf(utf8(key), EMPTY, 'mod', COMPARE_RESULT.equal, this.#seen.get(key)?.modRevision ?? 0)
+    const unchanged = (key: string): Compare => this.#unchanged(key)
     const keys = [...this.#fenced]
     if (keys.length + this.#compares.size <= MAX_LIST || this.#hasAssumed)
       return [...this.#compares.values(), ...keys.map(unchanged)]

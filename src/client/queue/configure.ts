@@ -4,6 +4,7 @@ import { flowIn, locateJob, type FlowSettings } from '../../protocol/wire/index.
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
+import { refuseIfBullmq } from './bullmq-queues.ts'
 import { checkFlowChange, FLOW_NAMES } from './flow-settings.ts'
 import { explainRefusal } from './groups.ts'
 import { CURSOR, SETTINGS, type Records } from './key-layout.ts'
@@ -57,6 +58,7 @@ async function prepareKeepDead(
   if (keepDead === undefined) return 'keepDead' in given ? { keepDead } : {}
   if (secondsOf(keepDead) === undefined)
     refuse('invalid-request', `keepDead is a time such as 12h or 14d, up to ten years, not ${JSON.stringify(keepDead)}`)
+  await refuseIfBullmq(records, 'removeOnFail', options)
   await commitUnconditionally(client, [packedOperation(records, 'index')], options).catch((error: unknown) => {
     throw explainLackOfOrder(records, 'keepDead', error)
   })

@@ -1,7 +1,8 @@
 /** Turns the keys that differ into steps. It only reads the two revisions, so it yields the same steps every time. */
-import { fromLatin1, latin1 } from '../../platform/base/index.ts'
+import { fromLatin1, latin1, text } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { isWaiterKey, leaseName, waitQueueRange } from '../../protocol/wire/index.ts'
+import { BULLMQ_MARKER, refuseBullmqChange } from '../queue/bullmq-queues.ts'
 import { createJobStates, jobsNamedBy } from './job-states.ts'
 import { queueSteps, type QueueReader } from './queue-steps.ts'
 import { hasCode, hasLease, type Snapshots, type Versions } from './snapshots.ts'
@@ -16,6 +17,8 @@ const CLAIM_KEY = /^(.*?\/)claims\/(.+)$/s
 const CLAIM_VALUE = /^[^ ]+ \d{13}(?: |$)/
 const MAX_CLAIM_HEAD_BYTES = 1_100
 const READY = '/ready'
+/** Captures the name of a queue that may be BullMQ's, from the key of a job or of the back end. */
+const BULLMQ_KEY = /^([^:]*:[^/]*)\/(?:jobs|later|due|about|dead|why|bullmq)\//
 
 export async function* plan(snapshots: Snapshots, includeLeased: boolean): AsyncGenerator<UndoStep> {
   const reader = { snapshots, jobs: createJobStates(snapshots) }
@@ -23,8 +26,23 @@ export async function* plan(snapshots: Snapshots, includeLeased: boolean): Async
     snapshots.clearCache()
     const unleased = differences.filter(({ old, now }) => !hasLease(old) && !hasLease(now))
     await reader.jobs.load(unleased.flatMap(({ key }) => jobsNamedBy(latin1(key)))).catch(unlessDenied)
-    for (const difference of differences) yield* await stepsOf(reader, difference, includeLeased)
+    for (const difference of differences) {
+      if (includeLeased || unleased.includes(difference)) await refuseIfOfBullmq(snapshots, difference)
+      yield* await stepsOf(reader, difference, includeLeased)
+    }
   }
+}
+
+/** An undo runs the whole plan before its first write, so this refuses all of it. */
+async function refuseIfOfBullmq(snapshots: Snapshots, { key }: Versions): Promise<void> {
+  const [, queue] = BULLMQ_KEY.exec(latin1(key)) ?? []
+  if (queue === undefined) return
+  const name = `${queue}/${BULLMQ_MARKER}`
+  const marker = await snapshots.load([name]).then(() => snapshots.get(name), unlessDenied)
+  if ((marker?.old ?? marker?.now) === undefined) return
+  const hint =
+    "Undo a range without that queue, and use BullMQ's queue.add(), job.retry() or job.remove() for its jobs."
+  refuseBullmqChange(text(fromLatin1(queue)), hint)
 }
 
 function unlessDenied(error: unknown): undefined {

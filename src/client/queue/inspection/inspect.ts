@@ -2,6 +2,7 @@
 import { failure, SkeinError, text } from '../../../platform/base/index.ts'
 import type { Codec } from '../../codec.ts'
 import { entryOf, type Entry } from '../../keys/entry.ts'
+import { refuseIfBullmq } from '../bullmq-queues.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
 import type { StoreCalls } from '../../store-calls.ts'
@@ -229,6 +230,7 @@ export async function retryDeadJob(
   { id, value }: { readonly id: string; readonly value: Uint8Array | undefined },
   options?: CallOptions,
 ): Promise<void> {
+  await refuseIfBullmq(records, 'job.retry() or queue.retryJobs()', options)
   const { jobs, later, about, dead, why } = records
   const { results } = await commitUnconditionally(client, [dead.op.get(id), why.op.get(id)], options)
   const [job, reason] = results
@@ -284,10 +286,12 @@ export async function retryDeadJob(
 /** Deletes a dead job. Resolves with false if it does not exist. */
 export async function deleteDeadJob(
   client: StoreCalls,
-  { dead, why }: Records,
+  records: Records,
   id: string,
   options?: CallOptions,
 ): Promise<boolean> {
+  await refuseIfBullmq(records, 'job.remove() or queue.clean()', options)
+  const { dead, why } = records
   const { results } = await commitUnconditionally(client, [dead.op.delete(id), why.op.delete(id)], options)
   return results[0].deleted > 0
 }

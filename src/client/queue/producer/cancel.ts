@@ -4,6 +4,7 @@ import { locateJob } from '../../../protocol/wire/index.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import type { CallOptions } from '../../rpc/index.ts'
+import { refuseIfBullmq } from '../bullmq-queues.ts'
 import { dueKey, type Records } from '../key-layout.ts'
 import { segmentOf } from '../inspection/packed-listing.ts'
 import { packedOperation } from '../packed.ts'
@@ -18,6 +19,7 @@ export async function cancelJob(
   id: string,
   options?: CallOptions,
 ): Promise<boolean> {
+  await refuseIfBullmq(records, 'job.remove()', options)
   const { jobs, claims, later, due, about } = records
   const { results } = await commitUnconditionally(client, [about.op.get(id), segmentOf(records, id)], options)
   let [known] = results

@@ -4,6 +4,7 @@ import { decodeSegment, isSegmentName } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
+import { refuseIfBullmq } from '../bullmq-queues.ts'
 import { CURSOR, readDueKey } from '../key-layout.ts'
 import { waitingIn } from '../inspection/packed-listing.ts'
 import { isNested } from '../dispatch/read-queue.ts'
@@ -20,6 +21,7 @@ const DUE_KEY = /^\d{15}-./s
 /** Resolves with the number of removed jobs. They move from delayed and packed to `jobs/`, so that comes last. */
 export async function purgeJobs(host: PurgedQueue, options: CallOptions = {}): Promise<number> {
   const { client, records } = host
+  await refuseIfBullmq(records, 'queue.drain(true)', options)
   const { jobs, claims, later, due, about, segments } = records
   const scan = { ...options, keysOnly: true, pageSize: PAGE }
   let removed = 0
