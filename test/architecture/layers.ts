@@ -96,7 +96,7 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
   ],
   'ops/proof': [],
   'ops/notary': ['client', 'ops/proof'],
-  'ops/migration': ['client', 'storage/mvcc'],
+  'ops/migration': ['client', 'client/bullmq', 'storage/mvcc'],
   'ops/members': ['client'],
   'ops/scale': ['client', ...PROTOCOL],
   'ops/follow': ['client', ...PROTOCOL],

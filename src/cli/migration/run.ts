@@ -19,13 +19,15 @@ export async function runImportBullmq(parsed: Parsed, output: Output): Promise<n
   const queue = onlyArgument(parsed, 'import bullmq QUEUE')
   const dryRun = parsed.flag('dry-run')
   const reporter = createReporter(output, 'is not moved')
-  return withRedis(parsed, reporter, `${queue}/`, async (stores) => {
+  const [prefix, toBackend] = [parsed.text('prefix') ?? 'bull', parsed.flag('backend')]
+  return withRedis(parsed, reporter, toBackend ? `${prefix}:${queue}/` : `${queue}/`, async (stores) => {
     const { moved, schedulers } = await importBullmq({
       ...stores,
       clock: CLOCK,
       reporter,
       queue,
-      prefix: parsed.text('prefix') ?? 'bull',
+      prefix,
+      toBackend,
       dryRun,
       lossy: parsed.flag('lossy'),
       onRenamed: (bullmqId, skeinId) =>
@@ -39,7 +41,11 @@ export async function runImportBullmq(parsed: Parsed, output: Output): Promise<n
     } else {
       output.print(`${moved} jobs ${dryRun ? 'would be moved' : 'moved'}`)
       for (const { key, fields } of schedulers)
-        output.print(inOneLine(`start it with repeat(): ${describeScheduler(key, fields)}`))
+        output.print(
+          inOneLine(
+            `start it with ${toBackend ? 'upsertJobScheduler' : 'repeat'}(): ${describeScheduler(key, fields)}`,
+          ),
+        )
     }
     if (schedulers.length > 0 && !dryRun)
       reporter.notice(

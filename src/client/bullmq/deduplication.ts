@@ -25,7 +25,7 @@ export async function holderOf(tx: Transaction, queue: QueueKeys, id: string): P
   return (await loadJob(tx, queue, holder.jobId)) && holder
 }
 
-function putHolder(tx: Transaction, queue: QueueKeys, id: string, holder: Holder): void {
+export function putHolder(tx: Transaction, queue: QueueKeys, id: string, holder: Holder): void {
   const { untilMs } = holder
   const seconds = untilMs === undefined ? undefined : (untilMs - tx.session.clusterMs()) / 1_000 + MIN_LEASE_SECONDS
   // The lease only collects the garbage. Powers of two let the keys share a few leases.

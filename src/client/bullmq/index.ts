@@ -10,4 +10,5 @@
  * Source: BullMQ 6's `IQueueBackend`, and the observed behaviour of its Redis back end.
  */
 export { openBackend, type SkeinBackend } from './backend.ts'
+export { ImportTarget, type ImportedJob } from './import.ts'
 export type { BackendRole, SkeinConnection } from './connection.ts'

@@ -4,8 +4,10 @@ import type { PushOptions } from '../../client/index.ts'
 import type { BullmqJob } from './bullmq-queue.ts'
 import { MAX_REQUEST_BYTES, tooLarge } from './common.ts'
 
+export type Unmovable = { readonly type: 'unmovable'; readonly reason: string }
+
 export type Translation =
-  | { readonly type: 'unmovable'; readonly reason: string }
+  | Unmovable
   | {
       readonly type: 'job'
       /** The Skein job's value: the BullMQ job's name and data, as the JSON `{ name, data }`. */
@@ -120,7 +122,7 @@ function differencesOf(job: BullmqJob, opts: JobOpts, { attempts = 1, backoffMs 
  * BullMQ rejects only a custom id that its counter could produce, so `007` and numbers above 2^53 are custom. Old versions
  * accepted any number, which shows only in the options. A scheduler sets `jobId` itself.
  */
-function hasCustomId({ id, fields }: BullmqJob, { jobId }: JobOpts): boolean {
+export function hasCustomId({ id, fields }: BullmqJob, { jobId }: JobOpts): boolean {
   const isLikeCounter = /^[1-9]\d*$/.test(id) && Number.isSafeInteger(Number(id))
   return !fields.has('rjk') && (!isLikeCounter || String(jobId) === id)
 }
@@ -164,7 +166,7 @@ function retryOptions({ attempts = 1, backoff }: JobOpts, attemptsMade: number, 
   }
 }
 
-function parseJson(json: string): unknown {
+export function parseJson(json: string): unknown {
   try {
     return JSON.parse(json)
   } catch {

@@ -35,6 +35,14 @@ export type BullmqJob = JobVersion & {
   readonly isQueuePaused: boolean
 }
 
+/** The fields of a job that only BullMQ itself has a use for. */
+export type JobHistory = Readonly<
+  Record<'delay' | 'progress' | 'attemptsStarted' | 'failedReason' | 'stacktrace', string | undefined>
+> & {
+  /** If the job holds its deduplication id: for how much longer, or Infinity until it finishes. */
+  readonly deduplicatesMs: number | undefined
+}
+
 export type BullmqScheduler = { readonly key: string; readonly fields: ReadonlyMap<string, string> }
 
 const PAGE = 500
@@ -84,6 +92,14 @@ return {
   bytes,
   (progress and progress ~= '' and progress ~= '0') and 1 or 0,
   redis.call('EXISTS', job .. ':logs'),
+}`
+
+const READ_HISTORY = `${PRELUDE}
+local deduplication = redis.call('HGET', job, 'deid')
+local holder = deduplication and base .. 'de:' .. deduplication
+return {
+  redis.call('HMGET', job, 'delay', 'progress', 'ats', 'failedReason', 'stacktrace'),
+  holder and redis.call('GET', holder) == id and redis.call('PTTL', holder) or -2,
 }`
 
 const REMOVE = `${PRELUDE}
@@ -215,6 +231,19 @@ export class BullmqQueue {
       isNextOfScheduler: isNext === 1,
       isQueuePaused: isPaused === 1,
     }
+  }
+
+  async history(id: string): Promise<JobHistory> {
+    const [fields, ttl] = replyList(await this.#run(READ_HISTORY, id))
+    const [delay, progress, attemptsStarted, failedReason, stacktrace] = replyList(fields).map((one) => replyText(one))
+    // PTTL's -1 is a key that does not expire, and its -2 a missing one.
+    const deduplicatesMs = ttl === -2 ? undefined : ttl === -1 ? Infinity : Number(ttl)
+    return { delay, progress, attemptsStarted, failedReason, stacktrace, deduplicatesMs }
+  }
+
+  /** The last id that BullMQ has generated. */
+  async lastId(): Promise<number> {
+    return Number(replyText(await this.#redis.call('GET', `${this.#base}id`)) ?? 0)
   }
 
   /** Removes a job if it is still pending and unchanged. Resolves with whether it did. */

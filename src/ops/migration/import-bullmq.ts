@@ -3,11 +3,13 @@
  * pauses the BullMQ queue, and returns when no job is active there and nothing more can be moved.
  */
 import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
-import { codecs, type Client, type JobQueue, type PushOptions } from '../../client/index.ts'
+import { ImportTarget } from '../../client/bullmq/index.ts'
+import { codecs, type Client, type JobQueue, type Operation, type PushOptions } from '../../client/index.ts'
 import { translateJob, type Translation } from './bullmq-job.ts'
 import { configureCallOf } from './bullmq-limits.ts'
 import { BullmqQueue, PENDING_STATES, type BullmqJob, type BullmqScheduler, type BullmqState } from './bullmq-queue.ts'
 import { matchesReceipt, Receipts } from './bullmq-receipts.ts'
+import { translateRecord } from './bullmq-record.ts'
 import { rejectionOf } from './common.ts'
 import { QuotaForecast } from './quota-forecast.ts'
 import type { MigrationClock, RedisConnection, Reporter } from './types.ts'
@@ -25,6 +27,8 @@ export type BullmqImport = {
   readonly freeBytes?: number | undefined
   /** Also move jobs that would lose a BullMQ option which Skein lacks (`--lossy`). */
   readonly lossy: boolean
+  /** Fill the queue of `skein/bullmq` instead of a native one (`--backend`). */
+  readonly toBackend?: boolean
   /** Called for each moved job whose id in Skein differs from its id in BullMQ. */
   readonly onRenamed: (bullmqId: string, skeinId: string) => void
 }
@@ -36,6 +40,8 @@ type Movable = Extract<Translation, { type: 'job' }>
 type State = BullmqImport & {
   readonly source: BullmqQueue
   readonly target: JobQueue<Uint8Array>
+  /** Only with `toBackend`. */
+  readonly backend: ImportTarget | undefined
   readonly receipts: Receipts
   /** Only in a dry run. */
   readonly forecast: QuotaForecast | undefined
@@ -51,16 +57,22 @@ type State = BullmqImport & {
 }
 
 const POLL_MS = 200
+const MAX_CONFLICTS = 100
 const DIVERGED =
   'it was changed, removed or started in BullMQ while it was being moved, and Skein has its earlier version: correct or cancel that one, and remove the job from BullMQ'
 
 export async function importBullmq(options: BullmqImport): Promise<BullmqResult> {
   const { client, redis, queue, dryRun, reporter } = options
   const source = new BullmqQueue(redis, options.prefix, queue)
+  const nowMs = (): number => options.clock.now().getTime()
+  const backend = options.toBackend
+    ? new ImportTarget(client, `${options.prefix}:${queue}`, await source.lastId(), nowMs)
+    : undefined
   const state: State = {
     ...options,
     source,
-    target: client.queue(queue, codecs.bytes),
+    target: client.queue(backend?.nativeName ?? queue, codecs.bytes),
+    backend,
     receipts: new Receipts(client, queue, source.address),
     forecast: dryRun ? new QuotaForecast(options.freeBytes ?? Number.POSITIVE_INFINITY) : undefined,
     differences: new Map(),
@@ -146,6 +158,7 @@ async function visit(state: State, id: string): Promise<boolean> {
 async function ensurePushed(state: State, job: BullmqJob): Promise<string | undefined> {
   const receipt = await state.receipts.find(job)
   if (receipt !== undefined) return matchesReceipt(job, receipt, state.clock.now().getTime()) ? undefined : DIVERGED
+  if (state.backend !== undefined) return pushToBackend(state, state.backend, job)
   const translation = translateJob(job)
   if (translation.type === 'unmovable') return translation.reason
   const losses = translation.losses.join(', and ')
@@ -153,12 +166,50 @@ async function ensurePushed(state: State, job: BullmqJob): Promise<string | unde
   const problem = await push(state, job, translation)
   if (problem !== undefined) return problem
   if (losses !== '') state.reporter.notice(`job ${JSON.stringify(job.id)} loses ${losses}`)
-  for (const difference of translation.differences)
-    state.differences.set(difference, (state.differences.get(difference) ?? 0) + 1)
+  for (const difference of translation.differences) countDifference(state, difference)
   if (!translation.isPriorityClamped) return undefined
   state.counts.clamped++
   state.reporter.notice(`job ${JSON.stringify(job.id)} gets the lowest priority in Skein`)
   return undefined
+}
+
+function countDifference({ differences }: State, difference: string): void {
+  differences.set(difference, (differences.get(difference) ?? 0) + 1)
+}
+
+async function pushToBackend(state: State, backend: ImportTarget, job: BullmqJob): Promise<string | undefined> {
+  const translation = translateRecord(job, await state.source.history(job.id))
+  if (translation.type === 'unmovable') return translation.reason
+  let { id } = translation.imported
+  for (let attempt = 0; attempt < MAX_CONFLICTS; attempt++) {
+    const operation = await backend.plan({ ...translation.imported, id })
+    if (operation === undefined && translation.isIdChosen) return idInUse(job.id)
+    if (operation === undefined) id = undefined
+    else if (await commitPush(state, job, operation, id)) {
+      if (job.hasLogs) countDifference(state, 'lose their logs')
+      return undefined
+    }
+  }
+  return `other clients changed the Skein queue before each of ${MAX_CONFLICTS} attempts`
+}
+
+/** Resolves with false if a condition of the push does not hold, as when its id is taken. */
+async function commitPush(
+  state: State,
+  job: BullmqJob,
+  operation: Operation<string>,
+  id: string | undefined,
+): Promise<boolean> {
+  if (state.forecast !== undefined) {
+    const isFree = await state.receipts.rehearsePush(job, operation, state.forecast)
+    if (isFree && id !== job.id) state.counts.renamed++
+    return isFree
+  }
+  const pushed = await state.receipts.pushWithReceipt(job, operation)
+  if (pushed === undefined || pushed === job.id) return pushed !== undefined
+  state.counts.renamed++
+  state.onRenamed(job.id, pushed)
+  return true
 }
 
 async function push(
@@ -168,19 +219,8 @@ async function push(
 ): Promise<string | undefined> {
   const { id, ...withoutId } = options
   const startMs = startOf(state, job.dueMs, id ?? '')
-  const attempt = async (base: PushOptions): Promise<boolean> => {
-    const operation = state.target.op.push(value, { ...base, ...startMs })
-    if (state.forecast !== undefined) {
-      const isFree = await state.receipts.rehearsePush(job, operation, state.forecast)
-      if (isFree && base.id !== job.id) state.counts.renamed++
-      return isFree
-    }
-    const pushed = await state.receipts.pushWithReceipt(job, operation)
-    if (pushed === undefined || pushed === job.id) return pushed !== undefined
-    state.counts.renamed++
-    state.onRenamed(job.id, pushed)
-    return true
-  }
+  const attempt = async (base: PushOptions): Promise<boolean> =>
+    commitPush(state, job, state.target.op.push(value, { ...base, ...startMs }), base.id)
   // An id from BullMQ's counter may belong to an unrelated job in Skein: if it is taken, push again with a generated
   // id.
   return (await attempt(options)) || (!isIdChosen && (await attempt(withoutId))) ? undefined : idInUse(id)
@@ -208,7 +248,7 @@ async function reportRemainder(state: State, settings: ReadonlyMap<string, strin
   const { source, reporter, unmoved, counts } = state
   for (const id of state.diverged) unmoved.set(id, DIVERGED)
   for await (const id of allIds(source, 'waiting-children'))
-    unmoved.set(id, 'it is the parent of a flow, and Skein has no flows')
+    unmoved.set(id, `it is the parent of a flow, and ${state.backend ? 'flows are not moved' : 'Skein has no flows'}`)
   for await (const id of allIds(source, 'active'))
     if (!(await source.isLocked(id)))
       unmoved.set(id, 'it is stalled: run a BullMQ worker, which requeues it, and import again')
@@ -225,7 +265,9 @@ async function reportRemainder(state: State, settings: ReadonlyMap<string, strin
   for (const [difference, count] of state.differences) reporter.notice(`${count} jobs ${difference}`)
   state.forecast?.warnIfTight(reporter)
   const call = configureCallOf(state.queue, settings)
-  if (call !== undefined) reporter.notice(`the queue's limits are not moved; to set them in Skein, call ${call}`)
+  if (call === undefined) return
+  const remedy = state.backend ? 'setGlobalConcurrency or setGlobalRateLimit' : call
+  reporter.notice(`the queue's limits are not moved; to set them in Skein, call ${remedy}`)
 }
 
 async function* allIds(source: BullmqQueue, state: BullmqState): AsyncGenerator<string> {

@@ -1,0 +1,112 @@
+/** Skein's own calls and commands on a queue of the BullMQ back end. */
+import assert from 'node:assert/strict'
+import { after, before, test, type TestContext } from 'node:test'
+import * as bullmq from 'bullmq'
+import { startRedis } from '../../../bench/redis.ts'
+import { createSkeinBackend } from '../../../src/bullmq.ts'
+import { skein } from '../../../src/cli/cli.testkit.ts'
+import { Skein, type Client } from '../../../src/index.ts'
+import { startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
+import { missing } from '../etcd/etcd.testkit.ts'
+
+const HOUR_MS = 3_600_000
+const { Queue, Worker, FlowProducer } = bullmq.withBackend(createSkeinBackend)
+
+let cluster: TestCluster
+let client: Client
+before(async () => {
+  cluster = await startCluster(1)
+  client = Skein.connect({ endpoints: cluster.endpoints, timeoutMs: 60_000 })
+})
+after(async () => {
+  client.close()
+  await cluster.close()
+})
+
+const run = async (...words: readonly string[]) => skein([...words, '--endpoints', cluster.endpoints.join(',')])
+
+function closing<T extends { close(): Promise<unknown> }>(context: TestContext, part: T): T {
+  context.after(async () => part.close())
+  return part
+}
+
+test('native changes are refused, and the flow still completes', async (context) => {
+  const connection = { client }
+  const { revision } = await client.put('other', 'before')
+  const child = { name: 'resize', queueName: 'parts', data: { width: 7 }, opts: { jobId: 'child' } }
+  const flows = closing(context, new FlowProducer({ connection }))
+  const { job: parent } = await flows.add({ name: 'album', queueName: 'wholes', children: [child] })
+  await client.put('other', 'after')
+
+  const native = client.queue('bull:parts')
+  const refusal = (hint: RegExp) => ({ code: 'unimplemented', message: /belongs to BullMQ/, hint })
+  await assert.rejects(native.cancel('child'), refusal(/job\.remove/))
+  await assert.rejects(native.purge(), refusal(/queue\.drain/))
+  await assert.rejects(native.configure({ keepDead: '1h' }), refusal(/removeOnFail/))
+  for (const prefix of ['', 'bull:parts/jobs/', 'bull:wholes/'])
+    await assert.rejects(client.undo({ prefix, revision }), refusal(/job\.retry/), prefix)
+  assert.equal((await client.undo({ key: 'other', revision })).reverted, 1)
+  assert.match((await run('queue', 'jobs', 'bull:parts')).stdout, /child +waiting.* resize \{"width":7\}/)
+
+  const worker = closing(context, new Worker('parts', null, { connection }))
+  const first = await worker.getNextJob('token')
+  await first.moveToFailed(new Error('broken'), 'token', false)
+  await assert.rejects(native.dead.retry('child'), refusal(/job\.retry/))
+  await assert.rejects(native.dead.delete('child'), refusal(/queue\.clean/))
+  await first.retry()
+  await (await worker.getNextJob('token')).moveToCompleted('done', 'token', false)
+  assert.equal(await parent.getState(), 'waiting')
+})
+
+test('a native queue may have a colon in its name', async () => {
+  const queue = client.queue('team:mails')
+  const id = await queue.push('hello')
+  const { revision } = await client.put('other', 'pushed')
+  assert.equal(await queue.cancel(id), true)
+  await client.undo({ prefix: 'team:mails/', revision })
+  assert.equal(await queue.purge(), 1)
+})
+
+test('import --backend moves jobs with their options', { skip: missing('redis-server') }, async (context) => {
+  const redis = await startRedis()
+  const source = new bullmq.Queue('mails', { connection: { host: '127.0.0.1', port: redis.port } })
+  context.after(async () => {
+    await source.close()
+    await redis.stop()
+  })
+  const target = closing(context, new Queue('mails', { connection: { client } }))
+  await target.add('early', {})
+  await source.add('renamed', {})
+  const backoff = { type: 'custom', delay: 5 }
+  const jobs = [
+    await source.add('low', { n: 1 }, { priority: 2_000, attempts: 3, backoff, keepLogs: 4 }),
+    await source.add('high', [2], { priority: 20, removeOnComplete: { count: 5 } }),
+    await source.add('later', 'text', { delay: HOUR_MS, deduplication: { id: 'throttled', ttl: HOUR_MS } }),
+    await source.add('once', {}, { jobId: 'a/b', deduplication: { id: 'once' } }),
+  ]
+  await jobs[0]?.updateProgress({ step: 2 })
+  const factsIn = async (queue: Pick<bullmq.Queue, 'getJob'>) =>
+    Promise.all(
+      jobs.map(async ({ id = '' }) => {
+        const job = await queue.getJob(id)
+        const { name, opts, timestamp, delay, priority, progress } = job ?? {}
+        return [name, job?.data as unknown, opts, timestamp, delay, priority, progress, await job?.getState()]
+      }),
+    )
+  const expected = await factsIn(source)
+
+  const words = ['import', 'bullmq', 'mails', '--backend', '--url', `redis://127.0.0.1:${redis.port}`]
+  assert.match((await run(...words, '--dry-run')).stdout, /^5 jobs would be moved/)
+  assert.equal(await target.count(), 1)
+  const { code, stdout, stderr } = await run(...words)
+  assert.deepEqual([code, stdout], [0, '5 jobs moved\n'], stderr)
+  assert.match(stderr, /job "1" has the id "6" in Skein/)
+  assert.equal(await source.count(), 0)
+  assert.deepEqual(await factsIn(target), expected)
+  assert.equal((await target.add('again', {}, { deduplication: { id: 'once' } })).id, 'a/b')
+  assert.equal((await target.add('again', {}, { deduplication: { id: 'throttled' } })).id, '4')
+
+  const worker = closing(context, new Worker('mails', null, { connection: { client } }))
+  for (const name of ['early', 'renamed', 'once', 'high', 'low'])
+    assert.equal((await worker.getNextJob('token')).name, name)
+})
