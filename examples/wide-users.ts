@@ -1,14 +1,15 @@
 /**
  * A sharded space with the user as partition key, covering the profile, the orders and a secondary index. An order and
- * its index entry change in one transaction, so they stay consistent.
+ * its index entry change in one transaction, so they stay consistent. Money moves between the shards A to M and N to Z,
+ * even if you kill a server meanwhile.
  */
-import { Skein } from 'skein/client'
+import { Skein, SkeinError } from 'skein/client'
 import { endpoints } from './endpoints.ts'
 
 await using client = Skein.connect({ endpoints })
 const name = 'example-users'
 const existing = await client.spaces.list()
-if (existing.every(({ part }) => part?.of !== name)) await client.spaces.createSharded(name, { splits: ['m/'] })
+if (existing.every(({ part }) => part?.of !== name)) await client.spaces.createSharded(name, { splits: ['n'] })
 const users = client.space(name, { kind: 'sharded' })
 
 async function order(user: string, number: number, thing: string): Promise<boolean> {
@@ -39,15 +40,24 @@ console.log('number 3 again:', await order('ann', 3, 'pen'))
 for await (const { key, value } of users.scan()) if (key.includes('/orders/')) console.log(key, value)
 
 // A transfer between them needs a transaction across shards.
-const balances = users.with<number>({})
-await balances.put('ann/balance', 100)
+const bank = users.with<number>({})
 const accounts = ['ann/balance', 'zoe/balance'] as const
-const [ann, zoe] = await balances.getMany(accounts, { acrossPartitions: true })
-await balances
-  .txn({ acrossPartitions: true })
-  .if(balances.when('ann/balance').unchangedSince(ann), balances.when('zoe/balance').unchangedSince(zoe))
-  .do(balances.op.put('ann/balance', (ann?.value ?? 0) - 60), balances.op.put('zoe/balance', (zoe?.value ?? 0) + 60))
-  .commit()
-for (const entry of await balances.getMany(accounts, { acrossPartitions: true })) console.log(entry?.key, entry?.value)
+await bank.update('ann/balance', (balance = 100) => balance)
+for (;;) {
+  try {
+    const [ann, zoe] = await bank.getMany(accounts, { acrossPartitions: true })
+    if (ann === undefined || ann.value === 0) break
+    const { succeeded } = await bank
+      .txn({ acrossPartitions: true })
+      .if(bank.when('ann/balance').unchangedSince(ann), bank.when('zoe/balance').unchangedSince(zoe))
+      .do(bank.op.put('ann/balance', ann.value - 1), bank.op.put('zoe/balance', (zoe?.value ?? 0) + 1))
+      .commit()
+    if (!succeeded) console.log('a balance has changed: reading again')
+  } catch (error) {
+    // The transfer has happened on both shards or on neither, and the next read shows which.
+    if (!(error instanceof SkeinError && (error.retryable || error.code === 'outcome-unknown'))) throw error
+  }
+}
+for (const entry of await bank.getMany(accounts, { acrossPartitions: true })) console.log(entry?.key, entry?.value)
 
 await client.spaces.delete(name)

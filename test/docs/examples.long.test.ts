@@ -16,6 +16,7 @@ const LONGER: Readonly<Record<string, number>> = {
   'lab-paxos.ts': 120,
   'moving-sessions.ts': 80,
   'outbox.ts': 90,
+  'wide-users.ts': 70,
 }
 
 let cluster: Awaited<ReturnType<typeof startCluster>>

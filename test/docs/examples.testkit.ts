@@ -58,8 +58,8 @@ export const EXAMPLES: Readonly<Record<string, Shown>> = {
       'ann/orders/2 lamp',
       'ann/orders/3 book',
       'zoe/orders/1 book',
-      'ann/balance 40',
-      'zoe/balance 60',
+      'ann/balance 0',
+      'zoe/balance 100',
     ]),
   'audit-trail': (lines) =>
     assert.deepEqual(lines, [
