@@ -3,7 +3,7 @@ import { connectClient, connectObjectBackup, type Client, type ClientOptions } f
 import type { BackupContext, Processes, SaveReport, Target } from '../../ops/backup/index.ts'
 import { chooseSnapshot, clusterSource, saveCluster, sleep } from '../../ops/backup/index.ts'
 import { memberAddresses } from '../../ops/doctor/index.ts'
-import { spacesInSnapshot, type Restore, type WithScratchFile } from '../../ops/restore/index.ts'
+import { spacesInSnapshot, type Restore, type SavedSpaces, type WithScratchFile } from '../../ops/restore/index.ts'
 import { SkeinError, type Result } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
@@ -106,21 +106,47 @@ function scratchFilesOf({ disk }: World): WithScratchFile {
 
 /** Opens a snapshot as `skein restore DIR --at SNAPSHOT` does. `print` gets all its output. */
 export async function openRestore(
-  { world, client, options }: CommandMachine,
+  machine: CommandMachine,
   context: BackupContext,
   at: string,
   print: (line: string) => void = () => {},
 ): Promise<Restore> {
   const snapshot = await chooseSnapshot(context, { at, needsObjects: false, warn: print })
   const { files } = snapshot.manifest
+  const { world, options } = machine
+  return {
+    ...restoreFrom(machine, spacesInSnapshot(context, snapshot, scratchFilesOf(world)), print),
+    objects: files && { context, calls: connectObjectBackup(world, options), saved: files },
+  }
+}
+
+/** Opens the backup of one space as `skein restore FILE` does. */
+export function restoreFromFile(machine: CommandMachine, chunks: readonly Uint8Array[]): Restore {
+  const download = async function* (): AsyncGenerator<Uint8Array> {
+    yield* chunks
+  }
+  const saved: SavedSpaces = {
+    others: () => [],
+    has: () => true,
+    placeOf: () => 'the backup file',
+    withFile: async (_name, use) => scratchFilesOf(machine.world)(download(), use),
+  }
+  return restoreFrom(machine, saved, () => {})
+}
+
+function restoreFrom(
+  { world, client, options }: CommandMachine,
+  saved: SavedSpaces,
+  print: (line: string) => void,
+): Restore {
   return {
     world,
     client,
     addresses: options.endpoints,
     connectAs: (auth) => connectClient(world, { ...options, auth }),
     output: { json: false, print, progress: print, object() {} },
-    saved: spacesInSnapshot(context, snapshot, scratchFilesOf(world)),
-    objects: files && { context, calls: connectObjectBackup(world, options), saved: files },
+    saved,
+    objects: undefined,
     copies: undefined,
     bumpRevision: 0,
     commandLine: (words) => `skein ${words}`,

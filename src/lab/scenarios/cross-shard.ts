@@ -1,14 +1,17 @@
 /**
  * The bank and list-append workloads across shards, with splits and coordinators that die. Every `getMany`, snapshot and
- * backup has the bank's total, the lists are strictly serializable, and no intent survives healing.
+ * backup has the bank's total, also once restored, the lists are strictly serializable, and no intent survives healing.
+ * A backup without a snapshot tears no partition key.
  */
 import { codecs, connectClient, type Client, type ShardedSpace } from '../../client/index.ts'
 import { isShardedKey, saveShardedSpace, shardedSpacesIn } from '../../ops/backup/formats/index.ts'
 import { verifiedChunks } from '../../ops/backup/index.ts'
+import { restoreOneSpace } from '../../ops/restore/index.ts'
 import { SkeinError, text } from '../../platform/base/index.ts'
 import type { BackupPair } from '../../protocol/wire/index.ts'
 import type { Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
+import { restoreFromFile } from './backup-commands.ts'
 import { checkRecord, createRecord, type Record } from './history-recorder.ts'
 import { commitSteps, stepsOf } from './list-append.ts'
 import { scenarioFrom, type OperationContext, type ScenarioTemplate } from './scenario-template.ts'
@@ -16,12 +19,14 @@ import { awaitSplits, splitRandomShard } from './sharding-splits.ts'
 import { drawWithSpaces } from './space-plan.ts'
 
 const SPACE = 'ledger'
+const RESTORED_SPACE = 'ledger-restored'
 const SPLIT_KEYS: readonly string[] = ['f/', 'p/']
 const OWNERS = ['ann', 'bob', 'eve', 'fay', 'joe', 'max', 'pat', 'sue', 'val', 'zoe'] as const
 const ACCOUNTS: readonly string[] = OWNERS.map((owner) => `${owner}/balance`)
 const ACROSS = { acrossPartitions: true } as const
 const SHAPE = { servers: 5, clients: 6 } as const
 const RETRY_MS = 100
+const SCAN_PAUSE_MS = 10
 /** The steps of a transaction on two shards: `begin`, `prepare` and `commit`. */
 const STEPS = 3
 const MAX_KILL_DELAY_MS = 2
@@ -34,13 +39,23 @@ const BALLAST_BYTES = 30_000
 
 const hasSmallQuota = (seed: number): boolean => seed % 4 === 3
 
+/** `crossings` are the transfers whose accounts are certain to be in two shards. */
+type Counter = 'transfers' | 'crossings' | 'deaths' | 'reads' | 'snapshots' | 'backups' | 'warned' | 'full'
+
+/** The values of balances and statements, by key. */
+type Books = ReadonlyMap<string, number>
+
 type State = {
   readonly stage: Stage
   /** Whether clients fill a shard to its quota. */
   readonly fills: boolean
+  /** False in `mixed`, which has its own restores. Alone, a transfer also writes each balance to a statement. */
+  readonly isAlone: boolean
+  /** The latest backup from a snapshot that is small enough to restore. */
+  backup: { readonly chunks: readonly Uint8Array[]; readonly books: Books } | undefined
   readonly lists: Record
   readonly problems: string[]
-  readonly tally: { transfers: number; deaths: number; reads: number; snapshots: number; backups: number; full: number }
+  readonly tally: { [name in Counter]: number }
 }
 
 /** An account starts at 0 and may be overdrawn, so the total is always 0. */
@@ -53,9 +68,11 @@ export const CROSS_SHARD_KEYS: ScenarioTemplate<State, readonly [stage: Stage]> 
   begin: (stage) => ({
     stage,
     fills: false,
+    isAlone: false,
+    backup: undefined,
     lists: createRecord(),
     problems: [],
-    tally: { transfers: 0, deaths: 0, reads: 0, snapshots: 0, backups: 0, full: 0 },
+    tally: { transfers: 0, crossings: 0, deaths: 0, reads: 0, snapshots: 0, backups: 0, warned: 0, full: 0 },
   }),
   async prepare(client, _state, sleep) {
     // Creation fails until every server is reachable.
@@ -75,6 +92,7 @@ export const CROSS_SHARD_KEYS: ScenarioTemplate<State, readonly [stage: Stage]> 
     if (kind < 0.67) return checkSnapshot(client, state, id)
     if (kind < 0.7) return checkBackup(client, state, id)
     if (kind < 0.78 && state.fills) return addBallast(turn, state)
+    if (kind > 0.96 && state.isAlone) return checkScan(turn, state)
     return append(turn, state)
   },
   async settle(client, state, sleep) {
@@ -84,7 +102,13 @@ export const CROSS_SHARD_KEYS: ScenarioTemplate<State, readonly [stage: Stage]> 
     // A snapshot waits for all intents, so it fails if one is never resolved.
     await checkSnapshot(client, state, 'settle')
     await checkRead(client, state, 'settle')
+    const backupUnderFaults = state.backup
     await checkBackup(client, state, 'settle')
+    if (!state.isAlone) return
+    await checkRestore(client, state, backupUnderFaults ?? state.backup)
+    // Faults can last for a whole run.
+    if (state.tally.crossings === 0) await move(client, state, 'ann/balance', 'zoe/balance', 1)
+    if (state.tally.crossings === 0) problems.push('coverage: no transaction across shards has committed')
   },
   lines: ({ lists }) => lists.lines,
   tally: ({ tally }) => tally,
@@ -96,20 +120,35 @@ function passOver(error: unknown): SkeinError {
   return error
 }
 
-async function transfer({ integer }: OperationContext, client: Client, { tally }: State): Promise<void> {
-  const accounts = accountsOf(client)
+async function transfer({ integer }: OperationContext, client: Client, state: State): Promise<void> {
   const first = integer(1, ACCOUNTS.length)
   const from = ACCOUNTS[first] as string
   const to = ACCOUNTS[(first + 1 + integer(2, ACCOUNTS.length - 1)) % ACCOUNTS.length] as string
+  return move(client, state, from, to, 1 + integer(3, 50))
+}
+
+const statementOf = (account: string): string => account.replace(/balance$/, 'statement')
+
+async function move(
+  client: Client,
+  { tally, isAlone }: State,
+  from: string,
+  to: string,
+  amount: number,
+): Promise<void> {
+  const accounts = accountsOf(client)
   const [payer, payee] = await Promise.all([accounts.get(from), accounts.get(to)])
-  const amount = 1 + integer(3, 50)
   const { op, when } = accounts
+  const write = (account: string, balance: number) =>
+    (isAlone ? [account, statementOf(account)] : [account]).map((key) => op.put(key, balance))
   const { succeeded } = await accounts
     .txn(ACROSS)
     .if(when(from).unchangedSince(payer), when(to).unchangedSince(payee))
-    .do(op.put(from, (payer?.value ?? 0) - amount), op.put(to, (payee?.value ?? 0) + amount))
+    .do(...write(from, (payer?.value ?? 0) - amount), ...write(to, (payee?.value ?? 0) + amount))
     .commit()
-  if (succeeded) tally.transfers++
+  if (!succeeded) return
+  tally.transfers++
+  if (SPLIT_KEYS.some((split) => from < split !== to < split)) tally.crossings++
 }
 
 /** Kills the coordinator after one of its steps, with the next one unsent, in flight or applied. */
@@ -188,27 +227,68 @@ async function checkSnapshot(client: Client, state: State, by: string): Promise<
   state.tally.snapshots++
 }
 
+const isInBooks = (key: string): boolean => isAccount(key) || key.endsWith('/statement')
+
+/** A transfer writes a balance and its statement together, under one partition key. */
+function checkPartitions({ problems, isAlone }: State, what: string, books: Books): void {
+  for (const account of isAlone ? ACCOUNTS : []) {
+    const [balance, statement] = [books.get(account) ?? 0, books.get(statementOf(account)) ?? 0]
+    if (balance !== statement) problems.push(`sum: ${what} has ${account} ${balance}, but the statement ${statement}`)
+  }
+}
+
+/** Reads as a backup without a snapshot does, but in pages so small that splits and compactions interrupt it. */
+async function checkScan({ client, id, sleep }: OperationContext, state: State): Promise<void> {
+  const books = new Map<string, number>()
+  for await (const entry of accountsOf(client).scan({ wholePartitions: true, pageSize: 3 })) {
+    if (!isInBooks(entry.key)) continue
+    books.set(entry.key, entry.value)
+    await sleep(SCAN_PAUSE_MS)
+  }
+  checkPartitions(state, `the scan of ${id}`, books)
+}
+
 async function checkBackup(client: Client, state: State, by: string): Promise<void> {
   const { world } = state.stage.simulation.process('settle')
   const shards = shardedSpacesIn(await client.spaces.list()).get(SPACE) ?? []
-  const balances: number[] = []
+  const books = new Map<string, number>()
   const warnings: string[] = []
   const onPairs = (pairs: readonly BackupPair[]): void => {
-    for (const { key, value } of pairs.filter(isShardedKey))
-      if (isAccount(text(key))) balances.push(Number(text(value)))
+    for (const pair of pairs.filter(isShardedKey)) {
+      const key = text(pair.key.subarray(1))
+      if (isInBooks(key)) books.set(key, Number(text(pair.value)))
+    }
   }
   const saved = saveShardedSpace(world, client, SPACE, shards, (warning) => void warnings.push(warning))
-  const chunks = verifiedChunks({ world }, saved, { onPairs })
-  while ((await chunks.next()).done !== true);
-  if (warnings.length > 0) return
+  const chunks: Uint8Array[] = []
+  for await (const chunk of verifiedChunks({ world }, saved, { onPairs })) chunks.push(chunk)
+  checkPartitions(state, `the backup of ${by}`, books)
+  if (warnings.length > 0) return void state.tally.warned++
+  const balances = ACCOUNTS.map((account) => books.get(account) ?? 0)
   checkTotal(state, `the backup of ${by}`, balances)
   state.tally.backups++
+  const sizeBytes = chunks.reduce((sum, { length }) => sum + length, 0)
+  if (sizeBytes < QUOTA_BYTES / 2) state.backup = { chunks, books }
+  return undefined
+}
+
+/** Restores a backup into a new space, which must then have the backup's books. */
+async function checkRestore(client: Client, { stage, problems }: State, backup: State['backup']): Promise<void> {
+  if (backup === undefined) return void problems.push('coverage: no backup had a snapshot')
+  const { world } = stage.simulation.process('settle')
+  const options = { ...stage.access, endpoints: stage.cluster.endpoints }
+  await restoreOneSpace(restoreFromFile({ world, client, options }, backup.chunks), RESTORED_SPACE)
+  const entries = await client.space(RESTORED_SPACE, { kind: 'sharded' }).scan().all()
+  const restored = entries.filter(({ key }) => isInBooks(key)).map(({ key, value }) => `${key} ${value}`)
+  const saved = Array.from(backup.books, ([key, value]) => `${key} ${value}`)
+  if (restored.join() === saved.join()) return undefined
+  return void problems.push(`sum: the backup has ${saved.join(', ')}, but its restore has ${restored.join(', ')}`)
 }
 
 const drawn = scenarioFrom({
   ...CROSS_SHARD_KEYS,
   server: (seed) => ({ ...SERVER, ...(hasSmallQuota(seed) && { quotaBytes: QUOTA_BYTES }) }),
-  begin: (stage) => ({ ...CROSS_SHARD_KEYS.begin(stage), fills: hasSmallQuota(stage.seed) }),
+  begin: (stage) => ({ ...CROSS_SHARD_KEYS.begin(stage), fills: hasSmallQuota(stage.seed), isAlone: true }),
 })
 
 export const CROSS_SHARD: Scenario = {
