@@ -83,12 +83,14 @@ export type ObjectRequests = {
   /** The calls that wait for one of the `MAX_CONCURRENT_REQUESTS`, oldest first. */
   readonly waiting: Set<() => void>
   running: number
+  /** The streams that `put` has read from. */
+  readonly usedStreams: WeakSet<object>
 }
 
 export function createObjectRequests(calls: Calls, tls: TlsOptions | undefined, closed: AbortSignal): ObjectRequests {
   const pool = createHttpPool(calls.world, tls)
   calls.signals.on(closed, () => pool.abortAll(new SkeinError(CLOSED)))
-  return { calls, closed, pool, waiting: new Set(), running: 0 }
+  return { calls, closed, pool, waiting: new Set(), running: 0, usedStreams: new WeakSet() }
 }
 
 async function backOff(requests: ObjectRequests, options: CallOptions, pauseMs: number): Promise<void> {

@@ -48,7 +48,7 @@ export async function putObject(
   if (blob !== undefined && blob.size <= MAX_PUT_BYTES)
     return putWhole(upload, { sizeBytes: blob.size, chunks: () => inPieces(blob.stream()) })
 
-  if (blob === undefined) claimStream(body)
+  if (blob === undefined) claimStream(requests, body)
   const parts = partsOf(cancellable(requests, options, iterableOf(blob?.stream() ?? body)))
   try {
     const first = (await parts.next()).value as Part
@@ -70,10 +70,8 @@ function bytesOf(value: unknown): Uint8Array | undefined {
   return isBuffer ? new Uint8Array(value as ArrayBuffer) : asBytes(value)
 }
 
-const usedStreams = new WeakSet<object>()
-
 /** A stream that was read before yields only its rest, which a repeated `put` would store as the whole object. */
-function claimStream(body: unknown): void {
+function claimStream({ usedStreams }: ObjectRequests, body: unknown): void {
   if (!['getReader', 'next', 'pipe'].some((method) => hasMethod(body, method))) return
   const stream = body as { readonly readableEnded?: boolean }
   if (usedStreams.has(stream) || stream.readableEnded === true)

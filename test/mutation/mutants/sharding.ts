@@ -295,8 +295,8 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/sharded/sharded-scan.ts',
-        text: 'key = keyAfter((page.at(-1) as KeyValue).key)',
-        replacement: 'key = (page.at(-1) as KeyValue).key',
+        text: 'else key = done.rangeEnd',
+        replacement: 'else key = done.key',
       },
     ],
     test: {
