@@ -160,7 +160,7 @@ function knownOf({ world, client, heard, time, closed }: QueueDependencies, name
 /** Returns the dispatcher shared by this client's consumers with the same lease TTL, or the same lease of their own. */
 function dispatcherFor(
   parts: QueueDependencies,
-  { dispatchers, outcomeListeners, ...queue }: KnownQueue,
+  { dispatchers, outcomeListeners, scheduler, ...queue }: KnownQueue,
   options: HoldOptions,
 ): Dispatcher {
   checkHold(options)
@@ -169,7 +169,10 @@ function dispatcherFor(
   const known = dispatchers.get(name)
   if (known !== undefined) return known
   const mark = markOf(parts.world.name, toHex(parts.world.random.bytes(MARK_BYTES)))
-  const forget = (): void => void (dispatchers.get(name) === created && dispatchers.delete(name))
+  const forget = (): void => {
+    scheduler.leave(created)
+    if (dispatchers.get(name) === created) dispatchers.delete(name)
+  }
   const created = new Dispatcher(createSession({ ...parts, ...queue, options, mark, forget }), outcomeListeners)
   dispatchers.set(name, created)
   return created
@@ -179,7 +182,11 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
   const { client } = parts
   const { records, pusher } = known
   const taking = async (options: HoldOptions & WaitOptions, waits: boolean): Promise<Job<T> | undefined> => {
-    const [attempt] = await dispatcherFor(parts, known, options).take(options, waits)
+    const dispatcher = dispatcherFor(parts, known, options)
+    const taken = dispatcher.take(options, waits)
+    // Only a session in use is forgotten later, and so leaves the scheduler.
+    if (waits && dispatcher.session.leaseUsers.size > 0) known.scheduler.join(dispatcher)
+    const [attempt] = await taken
     attempt?.startTimeLimit()
     return attempt && jobOf(attempt, codec)
   }
@@ -192,11 +199,15 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
     },
     tryTake: async (options = {}) => taking(options, false),
     work(handle, options = {}) {
-      const { ttlSeconds } = options
+      const { ttlSeconds, onError } = options
       const dispatcher = (): Dispatcher => dispatcherFor(parts, known, ttlSeconds === undefined ? {} : { ttlSeconds })
       const name = `the function onEvent of a worker of ${records.name}`
       const onEvent = options.onEvent ? callback(parts.world.warn, name, options.onEvent) : undefined
-      return known.scheduler(startWork(dispatcher, callbacksOf(codec, handle, onEvent), options), options)
+      const worker = startWork(dispatcher, callbacksOf(codec, handle, onEvent), options)
+      known.scheduler.join(worker, onError && ((error) => onError(error, undefined)))
+      const leave = (): void => known.scheduler.leave(worker)
+      worker.stopped.then(leave, leave)
+      return worker
     },
     repeat(tick, schedule, value, given = {}) {
       checkTypes(given)

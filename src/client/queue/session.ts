@@ -101,7 +101,7 @@ async function grant(session: Session): Promise<HolderLease> {
   )
   session.holderLease = granted
   // A timer would keep the process of a closed client from exiting.
-  world.signals.on(granted.lease.signal, () => session.lingerTimer?.cancel())
+  world.signals.on(granted.lease.signal, () => lingerIfIdle(session))
   lingerIfIdle(session)
   return granted
 }

@@ -16,26 +16,26 @@ export type ScheduleRecord = {
   readonly options: ScheduleFields
   /** The next tick, in Unix milliseconds. */
   readonly nextMs: number
-  /** The ticks whose jobs were unfinished at the last tick, oldest first. It always has the last that was pushed. */
-  readonly pushedMs: readonly number[]
+  /** The last tick that pushed a job. */
+  readonly lastMs: number | undefined
   readonly value: Uint8Array
 }
 
 const LINE_END = 0x0a
 const START = utf8('{"nextMs":')
 
-export function encodeScheduleRecord({ nextMs, pushedMs, schedule, options, value }: ScheduleRecord): Uint8Array {
-  return concatBytes([utf8(`${JSON.stringify({ nextMs, pushedMs, schedule, options })}\n`), value])
+export function encodeScheduleRecord({ nextMs, lastMs, schedule, options, value }: ScheduleRecord): Uint8Array {
+  return concatBytes([utf8(`${JSON.stringify({ nextMs, lastMs, schedule, options })}\n`), value])
 }
 
 /** Undefined for anything else, such as an application's own value under such a key. */
 export function decodeScheduleRecord(bytes: Uint8Array): ScheduleRecord | undefined {
   const lineEnd = START.every((byte, i) => bytes[i] === byte) ? bytes.indexOf(LINE_END) : -1
   if (lineEnd < 0) return undefined
-  const { nextMs, pushedMs, schedule, options } = jsonObjectIn(bytes.subarray(0, lineEnd)) ?? {}
-  if (!isTime(nextMs) || !Array.isArray(pushedMs) || !pushedMs.every(isTime)) return undefined
+  const { nextMs, lastMs, schedule, options } = jsonObjectIn(bytes.subarray(0, lineEnd)) ?? {}
+  if (!isTime(nextMs) || !(lastMs === undefined || isTime(lastMs))) return undefined
   if (!isObject(schedule) || !isObject(options)) return undefined
-  return { nextMs, pushedMs, schedule, options, value: bytes.subarray(lineEnd + 1) }
+  return { nextMs, lastMs, schedule, options, value: bytes.subarray(lineEnd + 1) }
 }
 
 const isTime = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0

@@ -29,7 +29,7 @@ function metricsWith(jobs: number): { readonly figures: readonly QueueMetrics[];
   for (let i = 1; i < jobs; i++) put(`mails/jobs/${i}`)
   put('mails/next/nightly', '000000000005000')
   for (const name of ['nightly', 'stored'])
-    put(`mails/schedules/${name}`, '{"nextMs":7000,"pushedMs":[],"schedule":{"everyMs":7000},"options":{}}\nvalue')
+    put(`mails/schedules/${name}`, '{"nextMs":7000,"schedule":{"everyMs":7000},"options":{}}\nvalue')
   put('mails/schedules/of-the-application', '8000')
   note(3_000)
   let reads = 0

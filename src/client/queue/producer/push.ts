@@ -282,7 +282,7 @@ export function createPusher(
     async push(value, options) {
       checkOptions(options, true)
       const pushed = options.replace === true ? replace(host, value, options) : push(value, options)
-      return pushed.catch(async (error: unknown) => Promise.reject(explain(records, [options], error)))
+      return pushed.catch(async (error: unknown) => Promise.reject(explainRejection(records, [options], error)))
     },
     operation(value, options) {
       checkOptions(options)
@@ -304,7 +304,7 @@ async function replace(host: Host, value: Uint8Array, options: SinglePushOptions
 }
 
 /** Names the option for which the servers have rejected a push. Returns other errors as they are. */
-function explain(records: Records, options: readonly PushOptions[], error: unknown): unknown {
+export function explainRejection(records: Records, options: readonly PushOptions[], error: unknown): unknown {
   if (options.some(isWidePlace))
     return explainLackOfOrder(records, 'a priority beyond ±9, or a push to the front', error)
   return options.some(({ group }) => group !== undefined) ? explainRefusal(records, error) : error
@@ -365,7 +365,7 @@ async function pushMany(
   const { outcomes, failure: stopped } = await pushSequence(fresh, options)
   const ids = new Map(outcomes.map(({ id }, i) => [fresh[i], id]))
   if (stopped === undefined) return pushes.map((one) => one.options.id ?? (ids.get(one) as string))
-  const error = explain(
+  const error = explainRejection(
     host.records,
     pushes.map((one) => one.options),
     stopped.error,

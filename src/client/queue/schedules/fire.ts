@@ -7,9 +7,6 @@ import { revisionOf } from '../reused-ids.ts'
 import { lastTick, LATE_MS, tickJobId, tickOf, type Schedule } from './schedule.ts'
 import { noTick, pushOperation, recordIn, writeOperations, type ScheduleHost, type ScheduleOptions } from './stored.ts'
 
-/** The unfinished jobs that a record remembers. Each takes three of a transaction's 128 reads. */
-const MAX_TRACKED_JOBS = 32
-
 /** Resolves with false if another client has changed the schedule first. */
 export async function fire(host: ScheduleHost, key: string): Promise<boolean> {
   const { client, records } = host
@@ -43,33 +40,22 @@ async function tickOperations(
   const nextMs = tickAfter(atMs) ?? noTick()
   const { catchUpMs = Infinity } = record.options as ScheduleOptions
   const isTooLate = nowMs - atMs > Math.max(catchUpMs, LATE_MS)
-  const earlier = await readJobs(host, name, record.pushedMs)
-  if (isTooLate || earlier.some(({ state }) => state === 'waiting'))
+  if (isTooLate || (await hasUnfinishedJob(host, name, record)))
     return writeOperations(records, name, { ...record, nextMs }, record.nextMs)
-  // An active job stays in the record, because it waits again if its attempt fails.
-  const activeMs = earlier.filter(({ state }) => state === 'active').map(({ tickMs }) => tickMs)
-  const pushedMs = [...activeMs, atMs].slice(-MAX_TRACKED_JOBS)
   return [
-    ...writeOperations(records, name, { ...record, nextMs, pushedMs }, record.nextMs),
+    ...writeOperations(records, name, { ...record, nextMs, lastMs: atMs }, record.nextMs),
     pushOperation(host, name, record, atMs),
   ]
 }
 
-/** `waiting` includes a job that waits for its retry. */
-type TickJob = { readonly tickMs: number; readonly state: 'waiting' | 'active' | 'finished' }
-
-async function readJobs(
-  { client, records: { jobs, claims, later } }: ScheduleHost,
+/** An active job counts too, because it waits again if its attempt fails. */
+async function hasUnfinishedJob(
+  { client, records: { jobs, later } }: ScheduleHost,
   name: string,
-  ticksMs: readonly number[],
-): Promise<readonly TickJob[]> {
-  if (ticksMs.length === 0) return []
-  const ids = ticksMs.map((tickMs) => tickJobId(name, tickMs))
-  const reads = ids.flatMap((id) => [revisionOf(jobs, id), revisionOf(claims, id), revisionOf(later, id)])
-  const { results } = await commitUnconditionally(client, reads)
-  return ticksMs.map((tickMs, i) => {
-    const [isReady, isClaimed, isDelayed] = results.slice(3 * i, 3 * i + 3).map((revision) => revision > 0)
-    if (isReady === true) return { tickMs, state: isClaimed === true ? 'active' : 'waiting' }
-    return { tickMs, state: isDelayed === true ? 'waiting' : 'finished' }
-  })
+  { lastMs }: ScheduleRecord,
+): Promise<boolean> {
+  if (lastMs === undefined) return false
+  const id = tickJobId(name, lastMs)
+  const { results } = await commitUnconditionally(client, [revisionOf(jobs, id), revisionOf(later, id)])
+  return results.some((revision) => revision > 0)
 }

@@ -1,5 +1,5 @@
 /**
- * Fires a queue's stored schedules while a client has workers on it. It reads the front of the timetable, sleeps until
+ * Fires a queue's stored schedules while a client consumes it. It reads the front of the timetable, sleeps until
  * that is due, and watches for earlier entries. So it makes no call between ticks, however many schedules there are.
  */
 import { messageOf, SkeinError } from '../../../platform/base/index.ts'
@@ -8,13 +8,16 @@ import { createErrorReporter, type ErrorReporter } from '../../background-errors
 import { isTransient } from '../../wait-scope.ts'
 import { readDueKey, timeText } from '../key-layout.ts'
 import { backoffMs, hasCode, pause } from '../session.ts'
-import type { Worker, WorkOptions } from '../worker/worker.ts'
 import { fire } from './fire.ts'
 import { MAX_TIMER_MS } from './schedule.ts'
 import type { ScheduleHost } from './stored.ts'
 
-/** Fires the schedules until the worker has stopped, and returns the worker. */
-export type Scheduler = (worker: Worker, options: Pick<WorkOptions, 'onError'>) => Worker
+/** Fires the schedules while it has a consumer: a worker, or the session of a client's `take` calls. */
+export type Scheduler = {
+  /** Does nothing if the consumer has joined before. */
+  join(consumer: object, onError?: (error: unknown) => void): void
+  leave(consumer: object): void
+}
 
 /** The range of the timetable's keys, which begin with a zero-padded time. */
 const FIRST = timeText(0)
@@ -29,10 +32,10 @@ const RETRY_MS = { transient: 1_000, permanent: 10_000 } as const
 /** A worker's role need not cover the schedules. It asks again this often, in case the role has changed. */
 const DENIED_RETRY_MS = 60_000
 
-/** Creates the scheduler that a client's workers of one queue share. */
+/** Creates the scheduler that a client's consumers of one queue share. */
 export function createScheduler(host: ScheduleHost, closed: AbortSignal): Scheduler {
   const { world, records } = host
-  const reporters = new Set<ErrorReporter>()
+  const reporters = new Map<object, ErrorReporter>()
   const report = (error: unknown): void => reporters.forEach((reporter) => reporter.report(error))
   let stop = (): void => undefined
   const start = (): void => {
@@ -44,16 +47,15 @@ export function createScheduler(host: ScheduleHost, closed: AbortSignal): Schedu
     }
     if (!closed.aborted) void run(host, report, stopping.signal)
   }
-  return (worker, { onError }) => {
-    const what = `a worker of the queue ${records.name}`
-    const reporter = createErrorReporter(world, what, onError && ((error) => onError(error, undefined)))
-    if (reporters.add(reporter).size === 1) start()
-    const leave = (): void => {
-      reporters.delete(reporter)
-      if (reporters.size === 0) stop()
-    }
-    worker.stopped.then(leave, leave)
-    return worker
+  return {
+    join(consumer, onError) {
+      if (reporters.has(consumer)) return
+      reporters.set(consumer, createErrorReporter(world, `a worker of the queue ${records.name}`, onError))
+      if (reporters.size === 1) start()
+    },
+    leave(consumer) {
+      if (reporters.delete(consumer) && reporters.size === 0) stop()
+    },
   }
 }
 

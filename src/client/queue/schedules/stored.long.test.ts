@@ -64,15 +64,15 @@ inEveryDispatchMode('ticks do not pile up, and outlive a cancel and a purge', as
   assert.equal(await waitingAfter(async () => queue.purge()), 1)
 })
 
-clusterTest('a job that awaits its retry holds ticks back, but an active or dead one does not', async (scene) => {
+clusterTest('a job holds ticks back while it is active or awaits its retry, but not once it is dead', async (scene) => {
   const queue = queueOf(scene.clients[0])
   await ticks(scene, 1)
-  await queue.schedules.set('a', SECOND, 'x', { attempts: 2, backoffMs: 3_500 })
+  await queue.schedules.set('a', SECOND, 'x', { attempts: 2, backoffMs: 3_500, group: 'g', priority: 300 })
   const started: string[] = []
   const firstMs = (await queue.schedules.get('a'))?.nextMs ?? 0
   queue.work(
-    async ({ id, attempt }) => {
-      started.push(`${(tickIn(id) - firstMs) / 1_000}.${attempt}`)
+    async ({ id, attempt, group }) => {
+      started.push(`${group} ${(tickIn(id) - firstMs) / 1_000}.${attempt}`)
       if (tickIn(id) !== firstMs) return
       if (attempt === 1) await scene.simulation.sleep(1_200)
       throw new Error('no')
@@ -80,8 +80,24 @@ clusterTest('a job that awaits its retry holds ticks back, but an active or dead
     { concurrency: 2, onError() {} },
   )
   await ticks(scene, 7)
-  assert.deepEqual(started, ['0.1', '1.1', '0.2', '5.1', '6.1'])
+  assert.deepEqual(started, ['g 0.1', 'g 0.2', 'g 5.1', 'g 6.1'])
   assert.equal((await queue.counts()).dead, 1)
+})
+
+inEveryDispatchMode('a loop of take fires schedules while it runs, and tryTake fires none', async (scene) => {
+  const eve = watched(scene)
+  await eve.queue.schedules.set('a', SECOND, 'x')
+  await ticks(scene, 2)
+  assert.equal(await eve.queue.tryTake(), undefined)
+  await assert.rejects(eve.queue.take({ signal: AbortSignal.abort() }), { code: 'cancelled' })
+  await ticks(scene, 1)
+  assert.equal(await eve.queue.size(), 0)
+  for (let i = 0; i < 3; i++) await (await eve.queue.take({ timeoutMs: 5_000 })).complete()
+  await ticks(scene, 2)
+  const stopped = await eve.queue.schedules.get('a')
+  await ticks(scene, 2)
+  assert.deepEqual(await eve.queue.schedules.get('a'), stopped)
+  await eve.close()
 })
 
 clusterTest('a worker that returns pushes the latest missed tick, unless it is too old', async (scene) => {
@@ -102,23 +118,6 @@ clusterTest('a worker that returns pushes the latest missed tick, unless it is t
   assert.deepEqual(runs, [['kept', firstMs + 300_000]])
   const nextMs = (await listed(queue)).map((schedule) => schedule.nextMs - firstMs)
   assert.deepEqual(nextMs, [600_000, 600_000])
-})
-
-clusterTest('in an ordered group, the jobs of a schedule do not overlap', async (scene) => {
-  const queue = queueOf(scene.clients[0])
-  await queue.configure({ groups: { concurrency: 1 } })
-  await queue.schedules.set('a', SECOND, 'x', { group: 'a', priority: 3 })
-  const seen = new Set<string>()
-  let runs = 0
-  const handle = async ({ id }: { readonly id: string }): Promise<void> => {
-    await scene.simulation.sleep(2_500)
-    const [job, counts] = [await queue.get(id), await queue.counts()]
-    seen.add(job?.state === 'active' ? `${job.group} ${job.priority} ${counts.active} ${counts.waiting}` : '')
-    runs++
-  }
-  queue.work(handle, { concurrency: 4 })
-  await ticks(scene, 9)
-  assert.deepEqual([[...seen], runs], [['a 3 1 1'], 3])
 })
 
 clusterTest('many schedules fire once each, and cost no call between ticks', async (scene) => {
@@ -179,7 +178,7 @@ clusterTest('a schedule that cannot fire is reported, and holds up no other', as
   const nextMs = (await queue.schedules.get('good'))?.nextMs
   const time = String(nextMs).padStart(15, '0')
   const schedule = { cron: '* * * * * *', zone: 'Mars/Gale' }
-  await ann.put('q/schedules/bad', `${JSON.stringify({ nextMs, pushedMs: [], schedule, options: {} })}\n`)
+  await ann.put('q/schedules/bad', `${JSON.stringify({ nextMs, schedule, options: {} })}\n`)
   for (const name of ['bad', 'gone']) await ann.put(`q/timetable/${time}-${name}`, '')
   await ann.put(`q/timetable/${time}-own`, 'an application’s')
   const [runs, errors]: [string[], string[]] = [[], []]
@@ -202,7 +201,7 @@ clusterTest('set resumes a schedule that a fast clock has stalled, or whose entr
   const queue = queueOf(ann)
   await queue.schedules.set('lost', SECOND, 'lost')
   await ann.deleteRange({ prefix: 'q/timetable/' })
-  const stalled = { nextMs: Math.ceil(nowOf(scene)) + HOUR_MS, pushedMs: [], schedule: SECOND, options: {} }
+  const stalled = { nextMs: Math.ceil(nowOf(scene)) + HOUR_MS, schedule: SECOND, options: {} }
   await ann.put('q/schedules/stalled', `${JSON.stringify(stalled)}\nstalled`)
   const runs: [string, number][] = []
   record(queue, runs)
@@ -238,6 +237,7 @@ clusterTest(
     const { schedules } = queueOf(ann)
     await assert.rejects(schedules.set('a', SECOND, 'x', { group: 'g' }), /cannot have defaults, groups or limits/)
     await assert.rejects(schedules.set('a', SECOND, 'x', { priority: 1 }), { code: 'unimplemented' })
+    await assert.rejects(schedules.set('a', SECOND, 'x', { front: true }), /a push to the front/)
     assert.equal(await schedules.get('a'), undefined)
   },
   { beginsAsOlder: true },

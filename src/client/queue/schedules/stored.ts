@@ -14,9 +14,8 @@ import { checkTypes, type CallOptions } from '../../rpc/index.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import type { ClientEnvironment } from '../../wait-scope.ts'
 import { encodeWritableName } from '../../well-formed-names.ts'
-import { explainRefusal } from '../groups.ts'
 import { dueKey, keyIn, type Records } from '../key-layout.ts'
-import type { Pusher, PushOptions } from '../producer/push.ts'
+import { explainRejection, type Pusher, type PushOptions } from '../producer/push.ts'
 import { LATE_MS, tickJobId, tickOf, type Schedule, type TickAfter } from './schedule.ts'
 
 /** The options of `Schedules.set`, which include those of each job. */
@@ -44,7 +43,7 @@ export type StoredSchedule<T> = {
 /** The stored schedules of a queue, which its workers fire. Experimental. */
 export interface Schedules<T> {
   /**
-   * Creates or replaces a schedule. Each tick pushes a job, unless an earlier job of the schedule is still waiting or
+   * Creates or replaces a schedule. Each tick pushes a job, unless the schedule's last job is still waiting, active or
    * delayed. Writes only on a change, so every instance can call it at startup.
    *
    * ```ts
@@ -93,7 +92,7 @@ export function schedulesOf<T>(host: ScheduleHost, codec: Codec<T>): Schedules<T
       const definition = definitionOf(schedule, encodeValue(codec, keyIn(schedules, name), value), options)
       const callOptions = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
       await setSchedule(host, name, definition, callOptions).catch((error: unknown) => {
-        throw options.group === undefined ? error : explainRefusal(host.records, error)
+        throw explainRejection(host.records, [options], error)
       })
     },
     async get(name, options) {
@@ -158,7 +157,7 @@ async function setSchedule(host: ScheduleHost, name: string, wanted: Definition,
     const entry = await records.schedules.get(name, options)
     const before = entry && recordIn(records, entry)
     const nextMs = nextTickOf(wanted, tickAfter, before, world.clock.wallMs())
-    const record = { ...wanted, nextMs, pushedMs: before?.pushedMs ?? [] }
+    const record = { ...wanted, nextMs, lastMs: before?.lastMs }
     const isSame = entry !== undefined && equalBytes(entry.bytes, encodeScheduleRecord(record))
     if (isSame && (await records.timetable.get(dueKey(nextMs, name), options)) !== undefined) return
     const { succeeded } = await client
@@ -184,7 +183,7 @@ function nextTickOf(
   const isPlausible = before.nextMs <= (tickAfter(nowMs + LATE_MS) ?? 0)
   if (hasSameTimes && isPlausible) return before.nextMs
   // A worker whose clock is a little ahead may have fired a tick that both schedules have.
-  const lastMs = before.pushedMs.at(-1) ?? 0
+  const lastMs = before.lastMs ?? 0
   return tickAfter(lastMs <= nowMs + LATE_MS ? Math.max(nowMs, lastMs) : nowMs) ?? noTick()
 }
 
@@ -252,7 +251,7 @@ function describe<T>(entry: Entry<Uint8Array>, codec: Codec<T>): StoredSchedule<
       return decodeValue(codec, entry.keyBytes, entry.modRevision, record.value)
     },
     options: record.options,
-    lastMs: record.pushedMs.at(-1),
+    lastMs: record.lastMs,
     nextMs: record.nextMs,
   }
 }
