@@ -31,7 +31,11 @@ const PAGES: readonly (readonly [page: string, snippets: number, prints: RegExp,
   ['docs/guides/queues.md', 1, /^\[ 'ann', 'bob', 'eve', 'joe' \]\n$/],
   ['docs/guides/rate-limits.md', 3, /^allowed\n1\n$/],
   ['docs/guides/spaces.md', 1, /^\[ 'default', 'orders' \]\n$/],
-  ['docs/guides/sharding.md', 2, /^ann\/profile Ann\nzoe\/profile Zoe\ntrue\n$/],
+  [
+    'docs/guides/sharding.md',
+    2,
+    /^ann\/profile Ann\nzoe\/profile Zoe\ntrue\nAnn\nann\/balance -60\n[^]*zoe\/balance 60\nzoe\/profile Zoe\n$/,
+  ],
   ['docs/guides/crdts.md', 3, /^1\n$/],
   ['docs/guides/embedding.md', 1, /^hello\n$/],
 ]
