@@ -176,7 +176,7 @@ test('every command terminates a recorded run that hangs', async () => {
     const { code, out } = await lab('shrink', path, '--seconds', '1', '--check', check)
     assert.deepEqual(
       [code, out],
-      [1, 'nothing to shrink: the first run takes longer than 1 s: allow more with --minutes'],
+      [1, 'nothing to shrink: the first run takes longer than 1 s: allow more with --duration'],
     )
   }
 })
