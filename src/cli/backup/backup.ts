@@ -1,5 +1,6 @@
 /** `skein backup create` and `verify` for files. Targets of incremental backups have their own code, loaded on demand. */
-import { statSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
+import { join } from 'node:path'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { allSpaceFilesIn, requireFile } from '../../ops/node/backup-files/index.ts'
@@ -72,10 +73,11 @@ async function saveToFiles(path: string, parsed: Parsed, output: Output, withCli
   })
 }
 
-/** Verifies a backup file, all files of an `--all-spaces` directory, or the snapshots of a target. */
+/** Verifies a backup file, an etcd data directory, all files of an `--all-spaces` directory, or the snapshots of a target. */
 export async function verifyBackup(location: string, parsed: Parsed, output: Output): Promise<number> {
   // A target that has lost files may not look like one, and its own code explains what is missing.
-  const isOtherDirectory = isDirectory(location) && allSpaceFilesIn(location).length === 0
+  const isOfEtcd = existsSync(join(location, 'member'))
+  const isOtherDirectory = isDirectory(location) && !isOfEtcd && allSpaceFilesIn(location).length === 0
   if (isTarget(location) || isOtherDirectory)
     return (await import('./snapshot-commands.ts')).useTarget('verify', location, parsed, output)
   requireFile(location)
