@@ -74,14 +74,17 @@ export function adminHandlers(context: HandlersContext): ReadonlyMap<string, Una
 
 export const quotaHandler =
   ({ quotaBytes, sizeBytes, inlineBytes }: ObjectQuota): UnaryHandler =>
-  (_message, call) =>
-    call.respond([
+  (message, call) => {
+    const request = OBJECT_ADMIN_REQUEST.decode(message)
+    if (!request.ok) return call.fail(toStatus(request.error))
+    return call.respond([
       OBJECT_QUOTA_RESPONSE.encode({
         sizeBytes: sizeBytes() ?? 0,
         quotaBytes: Number.isFinite(quotaBytes) ? quotaBytes : 0,
         inlineBytes: inlineBytes(),
       }),
     ])
+  }
 
 const ENTRY: ObjectAdminEntry = {
   name: '',
