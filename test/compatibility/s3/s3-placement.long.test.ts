@@ -66,13 +66,13 @@ test('deleting objects frees space after the quota is reached', async (t) => {
   t.after(() => client.close())
   await client.buckets.create('photos', { timeoutMs: 30_000 })
   const s3 = s3Client(cluster.endpoints[0] ?? '', await client.accessKeys.create())
-  // Larger objects are blobs outside the database, and do not count towards its quota.
-  const body = 'x'.repeat(60_000)
+  // Content spills to blobs, so only metadata fills the quota.
+  const [body, fields] = ['x'.repeat(500), { 'x-amz-meta-padding': 'x'.repeat(8_000) }]
   let [taken, status] = [0, 200]
-  for (; status === 200 && taken < 50; taken++) status = (await s3('PUT', `/photos/${taken}`, { body })).status
+  for (; status === 200 && taken < 500; taken++) status = (await s3('PUT', `/photos/${taken}`, { body, fields })).status
   assert.equal(status, 507)
   for (let i = 0; i < taken; i++) assert.equal((await s3('DELETE', `/photos/${i}`)).status, 204)
-  assert.equal((await s3('PUT', '/photos/again', { body })).status, 200)
+  assert.equal((await s3('PUT', '/photos/again', { body, fields })).status, 200)
 })
 
 for (const [when, isFirst] of [
