@@ -65,7 +65,8 @@ const isFolderEntry = ({ sizeBytes }: ListedObject): boolean => sizeBytes === un
 /**
  * `skein object list`: lists one folder, or all below it with `isDeep`. Prints names as `object get` and `rm` accept
  * them.
- @public `bucket-commands.ts` imports it lazily, which knip does not follow. */
+ * @public `bucket-commands.ts` imports it lazily, which knip does not follow.
+ */
 export async function listObjects(
   client: ObjectClient,
   text: string,
@@ -165,7 +166,10 @@ async function receive(
   return object.sizeBytes
 }
 
-/** Uploads a local file, or stdin for `-`. @public `bucket-commands.ts` imports it lazily, which knip does not follow. */
+/**
+ * Uploads a local file, or stdin for `-`.
+ * @public `bucket-commands.ts` imports it lazily, which knip does not follow.
+ */
 export async function putObject(client: ObjectClient, from: string, text: string, output: Output): Promise<number> {
   const { bucket, key } = parseObjectPath(text)
   const isFolder = key === '' || key.endsWith('/')
