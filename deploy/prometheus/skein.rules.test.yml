@@ -261,7 +261,7 @@ tests:
           - exp_labels: { severity: warning, job: skein, space: default, queue: mails }
             exp_annotations:
               summary: 'The queue mails is backing up: its next job has waited for 40m 0s.'
-              action: 'See `skein queue "mails" --space default`: whether it is paused, and whether enough workers run. What happened: `skein status --since 15m`.'
+              action: 'See `skein queue show "mails" --space default`: whether it is paused, and whether enough workers run. What happened: `skein status --since 15m`.'
       - { eval_time: 32m, alertname: SkeinTickMissed, exp_alerts: [] }
       - eval_time: 39m
         alertname: SkeinTickMissed
@@ -286,7 +286,7 @@ tests:
           - exp_labels: { severity: critical, job: skein }
             exp_annotations:
               summary: 'Objects of skein have lost data on all servers.'
-              action: '`skein bucket check` names them. If an old disk still has them, start its server again. What happened: `skein status --since 15m`.'
+              action: '`skein bucket verify` names them. If an old disk still has them, start its server again. What happened: `skein status --since 15m`.'
       - { eval_time: 5h, alertname: SkeinFilesThin, exp_alerts: [] }
       - eval_time: 8h
         alertname: SkeinFilesThin
@@ -294,7 +294,7 @@ tests:
           - exp_labels: { severity: warning, job: skein }
             exp_annotations:
               summary: 'Objects of skein have been under-replicated for six hours.'
-              action: 'See `skein bucket check`: which server is down or full. `skein member remove` removes one permanently. What happened: `skein status --since 15m`.'
+              action: 'See `skein bucket verify`: which server is down or full. `skein member remove` removes one permanently. What happened: `skein status --since 15m`.'
       - { eval_time: 40m, alertname: SkeinFilesDamaged, exp_alerts: [] }
       - eval_time: 2h
         alertname: SkeinFilesDamaged
@@ -348,7 +348,7 @@ tests:
           - exp_labels: { severity: warning, job: skein }
             exp_annotations:
               summary: '3% of the S3 requests to skein fail.'
-              action: 'See `skein doctor` and `skein bucket check`. What happened: `skein status --since 15m`.'
+              action: 'See `skein doctor` and `skein bucket verify`. What happened: `skein status --since 15m`.'
       - eval_time: 40m
         alertname: SkeinFilesSlow
         exp_alerts:
@@ -371,7 +371,7 @@ tests:
           - exp_labels: { severity: warning, job: never-saved }
             exp_annotations:
               summary: 'No backup of never-saved has ever succeeded.'
-              action: 'See why `skein backup TARGET --all-spaces --files` does not run, or fails. What happened: `skein status --since 15m`.'
+              action: 'See why `skein backup create TARGET --all-spaces --files` does not run, or fails. What happened: `skein status --since 15m`.'
   # Backups were made after 1 and 25 hours, and then no more. One server was cut off, and knows the first one only.
   - interval: 1h
     input_series:
@@ -389,4 +389,4 @@ tests:
           - exp_labels: { severity: warning, job: skein }
             exp_annotations:
               summary: 'The last backup of skein was made 2d 1h 0m 0s ago.'
-              action: 'See why `skein backup TARGET --all-spaces --files` no longer runs, or fails. What happened: `skein status --since 15m`.'
+              action: 'See why `skein backup create TARGET --all-spaces --files` no longer runs, or fails. What happened: `skein status --since 15m`.'
