@@ -17,7 +17,7 @@ test('objects survive server faults', async () => {
 test('client.bucket keeps its guarantees under faults', async () => {
   const { problems, tally } = await runScenario(FILES, FILES.draw(9), { yieldMacrotask })
   assert.deepEqual(problems, [])
-  assert.ok((tally?.['library'] ?? 0) > 0, 'no download was verified')
+  assert.ok((tally?.['bucketClient'] ?? 0) > 0, 'no download was verified')
 })
 
 /** One server, and a seed whose number makes the bucket versioned. */

@@ -54,7 +54,7 @@ type State = S3Context & {
   readonly ended: LifecycleCheck
   readonly multipart: MultipartCheck
   readonly anonymous: PublicAccessCheck
-  readonly library: BucketClientCheck
+  readonly bucketClient: BucketClientCheck
   readonly problems: string[]
 }
 
@@ -68,7 +68,7 @@ const spillingOf = (seed: number): { readonly spillBytes?: number } =>
   seed % 7 === 6 ? { spillBytes: drawsOf(seed, 'files', 'spill').integer(0, MAX_SPILL_BYTES) } : {}
 
 /** Three in eleven seeds, a period that is independent of versioning and of the cluster's size. */
-const usesLibrary = ({ seed }: Pick<Stage, 'seed'>): boolean => seed % 11 >= 8
+const usesBucketClient = ({ seed }: Pick<Stage, 'seed'>): boolean => seed % 11 >= 8
 
 /** Sends an S3 request with retries, and records any object version that it creates. */
 const surely = async (state: State, asker: Requester, request: SimS3Request): Promise<SimS3Response> =>
@@ -146,7 +146,7 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     versions: createVersions(),
     multipart: createMultipartCheck('multipart/'),
     anonymous: createPublicAccessCheck(stage),
-    library: createBucketClientCheck(),
+    bucketClient: createBucketClientCheck(),
     problems: [],
     signer: { id: '', secret: '' },
     ...timed(watchClocks(stage)),
@@ -159,7 +159,7 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
       )
   },
   async act(turn, state) {
-    if (usesLibrary(state.stage) && turn.fraction(30) < 0.4) return state.library.access(turn)
+    if (usesBucketClient(state.stage) && turn.fraction(30) < 0.4) return state.bucketClient.access(turn)
     const which = turn.fraction(0)
     if (which < 0.15) return race(state, turn)
     if (which < 0.35) return replaceOwn(state, turn)
@@ -190,9 +190,9 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     await past.compareAll(ask)
   },
   lines: ({ registers }) => registers.record.lines,
-  check: ({ registers, races, kept, versions, past, ended, multipart, anonymous, library, problems }) => [
+  check: ({ registers, races, kept, versions, past, ended, multipart, anonymous, bucketClient, problems }) => [
     ...problems,
-    ...library.problems,
+    ...bucketClient.problems,
     ...multipart.problems,
     ...anonymous.problems,
     ...versions.problems,
@@ -203,13 +203,13 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     ...checkRaces(races),
     ...checkRecord('linearizable', registers.record, 'cas-register'),
   ],
-  tally: ({ races, kept, versions, multipart, anonymous, library }) => ({
+  tally: ({ races, kept, versions, multipart, anonymous, bucketClient }) => ({
     races: races.size,
     kept: kept.count,
     versions: versions.count,
     multipart: multipart.completed(),
     public: anonymous.served(),
-    library: library.verified(),
+    bucketClient: bucketClient.verified(),
   }),
 }
 
