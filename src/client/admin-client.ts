@@ -22,7 +22,7 @@ export function connectAdminClient(world: World, options: ClientOptions): AdminC
     world,
     options,
   )
-  const host = { world: environment, client, time, warnSparingly: warnThrottled, heard: lastObserved }
+  const host = { world: environment, client, time, warnSparingly: warnThrottled, lastObserved }
   return {
     ...client,
     queue: (name, codec) => openAdminQueue(host, name, codec),

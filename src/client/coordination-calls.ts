@@ -165,7 +165,7 @@ export function createCoordination(
       return rejectWritesIfMalformed([name], created, ['take'])
     },
     queue<T, R>(name: Bytes, codec?: Codec<T>): JobQueue<T, R> {
-      const dependencies = { ttlLeases, warnSparingly, closed, time, heard: lastObserved, awaitJob }
+      const dependencies = { ttlLeases, warnSparingly, closed, time, lastObserved, awaitJob }
       queues ??= createQueues({ ...dependencies, world, client: clientOf(), names })
       // A queue with a malformed name rejects writes, but its existing jobs can still be processed.
       const created = rejectWritesIfMalformed([name], queues<T, R>(name, codec), [

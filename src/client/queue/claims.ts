@@ -36,7 +36,7 @@ export type Taken = {
   readonly about: Pick<Entry<JobMetadata>, 'value' | 'version'> | undefined
   /** The name of the job's batch, if it is packed. */
   readonly batch?: string | undefined
-  /** When the job's key was created, if that was its push and the servers have said. */
+  /** When the job's key was created, if that was its push and the servers have reported it. */
   readonly createdMs?: number | undefined
 }
 

@@ -76,7 +76,7 @@ export type QueueDependencies = {
   readonly time: ClusterTime
   readonly closed: AbortSignal
   /** Returns the latest revision that this client has seen in a response, and when. */
-  readonly heard: () => ObservedRevision
+  readonly lastObserved: () => ObservedRevision
   readonly awaitJob: AwaitJob
 }
 
@@ -141,7 +141,11 @@ function withClusterTime({ world, time }: AdminDependencies): ClientEnvironment 
   }
 }
 
-function knownOf({ world, client, heard, time, closed }: QueueDependencies, name: Bytes, pacer: Pacer): KnownQueue {
+function knownOf(
+  { world, client, lastObserved, time, closed }: QueueDependencies,
+  name: Bytes,
+  pacer: Pacer,
+): KnownQueue {
   const records = recordsOf(client, name)
   const batching = { isOn: false, recheckMs: 0 }
   const warning = (what: string): ErrorReporter =>
@@ -152,7 +156,7 @@ function knownOf({ world, client, heard, time, closed }: QueueDependencies, name
     dropped: warning('has discarded a handler’s outcome'),
     hung: warning('has a hung handler'),
   }
-  const pusher = createPusher(world, client, { records, batching }, heard)
+  const pusher = createPusher(world, client, { records, batching }, lastObserved)
   const scheduler = createScheduler({ world, client, time, records, pusher }, closed)
   return { records, batching, warnings, pacer, pusher, scheduler, outcomeListeners: new Set(), dispatchers: new Map() }
 }
@@ -234,12 +238,16 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
 
 /** A queue without the calls that run in the background: workers, claims and `repeat`. */
 export type AdminQueue<T, R = unknown> = Omit<JobQueue<T, R>, 'take' | 'tryTake' | 'work' | 'repeat'>
-type AdminDependencies = Pick<QueueDependencies, 'world' | 'client' | 'time' | 'warnSparingly' | 'heard'>
+type AdminDependencies = Pick<QueueDependencies, 'world' | 'client' | 'time' | 'warnSparingly' | 'lastObserved'>
 
 export function openAdminQueue<T>(given: AdminDependencies, name: Bytes, codec: Codec<T>): AdminQueue<T> {
   const parts = { ...given, world: withClusterTime(given) }
   const queue = { records: recordsOf(parts.client, name), batching: { isOn: false, recheckMs: 0 } }
-  return adminCalls(parts, { ...queue, pusher: createPusher(parts.world, parts.client, queue, parts.heard) }, codec)
+  return adminCalls(
+    parts,
+    { ...queue, pusher: createPusher(parts.world, parts.client, queue, parts.lastObserved) },
+    codec,
+  )
 }
 
 function adminCalls<T, R>(

@@ -86,7 +86,7 @@ const noResponse = (code: 'cancelled' | 'unreachable', { name }: Shard, cause?: 
 const AFTER_DEADLINE_MS = 5
 
 /**
- * Sends a `begin` or `prepare`, and rejects at the caller's signal or deadline. The step itself goes on a little longer,
+ * Sends a `begin` or `prepare`, and rejects at the caller's signal or deadline. The step itself continues a little longer,
  * because only its response names the lock to free. `onAbandoned` then gets that response, if one arrives.
  */
 export async function sendLock(

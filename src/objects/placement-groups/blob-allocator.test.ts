@@ -21,16 +21,16 @@ function begin() {
     isReached: true,
     good: (_shard: number): boolean => true,
     pass: (ms: number) => void simulation.run({ untilMs: simulation.nowMs + ms }),
-    ask: (told: (named: ReservedBlob | undefined) => void): void =>
-      names.take((named) => told(named.ok ? named.value : undefined)),
+    reserve: (onReserved: (named: ReservedBlob | undefined) => void): void =>
+      names.take((named) => onReserved(named.ok ? named.value : undefined)),
     /** Takes a blob id, and returns how long that took. */
     take(): { readonly tookMs: number; readonly named: ReservedBlob | undefined } {
       const beganMs = simulation.nowMs
-      let told: { readonly tookMs: number; readonly named: ReservedBlob | undefined } | undefined
-      stage.ask((named) => (told = { tookMs: simulation.nowMs - beganMs, named }))
-      assert.equal(told, undefined, 'nothing is called back before the function has returned')
+      let result: { readonly tookMs: number; readonly named: ReservedBlob | undefined } | undefined
+      stage.reserve((named) => (result = { tookMs: simulation.nowMs - beganMs, named }))
+      assert.equal(result, undefined, 'nothing is called back before the function has returned')
       stage.pass(100)
-      return told ?? assert.fail()
+      return result ?? assert.fail()
     },
   }
   const lease = (): LeaseRef => {
@@ -101,15 +101,15 @@ test('waiters fail if no record can be written, and later callers succeed', () =
 test('a caller that arrives while waiters are being failed also gets a result', () => {
   const stage = begin()
   stage.isReached = false
-  const told: boolean[] = []
+  const results: boolean[] = []
   for (let i = 0; i < 2; i++) {
-    stage.ask((named) => void told.push(named !== undefined))
+    stage.reserve((named) => void results.push(named !== undefined))
     stage.pass(1)
   }
   stage.pass(COMMIT_MS)
   stage.isReached = true
   stage.pass(100)
-  assert.equal(told.length, 2)
+  assert.equal(results.length, 2)
 })
 
 test('a failed record deletion is retried, although other uploads keep its lease alive', () => {

@@ -132,7 +132,7 @@ const RECHECK_MS = 5_000
 const REFUSED_RECHECK_MS = 60_000
 
 /**
- * Creates a queue's producer. `heard` returns the latest revision that this client has seen, on which job ids are
+ * Creates a queue's producer. `lastObserved` returns the latest revision that this client has seen, on which job ids are
  * based.
  */
 export function createPusher(
@@ -254,7 +254,7 @@ export function createPusher(
       refused(enqueued.failure.error)
     }
     if (clock.monotonicMs() - observed().atMs >= FRESH_MS) await readRevision(host, options)
-    return addInOrder(host, { world, heard: observed }, pushes, options)
+    return addInOrder(host, { world, lastObserved: observed }, pushes, options)
   }
 
   // Grouped jobs are sent in order, and apart from the others, which must not fail if the servers lack groups.
@@ -314,7 +314,10 @@ const isDenied = (error: unknown): boolean => error instanceof SkeinError && err
 
 async function addInOrder(
   host: Host,
-  { world, heard: observed }: { readonly world: ClientEnvironment; readonly heard: () => ObservedRevision },
+  {
+    world,
+    lastObserved: observed,
+  }: { readonly world: ClientEnvironment; readonly lastObserved: () => ObservedRevision },
   pushes: readonly Push[],
   options?: CallOptions,
 ): Promise<PushedInOrder<PushOutcome>> {
