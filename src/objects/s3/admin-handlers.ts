@@ -204,18 +204,19 @@ const allow: AdminOperation = (
   const grant = permissionFromNumber(right)
   if (grant === 'unknown' || grant === 'write')
     return done(err(failure('invalid-request', `a permission on a bucket must be read or readwrite, not ${grant}`)))
-  if (grant === undefined) {
-    const user = users.numberOf(name)
-    const missing = failure(
-      'invalid-request',
-      `the user ${JSON.stringify(name)} has no permission on the bucket ${bucket}`,
-    )
-    if (user === undefined) return done(err(missing))
-    return removeGrant(store, { bucket, user }, untilMs, (removed) => {
-      if (!removed.ok) done(err(failureOf(removed.error)))
-      else done(removed.value ? ok([]) : err(missing))
+  if (grant === undefined)
+    return users.catchUp(untilMs, () => {
+      const user = users.numberOf(name)
+      const missing = failure(
+        'invalid-request',
+        `the user ${JSON.stringify(name)} has no permission on the bucket ${bucket}`,
+      )
+      if (user === undefined) return done(err(missing))
+      return removeGrant(store, { bucket, user }, untilMs, (removed) => {
+        if (!removed.ok) done(err(failureOf(removed.error)))
+        else done(removed.value ? ok([]) : err(missing))
+      })
     })
-  }
   return users.number(name, untilMs, (user) => {
     if (user.ok) addGrant({ clock, store }, { bucket, user: user.value, grant }, untilMs, emptyResult(done))
     else done(user)

@@ -374,3 +374,25 @@ test('a presigned link has the lifetime, version and content type that were aske
   ])
     assert.equal(presign(more), 'invalid-request')
 })
+
+test('a lagging server catches up before it refuses a user that it does not know', () => {
+  const service = withUsers()
+  const key = keyOf(service, 'reader')
+  service.leadersUsers = service.users
+  const whileLagging = <T>(request: () => T): T => {
+    service.users = ['writer']
+    return request()
+  }
+  assert.equal(
+    whileLagging(() => service.ask('GET /photos/a/cat', { key }).outcome),
+    '200',
+  )
+  assert.deepEqual(
+    whileLagging(() => service.entries('listBuckets', {}, 'reader').map(({ name }) => name)),
+    ['photos'],
+  )
+  assert.equal(
+    whileLagging(() => refusalOf(service, OBJECT_PATHS.allow, { name: 'photos', user: 'reader' })),
+    'ok',
+  )
+})

@@ -3,7 +3,7 @@
  * transactions (`guard.ts`).
  */
 import { ok, type Result } from '../../platform/base/index.ts'
-import type { Call } from '../../api/listener/index.ts'
+import type { Call, UnaryHandler } from '../../api/listener/index.ts'
 import { ownerOf } from './access-keys.ts'
 import { s3Error, type S3Error } from './errors.ts'
 import type { Store } from './store.ts'
@@ -15,6 +15,8 @@ export type S3Users = {
    * user, or believe that auth is disabled.
    */
   readonly learn: (untilMs: number, done: (known: Result<void>) => void) => void
+  /** A read barrier: waits until this server has applied every user change so far, or the deadline has passed. */
+  readonly catchUp: (untilMs: number, done: () => void) => void
   readonly isAuthEnabled: () => boolean
   /** Returns the authenticated caller, or undefined if auth is disabled. */
   readonly callerOf: (call: Call) => { readonly name: string; readonly isRoot: boolean } | undefined
@@ -37,12 +39,18 @@ export function userOf(users: S3Users, accessKey: string): Result<number | undef
   return ok(status === 'root' || !users.isAuthEnabled() ? undefined : owner)
 }
 
+/** Like `userOf`, for a request that cannot wait yet. `authorizedStore` verifies a user that is still unknown. */
+export function provisionalUserOf(users: S3Users, accessKey: string): Result<number | undefined, S3Error> {
+  const owner = ownerOf(accessKey)
+  return typeof owner === 'number' && users.statusOf(owner) === 'later' ? ok(owner) : userOf(users, accessKey)
+}
+
 const KEY_PREDATES_AUTH = s3Error(
   'AccessDenied',
   'This access key was created before authentication was enabled: root can create another.',
 )
 const USER_DELETED = s3Error('InvalidAccessKeyId', 'The user of this access key was deleted.')
-const USER_NOT_YET_KNOWN = s3Error(
+export const USER_NOT_YET_KNOWN = s3Error(
   'ServiceUnavailable',
   'This server does not know the user of this access key yet: try again.',
 )
@@ -58,9 +66,11 @@ export function authorizedStore(store: Store, users: S3Users, accessKey: string,
   }
   const authorize = (untilMs: number, refuse: (reason: Result<never, S3Error>) => void, run: () => void): void =>
     users.learn(untilMs, (supported) => {
+      const decide = (refused: Result<never, S3Error> | undefined): void =>
+        refused === undefined ? run() : refuse(refused)
       const refused = supported.ok ? rejection() : USERS_STALE
-      if (refused === undefined) run()
-      else refuse(refused)
+      if (refused === USER_NOT_YET_KNOWN) users.catchUp(untilMs, () => decide(rejection()))
+      else decide(refused)
     })
   return {
     revision: store.revision,
@@ -68,3 +78,12 @@ export function authorizedStore(store: Store, users: S3Users, accessKey: string,
     commit: (request, options, done) => authorize(options.untilMs, done, () => store.commit(request, options, done)),
   }
 }
+
+/** A user's first grant assigns its number, and a lagging server would deny the calls that follow it. */
+export const withCallerNumber =
+  (users: S3Users, handler: UnaryHandler): UnaryHandler =>
+  (message, call) => {
+    const caller = users.callerOf(call)
+    if (caller === undefined || caller.isRoot || users.numberOf(caller.name) !== undefined) handler(message, call)
+    else users.catchUp(call.deadlineMs, () => handler(message, call))
+  }

@@ -29,6 +29,8 @@ export class FakeEnvironment {
   offsetMs: number = NOON_MS
   /** User names, numbered from 1. Undefined if auth is disabled. */
   users: (string | undefined)[] | undefined
+  /** The users that this server has after a read barrier, if it lags. */
+  leadersUsers: FakeEnvironment['users']
   /** Injected failures for creating the space, user lookups, and feature level checks. */
   readonly failures: Partial<Record<'prepare' | 'learn' | 'number' | 'versions' | 'holds' | 'publicAccess', Failure>> =
     {}
@@ -215,6 +217,10 @@ export class FakeEnvironment {
     const numberOf = (name: string): number | undefined => (this.users?.indexOf(name) ?? -1) + 1 || undefined
     return {
       learn: (_untilMs, done) => done(this.unless('learn')),
+      catchUp: (_untilMs, done) => {
+        this.users = this.leadersUsers ?? this.users
+        done()
+      },
       isAuthEnabled: () => this.users !== undefined,
       callerOf: ({ metadata }) => {
         const name = metadata.get('user') ?? 'root'

@@ -15,6 +15,7 @@ import type { Task } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { S3Users } from './authorization.ts'
 import { checkHandler, type CheckObjectsContext } from './check-objects.ts'
+import { withCallerNumber } from './authorization.ts'
 import { browseHandlers } from './browse-handlers.ts'
 import { adminHandlers, quotaHandler } from './admin-handlers.ts'
 import { createObjectService } from './service.ts'
@@ -118,15 +119,18 @@ export function createS3Api(context: S3Context): S3Api {
     needPublicAccess,
     ...versions,
   }
+  const handlersForUsers = [
+    ...adminHandlers(context),
+    ...versioningHandlers(operationContext, users),
+    ...browseHandlers({ ...operationContext, users, secretOf: context.secretOf }),
+  ]
   return {
     applyRules: (by) => runLifecycle({ ...by, world, context: operationContext }),
     objects: createObjectService({ ...context, dayMs, needVersions, needPublicAccess }),
     unary: new Map([
-      ...adminHandlers(context),
+      ...handlersForUsers.map(([path, handler]) => [path, withCallerNumber(users, handler)] as const),
       ...backupHandlers({ ...context, dayMs }),
-      ...versioningHandlers(operationContext, users),
       ...publicAccessHandlers(operationContext),
-      ...browseHandlers({ ...operationContext, users, secretOf: context.secretOf }),
       [OBJECT_PATHS.quota, quotaHandler(context.quota)],
       [OBJECT_PATHS.check, checkHandler(context)],
     ]),

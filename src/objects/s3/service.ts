@@ -9,7 +9,7 @@ import type { HttpExchange, HttpRequest } from '../../protocol/http/index.ts'
 import type { ObjectService, UnsignedObjectService } from '../../api/listener/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { shareReads } from '../metadata/index.ts'
-import { authorizedStore, userOf, type S3Users } from './authorization.ts'
+import { authorizedStore, userOf, USER_NOT_YET_KNOWN, type S3Users } from './authorization.ts'
 import { isDownloadKeyId, isKeyId } from './access-keys.ts'
 import type { Reply } from './response.ts'
 import { respondEarly, createResponder, whenWritable, type Responder } from './responder.ts'
@@ -193,10 +193,23 @@ export function createObjectService(context: ObjectsContext): ObjectService {
   }
 
   const serve = (request: HttpRequest, counted: CountedRequest): HttpExchange => {
-    const { out } = counted
-    const sending = counted.answering(createResponder(world, request, out))
+    const sending = counted.answering(createResponder(world, request, counted.out))
     if (isPreflight(request)) return respondEarly(world, sending.reply, ok(answerPreflight(request)))
     const accepted = accept(request)
+    if (accepted !== USER_NOT_YET_KNOWN) return route(accepted, counted, sending)
+    // Another server has just signed for a new user, and a browser does not retry a presigned URL.
+    const waiting = bufferExchange(counted.out)
+    users.catchUp(world.clock.monotonicMs() + OPERATION_TIMEOUT_MS, () =>
+      waiting.attach(route(accept(request), counted, sending)),
+    )
+    return waiting
+  }
+
+  const route = (
+    accepted: Result<AcceptedRequest, S3Error>,
+    counted: CountedRequest,
+    sending: Responder,
+  ): HttpExchange => {
     if (!accepted.ok) return respondEarly(world, sending.reply, accepted)
     const { request: req, proof } = accepted.value
     const host = classifyHost(req.fields.get('host'), context.hosts)
@@ -204,7 +217,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
     if (host === 'cluster' || isDownloadKeyId(req.accessKey)) return execute(accepted.value, counted, sending)
     const inPath = { ...req, isHostUnclear: true }
     if (host === 'unknown') return execute({ request: inPath, proof }, counted, sending)
-    const waiting = bufferExchange(out)
+    const waiting = bufferExchange(counted.out)
     resolveHostBucket(storeOf(req), req, host.bucket, (bucket) => {
       const named = bucket.ok ? bucket.value : undefined
       const resolved = !bucket.ok ? bucket : named === undefined ? ok(inPath) : withBucket(req, named)

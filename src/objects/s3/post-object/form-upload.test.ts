@@ -215,3 +215,13 @@ test('a policy is invalid unless all of it is understood', () => {
   ])
     assert.equal(parse(json).ok, false, json.slice(0, 100))
 })
+
+test('a lagging server accepts the form of a user that it does not know yet', () => {
+  const service = Service.withBucket(['ann'])
+  service.entries('allow', { name: 'photos', user: 'ann', right: 3 })
+  const key = service.entries('createKey', {}, 'ann')[0]?.name ?? ''
+  service.users = []
+  assert.equal(post(service, { key }).outcome, '503 ServiceUnavailable')
+  service.leadersUsers = ['ann']
+  assert.equal(post(service, { key }).outcome, '204')
+})

@@ -7,7 +7,7 @@ import { invariant, ok, type Result } from '../../../platform/base/index.ts'
 import type { HttpExchange, HttpRequest } from '../../../protocol/http/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { isKeyId } from '../access-keys.ts'
-import { userOf, type S3Users } from '../authorization.ts'
+import { provisionalUserOf, type S3Users } from '../authorization.ts'
 import { restoringError } from '../backup-restore/restoring-bucket.ts'
 import { createBodyVerifier, type BodyVerifier, type SignedBy } from '../body-verifier.ts'
 import { NO_BUCKET_NAMED } from '../buckets.ts'
@@ -98,7 +98,7 @@ function acceptForm(context: FormContext, post: S3Request, form: Form): Result<A
   if (!policy.ok) return policy
   const readings = [context.world.clock.wallMs(), ...(context.clockReadings?.() ?? [])]
   if (readings.every((nowMs) => nowMs > policy.value.expiresMs)) return EXPIRED
-  const user = userOf(context.users, keyId)
+  const user = provisionalUserOf(context.users, keyId)
   if (!user.ok) return user
   const fields = effectiveFields(form, post.bucket)
   if (!fields.ok) return fields
