@@ -50,6 +50,8 @@ export interface Lease {
   timeToLive(options?: CallOptions & { readonly keys?: boolean }): Promise<LeaseTimes | undefined>
   /** Renews the lease once and resolves with its TTL in seconds. Rejects if the lease is lost. */
   renew(options?: CallOptions): Promise<number>
+  /** @internal Sends a due keep-alive although the event loop is blocked. Only for a holder whose writes are fenced. */
+  renewIfBlocked?(): void
   /** Stops renewing the lease, which then expires. */
   stopKeepAlive(): void
   /** @deprecated Use `stopKeepAlive`. */

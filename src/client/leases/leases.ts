@@ -75,6 +75,7 @@ export function createLeases(
         if (controller.signal.aborted) throw controller.signal.reason
         return renewals.renew(id, about.clusterId, options)
       },
+      renewIfBlocked: () => stream.renewIfBlocked(known),
       stopKeepAlive,
       letGo: stopKeepAlive,
       async revoke(options) {

@@ -54,6 +54,8 @@ export interface FailoverStream {
   open(): void
   /** Sends a message, or drops it if the stream is not open. */
   send(message: Uint8Array): void
+  /** Writes what was sent now, instead of at the end of the turn. */
+  flushNow(): void
   /** Stops receiving, for backpressure. A stream reopened after a failover is not paused. */
   pause(): void
   resume(): void
@@ -196,6 +198,7 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
       if (!state.isOpening && state.stream === undefined) authorizeAndOpen()
     },
     send: (message) => state.stream?.send(message),
+    flushNow: () => state.stream?.flushNow(),
     pause: () => state.stream?.pause(),
     resume: () => state.stream?.resume(),
     expectResponse(ms) {

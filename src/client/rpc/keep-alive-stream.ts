@@ -5,12 +5,16 @@
  * Guarantees: (1) validity is counted from when the last acknowledged keep-alive was sent, so a lease never lasts
  * longer here than in the cluster; (2) a lost lease is reported once, when a server says so or it expires locally; (3)
  * one message per renewal, one timer for all leases. Source: etcd 3.4 `clientv3/lease.go`.
+ *
+ * A worker's handlers can block the event loop one after the other, for longer than a TTL in all. So its lease is also
+ * renewed between them (`renewIfBlocked`), and the responses are read before that lease counts as expired.
  */
 import { failure, type Failure, PHRASE } from '../../platform/base/index.ts'
 import type { LeaseKeepAliveResponse } from '../../protocol/etcd/index.ts'
 import { LEASE_KEEP_ALIVE_RESPONSE, LEASE_KEEP_ALIVE_REQUEST } from '../../protocol/etcd/index.ts'
 import type { Clock, Timer } from '../../platform/world/index.ts'
 import { createFailoverStream, type FailoverStream, type StreamServers } from './failover-stream.ts'
+import { BLOCKED_AFTER_MS } from './keepalive-ping.ts'
 import { isOtherCluster, otherCluster } from './cluster-identity.ts'
 
 /** The fraction of the TTL used both as keep-alive interval and as response timeout. */
@@ -33,6 +37,10 @@ export type TrackedLease = {
   dueMs: number
   /** When the outstanding keep-alive was sent on this stream, if there is one. */
   requestedMs: number | undefined
+  /** When further keep-alives were sent behind the outstanding one, oldest first. */
+  pipelinedMs?: number[]
+  /** Every write under this lease is fenced, so it may be reported as lost one tick late. */
+  isFenced?: boolean
   /** If false, the lease is not renewed, but its expiry is still reported. */
   isKeptAlive: boolean
   readonly lose: (cause: Failure) => void
@@ -46,6 +54,8 @@ export interface LeaseStream {
   remove(id: bigint): void
   /** Extends the lease after a renewal that was sent outside this stream at `askedMs`. */
   confirm(id: bigint, requestedMs: number, ttlMs: number): void
+  /** Marks the lease as fenced. If the event loop is blocked, sends the due keep-alives of all fenced leases at once. */
+  renewIfBlocked(lease: TrackedLease): void
   /** Reports the lease as lost, after another call found it gone. */
   fail(id: bigint, cause: Failure): void
   /** Reports all leases as lost. */
@@ -63,6 +73,8 @@ type KeepAliveState = {
    */
   readonly ignored: Map<bigint, number>
   timer: { readonly atMs: number; readonly handle: Timer } | undefined
+  /** `due`: the next tick spares fenced leases, whose responses may be unread. `used`: the last one has, so it must not. */
+  grace: 'none' | 'due' | 'used'
   isClosed: boolean
 }
 
@@ -91,6 +103,7 @@ export function createLeaseStream(servers: StreamServers): LeaseStream {
     unanswered: new Set(),
     ignored: new Map(),
     timer: undefined,
+    grace: 'none',
     isClosed: false,
   }
 
@@ -110,12 +123,14 @@ export function createLeaseStream(servers: StreamServers): LeaseStream {
       lease.ttlMs = ttlMs
       lease.validUntilMs = requestedMs + ttlMs
     },
+    renewIfBlocked: (lease) => renewIfBlocked(state, lease),
     fail(id, cause) {
       const lease = leases.get(id)
       if (lease !== undefined) lose(leases, lease, cause)
     },
     remove(id) {
-      if (leases.get(id)?.requestedMs !== undefined) state.ignored.set(id, (state.ignored.get(id) ?? 0) + 1)
+      const { requestedMs, pipelinedMs = [] } = leases.get(id) ?? {}
+      if (requestedMs !== undefined) state.ignored.set(id, (state.ignored.get(id) ?? 0) + 1 + pipelinedMs.length)
       leases.delete(id)
       if (!isAnyKeptAlive(leases)) stream.close()
       if (leases.size === 0) unschedule(state)
@@ -158,6 +173,7 @@ function onStreamLost(
   for (const lease of leases.values()) {
     if (lease.requestedMs !== undefined) lease.dueMs = nowMs
     lease.requestedMs = undefined
+    lease.pipelinedMs?.splice(0)
   }
   if (rejection === undefined) return
   if (rejection.code === 'permission-denied' && first !== undefined) {
@@ -174,6 +190,24 @@ function renewIfDue({ stream, unanswered }: KeepAliveState, lease: TrackedLease,
   stream.send(LEASE_KEEP_ALIVE_REQUEST.encode({ id: lease.id }))
 }
 
+function renewIfBlocked(state: KeepAliveState, marked: TrackedLease): void {
+  const { clock, stream, leases, timer } = state
+  marked.isFenced = true
+  const nowMs = clock.monotonicMs()
+  if (timer === undefined || nowMs - timer.atMs < BLOCKED_AFTER_MS || !stream.isOpen) return
+  for (const lease of leases.values()) {
+    if (lease.isFenced !== true || !lease.isKeptAlive) continue
+    const lastSentMs = lease.pipelinedMs?.at(-1) ?? lease.requestedMs
+    if (lastSentMs === undefined) renewIfDue(state, lease, nowMs)
+    else if (nowMs - lastSentMs >= lease.ttlMs * RENEWAL_FRACTION) {
+      lease.pipelinedMs = [...(lease.pipelinedMs ?? []), nowMs]
+      stream.send(LEASE_KEEP_ALIVE_REQUEST.encode({ id: lease.id }))
+    }
+  }
+  stream.flushNow()
+  if (state.grace === 'none') state.grace = 'due'
+}
+
 function onResponse({ stream, leases, unanswered, ignored }: KeepAliveState, response: LeaseKeepAliveResponse): void {
   const { id, ttl: ttlSeconds, header } = response
   const toIgnore = ignored.get(id) ?? 0
@@ -182,8 +216,8 @@ function onResponse({ stream, leases, unanswered, ignored }: KeepAliveState, res
   const requestedMs = lease?.requestedMs
   if (lease === undefined || requestedMs === undefined) return
   stream.succeeded()
-  lease.requestedMs = undefined
-  unanswered.delete(lease)
+  lease.requestedMs = lease.pipelinedMs?.shift()
+  if (lease.requestedMs === undefined) unanswered.delete(lease)
   const answering = header?.clusterId ?? 0n
   if (isOtherCluster(lease.clusterId, answering))
     return lose(leases, lease, otherCluster(`lease ${id.toString(16)}`, lease.clusterId, answering))
@@ -199,8 +233,12 @@ function onResponse({ stream, leases, unanswered, ignored }: KeepAliveState, res
 function check(state: KeepAliveState): void {
   const { clock, stream, leases } = state
   const nowMs = clock.monotonicMs()
+  const sparesFenced = state.grace === 'due'
+  state.grace = sparesFenced ? 'used' : 'none'
   let isSilent = false
   for (const lease of Array.from(leases.values())) {
+    const awaitsResponse = lease.isFenced === true && lease.requestedMs !== undefined
+    if (sparesFenced && awaitsResponse) continue
     if (lease.validUntilMs <= nowMs) {
       const cause = `no server has renewed lease ${lease.id.toString(16)} within its TTL`
       lose(leases, lease, failure('lease-not-found', cause))
@@ -225,7 +263,9 @@ function schedule(state: KeepAliveState, added: Iterable<TrackedLease>): void {
   let atMs = nowMs + MAX_CHECK_INTERVAL_MS
   for (const { ttlMs, validUntilMs } of added) {
     const intervalMs = Math.max(MIN_CHECK_INTERVAL_MS, (ttlMs * RENEWAL_FRACTION) / CHECKS_PER_RENEWAL)
-    atMs = Math.min(atMs, nowMs + intervalMs, Math.max(nowMs, validUntilMs))
+    // A spared lease that is past its time needs a poll for I/O before the next tick.
+    const expiresMs = validUntilMs <= nowMs && state.grace === 'used' ? nowMs + MIN_CHECK_INTERVAL_MS : validUntilMs
+    atMs = Math.min(atMs, nowMs + intervalMs, Math.max(nowMs, expiresMs))
   }
   if (timer !== undefined && timer.atMs <= atMs) return
   timer?.handle.cancel()

@@ -36,6 +36,8 @@ const PING_STREAMS_AFTER_MS = 1_500
 const ETCD_PING_INTERVAL_MS = 5_100
 const SUSPECT_AFTER_MS = 600
 const PING_TIMEOUT_MS = 2_000
+/** A timer that is this late shows that the event loop was blocked. */
+export const BLOCKED_AFTER_MS = 100
 
 export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: PingHandlers): PingMonitor {
   let open = 0
@@ -46,6 +48,8 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
   /** When the last PING was sent. */
   let pingedMs = Number.NEGATIVE_INFINITY
   let isSuspect = false
+  /** Whether the outstanding PING's timeout has been restarted. */
+  let isExtended = false
   let isSkein = false
   /**
    * True if a call was sent since the server last sent anything. Monitoring then continues even if all callers cancel,
@@ -82,7 +86,12 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
       requestedMs = nowMs
       pingedMs = nowMs
       hasSpoken = false
+      isExtended = false
       handlers.ping()
+    } else if (!isExtended && nowMs >= requestedMs + PING_TIMEOUT_MS + BLOCKED_AFTER_MS) {
+      // Timers run before reads, so the ack may be waiting in the socket.
+      isExtended = true
+      requestedMs = nowMs
     } else if (nowMs >= requestedMs + PING_TIMEOUT_MS) {
       stop()
       handlers.onDead(nowMs - lastReceivedMs)

@@ -33,6 +33,8 @@ export type Request = {
 export interface OpenStream {
   /** Sends a message. Returns false if further messages should wait for `onWritable`. */
   send(message: Uint8Array): boolean
+  /** Writes the connection's output now, instead of at the end of the turn. */
+  flushNow(): void
   /** Closes the sending side. The server may keep sending. */
   halfClose(): void
   /** Stops receiving, for backpressure: at most one more flow-control window arrives until `resume`. */
@@ -312,6 +314,9 @@ function openStream(
       const hasRoom = http2.sendMessage(id, message)
       flush(open)
       return hasRoom
+    },
+    flushNow() {
+      if (!open.isClosed) writeOut(open)
     },
     halfClose() {
       if (!calls.has(id)) return

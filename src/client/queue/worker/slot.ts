@@ -158,12 +158,16 @@ async function runHandler(work: Work, attempt: AttemptDriver): Promise<void> {
   else attempt.dispatch({ type: 'declined', ending: { type: 'requeue', atMs: world.clock.wallMs() + delayMs } })
   if (attempt.state.handler !== 'running') return
   const { turn } = pacer
+  const { lease } = attempt.claim
+  lease.renewIfBlocked?.()
   let ending: Completion | FailedEnding
   try {
     ending = await endingOf(await work.handle(attempt), () => attempt.notify({ type: 'operations-dropped' }))
   } catch (error) {
     ending = { type: 'fail', error, isFinal: error !== undefined && error === attempt.malformed }
   }
+  // The pacer cannot separate handlers that compute after a wait, so their keep-alives go out from here.
+  lease.renewIfBlocked?.()
   work.hasWaited ||= pacer.turn !== turn
   work.hasWritten ||= ending.type === 'complete' && ending.operations.length > 0
   attempt.dispatch({ type: 'settled', ending })
