@@ -27,6 +27,10 @@ clusterTest('dead jobs with one id are all kept, and the id names the latest', a
 const ENDINGS: Readonly<Record<string, (queue: JobQueue<string>) => Promise<unknown>>> = {
   completes: async (queue) => (await queue.take()).complete(),
   'is cancelled': async (queue) => queue.cancel('a'),
+  async 'is purged with a full page of others'(queue) {
+    await queue.pushMany(Array(70).fill(''), { each: (_, i) => ({ id: `b${i}` }) })
+    assert.equal(await queue.purge(), 71)
+  },
 }
 
 for (const [ends, end] of Object.entries(ENDINGS)) {

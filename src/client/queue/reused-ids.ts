@@ -66,19 +66,28 @@ export async function withEarlierRecords<T extends { readonly succeeded: boolean
   return outcome
 }
 
-/** Removes the records that earlier jobs had at `revision`, at which a job with their id was cancelled. */
+/** Removes the records that earlier jobs had at `revision`, at which up to 64 jobs with their ids were cancelled. */
 export async function dropEarlierRecords(
   host: QueueHost,
-  id: string,
+  ids: readonly string[],
   revision: number,
   options?: CallOptions,
 ): Promise<void> {
-  if (isGeneratedId(id)) return
+  const custom = ids.filter((id) => !isGeneratedId(id))
+  if (custom.length === 0) return
   const { client, records } = host
-  const drop = (view: View<Uint8Array>): Operation<unknown> =>
+  const drop = (view: View<Uint8Array>, id: string): Operation<unknown> =>
     client.txn().if(view.when(id).modRevision.lessThan(revision)).do(view.op.delete(id)).nested()
-  await client.txn().do(drop(records.results), drop(records.done)).commit(options)
-  await supersede(host, id, revision, options)
+  const drops = custom.map((id) => client.txn().do(drop(records.results, id), drop(records.done, id)).nested())
+  await client
+    .txn()
+    .do(...drops)
+    .commit(options)
+  const { results } = await client
+    .txn()
+    .do(...custom.map((id) => revisionOf(records.dead, id)))
+    .commit(options)
+  for (const [i, id] of custom.entries()) if (results[i] !== 0) await supersede(host, id, revision, options)
 }
 
 /** Marks the dead job with this id, if it died before revision `before`. */

@@ -46,7 +46,7 @@ export async function cancelJob(
       const [waiting, delayed] = outcome.results
       if (waiting.deleted + delayed.deleted === 0) return false
       // The job is cancelled even if this fails, as it does for a role that lacks those keys.
-      await dropEarlierRecords({ client, records }, id, outcome.revision, options).catch(() => undefined)
+      await dropEarlierRecords({ client, records }, [id], outcome.revision, options).catch(() => undefined)
       return true
     }
     const [claim, now] = outcome.results

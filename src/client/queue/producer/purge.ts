@@ -53,7 +53,12 @@ async function remove(host: PurgedQueue, removals: readonly Removal[], options: 
   const { results, revision } = await commitUnconditionally(host.client, operations, options)
   const removed = removals.filter((_, i) => results[i]?.succeeded === true)
   // As in `cancel`, the jobs are gone even if this fails.
-  await Promise.allSettled(removed.map(async ({ id }) => dropEarlierRecords(host, id, revision, options)))
+  await dropEarlierRecords(
+    host,
+    removed.map(({ id }) => id),
+    revision,
+    options,
+  ).catch(() => undefined)
   return removed.length
 }
 
