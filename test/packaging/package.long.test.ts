@@ -11,6 +11,7 @@ import { after, before, describe, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 import { repository } from '../architecture/sources.ts'
+import { EXTENDED_ONLY } from '../support/extended-checks.testkit.ts'
 
 /**
  * This application saves a value in a server of its own and reads it back. Its engine has a native part, which is
@@ -177,7 +178,7 @@ describe('the package installs and works', { skip: cannotInstall() }, () => {
     assert.match(tested.stderr, /Tests: +2 passed, 2 total/)
   })
 
-  test('from a Git repository', () => {
+  test('from a Git repository', { skip: EXTENDED_ONLY }, () => {
     installAndRun('from-git', `git+${pathToFileURL(origin).href}`)
   })
 })

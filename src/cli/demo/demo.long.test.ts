@@ -4,11 +4,13 @@ import { existsSync, readFileSync, readdirSync } from 'node:fs'
 import { after, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { startSkein, temporaryDirectory } from '../cli.testkit.ts'
+import { EXTENDED_ONLY } from '../../../test/support/extended-checks.testkit.ts'
 
 // The demo gets a temporary directory of its own, so that files which it leaves behind are noticed.
 const temporary = temporaryDirectory()
 const env = { TMPDIR: temporary.path }
 after(() => temporary.remove())
+const SLOW = { skip: EXTENDED_ONLY }
 
 test('the default demo kills three of five servers, loses no write and leaves no files', async () => {
   const steps = await runDemo()
@@ -37,7 +39,7 @@ async function runDemo(...body: readonly string[]): Promise<readonly Record<stri
   return steps
 }
 
-test('a cluster grows from three to six servers and loses one, without losing a write', async () => {
+test('a cluster grows from three to six servers and loses one, without losing a write', SLOW, async () => {
   const steps = await runDemo('grow')
   const spread = steps.find((step) => 'joined' in step)
   assert.deepEqual(spread?.['joined'], ['S4', 'S5', 'S6'])
@@ -53,7 +55,7 @@ test('a cluster grows from three to six servers and loses one, without losing a 
   assert.ok(Number(last?.['acknowledged']) > 0)
 })
 
-test('during a partition both sides write to an available space, and one side to a strong space', async () => {
+test('during a partition both sides write to an available space, and one side to a strong space', SLOW, async () => {
   const steps = await runDemo('cap')
   const cut = steps.find((step) => 'refused' in step)
   assert.equal(cut?.['refused'], 'no-leader')
@@ -62,7 +64,7 @@ test('during a partition both sides write to an available space, and one side to
   assert.deepEqual(healed?.['agreed'], [['lamp', 'pen'], ['ring at S3', 'ring at S1'], 12])
 })
 
-test('a sharded space exceeds the per-server quota and survives the loss of a server', async () => {
+test('a sharded space exceeds the per-server quota and survives the loss of a server', SLOW, async () => {
   const steps = await runDemo('wide')
   const made = steps.find((step) => 'parts' in step)
   assert.ok(Number(made?.['most']) < Number(made?.['parts']))
@@ -71,7 +73,7 @@ test('a sharded space exceeds the per-server quota and survives the loss of a se
   assert.equal(steps.find((step) => 'found' in step)?.['found'], filled?.['keys'])
 })
 
-test('two offline phones edit a note, and show both values after syncing', async () => {
+test('two offline phones edit a note, and show both values after syncing', SLOW, async () => {
   const steps = await runDemo('train')
   const inside = steps.find((step) => 'inTunnel' in step)
   assert.deepEqual(inside?.['inTunnel'], [['Soup at eight'], ['Pizza at nine']])
@@ -80,7 +82,7 @@ test('two offline phones edit a note, and show both values after syncing', async
   assert.deepEqual(steps.find((step) => 'decided' in step)?.['decided'], [['Soup at nine'], ['Soup at nine']])
 })
 
-test('two clusters converge through a carrier that loses, damages and repeats files', async () => {
+test('two clusters converge through a carrier that loses, damages and repeats files', SLOW, async () => {
   const steps = await runDemo('mars')
   assert.deepEqual(steps.find((step) => 'apart' in step)?.['apart'], ['seeds,water: 11', ': 12'])
   assert.equal(steps.find((step) => 'agreed' in step)?.['agreed'], 'seeds: 13')

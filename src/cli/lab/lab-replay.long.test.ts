@@ -8,6 +8,7 @@ import { type Case, formatReproducer, type Reproducer, runScenario, scenarioOf }
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { buildOf } from './build-id.ts'
 import { runCommandLine } from '../dispatch.ts'
+import { EXTENDED_ONLY } from '../../../test/support/extended-checks.testkit.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'skein-replay-'))
 after(() => rmSync(directory, { recursive: true }))
@@ -73,27 +74,31 @@ test('another build’s run needs --anyway, and exits with 0 if it no longer fai
   )
 })
 
-test('replay explains the changed trace of an edited file, and recognises a run that passed', async () => {
-  const text = formatReproducer(await record())
-  const edit = (given: string): string => given.replace(/"plan": [^]*$/, '"plan": []}')
-  const edited = await lab('replay', file('edited.json', edit(text)))
-  assert.match(edited.out, /^fails again by answers[^]* was recorded, because the file was edited since then$/)
-  // A change of white space is no edit. Files of older versions do not tell whether they were edited.
-  assert.match(
-    (await lab('replay', file('spaced.json', JSON.stringify(JSON.parse(text))))).out,
-    /was exactly the same$/,
-  )
-  const older = text.replace(/ {2}"givenHash".*\n/, '')
-  assert.match(
-    (await lab('replay', file('older.json', edit(older)))).out,
-    /: unless the file was edited, this is a bug/,
-  )
-  const passed = file('passed.json', text.replace(/"problem": .*/, '"problem": "",'))
-  assert.match((await lab('replay', passed)).out, /^fails, but was recorded as passing\n/)
-  const { code, out } = await lab('shrink', passed)
-  assert.equal(code, 1)
-  assert.match(out, /^nothing to shrink: the run was recorded as passing/)
-})
+test(
+  'replay explains the changed trace of an edited file, and recognises a run that passed',
+  { skip: EXTENDED_ONLY },
+  async () => {
+    const text = formatReproducer(await record())
+    const edit = (given: string): string => given.replace(/"plan": [^]*$/, '"plan": []}')
+    const edited = await lab('replay', file('edited.json', edit(text)))
+    assert.match(edited.out, /^fails again by answers[^]* was recorded, because the file was edited since then$/)
+    // A change of white space is no edit. Files of older versions do not tell whether they were edited.
+    assert.match(
+      (await lab('replay', file('spaced.json', JSON.stringify(JSON.parse(text))))).out,
+      /was exactly the same$/,
+    )
+    const older = text.replace(/ {2}"givenHash".*\n/, '')
+    assert.match(
+      (await lab('replay', file('older.json', edit(older)))).out,
+      /: unless the file was edited, this is a bug/,
+    )
+    const passed = file('passed.json', text.replace(/"problem": .*/, '"problem": "",'))
+    assert.match((await lab('replay', passed)).out, /^fails, but was recorded as passing\n/)
+    const { code, out } = await lab('shrink', passed)
+    assert.equal(code, 1)
+    assert.match(out, /^nothing to shrink: the run was recorded as passing/)
+  },
+)
 
 test('text in a reproducer cannot inject escape sequences or lines', async () => {
   const run = await record()
@@ -108,7 +113,7 @@ test('text in a reproducer cannot inject escape sequences or lines', async () =>
   assert.doesNotMatch(out + refused.told, /(?!\n)\p{Cc}/u)
 })
 
-test('shrink minimises a run while it violates the same invariant', async () => {
+test('shrink minimises a run while it violates the same invariant', { skip: EXTENDED_ONLY }, async () => {
   const path = file('large.json', formatReproducer(await record()))
   const { code, out } = await lab('shrink', path)
   assert.equal(code, 0)
@@ -181,7 +186,7 @@ test('every command terminates a recorded run that hangs', async () => {
   }
 })
 
-test('Ctrl-C stops shrinking and keeps the smallest run so far', async () => {
+test('Ctrl-C stops shrinking and keeps the smallest run so far', { skip: EXTENDED_ONLY }, async () => {
   const path = file('stopped.json', formatReproducer(endless()))
   const shrinking = lab('shrink', path, '--json')
   while (process.listenerCount('SIGINT') === 0) await new Promise((resolve) => setTimeout(resolve, 1))

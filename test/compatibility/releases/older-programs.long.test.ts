@@ -10,7 +10,7 @@ import { test, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { text } from '../../../src/platform/base/index.ts'
 import { type Client, codecs, Skein } from '../../../src/index.ts'
-import { buildOlder, missing, type Release, RELEASES } from './older.testkit.ts'
+import { buildOlder, type Release, RELEASES, skipReason } from './older.testkit.ts'
 import { type ServerProcesses, serverProcesses } from '../../support/processes.testkit.ts'
 
 const CURRENT_CLI = fileURLToPath(new URL('../../../src/cli/main.js', import.meta.url))
@@ -172,7 +172,7 @@ async function usesSpaces(
 
 for (const release of RELEASES) {
   const { version, commit, knowsSpaces, knowsFiles: knowsWide }: Release = release
-  test(`the commands of ${version} work with servers of today`, { skip: missing(commit) }, async (t) => {
+  test(`the commands of ${version} work with servers of today`, { skip: skipReason(release) }, async (t) => {
     const older = buildOlder(commit)
     const { servers, client } = await startToday(t, 3)
     const to = ['--endpoints', servers.endpoints.join()]

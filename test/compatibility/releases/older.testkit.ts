@@ -17,6 +17,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { EXTENDED_ONLY } from '../../support/extended-checks.testkit.ts'
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url))
 const PROGRAM = join('dist', 'src', 'cli', 'main.js')
@@ -48,6 +49,12 @@ export function missing(commit: string): string | false {
   } catch {
     return `the history of this checkout does not reach back to ${commit}: git fetch --unshallow`
   }
+}
+
+/** For tests that take a minute with each release: by default they try only the oldest and the newest. */
+export function skipReason(release: Release): string | false {
+  const isBetween = release !== RELEASES[0] && release !== RELEASES.at(-1)
+  return (isBetween && EXTENDED_ONLY) || missing(release.commit)
 }
 
 /** The paths that a build needs. Older releases may lack some. */

@@ -11,7 +11,7 @@ import { promisify } from 'node:util'
 import { firstVersionWith, MAX_SUPPORTED_LEVEL, VERSION } from '../../../src/platform/base/index.ts'
 import { type Client, Skein, SkeinError } from '../../../src/index.ts'
 import { checkUnderLoad } from '../../chaos/kills.ts'
-import { buildOlder, missing, type Release, RELEASES } from './older.testkit.ts'
+import { buildOlder, type Release, RELEASES, skipReason } from './older.testkit.ts'
 import { type ServerProcesses, serverProcesses } from '../../support/processes.testkit.ts'
 import { startObjectsLoad } from '../../support/objects-load.testkit.ts'
 import { s3Client } from '../../support/s3.testkit.ts'
@@ -167,12 +167,6 @@ async function keepFiles(cluster: Cluster): Promise<void> {
     await load.stop()
   }
   await load.readAll()
-}
-
-/** An upgrade takes over a minute, so by default only the oldest and the newest release are tried. */
-function skipReason(release: Release): string | false {
-  const isTried = release === RELEASES[0] || release === RELEASES.at(-1) || process.env['SKEIN_CHECKS'] !== undefined
-  return isTried ? missing(release.commit) : 'takes minutes: SKEIN_CHECKS=1 runs it'
 }
 
 for (const release of RELEASES) {
