@@ -18,7 +18,7 @@
  *   40 real processes, a hot shard, autoscaling.
  * - `sites [latency | blackout | loss | load | snapshot]`: a link between two clusters, against its targets.
  * - `sizing [resources [WORD] | regions]`: memory, disk and descriptors of a server; elections on a slow network.
- * - `compare-build DIRECTORY [keys | queues]`: this version against the one built in DIRECTORY.
+ * - `compare-build DIRECTORY [keys | queues | shards]`: this version against the one built in DIRECTORY.
  */
 import { benchApplications } from './applications/index.ts'
 import { benchBacklog } from './backlog.ts'

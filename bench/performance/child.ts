@@ -10,7 +10,8 @@ const { title, measure, beside } = SECTIONS.find((section) => section.name === n
 // Exiting kills the servers, so they cannot outlive the parent either.
 process.once('disconnect', () => process.exit(1))
 const share = othersShare()
-const result = directory === undefined || beside === undefined ? await measure(effort) : await beside(directory, effort)
+const result = directory === undefined ? await measure?.(effort) : await beside?.(directory, effort)
+if (result === undefined) throw new Error(`the section ${name} cannot run this way`)
 const block: Block = {
   name,
   peers: result.peers,

@@ -18,7 +18,7 @@ const PAGE = new URL('../../../docs/performance.md', import.meta.url)
 const SECTION_LIMIT_MS = 420_000
 
 export async function benchPerformance(wanted: readonly string[], effort: Effort, shouldWrite: boolean): Promise<void> {
-  const all = SECTIONS.map(({ name }) => name)
+  const all = SECTIONS.filter(({ measure }) => measure !== undefined).map(({ name }) => name)
   if (shouldWrite && effort !== 'full') throw new Error(`--write cannot be combined with --${effort}`)
   const blocks: Block[] = []
   const failed: string[] = []

@@ -17,7 +17,8 @@ export type Result = {
 export type Section = {
   readonly name: string
   readonly title: string
-  readonly measure: (effort: Effort) => Promise<Result>
+  /** Without it, the section only compares builds. */
+  readonly measure?: (effort: Effort) => Promise<Result>
   /** Measures against the version of Skein that is built in `directory`, instead of the peers. */
   readonly beside?: (directory: string, effort: Effort) => Promise<Result>
 }

@@ -1,4 +1,4 @@
-/** The sections of docs/performance.md, in its order. */
+/** The sections of docs/performance.md, in its order, then those that only compare builds. */
 import { failover } from './failover.ts'
 import { footprint } from './footprint.ts'
 import { keys } from './keys.ts'
@@ -7,5 +7,6 @@ import { latency } from './latency.ts'
 import { objects } from './objects.ts'
 import { queues } from './queues.ts'
 import type { Section } from './section.ts'
+import { shards } from './shards.ts'
 
-export const SECTIONS: readonly Section[] = [keys, latency, failover, footprint, kubernetes, queues, objects]
+export const SECTIONS: readonly Section[] = [keys, latency, failover, footprint, kubernetes, queues, objects, shards]
