@@ -62,6 +62,15 @@ export class WatchGroup<W extends { readonly range: WatchedRange }> {
     }
   }
 
+  /** Whether any watcher's range contains `key`. */
+  covers(key: Uint8Array): boolean {
+    if (this.#keys.size > 0 && this.#keys.has(latin1(key))) return true
+    for (const length of this.#lengths.keys())
+      if (length <= key.length && this.#prefixes.has(latin1(key, length))) return true
+    for (const range of this.#ranges.values()) if (contains(range, key)) return true
+    return false
+  }
+
   /** Visits each watcher whose range contains `key` once. */
   match(key: Uint8Array, visit: (watcher: W) => void): void {
     if (this.#keys.size > 0) for (const watcher of this.#keys.get(latin1(key)) ?? []) visit(watcher)

@@ -149,6 +149,8 @@ function record(hub: Hub, changes: readonly WrittenChange[]): void {
   if (hub.synced.size === 0) return
   const { fresh } = hub
   for (const { main, key, stored, before } of changes) {
+    // Changes that no watcher wants must not fill the backlog, or a busy server would read them all again.
+    if (!hub.synced.covers(key)) continue
     const kv = isTombstone(stored) ? undefined : encodedKeyValue(stored)
     const event = new WatchEvent(
       main,

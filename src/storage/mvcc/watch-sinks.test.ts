@@ -67,7 +67,7 @@ test('a turn delivers a limited number of events, but whole revisions, and the r
   const perRevision = 3 * watchers
   const first = Math.ceil(MAX_DELIVERIES_PER_TURN / perRevision) * perRevision
   put('other')
-  assert.equal(hub.stats().pending, 6 * 3 + 2)
+  assert.equal(hub.stats().pending, 6 * 3 + 1)
   assert.equal(hub.turn(), false)
   assert.equal(received.length, 6 * perRevision + watchers)
   received.length = 0

@@ -442,6 +442,20 @@ test('a burst of writes is re-read from history rather than buffered, and delive
   assert.deepEqual([stats.watchers, stats.behind, stats.streams, stats.pending], [1, 0, 1, 0])
 })
 
+test('a burst outside the watched ranges is neither buffered nor read again', () => {
+  const subject = new Subject()
+  const batches: Heard[] = []
+  const stream = listen(subject, batches)
+  for (const range of [spec('a'), spec('b', { rangeEnd: utf8('c') }), spec('d', { rangeEnd: utf8('ff') })])
+    assert.ok(stream.create(range).ok)
+  for (const key of ['a', 'b1', 'e']) subject.put(key, '')
+  for (let i = 0; i < MAX_CHANGES_PER_SLICE * 2; i++) subject.put(`k${i}`, '')
+  const { behind, pending } = subject.hub.stats()
+  assert.deepEqual({ behind, pending }, { behind: 0, pending: 3 })
+  assert.equal(subject.hub.turn(), false)
+  assert.equal(batches.length, 3)
+})
+
 test('an event is encoded once for all its watchers', () => {
   const subject = new Subject()
   const seen: Uint8Array[] = []
@@ -556,7 +570,8 @@ test('a burst followed by a compaction does not cancel a synced watch', () => {
   const subject = new Subject()
   const [quiet, late]: [Heard[], number[]] = [[], []]
   assert.ok(listen(subject, quiet).create(spec('q')).ok)
-  // A burst of this size is delivered from history.
+  // A watched burst of this size is delivered from history.
+  assert.ok(listen(subject, []).create(spec('k')).ok)
   for (let i = 0; i < MAX_CHANGES_PER_SLICE * 3; i++) subject.put('k', String(i))
   assert.equal(subject.hub.needsHistory(), false)
   subject.apply({ type: 'compact', request: { revision: subject.store.revision, physical: false } })
