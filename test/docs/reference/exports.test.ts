@@ -8,10 +8,28 @@ import { exportsOf } from './declarations.ts'
 
 const SNAPSHOT = join(repository(), 'test/data/exports.txt')
 
+const read = (path: string): string => readFileSync(join(repository(), path), 'utf8')
+const { exports } = JSON.parse(read('package.json')) as { exports: object }
+const ENTRIES = [...new Set(JSON.stringify(exports).match(/(?<=dist\/src\/)[\w-]+(?=\.d\.ts)/g))]
+
+test('the entry points list their exports by name', () => {
+  assert.deepEqual(
+    ENTRIES.filter((entry) => /^export (?:type )?\*/m.test(read(`src/${entry}.ts`))),
+    [],
+  )
+})
+
+test('skein has all of skein/client, which has every public type of the client', () => {
+  const missing = (from: string, to: string): readonly string[] => {
+    const names = exportsOf(to)
+    return [...exportsOf(from).keys()].filter((name) => !names.has(name))
+  }
+  assert.deepEqual(missing('src/client/public-types.ts', 'src/client.ts'), [])
+  assert.deepEqual(missing('src/client.ts', 'src/index.ts'), [])
+})
+
 test('the entry points export the names of the snapshot', () => {
-  const { exports } = JSON.parse(readFileSync(join(repository(), 'package.json'), 'utf8')) as { exports: object }
-  const entries = new Set(JSON.stringify(exports).match(/(?<=dist\/src\/)[\w-]+(?=\.d\.ts)/g))
-  const found = [...entries].flatMap((entry) =>
+  const found = ENTRIES.flatMap((entry) =>
     Array.from(exportsOf(`src/${entry}.ts`).keys(), (name) => `${entry} ${name}`),
   )
   if (process.env['SKEIN_EXPORTS_WRITE'] !== undefined) writeFileSync(SNAPSHOT, `${found.toSorted().join('\n')}\n`)
