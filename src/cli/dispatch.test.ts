@@ -8,6 +8,7 @@ import { COMMANDS as TABLE, withSubcommands } from './commands.ts'
 import { runCommandLine } from './dispatch.ts'
 import { withFlags } from './flag-wording.ts'
 import { EXIT } from './exit.ts'
+import { COMMON_OPTIONS, type OptionSpecs } from './options.ts'
 
 const COMMANDS = await Promise.all(TABLE.map(withSubcommands))
 
@@ -28,6 +29,12 @@ async function run(...args: string[]): Promise<Ran> {
   return ran
 }
 
+const optionsIn = (help: string): ReadonlySet<string> =>
+  new Set(help.slice(help.indexOf('\nOptions\n')).match(/(?<=^ {2}--)[a-z-]+/gm))
+
+const visibleOf = (options: OptionSpecs): ReadonlySet<string> =>
+  new Set(Object.keys({ ...options, ...COMMON_OPTIONS }).filter((name) => options[name]?.hidden !== true))
+
 test('help lists every command, and each has help of its own', async () => {
   const all = await run('help')
   const lines = all.stdout.trimEnd().split('\n')
@@ -40,23 +47,25 @@ test('help lists every command, and each has help of its own', async () => {
     const help = await run('help', command.name)
     assert.equal(help.code, EXIT.ok)
     assert.match(help.stdout, new RegExp(`^skein ${command.name}: `))
-    for (const [name, spec] of Object.entries(command.subcommands === undefined ? command.options : {})) {
-      assert.equal(help.stdout.includes(`  --${name}`), spec.hidden !== true, `${command.name} --${name}`)
-    }
+    if (command.subcommands === undefined)
+      assert.deepEqual(optionsIn(help.stdout), visibleOf(command.options), command.name)
     assert.deepEqual(await run(command.name, '--help'), help)
   }
   assert.equal((await run('--help')).stdout, all.stdout)
-  const { subcommands = [] } = COMMANDS.find(({ name }) => name === 'lab') ?? {}
-  const lab = await run('help', 'lab')
-  for (const subcommand of subcommands) {
-    assert.match(lab.stdout, new RegExp(`^  ${subcommand.name} .*${subcommand.summary.slice(0, 10)}`, 'm'))
-    const help = await run('lab', subcommand.name, '--help')
-    assert.match(help.stdout, new RegExp(`^skein lab ${subcommand.name}: [^]*\n  skein lab ${subcommand.name}`))
-    for (const [name, { hidden }] of Object.entries(subcommand.options))
-      assert.ok(hidden === true || help.stdout.includes(`  --${name}`), `${subcommand.name} --${name}`)
-    assert.deepEqual(await run('help', 'lab', subcommand.name), help)
-  }
   assert.equal((await run('help', 'help')).stdout, all.stdout)
+})
+
+test('a noun’s help lists its verbs, and each verb’s help its options', async () => {
+  for (const { name: noun, options: shared, subcommands = [] } of COMMANDS) {
+    const verbs = await run('help', noun)
+    for (const { name, summary, options } of subcommands) {
+      assert.match(verbs.stdout, new RegExp(`^  ${name} .*${summary.slice(0, 10)}`, 'm'))
+      const help = await run(noun, name, '--help')
+      assert.match(help.stdout, new RegExp(`^skein ${noun} ${name}: [^]*\n  skein ${noun} ${name}`))
+      assert.deepEqual(optionsIn(help.stdout), visibleOf({ ...shared, ...options }), `${noun} ${name}`)
+      assert.deepEqual(await run('help', noun, name), help)
+    }
+  }
 })
 
 test('an operating system error is not reported as a bug', async (t) => {
