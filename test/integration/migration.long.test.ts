@@ -194,7 +194,10 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
     for (const more of [['--dry-run'], []]) {
       const ran = await run(url, 'import', 'bullmq', 'odd', ...more)
       assert.deepEqual([ran.code, named(ran)], [1, [...left, ...Object.keys(lossy)].toSorted()])
-      assert.match(ran.stdout, /^2 jobs .*\nstart it with repeat\(\): report, 0 6 1 1 \*, tz Europe\/Berlin\n$/)
+      assert.match(
+        ran.stdout,
+        /^2 jobs .*\nrecreate this job scheduler with schedules\.set\(\): report, 0 6 1 1 \*, tz Europe\/Berlin\n$/,
+      )
       assert.match(ran.stderr, /1 failed jobs stay in Redis/)
     }
     const ran = await run(url, 'import', 'bullmq', 'odd', '--lossy')

@@ -1,6 +1,7 @@
 /** Tells a queue from a mistyped name, although an empty queue may have no keys. */
 import { codecs, listQueuesIn, prefixEnd, type Client } from '../../client/index.ts'
 import { SkeinError, utf8 } from '../../platform/base/index.ts'
+import { commandLine } from '../command-name.ts'
 import { refuse } from '../exit.ts'
 import type { Output } from '../output.ts'
 
@@ -28,12 +29,7 @@ export async function hasUnnamedQueue(client: Client): Promise<boolean> {
  * Rejects an unknown queue name. An empty queue may have no keys, so the key history is searched too. If the history is
  * compacted, only warns.
  */
-export async function checkName(
-  client: Client,
-  name: string,
-  output: Output,
-  hint: string = 'Check the name.',
-): Promise<void> {
+export async function checkName(client: Client, name: string, output: Output, hint?: string): Promise<void> {
   const prefix = `${name}/`
   if ((await client.range({ prefix, countOnly: true })).count > 0) return
   const nothing = `no key begins with ${name}/jobs/ or another prefix of the queue`
@@ -48,5 +44,6 @@ export async function checkName(
   } finally {
     watch.close()
   }
-  refuse('not-found', `there is no queue ${name}: ${nothing}`, hint)
+  const toList = `${commandLine('queue list')} has the names. Those of skein/bullmq begin with bull:`
+  refuse('not-found', `there is no queue ${name}: ${nothing}`, hint ?? toList)
 }

@@ -43,7 +43,7 @@ export async function runImportBullmq(parsed: Parsed, output: Output): Promise<n
       for (const { key, fields } of schedulers)
         output.print(
           inOneLine(
-            `start it with ${toBackend ? 'upsertJobScheduler' : 'repeat'}(): ${describeScheduler(key, fields)}`,
+            `recreate this job scheduler with ${toBackend ? 'upsertJobScheduler' : 'schedules.set'}(): ${describeScheduler(key, fields)}`,
           ),
         )
     }
