@@ -51,14 +51,23 @@ async function run({ command, parsed, ignored }: Resolved, output: Output): Prom
     print(output, helpFor(command, output))
     return EXIT.ok
   }
-  const warnings = ignored.map((option) => `skein ${command.name} ignores --${option}`)
-  if (!output.json) for (const message of warnings) output.progress(`warning: ${message}`)
+  const warnings: string[] = []
+  const onIgnored = (option: string, mode = ''): void => {
+    const message = `skein ${command.name} ignores --${option} ${mode}`.trimEnd()
+    if (output.json) warnings.push(message)
+    else output.progress(`warning: ${message}`)
+  }
+  for (const option of ignored) onIgnored(option)
   const levelNeed = levelNeedOf(command.name, parsed)
   const confirm = levelNeed === undefined || parsed.flag('yes') ? undefined : terminalConfirm(output)
-  const guarded: GuardedParsed = { ...parsed, ...(levelNeed && { guard: levelGuard(levelNeed, output, confirm) }) }
+  const guarded: GuardedParsed = {
+    ...parsed,
+    onIgnored,
+    ...(levelNeed && { guard: levelGuard(levelNeed, output, confirm) }),
+  }
   const code = await command.run(guarded, output)
   // Only now, because programs expect nothing but the error object on stderr if a command fails.
-  if (output.json) for (const message of warnings) output.progress(toJson({ event: 'warning', message }))
+  for (const message of warnings) output.progress(toJson({ event: 'warning', message }))
   return code
 }
 

@@ -50,9 +50,19 @@ export type Parsed = {
   number(name: string, min: number, max: number): number | undefined
   /** Returns a duration in whole milliseconds, or undefined if absent. Throws a usage error if it is out of range. */
   durationMs(name: string, minMs: number, maxMs: number): number | undefined
+  /** Set by the dispatcher, which prints the warning. See `warnIfGiven`. */
+  readonly onIgnored?: (option: string, mode: string) => void
 }
 
 export const isGiven = (parsed: Parsed, name: string): boolean => parsed.flag(name) || parsed.text(name) !== undefined
+
+/**
+ * Warns about options that have no effect in a mode of the command, such as `with --listen`. They are no error, because
+ * released versions accepted them.
+ */
+export function warnIfGiven(parsed: Parsed, names: readonly string[], mode: string): void {
+  for (const name of names) if (isGiven(parsed, name)) parsed.onIgnored?.(name, mode)
+}
 
 /** Parses a command's arguments, or throws a usage error. For a repeated option, `text` returns the last value. */
 export function parseOptions(command: string, args: readonly string[], specs: OptionSpecs): Parsed {

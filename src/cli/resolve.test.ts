@@ -59,6 +59,28 @@ test('an option that 0.6.0 ignored is a warning, and another misplaced one an er
   await assert.rejects(resolved('queue show mails --pause'), /skein queue show has no option --pause/)
 })
 
+test('an option of another mode is a warning, and keeps the exit code', async () => {
+  // Each line fails before it starts or calls a server.
+  const cases: [line: string, option: string, warning: string][] = [
+    ['restore none --space a', '--force', 'with --space'],
+    ['restore none --all-spaces', '--cluster-key-file k', 'with --all-spaces'],
+    ['restore none --up-data d', '--replicas 3', 'with --up-data'],
+    ['restore none --data d --name S1 --cluster S1=127.0.0.1:1', '--port 1', 'with --data'],
+    ['restore none --space a', '--region r', 'without an s3:// backup'],
+    ['restore --whole-cluster --abandon --data none', '--at monday', 'with --abandon'],
+    ['scale --data none', '--service-account d', 'without --kubernetes'],
+    ['doctor docs', '--all', 'for the directory of one server, without --endpoints'],
+    ['up --breakable --max-servers 3', '--auto-compaction-mode revision', 'without --auto-compaction-retention'],
+  ]
+  for (const [line, option, warning] of cases) {
+    const [words, extra] = [line.split(' '), option.split(' ')]
+    const plain = await runHere(words)
+    assert.doesNotMatch(plain.stderr, /warning/, line)
+    const stderr = `warning: skein ${words[0]} ignores ${extra[0]} ${warning}\n${plain.stderr}`
+    assert.deepEqual(await runHere([...words, ...extra]), { ...plain, stderr })
+  }
+})
+
 test('a duration has a unit, except where it was a bare number', async () => {
   const msOf = async (line: string, name: string): Promise<unknown> =>
     (await resolved(line)).parsed.durationMs(name, 0, Number.MAX_SAFE_INTEGER)

@@ -2,11 +2,11 @@
 import { withDisk } from '../../ops/node/backup-files/index.ts'
 import { CLIENT_OPTIONS } from '../client-session.ts'
 import { usage } from '../exit.ts'
-import { flag, formerly, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { flag, formerly, isGiven, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import type { Output } from '../output.ts'
 import { ENCRYPTION_OPTION } from './encryption-key.ts'
 import { checkSelection } from './known-target.ts'
-import { S3_OPTIONS } from './s3-settings.ts'
+import { isBucket, S3_OPTIONS } from './s3-settings.ts'
 
 export const RESTORE_OPTIONS: OptionSpecs = {
   ...CLIENT_OPTIONS,
@@ -55,6 +55,27 @@ export const RESTORE_OPTIONS: OptionSpecs = {
   ),
 }
 
+const NOT_FOR_ABANDON: readonly string[] = [
+  ...Object.keys({ ...ENCRYPTION_OPTION, ...S3_OPTIONS }),
+  ...'at prefix file to replicas allow-public bump-revision'.split(' '),
+]
+const NEW_CLUSTER: readonly string[] = 'up-data name cluster cluster-token servers port cluster-key-file'.split(' ')
+const RUNNING_CLUSTER: readonly string[] = 'endpoints timeout user replicas force allow-public'.split(' ')
+
+/** The modes in their order of precedence, each with the options that it neither uses nor rejects. */
+const MODES: readonly (readonly [option: string, ignored: readonly string[]])[] = [
+  ['bucket', [...NEW_CLUSTER, 'space', 'all-spaces', 'replicas', 'bump-revision']],
+  ['space', ['cluster-key-file', 'force', 'allow-public']],
+  ['all-spaces', ['cluster-key-file']],
+  ['up-data', RUNNING_CLUSTER],
+  ['data', [...RUNNING_CLUSTER, 'servers', 'port']],
+]
+
+function warnOfOtherModes(parsed: Parsed): void {
+  const mode = MODES.find(([name]) => isGiven(parsed, name))
+  if (mode !== undefined) warnIfGiven(parsed, mode[1], `with --${mode[0]}`)
+}
+
 export async function restore(parsed: Parsed, output: Output): Promise<number> {
   if (
     parsed.flag('follow') &&
@@ -70,12 +91,15 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
     if (file !== undefined || !parsed.flag('whole-cluster'))
       usage('--abandon requires --whole-cluster, and takes no backup')
     if (parsed.flag('dry-run')) usage('--abandon has no --dry-run')
+    warnIfGiven(parsed, NOT_FOR_ABANDON, 'with --abandon')
     return restoreCluster()
   }
   if (file === undefined || extra.length > 0)
     usage(`skein restore takes one backup file, but got ${parsed.positionals.length} arguments`)
   checkSelection(parsed, file)
+  if (!isBucket(file)) warnIfGiven(parsed, Object.keys(S3_OPTIONS), 'without an s3:// backup')
   if (parsed.flag('whole-cluster')) return restoreCluster()
+  warnOfOtherModes(parsed)
   const isIntoSpaces = parsed.flag('all-spaces') || parsed.text('space') !== undefined
   const [{ openSource }, { restoreOneBucket }, { restoreSpaces }, { createCluster }] = await Promise.all([
     import('./restore-source.ts'),

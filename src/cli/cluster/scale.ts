@@ -13,7 +13,7 @@ import { MIN_SCALING_VOTERS, type ScalingStatus } from '../../protocol/wire/inde
 import { CLIENT_OPTIONS, withClient, type CommandSession } from '../client-session.ts'
 import { durationMs } from '../duration.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
-import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { flag, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 
@@ -79,6 +79,7 @@ export async function applyBounds({ scaling }: Client, bounds: Bounds | undefine
 function hookFromOptions(parsed: Parsed, output: Output): HookFactory | undefined {
   const [program, statefulSet] = [parsed.text('run'), parsed.text('kubernetes')]
   if (program !== undefined && statefulSet !== undefined) usage('give --run or --kubernetes, but not both')
+  if (statefulSet === undefined) warnIfGiven(parsed, ['service-account'], 'without --kubernetes')
   const report = (servers: number, isGrowOnly = false): void =>
     output.json
       ? output.object({ event: 'scaled', servers, isGrowOnly })

@@ -1,6 +1,7 @@
 /** The command table entries for reading and writing data. */
 import { bench, BENCH_OPTIONS } from '../cluster/bench.ts'
 import type { Command } from '../command.ts'
+import { warnIfGiven } from '../options.ts'
 import { DATA_OPTIONS, withSession, withSpace } from '../client-session.ts'
 import { elect, ELECT_OPTIONS, lock, LOCK_OPTIONS } from './lock-and-elect.ts'
 import { del, DEL_OPTIONS, get, GET_OPTIONS, put, PUT_OPTIONS, txn } from './kv.ts'
@@ -27,11 +28,13 @@ export const DATA_COMMANDS: readonly Command[] = [
       'To save a value to a file: skein get KEY --value-only > FILE',
     ],
     examples: ['get User_Balance', 'get User_ --prefix --keys-only', 'get a f --limit 10'],
-    run: (parsed, output) =>
-      withSpace(parsed, (client) => get(client, parsed, output), {
+    run(parsed, output) {
+      if (output.json) warnIfGiven(parsed, ['value-only'], 'with --json')
+      return withSpace(parsed, (client) => get(client, parsed, output), {
         available: (space) => getRegister(space, parsed, output),
         sharded: (space) => getSharded(space, parsed, output),
-      }),
+      })
+    },
   },
   {
     name: 'put',

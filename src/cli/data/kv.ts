@@ -5,7 +5,7 @@ import { EXIT, usage } from '../exit.ts'
 import { readInput, readInputText } from '../input.ts'
 import { leaseIdOf } from './lease-id.ts'
 import { commandName } from '../command-name.ts'
-import { duration, flag, formerly, option, secondsOf, type OptionSpecs, type Parsed } from '../options.ts'
+import { duration, flag, formerly, option, secondsOf, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import type { Output } from '../output.ts'
 import { prefixEnd, type Client } from '../../client/index.ts'
 import { printable } from '../printable.ts'
@@ -64,6 +64,9 @@ export const DEL_OPTIONS: OptionSpecs = { ...RANGE_OPTIONS, prev: flag('also pri
 export async function get(client: Client, parsed: Parsed, output: Output): Promise<number> {
   if (parsed.flag('keys-only') && parsed.flag('value-only'))
     usage('--keys-only and --value-only cannot be used together')
+  warnIfGiven(parsed, Object.keys(STALE_OPTION), 'in a strong space')
+  if (parsed.flag('count-only'))
+    warnIfGiven(parsed, ['keys-only', 'value-only', 'limit', 'order', 'sort-by'], 'with --count-only')
   const range = rangeOf('get', parsed)
   const single = range.rangeEnd.length === 0
   const response = await client.range({

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { startCluster, type TestCluster } from '../../../test/support/cluster.testkit.ts'
 import { codecs, Skein, type Client } from '../../index.ts'
-import { skein, startSkein, untilTrue } from '../cli.testkit.ts'
+import { runHere, skein, startSkein, untilTrue } from '../cli.testkit.ts'
 
 describe('skein lock and skein elect', () => {
   let cluster: TestCluster
@@ -37,6 +37,20 @@ describe('skein lock and skein elect', () => {
     const run = async (name: string, ms: string): Promise<unknown> =>
       (await skein(['lock', name, '--wait-ms', ms, ...at, '--', 'sh', '-c', 'exit 7'])).code
     assert.deepEqual([await run('free', '0'), await run('free', '1'), await run('taken', '0')], [7, 7, 1])
+  })
+
+  test('options that have no effect on a read are a warning', async () => {
+    const cases = {
+      'lock list --ttl 5s': 'lock ignores --ttl when it lists locks',
+      'get none --prefix --at-most-stale 1s': 'get ignores --at-most-stale in a strong space',
+      'get none --count-only --limit 1': 'get ignores --limit with --count-only',
+    }
+    for (const [line, warning] of Object.entries(cases)) {
+      const { code, stderr } = await runHere([...line.split(' '), ...at])
+      assert.deepEqual([code, stderr], [0, `warning: skein ${warning}\n`])
+    }
+    const { stderr } = await runHere(['get', 'none', '--value-only', '--json', ...at])
+    assert.deepEqual(JSON.parse(stderr), { event: 'warning', message: 'skein get ignores --value-only with --json' })
   })
 
   test('lock list shows holders and waiters', async () => {
@@ -226,7 +240,7 @@ describe('skein lock and skein elect', () => {
   test('elect --listen prints the leader', async () => {
     const ann = startSkein(['elect', 'x', 'ann', ...at])
     await ann.line(/^ann$/)
-    const listening = startSkein(['elect', 'x', '--listen', ...at])
+    const listening = startSkein(['elect', 'x', '--listen', '--wait', '1s', ...at])
     await listening.line(/^ann$/)
     const bob = startSkein(['elect', 'x', 'bob', ...at])
     ann.child.kill('SIGINT')
@@ -237,6 +251,7 @@ describe('skein lock and skein elect', () => {
       one.child.kill('SIGINT')
       assert.equal((await one.ended()).code, 0)
     }
+    assert.match(listening.stderr(), /^warning: skein elect ignores --wait with --listen\n/)
     assert.equal((await skein(['elect', 'x', ...at])).code, 3)
   })
 })

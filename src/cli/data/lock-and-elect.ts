@@ -5,7 +5,7 @@ import type { Client, Held } from '../../client/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { listLocks } from './lock-list.ts'
 import { commandName } from '../command-name.ts'
-import { duration, flag, secondsOf, type OptionSpecs, type Parsed } from '../options.ts'
+import { duration, flag, secondsOf, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import { onStdoutClosed, type Output } from '../output.ts'
 import { listenForStop, runGuarded, type StopSignals } from '../../ops/node/index.ts'
 
@@ -40,7 +40,10 @@ export async function lock(client: Client, parsed: Parsed, output: Output): Prom
   const [name, ...command] = parsed.positionals
   if (name === undefined) usage(`usage: ${commandName()} lock NAME [-- COMMAND ARGUMENT…] | lock list [NAME]`)
   // `skein lock list` lists locks. With `--` (`lock -- list`, `lock list -- COMMAND`), it acquires a lock named "list".
-  if (name === 'list' && parsed.literals === 0) return listLocks(client, command, output)
+  if (name === 'list' && parsed.literals === 0) {
+    warnIfGiven(parsed, Object.keys(LOCK_OPTIONS), 'when it lists locks')
+    return listLocks(client, command, output)
+  }
   rejectEmptyName(name, 'lock')
   return whileHolding(
     parsed,
@@ -64,7 +67,10 @@ export async function elect(client: Client, parsed: Parsed, output: Output): Pro
     usage(`usage: ${commandName()} elect NAME PROPOSAL | elect NAME --listen`)
   rejectEmptyName(name, 'election')
   const election = client.election(name)
-  if (isListening) return listen(election, output)
+  if (isListening) {
+    warnIfGiven(parsed, Object.keys(LOCK_OPTIONS), 'with --listen')
+    return listen(election, output)
+  }
   return whileHolding(
     parsed,
     output,

@@ -30,7 +30,7 @@ import { ALL_OPTION, surveyorOf } from '../cluster/survey.ts'
 import { EXIT, usage } from '../exit.ts'
 import { withFlags } from '../flag-wording.ts'
 import { clusterOptions } from '../follow-up.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
+import { type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import { paint, type Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { commandsFor } from './doctor-commands.ts'
@@ -44,11 +44,13 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
   if (directory !== undefined && !isDirectory(directory)) usage(`there is no directory ${directory}`)
   // One server's data directory does not list the cluster's endpoints, so only that server's log and disk are examined.
   if (directory !== undefined && readClusterFile(directory) === undefined && parsed.text('endpoints') === undefined) {
+    warnIfGiven(parsed, Object.keys(DOCTOR_OPTIONS), 'for the directory of one server, without --endpoints')
     const logs = readLogs(directory)
     if (logs.length === 0) usage('there is nothing to examine: no server to ask, and no server.log in that directory')
     const findings = [...(await examineDisk(directory, true)), ...logs.flatMap((log) => examineLog(log))]
     return report(output, { servers: 0, logs, findings })
   }
+  if (directory !== undefined) warnIfGiven(parsed, ['data'], 'if a directory is given')
   const withDirectory: Parsed = {
     ...parsed,
     text: (name) => (name === 'data' && directory !== undefined ? directory : parsed.text(name)),

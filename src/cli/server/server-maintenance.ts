@@ -3,7 +3,7 @@ import type { ServerOptions } from '../../cluster/member/index.ts'
 import { jwtOf } from './auth-token.ts'
 import { durationMs, durationOrCountMs, HOUR_MS } from '../duration.ts'
 import { usage } from '../exit.ts'
-import { duration, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { duration, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 
 /** The shortest interval of progress notifications, as in etcd. */
 export const MIN_WATCH_PROGRESS_MS = 100
@@ -108,7 +108,10 @@ function autoCompactionOf(parsed: Parsed): ServerOptions['autoCompaction'] {
   if (mode !== 'periodic' && mode !== 'revision')
     usage(`--auto-compaction-mode must be periodic or revision, not ${JSON.stringify(mode)}`)
   const text = parsed.text('auto-compaction-retention')
-  if (text === undefined) return undefined
+  if (text === undefined) {
+    warnIfGiven(parsed, ['auto-compaction-mode'], 'without --auto-compaction-retention')
+    return undefined
+  }
   if (mode === 'revision') {
     const revisions = parsed.number('auto-compaction-retention', 0, Number.MAX_SAFE_INTEGER) ?? 0
     return { mode, revisions }

@@ -5,7 +5,7 @@ import type { ServerOptions } from '../../cluster/member/index.ts'
 import type { TlsOptions } from '../../platform/world/index.ts'
 import { readPemFile } from '../option-files.ts'
 import { refuse, usage } from '../exit.ts'
-import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { flag, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import { opensslCipher } from '../../platform/world/node/index.ts'
 
 const CLIENT_NAMES = { hosts: 'client-cert-allowed-hostname', common: 'client-cert-allowed-cn' } as const
@@ -60,6 +60,7 @@ export function tlsOf(
   if (requiresClientCertificates && paths?.ca === undefined)
     usage('--client-cert-auth needs --tls-cert, --tls-key and --tls-ca')
   if (paths === undefined) {
+    warnIfGiven(parsed, ['tls-ca'], 'without --tls-cert and --tls-key')
     const name = ['tls-min-version', 'cipher-suites'].find((candidate) => parsed.text(candidate) !== undefined)
     return name === undefined ? {} : usage(`--${name} needs TLS: add --tls-cert and --tls-key`)
   }
