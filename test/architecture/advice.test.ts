@@ -14,7 +14,6 @@ import { clusterOptions } from '../../src/cli/follow-up.ts'
 import type { Subcommand } from '../../src/cli/command.ts'
 import { COMMANDS as TABLE, withSubcommands } from '../../src/cli/commands.ts'
 import { commandsFor } from '../../src/cli/doctor/doctor-commands.ts'
-import { EXIT } from '../../src/cli/exit.ts'
 import { parseOptions } from '../../src/cli/options.ts'
 import { translate } from '../../src/cli/server/etcd-flags.ts'
 import { readPages } from '../docs/pages.testkit.ts'
@@ -161,12 +160,6 @@ test('every example in the help is a valid command line', () => {
   for (const { name, examples, subcommands = [] } of COMMANDS)
     for (const example of [...examples, ...subcommands.flatMap((one) => one.examples.map((line) => `${name} ${line}`))])
       check(example.replaceAll('\\\n', '').split(/\s+/), true)
-})
-
-test('the manual lists exactly the defined exit codes', () => {
-  const page = readFileSync(join(ROOT, 'docs/operations/troubleshooting.md'), 'utf8')
-  const [list = ''] = /^Exit codes:[^.]*/m.exec(page) ?? []
-  assert.deepEqual(list.match(/\d+/g)?.map(Number), Object.values(EXIT))
 })
 
 /** Splits a command line as a shell does, and drops the name of the command. */

@@ -74,19 +74,14 @@ test('docs/reference/s3-compatibility.md has the same list', () => {
   const page = readFileSync(new URL('../../../../docs/reference/s3-compatibility.md', import.meta.url), 'utf8')
   const section = page.slice(page.indexOf('## Headers and parameters')).split('\n## ')[0] ?? ''
   const wordsIn = (text: string): readonly string[] => Array.from(text.matchAll(/`([^`]+)`/g), ([, word = '']) => word)
-  const [, , served = '', , taken = ''] = section.split('\n\n')
+  const [, , served = '', , taken = '', , rejected = ''] = section.split('\n\n')
   const decided = (wanted: 'served' | 'taken'): readonly string[] =>
     LISTED_NAMES.filter((name) => supportOf(name) === wanted)
   assert.deepEqual(wordsIn(served), decided('served'))
   assert.deepEqual(wordsIn(taken), decided('taken'))
-  const rows = Array.from(section.matchAll(/^\| `([^`]+)` *\|([^|]*)\| *(.*?) *\|$/gm), ([, name, fits = '', set]) => [
-    name,
-    wordsIn(fits),
-    set,
-  ])
   const refusals = LISTED_NAMES.flatMap((name) => {
     const decision = supportOf(name)
-    return typeof decision === 'object' ? [[name, decision.fits ?? [], decision.set]] : []
+    return typeof decision === 'object' ? [name].concat(decision.fits ?? []) : []
   })
-  assert.deepEqual(rows, refusals)
+  assert.deepEqual(wordsIn(rejected), refusals)
 })

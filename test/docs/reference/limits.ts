@@ -56,7 +56,7 @@ const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit:
     ['`timeLimitMs` of a job', days(constant('protocol/wire/queue-flow.ts', 'MAX_TIME_LIMIT_MS'))],
     ['Bytes in the name of a group', count(constant('protocol/wire/queue-flow.ts', 'MAX_GROUP_BYTES'))],
     ['Window of a queue’s or a group’s rate', days(constant('protocol/wire/queue-flow.ts', 'MAX_WINDOW_MS'))],
-    ['Backoff between attempts', days(constant('client/queue/', 'MAX_BACKOFF_MS'))],
+    ['Backoff between attempts, by default (`maxBackoffMs`)', days(constant('client/queue/', 'MAX_BACKOFF_MS'))],
     ['`priority` of a job', count(constant('protocol/wire/', 'MAX_PRIORITY'))],
     ['`concurrency` of a worker', count(constant('client/queue/', 'MAX_CONCURRENCY'))],
     ['Queues per space that have metrics', count(constant('storage/mvcc/', 'MAX_QUEUES'))],
