@@ -50,7 +50,7 @@ const KEY_PREDATES_AUTH = s3Error(
   'This access key was created before authentication was enabled: root can create another.',
 )
 const USER_DELETED = s3Error('InvalidAccessKeyId', 'The user of this access key was deleted.')
-export const USER_NOT_YET_KNOWN = s3Error(
+export const USER_NOT_YET_KNOWN: ReturnType<typeof s3Error> = s3Error(
   'ServiceUnavailable',
   'This server does not know the user of this access key yet: try again.',
 )
