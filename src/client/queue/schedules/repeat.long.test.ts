@@ -219,3 +219,20 @@ for (const [before, after, minutes] of [
     await untilMinute(scene, 5.5)
     assert.deepEqual(await minutesAdded(ann), minutes)
   })
+
+clusterTest('a schedule under the name of one that has ended does not fire for the past', async (scene) => {
+  const [ann, bob] = scene.clients
+  const onlyMs = Math.floor(scene.simulation.process('ann').world.clock.wallMs() / HOUR_MS) * HOUR_MS + MINUTE_MS
+  repeat(ann, (afterMs) => (afterMs < onlyMs ? onlyMs : undefined))
+  await untilMinute(scene, 4.5)
+  assert.deepEqual(await queueOf(ann).repeated(), [{ name: 'report', lastMs: onlyMs, nextMs: undefined }])
+  const successor = repeat(bob, '*/2 * * * *')
+  await untilMinute(scene, 5)
+  assert.deepEqual(await minutesAdded(ann), [1])
+  // The new schedule's own first tick can be missed.
+  successor.stop()
+  await untilMinute(scene, 7.5)
+  repeat(ann, '*/2 * * * *')
+  await untilMinute(scene, 8.5)
+  assert.deepEqual(await minutesAdded(ann), [1, 6, 8])
+})

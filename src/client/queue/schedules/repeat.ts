@@ -14,7 +14,7 @@ import type { Operation } from '../../keys/transaction.ts'
 import type { ErrorReporter } from '../../background-errors.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { StoreCalls } from '../../store-calls.ts'
-import { beginText, timeText, type Records } from '../key-layout.ts'
+import { beginText, finalTickText, isFinalTick, timeText, type Records } from '../key-layout.ts'
 import { lastTick, LATE_MS, MAX_TIMER_MS, tickOf, type Schedule, type TickAfter } from './schedule.ts'
 
 /** This client's part in pushing a repeated job. */
@@ -41,6 +41,8 @@ type TickState = {
   /** The scheduled time of the last pushed job or, before the first, the time at which the schedule started. */
   readonly lastMs: number | undefined
   readonly lastAt: number
+  /** Whether the schedule that pushed the last job had no further tick. */
+  readonly hasEnded: boolean
   /** The repeated job's next scheduled time, published for operators and alerts. */
   readonly nextMs: number | undefined
   readonly nextAt: number
@@ -127,11 +129,13 @@ function lastOf({ lastMs }: TickState, nowMs: number, earliestMs: number): numbe
  * Moves `fromMs` past the ticks that were never scheduled. A tick from before this instance began was missed only if the
  * announced one was, and that is a tick of this schedule. Otherwise the schedule has changed, and starts at `beganMs`.
  */
-function skipUnscheduled(tickAfter: TickAfter, { lastMs, nextMs }: TickState, fromMs: number, beganMs: number): number {
-  // Clients before 0.3.0 announce nothing.
-  if (lastMs === undefined || nextMs === undefined || nextMs <= lastMs || fromMs >= beganMs) return fromMs
+function skipUnscheduled(tickAfter: TickAfter, noted: TickState, fromMs: number, beganMs: number): number {
+  const { lastMs, nextMs, hasEnded } = noted
+  if (lastMs === undefined || fromMs >= beganMs) return fromMs
   const firstMs = tickAfter(fromMs)
   if (firstMs === undefined || firstMs > beganMs) return fromMs
+  // Nothing is announced after a schedule's end, nor by clients before 0.3.0.
+  if (nextMs === undefined || nextMs <= lastMs) return hasEnded ? beganMs : fromMs
   const leadsToAnnounced = (afterMs: number): boolean => Math.ceil(tickAfter(afterMs) ?? 0) === nextMs
   if (leadsToAnnounced(lastMs)) return fromMs
   return nextMs <= beganMs && leadsToAnnounced(nextMs - 1) ? Math.max(fromMs, nextMs - 1) : beganMs
@@ -172,6 +176,7 @@ function notedIn([last, next]: readonly (Entry<string> | undefined)[]): TickStat
   return {
     lastMs: timeOf(last),
     lastAt: last?.modRevision ?? 0,
+    hasEnded: isFinalTick(last?.value ?? ''),
     nextMs: timeOf(next),
     nextAt: next?.modRevision ?? 0,
   }
@@ -187,8 +192,11 @@ async function add(
   { atMs, nextMs }: { readonly atMs: number; readonly nextMs: number | undefined },
 ): Promise<TickState> {
   const { ticks, next } = repeating.records
-  const announced = nextMs === undefined ? next.op.delete(name) : next.op.put(name, timeText(nextMs))
-  return write(repeating, name, noted, [ticks.op.put(name, timeText(atMs)), announced, repeating.jobAt(atMs)])
+  const advance =
+    nextMs === undefined
+      ? [ticks.op.put(name, finalTickText(atMs)), next.op.delete(name)]
+      : [ticks.op.put(name, timeText(atMs)), next.op.put(name, timeText(nextMs))]
+  return write(repeating, name, noted, [...advance, repeating.jobAt(atMs)])
 }
 
 /**

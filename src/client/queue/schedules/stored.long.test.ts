@@ -304,3 +304,15 @@ clusterTest('deleteRepeated removes what a stopped repeat has left', async (scen
   assert.deepEqual([await queue.deleteRepeated('a'), await queue.deleteRepeated('a')], [true, false])
   assert.equal((await ann.range({ prefix: 'q/' })).count, 0)
 })
+
+clusterTest('a schedule under the name of a deleted one does not fire for the past', async (scene) => {
+  const queue = queueOf(scene.clients[0])
+  await queue.schedules.set('a', SECOND, 'old')
+  await ticks(scene, 3)
+  await queue.schedules.delete('a')
+  await queue.schedules.set('a', SECOND, 'new')
+  const [runs, firstMs]: [[string, number][], number] = [[], Math.ceil(nowOf(scene) / 1_000) * 1_000]
+  record(queue, runs)
+  await ticks(scene, 1)
+  assert.deepEqual(runs, [['new', firstMs]])
+})
