@@ -20,7 +20,7 @@ import type { JobName, JobAtRevisions, JobStates } from './job-states.ts'
 import { jobsNamedBy, keepsWaiting, SECTIONS, segmentKey } from './job-states.ts'
 import { enforces, hasOrderedGroups, queueRulesIn } from './queue-rules.ts'
 import { dueKeysOf, revertJob } from './revert-job.ts'
-import { revertSchedule } from './schedule-steps.ts'
+import { isLatestTick, revertSchedule } from './schedule-steps.ts'
 import { differs, hasCode, type KeyName, type Snapshots, type Versions } from './snapshots.ts'
 import type { UndoStep, Write } from './step.ts'
 
@@ -116,7 +116,7 @@ async function firstHome({ snapshots }: QueueReader, job: JobAtRevisions): Promi
 }
 
 async function stepsOfJob(reader: QueueReader, cause: KeyName, job: JobAtRevisions): Promise<readonly UndoStep[]> {
-  if ((await firstHome(reader, job)) !== cause) return []
+  if ((await firstHome(reader, job)) !== cause || (await isLatestTick(reader.snapshots, job))) return []
   const step = await revertJob(reader.snapshots, job)
   if (step === undefined) return []
   const { queue, own, held, waiting } = job

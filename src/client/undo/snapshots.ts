@@ -33,6 +33,8 @@ export interface Snapshots {
   load(names: readonly KeyName[]): Promise<void>
   /** A key that was loaded. */
   get(name: KeyName): Versions
+  /** The last version of a key that existed at the target, and was deleted since. */
+  beforeDeletion(old: KeyValue): Promise<KeyValue>
   clearCache(): void
 }
 
@@ -84,7 +86,24 @@ export function createSnapshots(
   const scanAt = (side: Side, keys: Interval, limit?: number): ReturnType<KeyCalls['scan']> =>
     client.scan({ ...keys, ...options, revision: revisions[side], ...(limit !== undefined && { limit }) })
 
+  /** Keys are often deleted together, so each binary search first tries the result of the one before. */
+  let lastFound = revisions.old
+  const beforeDeletion = async (old: KeyValue): Promise<KeyValue> => {
+    let [version, existsAt, missingAt] = [old, revisions.old, revisions.now]
+    const guesses = [lastFound, lastFound + 1]
+    while (missingAt - existsAt > 1) {
+      const revision = guesses.shift() ?? Math.floor((existsAt + missingAt) / 2)
+      if (revision <= existsAt || revision >= missingAt) continue
+      const [found] = (await client.range({ key: old.key, revision }, options)).kvs
+      if (found?.createRevision === old.createRevision) [version, existsAt] = [found, revision]
+      else missingAt = revision
+    }
+    lastFound = existsAt
+    return version
+  }
+
   return {
+    beforeDeletion,
     differences: () => merge(scanAt('old', range), scanAt('now', range)),
     isInRange(key) {
       if (range.rangeEnd.length === 0) return equalBytes(key, range.key)

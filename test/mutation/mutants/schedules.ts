@@ -61,4 +61,10 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
     ],
     test: { file: TESTS, name: 'an undo reverts a schedule together with its entry in the timetable' },
   },
+  {
+    name: 'undone-schedule-repeats-tick',
+    bug: 'after an undo has brought a schedule back, a worker fires its last tick again',
+    edits: [{ file: FIRE, text: ' || hasFired', replacement: '' }],
+    test: { file: TESTS, name: 'an undo of a deletion repeats no tick' },
+  },
 ]

@@ -40,7 +40,9 @@ async function tickOperations(
   const nextMs = tickAfter(atMs) ?? noTick()
   const { catchUpMs = Infinity } = record.options as ScheduleOptions
   const isTooLate = nowMs - atMs > Math.max(catchUpMs, LATE_MS)
-  if (isTooLate || (await hasUnfinishedJob(host, name, record)))
+  // An undo can move `nextMs` back. But a `lastMs` far ahead is from a fast clock, and must not stall the schedule.
+  const hasFired = record.lastMs !== undefined && atMs <= record.lastMs && record.lastMs <= nowMs + LATE_MS
+  if (isTooLate || hasFired || (await hasUnfinishedJob(host, name, record)))
     return writeOperations(records, name, { ...record, nextMs }, record.nextMs)
   return [
     ...writeOperations(records, name, { ...record, nextMs, lastMs: atMs }, record.nextMs),

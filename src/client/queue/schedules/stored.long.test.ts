@@ -6,6 +6,7 @@ import { clusterTest, type Scene } from '../../simulated.testkit.ts'
 import { inEveryDispatchMode, numbers, queueOf, watched } from '../workers.testkit.ts'
 
 const SECOND = { everyMs: 1_000 }
+const SLOW = { everyMs: 10_000 }
 const HOUR_MS = 3_600_000
 
 const nowOf = ({ simulation }: Scene): number => simulation.process('ann').world.clock.wallMs()
@@ -20,6 +21,15 @@ async function ticks(scene: Scene, count: number): Promise<void> {
 /** Starts a worker that appends each job's value and tick to `runs`. */
 function record(queue: JobQueue<string>, runs: (readonly [string, number])[]): Worker {
   return queue.work(async ({ id, value }) => void runs.push([value, tickIn(id)]))
+}
+
+/** Starts a stored schedule and a `repeat` just after a multiple of `SLOW`. Resolves with their first tick. */
+async function startSlowSchedules(scene: Scene, queue: JobQueue<string>): Promise<number> {
+  await scene.simulation.sleep(SLOW.everyMs - (nowOf(scene) % SLOW.everyMs) + 100)
+  await queue.schedules.set('stored', SLOW, 'stored')
+  queue.repeat('repeated', SLOW, 'repeated')
+  await ticks(scene, 0)
+  return Math.ceil(nowOf(scene) / SLOW.everyMs) * SLOW.everyMs
 }
 
 async function listed(queue: JobQueue<string>): Promise<readonly StoredSchedule<string>[]> {
@@ -315,4 +325,55 @@ clusterTest('a schedule under the name of a deleted one does not fire for the pa
   record(queue, runs)
   await ticks(scene, 1)
   assert.deepEqual(runs, [['new', firstMs]])
+})
+
+type Mistake = (queue: JobQueue<string>, client: Client) => Promise<unknown>
+const deleteBoth: Mistake = async (queue) =>
+  Promise.all([queue.schedules.delete('stored'), queue.deleteRepeated('repeated')])
+
+const MISTAKES: readonly (readonly [title: string, mistake: Mistake])[] = [
+  ['an undo repeats no tick', async () => undefined],
+  ['an undo of a new value repeats no tick', async (queue) => queue.schedules.set('stored', SLOW, 'mistake')],
+  ['an undo of new times repeats no tick', async (queue) => queue.schedules.set('stored', '@yearly', 'stored')],
+  ['an undo of a deletion repeats no tick', deleteBoth],
+  ['an undo of a deleted queue repeats no tick', async (_queue, client) => client.deleteRange({ prefix: 'q/' })],
+]
+
+for (const [title, mistake] of MISTAKES)
+  clusterTest(title, async (scene) => {
+    const [ann] = scene.clients
+    const [queue, runs]: [JobQueue<string>, [string, number][]] = [queueOf(ann), []]
+    const firstMs = await startSlowSchedules(scene, queue)
+    const revision = await revisionOf(ann)
+    record(queue, runs)
+    await ticks(scene, 12)
+    await mistake(queue, ann)
+    const options = { prefix: 'q/', revision, untilRevision: await revisionOf(ann) }
+    const { failed, conflicts } = await ann.undo(options)
+    assert.deepEqual([failed, conflicts], [[], []])
+    assert.equal((await ann.undo({ prefix: 'q/', revision })).reverted, 0)
+    await ticks(scene, 10)
+    for (const value of ['stored', 'repeated']) {
+      const fired = runs.flatMap((run) => (run[0] === value ? run[1] : []))
+      assert.deepEqual(fired, [firstMs, firstMs + SLOW.everyMs], value)
+    }
+  })
+
+clusterTest('an undo keeps the waiting job of the latest tick, unless it reverts its schedule', async (scene) => {
+  const [ann] = scene.clients
+  const queue = queueOf(ann)
+  await queue.pause()
+  const firstMs = await startSlowSchedules(scene, queue)
+  await queue.schedules.set('changed', SLOW, 'right')
+  const revision = await revisionOf(ann)
+  await queue.schedules.set('changed', SLOW, 'mistake')
+  const runs: [string, number][] = []
+  record(queue, runs)
+  await ticks(scene, 22)
+  assert.equal(await queue.size(), 4)
+  await ann.undo({ prefix: 'q/', revision })
+  await queue.resume()
+  await ticks(scene, 2)
+  assert.deepEqual(Object.fromEntries(runs), { stored: firstMs, repeated: firstMs + SLOW.everyMs })
+  assert.equal(runs.length, 2)
 })
