@@ -1,5 +1,6 @@
 /** Tests what an application controls about a job after its push: retries, its value, and its replacement. */
 import assert from 'node:assert/strict'
+import { text } from '../../platform/base/index.ts'
 import type { JobQueue, WorkerEvent } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 import { inEveryDispatchMode, numbers, queueOf, workOff } from './workers.testkit.ts'
@@ -224,4 +225,25 @@ inEveryDispatchMode('a requeued job with a new value stays before those of the s
   await job.setValue('new')
   await job.requeue()
   for (const value of ['new', '2', '3']) assert.equal((await queue.take()).value, value)
+})
+
+inEveryDispatchMode('an undo leaves a job with a new value to its worker, and reports no failure', async (scene) => {
+  const [client] = scene.clients
+  const queue = queueOf(client)
+  await queue.pushMany(['held at the target', 'waiting'])
+  await queue.push('delayed', { id: 'a', delayMs: HOUR_MS })
+  await queue.push('replaced', { id: 'b', delayMs: HOUR_MS })
+  const jobs = [await queue.take()]
+  const { newestRevision: revision } = await client.historyBounds()
+  await scene.simulation.sleep(10)
+  await queue.promote('a')
+  await queue.push('another job', { id: 'b', replace: true })
+  while (jobs.length < 4) jobs.push(await queue.take())
+  for (const job of jobs) await job.setValue('new')
+  const { failed } = await client.undo({ prefix: 'q/', revision })
+  assert.deepEqual(
+    failed.map(({ key }) => text(key)),
+    ['q/jobs/b'],
+  )
+  for (const job of jobs) await job.complete()
 })

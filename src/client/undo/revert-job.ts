@@ -7,6 +7,7 @@
  */
 import { equalBytes, fromLatin1, text, utf8 } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
+import { isGeneratedId } from '../../protocol/wire/index.ts'
 import { codecs } from '../codec.ts'
 import { when } from '../keys/transaction.ts'
 import { attemptsOf, dueKey, type JobMetadata } from '../queue/key-layout.ts'
@@ -63,11 +64,18 @@ function leaveToWorker(
   if (isDeadJobLost) return { type: 'skip', change: dead, outcome: 'failed', reason }
   if (isSameJob) return undefined
   const change = { key, old: oldValue && { value: oldValue, lease: 0n }, now: own.jobs?.now }
-  // The worker has changed the value of the very job that was there at the target.
-  const isChangedByWorker = own.jobs?.old !== undefined && own.jobs.old.createRevision === own.jobs.now?.createRevision
-  return oldValue === undefined || isChangedByWorker
+  return oldValue === undefined || isSamePush(job)
     ? { type: 'skip', change, outcome: 'held' }
     : { type: 'skip', change, outcome: 'failed', reason }
+}
+
+/** Whether the id names the job that it named at the target. If its value differs, a worker has called `setValue`. */
+function isSamePush({ id, own: { jobs, about } }: JobAtRevisions): boolean {
+  if (isGeneratedId(id)) return true
+  if (jobs?.old !== undefined && jobs.old.createRevision === jobs.now?.createRevision) return true
+  // A delay or a retry creates the job's key again. A replacement also keeps the metadata key, but not the push time.
+  const pushedMs = metadataIn(about?.old)?.pushedMs
+  return pushedMs !== undefined && pushedMs === metadataIn(about?.now)?.pushedMs
 }
 
 /** The keys that index the job by its due time, at either revision. */
