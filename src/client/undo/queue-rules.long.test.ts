@@ -103,6 +103,18 @@ const MISTAKES: readonly { name: string; make: Mistake; ids?: string; pushesLate
     make: async (queue) => (await queue.take()).fail(new Error('bug')),
     runs: '2,3,1',
   },
+  {
+    name: 'the first job was replaced',
+    make: async (queue) => queue.push(9, { id: 'a', group: 'a', replace: true }),
+    ids: 'abc',
+    runs: '2,3,1',
+  },
+  {
+    name: 'the last job was replaced',
+    make: async (queue) => queue.push(9, { id: 'c', group: 'a', replace: true }),
+    ids: 'abc',
+    runs: '1,2,3',
+  },
   { name: 'jobs with ascending ids were deleted', make: deletion, ids: 'abc', runs: '1,2,3' },
   { name: 'jobs with other ids were deleted', make: deletion, ids: 'bca', runs: '3,1,2' },
   { name: 'a producer has continued', make: deletion, pushesLater: true, runs: '4,1,2,3' },
