@@ -1,4 +1,4 @@
-/** The valid option names of every client method, for warnings about unknown options. */
+/** The valid option names of every client method. `unknown-options.ts` says which methods refuse others. */
 import type { OptionNames, Warn } from '../platform/base/index.ts'
 import type { TlsOptions } from '../platform/world/index.ts'
 import type {
@@ -30,6 +30,7 @@ import type { CallOptions, ClientOptions, ReadOptions } from './rpc/index.ts'
 import type { Keys } from './types.ts'
 import type { View, ViewOptions } from './watches/view-types.ts'
 import type { ShardedSpace, ShardedView } from './sharded/sharded-space.ts'
+import type { ShardedSnapshot } from './sharded/snapshot.ts'
 
 import { createNameCheck, warnUnknownOptions, type Table } from './unknown-options.ts'
 
@@ -151,8 +152,8 @@ const QUEUE: Table<JobQueue<unknown>> = {
   pushMany: [1, { ...CALL, ...ATTEMPTS, delayMs: true, at: true, priority: true, front: true, each: true }],
   get: [1, CALL],
   result: [1, CALL],
-  list: [0, { ...CALL, state: true, limit: true }],
-  promote: [1, CALL],
+  list: [0, { ...CALL, state: true, limit: true }, 'throws'],
+  promote: [1, CALL, 'rejects'],
   cancel: [1, CALL],
   purge: [0, CALL],
   groups: [0, CALL],
@@ -170,7 +171,7 @@ const QUEUE: Table<JobQueue<unknown>> = {
   active: [0, CALL],
   waitingSince: [0, CALL],
   repeated: [0, CALL],
-  deleteRepeated: [1, CALL],
+  deleteRepeated: [1, CALL, 'rejects'],
   delayed: [0, { ...CALL, limit: true }],
 }
 const RATE: OptionNames<RateLimit> = { limit: true, windowMs: true, kind: true, by: true }
@@ -206,6 +207,21 @@ const SET: Table<AvailableSet<unknown>> = {
 const VALUES: Table<AvailableValues> = {
   watch: [0, { name: true, prefix: true, existing: true, after: true, codec: true, once: true, signal: true }],
 }
+const SHARDED_SCAN = {
+  ...RANGE,
+  ...READ,
+  limit: true,
+  pageSize: true,
+  keysOnly: true,
+  withValueSizes: true,
+  reverse: true,
+  wholePartitions: true,
+} as const
+const SNAPSHOT: Table<ShardedSnapshot<unknown>> = {
+  get: [1, CALL, 'rejects'],
+  scan: [0, SHARDED_SCAN, 'throws'],
+  with: [0, WITH, 'throws'],
+}
 const SHARDED_SPACE: Table<ShardedSpace> = {
   get: VIEW.get,
   put: VIEW.put,
@@ -215,20 +231,8 @@ const SHARDED_SPACE: Table<ShardedSpace> = {
   deleteRange: VIEW.deleteRange,
   update: VIEW.update,
   with: VIEW.with,
-  scan: [
-    0,
-    {
-      ...RANGE,
-      ...READ,
-      limit: true,
-      pageSize: true,
-      keysOnly: true,
-      withValueSizes: true,
-      reverse: true,
-      wholePartitions: true,
-    },
-  ],
-  snapshot: [0, CALL],
+  scan: [0, SHARDED_SCAN],
+  snapshot: [0, CALL, 'rejects'],
   watch: [0, { ...RANGE, key: true, prevKv: true, noPut: true, noDelete: true, signal: true, after: true }],
 }
 
@@ -246,7 +250,7 @@ const SPACES: Table<Client['spaces']> = {
   move: [3, CALL],
   lead: [2, CALL],
   drain: [1, { ...CALL, undo: true, diskLost: true }],
-  checkDiskLost: [1, CALL],
+  checkDiskLost: [1, CALL, 'rejects'],
   allow: [3, CALL],
   disallow: [2, CALL],
   users: [1, SERIALIZABLE],
@@ -286,8 +290,8 @@ const BUCKETS: Table<Client['buckets']> = {
   keepVersions: [2, CALL],
   makePublic: [1, { ...CALL, prefix: true }],
   makePrivate: [1, { ...CALL, prefix: true }],
-  restoring: [0, CALL],
-  quota: [0, CALL],
+  restoring: [0, CALL, 'rejects'],
+  quota: [0, CALL, 'rejects'],
   undelete: [2, { ...CALL, prefix: true, dryRun: true, expired: true, allowPublic: true, onExpiration: true }],
   listObjects: [1, LIST_OBJECTS],
   files: [1, LIST_OBJECTS],
@@ -298,11 +302,12 @@ const BUCKETS: Table<Client['buckets']> = {
   deleteObject: [2, { ...CALL, ifMatch: true }],
   check: [0, { ...CALL, bucket: true, without: true, limit: true }],
 }
-/** `put` and `delete` reject unknown options instead. */
-const BUCKET: Table<Omit<Bucket, 'put' | 'delete' | 'signedBy'>> = {
-  get: [1, { ...CALL, range: true }],
-  head: [1, CALL],
-  list: [0, { ...CALL, prefix: true, after: true, limit: true }],
+/** `put` checks its own options. */
+const BUCKET: Table<Omit<Bucket, 'put' | 'signedBy'>> = {
+  get: [1, { ...CALL, range: true }, 'rejects'],
+  head: [1, CALL, 'rejects'],
+  delete: [1, { ...CALL, ifMatch: true }, 'rejects'],
+  list: [0, { ...CALL, prefix: true, after: true, limit: true }, 'throws'],
 }
 const ACCESS_KEYS: Table<Client['accessKeys']> = {
   create: [0, { ...CALL, user: true }],
@@ -328,10 +333,10 @@ const DEAD: Table<JobQueue<unknown>['dead']> = {
 }
 const DONE: Table<JobQueue<unknown>['done']> = { get: [1, CALL], list: [0, CALL] }
 const SCHEDULES: Table<JobQueue<unknown>['schedules']> = {
-  set: [3, { ...CALL, ...ATTEMPTS, priority: true, front: true, catchUpMs: true }],
-  get: [1, CALL],
-  delete: [1, CALL],
-  list: [0, CALL],
+  set: [3, { ...CALL, ...ATTEMPTS, priority: true, front: true, catchUpMs: true }, 'rejects'],
+  get: [1, CALL, 'rejects'],
+  delete: [1, CALL, 'rejects'],
+  list: [0, CALL, 'throws'],
 }
 const PUSHES: Table<JobQueue<unknown>['op']> = { push: [1, OUTCOME] }
 const TLS_FILES: OptionNames<NonNullable<TlsOptions['files']>> = { cert: true, key: true, ca: true, crl: true }
@@ -432,10 +437,19 @@ export function availableWithNameChecks(space: AvailableSpace, warn: Warn): Avai
 /** Wraps a sharded space to warn about unknown options. */
 export function shardedWithNameChecks(space: ShardedSpace, warn: Warn): ShardedSpace {
   const check = createNameCheck(warn)
+  const snapshot = <T>(target: ShardedSnapshot<T>): ShardedSnapshot<T> => {
+    const checked = check('snapshot', target, SNAPSHOT as Table<ShardedSnapshot<T>>)
+    return { ...checked, with: (options) => snapshot(checked.with(options)) }
+  }
   const view = <T>(target: ShardedSpace<T>): ShardedView<T> => {
     const checked = check('space', target, SHARDED_SPACE as Table<ShardedSpace<T>>)
     const op = check('space.op', target.op, OPERATIONS as Table<Operations<T>>)
-    return { ...checked, op, with: (options) => view(checked.with(options)) }
+    return {
+      ...checked,
+      op,
+      with: (options) => view(checked.with(options)),
+      snapshot: async (options) => snapshot(await checked.snapshot(options)),
+    }
   }
   return view(space)
 }

@@ -1,4 +1,4 @@
-/** Tests that an unknown option causes a warning that suggests the right name, and is otherwise ignored. */
+/** Tests that an unknown option is reported with the right name: by a warning, or by an error in newer calls. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { unknownOption } from '../platform/base/index.ts'
@@ -129,4 +129,42 @@ clusterTest('one warning names all unknown options of a call', async ({ clients:
   assert.deepEqual(warnings, [
     'unknown-option: queue.push has no option "delay", "jobId", "backoff"; did you mean delayMs, id, backoffMs?',
   ])
+})
+
+clusterTest('calls that are newer than 0.6.0 refuse an unknown option', async ({ clients: [client], warnings }) => {
+  const [jobs, photos, bad] = [client.queue('jobs'), client.bucket('photos'), wrong({ timeout: 5 })]
+  await client.spaces.createSharded('users')
+  const users = client.space('users', { kind: 'sharded' })
+  const snapshot = await users.snapshot()
+  const refusal = (name: string): object => ({
+    code: 'invalid-request',
+    message: new RegExp(`^${name} has no option "timeout"`),
+  })
+  const rejecting: Readonly<Record<string, () => Promise<unknown>>> = {
+    'queue.promote': () => jobs.promote('a', bad),
+    'queue.deleteRepeated': () => jobs.deleteRepeated('a', bad),
+    'queue.schedules.set': () => jobs.schedules.set('a', '@daily', 1, bad),
+    'queue.schedules.get': () => jobs.schedules.get('a', bad),
+    'queue.schedules.delete': () => jobs.schedules.delete('a', bad),
+    'bucket.put': () => photos.put('a', '', bad),
+    'bucket.get': () => photos.get('a', bad),
+    'bucket.head': () => photos.head('a', bad),
+    'bucket.delete': () => photos.delete('a', bad),
+    'buckets.quota': () => client.buckets.quota(bad),
+    'buckets.restoring': () => client.buckets.restoring(bad),
+    'spaces.checkDiskLost': () => client.spaces.checkDiskLost(wrong([]), bad),
+    'space.snapshot': () => users.snapshot(bad),
+    'snapshot.get': () => snapshot.with({ prefix: 'a:' }).get('b', bad),
+  }
+  for (const [name, call] of Object.entries(rejecting)) await assert.rejects(call(), refusal(name))
+  const throwing: Readonly<Record<string, () => unknown>> = {
+    'queue.list': () => jobs.list(bad),
+    'queue.schedules.list': () => jobs.schedules.list(bad),
+    'bucket.list': () => photos.list(bad),
+    'snapshot.scan': () => snapshot.scan(bad),
+    'snapshot.with': () => snapshot.with(bad),
+  }
+  for (const [name, call] of Object.entries(throwing)) assert.throws(call, refusal(name))
+  await snapshot.close()
+  assert.deepEqual([await jobs.schedules.get('a'), warnings], [undefined, []])
 })

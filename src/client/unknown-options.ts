@@ -1,8 +1,8 @@
 /**
- * Warns about unknown options: with `put('a', 'b', { ttl: 5 })`, the key would silently never expire. It is only a
- * warning, because existing programs may pass them. `option-table.ts` lists the valid options.
+ * Reports unknown options: with `put('a', 'b', { ttl: 5 })`, the key would silently never expire. The calls of 0.6.0 only
+ * warn, because existing programs may pass them. Newer calls refuse them. `option-table.ts` lists the valid options.
  */
-import { unknownOption, type OptionNames, type Warn } from '../platform/base/index.ts'
+import { failure, SkeinError, unknownOption, type OptionNames, type Warn } from '../platform/base/index.ts'
 
 type Function = (...args: never[]) => unknown
 type LastOf<Items extends readonly unknown[]> = Items extends readonly [...infer Before, infer Last]
@@ -20,14 +20,18 @@ type Optional<T> = {
         : never
     : never
 }[keyof T]
+/** How a method refuses an unknown option. Without it, the method warns. */
+type Refusal<F> = F extends (...args: never[]) => Promise<unknown> ? 'rejects' : 'throws'
 type TableEntry<F> =
-  LastParameter<F> extends readonly [infer At, infer Last] ? readonly [at: At, names: OptionNames<Last>] : never
+  LastParameter<F> extends readonly [infer At, infer Last]
+    ? readonly [at: At, names: OptionNames<Last>, refusal?: Refusal<F>]
+    : never
 /** For each method with options, their parameter index and names. A missing method is a compile error. */
 export type Table<T> = { readonly [Name in Exclude<Optional<T>, undefined>]: TableEntry<T[Name]> }
 
 export type CheckNames = <T extends object>(owner: string, target: T, table: Table<T>) => T
 
-/** Returns a function that wraps an object's methods to warn about unknown options. `whose` names the object. */
+/** Returns a function that wraps an object's methods to check their options' names. `owner` names the object. */
 export function createNameCheck(warn: Warn): CheckNames {
   /** Cache the parsed tables of option names, since an application may create a view per request. */
   const checkedTables = new Map<object, Entries>()
@@ -35,13 +39,16 @@ export function createNameCheck(warn: Warn): CheckNames {
     const entries = checkedTables.get(table) ?? entriesOf(table)
     checkedTables.set(table, entries)
     const checked: Record<string, unknown> = {}
-    for (const [name, [at, names]] of entries) {
+    for (const [name, [at, names, refusal]] of entries) {
       const method = (target as Readonly<Record<string, Function>>)[name] as Function
       const check = (...given: readonly unknown[]): unknown => {
-        if (given[at] !== undefined) {
-          const problem = unknownOption(`${owner}.${name}`, given[at], names)
-          if (problem !== undefined) warn('unknown-option', problem)
+        const problem = given[at] === undefined ? undefined : unknownOption(`${owner}.${name}`, given[at], names)
+        if (problem !== undefined && refusal !== undefined) {
+          const error = new SkeinError(failure('invalid-request', problem))
+          if (refusal === 'rejects') return Promise.reject(error)
+          throw error
         }
+        if (problem !== undefined) warn('unknown-option', problem)
         return Reflect.apply(method, target, given)
       }
       // Keep properties attached to the method, such as the coalescing state on `txn`.
@@ -62,9 +69,10 @@ export function warnUnknownOptions<Options extends object>(
   if (problem !== undefined) warn?.('unknown-option', problem)
 }
 
-type Entries = readonly (readonly [name: string, entry: readonly [at: number, names: readonly string[]]])[]
+type MethodOptions<Names> = readonly [at: number, names: Names, refusal?: 'rejects' | 'throws' | undefined]
+type Entries = readonly (readonly [name: string, entry: MethodOptions<readonly string[]>])[]
 
 function entriesOf(table: object): Entries {
-  const entries = Object.entries(table as Readonly<Record<string, readonly [number, object]>>)
-  return entries.map(([name, [at, names]]) => [name, [at, Object.keys(names)]])
+  const entries = Object.entries(table as Readonly<Record<string, MethodOptions<object>>>)
+  return entries.map(([name, [at, names, refusal]]) => [name, [at, Object.keys(names), refusal]])
 }

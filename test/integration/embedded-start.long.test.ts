@@ -24,6 +24,7 @@ for (const thread of [false, true])
     await using alone = await start(0, keyFile)
     for (const timeoutMs of [0, 20])
       await assert.rejects(alone.ready({ timeoutMs }), { code: 'timed-out', hint: /majority/ })
+    await assert.rejects(alone.ready({ timeout: 5 } as never), /server.ready has no option "timeout"/)
     await assert.rejects(alone.ready({ signal: AbortSignal.abort() }), { code: 'cancelled' })
     await Promise.all([assert.rejects(alone.ready(), { code: 'stopping' }), alone.stop()])
 

@@ -45,7 +45,6 @@ export function openBucket(requests: ObjectRequests, bucket: string): Bucket {
   return {
     async put(key, body, options = {}) {
       const name = checked(key, options)
-      // Elsewhere a mistaken option only causes a warning. Here a mistaken condition would overwrite the object.
       const unknown = unknownOption('bucket.put', options, Object.keys(PUT_OPTIONS))
       if (unknown !== undefined) refuse('invalid-request', unknown)
       return putObject(requests, name, body, options)

@@ -1,6 +1,6 @@
 /** `server.ready()`: waits for a quorum, which other calls do not, so that they fail fast in an outage. */
 import { createSignals, createWaitScope, isTransient, type Client, type WaitOptions } from '../../client/index.ts'
-import { failure, refuse, SkeinError } from '../../platform/base/index.ts'
+import { failure, refuse, SkeinError, unknownOption } from '../../platform/base/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
 import type { ServerHandle } from './embedded.ts'
 
@@ -16,6 +16,8 @@ export async function awaitQuorum(
   isStopped: () => boolean,
   options: WaitOptions = {},
 ): Promise<void> {
+  const unknown = unknownOption('server.ready', options, ['timeoutMs', 'signal'])
+  if (unknown !== undefined) refuse('invalid-request', unknown)
   // Its timers only resolve promises, so it cannot fail. Fake timers do not affect them.
   const world = openNodeWorld({ onFail: () => undefined })
   const { clock, random } = world

@@ -233,7 +233,7 @@ clusterTest('bad input is refused by name, and writes nothing', async ({ clients
     [['a', SECOND, 'x'.repeat(300_000)], /at most 262144 bytes/],
     [['a', SECOND, 'x', { attempts: 0 }], /at least one attempt/],
     [['a', SECOND, 'x', { catchUpMs: -1 }], /catchUpMs/],
-    [['a', SECOND, 'x', { delayMs: 5 } as never], /no option delayMs/],
+    [['a', SECOND, 'x', { delayMs: 5 } as never], /no option "delayMs"/],
     [['own', SECOND, 'x'], /q\/schedules\/own has a value that is not a schedule/],
   ]
   for (const [given, why] of wrong) await assert.rejects(schedules.set(...given), why)
