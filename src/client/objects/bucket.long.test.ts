@@ -48,7 +48,7 @@ bucketTest('a key is never normalized, so it cannot reach another object or buck
   const odd = ['..', '.', '../secrets/a', '/secrets/a', '//', 'a/', 'a//b', 'a/./b', '%', '%41', 'A', 'a b', 'a+b']
   const keys = [...odd, '?uploads', 'a#b', 'é', 'e\u0301', '🐈', '\ufeffa', 'a\r\nb', '\0', '<&>', 'ü'.repeat(512)]
   for (const key of keys) await photos.put(key, key)
-  for (const key of keys) assert.equal(await (await photos.get(key))?.text(), key)
+  for (const key of keys) assert.deepEqual(await (await photos.get(key))?.bytes(), utf8(key))
   const sorted = keys.toSorted((a, b) => compareBytes(utf8(a), utf8(b)))
   assert.deepEqual(await keysOf(photos.list()), sorted)
   assert.deepEqual(await keysOf(photos.list({ prefix: 'a/', after: 'a/', limit: 1 })), ['a/./b'])
@@ -169,4 +169,19 @@ bucketTest('a stream that was read before is refused, not taken for an empty one
   assert.equal((await reader.read()).value?.length, 5)
   reader.releaseLock()
   await assert.rejects(object.text(), { code: 'invalid-request', message: /only once/ })
+})
+
+bucketTest('text is encoded across the chunks of a stream, and decoded as by a Response', 1, async ({ photos }) => {
+  const storedFrom = async (...chunks: readonly (string | Uint8Array)[]): Promise<Uint8Array | undefined> => {
+    async function* stream(): AsyncGenerator<string | Uint8Array> {
+      yield* chunks
+    }
+    await photos.put('a', stream())
+    return (await photos.get('a'))?.bytes()
+  }
+  assert.deepEqual(await storedFrom('a\ud83d', '', '\udc08\ud83d', '\udc08'), utf8('a🐈🐈'))
+  assert.deepEqual(await storedFrom('\ud83d', utf8('b'), '\ud83d'), utf8('\ufffdb\ufffd'))
+  const marked = '\ufeff\ufeff{}'
+  assert.deepEqual(await storedFrom(marked), utf8(marked))
+  assert.equal(await (await photos.get('a'))?.text(), '\ufeff{}')
 })

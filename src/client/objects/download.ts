@@ -1,5 +1,14 @@
 /** `bucket.get`. After a connection fails, the download resumes at the next byte, if the object still has its ETag. */
-import { concatBytes, failure, fromLatin1, refuse, SkeinError, text, toHex } from '../../platform/base/index.ts'
+import {
+  concatBytes,
+  documentText,
+  failure,
+  fromLatin1,
+  refuse,
+  SkeinError,
+  text,
+  toHex,
+} from '../../platform/base/index.ts'
 import { parseHttpDate, type Http1ResponseHead } from '../../protocol/http/index.ts'
 import { cancelled } from '../rpc/index.ts'
 import { describeHeaders, unquotedEtag, versionField } from './headers.ts'
@@ -40,7 +49,7 @@ export async function getObject(
     for (let next = await reader.read(); !next.done; next = await reader.read()) chunks.push(next.value)
     return concatBytes(chunks)
   }
-  return { ...info, body, bytes, text: async () => text(await bytes()) }
+  return { ...info, body, bytes, text: async () => documentText(await bytes()) }
 }
 
 /** HTTP ignores a malformed range, and would return the whole object. */

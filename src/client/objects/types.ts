@@ -82,7 +82,7 @@ export type StoredObject = ObjectInfo & {
   readonly body: ReadableStream<Uint8Array>
   /** Reads the content into memory. */
   bytes(): Promise<Uint8Array>
-  /** Reads the content into memory, and decodes it as UTF-8. */
+  /** Reads the content into memory, and decodes it as UTF-8, without a leading byte-order mark. */
   text(): Promise<string>
 }
 

@@ -23,6 +23,7 @@ const MAX_PUT_BYTES = 5_368_709_120
 /** The size of one write to the socket, so that a slow upload shows progress. */
 const WRITE_BYTES = 262_144
 const ABORT_TIMEOUT_MS = 2_000
+const HIGH_SURROGATE = /[\ud800-\udbff]/
 
 type Upload = {
   readonly requests: ObjectRequests
@@ -87,12 +88,29 @@ function iterableOf(stream: unknown): AsyncIterable<unknown> {
 const chunkOf = (chunk: unknown): Uint8Array =>
   bytesOf(chunk) ?? refuse('invalid-request', 'the chunks of a stream must be strings or Uint8Arrays')
 
+/** A high surrogate at the end of a string waits for the next chunk, because UTF-8 turns half a pair into U+FFFD. */
+async function* encoded(chunks: AsyncIterable<unknown>): AsyncGenerator<Uint8Array> {
+  let pending = ''
+  for await (const chunk of chunks) {
+    if (typeof chunk === 'string') {
+      const joined = pending + chunk
+      pending = HIGH_SURROGATE.test(joined.slice(-1)) ? joined.slice(-1) : ''
+      yield utf8(joined.slice(0, joined.length - pending.length))
+      continue
+    }
+    if (pending !== '') yield utf8(pending)
+    pending = ''
+    yield chunkOf(chunk)
+  }
+  if (pending !== '') yield utf8(pending)
+}
+
 function* piecesOf(bytes: Uint8Array): Generator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += WRITE_BYTES) yield bytes.subarray(at, at + WRITE_BYTES)
 }
 
 async function* inPieces(stream: unknown): AsyncGenerator<Uint8Array> {
-  for await (const chunk of iterableOf(stream)) yield* piecesOf(chunkOf(chunk))
+  for await (const chunk of encoded(iterableOf(stream))) yield* piecesOf(chunk)
 }
 
 const replayable = (bytes: Uint8Array): ReplayableBody => ({ sizeBytes: bytes.length, chunks: () => piecesOf(bytes) })
@@ -103,8 +121,8 @@ type Part = { readonly bytes: Uint8Array; readonly isLast: boolean }
 async function* partsOf(chunks: AsyncIterable<unknown>): AsyncGenerator<Part, undefined> {
   let buffer = EMPTY
   let usedBytes = 0
-  for await (const chunk of chunks) {
-    for (let rest = chunkOf(chunk); rest.length > 0;) {
+  for await (const chunk of encoded(chunks)) {
+    for (let rest = chunk; rest.length > 0;) {
       if (usedBytes === PART_BYTES) {
         yield { bytes: buffer, isLast: false }
         buffer = new Uint8Array(PART_BYTES)
