@@ -11,7 +11,7 @@ import type { Output } from '../output.ts'
 import { listQueues, showQueue } from './queue.ts'
 import { cancel, forDeadJobs, promote } from './queue-changes.ts'
 import { showJob } from './queue-failure.ts'
-import { FLOW_OPTIONS, flowChangeOf } from './queue-flow.ts'
+import { FLOW_OPTIONS, flowChangeOf, RETENTION_OPTIONS, retentionChangeOf } from './queue-flow.ts'
 import { listJobs, LISTING_OPTIONS, listSchedules } from './queue-listings.ts'
 import { checkName, hasQueue, hasUnnamedQueue } from './queue-names.ts'
 
@@ -56,6 +56,7 @@ const SETTINGS: OptionSpecs = {
   batched: flag('let jobs without options share keys, for several times the throughput'),
   unbatched: flag('give every job its own keys again'),
   ...FLOW_OPTIONS,
+  ...RETENTION_OPTIONS,
 }
 
 const RETRY: Verb = {
@@ -94,17 +95,19 @@ async function checkSelection(context: QueueContext, id: string | undefined, ver
 
 const CONFIGURE: Verb = {
   name: 'configure',
-  summary: 'set a queue’s limits, its default job options, or batching',
+  summary: 'set a queue’s limits, default job options, retention or batching',
   usage: 'NAME [--concurrency N] [--rate N/DURATION] [--batched | --unbatched] …',
   options: SETTINGS,
   examples: ['configure mails --rate 50/1s --group-concurrency 1', 'configure mails --attempts 5 --backoff 30s'],
   run: inQueue(async (context) => {
     const { client, name, queue, parsed, output } = context
     const [batches, unbatches, flow] = [parsed.flag('batched'), parsed.flag('unbatched'), flowChangeOf(parsed)]
-    if ((batches && unbatches) || (!batches && !unbatches && flow === undefined)) rejectUsage('queue', CONFIGURE)
+    const retention = retentionChangeOf(parsed)
+    const hasSettings = batches || (flow ?? retention) !== undefined
+    if ((batches && unbatches) || (!hasSettings && !unbatches)) rejectUsage('queue', CONFIGURE)
     // A queue may be configured before its first job. But `queue configure --rate 5/1s` more likely lacks the name.
-    if ((!batches && flow === undefined) || parsed.flag(NAME_IS_VERB)) await requireQueue(context)
-    await queue.configure({ ...flow, ...((batches || unbatches) && { batched: batches }) })
+    if (!hasSettings || parsed.flag(NAME_IS_VERB)) await requireQueue(context)
+    await queue.configure({ ...flow, ...retention, ...((batches || unbatches) && { batched: batches }) })
     await showQueue(client, name, output)
   }),
 }

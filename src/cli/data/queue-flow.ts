@@ -1,6 +1,6 @@
-/** The options of `skein queue configure` for a queue's limits and default options. */
-import type { FlowSettings, StartRate } from '../../client/index.ts'
-import { durationMs } from '../duration.ts'
+/** The options of `skein queue configure` for a queue's limits, default options and retention. */
+import type { FlowSettings, QueueSettings, StartRate } from '../../client/index.ts'
+import { durationMs, durationText } from '../duration.ts'
 import { usage } from '../exit.ts'
 import { duration, option, type OptionSpecs, type Parsed } from '../options.ts'
 
@@ -22,6 +22,11 @@ export const FLOW_OPTIONS: OptionSpecs = {
     oldName: 'time-limit-ms',
     unitMs: 1,
   }),
+}
+
+export const RETENTION_OPTIONS: OptionSpecs = {
+  'keep-dead': duration('delete dead-lettered jobs after this time, or none to keep them (default: unchanged)'),
+  'keep-done': duration('retain completed jobs for this time, or none (default: unchanged)'),
 }
 
 function numberOf(name: string, given: string): number {
@@ -59,4 +64,21 @@ export function flowChangeOf(parsed: Parsed): FlowSettings | undefined {
     timeLimitMs: 'time-limit',
   })
   return (own ?? groups ?? defaults) && { ...own, ...(groups && { groups }), ...(defaults && { defaults }) }
+}
+
+type RetentionChange = Partial<Pick<QueueSettings, 'keepDead' | 'keepDone'>>
+
+/** The same for the retention of finished jobs. */
+export function retentionChangeOf(parsed: Parsed): RetentionChange | undefined {
+  const entries = Object.entries({ keepDead: 'keep-dead', keepDone: 'keep-done' }).flatMap(([setting, name]) => {
+    const given = parsed.text(name)
+    return given === undefined ? [] : [[setting, given === 'none' ? undefined : keepTimeOf(name, given)] as const]
+  })
+  return entries.length === 0 ? undefined : Object.fromEntries(entries)
+}
+
+function keepTimeOf(name: string, given: string): string {
+  const ms = durationMs(given) ?? 0
+  if (ms === 0 || ms % 1_000 !== 0) usage(`--${name} takes whole seconds, such as 12h or 14d, or none, not ${given}`)
+  return durationText(ms)
 }

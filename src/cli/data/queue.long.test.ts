@@ -37,6 +37,12 @@ test('an operator lists, promotes, cancels and retries jobs', async (t) => {
   await skein('queue mails --time-limit-ms 1500')
   assert.deepEqual((await mails.settings()).defaults, { backoffMs: 30_000, timeLimitMs: 1_500 })
   await skein('queue configure --rate 5/1s', 1)
+  assert.match(await skein('queue configure mails --keep-dead 1d12h --keep-done 30m'), /deleted after 36h\n.* for 30m/)
+  for (const bad of ['14', '0s', '1500ms']) await skein(`queue configure mails --keep-dead ${bad}`, 3)
+  assert.match(await skein('queue show mails --json'), /"keepDead":"36h"/)
+  await skein('queue configure mails --keep-dead none')
+  const { keepDead, keepDone, batched } = await mails.settings()
+  assert.deepEqual([keepDead, keepDone, batched], [undefined, '30m', true])
 
   await client.queue('list').push(1)
   assert.match(await skein('queue list'), /^1 waiting/)

@@ -84,7 +84,7 @@ export async function showQueue(client: Client, name: string, output: Output): P
   const jobs = client.queue(name, codecs.bytes)
   const counts = await jobs.counts()
   const settings = await jobs.settings()
-  const { paused, batched, defaults, concurrency, rate, groups } = settings
+  const { paused, batched, defaults, concurrency, rate, groups, keepDead, keepDone } = settings
   const status = await flowStatus(client, name, Date.now())
   const sinceMs = await jobs.waitingSince()
   const repeated = await jobs.repeated()
@@ -107,6 +107,8 @@ export async function showQueue(client: Client, name: string, output: Output): P
       concurrency,
       rate,
       groups,
+      keepDead,
+      keepDone,
       ...(largest.length > 0 && { groupCount: status.groupCount, largestGroups: largest }),
       ...times,
       ...(schedules.length > 0 && { schedules: schedules.map(scheduleJson) }),
@@ -122,6 +124,8 @@ export async function showQueue(client: Client, name: string, output: Output): P
     `${waiting} waiting${oldest}, ${counts.active} active, ${counts.delayed} delayed, ${counts.dead} dead-lettered${paused ? '; the queue is paused' : ''}${batched === true ? '; the queue is batched' : ''}`,
   )
   for (const line of describeFlow(settings)) output.print(line)
+  if (keepDead !== undefined) output.print(`dead jobs are deleted after ${keepDead}`)
+  if (keepDone !== undefined) output.print(`completed jobs are retained for ${keepDone}`)
   if (reason !== undefined && reason !== 'paused' && reason !== 'no-worker')
     output.print(`jobs wait: ${WAIT_REASONS[reason]}`)
   const rowOf = (group: JobGroup): readonly string[] =>
