@@ -1,5 +1,13 @@
 /** The charts of the overview: which metrics each needs, and how it aggregates and formats them. */
-import { formatSize, latencyQuantiles, rate, series, type StepRange } from '../../src/ops/health/index.ts'
+import {
+  formatSize,
+  latencyQuantiles,
+  rate,
+  series,
+  withGaps,
+  type ServerRun,
+  type StepRange,
+} from '../../src/ops/health/index.ts'
 import type { EventHistoryResponse, HistoryMetric } from '../../src/protocol/wire/index.ts'
 import type { Chart, Series } from './strip/chart.tsx'
 import { compact, formatLatency, perSecond } from './units.ts'
@@ -54,32 +62,10 @@ function chartOf(
   return { title, unit, ...format, series: all }
 }
 
-/** An interval in which a server was running. */
-type Run = { readonly server: string; readonly fromMs: number; readonly toMs: number | undefined }
-
-/**
- * A crash loses a server's latest samples, and one that is down reports none. The idle servers then sum up to zero,
- * which would look like an outage.
- */
-function withGaps(
-  values: Series['values'],
-  responses: Responses,
-  range: StepRange,
-  runs: readonly Run[],
-): Series['values'] {
-  const sampled = new Map(responses.map((one) => [one.name, series([one], range, 'ranMs', MAX_POINTS)]))
-  const pointMs = (range.toMs - range.fromMs) / values.length
-  return values.map((value, i) => {
-    const atMs = range.fromMs + i * pointMs
-    const lacksSample = ({ server, fromMs, toMs = Infinity }: Run): boolean =>
-      fromMs <= atMs && atMs < toMs && sampled.get(server)?.[i] == null
-    return value === 0 && runs.some(lacksSample) ? null : value
-  })
-}
-
-export function mainCharts(responses: Responses, range: StepRange, runs: readonly Run[]): readonly Chart[] {
+export function mainCharts(responses: Responses, range: StepRange, runs: readonly ServerRun[]): readonly Chart[] {
   const rateOf = (metric: HistoryMetric): Series['values'] => rate(responses, range, metric, MAX_POINTS)
-  const requests = (metric: HistoryMetric): Series['values'] => withGaps(rateOf(metric), responses, range, runs)
+  const requests = (metric: HistoryMetric): Series['values'] =>
+    withGaps(rateOf(metric), responses, range, runs, MAX_POINTS)
   const writes = latencyQuantiles(responses, range, 'write', MAX_POINTS)
   const reads = latencyQuantiles(responses, range, 'read', MAX_POINTS)
   return [

@@ -57,6 +57,30 @@ export function rate(
   })
 }
 
+/** An interval in which a server was running. */
+export type ServerRun = { readonly server: string; readonly fromMs: number; readonly toMs: number | undefined }
+
+/**
+ * Replaces a zero by null where a running server has no sample. A crash loses a server's latest samples, and one that is
+ * down reports none. The idle servers then sum up to zero, which would look like an outage.
+ */
+export function withGaps(
+  values: readonly (number | null)[],
+  responses: readonly EventHistoryResponse[],
+  range: StepRange,
+  runs: readonly ServerRun[],
+  maxPoints: number = MAX_POINTS,
+): (number | null)[] {
+  const sampled = new Map(responses.map((one) => [one.name, series([one], range, 'ranMs', maxPoints)]))
+  const pointMs = (range.toMs - range.fromMs) / values.length
+  return values.map((value, i) => {
+    const atMs = range.fromMs + i * pointMs
+    const lacksSample = ({ server, fromMs, toMs = Infinity }: ServerRun): boolean =>
+      fromMs <= atMs && atMs < toMs && (sampled.get(server)?.[i] ?? null) === null
+    return value === 0 && runs.some(lacksSample) ? null : value
+  })
+}
+
 /**
  * Returns a function that yields a latency quantile in milliseconds for each point, from the servers' merged histograms.
  * It interpolates linearly within a bucket, like Prometheus's `histogram_quantile`, and never exceeds the recorded
