@@ -19,7 +19,8 @@ export async function promoteDueJobs(
   nowMs: number,
 ): Promise<void> {
   const { later } = records
-  const ready = due.filter(({ atMs }) => atMs <= nowMs)
+  // An id can have a stale entry too, and a transaction cannot write a key twice. The next read drops the other entry.
+  const ready = [...new Map(due.filter(({ atMs }) => atMs <= nowMs).map((entry) => [entry.id, entry])).values()]
   const { results } = await commitUnconditionally(
     client,
     ready.map(({ id }) => later.op.get(id)),
@@ -47,10 +48,10 @@ function moveOne(
   const key = dueKey(atMs, id)
   if (delayed === undefined) return client.txn().if(later.when(id).missing()).do(due.op.delete(key)).nested()
   // Retry later if the job's id is taken: a 0.1.0 client cannot see delayed jobs, and may have pushed one with that id.
-  // Also if `replace` has changed the job since it was read.
+  // If `replace` has changed the job since it was read, the entry stays for the next read, and where `replace` expects it.
   const again = client
     .txn()
-    .if(due.when(key).exists())
+    .if(due.when(key).exists(), jobs.when(id).exists())
     .do(due.op.delete(key), due.op.put(dueKey(nowMs + ID_CONFLICT_RETRY_MS, id), ''))
   return client
     .txn()

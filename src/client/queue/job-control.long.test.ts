@@ -1,6 +1,6 @@
 /** Tests what an application controls about a job after its push: retries, its value, and its replacement. */
 import assert from 'node:assert/strict'
-import { text } from '../../platform/base/index.ts'
+import { text, type SkeinError } from '../../platform/base/index.ts'
 import type { JobQueue, WorkerEvent } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 import { inEveryDispatchMode, numbers, queueOf, workOff } from './workers.testkit.ts'
@@ -96,6 +96,58 @@ inEveryDispatchMode('replace debounces, and rejects an active job', async ({ cli
   await assert.rejects(queue.push('x', { replace: true }), /replace needs an id/)
   await assert.rejects(queue.pushMany(['x'], { each: () => ({ id: 'a', replace: true }) }), /only push/)
 })
+
+for (const [title, keepsTime] of [
+  ['a promotion does not undo a replacement with the same time', true],
+  ['a promotion does not undo a replacement with a later time', false],
+] as const)
+  clusterTest(
+    title,
+    async ({ clients, simulation }) => {
+      const [producer, worker] = [queueOf(clients[0]), queueOf(clients[1])]
+      const outcomes = new Set<boolean>()
+      const replace = async (at: Date): Promise<boolean> =>
+        producer
+          .push('new', { id: 'a', replace: true, ...(keepsTime ? { at } : { delayMs: HOUR_MS }) })
+          .then(Boolean, (error: unknown) => {
+            assert.equal((error as SkeinError).code, 'already-exists')
+            return false
+          })
+      // The replacement moves through the worker's reads and its write.
+      for (let offsetMs = -8; offsetMs <= 8; offsetMs += 0.5) {
+        const at = new Date(simulation.process('ann').world.clock.wallMs() + 100)
+        await producer.push('old', { id: 'a', at })
+        await simulation.sleep(200)
+        const [first, isReplaced] = await Promise.all([
+          simulation.sleep(Math.max(0, -offsetMs)).then(async () => worker.tryTake()),
+          simulation.sleep(Math.max(0, offsetMs)).then(async () => replace(at)),
+        ])
+        await simulation.sleep(1_500)
+        const job = first ?? (await worker.tryTake())
+        const expected = !isReplaced ? 'old' : keepsTime ? 'new' : undefined
+        assert.equal(job?.value, expected, `at ${offsetMs} ms`)
+        const { count } = await clients[0].range({ prefix: 'q/due/', countOnly: true })
+        assert.equal(count, job === undefined ? 1 : 0, `due entries at ${offsetMs} ms`)
+        outcomes.add(isReplaced)
+        await (job?.complete() ?? producer.cancel('a'))
+      }
+      assert.equal(outcomes.size, 2)
+    },
+    { beginsAsOlder: true },
+  )
+
+inEveryDispatchMode(
+  'a stale entry in the index of delayed jobs blocks no promotion',
+  async ({ clients, simulation }) => {
+    const queue = queueOf(clients[0])
+    await queue.push('x', { id: 'a', delayMs: 100 })
+    await clients[0].put('q/due/000000000000001-a', '')
+    await simulation.sleep(200)
+    await (await queue.take()).complete()
+    assert.equal(await queue.tryTake(), undefined)
+    assert.equal((await clients[0].range({ prefix: 'q/due/', countOnly: true })).count, 0)
+  },
+)
 
 clusterTest('a replaced job frees its slot, and joins the back of its group', async ({ clients: [client] }) => {
   const queue = queueOf(client)
@@ -227,23 +279,25 @@ inEveryDispatchMode('a requeued job with a new value stays before those of the s
   for (const value of ['new', '2', '3']) assert.equal((await queue.take()).value, value)
 })
 
-inEveryDispatchMode('an undo leaves a job with a new value to its worker, and reports no failure', async (scene) => {
-  const [client] = scene.clients
-  const queue = queueOf(client)
-  await queue.pushMany(['held at the target', 'waiting'])
-  await queue.push('delayed', { id: 'a', delayMs: HOUR_MS })
-  await queue.push('replaced', { id: 'b', delayMs: HOUR_MS })
-  const jobs = [await queue.take()]
-  const { newestRevision: revision } = await client.historyBounds()
-  await scene.simulation.sleep(10)
-  await queue.promote('a')
-  await queue.push('another job', { id: 'b', replace: true })
-  while (jobs.length < 4) jobs.push(await queue.take())
-  for (const job of jobs) await job.setValue('new')
-  const { failed } = await client.undo({ prefix: 'q/', revision })
-  assert.deepEqual(
-    failed.map(({ key }) => text(key)),
-    ['q/jobs/b'],
-  )
-  for (const job of jobs) await job.complete()
-})
+for (const batched of [false, true])
+  clusterTest(`an undo leaves a new value to its worker without a failure, batched: ${batched}`, async (scene) => {
+    const [client] = scene.clients
+    const queue = queueOf(client)
+    await queue.configure({ batched })
+    await queue.pushMany(['held at the target', 'waiting'])
+    await queue.push('delayed', { id: 'a', delayMs: HOUR_MS })
+    await queue.push('replaced', { id: 'b', delayMs: HOUR_MS })
+    const jobs = [await queue.take()]
+    const { newestRevision: revision } = await client.historyBounds()
+    await scene.simulation.sleep(10)
+    await queue.promote('a')
+    await queue.push('another job', { id: 'b', replace: true })
+    while (jobs.length < 4) jobs.push(await queue.take())
+    for (const job of jobs) await job.setValue('new')
+    const { failed } = await client.undo({ prefix: 'q/', revision })
+    assert.deepEqual(
+      failed.map(({ key }) => text(key)),
+      ['q/jobs/b'],
+    )
+    for (const job of jobs) await job.complete()
+  })
