@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EventHistoryResponse } from '../../protocol/wire/index.ts'
-import { latencyQuantiles, rate, series } from './time-series.ts'
+import { latencyQuantiles, rate, series, withGaps, type ServerRun } from './time-series.ts'
 
 const about = { nowMs: 50_000, mark: '', spaces: {}, events: [], stepMs: 5_000 } as const
 const ONE: EventHistoryResponse = {
@@ -27,6 +27,21 @@ test('counters are summed, maxima keep the maximum, and unrecorded steps stay nu
 
 test('a rate divides by each server’s recorded time in the step', () => {
   assert.deepEqual(rate([ONE, OTHER], RANGE, 'writes'), [null, 2, 8, null, 2, null])
+})
+
+test('a rate of zero is a gap where a running server has no sample', () => {
+  const ranMs = [5_000, 5_000, 5_000, 5_000, 5_000, 5_000]
+  const idle = { ...about, name: 'S1', from: 1, columns: { ranMs, writes: [0, 0, 0, 5, 0, 0] } }
+  // It crashed at 25 s, and lost its last two samples.
+  const crashed = { ...about, name: 'S2', from: 1, columns: { ranMs: ranMs.slice(0, 2), writes: [10, 0] } }
+  const runs: readonly ServerRun[] = [
+    { server: 'S1', fromMs: 0, toMs: undefined },
+    { server: 'S2', fromMs: 0, toMs: 25_000 },
+  ]
+  const drawn = (...responses: readonly EventHistoryResponse[]): readonly (number | null)[] =>
+    withGaps(rate(responses, RANGE, 'writes'), responses, RANGE, runs)
+  assert.deepEqual(drawn(idle, crashed), [2, 0, null, 1, 0, 0])
+  assert.deepEqual(drawn(idle), [null, null, null, 1, 0, 0])
 })
 
 test('steps of another length and those outside of the range are left out', () => {

@@ -229,6 +229,7 @@ clusterTest('bad input is refused by name, and writes nothing', async ({ clients
     [['a'.repeat(1_900), SECOND, 'x'], /key/],
     [['a', '0 25 * * *', 'x'], /has no hour/],
     [['a', { cron: '0 9 * * *', tz: 'UTC' } as never, 'x'], /"tz"/],
+    [['a', { ...SECOND, zone: 'Europe/Berlin' }, 'x'], /everyMs has no zone/],
     [['a', (() => 1) as never, 'x'], /a stored schedule is/],
     [['a', SECOND, 'x'.repeat(300_000)], /at most 262144 bytes/],
     [['a', SECOND, 'x', { attempts: 0 }], /at least one attempt/],
