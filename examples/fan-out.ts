@@ -11,7 +11,7 @@ import { gzip } from 'node:zlib'
 import { serve } from '@hono/node-server'
 import { Hono } from 'hono'
 import { streamSSE } from 'hono/streaming'
-import { codecs, Skein, type Job } from 'skein'
+import { codecs, Skein, SkeinError, type Job } from 'skein'
 
 type Upload = { readonly id: string; readonly partBytes: number; readonly parts: number }
 type Step = { readonly type: 'split' | 'merge' } | { readonly type: 'part'; readonly part: number }
@@ -22,7 +22,12 @@ const MAX_PARTS = 500
 const PAGE = `<input type="file"> <progress value="0"></progress> <a></a><script>
 const [input, bar, link] = document.querySelectorAll('input, progress, a')
 input.onchange = async () => {
-  const path = await (await fetch('/uploads', { method: 'POST', body: input.files[0] })).text()
+  const path = '/uploads/' + crypto.randomUUID()
+  const send = () => fetch(path, { method: 'PUT', body: input.files[0] }).catch(() => ({ status: 503 }))
+  let response = await send()
+  for (let retries = 0; response.status === 503 && retries < 5; retries++)
+    response = await new Promise((resolve) => setTimeout(resolve, 1000)).then(send)
+  if (!response.ok) return (link.textContent = 'HTTP ' + response.status)
   const events = new EventSource(path + '/events')
   events.onmessage = ({ data }) => {
     const { state, progress, error } = JSON.parse(data)
@@ -40,7 +45,16 @@ const clusterKey = readFileSync(CLUSTER_KEY_FILE)
 const server = await Skein.start({ name, listen, cluster, clusterKey, dataDirectory: `data/${name}` })
 await server.ready()
 const { client } = server
-await client.buckets.create('uploads', { timeoutMs: 60_000 })
+
+/** An election can outlast a call. A write may then have been applied or not, so it must be safe to repeat. */
+const isOutage = (error: unknown): boolean =>
+  error instanceof SkeinError && (error.retryable || ['outcome-unknown', 'timed-out'].includes(error.code))
+
+const createBucket = async (): Promise<void> =>
+  client.buckets
+    .create('uploads')
+    .catch((error) => (isOutage(error) ? server.ready().then(createBucket) : Promise.reject(error)))
+await createBucket()
 
 const files = client.bucket('uploads')
 const tasks = client.queue<Task>('tasks')
@@ -95,7 +109,9 @@ const worker = tasks.work(
 )
 
 /** The dead-letter queue is the record of a failure. A handler or `onEvent` could crash before it wrote one. */
-async function statusOf({ id, parts }: Upload): Promise<Status> {
+async function statusOf(id: string): Promise<Status> {
+  const parts = (await uploads.get(id))?.value.parts
+  if (parts === undefined) return { state: 'failed', progress: 0, error: 'there is no such upload' }
   if ((await phases.get(id))?.value === 'done') return { state: 'done', progress: 1 }
   const progress = (await countMarkers(id)) / parts
   for await (const { value, error } of tasks.dead.list())
@@ -106,32 +122,38 @@ async function statusOf({ id, parts }: Upload): Promise<Status> {
 const app = new Hono()
 app.get('/', (context) => context.html(PAGE))
 
-app.post('/uploads', async (context) => {
-  const id = crypto.randomUUID()
+app.onError((error, context) => {
+  console.error(error)
+  return context.text('the request failed', isOutage(error) ? 503 : 500)
+})
+
+// The browser chooses the id, so that it can repeat a request that failed or lost its response.
+app.put('/uploads/:id{[0-9a-f-]{36}}', async (context) => {
+  const id = context.req.param('id')
+  if ((await uploads.get(id)) !== undefined) return context.body(null, 202)
   const { sizeBytes } = await files.put(`${id}/input`, context.req.raw.body ?? '')
   if (sizeBytes === 0) return context.text('the upload is empty', 400)
   const partBytes = Math.ceil(sizeBytes / MAX_PARTS)
   const upload = { id, partBytes, parts: Math.ceil(sizeBytes / partBytes) }
   await client
     .txn()
+    .if(uploads.when(id).missing())
     .do(uploads.op.put(id, upload), tasks.op.push({ type: 'split', upload }))
     .commit()
-  return context.text(`/uploads/${id}`, 202)
+  return context.body(null, 202)
 })
 
-app.get('/uploads/:id/events', async (context) => {
-  const upload = await uploads.get(context.req.param('id'))
-  if (upload === undefined) return context.notFound()
-  // After a restart the browser reconnects by itself, and any instance can answer.
-  return streamSSE(context, async (stream) => {
+// The browser reconnects if the stream breaks, and any instance can answer. After an error status it would not.
+app.get('/uploads/:id/events', (context) =>
+  streamSSE(context, async (stream) => {
     while (!stream.aborted) {
-      const status = await statusOf(upload.value)
+      const status = await statusOf(context.req.param('id'))
       await stream.writeSSE({ data: JSON.stringify(status) })
       if (status.state !== 'running') return
       await stream.sleep(250)
     }
-  })
-})
+  }),
+)
 
 app.get('/uploads/:id/result.gz', async (context) => {
   const result = await files.get(`${context.req.param('id')}/result.gz`)

@@ -1,7 +1,7 @@
 /** Tests the fan-out example as three processes, through a rolling deploy and SIGKILL at the worst moments. */
 import assert from 'node:assert/strict'
 import { fork, type ChildProcess } from 'node:child_process'
-import { randomBytes } from 'node:crypto'
+import { randomBytes, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -17,6 +17,7 @@ import { retryRead, untilDrained } from './fleet.testkit.ts'
 const PROGRAM = fileURLToPath(new URL('fan-out-instance.js', import.meta.url))
 const INSTANCES = [0, 1, 2]
 const PART_BYTES = 100
+const PAGE_RETRIES = 5
 
 type Status = { readonly state: string; readonly progress: number; readonly error?: string }
 type Exit = { readonly instance: number; readonly status: number | string }
@@ -27,6 +28,7 @@ type Deployment = {
   readonly site: (instance: number) => string
   readonly start: (instance: number) => Promise<void>
   readonly stop: (instance: number) => Promise<Exit>
+  readonly signal: (instance: number, signal: NodeJS.Signals) => void
   readonly nextExit: () => Promise<Exit>
 }
 
@@ -70,24 +72,24 @@ async function deploy(t: TestContext): Promise<Deployment> {
       children[instance]?.kill('SIGTERM')
       return exits[instance] ?? assert.fail()
     },
+    signal: (instance, signal) => void children[instance]?.kill(signal),
     nextExit: async () => Promise.race(exits),
   }
 }
 
-/** Resolves with the upload's path. A kill may lose the response, and an election may fail the request. */
-async function upload({ site, client }: Deployment, body: Buffer): Promise<string> {
-  const idsNow = async (): Promise<readonly string[]> =>
-    (await retryRead(async () => client.scan({ prefix: 'uploads/' }).all())).map(
-      ({ key }) => `/${Buffer.from(key).toString()}`,
-    )
-  const before = await idsNow()
-  for (;;) {
-    const response = await fetch(`${site(0)}/uploads`, { method: 'POST', body }).catch(() => undefined)
-    if (response?.ok === true) return response.text()
-    const stored = (await idsNow()).find((path) => !before.includes(path))
-    if (stored !== undefined) return stored
-    assert.equal(response?.status, 500)
+/** Resolves with the status, which is 503 also if the instance is killed, as from a load balancer. */
+const put = async (url: string, body: Buffer): Promise<number> =>
+  (await fetch(url, { method: 'PUT', body }).catch(() => ({ status: 503 }))).status
+
+/** Uploads as the example's page does, through a load balancer. Resolves with the upload's path. */
+async function upload({ site }: Deployment, body: Buffer, path = `/uploads/${randomUUID()}`): Promise<string> {
+  let status = await put(site(0) + path, body)
+  for (let retries = 1; status === 503 && retries <= PAGE_RETRIES; retries++) {
+    await pause(1_000)
+    status = await put(site(retries % INSTANCES.length) + path, body)
   }
+  assert.equal(status, 202)
+  return path
 }
 
 /** Reads an upload's events until one is wanted, and reconnects as a browser does. */
@@ -133,6 +135,19 @@ test('the fan-out example survives crashes and a deploy', async (t) => {
     await untilDrained(tasks)
     assert.equal((await retryRead(async () => client.range({ prefix: 'markers/', countOnly: true }))).count, 500)
     assert.equal((await phaseOf(path))?.version, 2, 'one write has started the merge, and one has completed it')
+  })
+
+  await t.test('an upload that meets an outage is repeated, and processed once', async () => {
+    const [path, content] = [`/uploads/${randomUUID()}`, Buffer.from('abc')]
+    for (const instance of [1, 2]) app.signal(instance, 'SIGSTOP')
+    const status = await put(site(0) + path, content)
+    for (const instance of [1, 2]) app.signal(instance, 'SIGCONT')
+    assert.equal(status, 503)
+    await Promise.all([upload(app, content, path), upload(app, content, path)])
+    assert.deepEqual(await statusWhen(site(1) + path, hasEnded), { state: 'done', progress: 1 })
+    await upload(app, content, path)
+    await untilDrained(tasks)
+    assert.equal((await retryRead(async () => client.get(path.slice(1))))?.version, 1)
   })
 
   await t.test('a dead part fails its upload, although its worker is killed at once', async () => {
