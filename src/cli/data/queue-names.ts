@@ -44,6 +44,6 @@ export async function checkName(client: Client, name: string, output: Output, hi
   } finally {
     watch.close()
   }
-  const toList = `${commandLine('queue list')} has the names. Those of skein/bullmq begin with bull:`
+  const toList = `${commandLine('queue list')} has the names. A queue of skein/bullmq is named bull:NAME.`
   refuse('not-found', `there is no queue ${name}: ${nothing}`, hint ?? toList)
 }
