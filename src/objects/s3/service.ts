@@ -39,7 +39,7 @@ import { createObjectLocks } from './versioning/object-locks.ts'
 import { bufferExchange } from './buffered-exchange.ts'
 import { precheckWrite } from './write-unversioned.ts'
 import type { Store } from './store.ts'
-import { createFindSecret, type AcceptedKey } from './signing-keys.ts'
+import { createFindSecret, type FindSecret, type AcceptedKey } from './signing-keys.ts'
 
 /** Size limits by kind of request body. `text` is XML, such as a DeleteObjects list. */
 const MAX_BYTES = {
@@ -79,6 +79,33 @@ export type ObjectsContext = {
 
 type AcceptedRequest = { readonly request: S3Request; readonly proof: SignedBy }
 
+/** Verifies a request's signature, and finds its user. */
+function authenticate(
+  context: ObjectsContext,
+  findSecret: FindSecret,
+  request: HttpRequest,
+): Result<AcceptedRequest, S3Error> {
+  const { world, users } = context
+  const target = targetOf(request)
+  const signature = readSignature(request, target)
+  if (!signature.ok) return signature
+  const { keyId } = signature.value
+  const inTime = checkTime(signature.value, world.clock.wallMs())
+  if (!inTime.ok && context.clockReadings?.().some((nowMs) => checkTime(signature.value, nowMs).ok) !== true)
+    return inTime
+  const signed = findSecret(signature.value, (key) => checkSignature(request, target, signature.value, key))
+  // An access key id not in Skein's format suggests credentials for another service, so report an unknown key, not a
+  // bad signature.
+  if (!signed.ok) return isKeyId(keyId) ? signed : NO_KEY
+  const comparable = checkPayload(signature.value)
+  if (!comparable.ok) return comparable
+  const user = userOf(users, keyId)
+  if (!user.ok) return user
+  const untilMs = world.clock.monotonicMs() + OPERATION_TIMEOUT_MS
+  const req = parseRequest(request, target, context.hasTls, { accessKey: keyId, user: user.value, untilMs })
+  return req.ok ? ok({ request: req.value, proof: { signature: signature.value, secret: signed.value } }) : req
+}
+
 export function createObjectService(context: ObjectsContext): ObjectService {
   const { world, blobs, users, quota } = context
   const unrestricted = operationContextOf(context)
@@ -88,27 +115,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
   const storeOf = ({ accessKey, user }: S3Request): Store => authorizedStore(store, users, accessKey, user)
   const contextFor = (req: S3Request): OperationContext => ({ ...unrestricted, store: storeOf(req) })
   const findSecret = createFindSecret(context.secretOf, context.acceptedKey)
-
-  const accept = (request: HttpRequest): Result<AcceptedRequest, S3Error> => {
-    const target = targetOf(request)
-    const signature = readSignature(request, target)
-    if (!signature.ok) return signature
-    const { keyId } = signature.value
-    const inTime = checkTime(signature.value, world.clock.wallMs())
-    if (!inTime.ok && context.clockReadings?.().some((nowMs) => checkTime(signature.value, nowMs).ok) !== true)
-      return inTime
-    const signed = findSecret(signature.value, (key) => checkSignature(request, target, signature.value, key))
-    // An access key id not in Skein's format suggests credentials for another service, so report an unknown key, not a
-    // bad signature.
-    if (!signed.ok) return isKeyId(keyId) ? signed : NO_KEY
-    const comparable = checkPayload(signature.value)
-    if (!comparable.ok) return comparable
-    const user = userOf(users, keyId)
-    if (!user.ok) return user
-    const untilMs = world.clock.monotonicMs() + OPERATION_TIMEOUT_MS
-    const req = parseRequest(request, target, context.hasTls, { accessKey: keyId, user: user.value, untilMs })
-    return req.ok ? ok({ request: req.value, proof: { signature: signature.value, secret: signed.value } }) : req
-  }
+  const accept = (request: HttpRequest): Result<AcceptedRequest, S3Error> => authenticate(context, findSecret, request)
 
   const execute = (
     { request: req, proof }: AcceptedRequest,
