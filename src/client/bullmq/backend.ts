@@ -157,7 +157,7 @@ class Backend extends BackendReads implements IQueueBackend {
   async moveJobFromActiveToWait(id: string, token: string = ANY_TOKEN): Promise<number> {
     return this.call(async (bound) => {
       await requeueActive(this.#attempt(id, token))
-      return Math.max(0, await windowTtlMs(bound))
+      return Math.max(0, (await windowTtlMs(bound).catch(this.#report)) ?? 0)
     })
   }
 
@@ -186,13 +186,13 @@ class Backend extends BackendReads implements IQueueBackend {
   }
 
   async moveStalledJobsToWait(): Promise<string[]> {
+    const { stalled } = this.fetcher()
     try {
-      const stalled = await this.call(async (bound) => checkStalls(bound, this.setup.options))
-      return [...this.fetcher().stalled.splice(0), ...stalled]
+      await this.call(async (bound) => checkStalls(bound, this.setup.options, stalled))
     } catch (error) {
       if (this.closing === undefined) throw error
-      return []
     }
+    return stalled.splice(0)
   }
 
   async extendLock(id: string, token: string, duration: number): Promise<number> {

@@ -3,7 +3,7 @@
  * write to its header. Each chunk is then consumed in the transaction that adds its jobs. If the producer dies, a
  * worker's stall check completes a committed bulk, and deletes any other.
  */
-import { refuse, text, toHex } from '../../platform/base/index.ts'
+import { messageOf, refuse, text, toHex } from '../../platform/base/index.ts'
 import { addAll, checkAddition, parentError, type Addition } from './add.ts'
 import type { JobError } from './errors.ts'
 import { nameOfParent } from './flows.ts'
@@ -36,7 +36,13 @@ export async function addBulk({ session, queue }: BoundQueue, additions: readonl
   await checkParents(session, additions)
   const bulk = { session, queue, id: toHex(session.internals.world.random.bytes(8)) }
   await stage(bulk, chunks)
-  const results = await consume(bulk, chunks.length)
+  const results = await consume(bulk, chunks.length).catch((error: unknown) =>
+    refuse(
+      'outcome-unknown',
+      `this addBulk is committed, but was interrupted: ${messageOf(error)}`,
+      "Do not repeat it. A worker's stall check adds the remaining jobs.",
+    ),
+  )
   if (results.length < additions.length)
     refuse('outcome-unknown', 'the jobs were added, but their ids are unknown: a worker completed this slow addBulk')
   return idsOf(results)

@@ -21,6 +21,7 @@ import { storedOf, transact, type Transaction } from './transaction.ts'
 /** BullMQ's tuple: a job and its id, or else how long the limiter blocks and when the next delayed job is due. */
 export type Fetched = [job: JobJson | null, id: string | 0, limitedMs: number, dueOn: number]
 type Wanted = { readonly token: string; readonly workerName: string | undefined }
+type Outcome = Fetched | { readonly error: unknown }
 type Claimed = TakeResponse & { readonly revision: number }
 
 const MAX_TAKEN = 16
@@ -34,13 +35,13 @@ const CLOCK_POLL_MS = 50
 export class Fetcher {
   /** Whether the last `take` found the queue paused. */
   isPaused = false
-  /** The jobs that were found to have lost their worker, for the next stall check to report. */
+  /** The jobs that were found to have lost their worker, until a stall check reports them. */
   readonly stalled: string[] = []
   readonly #connection: Connection
   readonly #session: Session
   readonly #queue: QueueKeys
   readonly #options: BackendOptions
-  readonly #fetch: (wanted: Wanted) => Promise<Fetched>
+  readonly #fetch: (wanted: Wanted) => Promise<Outcome>
   #settings: Settings = {}
   #interruption = new AbortController()
   /** When the first delayed job that this worker knows of is due, by the application's clock. */
@@ -56,7 +57,9 @@ export class Fetcher {
   }
 
   async fetch(token: string, workerName: string | undefined): Promise<Fetched> {
-    return this.#fetch({ token, workerName })
+    const outcome = await this.#fetch({ token, workerName })
+    if ('error' in outcome) throw outcome.error
+    return outcome
   }
 
   async fetchOrBackOff(token: string, workerName: string | undefined): Promise<Fetched> {
@@ -118,16 +121,21 @@ export class Fetcher {
     if (queue === this.#queue.name) this.#dueOn = Math.min(this.#dueOn, dueOn)
   }
 
-  async #fetchAll(wanted: readonly Wanted[]): Promise<readonly Fetched[]> {
-    const session = this.#session
+  /** An error reaches only the callers without a job: a started job would otherwise stay locked until it stalls. */
+  async #fetchAll(wanted: readonly Wanted[]): Promise<readonly Outcome[]> {
     const fetched: Fetched[] = []
-    const finish = (limitedMs: number, dueOn: number): readonly Fetched[] =>
-      wanted.map((_, i) => fetched[i] ?? [null, 0, limitedMs, dueOn])
+    const rest = await this.#fill(fetched, wanted).catch((error: unknown) => ({ error }))
+    return wanted.map((_, i) => fetched[i] ?? rest)
+  }
+
+  /** Appends started jobs to `fetched`, and resolves with the response for the callers that get none. */
+  async #fill(fetched: Fetched[], wanted: readonly Wanted[]): Promise<Fetched> {
+    const session = this.#session
     await session.internals.time.synced()
     while (this.#connection.closing === undefined) {
       await this.#promoteByOwnClock()
       const allowed = rateOf(this.#settings, this.#options.limiter) && (await this.#allowance())
-      if (allowed?.jobs === 0) return finish(allowed.waitMs, 0)
+      if (allowed?.jobs === 0) return [null, 0, allowed.waitMs, 0]
       const claimed = await this.#take(Math.min(wanted.length - fetched.length, allowed?.jobs ?? Infinity))
       if (claimed.isPreparing) await session.pause(PREPARING_MS)
       else if (claimed.jobs.length > 0) fetched.push(...(await this.#start(claimed, wanted.slice(fetched.length))))
@@ -137,9 +145,9 @@ export class Fetcher {
       const dueOn = claimed.nextDueMs === 0 ? 0 : claimed.nextDueMs - session.skewMs()
       if (this.isPaused) this.#dueOn = await promoteDue({ session, queue: this.#queue })
       else if (session.skewMs() === 0) this.#dueOn = dueOn || Infinity
-      return finish(0, this.#dueOn === Infinity ? 0 : this.#dueOn)
+      return [null, 0, 0, this.#dueOn === Infinity ? 0 : this.#dueOn]
     }
-    return finish(0, 0)
+    return [null, 0, 0, 0]
   }
 
   /** Servers promote by the cluster's clock, and not in a paused queue. BullMQ promotes by the worker's clock. */

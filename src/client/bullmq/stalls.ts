@@ -36,8 +36,8 @@ export async function countStall(
   return { ...record, stalledCounter, ...(isSpent && { deferredFailure: tx.session.wording.stalledTooOften() }) }
 }
 
-/** Resolves with the ids of the stalled jobs. A job is spared until the second check after its claim. */
-export async function checkStalls(bound: BoundQueue, options: BackendOptions): Promise<string[]> {
+/** Appends the ids of stalled jobs to `stalled`. A job is spared until the second check after its claim. */
+export async function checkStalls(bound: BoundQueue, options: BackendOptions, stalled: string[]): Promise<void> {
   const { session, queue } = bound
   const lastCheck = await transact(session, async (tx) => {
     const key = queue.single('stall-check')
@@ -45,15 +45,14 @@ export async function checkStalls(bound: BoundQueue, options: BackendOptions): P
     tx.put(key, session.clusterMs() + (options.stalledInterval ?? 0) * SHARED_FRACTION)
     return tx.stored(key)?.modRevision ?? 0
   })
-  if (lastCheck === undefined) return []
+  if (lastCheck === undefined) return
   const prefix = queue.native('claims')
   const claims = await session.client.scan({ prefix, keysOnly: true }).all()
   const suspects = claims
     .filter(({ modRevision }) => modRevision < lastCheck)
     .map(({ key, modRevision: claim }) => ({ queue, id: unescapeName(text(key).slice(prefix.length)), claim }))
-  const stalled = await transactInChunks(session, suspects, async (tx, chunk) => {
+  await transactInChunks(session, suspects, async (tx, chunk) => {
     await prefetchJobs(tx, chunk)
-    const ids: string[] = []
     for (const { id, claim } of chunk) {
       const claimKey = queue.native('claims', id)
       // Loading fences, and the renewal of a healthy job's lock must not make the check conflict.
@@ -65,12 +64,11 @@ export async function checkStalls(bound: BoundQueue, options: BackendOptions): P
         continue
       }
       await makeWaiting(tx, { ...job, record: await countStall(tx, job, options) }, { isFront: true })
-      ids.push(id)
+      tx.afterCommit(() => stalled.push(id))
     }
-    return ids
+    return []
   })
   await recoverBulks(bound)
-  return stalled
 }
 
 function isLocked(tx: Transaction, value: string | undefined, claim: number): boolean {
