@@ -3,6 +3,7 @@
  * finish together share them. If the worker dies first, the next job's trim catches up, but the metrics miss the job.
  */
 import { createBatcher } from '../index.ts'
+import { skipIfFull } from './full-store.ts'
 import { countFinished } from './metrics.ts'
 import { Trimmer, type Retention } from './retention.ts'
 import type { BoundQueue } from './session.ts'
@@ -52,7 +53,9 @@ export class Aftermath {
     for (const state of ['completed', 'failed'] as const) {
       const timesMs = jobs.filter((job) => job.state === state).map(({ finishedOn }) => finishedOn)
       if (this.#maxDataPoints && timesMs.length > 0)
-        await countFinished(this.#bound, state, timesMs, this.#maxDataPoints)
+        await countFinished(this.#bound, state, timesMs, this.#maxDataPoints).catch(
+          skipIfFull(this.#bound.session, 'omits jobs from its metrics'),
+        )
     }
   }
 

@@ -2,9 +2,10 @@
 import { insertJob } from './add.ts'
 import { releaseDeduplication } from './deduplication.ts'
 import { childKey, hasChild, nameOfParent, reportCompletion, reportFailure } from './flows.ts'
+import { isStoreFull, skipIfFull } from './full-store.ts'
 import { changeJob, deleteJob, loadJob, lockOf, makeDelayed, makeFinished, makeParentWait } from './job-store.ts'
 import { makeWaiting, requireJob, type StoredJob } from './job-store.ts'
-import type { JobRecord } from './record.ts'
+import type { JobRecord, Lock } from './record.ts'
 import { detachFromParent } from './removal.ts'
 import type { BoundQueue } from './session.ts'
 import type { Transaction } from './transaction.ts'
@@ -22,6 +23,7 @@ export type Outcome =
 
 /** With this token, BullMQ skips the check of the lock. */
 export const ANY_TOKEN = '0'
+const FINISH_COMMAND = 'moveToFinished'
 
 function checkLock(tx: Transaction, job: StoredJob, token: string, command: string): void {
   const details = { command, jobId: job.id, state: 'active' }
@@ -36,8 +38,12 @@ async function endAttempt<T>(
   command: string,
   end: (tx: Transaction, job: StoredJob) => Promise<T>,
 ): Promise<T> {
-  const { queue, id, persists } = attempt
-  return changeJob(attempt, id, async (tx) => end(tx, await requireJob(tx, queue, id, command)), { persists })
+  const { session, queue, id, persists } = attempt
+  const endIn = async (tx: Transaction): Promise<T> => {
+    tx.afterCommit(() => session.unwrittenLocks.delete(queue.native('jobs', id)))
+    return end(tx, await requireJob(tx, queue, id, command))
+  }
+  return changeJob(attempt, id, endIn, { persists })
 }
 
 /** The job after an attempt that counts. */
@@ -50,30 +56,55 @@ function counted(job: StoredJob, { failedReason, stacktrace }: FailureFields = {
   return { ...job, record: { ...job.record, ...failure, attemptsMade } }
 }
 
-export async function finishJob(
-  attempt: Attempt,
+type Finish = { readonly finishedOn: number; readonly isKept: boolean }
+
+export async function finishJob(attempt: Attempt, outcome: Outcome, { finishedOn, isKept }: Finish): Promise<void> {
+  const { session, queue, id, token } = attempt
+  let lock: Lock | undefined
+  const commit = async (finish: Finish): Promise<void> =>
+    endAttempt(attempt, FINISH_COMMAND, async (tx, job) => {
+      lock = job.record.lock
+      await writeFinish(tx, job, token, outcome, finish)
+    })
+  if (outcome.state === 'failed') return commit({ finishedOn, isKept })
+  try {
+    await commit({ finishedOn, isKept }).catch(async (error: unknown) => {
+      if (!isKept) throw error
+      skipIfFull(session, 'keeps no completed jobs')(error)
+      await commit({ finishedOn, isKept: false })
+    })
+  } catch (error) {
+    // With a valid lock, BullMQ's worker would record this error as the job's failure, and `removeOnFail` delete the job.
+    if (isStoreFull(error) && lock !== undefined)
+      session.unwrittenLocks.set(queue.native('jobs', id), { ...lock, untilMs: 0 })
+    throw error
+  }
+}
+
+async function writeFinish(
+  tx: Transaction,
+  active: StoredJob,
+  token: string,
   outcome: Outcome,
-  { finishedOn, isKept }: { readonly finishedOn: number; readonly isKept: boolean },
+  { finishedOn, isKept }: Finish,
 ): Promise<void> {
-  const command = 'moveToFinished'
-  const { session, id: jobId, token } = attempt
+  const { wording } = tx.session
   const { state } = outcome
-  await endAttempt(attempt, command, async (tx, active) => {
-    // An earlier run has committed, and its response was lost.
-    if (tx.mayHaveCommitted && active.state === state && active.record.finishedOn === finishedOn) return
-    if (state === 'completed') {
-      if (await hasChild(tx, active, 'unprocessed')) throw session.wording.error('pendingChildren', { command, jobId })
-      if (await hasChild(tx, active, 'failed')) throw session.wording.error('failedChildren', { command, jobId })
-    }
-    checkLock(tx, active, token, command)
-    const job = finished(active, outcome)
-    if (isKept) makeFinished(tx, job, state, finishedOn)
-    else deleteJob(tx, job)
-    await addSuccessor(tx, job, finishedOn)
-    await (state === 'completed' ? reportCompletion(tx, job) : reportFailure(tx, job))
-    if (!isKept) await detachFromParent(tx, job, 'release')
-    emitFinished(tx, job, state)
-  })
+  // An earlier run has committed, and its response was lost.
+  if (tx.mayHaveCommitted && active.state === state && active.record.finishedOn === finishedOn) return
+  if (state === 'completed') {
+    const details = { command: FINISH_COMMAND, jobId: active.id }
+    if (await hasChild(tx, active, 'unprocessed')) throw wording.error('pendingChildren', details)
+    if (await hasChild(tx, active, 'failed')) throw wording.error('failedChildren', details)
+  }
+  checkLock(tx, active, token, FINISH_COMMAND)
+  const job = finished(active, outcome)
+  if (isKept) makeFinished(tx, job, state, finishedOn)
+  else deleteJob(tx, job)
+  await addSuccessor(tx, job, finishedOn)
+  await (state === 'completed' ? reportCompletion(tx, job) : reportFailure(tx, job))
+  if (!isKept) await detachFromParent(tx, job, 'release')
+  emitFinished(tx, job, state)
 }
 
 function finished(job: StoredJob, outcome: Outcome): StoredJob {

@@ -1,14 +1,15 @@
 /** The back end's calls when the cluster rejects some of their writes. `test/compatibility/bullmq/` has BullMQ's classes. */
 import assert from 'node:assert/strict'
-import type { JobJson, JobsOptions } from 'bullmq'
+import type { JobJson, JobsOptions, MinimalJob } from 'bullmq'
 import { refuse } from '../../platform/base/index.ts'
-import type { TxnRequest } from '../../protocol/etcd/index.ts'
+import { ALARM_TYPE, type TxnRequest } from '../../protocol/etcd/index.ts'
 import type { Client } from '../index.ts'
 import { clusterTest, type Scene } from '../simulated.testkit.ts'
 import type { BackendOptions } from './connection.ts'
 import { openBackend, type SkeinBackend } from './index.ts'
 
 const LOCK_MS = 1_000
+const FULL = { memberId: 1n, alarm: ALARM_TYPE.nospace }
 
 function open({ simulation }: Scene, client: Client, options: BackendOptions = {}): SkeinBackend {
   const { clock } = simulation.process('application').world
@@ -18,6 +19,8 @@ function open({ simulation }: Scene, client: Client, options: BackendOptions = {
 }
 
 const jobOf = (opts: JobsOptions = {}): JobJson => ({ name: 'job', data: '{}', opts, timestamp: 0 }) as JobJson
+
+const named = (id: string): MinimalJob => ({ id }) as MinimalJob
 
 /** A client whose transactions are rejected if `isRejected` says so. */
 function rejecting(client: Client, isRejected: (request: TxnRequest) => boolean): Client {
@@ -54,4 +57,63 @@ clusterTest('an addBulk that fails after its commit says so, and a stall check c
   const worker = open(scene, scene.clients[1])
   await worker.moveStalledJobsToWait()
   assert.deepEqual(await worker.getCounts(['waiting']), [501])
+})
+
+clusterTest('a queue drains in a full store', async (scene) => {
+  const [ann, bob] = scene.clients
+  const early = open(scene, ann)
+  for (const id of ['running', 'removed', 'kept']) await early.addJob(jobOf(), id)
+  await early.addJob(
+    { ...jobOf({ delay: 500 }), timestamp: scene.simulation.process('application').world.clock.wallMs() },
+    'delayed',
+  )
+  await start(early, 'early')
+  await ann.maintenance.raise(FULL)
+  const late = open(scene, bob)
+  assert.deepEqual([await start(late, 'removed'), await start(late, 'kept')], ['removed', 'kept'])
+  for (let round = 0; round < 4; round++) {
+    await scene.simulation.sleep(LOCK_MS / 2)
+    assert.equal(await early.extendLock('running', 'early', LOCK_MS), 1)
+    assert.deepEqual(await late.extendLocks(['removed', 'kept'], ['removed', 'kept'], LOCK_MS), [])
+    assert.deepEqual(await late.moveStalledJobsToWait(), [])
+  }
+  await late.updateProgress('kept', 50)
+  await late.addLog('kept', 'row')
+  await assert.rejects(late.moveToCompleted(named('kept'), 1, false, 'other', false), { code: -6 })
+  await early.moveToCompleted(named('running'), 1, true, 'early', false)
+  await late.moveToCompleted(named('removed'), 1, true, 'removed', false)
+  const { result } = await late.moveToCompleted(named('kept'), 1, 1_000, 'kept', true)
+  assert.equal(result?.[1], 'delayed')
+  await late.moveToFailed(named('delayed'), 'broken', true, 'kept', false)
+  assert.deepEqual(await late.getCounts(['waiting', 'active', 'delayed', 'completed', 'failed']), [0, 0, 0, 0, 0])
+  assert.ok(scene.warnings.some((warning) => warning.includes('keeps no completed jobs')))
+})
+
+clusterTest('a child that a full store cannot complete runs again, and does not fail', async (scene) => {
+  const [ann] = scene.clients
+  const backend = open(scene, ann)
+  await backend.addJob(jobOf(), 'parent')
+  await start(backend, 'parent')
+  for (const id of ['a', 'b']) await backend.addJob({ ...jobOf(), parent: { queueKey: 'bull:q', id: 'parent' } }, id)
+  await backend.moveToWaitingChildren('parent', 'parent')
+  await ann.maintenance.raise(FULL)
+  assert.equal(await start(backend, 'first'), 'a')
+  await assert.rejects(backend.moveToCompleted(named('a'), 1, true, 'first', false), { code: 'quota-exceeded' })
+  // As BullMQ's worker does after that error.
+  await assert.rejects(backend.moveToFailed(named('a'), 'full', true, 'first', false), { code: -2 })
+  await ann.maintenance.disarm()
+  await backend.moveStalledJobsToWait()
+  await scene.simulation.sleep(LOCK_MS)
+  assert.deepEqual(await backend.moveStalledJobsToWait(), ['a'])
+  assert.equal(await start(backend, 'second'), 'a')
+  await backend.moveToCompleted(named('a'), 1, true, 'second', false)
+  assert.deepEqual(await backend.getProcessedChildrenValues('parent'), { 'bull:q:a': '1' })
+})
+
+clusterTest('a full store does not lift a rate limit', async (scene) => {
+  const backend = open(scene, scene.clients[0], { limiter: { max: 1, duration: 60_000 } })
+  await backend.addJob(jobOf(), 'a')
+  await scene.clients[0].maintenance.raise(FULL)
+  await assert.rejects(start(backend, 'token'), { code: 'quota-exceeded' })
+  assert.equal(await backend.getState('a'), 'waiting')
 })

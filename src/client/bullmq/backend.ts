@@ -13,6 +13,7 @@ import { Connection, type BackendOptions, type BackendRole, type ConnectingHost 
 import { removeHolder } from './deduplication.ts'
 import { unsupported } from './errors.ts'
 import type { Fetched } from './fetcher.ts'
+import { skipIfFull } from './full-store.ts'
 import { changeJob, requireJob, updateJob } from './job-store.ts'
 import { QueueKeys } from './keys.ts'
 import { blockFor, removeWindow, windowTtlMs } from './limiter.ts'
@@ -223,11 +224,12 @@ class Backend extends BackendReads implements IQueueBackend {
         })
         tx.emit(bound.queue, { event: 'progress', jobId, data })
       }),
-    )
+    ).catch(skipIfFull(this.bound.session, 'drops the progress of jobs'))
   }
 
   async addLog(id: string, row: string, keepLogs?: number): Promise<number> {
-    return this.call(async (bound) => addLog(bound, id, row, keepLogs))
+    const adding = this.call(async (bound) => addLog(bound, id, row, keepLogs))
+    return (await adding.catch(skipIfFull(this.bound.session, 'drops the log rows of jobs'))) ?? 0
   }
 
   async clearLogs(id: string, keepLogs?: number): Promise<void> {

@@ -2,6 +2,7 @@
 import type { WorkerOptions } from 'bullmq'
 import { refuse, text, toHex } from '../../platform/base/index.ts'
 import type { Client, ClientOptions, Lease } from '../index.ts'
+import { isStoreFull, skipIfFull } from './full-store.ts'
 import type { QueueKeys } from './keys.ts'
 import { sessionOf, type BoundQueue, type Host, type Session } from './session.ts'
 
@@ -84,20 +85,20 @@ export class Connection {
     const key = this.#presence?.key ?? queue.own('clients', toHex(this.session.internals.world.random.bytes(8)))
     const isGranted = this.#lease !== undefined
     this.#presence = { key, name }
-    const lease = await this.lease()
+    const lease = await this.lease(queue)
     if (isGranted) await this.session.client.put(key, name, { lease })
   }
 
   /** The lease of this connection's claims. A lost one is replaced. */
-  async lease(): Promise<Lease> {
-    const granting = (this.#lease ??= this.#grant())
+  async lease(queue: QueueKeys): Promise<Lease> {
+    const granting = (this.#lease ??= this.#grant(queue))
     const lease = await granting.catch((error: unknown) => {
       this.#forget(granting)
       throw error
     })
     if (!lease.signal.aborted || this.closing !== undefined) return lease
     this.#forget(granting)
-    return this.lease()
+    return this.lease(queue)
   }
 
   async close(isForced: boolean): Promise<void> {
@@ -126,16 +127,31 @@ export class Connection {
     if (this.#lease === granting) this.#lease = undefined
   }
 
-  async #grant(): Promise<Lease> {
+  async #grant(queue: QueueKeys): Promise<Lease> {
     const { client } = this.session
-    const lease = await client.grantLease(this.#leaseSeconds)
+    const lease = await client.grantLease(this.#leaseSeconds).catch(async (error: unknown) => {
+      if (!isStoreFull(error)) throw error
+      return this.#grantByTake(queue)
+    })
     try {
-      if (this.#presence !== undefined) await client.put(this.#presence.key, this.#presence.name, { lease })
+      if (this.#presence !== undefined)
+        await client
+          .put(this.#presence.key, this.#presence.name, { lease })
+          .catch(skipIfFull(this.session, 'omits this client from getWorkers'))
     } catch (error) {
       lease.stopKeepAlive()
       throw error
     }
     return lease
+  }
+
+  /** A full store grants a lease only to a `take`. */
+  async #grantByTake(queue: QueueKeys): Promise<Lease> {
+    const { client, internals } = this.session
+    const lease = BigInt.asUintN(63, BigInt(`0x${toHex(internals.world.random.bytes(8))}`)) | 1n
+    const take = { queue: queue.nameBytes(), lease, mark: 'grant', most: 0, spare: 0, ttl: this.#leaseSeconds }
+    await client.txn({ compare: [], success: [{ type: 'take', take }], failure: [] })
+    return client.adoptLease(lease)
   }
 }
 

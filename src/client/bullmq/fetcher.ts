@@ -8,10 +8,11 @@ import type { TakenJob, TakeResponse } from '../../protocol/etcd/index.ts'
 import { jsonObjectIn } from '../../protocol/wire/index.ts'
 import { createBatcher, expected } from '../index.ts'
 import type { BackendOptions, Connection } from './connection.ts'
+import { isStoreFull } from './full-store.ts'
 import { keysOf, loadJob, prefetchJobs, rememberIfActive, updateJob, type StoredJob } from './job-store.ts'
 import { unescapeName, type QueueKeys } from './keys.ts'
 import { allowance, countStart, rateOf } from './limiter.ts'
-import { toJobJson } from './record.ts'
+import { toJobJson, type Lock } from './record.ts'
 import { promoteDue } from './requeue.ts'
 import type { Session, Snapshot, Stored } from './session.ts'
 import type { Settings } from './settings.ts'
@@ -174,7 +175,7 @@ export class Fetcher {
   /** Alone in its transaction, because only such a `take` builds the queue's index. */
   async #take(most: number): Promise<Claimed> {
     const { client, internals } = this.#session
-    const { id: lease } = await this.#connection.lease()
+    const { id: lease } = await this.#connection.lease(this.#queue)
     const mark = toHex(internals.world.random.bytes(6))
     const take = { queue: this.#queue.nameBytes(), lease, mark, most, spare: 0, ttl: 0 }
     const { responses, revision } = await client.txn({ compare: [], success: [{ type: 'take', take }], failure: [] })
@@ -197,8 +198,9 @@ export class Fetcher {
       }
     }
     const release = (tx: Transaction, { id }: StoredJob): void => tx.delete(queue.native('claims', id))
-    const startAll = async (tx: Transaction): Promise<readonly Fetched[]> => {
-      const started: Fetched[] = []
+    let started: StoredJob[] = []
+    const startAll = async (tx: Transaction): Promise<void> => {
+      started = []
       await forEachClaimed(tx, async (job) => {
         // After a lost response, the job may have been started already.
         const isStarted = job.record.lock?.claim === revision
@@ -206,18 +208,21 @@ export class Fetcher {
           if ((await allowance(tx, queue, rate.max)).jobs === 0) return release(tx, job)
           await countStart(tx, queue, rate)
         }
-        const { record } = isStarted ? job : await this.#lock(tx, job, wanted[started.length] as Wanted, revision)
-        started.push([toJobJson(job.id, 'active', record), job.id, 0, 0])
+        started.push(isStarted ? job : await this.#lock(tx, job, wanted[started.length] as Wanted, revision))
       })
-      return started
     }
     try {
-      return await transact(session, startAll, { known, persists: () => !this.#interruption.signal.aborted })
+      await transact(session, startAll, { known, persists: () => !this.#interruption.signal.aborted })
     } catch (error) {
-      // If this fails too, the stall check frees the jobs.
-      await transact(session, async (tx) => forEachClaimed(tx, (job) => release(tx, job))).catch(() => undefined)
-      throw error
+      // A start that the limiter has not counted could exceed the rate.
+      if (!isStoreFull(error) || rate !== undefined) {
+        // If this fails too, the stall check frees the jobs.
+        await transact(session, async (tx) => forEachClaimed(tx, (job) => release(tx, job))).catch(() => undefined)
+        throw error
+      }
+      for (const { id, record } of started) session.unwrittenLocks.set(queue.native('jobs', id), record.lock as Lock)
     }
+    return started.map(({ id, record }) => [toJobJson(id, 'active', record), id, 0, 0])
   }
 
   async #lock(tx: Transaction, claimed: StoredJob, { token, workerName }: Wanted, claim: number): Promise<StoredJob> {

@@ -4,7 +4,7 @@ import { PACKED_ACTION } from '../../protocol/etcd/index.ts'
 import { jsonObjectIn } from '../../protocol/wire/index.ts'
 import { utf8 } from '../../platform/base/index.ts'
 import type { QueueKeys } from './keys.ts'
-import { parseRecord, type JobRecord } from './record.ts'
+import { parseRecord, type JobRecord, type Lock } from './record.ts'
 import { Cache, type BoundQueue, type Session } from './session.ts'
 import { transact, transactInChunks, type Transaction, type TransactOptions } from './transaction.ts'
 
@@ -67,8 +67,11 @@ export async function loadJob(tx: Transaction, queue: QueueKeys, id: string): Pr
   const { priority, atMs } = metadataOf(tx, { queue, id })
   if (home === later && atMs !== IN_TRANSIT_MS) return job('delayed')
   if (home === ready) tx.fence(queue.native('claims', id))
-  if (home === ready && tx.peek(queue.native('claims', id)) !== undefined) return job('active')
-  return job(priority ? 'prioritized' : 'waiting')
+  if (home !== ready || tx.peek(queue.native('claims', id)) === undefined)
+    return job(priority ? 'prioritized' : 'waiting')
+  const lock = tx.session.unwrittenLocks.get(ready)
+  const isCurrent = lock !== undefined && lock.claim === tx.stored(queue.native('claims', id))?.modRevision
+  return isCurrent ? { ...job('active'), record: { ...record, lock } } : job('active')
 }
 
 export async function requireJob(tx: Transaction, queue: QueueKeys, id: string, command: string): Promise<StoredJob> {
@@ -78,7 +81,7 @@ export async function requireJob(tx: Transaction, queue: QueueKeys, id: string, 
 }
 
 /** The job's lock, unless it has expired or its claim is gone. */
-export function lockOf(tx: Transaction, { queue, id, record: { lock }, state }: Job): JobRecord['lock'] {
+export function lockOf(tx: Transaction, { queue, id, record: { lock }, state }: Job): Lock | undefined {
   const isClaimed = state === 'active' && lock?.claim === tx.stored(queue.native('claims', id))?.modRevision
   return isClaimed && lock !== undefined && lock.untilMs > tx.session.clusterMs() ? lock : undefined
 }

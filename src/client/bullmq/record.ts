@@ -3,6 +3,9 @@ import type { JobJson, JobProgress, JobState, JobsOptions, ParentKeys } from 'bu
 
 type Optional<Fields> = { readonly [Name in keyof Fields]?: Fields[Name] | undefined }
 
+/** BullMQ's lock, until a cluster time. It is void without the native claim of the revision `claim`. */
+export type Lock = { readonly token: string; readonly untilMs: number; readonly claim: number }
+
 export type JobRecord = {
   readonly name: string
   readonly data: unknown
@@ -30,8 +33,7 @@ export type JobRecord = {
   dueOn: number
   /** Since when a parent waits for its children. */
   waitingSince: number
-  /** BullMQ's lock, until a cluster time. It is void without the native claim of the revision `claim`. */
-  lock: { readonly token: string; readonly untilMs: number; readonly claim: number }
+  lock: Lock
   /** Whether there may be keys under `children/`. Most jobs are spared those reads. */
   hasChildren: true
 }>

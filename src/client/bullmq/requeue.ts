@@ -3,6 +3,7 @@ import type { RetryOptions } from 'bullmq'
 import { text } from '../../platform/base/index.ts'
 import { checkDelay, checkPriority } from './add.ts'
 import { reportRetry } from './flows.ts'
+import { skipIfFull } from './full-store.ts'
 import { changeEach, changeJob, IN_TRANSIT_MS, loadJob, makeDelayed, makeWaiting, requireJob } from './job-store.ts'
 import { rankDelayed, updateJob, type Place, type StoredJob } from './job-store.ts'
 import { readTimed, sortable } from './keys.ts'
@@ -49,7 +50,7 @@ export async function promoteDue(bound: BoundQueue): Promise<number> {
       if (isDue) await promote(tx, job, { priority: job.record.priority })
       return isDue
     },
-  )
+  ).catch(skipIfFull(session, 'leaves the promotion of delayed jobs to the servers'))
   return Math.min(...delayed.map(({ dueOn }) => dueOn).filter((dueOn) => dueOn > nowMs))
 }
 

@@ -1,8 +1,9 @@
 /** What the back ends on one client share: its clocks, the order of their calls, and their caches. */
-import { refuse } from '../../platform/base/index.ts'
+import { refuse, throttleWarnings, type Warn } from '../../platform/base/index.ts'
 import { internalsOf, type Client, type ClientInternals } from '../index.ts'
 import { Wording, type LoadBullmq } from './errors.ts'
 import type { QueueKeys } from './keys.ts'
+import type { Lock } from './record.ts'
 
 const SESSION: unique symbol = Symbol('bullmq')
 /** The application's clock counts as the cluster's while they differ by less. */
@@ -35,8 +36,11 @@ export class Session {
   readonly internals: ClientInternals
   readonly applicationMs: () => number
   readonly wording: Wording
+  readonly warn: Warn
   /** The last known keys of the jobs that this client has started, which saves a read before each write. */
   readonly activeJobs: Cache<Snapshot> = new Cache()
+  /** The locks that a full store has not accepted, by job key. They override those in the records. */
+  readonly unwrittenLocks: Cache<Lock> = new Cache()
   /** Called with a queue's name and the due time when this client has delayed a job. */
   readonly delayListeners: Set<(queue: string, dueOn: number) => void> = new Set()
   readonly #lastCalls = new Map<string, Promise<unknown>>()
@@ -49,6 +53,7 @@ export class Session {
     this.internals = internals
     this.applicationMs = applicationMs
     this.wording = new Wording(loadBullmq)
+    this.warn = throttleWarnings(internals.world.warn)
   }
 
   clusterMs(): number {

@@ -2,9 +2,10 @@
 import { text } from '../../platform/base/index.ts'
 import { recoverBulks } from './bulk.ts'
 import type { BackendOptions } from './connection.ts'
+import { isStoreFull, skipIfFull } from './full-store.ts'
 import { changeJob, loadJob, lockOf, makeWaiting, prefetchJobs, updateJob, type StoredJob } from './job-store.ts'
 import { unescapeName } from './keys.ts'
-import { parseRecord, type JobRecord } from './record.ts'
+import { parseRecord, type JobRecord, type Lock } from './record.ts'
 import type { BoundQueue } from './session.ts'
 import { transact, transactInChunks, type Transaction } from './transaction.ts'
 
@@ -13,13 +14,21 @@ const SHARED_FRACTION = 0.9
 
 /** Resolves with whether the token still held the lock. */
 export async function extendLock(bound: BoundQueue, id: string, token: string, durationMs: number): Promise<boolean> {
-  return changeJob(bound, id, async (tx) => {
-    const job = await loadJob(tx, bound.queue, id)
+  const { session, queue } = bound
+  const key = queue.native('jobs', id)
+  let extended: Lock | undefined
+  await changeJob(bound, id, async (tx) => {
+    const job = await loadJob(tx, queue, id)
     const lock = job && lockOf(tx, job)
-    if (job === undefined || lock === undefined || lock.token !== token) return false
-    updateJob(tx, job, { lock: { ...lock, untilMs: tx.session.clusterMs() + durationMs } })
-    return true
+    extended = lock?.token === token ? { ...lock, untilMs: session.clusterMs() + durationMs } : undefined
+    if (job === undefined || extended === undefined) return
+    updateJob(tx, job, { lock: extended })
+    tx.afterCommit(() => session.unwrittenLocks.delete(key))
+  }).catch((error: unknown) => {
+    if (!isStoreFull(error) || extended === undefined) throw error
+    session.unwrittenLocks.set(key, extended)
   })
+  return extended !== undefined
 }
 
 /** Returns the record after a stall. A job that has stalled too often is failed by the next worker. */
@@ -44,7 +53,7 @@ export async function checkStalls(bound: BoundQueue, options: BackendOptions, st
     if (((await tx.get<number>(key)) ?? 0) > session.clusterMs()) return undefined
     tx.put(key, session.clusterMs() + (options.stalledInterval ?? 0) * SHARED_FRACTION)
     return tx.stored(key)?.modRevision ?? 0
-  })
+  }).catch(skipIfFull(session, "frees a crashed worker's jobs only when its lease expires"))
   if (lastCheck === undefined) return
   const prefix = queue.native('claims')
   const claims = await session.client.scan({ prefix, keysOnly: true }).all()
@@ -63,6 +72,7 @@ export async function checkStalls(bound: BoundQueue, options: BackendOptions, st
         tx.delete(claimKey)
         continue
       }
+      if (lockOf(tx, job) !== undefined) continue
       await makeWaiting(tx, { ...job, record: await countStall(tx, job, options) }, { isFront: true })
       tx.afterCommit(() => stalled.push(id))
     }

@@ -246,8 +246,9 @@ export class Transaction {
     const events = this.#eventWrites()
     if (changes.length + events.length === 0) return !this.#hasAssumed
     const revision = await this.#send([...changes, ...events]).catch(async (error: unknown) => {
-      // A full store accepts only writes that shrink it, and it must be possible to remove jobs from one.
-      if (!hasCode(error, 'quota-exceeded') || events.length === 0) throw error
+      // A full store accepts deletions, and their events must not keep it full.
+      const hasPut = changes.some(({ type }) => type === 'put')
+      if (!hasCode(error, 'quota-exceeded') || hasPut || events.length === 0) throw error
       return changes.length === 0 ? 0 : this.#send(changes)
     })
     if (revision === undefined) return false

@@ -1,0 +1,17 @@
+/**
+ * A full store accepts only deletions and `take`, and a queue must drain there. So a worker keeps its locks in memory,
+ * where the claim's lease backs them, and a completed job is removed instead of kept. An attempt whose end needs a write
+ * leaves its job active, until a stall check finds room to requeue it.
+ */
+import type { Session } from './session.ts'
+import { hasCode } from './transaction.ts'
+
+export const isStoreFull = (error: unknown): boolean => hasCode(error, 'quota-exceeded')
+
+/** A `catch` handler for a write that the queue can do without. `loss` completes the warning. */
+export function skipIfFull(session: Session, loss: string): (error: unknown) => undefined {
+  return (error) => {
+    if (!isStoreFull(error)) throw error
+    session.warn('quota-exceeded', `the store is full, so BullMQ ${loss}`)
+  }
+}
