@@ -11,9 +11,10 @@ import { openBackend, type SkeinBackend } from './index.ts'
 const LOCK_MS = 1_000
 const FULL = { memberId: 1n, alarm: ALARM_TYPE.nospace }
 
-function open({ simulation }: Scene, client: Client, options: BackendOptions = {}): SkeinBackend {
-  const { clock } = simulation.process('application').world
-  const host = { applicationMs: () => Math.floor(clock.wallMs()), loadBullmq: () => undefined, connect: () => client }
+const nowOf = ({ cluster }: Scene): number => Math.floor(cluster.servers[0]?.process.world.clock.wallMs() ?? 0)
+
+function open(scene: Scene, client: Client, options: BackendOptions = {}): SkeinBackend {
+  const host = { applicationMs: () => nowOf(scene), loadBullmq: () => undefined, connect: () => client }
   const all = { connection: { client }, lockDuration: LOCK_MS, stalledInterval: LOCK_MS, ...options }
   return openBackend(host, 'q', all, { withBlockingConnection: true })
 }
@@ -63,10 +64,7 @@ clusterTest('a queue drains in a full store', async (scene) => {
   const [ann, bob] = scene.clients
   const early = open(scene, ann)
   for (const id of ['running', 'removed', 'kept']) await early.addJob(jobOf(), id)
-  await early.addJob(
-    { ...jobOf({ delay: 500 }), timestamp: scene.simulation.process('application').world.clock.wallMs() },
-    'delayed',
-  )
+  await early.addJob({ ...jobOf({ delay: 500 }), timestamp: nowOf(scene) }, 'delayed')
   await start(early, 'early')
   await ann.maintenance.raise(FULL)
   const late = open(scene, bob)
@@ -116,4 +114,21 @@ clusterTest('a full store does not lift a rate limit', async (scene) => {
   await scene.clients[0].maintenance.raise(FULL)
   await assert.rejects(start(backend, 'token'), { code: 'quota-exceeded' })
   assert.equal(await backend.getState('a'), 'waiting')
+})
+
+clusterTest('due jobs are promoted before a retry, and while the limiter blocks', async (scene) => {
+  const producer = open(scene, scene.clients[0])
+  const worker = open(scene, scene.clients[1], { limiter: { max: 2, duration: 60_000 } })
+  const addDue = async (id: string): Promise<void> => {
+    await producer.addJob({ ...jobOf({ delay: 100 }), timestamp: nowOf(scene) }, id)
+    await scene.simulation.sleep(200)
+  }
+  await producer.addJob(jobOf(), 'retried')
+  await start(worker, 'token')
+  await addDue('first')
+  await worker.retryJob('retried', false, 'token')
+  assert.equal(await start(worker, 'token'), 'first')
+  await addDue('second')
+  assert.equal(await start(worker, 'token'), 0)
+  assert.equal(await producer.getState('second'), 'waiting')
 })

@@ -28,7 +28,15 @@ import {
   removeOrphans,
   removePendingChildren,
 } from './removal.ts'
-import { changeDelay, changePriority, promoteJob, promoteMany, retryFinished, retryMany } from './requeue.ts'
+import {
+  changeDelay,
+  changePriority,
+  promoteDue,
+  promoteJob,
+  promoteMany,
+  retryFinished,
+  retryMany,
+} from './requeue.ts'
 import { retentionOf, type Retention } from './retention.ts'
 import { advanceScheduler, removeScheduler, upsertScheduler } from './schedulers.ts'
 import { changeMeta, setPaused } from './settings.ts'
@@ -163,7 +171,11 @@ class Backend extends BackendReads implements IQueueBackend {
   }
 
   async retryJob(id: string, lifo: boolean, token: string = ANY_TOKEN, opts: RetryJobOpts = {}): Promise<void> {
-    return this.call(async () => retryAtOnce(this.#attempt(id, token), lifo, opts.fieldsToUpdate ?? {}))
+    return this.call(async (bound) => {
+      // Delayed jobs that are due already come before the retry.
+      await promoteDue(bound).catch(this.#report)
+      await retryAtOnce(this.#attempt(id, token), lifo, opts.fieldsToUpdate ?? {})
+    })
   }
 
   async retryFinishedJob({ id = '' }: Named, state: 'failed' | 'completed', opts: RetryOptions = {}): Promise<void> {

@@ -136,7 +136,11 @@ export class Fetcher {
     while (this.#connection.closing === undefined) {
       await this.#promoteByOwnClock()
       const allowed = rateOf(this.#settings, this.#options.limiter) && (await this.#allowance())
-      if (allowed?.jobs === 0) return [null, 0, allowed.waitMs, 0]
+      if (allowed?.jobs === 0) {
+        // Servers promote only in a `take`.
+        await promoteDue({ session, queue: this.#queue })
+        return [null, 0, allowed.waitMs, 0]
+      }
       const claimed = await this.#take(Math.min(wanted.length - fetched.length, allowed?.jobs ?? Infinity))
       if (claimed.isPreparing) await session.pause(PREPARING_MS)
       else if (claimed.jobs.length > 0) fetched.push(...(await this.#start(claimed, wanted.slice(fetched.length))))
