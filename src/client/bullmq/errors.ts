@@ -1,6 +1,6 @@
 /**
- * The errors of BullMQ's contract. Applications match their messages, so the installed BullMQ words them. If it cannot
- * be loaded, they keep their codes and get Skein's wording.
+ * The errors of BullMQ's contract. Applications match their messages, so the installed BullMQ words them. That relies on
+ * its internals: if it cannot be loaded, or a version has changed them, the errors keep their codes and get Skein's wording.
  */
 import { refuse } from '../../platform/base/index.ts'
 
@@ -26,11 +26,9 @@ type Details = {
   readonly state?: string
 }
 type Exports = {
-  readonly RedisQueueBackend?: {
-    readonly prototype: { finishedErrors?(details: Details & { code: number }): JobError }
-  }
+  readonly RedisQueueBackend: { readonly prototype: { finishedErrors(details: Details & { code: number }): unknown } }
 }
-type Scripts = Readonly<Record<string, { readonly content?: string } | undefined>>
+type Scripts = Readonly<Record<string, { readonly content?: unknown } | undefined>>
 
 export type LoadBullmq = (path: '' | '/dist/cjs/scripts') => unknown
 
@@ -43,9 +41,12 @@ export class Wording {
 
   error(problem: keyof typeof PROBLEMS, details: Details): JobError {
     const [code, ownWords] = PROBLEMS[problem]
-    const backend = (this.#load('') as Exports | undefined)?.RedisQueueBackend?.prototype
-    const error = backend?.finishedErrors?.({ ...details, code })
-    if (error !== undefined) return error
+    try {
+      const error = (this.#load('') as Exports).RedisQueueBackend.prototype.finishedErrors({ ...details, code })
+      if (error instanceof Error && 'code' in error && error.code === code) return error as JobError
+    } catch {
+      // Skein's wording follows.
+    }
     // BullMQ's worker does not retry after an error with this name.
     const name = problem === 'failedChildren' ? 'UnrecoverableError' : 'Error'
     return Object.assign(new Error(`${details.command}: the job ${details.jobId ?? ''} ${ownWords}`), { code, name })
@@ -53,19 +54,20 @@ export class Wording {
 
   /** The `failedReason` of a job that has exceeded `maxStalledCount`. */
   stalledTooOften(): string {
-    const [, reason] = /"([^"\n]* stalled [^"\n]*)"/.exec(this.#script('moveStalledJobsToWait')) ?? []
+    const [, reason] = /= "([\w ]+ stalled [\w ]+)"$/m.exec(this.#script('moveStalledJobsToWait')) ?? []
     return reason ?? 'the job stalled more often than maxStalledCount allows'
   }
 
   /** The `failedReason` of a parent that fails with its child. */
   childFailed(childKey: string): string {
-    const [, before, after] = /"(child[^"\n]*)" \.\. \w+ \.\. "([^"\n]*)"/.exec(this.#script('moveToFinished')) ?? []
+    const [, before, after] = /= "(child[\w ]*)" \.\. \w+ \.\. "([\w ]*)"$/m.exec(this.#script('moveToFinished')) ?? []
     return before === undefined ? `its child ${childKey} has failed` : `${before}${childKey}${after}`
   }
 
-  /** BullMQ has the reasons above only as literals in its Redis scripts. */
+  /** BullMQ has the reasons above only as literals in its Redis scripts. Only a whole assignment counts. */
   #script(name: string): string {
-    return (this.#load('/dist/cjs/scripts') as Scripts | undefined)?.[name]?.content ?? ''
+    const content = (this.#load('/dist/cjs/scripts') as Scripts | undefined)?.[name]?.content
+    return typeof content === 'string' ? content : ''
   }
 }
 
