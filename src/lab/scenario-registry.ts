@@ -29,6 +29,7 @@ import { APPEND } from './scenarios/list-append.ts'
 import { APPLICATION } from './scenarios/application.ts'
 import { AVAILABLE } from './scenarios/crdt.ts'
 import { BACKUPS } from './scenarios/backups.ts'
+import { BULLMQ } from './scenarios/bullmq.ts'
 import { BURSTS } from './scenarios/bursts.ts'
 import { BANK } from './scenarios/bank.ts'
 import { RESOURCE_LEAKS } from './scenarios/resource-leaks.ts'
@@ -110,6 +111,7 @@ export const SCENARIOS: readonly Scenario[] = [
   MIXED,
   BURSTS,
   CROSS_SHARD,
+  scenarioFrom(BULLMQ),
 ].map(withDataServers)
 
 /** Returns the scenario of this current or former name, if there is one. Its `name` is the one given. */

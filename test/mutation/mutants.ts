@@ -35,6 +35,7 @@ import { REGRESSION_MUTANTS } from './mutants/regressions.ts'
 import { REPLICA_MUTANTS } from './mutants/replica.ts'
 import { RESTORE_MUTANTS } from './mutants/restore.ts'
 import { SAME_DATA_MUTANTS } from './mutants/same-data.ts'
+import { BULLMQ_MUTANTS } from './mutants/bullmq.ts'
 import { SCHEDULE_MUTANTS } from './mutants/schedules.ts'
 import { SITE_MUTANTS } from './mutants/sites.ts'
 import { BUCKET_CLIENT_MUTANTS } from './mutants/bucket-client.ts'
@@ -66,6 +67,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...JOB_CONTROL_MUTANTS,
   ...QUEUE_FLOW_MUTANTS,
   ...SCHEDULE_MUTANTS,
+  ...BULLMQ_MUTANTS,
   ...UNDO_MUTANTS,
   ...TRANSPORT_MUTANTS,
   ...CLIENT_MUTANTS,
