@@ -40,6 +40,8 @@ async function endAttempt<T>(
 ): Promise<T> {
   const { session, queue, id, persists } = attempt
   const endIn = async (tx: Transaction): Promise<T> => {
+    // BullMQ starts the handlers of one fetch a few microtasks apart, so each would get a log entry of its own.
+    if (tx.isFirst) await session.joinGroup()
     tx.afterCommit(() => session.unwrittenLocks.delete(queue.native('jobs', id)))
     return end(tx, await requireJob(tx, queue, id, command))
   }

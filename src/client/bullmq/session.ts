@@ -8,6 +8,7 @@ import type { Lock } from './record.ts'
 const SESSION: unique symbol = Symbol('bullmq')
 /** The application's clock counts as the cluster's while they differ by less. */
 const CLOCK_TOLERANCE_MS = 25
+const GROUP_MS = 1
 const MAX_CACHED = 10_000
 
 /** What the application's process supplies. */
@@ -45,6 +46,7 @@ export class Session {
   readonly delayListeners: Set<(queue: string, dueOn: number) => void> = new Set()
   readonly #lastCalls = new Map<string, Promise<unknown>>()
   readonly #parts = new Map<unknown, unknown>()
+  #group: Promise<unknown> | undefined
   #skewMs = 0
   #eventSlot = 0
 
@@ -91,6 +93,12 @@ export class Session {
   /** Resolves when the calls so far with this key have settled. */
   async settled(key: string): Promise<void> {
     await this.#lastCalls.get(key)
+  }
+
+  /** Group commit: the callers within a millisecond continue in the same tick, so that their writes are coalesced. */
+  async joinGroup(): Promise<void> {
+    if (this.#group === undefined && this.activeJobs.size === 0) return
+    await (this.#group ??= this.pause(GROUP_MS).then(() => (this.#group = undefined)))
   }
 
   /** Resolves after `ms`, or as soon as the signal aborts. */
