@@ -7,7 +7,7 @@ import type { JobError } from './errors.ts'
 import { addChild, childKey, nameOfParent, releaseIfUnblocked } from './flows.ts'
 import { nextIds } from './ids.ts'
 import { homesOf, loadJob, makeDelayed, makeParentWait, makeWaiting, updateJob } from './job-store.ts'
-import type { Job, StoredJob } from './job-store.ts'
+import type { Job, JobName, StoredJob } from './job-store.ts'
 import type { QueueKeys } from './keys.ts'
 import { jobKeyOf, parseRecord, type JobRecord } from './record.ts'
 import type { Session } from './session.ts'
@@ -113,7 +113,7 @@ async function addOne(tx: Transaction, given: Job, addition: Addition): Promise<
 }
 
 /** A parent that this transaction has added needs neither a read nor a fence. */
-async function loadParent(tx: Transaction, { queue, id }: Pick<Job, 'queue' | 'id'>): Promise<StoredJob | undefined> {
+async function loadParent(tx: Transaction, { queue, id }: JobName): Promise<StoredJob | undefined> {
   const key = queue.own('records', id)
   const added = tx.stored(key) === undefined ? tx.peek(key) : undefined
   return added === undefined

@@ -8,7 +8,7 @@ import { addAll, checkAddition, parentError, type Addition } from './add.ts'
 import type { JobError } from './errors.ts'
 import { nameOfParent } from './flows.ts'
 import { loadJob } from './job-store.ts'
-import { sortable, unescapeName } from './keys.ts'
+import { idAfter, sortable } from './keys.ts'
 import { jobKeyOf } from './record.ts'
 import type { BoundQueue, Session } from './session.ts'
 import { hasCode, transact, type Transaction } from './transaction.ts'
@@ -125,7 +125,7 @@ async function consume(bulk: Bulk, chunks: number): Promise<readonly (string | J
 export async function recoverBulks({ session, queue }: BoundQueue): Promise<void> {
   const prefix = queue.own('bulks')
   for (const { key } of await session.client.scan({ prefix, keysOnly: true }).all()) {
-    const bulk = { session, queue, id: unescapeName(text(key).slice(prefix.length)) }
+    const bulk = { session, queue, id: idAfter(prefix, key) }
     const committed = await transact(session, async (tx) => {
       const header = await tx.get<Header>(text(key))
       if (header === undefined || header.touchedMs + ABANDONED_MS > session.clusterMs()) return undefined

@@ -104,16 +104,13 @@ export class Connection {
   async close(isForced: boolean): Promise<void> {
     const { client } = this.session
     if (!isForced) await Promise.allSettled(this.#calls)
-    const leaving = this.#leave().catch(() => undefined)
+    const left = new AbortController()
+    const leaving = this.#leave()
+      .catch(() => undefined)
+      .then(() => left.abort())
     // A forced close must not wait for a cluster that is down.
-    await (isForced ? Promise.race([leaving, this.session.pause(1_000, this.#abortedAfter(leaving))]) : leaving)
+    await (isForced ? this.session.pause(1_000, left.signal) : leaving)
     if (this.#isOwn) client.close()
-  }
-
-  #abortedAfter(promise: Promise<unknown>): AbortSignal {
-    const controller = new AbortController()
-    void promise.then(() => controller.abort())
-    return controller.signal
   }
 
   /** The lease is left to expire: another process may still finish a job with its token. */

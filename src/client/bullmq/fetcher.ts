@@ -3,14 +3,14 @@
  * and the `active` event. A job that is claimed but not started has no lock, so the stall check frees it.
  */
 import type { JobJson } from 'bullmq'
-import { EMPTY, text, toHex } from '../../platform/base/index.ts'
+import { EMPTY, toHex } from '../../platform/base/index.ts'
 import type { TakenJob, TakeResponse } from '../../protocol/etcd/index.ts'
 import { jsonObjectIn } from '../../protocol/wire/index.ts'
 import { createBatcher, expected } from '../index.ts'
 import type { BackendOptions, Connection } from './connection.ts'
 import { isStoreFull } from './full-store.ts'
 import { keysOf, loadJob, prefetchJobs, rememberIfActive, updateJob, type StoredJob } from './job-store.ts'
-import { unescapeName, type QueueKeys } from './keys.ts'
+import { idAfter, type QueueKeys } from './keys.ts'
 import { allowance, countStart, rateOf } from './limiter.ts'
 import { toJobJson, type Lock } from './record.ts'
 import { promoteDue } from './requeue.ts'
@@ -192,7 +192,7 @@ export class Fetcher {
   async #start({ jobs, revision }: Claimed, wanted: readonly Wanted[]): Promise<readonly Fetched[]> {
     const [session, queue] = [this.#session, this.#queue]
     const known = new Map(jobs.flatMap((job) => [...snapshotOf(queue, job, revision)]))
-    const claims = jobs.map(({ job }) => ({ queue, id: idOf(queue, job?.key) }))
+    const claims = jobs.map(({ job }) => ({ queue, id: idAfter(queue.native('jobs'), job?.key ?? EMPTY) }))
     const rate = rateOf(this.#settings, this.#options.limiter)
     const forEachClaimed = async (tx: Transaction, visit: (job: StoredJob) => unknown): Promise<void> => {
       await prefetchJobs(tx, claims)
@@ -255,12 +255,9 @@ export class Fetcher {
   }
 }
 
-const idOf = (queue: QueueKeys, key: Uint8Array = EMPTY): string =>
-  unescapeName(text(key).slice(queue.native('jobs').length))
-
 /** The keys of a job that a `take` has just claimed. */
 function snapshotOf(queue: QueueKeys, { job, about }: TakenJob, revision: number): Snapshot {
-  const id = idOf(queue, job?.key)
+  const id = idAfter(queue.native('jobs'), job?.key ?? EMPTY)
   return new Map<string, Stored | undefined>([
     ...keysOf(queue, id).map((key) => [key, undefined] as const),
     [queue.native('jobs', id), job && storedOf(job)],

@@ -4,7 +4,7 @@
  */
 import type { ParentKeys } from 'bullmq'
 import { text } from '../../platform/base/index.ts'
-import { loadJob, makeDelayed, makeWaiting, updateJob, type Job, type StoredJob } from './job-store.ts'
+import { loadJob, makeDelayed, makeWaiting, updateJob, type Job, type JobName, type StoredJob } from './job-store.ts'
 import { escapeName, QueueKeys, unescapeName } from './keys.ts'
 import type { Session } from './session.ts'
 import type { Transaction } from './transaction.ts'
@@ -12,7 +12,6 @@ import type { Transaction } from './transaction.ts'
 export const CHILD_KINDS = ['unprocessed', 'processed', 'ignored', 'failed'] as const
 export type ChildKind = (typeof CHILD_KINDS)[number]
 
-export type JobName = Pick<Job, 'queue' | 'id'>
 /** `value` is the JSON of a processed child's result, or of an ignored one's error. */
 export type Child = JobName & { readonly kind: ChildKind; readonly key: string; readonly value: string }
 
@@ -72,7 +71,7 @@ export async function unblockedParent(tx: Transaction, name: JobName): Promise<S
   return parent?.state === 'waiting-children' ? parent : undefined
 }
 
-export async function releaseParent(tx: Transaction, parent: Job): Promise<void> {
+async function releaseParent(tx: Transaction, parent: Job): Promise<void> {
   const { delay, priority } = parent.record
   if (delay) return makeDelayed(tx, parent, delay, tx.session.applicationMs())
   await makeWaiting(tx, parent, { priority, isFront: !priority })

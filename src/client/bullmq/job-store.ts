@@ -16,6 +16,7 @@ export type Job = {
   readonly state: JobState | undefined
 }
 export type StoredJob = Job & { readonly state: JobState }
+export type JobName = Pick<Job, 'queue' | 'id'>
 
 /** A waiting job's place, by BullMQ's priority: none first, then from 1. */
 export type Place = { readonly priority?: number | undefined; readonly isFront?: boolean | undefined }
@@ -49,7 +50,7 @@ export const keysOf = (queue: QueueKeys, id: string): readonly string[] => [
 export const parseMetadata = (value: string | undefined): Metadata =>
   (value === undefined ? undefined : jsonObjectIn(utf8(value))) ?? {}
 
-const metadataOf = (tx: Transaction, { queue, id }: Pick<Job, 'queue' | 'id'>): Metadata =>
+const metadataOf = (tx: Transaction, { queue, id }: JobName): Metadata =>
   parseMetadata(tx.peek(queue.native('about', id)))
 
 /** Reads a job, and fences the transaction on its state and record, or on its absence. */
@@ -95,7 +96,7 @@ export function updateJob<Kind extends Job>(tx: Transaction, job: Kind, fields: 
 }
 
 /** Deletes the keys that make up the job's state. */
-export function unlinkJob(tx: Transaction, job: Job): void {
+function unlinkJob(tx: Transaction, job: Job): void {
   const { queue, id, state } = job
   if (state === undefined) return
   const [ready, later, dead, kept] = homesOf(queue, id)
@@ -244,22 +245,32 @@ export async function changeJob<T>(
   })
 }
 
-/** Calls `change` for each of the jobs that still exists, and resolves with the ids of those that it has changed. */
+/** Calls `visit` for each of the jobs that still exists, in few transactions, and resolves with its defined results. */
+export async function visitJobs<Result>(
+  session: Session,
+  names: readonly JobName[],
+  visit: (tx: Transaction, job: StoredJob) => Promise<Result | undefined> | Result | undefined,
+): Promise<Result[]> {
+  return transactInChunks(session, names, async (tx, chunk) => {
+    await prefetchJobs(tx, chunk)
+    const results: Result[] = []
+    for (const { queue, id } of chunk) {
+      const job = await loadJob(tx, queue, id)
+      const result = job && (await visit(tx, job))
+      if (result !== undefined) results.push(result)
+    }
+    return results
+  })
+}
+
+/** Resolves with the ids of the jobs that `change` has changed. */
 export async function changeEach(
   { session, queue }: BoundQueue,
   ids: readonly string[],
   change: (tx: Transaction, job: StoredJob) => Promise<boolean>,
 ): Promise<string[]> {
   const names = ids.map((id) => ({ queue, id }))
-  return transactInChunks(session, names, async (tx, chunk) => {
-    await prefetchJobs(tx, chunk)
-    const changed: string[] = []
-    for (const { id } of chunk) {
-      const job = await loadJob(tx, queue, id)
-      if (job !== undefined && (await change(tx, job))) changed.push(id)
-    }
-    return changed
-  })
+  return visitJobs(session, names, async (tx, job) => ((await change(tx, job)) ? job.id : undefined))
 }
 
 /** Reads a job, after this client's earlier changes to it. */
@@ -269,7 +280,7 @@ export async function readJob({ session, queue }: BoundQueue, id: string | numbe
 }
 
 /** Reads the jobs' keys in one round trip, for `loadJob`. */
-export async function prefetchJobs(tx: Transaction, jobs: readonly Pick<Job, 'queue' | 'id'>[]): Promise<void> {
+export async function prefetchJobs(tx: Transaction, jobs: readonly JobName[]): Promise<void> {
   await tx.read(jobs.flatMap(({ queue, id }) => keysOf(queue, id)))
 }
 

@@ -15,7 +15,7 @@
  *   metrics/STATE/…             finished jobs per minute
  *   last-id, limiter, meta, stall-check, uses-priorities
  */
-import { utf8 } from '../../platform/base/index.ts'
+import { text, utf8 } from '../../platform/base/index.ts'
 
 const NATIVE_SECTIONS = ['jobs', 'claims', 'later', 'due', 'about', 'dead', 'why'] as const
 const OWN_SECTIONS = [
@@ -38,6 +38,8 @@ const TIME_DIGITS = 15
 /** Without slashes, no name or id can reach into the keys of another queue or job. */
 export const escapeName = (name: string | number): string => String(name).replaceAll('%', '%25').replaceAll('/', '%2F')
 export const unescapeName = (name: string): string => name.replaceAll('%2F', '/').replaceAll('%25', '%')
+
+export const idAfter = (prefix: string, key: Uint8Array): string => unescapeName(text(key).slice(prefix.length))
 
 /** A number that sorts as text. */
 export const sortable = (number: number): string => String(Math.max(0, Math.ceil(number))).padStart(TIME_DIGITS, '0')

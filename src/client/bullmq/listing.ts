@@ -4,7 +4,7 @@ import { EMPTY, text, utf8 } from '../../platform/base/index.ts'
 import { JOB_LIST, PACKED_ACTION, type JobPage, type PackedRequest } from '../../protocol/etcd/index.ts'
 import { expected } from '../index.ts'
 import { IN_TRANSIT_MS, parseMetadata } from './job-store.ts'
-import { readTimed, sortable, unescapeName } from './keys.ts'
+import { idAfter, readTimed, sortable, unescapeName } from './keys.ts'
 import type { BoundQueue } from './session.ts'
 import { rangeOf, transact } from './transaction.ts'
 
@@ -60,7 +60,7 @@ async function* pagesOf(
     const prefix = queue.native('claims')
     const claims = await session.client.scan({ prefix, keysOnly: true }).all()
     const ordered = claims.toSorted((a, b) => a.createRevision - b.createRevision)
-    for (const { key } of ordered) yield [unescapeName(text(key).slice(prefix.length))]
+    for (const { key } of ordered) yield [idAfter(prefix, key)]
     return
   }
   const usesPriorities = (await session.client.get(queue.single('uses-priorities'))) !== undefined

@@ -2,16 +2,16 @@
 import type { JobState } from 'bullmq'
 import { refuse, text } from '../../platform/base/index.ts'
 import { releaseDeduplication } from './deduplication.ts'
-import { nameOfParent, readChildren, takeChild, unblockedParent, type JobName } from './flows.ts'
-import { changeEach, changeJob, deleteJob, homesOf, loadJob, lockOf, makeWaiting, prefetchJobs } from './job-store.ts'
-import { requireJob, updateJob, type Job, type StoredJob } from './job-store.ts'
-import { unescapeName } from './keys.ts'
+import { nameOfParent, readChildren, takeChild, unblockedParent } from './flows.ts'
+import { changeEach, changeJob, deleteJob, homesOf, loadJob, lockOf, makeWaiting } from './job-store.ts'
+import { requireJob, updateJob, visitJobs, type Job, type JobName, type StoredJob } from './job-store.ts'
+import { idAfter, unescapeName } from './keys.ts'
 import { listIds } from './listing.ts'
 import { parseRecord } from './record.ts'
 import { isScheduled } from './schedulers.ts'
 import type { BoundQueue } from './session.ts'
 import { readSettings } from './settings.ts'
-import { transact, transactInChunks, type Transaction } from './transaction.ts'
+import { transact, type Transaction } from './transaction.ts'
 
 /** A range deletion has a limit, so `obliterate` removes the jobs beyond this many one by one. */
 const MAX_DELETED_AT_ONCE = 50_000
@@ -33,7 +33,7 @@ export async function detachFromParent(tx: Transaction, job: Job, mode: 'release
   return true
 }
 
-export async function discard(tx: Transaction, job: Job, mode: 'release' | 'cascade'): Promise<void> {
+async function discard(tx: Transaction, job: Job, mode: 'release' | 'cascade'): Promise<void> {
   await detachFromParent(tx, job, mode)
   await releaseDeduplication(tx, job, 'removed')
   deleteJob(tx, job)
@@ -53,23 +53,11 @@ async function descendantsOf({ session }: BoundQueue, root: JobName, isSpared?: 
         if (!seen.has(key)) children.push(child)
         seen.add(key)
       }
-    const jobs = await loadAll(session, children, (tx, job) => isSpared?.(tx, job) !== true)
+    const jobs = await visitJobs(session, children, (tx, job) => (isSpared?.(tx, job) === true ? undefined : job))
     for (const { queue, id } of jobs) found.push({ queue, id })
     parents = jobs.filter(({ record }) => record.hasChildren)
   }
   return found.toReversed()
-}
-
-async function loadAll(
-  session: BoundQueue['session'],
-  names: readonly JobName[],
-  isChosen: Spared,
-): Promise<StoredJob[]> {
-  return transactInChunks(session, names, async (tx, chunk) => {
-    await prefetchJobs(tx, chunk)
-    const jobs = await Promise.all(chunk.map(async ({ queue, id }) => loadJob(tx, queue, id)))
-    return jobs.filter((job): job is StoredJob => job !== undefined && isChosen(tx, job))
-  })
 }
 
 const isLocked: Spared = (tx, job) => lockOf(tx, job) !== undefined
@@ -80,15 +68,10 @@ async function removeUnlocked(
   names: readonly JobName[],
   isDetached: (job: Job) => boolean,
 ): Promise<boolean> {
-  const spared = await transactInChunks(session, names, async (tx, chunk) => {
-    await prefetchJobs(tx, chunk)
-    const locked: string[] = []
-    for (const { queue, id } of chunk) {
-      const job = await loadJob(tx, queue, id)
-      if (job !== undefined && isLocked(tx, job)) locked.push(id)
-      else if (job !== undefined) await removeOne(tx, job, isDetached(job))
-    }
-    return locked
+  const spared = await visitJobs(session, names, async (tx, job) => {
+    if (isLocked(tx, job)) return job.id
+    await removeOne(tx, job, isDetached(job))
+    return undefined
   })
   return spared.length === 0
 }
@@ -119,7 +102,7 @@ export async function removeJob(bound: BoundQueue, id: string, withChildren: boo
   const isRemoved = await removeRoot(!withChildren)
   if (isRemoved !== undefined) return isRemoved
   const descendants = await descendantsOf(bound, { queue, id })
-  if ((await loadAll(session, descendants, isLocked)).length > 0) return false
+  if ((await visitJobs(session, descendants, (tx, job) => lockOf(tx, job))).length > 0) return false
   return (await removeUnlocked(bound, descendants, () => false)) && (await removeRoot(true)) === true
 }
 
@@ -205,7 +188,7 @@ export async function obliterate(bound: BoundQueue, isForced: boolean): Promise<
     for await (const { key, value } of session.client.scan({ prefix })) {
       const { parent } = parseRecord(text(value))
       const hasForeignParent = parent !== undefined && parent.queueKey !== queue.name
-      if (++scanned > MAX_DELETED_AT_ONCE || hasForeignParent) ids.push(unescapeName(text(key).slice(prefix.length)))
+      if (++scanned > MAX_DELETED_AT_ONCE || hasForeignParent) ids.push(idAfter(prefix, key))
     }
     await changeEach(bound, ids, async (tx, job) => discard(tx, job, 'cascade').then(() => true))
   }

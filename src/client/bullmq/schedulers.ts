@@ -6,7 +6,7 @@ import type { JobsOptions, RepeatableOptions } from 'bullmq'
 import { text } from '../../platform/base/index.ts'
 import { checkAddition, insertJob } from './add.ts'
 import { deleteJob, loadJob, type Job } from './job-store.ts'
-import { unescapeName, type QueueKeys } from './keys.ts'
+import { idAfter, type QueueKeys } from './keys.ts'
 import type { BoundQueue } from './session.ts'
 import { transact, type Transaction } from './transaction.ts'
 
@@ -159,9 +159,6 @@ export async function listSchedulers({ session, queue }: BoundQueue): Promise<re
   const prefix = queue.own('schedulers')
   const found = await session.client.scan({ prefix }).all()
   return found
-    .map(
-      ({ key, value }) =>
-        [unescapeName(text(key).slice(prefix.length)), (JSON.parse(text(value)) as Scheduler).nextMs] as const,
-    )
+    .map(({ key, value }) => [idAfter(prefix, key), (JSON.parse(text(value)) as Scheduler).nextMs] as const)
     .toSorted(([, a], [, b]) => a - b)
 }

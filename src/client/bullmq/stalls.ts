@@ -1,10 +1,9 @@
 /** Locks of active jobs, and the stall check, which requeues the jobs whose lock has expired. */
-import { text } from '../../platform/base/index.ts'
 import { recoverBulks } from './bulk.ts'
 import type { BackendOptions } from './connection.ts'
 import { isStoreFull, skipIfFull } from './full-store.ts'
 import { changeJob, loadJob, lockOf, makeWaiting, prefetchJobs, updateJob, type StoredJob } from './job-store.ts'
-import { unescapeName } from './keys.ts'
+import { idAfter } from './keys.ts'
 import { parseRecord, type JobRecord, type Lock } from './record.ts'
 import type { BoundQueue } from './session.ts'
 import { transact, transactInChunks, type Transaction } from './transaction.ts'
@@ -59,7 +58,7 @@ export async function checkStalls(bound: BoundQueue, options: BackendOptions, st
   const claims = await session.client.scan({ prefix, keysOnly: true }).all()
   const suspects = claims
     .filter(({ modRevision }) => modRevision < lastCheck)
-    .map(({ key, modRevision: claim }) => ({ queue, id: unescapeName(text(key).slice(prefix.length)), claim }))
+    .map(({ key, modRevision: claim }) => ({ queue, id: idAfter(prefix, key), claim }))
   await transactInChunks(session, suspects, async (tx, chunk) => {
     await prefetchJobs(tx, chunk)
     for (const { id, claim } of chunk) {

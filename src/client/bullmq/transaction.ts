@@ -59,7 +59,7 @@ const deletion = (key: Uint8Array, rangeEnd: Uint8Array): RequestOp => ({
   deleteRange: { key, rangeEnd, prevKv: false },
 })
 
-export function chunksOf<T>(items: readonly T[], size: number): readonly (readonly T[])[] {
+function chunksOf<T>(items: readonly T[], size: number): readonly (readonly T[])[] {
   return Array.from({ length: Math.ceil(items.length / size) }, (_, i) => items.slice(i * size, (i + 1) * size))
 }
 
