@@ -132,3 +132,13 @@ clusterTest('due jobs are promoted before a retry, and while the limiter blocks'
   assert.equal(await start(worker, 'token'), 0)
   assert.equal(await producer.getState('second'), 'waiting')
 })
+
+clusterTest('a replacement for a job that is not delayed changes nothing, and has no event', async (scene) => {
+  const [ann] = scene.clients
+  const backend = open(scene, ann)
+  const job = { ...jobOf({ deduplication: { id: 'once', replace: true } }), deduplicationId: 'once' }
+  await backend.addJob(job, 'first')
+  const { revision } = await ann.put('other', 'before')
+  assert.equal(await backend.addJob(job, 'second'), 'first')
+  assert.equal((await ann.put('other', 'after')).revision, revision + 1)
+})

@@ -54,9 +54,11 @@ export async function deduplicate(
     putHolder(tx, queue, id, { ...renewed, jobId: job.id })
     return undefined
   }
-  if (keepLastIfActive && current?.state === 'active')
-    putHolder(tx, queue, id, { jobId: holder.jobId, successor: { id: job.id, record } })
-  else if (renewed !== holder && !replace) putHolder(tx, queue, id, renewed)
+  const isSuccessor = keepLastIfActive === true && current?.state === 'active'
+  // As on Redis, a replacement that comes too late has no event.
+  if (replace && !isSuccessor) return holder.jobId
+  if (isSuccessor) putHolder(tx, queue, id, { jobId: holder.jobId, successor: { id: job.id, record } })
+  else if (renewed !== holder) putHolder(tx, queue, id, renewed)
   if (reschedule && current?.state === 'delayed') await makeDelayed(tx, current, record.delay ?? 0, record.timestamp)
   tx.emit(queue, { event: 'deduplicated', jobId: holder.jobId, deduplicationId: id, deduplicatedJobId: job.id })
   return holder.jobId
