@@ -142,3 +142,9 @@ clusterTest('a replacement for a job that is not delayed changes nothing, and ha
   assert.equal(await backend.addJob(job, 'second'), 'first')
   assert.equal((await ann.put('other', 'after')).revision, revision + 1)
 })
+
+clusterTest('metadata is read after the changes that were not awaited', async (scene) => {
+  const backend = open(scene, scene.clients[0])
+  const [, meta] = await Promise.all([backend.setQueueMeta({ version: '6' }), backend.getQueueMeta()])
+  assert.deepEqual(meta, { version: '6' })
+})

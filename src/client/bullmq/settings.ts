@@ -14,6 +14,7 @@ export type Settings = {
   readonly bullmq?: Partial<Rate>
 }
 type Fields = Readonly<Record<string, string>>
+type Change = Readonly<Record<string, string | number | undefined>>
 
 const RATE_FIELDS: readonly string[] = ['max', 'duration']
 
@@ -28,7 +29,13 @@ export async function setPaused({ session, queue }: BoundQueue, paused: boolean)
   })
 }
 
-export async function readMeta({ session, queue }: BoundQueue): Promise<Fields> {
+/** Reads after this client's earlier changes: a new `Queue` writes its metadata without an `await`. */
+export async function readMeta(bound: BoundQueue): Promise<Fields> {
+  await bound.session.settled(bound.queue.single('meta'))
+  return readFields(bound)
+}
+
+async function readFields({ session, queue }: BoundQueue): Promise<Fields> {
   return transact(session, async (tx) => {
     await tx.read([queue.settings(), queue.single('meta')])
     const { paused, flow, bullmq } = await readSettings(tx, queue)
@@ -44,10 +51,11 @@ export async function readMeta({ session, queue }: BoundQueue): Promise<Fields> 
 }
 
 /** Sets fields, or removes those that are undefined. Resolves with the number of added and removed fields. */
-export async function changeMeta(
-  bound: BoundQueue,
-  change: Readonly<Record<string, string | number | undefined>>,
-): Promise<number> {
+export async function changeMeta(bound: BoundQueue, change: Change): Promise<number> {
+  return bound.session.inOrder(bound.queue.single('meta'), async () => writeFields(bound, change))
+}
+
+async function writeFields(bound: BoundQueue, change: Change): Promise<number> {
   const { session, queue } = bound
   const { concurrency, paused, ...rest } = change
   const entries = Object.entries(rest)
@@ -55,7 +63,7 @@ export async function changeMeta(
   const others = entries
     .filter(([name]) => !RATE_FIELDS.includes(name))
     .map(([name, value]) => [name, value?.toString()])
-  const before = await readMeta(bound)
+  const before = await readFields(bound)
   const changed = Object.entries(change).filter(([name, value]) => before[name] !== value?.toString())
   if (changed.length === 0) return 0
   if ('concurrency' in change) {
