@@ -1,5 +1,5 @@
 /**
- * Runs BullMQ's own tests, unchanged, on one Skein server. `README.md` explains the failures.
+ * Runs BullMQ's own tests, unchanged, on one Skein server. Exits with 1 after a failure that `known-failures.ts` does not explain.
  *
  *   node dist/test/compatibility/bullmq/suite.js CLONE [FILTER...]
  *
@@ -13,11 +13,12 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { serverProcesses } from '../../support/processes.testkit.ts'
+import { reasonFor } from './known-failures.ts'
 
 type Report = {
   readonly testResults: readonly {
     readonly name: string
-    readonly assertionResults: readonly { readonly status: string }[]
+    readonly assertionResults: readonly { readonly status: string; readonly location?: { readonly line: number } }[]
   }[]
   readonly numPassedTests: number
   readonly numFailedTests: number
@@ -76,6 +77,7 @@ function configure(endpoints: readonly string[]): void {
     setupFiles: ['./skein.setup.ts'],
     testTimeout: 10_000,
     hookTimeout: 10_000,
+    includeTaskLocation: true,
     maxWorkers: 2,
   }
   writeFileSync(inSuite('skein.setup.ts'), setup)
@@ -96,6 +98,14 @@ try {
   await servers.close()
 }
 const report = JSON.parse(readFileSync(inSuite('result.json'), 'utf8')) as Report
-for (const { name, assertionResults: tests } of report.testResults)
+for (const { name, assertionResults: tests } of report.testResults) {
   console.log(basename(name), tests.filter(({ status }) => status === 'passed').length, 'of', tests.length)
+  // A file that fails to load has no tests.
+  if (tests.length === 0) process.exitCode = 1
+  for (const { location } of tests.filter(({ status }) => status === 'failed')) {
+    const reason = reasonFor(basename(name, '.test.ts'), location?.line ?? 0)
+    console.log(`  line ${location?.line}: ${reason ?? 'UNEXPLAINED'}`)
+    if (reason === undefined) process.exitCode = 1
+  }
+}
 console.log(report.numPassedTests, 'passed,', report.numFailedTests, 'failed')

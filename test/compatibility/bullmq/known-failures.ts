@@ -1,0 +1,53 @@
+/** Why tests of BullMQ 6.2.0 fail on Skein. A test is named by its file and first line. */
+
+type Cause = { readonly reason: string; readonly lines: Readonly<Record<string, readonly number[]>> }
+
+const CAUSES: readonly Cause[] = [
+  {
+    reason: 'It uses the Redis client behind the queue.',
+    lines: {
+      deduplication: [51, 1010],
+      getters: [281, 306, 762],
+      pause: [356, 373],
+      queue: [184, 214, 237, 260],
+      telemetry_interface: [387],
+      worker: [1201, 4816, 4862],
+    },
+  },
+  {
+    reason: 'Redis lets an upsert make the active job of a cron tick delayed as well. Skein rejects the upsert.',
+    lines: { job_scheduler: [418] },
+  },
+  {
+    reason: 'In a paused queue, Redis leaves a scheduler’s waiting job beside the new one. Skein replaces it.',
+    lines: { job_scheduler: [776] },
+  },
+  { reason: 'Skein refuses in its own words, and the test compares the message.', lines: { obliterate: [51] } },
+  {
+    reason: 'Servers promote no job in a paused queue, and an idle worker may notice only after its drainDelay.',
+    lines: { pause: [47] },
+  },
+  {
+    reason: 'Its deadline is too short for two idle cores: starting a job takes two fsynced writes, removing it a read and a write.',
+    lines: { delay: [288], job: [337], rate_limiter: [143, 1256] },
+  },
+  {
+    reason: 'It passes on an idle machine. On a busy one, a deadline or a sleep is too short.',
+    lines: {
+      concurrency: [307, 480],
+      deduplication: [600],
+      delay: [236, 359],
+      job: [375],
+      job_cancellation_advanced: [178, 623],
+      job_scheduler: [2029],
+      rate_limiter: [1206],
+      stalled_jobs: [57, 1144],
+      worker: [2586, 2708, 4130],
+    },
+  },
+]
+
+/** `file` is without `.test.ts`. */
+export function reasonFor(file: string, line: number): string | undefined {
+  return CAUSES.find(({ lines }) => lines[file]?.includes(line))?.reason
+}
