@@ -28,7 +28,8 @@ const CAUSES: readonly Cause[] = [
     lines: { pause: [47] },
   },
   {
-    reason: 'Its deadline is too short for two idle cores: starting a job takes two fsynced writes, removing it a read and a write.',
+    reason:
+      'Its deadline is too short for two idle cores: starting a job takes two fsynced writes, removing it a read and a write.',
     lines: { delay: [288], job: [337], rate_limiter: [143, 1256] },
   },
   {
