@@ -6,7 +6,8 @@ import { startRedis } from '../../../bench/redis.ts'
 import { createSkeinBackend } from '../../../src/bullmq.ts'
 import { skein } from '../../../src/cli/cli.testkit.ts'
 import { Skein, type Client } from '../../../src/index.ts'
-import { startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
+import { ALARM_TYPE } from '../../../src/protocol/etcd/index.ts'
+import { startCluster, until, type TestCluster } from '../../support/cluster.testkit.ts'
 import { missing } from '../etcd/etcd.testkit.ts'
 
 const HOUR_MS = 3_600_000
@@ -56,6 +57,19 @@ test('native changes are refused, and the flow still completes', async (context)
   await first.retry()
   await (await worker.getNextJob('token')).moveToCompleted('done', 'token', false)
   assert.equal(await parent.getState(), 'waiting')
+})
+
+test('a new worker drains a queue in a full store, past a job that fails', async (context) => {
+  const queue = closing(context, new Queue('full', { connection: { client } }))
+  await queue.addBulk(['fails', 'first', 'second'].map((name) => ({ name, data: {}, opts: { removeOnComplete: 10 } })))
+  await client.maintenance.raise({ memberId: 1n, alarm: ALARM_TYPE.nospace })
+  context.after(async () => client.maintenance.disarm())
+  const completed: string[] = []
+  const handle = async ({ name }: bullmq.Job): Promise<void> => assert.notEqual(name, 'fails')
+  const worker = closing(context, new Worker('full', handle, { connection: { endpoints: cluster.endpoints } }))
+  worker.on('completed', ({ name }) => completed.push(name)).on('error', () => undefined)
+  await until(() => completed.length === 2)
+  assert.deepEqual(await queue.getJobCounts('waiting', 'active', 'completed'), { waiting: 0, active: 1, completed: 0 })
 })
 
 test('a native queue may have a colon in its name', async () => {
