@@ -148,3 +148,13 @@ clusterTest('metadata is read after the changes that were not awaited', async (s
   const [, meta] = await Promise.all([backend.setQueueMeta({ version: '6' }), backend.getQueueMeta()])
   assert.deepEqual(meta, { version: '6' })
 })
+
+clusterTest('a stall check from the future does not suspend the others', async (scene) => {
+  const [ann] = scene.clients
+  const backend = open(scene, ann)
+  await backend.addJob(jobOf(), 'a')
+  await start(backend, 'token')
+  await ann.put('bull:q/bullmq/stall-check', JSON.stringify({ atMs: nowOf(scene) + 3_600_000, validMs: LOCK_MS }))
+  await scene.simulation.sleep(2 * LOCK_MS)
+  assert.deepEqual(await backend.moveStalledJobsToWait(), ['a'])
+})

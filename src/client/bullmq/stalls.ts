@@ -49,8 +49,10 @@ export async function checkStalls(bound: BoundQueue, options: BackendOptions, st
   const { session, queue } = bound
   const lastCheck = await transact(session, async (tx) => {
     const key = queue.single('stall-check')
-    if (((await tx.get<number>(key)) ?? 0) > session.clusterMs()) return undefined
-    tx.put(key, session.clusterMs() + (options.stalledInterval ?? 0) * SHARED_FRACTION)
+    const last = await tx.get<{ readonly atMs: number; readonly validMs: number }>(key)
+    // A check by a clock that was far ahead must not suspend all others.
+    if (last !== undefined && Math.abs(session.clusterMs() - last.atMs) < last.validMs) return undefined
+    tx.put(key, { atMs: session.clusterMs(), validMs: (options.stalledInterval ?? 0) * SHARED_FRACTION })
     return tx.stored(key)?.modRevision ?? 0
   }).catch(skipIfFull(session, "frees a crashed worker's jobs only when its lease expires"))
   if (lastCheck === undefined) return
