@@ -22,7 +22,7 @@ import { storedOf, transact, type Transaction } from './transaction.ts'
 /** BullMQ's tuple: a job and its id, or else how long the limiter blocks and when the next delayed job is due. */
 export type Fetched = [job: JobJson | null, id: string | 0, limitedMs: number, dueOn: number]
 type Wanted = { readonly token: string; readonly workerName: string | undefined }
-type Outcome = Fetched | { readonly error: unknown }
+type FetchResult = Fetched | { readonly error: unknown }
 type Claimed = TakeResponse & { readonly revision: number }
 
 const MAX_TAKEN = 16
@@ -42,7 +42,7 @@ export class Fetcher {
   readonly #session: Session
   readonly #queue: QueueKeys
   readonly #options: BackendOptions
-  readonly #fetch: (wanted: Wanted) => Promise<Outcome>
+  readonly #fetch: (wanted: Wanted) => Promise<FetchResult>
   #settings: Settings = {}
   #interruption = new AbortController()
   /** When the first delayed job that this worker knows of is due, by the application's clock. */
@@ -123,7 +123,7 @@ export class Fetcher {
   }
 
   /** An error reaches only the callers without a job: a started job would otherwise stay locked until it stalls. */
-  async #fetchAll(wanted: readonly Wanted[]): Promise<readonly Outcome[]> {
+  async #fetchAll(wanted: readonly Wanted[]): Promise<readonly FetchResult[]> {
     const fetched: Fetched[] = []
     const rest = await this.#fill(fetched, wanted).catch((error: unknown) => ({ error }))
     return wanted.map((_, i) => fetched[i] ?? rest)
