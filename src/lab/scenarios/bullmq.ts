@@ -2,15 +2,17 @@
  * Jobs and flows through the BullMQ back end. BullMQ's own classes use real timers, so the clients make their calls:
  * they add, start, extend and finish jobs, abandon some, and check for stalls.
  */
-import type { JobJson, JobsOptions, MinimalJob } from 'bullmq'
 import { SkeinError } from '../../platform/base/index.ts'
 import { openBackend, type SkeinBackend } from '../../client/bullmq/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { Stage } from '../run-case.ts'
 import type { OperationContext, ScenarioTemplate } from './scenario-template.ts'
 
-type Attempt = { readonly id: string; readonly token: string }
-type Worker = { readonly backend: SkeinBackend; readonly attempts: Attempt[] }
+type JobJson = Parameters<SkeinBackend['addJob']>[0]
+type JobsOptions = JobJson['opts']
+type MinimalJob = Parameters<SkeinBackend['moveToCompleted']>[0]
+type HeldJob = { readonly id: string; readonly token: string }
+type Worker = { readonly backend: SkeinBackend; readonly attempts: HeldJob[] }
 type State = {
   readonly stage: Stage
   readonly workers: Map<Client, Worker>
@@ -93,7 +95,7 @@ async function isAccepted(call: Promise<unknown>): Promise<boolean> {
 
 /** At once, so that siblings race to release their parent. */
 async function completeAll({ backend, attempts }: Worker, state: State): Promise<void> {
-  const complete = async ({ id, token }: Attempt): Promise<void> => {
+  const complete = async ({ id, token }: HeldJob): Promise<void> => {
     if (!(await isAccepted(backend.moveToCompleted({ id } as MinimalJob, token, false, token, false))))
       return void state.counts.staleCompletions++
     const earlier = state.completedBy.get(id)
@@ -124,7 +126,7 @@ async function act({ client, id, fraction, integer, sleep, wallMs }: OperationCo
   else if (attempts.length === 0) await start(worker, state, id)
   else if (draw < 0.7) await completeAll(worker, state)
   else {
-    const attempt = attempts[0] as Attempt
+    const attempt = attempts[0] as HeldJob
     if (draw < 0.85) return void (await backend.extendLock(attempt.id, attempt.token, lockMsOf(state)))
     attempts.shift()
     // Otherwise the job is abandoned, as in a crash.
@@ -140,7 +142,8 @@ async function drain(worker: Worker, state: State, sleep: (ms: number) => Promis
     if ((await worker.backend.getCounts([...UNFINISHED])).every((count) => count === 0)) return
     await checkStalls(worker, state)
     await sleep(SETTLE_POLL_MS)
-    polls++
+    // A job that was delayed while the clocks were ahead may not be due for hours.
+    if (++polls === SETTLE_POLLS / 2) await worker.backend.promoteJobs(1_000)
   }
 }
 
