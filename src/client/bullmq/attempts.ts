@@ -8,7 +8,7 @@ import { makeWaiting, requireJob, type StoredJob } from './job-store.ts'
 import type { JobRecord, Lock } from './record.ts'
 import { detachFromParent } from './removal.ts'
 import type { BoundQueue } from './session.ts'
-import type { Transaction } from './transaction.ts'
+import { hasCode, type Transaction } from './transaction.ts'
 
 export type Attempt = BoundQueue & {
   readonly id: string
@@ -24,6 +24,9 @@ export type Outcome =
 /** With this token, BullMQ skips the check of the lock. */
 export const ANY_TOKEN = '0'
 const FINISH_COMMAND = 'moveToFinished'
+/** A failure must fit into a request beside the largest job, or the job could not fail. */
+const MAX_ERROR_LENGTH = 16_384
+const MAX_TRACES_LENGTH = 65_536
 
 function checkLock(tx: Transaction, job: StoredJob, token: string, command: string): void {
   const details = { command, jobId: job.id, state: 'active' }
@@ -48,12 +51,29 @@ async function endAttempt<T>(
   return changeJob(attempt, id, endIn, { persists })
 }
 
+const truncated = (error: string): string =>
+  error.length > MAX_ERROR_LENGTH ? `${error.slice(0, MAX_ERROR_LENGTH)}…` : error
+
+/** BullMQ passes the stack traces of all attempts as a JSON list, oldest first. */
+function newestTraces(json: string): string {
+  if (json.length <= MAX_TRACES_LENGTH) return json
+  const kept: string[] = []
+  let length = 0
+  for (const trace of (JSON.parse(json) as readonly unknown[]).toReversed()) {
+    const short = truncated(String(trace))
+    length += short.length
+    if (length > MAX_TRACES_LENGTH) break
+    kept.unshift(short)
+  }
+  return JSON.stringify(kept)
+}
+
 /** The job after an attempt that counts. */
 function counted(job: StoredJob, { failedReason, stacktrace }: FailureFields = {}): StoredJob {
   const attemptsMade = (job.record.attemptsMade ?? 0) + 1
   const failure = {
-    ...(failedReason !== undefined && { failedReason }),
-    ...(stacktrace !== undefined && { stacktrace }),
+    ...(failedReason !== undefined && { failedReason: truncated(failedReason) }),
+    ...(stacktrace !== undefined && { stacktrace: newestTraces(stacktrace) }),
   }
   return { ...job, record: { ...job.record, ...failure, attemptsMade } }
 }
@@ -79,7 +99,10 @@ export async function finishJob(attempt: Attempt, outcome: Outcome, { finishedOn
     // With a valid lock, BullMQ's worker would record this error as the job's failure, and `removeOnFail` delete the job.
     if (isStoreFull(error) && lock !== undefined)
       session.unwrittenLocks.set(queue.native('jobs', id), { ...lock, untilMs: 0 })
-    throw error
+    if (!hasCode(error, 'request-too-large')) throw error
+    // BullMQ's worker does not retry after an error with this name. Another attempt would repeat the job's effects.
+    const message = `the job ${id} has run, but its result is too large to store: return a key of a bucket instead`
+    throw Object.assign(new Error(message, { cause: error }), { name: 'UnrecoverableError' })
   }
 }
 
@@ -176,6 +199,8 @@ export async function awaitChildren(
   const command = 'moveToWaitingChildren'
   const { session, queue, id: jobId } = attempt
   return endAttempt(attempt, command, async (tx, job) => {
+    // An earlier run has committed, its response was lost, and the children may have released the job since.
+    if (tx.mayHaveCommitted && attempt.token !== ANY_TOKEN && job.record.lock?.token !== attempt.token) return true
     if (await hasChild(tx, job, 'failed')) throw session.wording.error('failedChildren', { command, jobId })
     const key = child && childKey(job, 'unprocessed', nameOfParent({ queueKey: child.queue, id: child.id }))
     const isPending = key === undefined ? await hasChild(tx, job, 'unprocessed') : (await tx.get(key)) !== undefined

@@ -158,3 +158,86 @@ clusterTest('a stall check from the future does not suspend the others', async (
   await scene.simulation.sleep(2 * LOCK_MS)
   assert.deepEqual(await backend.moveStalledJobsToWait(), ['a'])
 })
+
+clusterTest('an addBulk with custom ids completes beside a busy producer', async (scene) => {
+  const [bulk, busy] = [open(scene, scene.clients[0]), open(scene, scene.clients[1])]
+  const state = { isAdding: true, added: 0 }
+  const produce = async (): Promise<void> => {
+    while (state.isAdding) await busy.addJob(jobOf(), `job-5-other-${state.added++}`)
+  }
+  const producing = Promise.all([produce(), produce(), produce()])
+  const entries = Array.from({ length: 100 }, (_, i) => ({ job: jobOf(), jobId: `job-${i}` }))
+  const ids = await bulk.addJobs(entries).finally(() => (state.isAdding = false))
+  await producing
+  assert.deepEqual(
+    ids,
+    entries.map(({ jobId }) => jobId),
+  )
+  assert.deepEqual(await bulk.getCounts(['waiting']), [100 + state.added])
+})
+
+clusterTest('a result that is too large fails the job for good, and a large error is truncated', async (scene) => {
+  const backend = open(scene, scene.clients[0])
+  const large = 'x'.repeat(800_000)
+  await backend.addJob(jobOf({ attempts: 3 }), 'a')
+  await start(backend, 'token')
+  const tooLarge = { name: 'UnrecoverableError', message: /its result is too large/ }
+  await assert.rejects(backend.moveToCompleted(named('a'), large, false, 'token', false), tooLarge)
+  const stacktrace = JSON.stringify([...Array(9).fill(large), `newest ${large}`])
+  await backend.moveToFailed(named('a'), large, false, 'token', false, { stacktrace })
+  const job = await backend.getJobData('a')
+  assert.match(job?.failedReason ?? '', /^x{16384}…$/)
+  assert.match(JSON.parse(job?.stacktrace ?? '').at(-1), /^newest x+…$/)
+})
+
+async function addFamily(backend: SkeinBackend, children: number): Promise<void> {
+  await backend.addJob(jobOf(), 'parent')
+  await start(backend, 'parent')
+  const job = { ...jobOf(), parent: { queueKey: 'bull:q', id: 'parent' } }
+  await backend.addJobs(Array.from({ length: children }, (_, i) => ({ job, jobId: `child-${100 + i}` })))
+}
+
+clusterTest('pages of pending children skip none while others finish', async (scene) => {
+  const backend = open(scene, scene.clients[0])
+  await addFamily(backend, 9)
+  const listed: string[] = []
+  let cursor = 0
+  do {
+    const page = await backend.getDependencies('parent', { unprocessed: { cursor, count: 3 } })
+    listed.push(...(page.unprocessed ?? []))
+    cursor = page.nextUnprocessedCursor ?? 0
+    await backend.moveToCompleted(named(await start(backend, 'token')), 1, true, 'token', false)
+  } while (cursor !== 0)
+  assert.deepEqual(
+    listed,
+    Array.from({ length: 9 }, (_, i) => `bull:q:child-${100 + i}`),
+  )
+})
+
+clusterTest('the removal of a flow says that it is partial if a worker starts a child meanwhile', async (scene) => {
+  const worker = open(scene, scene.clients[0], { lockDuration: 60_000 })
+  await addFamily(worker, 100)
+  await worker.moveToWaitingChildren('parent', 'parent')
+  const [, bob] = scene.clients
+  let started: string | undefined
+  const txn = async (request: TxnRequest): Promise<unknown> => {
+    if (request.compare.length > 0) started ??= await start(worker, 'token')
+    return bob.txn(request)
+  }
+  const remover = open(scene, { ...bob, txn: Object.assign(txn, bob.txn) })
+  await assert.rejects(remover.remove('parent', true), { code: 'contended', message: /partly removed.*child-100/ })
+  await worker.moveToCompleted(named(started ?? ''), 1, true, 'token', false)
+  assert.equal(await remover.remove('parent', true), 1)
+  assert.deepEqual(await worker.getCounts(['waiting', 'active', 'waiting-children']), [0, 0, 0])
+})
+
+clusterTest('the stall checks of an idle worker do not keep an undo from running', async (scene) => {
+  const [ann] = scene.clients
+  const worker = open(scene, ann)
+  await worker.addJob(jobOf(), 'a')
+  const { revision } = await ann.put('kept', '')
+  await ann.put('mistake', '')
+  await worker.moveStalledJobsToWait()
+  await ann.undo({ prefix: '', revision })
+  assert.equal(await ann.get('mistake'), undefined)
+})

@@ -28,7 +28,7 @@ export async function addBulk({ session, queue }: BoundQueue, additions: readonl
   const chunks = split(additions.map(({ id, record }) => ({ id, record })))
   if (chunks.length <= 1) {
     try {
-      return await transact(session, async (tx) => idsOf(await addAll(tx, additions)))
+      return await transact(session, async (tx) => idsOf(await addAll(tx, additions)), { maySplit: true })
     } catch (error) {
       if (!hasCode(error, 'request-too-large')) throw error
     }
@@ -101,17 +101,21 @@ async function consume(bulk: Bulk, chunks: number): Promise<readonly (string | J
   for (let index = 0, most = MAX_CHUNK_JOBS; index < chunks;) {
     const key = chunkKey(bulk, index)
     try {
-      const step = await transact(session, async (tx) => {
-        const staged = (await tx.get<readonly Staged[]>(key)) ?? []
-        if (staged.length === 0) return { added: [], isDone: true }
-        const additions = staged.slice(0, most).map((job) => ({ queue, id: job.id, record: job.record }))
-        const isDone = staged.length <= most
-        if (isDone) tx.delete(key)
-        else tx.put(key, staged.slice(most))
-        if (isDone && index === chunks - 1) tx.delete(queue.own('bulks', id))
-        else touch(tx, bulk, { isCommitted: true, chunks })
-        return { added: await addAll(tx, additions), isDone }
-      })
+      const step = await transact(
+        session,
+        async (tx) => {
+          const staged = (await tx.get<readonly Staged[]>(key)) ?? []
+          if (staged.length === 0) return { added: [], isDone: true }
+          const additions = staged.slice(0, most).map((job) => ({ queue, id: job.id, record: job.record }))
+          const isDone = staged.length <= most
+          if (isDone) tx.delete(key)
+          else tx.put(key, staged.slice(most))
+          if (isDone && index === chunks - 1) tx.delete(queue.own('bulks', id))
+          else touch(tx, bulk, { isCommitted: true, chunks })
+          return { added: await addAll(tx, additions), isDone }
+        },
+        { maySplit: most > 1 },
+      )
       results.push(...step.added)
       if (step.isDone) index++
     } catch (error) {

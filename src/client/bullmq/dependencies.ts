@@ -1,7 +1,7 @@
 /** Reads a parent's children in the shapes that BullMQ expects. */
 import type { DependenciesOpts, IQueueBackend, JobJson } from 'bullmq'
 import { refuse } from '../../platform/base/index.ts'
-import { CHILD_KINDS, childrenPrefix, readChildren, type Child, type ChildKind } from './flows.ts'
+import { CHILD_KINDS, childKey, childrenPrefix, readChildren, type Child, type ChildKind } from './flows.ts'
 import { readJob } from './job-store.ts'
 import { between } from './listing.ts'
 import { toJobJson } from './record.ts'
@@ -25,7 +25,7 @@ export const valuesOf = <T>(children: readonly Child[]): Record<string, T> =>
 const shaped = (kind: ChildKind, children: readonly Child[]): unknown =>
   kind === 'processed' || kind === 'ignored' ? valuesOf(children) : children.map(({ key }) => key)
 
-/** All children, or a page of each kind in `options`. A cursor is an offset, and 0 after the last page. */
+/** All children, or a page of each kind in `options`. The cursor is 0 after the last page. */
 export async function readDependencies(
   { session, queue }: BoundQueue,
   id: string,
@@ -42,11 +42,34 @@ export async function readDependencies(
   }
   for (const kind of CHILD_KINDS.filter((one) => options[one])) {
     const { cursor = 0, count = DEFAULT_PAGE_SIZE } = options[kind] ?? {}
-    const children = await readChildren(session, { queue, id }, { kind, limit: cursor + count + 1 })
-    dependencies[kind] = shaped(kind, children.slice(cursor, cursor + count))
-    dependencies[CURSOR_NAMES[kind]] = children.length > cursor + count ? cursor + count : 0
+    const { children, next } = await readPage({ session, queue }, id, kind, { cursor, count })
+    dependencies[kind] = shaped(kind, children)
+    dependencies[CURSOR_NAMES[kind]] = next
   }
   return dependencies
+}
+
+/**
+ * A cursor is a number, so it is an offset. The session that gave it out continues after the last key instead: that reads
+ * no earlier page again, and skips no child when others finish in between.
+ */
+async function readPage(
+  { session, queue }: BoundQueue,
+  id: string,
+  kind: ChildKind,
+  { cursor, count }: { readonly cursor: number; readonly count: number },
+): Promise<{ readonly children: readonly Child[]; readonly next: number }> {
+  const { pageEnds } = session
+  const nameOf = (offset: number): string => `${childrenPrefix({ queue, id }, kind)}${offset}`
+  const after = pageEnds.get(nameOf(cursor))
+  pageEnds.delete(nameOf(cursor))
+  const skipped = after === undefined ? cursor : 0
+  const found = await readChildren(session, { queue, id }, { kind, after, limit: skipped + count + 1 })
+  const children = found.slice(skipped, skipped + count)
+  const last = children.at(-1)
+  if (last === undefined || found.length <= skipped + count) return { children, next: 0 }
+  pageEnds.set(nameOf(cursor + count), childKey({ queue, id }, kind, last))
+  return { children, next: cursor + count }
 }
 
 export async function countDependencies(
@@ -67,8 +90,10 @@ export async function pageOfChildren(
   const [, id, list] = /^(.*):(processed|dependencies)$/s.exec(key.slice(queue.name.length + 1)) ?? []
   if (id === undefined) refuse('invalid-request', `${key} is not a list of a job's children`)
   const isProcessed = list === 'processed'
-  const all = await readChildren(session, { queue, id }, { kind: isProcessed ? 'processed' : 'unprocessed' })
-  const children = between(all, start, end)
+  const kind = isProcessed ? 'processed' : 'unprocessed'
+  const limit = start < 0 || end < 0 ? {} : { limit: end + 1 }
+  const children = between(await readChildren(session, { queue, id }, { kind, ...limit }), start, end)
+  const [total = 0] = await countDependencies({ session, queue }, id, [kind])
   const found = await Promise.all(
     (fetchJobs ? children : []).map(async (child) => readJob({ session, queue: child.queue }, child.id)),
   )
@@ -76,5 +101,5 @@ export async function pageOfChildren(
   const items = children.map(({ key: child, value }) =>
     isProcessed ? { id: child, v: JSON.parse(value) as unknown } : { id: child },
   )
-  return { cursor: '0', items, total: all.length, jobs }
+  return { cursor: '0', items, total, jobs }
 }

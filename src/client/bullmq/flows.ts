@@ -3,7 +3,8 @@
  * deletes the last pending one releases the parent.
  */
 import type { ParentKeys } from 'bullmq'
-import { text } from '../../platform/base/index.ts'
+import { text, utf8 } from '../../platform/base/index.ts'
+import { prefixEnd } from '../index.ts'
 import { loadJob, makeDelayed, makeWaiting, updateJob, type Job, type JobName, type StoredJob } from './job-store.ts'
 import { escapeName, QueueKeys, unescapeName } from './keys.ts'
 import type { Session } from './session.ts'
@@ -27,11 +28,16 @@ export const childKey = (parent: JobName, kind: ChildKind, child: JobName): stri
 export async function readChildren(
   { client }: Session,
   parent: JobName,
-  { kind, limit }: { readonly kind?: ChildKind; readonly limit?: number } = {},
+  {
+    kind,
+    limit,
+    after,
+  }: { readonly kind?: ChildKind; readonly limit?: number; readonly after?: string | undefined } = {},
 ): Promise<readonly Child[]> {
   const all = parent.queue.under('children', parent.id)
   const prefix = kind === undefined ? all : childrenPrefix(parent, kind)
-  const found = await client.scan({ prefix, ...(limit !== undefined && { limit }) }).all()
+  const range = after === undefined ? { prefix } : { key: `${after}\0`, rangeEnd: prefixEnd(utf8(prefix)) }
+  const found = await client.scan({ ...range, ...(limit !== undefined && { limit }) }).all()
   return found.map((kv) => {
     const [storedKind, queueName = '', escapedId = ''] = text(kv.key).slice(all.length).split('/')
     const [queue, id] = [new QueueKeys(unescapeName(queueName.slice(0, -1))), unescapeName(escapedId)]

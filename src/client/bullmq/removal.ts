@@ -62,18 +62,17 @@ async function descendantsOf({ session }: BoundQueue, root: JobName, isSpared?: 
 
 const isLocked: Spared = (tx, job) => lockOf(tx, job) !== undefined
 
-/** Removes the jobs that are not locked. Resolves with whether that was all of them. */
+/** Removes the jobs that are not locked. Resolves with the ids of the others. */
 async function removeUnlocked(
   { session }: BoundQueue,
   names: readonly JobName[],
   isDetached: (job: Job) => boolean,
-): Promise<boolean> {
-  const spared = await visitJobs(session, names, async (tx, job) => {
+): Promise<readonly string[]> {
+  return visitJobs(session, names, async (tx, job) => {
     if (isLocked(tx, job)) return job.id
     await removeOne(tx, job, isDetached(job))
     return undefined
   })
-  return spared.length === 0
 }
 
 async function removeOne(tx: Transaction, job: StoredJob, isDetached: boolean): Promise<void> {
@@ -103,7 +102,15 @@ export async function removeJob(bound: BoundQueue, id: string, withChildren: boo
   if (isRemoved !== undefined) return isRemoved
   const descendants = await descendantsOf(bound, { queue, id })
   if ((await visitJobs(session, descendants, (tx, job) => lockOf(tx, job))).length > 0) return false
-  return (await removeUnlocked(bound, descendants, () => false)) && (await removeRoot(true)) === true
+  const started = await removeUnlocked(bound, descendants, () => false)
+  if (started.length === 0 && (await removeRoot(true)) === true) return true
+  if (started.length === descendants.length) return false
+  // A plain refusal would claim that nothing was removed.
+  return refuse(
+    'contended',
+    `the flow of the job ${id} is only partly removed: a worker has started the job ${started[0] ?? id} meanwhile`,
+    'Repeat the call when that job has finished. Pause the queues first to avoid this.',
+  )
 }
 
 export async function removePendingChildren(bound: BoundQueue, id: string): Promise<void> {

@@ -42,6 +42,8 @@ export class Session {
   readonly activeJobs: Cache<Snapshot> = new Cache()
   /** The locks that a full store has not accepted, by job key. They override those in the records. */
   readonly unwrittenLocks: Cache<Lock> = new Cache()
+  /** The last key of each page of children whose cursor is still open. */
+  readonly pageEnds: Cache<string> = new Cache()
   /** Called with a queue's name and the due time when this client has delayed a job. */
   readonly delayListeners: Set<(queue: string, dueOn: number) => void> = new Set()
   readonly #lastCalls = new Map<string, Promise<unknown>>()

@@ -10,6 +10,7 @@ import { transact, transactInChunks, type Transaction } from './transaction.ts'
 
 /** Workers share one check per interval. It counts as over a little early, because their timers are not exact. */
 const SHARED_FRACTION = 0.9
+const MIN_CHECK_TTL_SECONDS = 600
 
 /** Resolves with whether the token still held the lock. */
 export async function extendLock(bound: BoundQueue, id: string, token: string, durationMs: number): Promise<boolean> {
@@ -52,7 +53,10 @@ export async function checkStalls(bound: BoundQueue, options: BackendOptions, st
     const last = await tx.get<{ readonly atMs: number; readonly validMs: number }>(key)
     // A check by a clock that was far ahead must not suspend all others.
     if (last !== undefined && Math.abs(session.clusterMs() - last.atMs) < last.validMs) return undefined
-    tx.put(key, { atMs: session.clusterMs(), validMs: (options.stalledInterval ?? 0) * SHARED_FRACTION })
+    const intervalMs = options.stalledInterval ?? 0
+    // With a lease, an undo does not take this key for a change of the queue.
+    const ttlSeconds = MIN_CHECK_TTL_SECONDS + Math.ceil((2 * intervalMs) / 1_000)
+    tx.put(key, { atMs: session.clusterMs(), validMs: intervalMs * SHARED_FRACTION }, ttlSeconds)
     return tx.stored(key)?.modRevision ?? 0
   }).catch(skipIfFull(session, "frees a crashed worker's jobs only when its lease expires"))
   if (lastCheck === undefined) return

@@ -16,6 +16,11 @@ export type TransactOptions = {
   readonly known?: Snapshot | undefined
   /** While this holds, an outage is waited out. Only for bodies that are idempotent. */
   readonly persists?: () => boolean
+  /**
+   * For a caller that can split its work. A conflict of a range fence then rejects with `request-too-large`: on a busy
+   * queue nearly every write falls into that range.
+   */
+  readonly maySplit?: boolean
 }
 
 type Write = { readonly value: string; readonly ttlSeconds?: number | undefined } | undefined
@@ -69,6 +74,8 @@ export class Transaction {
   readonly isFirst: boolean
   /** Whether an earlier run may have committed. */
   mayHaveCommitted = false
+  /** Whether the commit compared ranges, because it had too many keys. */
+  hasRangeFence = false
   #hasAssumed: boolean
   readonly #seen: Map<string, Stored | undefined>
   readonly #fenced = new Set<string>()
@@ -291,6 +298,7 @@ export class Transaction {
     const keys = [...this.#fenced]
     if (keys.length + this.#compares.size <= MAX_LIST || this.#hasAssumed)
       return [...this.#compares.values(), ...keys.map(unchanged)]
+    this.hasRangeFence = true
     // One compare stands for all missing keys of a section: no key between them has been created since the read.
     const sections = new Map<string, { readonly first: string; readonly last: string }>()
     for (const key of keys.filter((one) => this.#seen.get(one) === undefined).toSorted(byCodePoint)) {
@@ -336,7 +344,7 @@ function putOf(key: string, { value, ttlSeconds }: NonNullable<Write>): RequestO
 export async function transact<T>(
   session: Session,
   body: (tx: Transaction) => Promise<T> | T,
-  { known, persists }: TransactOptions = {},
+  { known, persists, maySplit = false }: TransactOptions = {},
 ): Promise<T> {
   const { world, closed, time } = session.internals
   await time.synced()
@@ -349,6 +357,7 @@ export async function transact<T>(
       const result = await body(tx)
       hasRun = true
       if (await tx.commit()) return result
+      if (maySplit && tx.hasRangeFence) refuse('request-too-large', 'the call changes too many jobs of a busy queue')
       if (++conflicts === MAX_CONFLICTS) refuse('contended', `other clients changed the same jobs ${conflicts} times`)
     } catch (error) {
       const isUnfounded = !hasRun && tx.isSpeculative() && !isTransient(error)
@@ -371,7 +380,7 @@ export async function transactInChunks<Item, Result>(
   for (let from = 0, size = 40; from < items.length;) {
     const chunk = items.slice(from, from + size)
     try {
-      results.push(...(await transact(session, async (tx) => body(tx, chunk))))
+      results.push(...(await transact(session, async (tx) => body(tx, chunk), { maySplit: chunk.length > 1 })))
       from += chunk.length
     } catch (error) {
       if (!hasCode(error, 'request-too-large') || chunk.length === 1) throw error
