@@ -73,7 +73,9 @@ export const crossShard: Row = {
     for (const pairOf of [withinShard, acrossShards]) await perSecond(pairOf)
     const [withinRate, acrossRate] = [await perSecond(withinShard), await perSecond(acrossShards)]
     const [withinMs, acrossMs] = [await latencyMs(withinShard), await latencyMs(acrossShards)]
-    const hot = await drive(accounts, contended, CLIENTS, 2 * durationMs)
+    // Of fifty optimistic transfers on ten accounts, few succeed, so a fair share needs this long to show.
+    const hotMs = 8 * durationMs
+    const hot = (await drive(accounts, contended, CLIENTS, hotMs)).map(({ length }) => length)
 
     const killing = pause(durationMs / 4).then(async () => cluster.kill(0))
     await Promise.all([drive(accounts, acrossShards, CLIENTS, durationMs), killing])
@@ -88,10 +90,12 @@ export const crossShard: Row = {
       { what: `transfers per second within a shard, ${CLIENTS} clients`, value: withinRate },
       { what: `transfers per second between shards, ${CLIENTS} clients`, value: acrossRate },
       { what: 'throughput, within / between', value: withinRate / acrossRate, digits: 1, below: 5 },
-      { what: 'transfers per second on ten accounts', value: hot.flat().length / ((2 * durationMs) / 1_000) },
+      { what: 'transfers per second on ten accounts', value: hot.reduce((sum, count) => sum + count) / (hotMs / 1_000) },
+      { what: 'transfers of the median client on ten accounts', value: medianOf(hot) },
+      { what: 'transfers of the slowest client on ten accounts', value: Math.min(...hot) },
       {
         what: 'clients without a transfer on ten accounts',
-        value: hot.filter(({ length }) => length === 0).length,
+        value: hot.filter((count) => count === 0).length,
         below: 1,
       },
     ]
