@@ -90,7 +90,10 @@ export const crossShard: Row = {
       { what: `transfers per second within a shard, ${CLIENTS} clients`, value: withinRate },
       { what: `transfers per second between shards, ${CLIENTS} clients`, value: acrossRate },
       { what: 'throughput, within / between', value: withinRate / acrossRate, digits: 1, below: 5 },
-      { what: 'transfers per second on ten accounts', value: hot.reduce((sum, count) => sum + count) / (hotMs / 1_000) },
+      {
+        what: 'transfers per second on ten accounts',
+        value: hot.reduce((sum, count) => sum + count) / (hotMs / 1_000),
+      },
       { what: 'transfers of the median client on ten accounts', value: medianOf(hot) },
       { what: 'transfers of the slowest client on ten accounts', value: Math.min(...hot) },
       {
