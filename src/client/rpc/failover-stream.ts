@@ -198,7 +198,7 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
       if (!state.isOpening && state.stream === undefined) authorizeAndOpen()
     },
     send: (message) => state.stream?.send(message),
-    flushNow: () => state.stream?.flushNow(),
+    flushNow: () => state.stream?.flushNow?.(),
     pause: () => state.stream?.pause(),
     resume: () => state.stream?.resume(),
     expectResponse(ms) {

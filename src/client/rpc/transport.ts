@@ -34,7 +34,7 @@ export interface OpenStream {
   /** Sends a message. Returns false if further messages should wait for `onWritable`. */
   send(message: Uint8Array): boolean
   /** Writes the connection's output now, instead of at the end of the turn. */
-  flushNow(): void
+  flushNow?(): void
   /** Closes the sending side. The server may keep sending. */
   halfClose(): void
   /** Stops receiving, for backpressure: at most one more flow-control window arrives until `resume`. */
