@@ -240,7 +240,7 @@ function createS3Users(world: World, { requests, spaces }: Server): S3Users {
   return {
     ...spaces.numberedUsers,
     learn: userRefresher(world, spaces.refresh, isAuthEnabled),
-    catchUp: (untilMs, done) => spaces.refresh(untilMs, () => done()),
+    catchUp: spaces.refresh,
     isAuthEnabled,
     callerOf(call) {
       if (!isAuthEnabled()) return undefined

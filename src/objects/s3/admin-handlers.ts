@@ -205,13 +205,14 @@ const allow: AdminOperation = (
   if (grant === 'unknown' || grant === 'write')
     return done(err(failure('invalid-request', `a permission on a bucket must be read or readwrite, not ${grant}`)))
   if (grant === undefined)
-    return users.catchUp(untilMs, () => {
+    return users.catchUp(untilMs, (barrier) => {
       const user = users.numberOf(name)
       const missing = failure(
         'invalid-request',
         `the user ${JSON.stringify(name)} has no permission on the bucket ${bucket}`,
       )
-      if (user === undefined) return done(err(missing))
+      // Without the barrier, the user may have a grant that this server does not know of.
+      if (user === undefined) return done(barrier.ok ? err(missing) : barrier)
       return removeGrant(store, { bucket, user }, untilMs, (removed) => {
         if (!removed.ok) done(err(failureOf(removed.error)))
         else done(removed.value ? ok([]) : err(missing))

@@ -1,7 +1,7 @@
 /** Tests the admin RPCs, and the permissions of the access keys that they create. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EMPTY, text, utf8, type Result } from '../../platform/base/index.ts'
+import { EMPTY, failure, text, utf8, type Result } from '../../platform/base/index.ts'
 import * as wire from '../../protocol/wire/index.ts'
 import { HOST, Service, versioningBody, textsIn, valueOf } from './service.testkit.ts'
 
@@ -395,4 +395,11 @@ test('a lagging server catches up before it refuses a user that it does not know
     whileLagging(() => refusalOf(service, OBJECT_PATHS.allow, { name: 'photos', user: 'reader' })),
     'ok',
   )
+})
+
+test('a lagging server that cannot catch up does not claim that a user has no grant', () => {
+  const service = withUsers()
+  service.users = ['writer']
+  service.failures.learn = failure('no-leader', 'there is no leader')
+  assert.equal(refusalOf(service, OBJECT_PATHS.allow, { name: 'photos', user: 'reader' }), 'no-leader')
 })

@@ -15,8 +15,8 @@ export type S3Users = {
    * user, or believe that auth is disabled.
    */
   readonly learn: (untilMs: number, done: (known: Result<void>) => void) => void
-  /** A read barrier: waits until this server has applied every user change so far, or the deadline has passed. */
-  readonly catchUp: (untilMs: number, done: () => void) => void
+  /** A read barrier: waits until this server has applied every user change so far. */
+  readonly catchUp: (untilMs: number, done: (barrier: Result<void>) => void) => void
   readonly isAuthEnabled: () => boolean
   /** Returns the authenticated caller, or undefined if auth is disabled. */
   readonly callerOf: (call: Call) => { readonly name: string; readonly isRoot: boolean } | undefined

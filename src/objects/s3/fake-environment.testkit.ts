@@ -219,7 +219,7 @@ export class FakeEnvironment {
       learn: (_untilMs, done) => done(this.unless('learn')),
       catchUp: (_untilMs, done) => {
         this.users = this.leadersUsers ?? this.users
-        done()
+        done(this.unless('learn'))
       },
       isAuthEnabled: () => this.users !== undefined,
       callerOf: ({ metadata }) => {

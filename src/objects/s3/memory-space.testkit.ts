@@ -26,7 +26,7 @@ import { blobKey, placementGroupKey } from '../metadata/index.ts'
 /** A cluster with auth disabled. */
 export const NO_USERS: S3Users = {
   learn: (_untilMs, done) => done(ok()),
-  catchUp: (_untilMs, done) => done(),
+  catchUp: (_untilMs, done) => done(ok()),
   isAuthEnabled: () => false,
   callerOf: () => undefined,
   statusOf: () => 'gone',
