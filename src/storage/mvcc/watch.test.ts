@@ -444,7 +444,7 @@ test('a burst of writes is re-read from history rather than buffered, and delive
 
 test('a burst outside the watched ranges is neither buffered nor read again', () => {
   const subject = new Subject()
-  const batches: Heard[] = []
+  const batches: Parameters<typeof listen>[1] = []
   const stream = listen(subject, batches)
   for (const range of [spec('a'), spec('b', { rangeEnd: utf8('c') }), spec('d', { rangeEnd: utf8('ff') })])
     assert.ok(stream.create(range).ok)
