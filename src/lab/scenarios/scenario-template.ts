@@ -37,12 +37,17 @@ export type OperationContext = {
   readonly aheadMs: () => number
 }
 
+export type SeededServerOptions = Partial<ServerOptions> | ((seed: number) => Partial<ServerOptions>)
+
+export const serverOptionsFor = (options: SeededServerOptions | undefined, seed: number): Partial<ServerOptions> =>
+  typeof options === 'function' ? options(seed) : (options ?? {})
+
 /** A simple scenario's definition: its state, client operation and checker. `Given` is the argument list of `begin`. */
 export type ScenarioTemplate<State, Given extends readonly unknown[] = readonly []> = {
   readonly name: string
   readonly summary: string
   /** Options for all servers, optionally per seed. */
-  readonly server?: Partial<ServerOptions> | ((seed: number) => Partial<ServerOptions>)
+  readonly server?: SeededServerOptions
   /** Creates the run's state, shared by operations and the checker. */
   begin(...given: Given): State
   /**
@@ -103,7 +108,7 @@ export function scenarioFrom<State>(
     },
     run: async (given, runOptions) => {
       const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
-      const own = typeof template.server === 'function' ? template.server(given.seed) : template.server
+      const own = serverOptionsFor(template.server, given.seed)
       return runCase(given, runOptions, { electionTimeoutMs, ...own }, (stage) =>
         extend(stage, startTemplate(template, stage, given.workload.clients, 'client')),
       )

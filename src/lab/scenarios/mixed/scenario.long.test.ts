@@ -6,10 +6,11 @@ import { yieldMacrotask } from '../../../platform/world/node/index.ts'
 import type { Case } from '../../index.ts'
 import { causeOf, createFilm, formatReproducer, pairCoverageOf, parseReproducer, shrink } from '../../index.ts'
 import { inPart } from '../../problems.ts'
+import { DAY_MS } from '../s3-lifecycle.ts'
 import { COMPACT } from './operator-compaction.ts'
 import type { OperatorStage } from './operator.ts'
 import { overlapsOf } from './pairs.ts'
-import { MIXED } from './scenario.ts'
+import { MIXED, serverOptionsOf } from './scenario.ts'
 import { OPERATORS } from './operators.ts'
 import { WORKLOADS } from './workloads.ts'
 
@@ -27,6 +28,10 @@ test('each cycle of seeds draws every possible pair, and no impossible one', () 
     for (const { workload, operator, runs, impossible } of pairCoverageOf(drawn))
       assert.equal(runs > 0, impossible === undefined, `${workload} with ${operator}: ${runs} seeds from ${first}`)
   }
+})
+
+test('servers get the options that a workload draws for each seed', () => {
+  assert.equal(serverOptionsOf({ workloads: ['files'], operators: [] }, 1).tuning?.files?.dayMs, DAY_MS)
 })
 
 test('an operator whose commands are all refused overlaps nothing, and fails the run', async (t) => {

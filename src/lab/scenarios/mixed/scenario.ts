@@ -10,6 +10,7 @@ import { SkeinError } from '../../../platform/base/index.ts'
 import { runCase, type ScenarioHooks, type Stage } from '../../run-case.ts'
 import type { Mix, Scenario, Workload } from '../../scenario.ts'
 import { TOPOLOGIES } from '../../topologies.ts'
+import { serverOptionsFor } from '../scenario-template.ts'
 import { awaitStablePlacement } from '../stable-placement.ts'
 import { drawMixed } from './draw.ts'
 import { spaceOf, type SharedSpace } from './operator.ts'
@@ -37,14 +38,14 @@ export const MIXED: Scenario = {
   draw: drawMixed,
   async run(given, runOptions) {
     const workload = { mix: NOTHING, ...given.workload }
-    return runCase(given, runOptions, serverOptionsOf(workload.mix), (stage) => startMix(stage, workload))
+    return runCase(given, runOptions, serverOptionsOf(workload.mix, given.seed), (stage) => startMix(stage, workload))
   },
 }
 
 const workloadsOf = (mix: Mix) => WORKLOADS.filter(({ name }) => mix.workloads.includes(name))
 const operatorsOf = (mix: Mix) => OPERATORS.filter(({ name }) => mix.operators.includes(name))
 
-function serverOptionsOf(mix: Mix): Partial<ServerOptions> {
+export function serverOptionsOf(mix: Mix, seed: number): Partial<ServerOptions> {
   const { release, retentionMs, replaceAfterMs } = mix
   const options: Partial<ServerOptions> = {
     electionTimeoutMs: TOPOLOGIES.lan.electionTimeoutMs,
@@ -53,9 +54,10 @@ function serverOptionsOf(mix: Mix): Partial<ServerOptions> {
     ...(replaceAfterMs !== undefined && { replaceAfterMs }),
   }
   const tuning = { ...TUNING }
-  for (const { server } of [...operatorsOf(mix), ...workloadsOf(mix)]) {
+  for (const part of [...operatorsOf(mix), ...workloadsOf(mix)]) {
+    const server = serverOptionsFor(part.server, seed)
     Object.assign(options, server)
-    Object.assign(tuning, server?.tuning)
+    Object.assign(tuning, server.tuning)
   }
   return { ...options, tuning }
 }

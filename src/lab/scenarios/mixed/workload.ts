@@ -1,8 +1,8 @@
 /** What a workload gives the scenario `mixed`: clients that use one feature, and the checker of what they observed. */
-import type { ServerOptions } from '../../../cluster/member/index.ts'
 import type { FaultKind } from '../../faults/fault.ts'
 import type { ScenarioHooks, Stage } from '../../run-case.ts'
 import type { Mix, Workload } from '../../scenario.ts'
+import type { SeededServerOptions } from '../scenario-template.ts'
 
 /** A space or a bucket. */
 export type DataSet = { readonly kind: 'strong' | 'available' | 'sharded' | 'bucket'; readonly name: string }
@@ -22,7 +22,7 @@ export interface MixedWorkload {
   readonly settlesLast?: true
   /** The faults under which its checker cannot decide. */
   readonly withoutFaults?: Iterable<FaultKind>
-  readonly server?: Partial<ServerOptions>
+  readonly server?: SeededServerOptions
   /** The names of its clients must be unique among all workloads and operators. */
   start(stage: Stage, given: Workload & { readonly mix: Mix }): WorkloadHooks
 }

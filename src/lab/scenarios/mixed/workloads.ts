@@ -33,7 +33,7 @@ function fromTemplate<State>(
   const name = originalScenarioName(template.name)
   return {
     name,
-    ...(typeof server === 'object' && { server }),
+    ...(server !== undefined && { server }),
     start: (stage, { clients }) => startTemplate(template, stage, clients, name),
     ...more,
   }
