@@ -141,6 +141,31 @@ describe('the console', { skip: missing('chromium') }, () => {
     await isSound(past)
   })
 
+  test('live changes claim that nothing has changed only once the watch is established', async () => {
+    const tab = await opened('#locks')
+    const { page } = tab
+    let release = (): void => undefined
+    const held = new Promise<void>((resolve) => (release = resolve))
+    await page.routeWebSocket(/./, (socket) => {
+      const server = socket.connectToServer()
+      let sent: Promise<void> = Promise.resolve()
+      socket.onMessage((message) => {
+        if (message.toString().includes('Watch')) sent = held
+        sent = sent.then(() => server.send(message))
+      })
+    })
+    await page.goto(page.url().replace('#locks', '#changes/default/late%2F'))
+    await page.reload()
+    await shows(page, 'Starting the watch')
+    release()
+    await shows(page, 'Nothing has changed')
+    await stage.client.put('late/first', 'seen')
+    await shows(page, 'late/first')
+    await page.getByLabel('Filter changes').fill('other')
+    await shows(page, 'No change matches')
+    await isSound(tab)
+  })
+
   test('an edit is saved only if the value has not changed meanwhile', async () => {
     const { client } = stage
     await client.put('edit/me', 'one\ntwo')

@@ -20,7 +20,7 @@ export function Changes(): JSX.Element {
   const { space, place } = usePage().route
   const [isPaused, setPaused] = useState(false)
   const [filter, setFilter] = useState('')
-  const { lines, leftOut, problem } = useChanges(isPaused)
+  const { lines, leftOut, problem, isEstablished } = useChanges(isPaused)
   const wanted = filter.toLowerCase()
   const shown = lines
     .map((line, at) => ({ line, number: leftOut + at }))
@@ -46,7 +46,7 @@ export function Changes(): JSX.Element {
       {problem !== undefined && <ErrorMessage why={problem} />}
       {leftOut > 0 && <p class="dim">{leftOut.toLocaleString('en-US')} older lines are left out.</p>}
       <div class="card">
-        {shown.length === 0 && <p class="empty">Nothing has changed since the watch started.</p>}
+        {shown.length === 0 && problem === undefined && <p class="empty">{whyEmpty(lines, isEstablished)}</p>}
         <ol class="lines">
           {shown.toReversed().map(({ line, number }) => (
             <li key={number} class={line.what}>
@@ -63,8 +63,19 @@ export function Changes(): JSX.Element {
   )
 }
 
-type WatchState = { readonly lines: readonly Line[]; readonly leftOut: number; readonly problem?: unknown }
-const NOTHING: WatchState = { lines: [], leftOut: 0 }
+function whyEmpty(lines: readonly Line[], isEstablished: boolean): string {
+  if (lines.length > 0) return 'No change matches the filter.'
+  return isEstablished ? 'Nothing has changed since the watch started.' : 'Starting the watch…'
+}
+
+type WatchState = {
+  readonly lines: readonly Line[]
+  readonly leftOut: number
+  /** Changes before every range's watch is established are not reported. */
+  readonly isEstablished: boolean
+  readonly problem?: unknown
+}
+const NOTHING: WatchState = { lines: [], leftOut: 0, isEstablished: false }
 
 /** Collects watch events. While the view is paused, up to `MAX_LINES` are buffered. */
 function useChanges(isPaused: boolean): WatchState {
@@ -87,21 +98,26 @@ function useChanges(isPaused: boolean): WatchState {
     // A hidden tab cancels its watch, and resumes after the last received event once it is visible.
     if (!isSeen) return undefined
     const controller = new AbortController()
-    const { lines, leftOut } = latest.current
-    latest.current = { lines, leftOut }
+    const { lines, leftOut, isEstablished } = latest.current
+    latest.current = { lines, leftOut, isEstablished }
     const append = (fresh: readonly Line[]): void => {
       const { lines, leftOut } = latest.current
       const all = [...lines, ...fresh]
       const over = Math.max(0, all.length - MAX_LINES)
-      latest.current = { lines: all.slice(over), leftOut: leftOut + over }
+      latest.current = { ...latest.current, lines: all.slice(over), leftOut: leftOut + over }
     }
     const { signal } = controller
+    const starting = new Set(ranges)
     const follow = ranges.map((range, i) => {
       const point = (reached.current[i] ??= {})
-      if ('map' in source) return watchAvailable(source, place, point, append, signal)
+      const onEstablished = (): void => {
+        if (starting.delete(range) && starting.size === 0) latest.current = { ...latest.current, isEstablished: true }
+      }
+      const listener = { onLines: append, onEstablished, signal }
+      if ('map' in source) return watchAvailable(source, place, point, listener)
       return 'range' in source
-        ? watchStrong(source, range, point, append, signal)
-        : watchSharded(source, place, point, append, signal)
+        ? watchStrong(source, range, point, listener)
+        : watchSharded(source, place, point, listener)
     })
     Promise.all(follow).catch((problem: unknown) => {
       if (controller.signal.aborted) return

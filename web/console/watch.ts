@@ -21,7 +21,11 @@ export type Line = {
 /** Values are truncated to this length for display. */
 const VALUE_BYTES = 300
 
-export type OnLines = (lines: readonly Line[]) => void
+export type WatchListener = {
+  readonly onLines: (lines: readonly Line[]) => void
+  readonly onEstablished: () => void
+  readonly signal: AbortSignal
+}
 
 /** Where the watch resumes if the client is replaced. */
 export type ResumePoint = { revision?: number; token?: string | undefined }
@@ -30,14 +34,14 @@ export async function watchStrong(
   client: AdminClient,
   range: KeyRange,
   place: ResumePoint,
-  onLines: OnLines,
-  signal: AbortSignal,
+  { onLines, onEstablished, signal }: WatchListener,
 ): Promise<void> {
   for (;;) {
     const from = place.revision === undefined ? {} : { startRevision: place.revision }
     const watch = client.watch({ ...range, signal, ...from })
     try {
       place.revision ??= (await watch.started) + 1
+      onEstablished()
       for await (const { events, revision } of watch) {
         place.revision = revision + 1
         onLines(events.map(lineOf))
@@ -56,8 +60,7 @@ export async function watchSharded(
   space: ShardedSpace,
   prefix: Uint8Array,
   place: ResumePoint,
-  onLines: OnLines,
-  signal: AbortSignal,
+  { onLines, onEstablished, signal }: WatchListener,
 ): Promise<void> {
   for (;;) {
     const from = place.token === undefined ? {} : { after: place.token }
@@ -65,6 +68,7 @@ export async function watchSharded(
     try {
       await watch.started
       place.token = watch.token
+      onEstablished()
       for await (const { events } of watch) {
         place.token = watch.token
         onLines(events.map(({ type, entry }) => lineOf({ type, kv: keyValueOf(entry) })))
@@ -93,10 +97,11 @@ export async function watchAvailable(
   space: AvailableSpace,
   prefix: Uint8Array,
   place: ResumePoint,
-  onLines: OnLines,
-  signal: AbortSignal,
+  { onLines, onEstablished, signal }: WatchListener,
 ): Promise<void> {
   const watch = space.watch({ prefix, signal, ...(place.token !== undefined && { after: place.token }) })
+  await watch.started
+  onEstablished()
   for await (const change of watch) {
     if (watch.token !== undefined) place.token = watch.token
     onLines([availableLine(change)])
