@@ -83,14 +83,14 @@ function begin() {
   return { around, metadata, stage, chunks: chunks as ChunkStore, comparisons, record }
 }
 
-test('anti-entropy reruns 30 seconds after a problem, rarely for lost blobs, and daily', () => {
+test('anti-entropy reruns with backoff after a problem, rarely for lost blobs, and daily', () => {
   for (const [trouble, seconds, told] of [
     [{}, [0], '1 15 0 0 1'],
-    [{ fails: 'list' }, [0, 30, 60], undefined],
-    [{ fails: 'remove' }, [0, 30, 60], undefined],
+    [{ fails: 'list' }, [0, 2, 6, 14, 30, 60, 90], undefined],
+    [{ fails: 'remove' }, [0, 2, 6, 14, 30, 60, 90], undefined],
     // The retry lists no chunk, and so needs no fsync.
-    [{ fails: 'sync' }, [0, 30], '1 15 0 0 1'],
-    [{ others: 'connection-lost' }, [0, 30, 60], '1 15 1 0 0'],
+    [{ fails: 'sync' }, [0, 2], '1 15 0 0 1'],
+    [{ others: 'connection-lost' }, [0, 2, 6, 14, 30, 60, 90], '1 15 1 0 0'],
     [{ others: 'not-found' }, [0, 30, 630], '1 15 0 1 0'],
     [{ deletes: true }, [0, 30], '1 15 0 0 1'],
   ] as const) {
@@ -102,7 +102,10 @@ test('anti-entropy reruns 30 seconds after a problem, rarely for lost blobs, and
     around.onRequest = () => void (stage.deleted += Number('deletes' in trouble))
     for (let i = 0; i < 2; i++) comparisons.begin(0)
     around.pass(700_000)
-    assert.deepEqual([stage.listed.slice(0, 3), stage.told[0]], [seconds.map((at) => `0 at ${at}`), told])
+    assert.deepEqual(
+      [stage.listed.slice(0, Math.max(3, seconds.length)), stage.told[0]],
+      [seconds.map((at) => `0 at ${at}`), told],
+    )
     comparisons.close()
     comparisons.begin(0)
     const { length } = stage.listed

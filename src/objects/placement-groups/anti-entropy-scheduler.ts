@@ -10,7 +10,9 @@ import type { Tasks } from '../../platform/tasks/index.ts'
 
 const MAX_CONCURRENT = 32
 const DAY_MS = 86_400_000
-/** The delay before anti-entropy is retried for a placement group with incomplete blobs. */
+/** The first retry of a failed or incomplete pass is soon: a server that has just started may not reach its peers yet. */
+const FIRST_RETRY_MS = 2_000
+/** The longest backoff, and the delay of passes that are not urgent. */
 const RETRY_MS = 30_000
 /** The delay before repair is retried for lost blobs: the operator may bring an old disk back. */
 const LOST_RETRY_MS = 600_000
@@ -53,6 +55,8 @@ export function createAntiEntropyScheduler(options: SchedulerContext): AntiEntro
   const lost = new Map<number, number>()
   /** The time of each placement group's next anti-entropy pass, on the monotonic clock. */
   const planned = new Map<number, number>()
+  /** Each placement group's last backoff, until a pass completes. */
+  const backoffs = new Map<number, number>()
   let isClosed = false
 
   const begin = (group: number): void => {
@@ -73,6 +77,13 @@ export function createAntiEntropyScheduler(options: SchedulerContext): AntiEntro
     })
   }
 
+  const retry = (group: number): void => {
+    const lastMs = backoffs.get(group)
+    const delayMs = lastMs === undefined ? FIRST_RETRY_MS : Math.min(lastMs * 2, RETRY_MS)
+    backoffs.set(group, delayMs)
+    later(group, delayMs)
+  }
+
   const next = (): void => {
     for (const group of due) {
       if (isClosed || comparing.size === MAX_CONCURRENT) return
@@ -91,14 +102,15 @@ export function createAntiEntropyScheduler(options: SchedulerContext): AntiEntro
       if (isClosed) return
       world.endOfTurn(next)
       options.tasks.record('repair-blobs', result, group)
-      if (!result.ok) return later(group, RETRY_MS)
+      if (!result.ok) return retry(group)
       const compared = result.value
       const lostBefore = lost.get(group) ?? 0
       lost.set(group, compared.lost)
       onCompared(group, compared)
-      if (compared.late > 0) later(group, RETRY_MS)
+      if (compared.late > 0) return retry(group)
+      backoffs.delete(group)
       // Recheck a newly lost blob soon: disk errors can be transient.
-      else if (compared.lost > 0) later(group, compared.lost > lostBefore ? RETRY_MS : LOST_RETRY_MS)
+      if (compared.lost > 0) later(group, compared.lost > lostBefore ? RETRY_MS : LOST_RETRY_MS)
       else if (compared.repaired > 0 && deletions(group) !== deleted) later(group, RETRY_MS)
     })
   }

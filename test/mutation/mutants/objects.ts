@@ -471,7 +471,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/objects/placement-groups/anti-entropy-scheduler.test.ts',
-      name: 'anti-entropy reruns 30 seconds after a problem, rarely for lost blobs, and daily',
+      name: 'anti-entropy reruns with backoff after a problem, rarely for lost blobs, and daily',
     },
   },
 ]
