@@ -19,6 +19,12 @@ export type SavedChunk = {
   readonly sizeBytes: number
 }
 
+const SMALL_BYTES = 262_144
+const LARGE_WEIGHT = 4
+
+/** Small transfers wait for round trips and share commits, so more run at once than large ones, which hold memory. */
+export const transferWeight = (sizeBytes: number): number => (sizeBytes <= SMALL_BYTES ? 1 : LARGE_WEIGHT)
+
 export function chunksOf(blob: StoredBlob): readonly SavedChunk[] {
   const chunks: SavedChunk[] = []
   for (let number = 0; number * SIZES.chunkBytes < blob.sizeBytes; number++) {

@@ -38,24 +38,35 @@ export function digestOf(world: Pick<World, 'hasher'>, bytes: Uint8Array): strin
 /** Returns a random id of 32 hex digits. */
 export const randomId = ({ random }: Pick<World, 'random'>): string => toHex(random.bytes(16))
 
-/** Runs `act` on each item, `concurrency` at a time. Rejects with the first error, once calls in flight have settled. */
+/**
+ * Runs `action` on each item, `concurrency` at a time. An item counts as `weightOf` items. Rejects with the first error,
+ * once calls in flight have settled.
+ */
 export async function forEach<T>(
   items: AsyncIterable<T> | Iterable<T>,
   concurrency: number,
   action: (item: T) => Promise<void>,
+  weightOf: (item: T) => number = () => 1,
 ): Promise<void> {
+  let load = 0
+  const isFull = (): boolean => load >= concurrency
   let problem: { readonly error: unknown } | undefined
   const running = new Set<Promise<void>>()
   try {
     for await (const item of items) {
       if (problem !== undefined) break
+      const weight = weightOf(item)
+      load += weight
       const run: Promise<void> = action(item)
         .catch((error: unknown) => {
           problem ??= { error }
         })
-        .finally(() => running.delete(run))
+        .finally(() => {
+          running.delete(run)
+          load -= weight
+        })
       running.add(run)
-      if (running.size >= concurrency) await Promise.race(running)
+      while (isFull()) await Promise.race(running)
     }
   } catch (error) {
     problem ??= { error }

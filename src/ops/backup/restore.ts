@@ -5,11 +5,11 @@
 import { EMPTY, failure, fromLatin1, latin1, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { ObjectBackupCalls } from '../../client/index.ts'
 import type { StoredBlob } from '../../objects/metadata/index.ts'
-import { decodeBlobList, encodeBlobList } from '../../objects/metadata/index.ts'
+import { decodeBlobList, decodeObjectHead, encodeBlobList } from '../../objects/metadata/index.ts'
 import { POLICIES, publicPrefixesIn } from '../../objects/metadata/index.ts'
 import { ownerOf, RULES } from '../../objects/s3/index.ts'
 import type { RestoreResponse } from '../../protocol/wire/index.ts'
-import { chunksOf, getChunk } from './chunks.ts'
+import { chunksOf, getChunk, transferWeight } from './chunks.ts'
 import { ACCESS_KEYS, mergeBuckets, mergeObjects, LOST_CONTENT, GRANTS, type SavedObject } from './saved-objects.ts'
 import { randomId, forEach, sequentialByName, isTransient, sleep, type BackupContext } from './context.ts'
 import { createBucketOpener } from './bucket-opener.ts'
@@ -67,7 +67,8 @@ export type RestoreReport = {
 
 type PublicBucket = { readonly name: string; readonly publicPrefixes: readonly string[]; readonly isRestored: boolean }
 
-const MAX_CONCURRENT = 8
+/** In small objects. */
+const MAX_CONCURRENT = 32
 const ATTEMPTS = 5
 
 /** Rejects with `not-found`, before it changes anything, if the backup lacks the bucket, prefix or object. */
@@ -197,12 +198,17 @@ export async function restoreObjects(
       if (!object.isOld && !object.isMarker) options.onObject?.()
       await opener.end(object)
     })
-    await forEach(selectedObjects(), MAX_CONCURRENT, restoreOne)
+    await forEach(selectedObjects(), MAX_CONCURRENT, restoreOne, weightOf)
     await opener.openAll()
   } finally {
     await pin.end()
   }
   return finalReport()
+}
+
+function weightOf({ head }: SavedObject): number {
+  const decoded = decodeObjectHead(head)
+  return transferWeight(decoded.ok ? decoded.value.sizeBytes : 0)
 }
 
 function publicAccessOf(name: string, savedPolicy: Uint8Array, granted: readonly string[]): readonly PublicBucket[] {

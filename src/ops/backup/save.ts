@@ -11,7 +11,7 @@ import type { ObjectBackupCalls } from '../../client/index.ts'
 import { liveRecordOf } from '../../storage/mvcc/index.ts'
 import { numberedUserIn } from '../../replication/replica/index.ts'
 import type { BackupHeader, BackupPair } from '../../protocol/wire/index.ts'
-import { chunksOf, encodeChunk, type SavedChunk } from './chunks.ts'
+import { chunksOf, encodeChunk, transferWeight, type SavedChunk } from './chunks.ts'
 import { isSaved, blobsIn, mergeObjects, sizeIn } from './saved-objects.ts'
 import { forEach, isTransient, sleep, type BackupContext } from './context.ts'
 import { pinBlobs, type Pin } from './pin.ts'
@@ -221,7 +221,8 @@ async function listingFrom(
   return { listing: await writer.finish(), count, bytes, revision: next.value.revision }
 }
 
-const MAX_CONCURRENT_CHUNKS = 4
+/** In small chunks. */
+const MAX_CONCURRENT_CHUNKS = 16
 type UploadTotals = { chunks: number; sentChunks: number; sentBytes: number; lostChunks: number }
 
 /** Uploads the chunks of object content that the backup target does not have yet. */
@@ -243,7 +244,7 @@ async function saveContent(
           yield chunk
         }
   }
-  await forEach(missing(), MAX_CONCURRENT_CHUNKS, async (chunk) => {
+  const save = async (chunk: SavedChunk): Promise<void> => {
     await pin.check()
     const content = await readChunk(pin, chunk)
     if (content === undefined) {
@@ -253,7 +254,8 @@ async function saveContent(
     await inventory.put(chunk.name, encodeChunk(context, chunk, content))
     sent.sentChunks++
     sent.sentBytes += chunk.sizeBytes
-  })
+  }
+  await forEach(missing(), MAX_CONCURRENT_CHUNKS, save, ({ sizeBytes }) => transferWeight(sizeBytes))
 }
 
 /** Reads a chunk of object content from the cluster. Undefined if no server has it, so that the backup can continue. */
