@@ -14,7 +14,7 @@ import { sendControlRequest } from '../ops/node/supervisor/index.ts'
 import { brief, DATA_OPTION, findEndpoints, type Endpoints } from './endpoints.ts'
 import { refuse, usage } from './exit.ts'
 import { commandLine, howToStart } from './command-name.ts'
-import { duration, option, type OptionSpecs, type Parsed } from './options.ts'
+import { duration, option, warnIfGiven, type OptionSpecs, type Parsed } from './options.ts'
 import { withFlags } from './flag-wording.ts'
 import { readPemFile } from './option-files.ts'
 import { explainRejectedUser, USER_OPTION, userOf } from './password.ts'
@@ -63,6 +63,7 @@ export async function withSession(
   use: (session: CommandSession) => Promise<number>,
 ): Promise<number> {
   const endpoints = findEndpoints(parsed)
+  if (endpoints.from === 'option') warnIfGiven(parsed, ['data'], 'with --endpoints')
   const timeoutMs = parsed.durationMs('timeout', 1, 3_600_000)
   const connectOptions = {
     ...clientTls(parsed, endpoints),

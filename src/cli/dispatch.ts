@@ -51,11 +51,11 @@ async function run({ command, parsed, ignored }: Resolved, output: Output): Prom
     print(output, helpFor(command, output))
     return EXIT.ok
   }
-  const warnings: string[] = []
+  const warnings = new Set<string>()
   const onIgnored = (option: string, mode = ''): void => {
     const message = `skein ${command.name} ignores --${option} ${mode}`.trimEnd()
-    if (output.json) warnings.push(message)
-    else output.progress(`warning: ${message}`)
+    if (!output.json && !warnings.has(message)) output.progress(`warning: ${message}`)
+    warnings.add(message)
   }
   for (const option of ignored) onIgnored(option)
   const levelNeed = levelNeedOf(command.name, parsed)
@@ -67,7 +67,7 @@ async function run({ command, parsed, ignored }: Resolved, output: Output): Prom
   }
   const code = await command.run(guarded, output)
   // Only now, because programs expect nothing but the error object on stderr if a command fails.
-  for (const message of warnings) output.progress(toJson({ event: 'warning', message }))
+  if (output.json) for (const message of warnings) output.progress(toJson({ event: 'warning', message }))
   return code
 }
 

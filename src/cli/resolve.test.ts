@@ -68,6 +68,7 @@ test('an option of another mode is a warning, and keeps the exit code', async ()
     ['restore none --data d --name S1 --cluster S1=127.0.0.1:1', '--port 1', 'with --data'],
     ['restore none --space a', '--region r', 'without an s3:// backup'],
     ['restore --whole-cluster --abandon --data none', '--at monday', 'with --abandon'],
+    ['get a --endpoints 127.0.0.1:1 --tls-ca none', '--data d', 'with --endpoints'],
     ['scale --data none', '--service-account d', 'without --kubernetes'],
     ['doctor docs', '--all', 'for the directory of one server, without --endpoints'],
     ['up --breakable --max-servers 3', '--auto-compaction-mode revision', 'without --auto-compaction-retention'],

@@ -51,9 +51,10 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
     return report(output, { servers: 0, logs, findings })
   }
   if (directory !== undefined) warnIfGiven(parsed, ['data'], 'if a directory is given')
+  const findsServers = directory !== undefined && parsed.text('endpoints') === undefined
   const withDirectory: Parsed = {
     ...parsed,
-    text: (name) => (name === 'data' && directory !== undefined ? directory : parsed.text(name)),
+    text: (name) => (name === 'data' && findsServers ? directory : parsed.text(name)),
   }
   return withSession(withDirectory, async (session) => {
     const { world, options, endpoints } = session
