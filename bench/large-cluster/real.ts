@@ -120,10 +120,7 @@ async function measure(directory: string, count: number): Promise<ReadonlyMap<st
         `${mib.toFixed(0)} MiB, ${percent.toFixed(1)} % of a core`,
       ],
       [`${count} processes: duration of \`skein status\``, `${status} s`],
-      [
-        `${count} processes: writes while ${KILLS} are killed in turn`,
-        `${2 * keys.length} acknowledged, ${failed} failed, 0 lost`,
-      ],
+      [`${count} processes: writes while ${KILLS} are killed in turn`, `${failed} failed, 0 lost`],
     ])
   } finally {
     client.close()

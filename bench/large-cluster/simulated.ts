@@ -41,9 +41,9 @@ const rolesOf = ({ running }: Crowd, isData: boolean): readonly string[] =>
 async function measureIdle(crowd: Crowd, client: Client): Promise<Rows> {
   const { simulation, traffic, peers } = crowd
   traffic.messages.clear()
-  const [idleBytes, idleCpu] = [traffic.bytes, cpuSeconds()]
+  const idleBytes = traffic.bytes
   await simulation.sleep(IDLE_SECONDS * 1_000)
-  const [bytesPerMs, cpu] = [(traffic.bytes - idleBytes) / IDLE_SECONDS / 1_000, cpuSeconds() - idleCpu]
+  const bytesPerMs = (traffic.bytes - idleBytes) / IDLE_SECONDS / 1_000
   const rateOf = (name: string): number => (traffic.messages.get(name) ?? 0) / IDLE_SECONDS
   const [data, homes] = [rolesOf(crowd, true), rolesOf(crowd, false)]
   const sum = (values: readonly number[]): number => values.reduce((all, one) => all + one, 0)
@@ -57,11 +57,7 @@ async function measureIdle(crowd: Crowd, client: Client): Promise<Rows> {
   for (let put = 0; put < PUTS; put++) await client.put(`key${put}`, 'x'.repeat(1_024))
   await simulation.sleep(putMs + IDLE_SECONDS * 1_000 - simulation.nowMs)
   const perPut = (traffic.bytes - putBytes - bytesPerMs * (simulation.nowMs - putMs)) / PUTS
-  return [
-    ...rows,
-    ['traffic of a 1 KiB put to `default`, kB', perPut / 1_000, 1],
-    ['simulator: CPU time per idle second, s', cpu / IDLE_SECONDS, 2],
-  ]
+  return [...rows, ['traffic of a 1 KiB put to `default`, kB', perPut / 1_000, 1]]
 }
 
 async function loseLeader(crowd: Crowd): Promise<Rows> {
@@ -152,15 +148,7 @@ export async function measureCluster(count: number): Promise<ReadonlyMap<string,
       if ((await space.get(key))?.value !== key) throw new Error(`the write of ${key} was lost`)
     })
     await crowd.until('no server has failed', () => simulation.findings.length === 0)
-    return [
-      ['time until all have joined, s', joined, 1],
-      ...idle.slice(0, -1),
-      ...failover,
-      ...zone,
-      ...idle.slice(-1),
-      ['simulator: CPU time of the run, minutes', (cpuSeconds() - beganCpu) / 60, 1],
-      ['simulator: heap per server, MiB', mib, 1],
-    ]
+    return [['time until all have joined, s', joined, 1], ...idle, ...failover, ...zone]
   }
   const rows = await simulation.runAsync(measure, { maxEvents: Number.MAX_SAFE_INTEGER, untilMs: 1_800_000 })
   return new Map(rows.map(([name, value, digits]) => [name, value.toFixed(digits)]))

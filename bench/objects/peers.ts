@@ -1,6 +1,6 @@
 /** Garage and MinIO for the object storage benchmark, on loopback. They run until this process exits. */
 import { randomBytes } from 'node:crypto'
-import { writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 import { makeDirectory, run, startProcess } from '../cleanup.ts'
@@ -14,9 +14,17 @@ const hex = (bytes: number): string => randomBytes(bytes).toString('hex')
 /** An access key in the format that Garage requires. */
 const newKey = (): ObjectStore['signer'] => ({ id: `GK${hex(12)}`, secret: hex(32) })
 
+/** conda-forge's build reports only a commit id, so its version comes from the package's record. */
+async function garageVersion(): Promise<string> {
+  const program = realpathSync((await run('sh', ['-c', 'command -v garage'])).trim())
+  const records = join(program, '..', '..', 'conda-meta')
+  const [, packaged] = /^garage-([\d.]+)-/m.exec(existsSync(records) ? readdirSync(records).join('\n') : '') ?? []
+  return packaged ?? (await run('garage', ['--version'])).split(/\s/)[1] ?? ''
+}
+
 /** Four nodes with three replicas. Garage does not fsync by default; here it does, as Skein always does. */
 export async function startGarage(): Promise<Peer> {
-  const [, version = ''] = (await run('garage', ['--version'])).split(/\s/)
+  const version = await garageVersion()
   const directory = makeDirectory('garage-bench-')
   const addresses = (await freePorts(2 * SERVERS)).map((port) => `127.0.0.1:${port}`)
   const [endpoints, rpcSecret, signer] = [addresses.slice(0, SERVERS), hex(32), newKey()]

@@ -1,16 +1,13 @@
-/** Job throughput against a RabbitMQ quorum queue and BullMQ, or another build of Skein. */
+/** Job throughput against a RabbitMQ quorum queue, or another build of Skein. `../flow.ts` compares with BullMQ. */
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { redisSide } from '../applications/redis-side.ts'
 import { untilBegunMs } from '../applications/rows.ts'
 import type { Side } from '../applications/side.ts'
 import { skeinSide, type Library } from '../applications/skein-side.ts'
-import { run } from '../cleanup.ts'
 import { spentMs } from '../cpu-usage.ts'
 import { inParallel, medianOf } from '../operations/row.ts'
 import { commitIn, startSkein } from '../cluster.ts'
 import { PREFETCH, startRabbitMq } from '../rabbitmq.ts'
-import { startRedis } from '../redis.ts'
 import type { Effort, Result, Sample, Section } from './section.ts'
 import {
   CHECKPOINT_WAIT_MS,
@@ -41,25 +38,23 @@ export const queues: Section = {
   name: 'queues',
   title: 'Queues',
   async measure(effort) {
-    const [, redisVersion] = /v=(\S+)/.exec(await run('redis-server', ['--version'])) ?? []
-    const [rabbit, redis, skein] = [await startRabbitMq(), await startRedis(), await startSkein(3)]
+    const [rabbit, skein] = [await startRabbitMq(), await startSkein(3)]
     const brokers: readonly Broker[] = [
       { ...skeinSide(skein), pids: skein.pids, waitMs: CHECKPOINT_WAIT_MS },
       { ...skeinSide(skein, { batched: true }), kind: 'batched', pids: skein.pids, waitMs: CHECKPOINT_WAIT_MS },
       rabbit,
-      { ...redisSide(redis.port), pids: [redis.pid] },
     ]
-    const table = [[RATE_LEGEND, 'Skein', 'RabbitMQ', 'BullMQ', 'ratio']]
+    const table = [[RATE_LEGEND, 'Skein', 'RabbitMQ', 'ratio']]
     for (const workers of WORKERS) {
       const [ordinary = [], batched = [], ...peers] = await measureRates(brokers, workers, effort)
       table.push([`batched queue, ${workers} workers`, ...rateCells([batched, ...peers])])
       table.push([`ordinary queue, ${workers} workers`, ...rateCells([ordinary, ...peers])])
     }
     return {
-      peers: [`RabbitMQ ${rabbit.version}`, `Redis ${redisVersion}`],
+      peers: [`RabbitMQ ${rabbit.version}`],
       about: `Empty jobs, from push to start, with ${PUSHES_IN_FLIGHT} pushes in flight and one connection per worker. \
 RabbitMQ has equal guarantees: a quorum queue on three nodes, publisher confirms, manual acks (prefetch ${PREFETCH}). \
-BullMQ uses one Redis with \`appendfsync always\`: durable, but not replicated. Its workers take one job at a time, and Skein's up to 64.`,
+Skein's workers take up to 64 jobs at a time.`,
       table,
     }
   },
