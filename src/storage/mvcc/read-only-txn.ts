@@ -5,7 +5,6 @@
 import { err, invariant, ok, type Result } from '../../platform/base/index.ts'
 import type { EngineWriter } from '../engine/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
-import { MAX_PAIRS_PER_WRITE } from './limits.ts'
 import { QueueIndex } from './queue-index.ts'
 import { queueOps } from './queue-ops.ts'
 import { MAX_RESTARTS, type RangeCursor, type RevisionView } from './range-cursor.ts'
@@ -40,7 +39,8 @@ export function openReadOnly(
 
   const begin = (): void => {
     view = { revision: store.revision, compactedRevision: store.compactedRevision }
-    write = new Write(parts, () => slice, view.revision, MAX_PAIRS_PER_WRITE, false)
+    // Like a range, it may read any number of keys, because it delays no log entry.
+    write = new Write(parts, () => slice, view.revision, Number.POSITIVE_INFINITY, false)
     work = runTransaction(
       write,
       request,

@@ -7,6 +7,7 @@ import {
   putOp,
   rangeOp,
   rangeRequest,
+  readRange,
   shown,
   testStore,
   txnOp,
@@ -21,6 +22,7 @@ import {
   SORT_ORDER,
   SORT_TARGET,
 } from '../../protocol/etcd/index.ts'
+import { MAX_PAIRS_PER_WRITE } from './limits.ts'
 import { MAX_KEY_BYTES, openStore, validatePut } from './index.ts'
 import { putRequest } from '../../../test/support/mvcc-requests.ts'
 
@@ -280,6 +282,19 @@ test('the per-write read limit is the same whether or not a replica has removed 
     assert.ok(typeof deleted !== 'string')
     assert.equal(deleted.deleted, 4)
   }
+})
+
+test('a transaction that only reads may count more keys than a write', () => {
+  const [keys, ranges] = [MAX_PAIRS_PER_WRITE / 100, 101]
+  const { store, put } = testStore()
+  for (let i = 0; i < keys; i++) put(`k${String(i).padStart(6, '0')}`, '')
+  const count = { type: 'range', range: { ...rangeRequest('k', 'l'), countOnly: true } } as const
+  const read = readRange(store, txnRequest([], Array(ranges).fill(count)), 1_000)
+  assert.ok(read.ok)
+  const response = TXN_RESPONSE.decode(read.value.body)
+  assert.ok(response.ok)
+  const counts = response.value.responses.map((one) => one.type === 'range' && one.range.count)
+  assert.deepEqual(counts, Array(ranges).fill(keys))
 })
 
 test('ignore_value and ignore_lease keep the existing value or lease and require the key to exist', () => {
