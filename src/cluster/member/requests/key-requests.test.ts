@@ -19,7 +19,7 @@ function scene(requestTimeoutMs = 1_000_000): {
   readonly read: (
     looks: number,
     done: (code: string) => void,
-    how?: Partial<Pick<Read, 'client' | 'cancelled' | 'hasRoom'>>,
+    how?: Partial<Pick<Read, 'client' | 'cancelled' | 'hasRoom'>> & { readonly range?: Partial<RangeRequest> },
   ) => void
   readonly close: () => void
   readonly replaceStore: () => void
@@ -78,8 +78,8 @@ function scene(requestTimeoutMs = 1_000_000): {
     { callerOf: () => ok(undefined), refusalOfRead: () => undefined },
   )
   return {
-    read(looks, done, { client = {}, cancelled = () => false, hasRoom = () => true } = {}) {
-      const request = { ...REQUEST }
+    read(looks, done, { client = {}, cancelled = () => false, hasRoom = () => true, range } = {}) {
+      const request = { ...REQUEST, ...range } as RangeRequest
       looksOf.set(request, looks)
       router.read(
         {
@@ -121,6 +121,15 @@ test('a long read fails if a split moves some of its keys', () => {
   keepUntil('m')
   turns()
   assert.deepEqual(answers, ['part-moved'])
+})
+
+test('a page of a scan outlasts the server’s request timeout, and a whole range does not', () => {
+  const { read, turns } = scene(100)
+  const answers: string[] = []
+  read(200, (code) => answers.push(`range: ${code}`))
+  read(200, (code) => answers.push(`page: ${code}`), { range: { limit: 1, withoutCount: true } })
+  turns()
+  assert.deepEqual(answers, ['range: timed-out', 'page: ok'])
 })
 
 test('a thousand concurrent long reads all complete without a long turn', () => {
