@@ -11,6 +11,7 @@ import { attemptOf, pushTimeField, type Claim } from './claims.ts'
 import { pushedMs, type Records } from './key-layout.ts'
 import { revisionOf } from './reused-ids.ts'
 import type { Session } from './session.ts'
+import { resumingPages } from './resuming-scan.ts'
 
 /** A completed job that the queue retains. */
 export type DoneJob<T> = {
@@ -65,10 +66,7 @@ export async function* doneJobs<T>(
   codec: Codec<T>,
   options: CallOptions = {},
 ): AsyncGenerator<DoneJob<T>, void, void> {
-  for await (const entry of done.scan(options)) {
-    const job = readDone(codec, entry)
-    if (job !== undefined) yield job
-  }
+  for await (const page of resumingPages(done, options)) yield* page.flatMap((entry) => readDone(codec, entry) ?? [])
 }
 
 /** Parses a `done/` record. Returns undefined if the key holds unrelated data. */

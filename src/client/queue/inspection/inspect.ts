@@ -14,6 +14,7 @@ import { isTick, pushedMs, readDueKey, SETTINGS, type Records, type DeadJobMetad
 import { countPackedWith, firstPackedJobs, heldJobs } from './packed-listing.ts'
 import { revisionOf } from '../reused-ids.ts'
 import { settingsOf } from '../settings.ts'
+import { resumingPages } from '../resuming-scan.ts'
 
 /** Jobs per page. A page's failure reasons are read in one transaction. */
 const PAGE = 100
@@ -155,7 +156,7 @@ export async function* deadJobs<T>(
   codec: Codec<T>,
   options: CallOptions = {},
 ): AsyncGenerator<DeadJob<T>, void, void> {
-  for await (const page of dead.scan({ ...options, pageSize: PAGE }).pages()) {
+  for await (const page of resumingPages(dead, { ...options, pageSize: PAGE })) {
     const reasons = await commitUnconditionally(
       client,
       page.map(({ key }) => why.op.get(key)),

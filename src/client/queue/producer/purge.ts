@@ -8,6 +8,7 @@ import { refuseIfBullmq } from '../bullmq-queues.ts'
 import { CURSOR, readDueKey } from '../key-layout.ts'
 import { waitingIn } from '../inspection/packed-listing.ts'
 import { isNested } from '../dispatch/read-queue.ts'
+import { resumingPages } from '../resuming-scan.ts'
 import { dropEarlierRecords } from '../reused-ids.ts'
 import type { Session } from '../session.ts'
 
@@ -25,7 +26,7 @@ export async function purgeJobs(host: PurgedQueue, options: CallOptions = {}): P
   const { jobs, claims, later, due, about, segments } = records
   const scan = { ...options, keysOnly: true, pageSize: PAGE }
   let removed = 0
-  for await (const page of due.scan(scan).pages()) {
+  for await (const page of resumingPages(due, scan)) {
     // A stale entry may name a job a second time, and a transaction changes a key only once.
     const byId = new Map(page.filter(({ key }) => DUE_KEY.test(key)).map(({ key }) => [readDueKey(key).id, key]))
     const removals = Array.from(byId, ([id, key]): Removal => {
@@ -34,9 +35,9 @@ export async function purgeJobs(host: PurgedQueue, options: CallOptions = {}): P
     })
     removed += await remove(host, removals, options)
   }
-  for await (const { key } of segments.scan(scan))
-    if (isSegmentName(key)) removed += await removeSegment(host, key, options)
-  for await (const page of jobs.scan(scan).pages()) {
+  for await (const page of resumingPages(segments, scan))
+    for (const { key } of page) if (isSegmentName(key)) removed += await removeSegment(host, key, options)
+  for await (const page of resumingPages(jobs, scan)) {
     const own = page.filter(({ key, lease }) => lease === 0n && !isNested(key))
     const removals = own.map(({ key: id, createRevision }): Removal => {
       const isWaiting = client.txn().if(claims.when(id).missing(), jobs.when(id).createRevision.equals(createRevision))
