@@ -19,7 +19,7 @@ export { createMetadataDecoder, type MetadataView, serversConcerned } from './me
 export { NOTE_EVERY_MS } from './maintenance/revision-timestamps.ts'
 export { encodePosition, positionKey, readTime } from './metadata-records.ts'
 export { openCatalogue } from './spaces/catalogue.ts'
-export { type SplitStep, nextSplitSteps } from './spaces/split-steps.ts'
+export { type SplitStep, MAX_PIPELINED_ENTRIES, nextSplitSteps } from './spaces/split-steps.ts'
 export { holdsOldVersions, loadSplits } from './spaces/splits.ts'
 export { oldestPin, removedByCompaction, versionsFrom } from '../../storage/mvcc/index.ts'
 export { bytesOf, chooseSplitPoint, chooseLoadSplitPoint, MIN_SAMPLED_KEYS } from './spaces/split-point.ts'

@@ -7,6 +7,7 @@ import type { Metadata } from '../../member/index.ts'
 import {
   hasMovingIntents,
   isHandoffPinned,
+  MAX_PIPELINED_ENTRIES,
   nextSplitSteps,
   splittingShards,
   type SplitStep,
@@ -74,6 +75,8 @@ export function driveSplits({
   const childOpenedMs = new Map<GroupId, number>()
   let progress: Progress | undefined
   let changesSinceMs: number | undefined
+  /** Grows while entries commit quickly, and shrinks on a slow link, where retries would pile up. */
+  let window = 1
   let lastLogged = ''
 
   /** Whether the moved keys are unavailable: the parent shard has released them and the child shard is not open yet. */
@@ -135,6 +138,7 @@ export function driveSplits({
       wanted,
       isStuck: nowMs() - progress.sinceMs > STUCK_MS,
       isSlow: changesSinceMs !== undefined && nowMs() - changesSinceMs > SLOW_MS,
+      window,
     })
   }
 
@@ -152,8 +156,12 @@ export function driveSplits({
     child: Replica | undefined,
     ended: StepDone,
   ): void => {
-    const common = { session: undefined, deadlineMs: nowMs() + 4 * electionTimeoutMs }
-    const done = whenAll(steps.length, (result) => ended(result, 0))
+    const startMs = nowMs()
+    const common = { session: undefined, deadlineMs: startMs + 4 * electionTimeoutMs }
+    const done = whenAll(steps.length, (result) => {
+      window = nextWindow(steps.length, result.ok && nowMs() - startMs < electionTimeoutMs / 2)
+      ended(result, 0)
+    })
     for (const step of steps) {
       logStep(to, step.to === 'catalogue' ? (step.isOpen ? 'done' : 'given-up') : step.entry.type)
       if (step.to === 'catalogue') {
@@ -200,6 +208,9 @@ export function driveSplits({
   const backoff = { firstMs: FIRST_RETRY_MS, longestMs: electionTimeoutMs }
   return tasks.begin({ name: 'give-keys', everyMs: UNTIL_WOKEN, backoff, step: advance })
 }
+
+const nextWindow = (proposed: number, wasQuick: boolean): number =>
+  wasQuick ? Math.min(2 * proposed, MAX_PIPELINED_ENTRIES) : Math.ceil(proposed / 2)
 
 /** Whether an earlier `give` has barred new intents from the moving keys, and the older ones are not resolved yet. */
 function waitsForIntents(replica: Replica, [next]: readonly SplitStep[]): boolean {

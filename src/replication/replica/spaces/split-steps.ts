@@ -26,27 +26,31 @@ export type SplitShards = {
    * coming.
    */
   readonly isSlow: boolean
+  /** How many entries may be pipelined before cutover. */
+  readonly window: number
 }
 
 /** Maximum log entries proposed to the child shard at once during a split. */
-const MAX_PIPELINED_ENTRIES = 16
+export const MAX_PIPELINED_ENTRIES = 16
 
 /**
  * Returns the split steps that can be taken now; none if they need a local replica of the child. No write may be in
  * progress on the parent.
  *
- * After cutover, clients wait until the child opens, so the remaining data and the `open` entry are pipelined. If one
- * entry is lost, those after it have no effect.
+ * Entries for the child are pipelined: before cutover to outpace the clients' writes, and after it because clients wait
+ * until the child opens. If one entry is lost, those after it have no effect.
  */
 export function nextSplitSteps(shards: SplitShards): readonly SplitStep[] {
   const steps: SplitStep[] = []
   const isHandedOff = shards.parent.splits.handoffs.some(({ child }) => child === shards.wanted.child)
+  const maxSteps = isHandedOff ? MAX_PIPELINED_ENTRIES : shards.window
   let { child } = shards
   for (;;) {
     const step = nextSplitStep({ ...shards, child })
-    if (step !== undefined) steps.push(step)
-    if (!isHandedOff || steps.length === MAX_PIPELINED_ENTRIES || step?.to !== 'child' || step.entry.type !== 'take')
-      return steps
+    // The parent acts only on what the child has applied, never on what it is expected to apply.
+    if (step === undefined || (steps.length > 0 && step.to !== 'child')) return steps
+    steps.push(step)
+    if (steps.length >= maxSteps || step.to !== 'child' || step.entry.type !== 'take') return steps
     child = { highest: 0, handoffs: [], receiving: step.entry.to }
   }
 }

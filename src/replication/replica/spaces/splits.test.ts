@@ -54,7 +54,7 @@ const kvs = (shard: Shard, from = ''): readonly unknown[] => {
 
 const wanted = { child: CHILD, at: AT }
 const stepsOf = (parent: Shard, child: Shard | undefined, isStuck = false): readonly SplitStep[] =>
-  nextSplitSteps({ parent, child: child?.splits, wanted, isStuck, isSlow: false })
+  nextSplitSteps({ parent, child: child?.splits, wanted, isStuck, isSlow: false, window: 3 })
 const step = (parent: Shard, child: Shard, isStuck = false): SplitStep =>
   stepsOf(parent, child, isStuck)[0] ?? assert.fail('there is a replica of the child')
 
@@ -149,6 +149,19 @@ test('the child ends up with the parent’s data despite writes, duplicates and 
     }),
     { seed: SEED, numRuns: RUNS },
   )
+})
+
+test('before cutover, pages are pipelined, but the parent releases its keys only once the child has them', () => {
+  const [parent, child] = [begun(EMPTY), begun(AT)]
+  log(child, { type: 'receive' })
+  for (let i = 0; i < 10; i++) write(parent, 'put', `m/${i}`, '1')
+  const rounds: string[] = []
+  while (parent.splits.handoffs.length === 0) {
+    const steps = stepsOf(parent, child)
+    rounds.push(steps.map((one) => one.to !== 'catalogue' && one.entry.type).join())
+    for (const one of steps) if (one.to !== 'catalogue') log(one.to === 'parent' ? parent : child, one.entry)
+  }
+  assert.deepEqual(rounds, ['begin', 'take,take,take', 'take,take', 'give'])
 })
 
 test('after cutover the child gets all remaining changes at once and opens', () => {
