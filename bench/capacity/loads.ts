@@ -101,6 +101,8 @@ const SHARDED_SPACE = 'users'
 const KEYS_PER_PARTITION = 100
 /** With its key, a ten-millionth of 4 GiB. */
 const VALUE_BYTES = 410
+/** Until an emptied shard is compacted, a scan walks its tombstones. */
+const TOMBSTONE_SCAN_MS = 60_000
 
 async function openSharded({ client, count, insist }: LoadContext): Promise<OpenLoad> {
   await client.spaces.createSharded(SHARDED_SPACE)
@@ -143,7 +145,7 @@ async function openSharded({ client, count, insist }: LoadContext): Promise<Open
       await inParallel(partitionsBefore(count), 8, async (partition) =>
         insist(async () => space.deleteRange({ prefix: partitionKeyOf(partition) })),
       )
-      assert.deepEqual(await space.scan({ prefix: 'k', limit: 1 }).all(), [])
+      assert.deepEqual(await space.scan({ prefix: 'k', limit: 1, timeoutMs: TOMBSTONE_SCAN_MS }).all(), [])
     },
   }
 }

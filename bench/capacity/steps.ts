@@ -41,7 +41,10 @@ type Bench = Target & {
 async function measure(bench: Bench, name: string, work: () => Promise<unknown>, stopsServer = false): Promise<Step> {
   const { clusters, probe, errors } = bench
   const [servers] = clusters
-  const electionsBefore = stopsServer ? 0 : await servers.elections()
+  // One failed request must not waste a run of hours.
+  const countElections = async (): Promise<number> =>
+    stopsServer ? 0 : servers.elections().catch((error: unknown) => (errors.push(String(error)), Number.NaN))
+  const electionsBefore = await countElections()
   const memoryNow = (): number => Math.max(...clusters.map((cluster) => cluster.memoryMib()))
   let memoryMib = memoryNow()
   const sampler = setInterval(() => (memoryMib = Math.max(memoryMib, memoryNow())), MEMORY_POLL_MS)
@@ -50,7 +53,7 @@ async function measure(bench: Bench, name: string, work: () => Promise<unknown>,
   const [tookMs, cpuMs] = [performance.now() - startMs, totalCpuMs() - startCpuMs]
   clearInterval(sampler)
   const probed = await probe.read()
-  const elections = stopsServer ? 0 : Math.max(0, (await servers.elections()) - electionsBefore)
+  const elections = Math.max(0, (await countElections()) - electionsBefore)
   const measured = { name, tookMs, cpuMs, memoryMib, elections, probeMs: probed.longestMs }
   const step = { ...measured, errors: [...errors.splice(0), ...probed.errors] }
   bench.onStep(step)
