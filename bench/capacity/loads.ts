@@ -46,6 +46,9 @@ export type Load = {
   open(context: LoadContext): Promise<OpenLoad>
 }
 
+/** For the reads that walk a whole range: counts, and scans over the tombstones of an emptied shard. */
+const LINEAR_READ = { timeoutMs: 60_000 } as const
+
 const padded = (n: number): string => String(n).padStart(9, '0')
 
 /** The number of objects whose content is compared. */
@@ -101,8 +104,6 @@ const SHARDED_SPACE = 'users'
 const KEYS_PER_PARTITION = 100
 /** With its key, a ten-millionth of 4 GiB. */
 const VALUE_BYTES = 410
-/** Until an emptied shard is compacted, a scan walks its tombstones. */
-const TOMBSTONE_SCAN_MS = 60_000
 
 async function openSharded({ client, count, insist }: LoadContext): Promise<OpenLoad> {
   await client.spaces.createSharded(SHARDED_SPACE)
@@ -145,7 +146,7 @@ async function openSharded({ client, count, insist }: LoadContext): Promise<Open
       await inParallel(partitionsBefore(count), 8, async (partition) =>
         insist(async () => space.deleteRange({ prefix: partitionKeyOf(partition) })),
       )
-      assert.deepEqual(await space.scan({ prefix: 'k', limit: 1, timeoutMs: TOMBSTONE_SCAN_MS }).all(), [])
+      assert.deepEqual(await space.scan({ prefix: 'k', limit: 1, ...LINEAR_READ }).all(), [])
     },
   }
 }
@@ -174,7 +175,7 @@ async function openQueue({ client, count, insist }: LoadContext): Promise<OpenLo
       push(from, to, (n) => ({ id: padded(n), attempts: 5, backoffMs: 500, ...(n % 10 === 0 && { delayMs: DAY_MS }) })),
     async list(target) {
       const listed = target.client.queue(QUEUE, codecs.text)
-      assert.deepEqual(await listed.counts(), { waiting: count - delayed, active: 0, delayed, dead })
+      assert.deepEqual(await listed.counts(LINEAR_READ), { waiting: count - delayed, active: 0, delayed, dead })
       assert.equal((await listed.delayed()).length, delayed)
       let deadJobs = 0
       for await (const { id } of listed.dead.list()) assert.equal(id, `dead-${padded(deadJobs++)}`)
@@ -185,7 +186,7 @@ async function openQueue({ client, count, insist }: LoadContext): Promise<OpenLo
     async delete() {
       await queue.purge()
       await inParallel(dead, 64, async (n) => insist(async () => queue.dead.delete(`dead-${padded(n)}`)))
-      assert.deepEqual(await queue.counts(), { waiting: 0, active: 0, delayed: 0, dead: 0 })
+      assert.deepEqual(await queue.counts(LINEAR_READ), { waiting: 0, active: 0, delayed: 0, dead: 0 })
     },
   }
 }

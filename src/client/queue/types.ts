@@ -153,7 +153,7 @@ export interface JobQueue<T, R = unknown> {
   settings(options?: CallOptions): Promise<QueueSettings>
   /** Resolves with the number of waiting and active jobs. */
   size(options?: CallOptions): Promise<number>
-  /** Resolves with the number of jobs in each state. The jobs are not read. */
+  /** Resolves with the number of jobs in each state. It counts their keys, which takes seconds for a million. */
   counts(options?: CallOptions): Promise<JobCounts>
   /** Lists the 100 groups with the most jobs, largest first, with what blocks each. */
   groups(options?: CallOptions): Promise<readonly JobGroup[]>

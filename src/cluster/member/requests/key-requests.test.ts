@@ -19,7 +19,7 @@ function scene(requestTimeoutMs = 1_000_000): {
   readonly read: (
     looks: number,
     done: (code: string) => void,
-    how?: Partial<Pick<Read, 'client' | 'cancelled' | 'hasRoom'>> & { readonly range?: Partial<RangeRequest> },
+    how?: Partial<Pick<Read, 'client' | 'cancelled' | 'hasRoom' | 'deadlineMs'>>,
   ) => void
   readonly close: () => void
   readonly replaceStore: () => void
@@ -78,15 +78,15 @@ function scene(requestTimeoutMs = 1_000_000): {
     { callerOf: () => ok(undefined), refusalOfRead: () => undefined },
   )
   return {
-    read(looks, done, { client = {}, cancelled = () => false, hasRoom = () => true, range } = {}) {
-      const request = { ...REQUEST, ...range } as RangeRequest
+    read(looks, done, { client = {}, cancelled = () => false, hasRoom = () => true, deadlineMs = Infinity } = {}) {
+      const request = { ...REQUEST }
       looksOf.set(request, looks)
       router.read(
         {
           caller: { metadata: new Map() },
           request,
           serializable: true,
-          deadlineMs: 1_000_000,
+          deadlineMs,
           client,
           cancelled,
           hasRoom,
@@ -123,13 +123,14 @@ test('a long read fails if a split moves some of its keys', () => {
   assert.deepEqual(answers, ['part-moved'])
 })
 
-test('a page of a scan outlasts the server’s request timeout, and a whole range does not', () => {
+test('a long read lasts until its client’s deadline, and without one until the server’s', () => {
   const { read, turns } = scene(100)
   const answers: string[] = []
-  read(200, (code) => answers.push(`range: ${code}`))
-  read(200, (code) => answers.push(`page: ${code}`), { range: { limit: 1, withoutCount: true } })
+  read(200, (code) => answers.push(`none: ${code}`))
+  read(200, (code) => answers.push(`short: ${code}`), { deadlineMs: 200 })
+  read(200, (code) => answers.push(`long: ${code}`), { deadlineMs: 1_000 })
   turns()
-  assert.deepEqual(answers, ['range: timed-out', 'page: ok'])
+  assert.deepEqual(answers, ['none: timed-out', 'short: timed-out', 'long: ok'])
 })
 
 test('a thousand concurrent long reads all complete without a long turn', () => {

@@ -272,13 +272,10 @@ function stepRead(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
     if (refusal !== undefined) return err(refusal)
   }
   if (job.cursor.step(RECORDS_PER_STEP)) return job.cursor.result()
-  const nowMs = reads.world.clock.monotonicMs()
-  if (nowMs <= job.deadlineMs) return undefined
-  // A large range takes as long as its client allows. So does a page, which may have to skip millions of tombstones.
-  const { request, deadlineMs } = job.read
-  const isPage = 'withoutCount' in request && request.withoutCount === true && request.limit > 0
-  if (job.sliced?.isLarge() === true || (isPage && nowMs <= deadlineMs)) return undefined
-  return err(failure('timed-out', 'the range was not read before the deadline: request fewer keys, with a limit'))
+  // A read that is under way takes as long as its client allows: it may count millions of keys, or skip tombstones.
+  const deadlineMs = Number.isFinite(job.read.deadlineMs) ? job.read.deadlineMs : job.deadlineMs
+  if (reads.world.clock.monotonicMs() <= deadlineMs || job.sliced?.isLarge() === true) return undefined
+  return err(failure('timed-out', 'the range was not read before the deadline: request fewer keys, or allow more time'))
 }
 
 function setHeldBytes(reads: KeyReads, job: OpenRead, heldBytes: number): void {
