@@ -114,6 +114,32 @@ export const CAPACITY_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'cutover-on-unapplied-pages',
+    bug: 'a parent shard releases its keys as soon as the last pages for its child are proposed',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/split-steps.ts',
+        text: " || (steps.length > 0 && step.to !== 'child')",
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/replication/replica/spaces/splits.test.ts',
+      name: 'before cutover, pages are pipelined, but the parent releases its keys only once the child has them',
+    },
+  },
+  {
+    name: 'resumed-purge-takes-new-jobs',
+    bug: 'a purge that resumes after a compaction also removes the jobs that were pushed since it began',
+    edits: [
+      { file: 'src/client/queue/resuming-scan.ts', text: '(startRevision ??= ', replacement: '(startRevision = ' },
+    ],
+    test: {
+      file: 'src/client/queue/resuming-scan.long.test.ts',
+      name: 'a purge outlasts compactions, and spares jobs that were pushed since',
+    },
+  },
+  {
     name: 'heartbeats-wait-behind-appends',
     bug: 'a burst to many spaces queues ahead of heartbeats and lease renewals',
     edits: [
