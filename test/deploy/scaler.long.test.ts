@@ -1,6 +1,6 @@
 /** The chart's scaler against a real kube-apiserver with RBAC. Nothing runs pods: the first servers are local processes. */
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -144,12 +144,12 @@ test('the scaler keeps the StatefulSet at the number', { skip: missingKubernetes
     assert.equal(await sizeOf('new-skein'), 6)
 
     // A release that has had the field must never fall to the default of 1, with either kind of apply.
-    for (const [release, apply] of [
-      ['server', '--server-side=true'],
-      ['client', '--server-side=false'],
-    ] as const) {
+    const isHelm3 = execFileSync('helm', ['version', '--short'], { encoding: 'utf8' }).startsWith('v3.')
+    if (isHelm3) t.diagnostic('Helm 3 has no server-side apply, so only client-side apply is tested')
+    const applies = isHelm3 ? { client: [] } : { server: ['--server-side=true'], client: ['--server-side=false'] }
+    for (const [release, flags] of Object.entries(applies)) {
       const name = `${release}-skein`
-      await helm('install', release, CHART, '--set', 'insecure=true', apply)
+      await helm('install', release, CHART, '--set', 'insecure=true', ...flags)
       await helm('upgrade', release, CHART, ...settings)
       assert.equal(await sizeOf(name), 3)
       await accountOf(name)
@@ -157,10 +157,9 @@ test('the scaler keeps the StatefulSet at the number', { skip: missingKubernetes
       await helm('upgrade', release, CHART, ...settings)
       await helm('upgrade', release, CHART, ...settings)
       assert.equal(await sizeOf(name), 5)
+      await scaleTo(name, 7)
+      await helm('rollback', release, '3')
+      assert.equal(await sizeOf(name), 7)
     }
-    await accountOf('server-skein')
-    await scaleTo('server-skein', 7)
-    await helm('rollback', 'server', '3')
-    assert.equal(await sizeOf('server-skein'), 7)
   })
 })
