@@ -7,7 +7,6 @@ import type { Metadata } from '../../member/index.ts'
 import {
   hasMovingIntents,
   isHandoffPinned,
-  MAX_PIPELINED_ENTRIES,
   nextSplitSteps,
   splittingShards,
   type SplitStep,
@@ -17,14 +16,10 @@ import {
 import { encodeSplitEntry, encodeSpaceChange, type SplitPosition } from '../../../protocol/wire/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task, type Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
+import { isOutpaced, nextWindow, withLag, type CatchUp } from './split-pacing.ts'
 
 /** A split is aborted after this long without progress. */
 const STUCK_MS = 600_000
-/**
- * If writes to the parent shard outpace copying to the child for this long, the split stops waiting for the child to
- * catch up.
- */
-const SLOW_MS = 60_000
 /** Initial delay before retrying a failed split step. It is short because clients may be waiting for the moved keys. */
 const FIRST_RETRY_MS = 20
 /**
@@ -74,8 +69,7 @@ export function driveSplits({
   /** When this server first saw each child shard open. It outlasts the leadership, so that elections delay no discard. */
   const childOpenedMs = new Map<GroupId, number>()
   let progress: Progress | undefined
-  let changesSinceMs: number | undefined
-  /** Grows while entries commit quickly, and shrinks on a slow link, where retries would pile up. */
+  let catchUp: CatchUp | undefined
   let window = 1
   let lastLogged = ''
 
@@ -128,16 +122,16 @@ export function driveSplits({
   ): readonly SplitStep[] => {
     const { child: to } = wanted
     const receiving = child?.splits.receiving
-    if (progress?.child !== to) changesSinceMs = undefined
+    if (progress?.child !== to) catchUp = undefined
     if (progress?.child !== to || !isSamePosition(progress.at, receiving))
       progress = { child: to, at: receiving, sinceMs: nowMs() }
-    if (receiving?.type === 'change') changesSinceMs ??= nowMs()
+    if (receiving?.type === 'change') catchUp = withLag(catchUp, store.revision - receiving.main, nowMs())
     return nextSplitSteps({
       parent: { bounds: replica.bounds, splits: replica.splits, store },
       child: child?.splits,
       wanted,
       isStuck: nowMs() - progress.sinceMs > STUCK_MS,
-      isSlow: changesSinceMs !== undefined && nowMs() - changesSinceMs > SLOW_MS,
+      isSlow: catchUp !== undefined && isOutpaced(catchUp, nowMs()),
       window,
     })
   }
@@ -208,9 +202,6 @@ export function driveSplits({
   const backoff = { firstMs: FIRST_RETRY_MS, longestMs: electionTimeoutMs }
   return tasks.begin({ name: 'give-keys', everyMs: UNTIL_WOKEN, backoff, step: advance })
 }
-
-const nextWindow = (proposed: number, wasQuick: boolean): number =>
-  wasQuick ? Math.min(2 * proposed, MAX_PIPELINED_ENTRIES) : Math.ceil(proposed / 2)
 
 /** Whether an earlier `give` has barred new intents from the moving keys, and the older ones are not resolved yet. */
 function waitsForIntents(replica: Replica, [next]: readonly SplitStep[]): boolean {
