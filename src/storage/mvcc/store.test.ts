@@ -289,7 +289,14 @@ test('a transaction that only reads may count more keys than a write', () => {
   const { store, put } = testStore()
   for (let i = 0; i < keys; i++) put(`k${String(i).padStart(6, '0')}`, '')
   const count = { type: 'range', range: { ...rangeRequest('k', 'l'), countOnly: true } } as const
-  const read = readRange(store, txnRequest([], Array(ranges).fill(count)), 1_000)
+  const read = readRange(
+    store,
+    txnRequest(
+      [],
+      Array.from({ length: ranges }, () => count),
+    ),
+    1_000,
+  )
   assert.ok(read.ok)
   const response = TXN_RESPONSE.decode(read.value.body)
   assert.ok(response.ok)
