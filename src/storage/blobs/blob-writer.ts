@@ -13,6 +13,8 @@ type WriterEvents = BlobEvents & {
    * rewritten.
    */
   readonly onEnd: (chunks: number) => void
+  /** Reports each change of `waitingBytes`. */
+  readonly onBuffered: (addedBytes: number) => void
 }
 
 /**
@@ -22,12 +24,12 @@ type WriterEvents = BlobEvents & {
 export function createBlobWriter(
   context: ChunkContext,
   blob: BlobName,
-  { onRoom: onDrain, onFailure, onEnd }: WriterEvents,
+  { onRoom: onDrain, onFailure, onEnd, onBuffered }: WriterEvents,
   first: number = 0,
 ): BlobWriter & { readonly begin: Done<void>; readonly fail: (why: Failure) => void } {
   const { disk, sizes, semaphore } = context
   const sliceBytes = BLOCKS_PER_WRITE * sizes.blockBytes
-  const queue = new ByteQueue()
+  const queue = new ByteQueue(onBuffered)
   let file: ChunkFile | undefined
   let [chunks, writtenBytes] = [first, 0]
   /** Only one disk operation runs at a time. */
@@ -144,19 +146,29 @@ export function createBlobWriter(
 /** A FIFO of bytes that does not copy the arrays it is given. */
 class ByteQueue {
   #pieces: Uint8Array[] = []
+  readonly #onChange: (addedBytes: number) => void
   sizeBytes = 0
+
+  constructor(onChange: (addedBytes: number) => void) {
+    this.#onChange = onChange
+  }
+
+  #grow(addedBytes: number): void {
+    this.sizeBytes += addedBytes
+    this.#onChange(addedBytes)
+  }
 
   push(bytes: Uint8Array): void {
     if (bytes.length === 0) return
     this.#pieces.push(bytes)
-    this.sizeBytes += bytes.length
+    this.#grow(bytes.length)
   }
 
   /** Removes and returns the first `count` buffered bytes, or all if there are fewer. */
   take(count: number): readonly Uint8Array[] {
     const taken: Uint8Array[] = []
     let left = Math.min(count, this.sizeBytes)
-    this.sizeBytes -= left
+    this.#grow(-left)
     let used = 0
     while (left > 0) {
       const piece = this.#pieces[used] as Uint8Array
@@ -171,6 +183,6 @@ class ByteQueue {
 
   clear(): void {
     this.#pieces = []
-    this.sizeBytes = 0
+    this.#grow(-this.sizeBytes)
   }
 }

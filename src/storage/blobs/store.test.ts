@@ -274,6 +274,26 @@ test('new blobs are rejected while the disk is backlogged, and accepted again la
   assert.ok(write(b, blob(200), contentOf(130)))
 })
 
+test('a disk that falls behind refuses further small blobs, but not because of slow uploads', () => {
+  const b = bench()
+  const outcomes = { stored: 0, refused: 0 }
+  const begin = (n: number) =>
+    b.store.begin(
+      { group: 7, id: n.toString(16).padStart(32, '0') },
+      { onRoom() {}, onFailure: () => outcomes.refused++ },
+    )
+  const slow = Array.from({ length: 2_000 }, (_, n) => begin(10_000 + n))
+  for (let n = 0; n < 1_100; n++) {
+    const writer = begin(n)
+    writer.write(contentOf(5))
+    writer.finish(() => outcomes.stored++)
+  }
+  b.simulation.run()
+  assert.deepEqual(outcomes, { stored: 1_024, refused: 76 })
+  for (const writer of slow) writer.drop()
+  assert.ok(write(b, blob(200), contentOf(130)))
+})
+
 test('a failed chunk repair keeps the other chunks', () => {
   const b = bench()
   const name = blob(1)

@@ -15,6 +15,10 @@ const MAX_RECENT_BLOBS = 100_000
  * three disks could otherwise fall behind without bound.
  */
 const MAX_BACKLOG_BYTES = 268_435_456
+/** The same limit for small blobs, each of which takes a file descriptor and several turns of the disk. */
+const MAX_BACKLOG_BLOBS = 1_024
+
+type ActiveWriter = ReturnType<typeof createBlobWriter>
 
 /** Creates the blob store. It starts no new chunk unless `freeBytes()` is positive. */
 export function createChunkStore(
@@ -37,11 +41,13 @@ export function createChunkStore(
   /** Placement groups whose directory is known to exist. */
   const createdDirectories = new Set<number>()
   /**
-   * Active writers of blobs and of chunks under repair. Their temporary files must not be removed as crash leftovers.
+   * Active writers by blob id, and by chunk number if they repair one. Their temporary files must not be removed as
+   * crash leftovers.
    */
-  const writing = new Map<string, ReturnType<typeof createBlobWriter>>()
-  const writersOf = ({ id }: BlobName): readonly ReturnType<typeof createBlobWriter>[] =>
-    Array.from(writing).flatMap(([key, writer]) => (key.startsWith(id) ? [writer] : []))
+  const writing = new Map<string, Map<number | undefined, ActiveWriter>>()
+  /** The writers that have all their bytes, and wait only for the disk. */
+  const flushing = new Set<ActiveWriter>()
+  let backlogBytes = 0
   /** Ids of recently completed blobs. */
   const completed = new Set<string>()
 
@@ -73,13 +79,20 @@ export function createChunkStore(
     )
 
   const write = (blob: BlobName, events: BlobEvents, chunk: number | undefined): BlobWriter => {
-    const key = chunk === undefined ? blob.id : `${blob.id}-${chunk}`
-    const release = (): void => void writing.delete(key)
-    const writer = createBlobWriter(
+    let isReleased = false
+    const release = (): void => {
+      isReleased = true
+      flushing.delete(writer)
+      const writers = writing.get(blob.id)
+      writers?.delete(chunk)
+      if (writers?.size === 0) writing.delete(blob.id)
+    }
+    const writer: ActiveWriter = createBlobWriter(
       context,
       blob,
       {
         ...events,
+        onBuffered: (addedBytes) => void (backlogBytes += addedBytes),
         onEnd(chunks) {
           // A failed chunk repair must not remove the blob's other chunks.
           if (chunks === 0 || chunk !== undefined) release()
@@ -88,19 +101,21 @@ export function createChunkStore(
       },
       chunk,
     )
-    writing.set(key, writer)
+    writing.set(blob.id, (writing.get(blob.id) ?? new Map<number | undefined, ActiveWriter>()).set(chunk, writer))
     makeDirectory(blob.group, writer.begin)
     return {
       get waitingBytes() {
         return writer.waitingBytes
       },
       write: writer.write,
-      finish: (done) =>
+      finish(done) {
+        if (!isReleased) flushing.add(writer)
         writer.finish(() => {
           release()
           if (chunk === undefined) remember(blob)
           done()
-        }),
+        })
+      },
       drop: writer.drop,
     }
   }
@@ -118,13 +133,13 @@ export function createChunkStore(
 
   const store: ChunkStore = {
     begin(blob, events) {
-      let waitingBytes = 0
-      for (const writer of writing.values()) waitingBytes += writer.waitingBytes
-      return waitingBytes < MAX_BACKLOG_BYTES ? write(blob, events, undefined) : rejectWrite(events, TOO_SLOW)
+      const keepsUp = backlogBytes < MAX_BACKLOG_BYTES && flushing.size < MAX_BACKLOG_BLOBS
+      return keepsUp ? write(blob, events, undefined) : rejectWrite(events, TOO_SLOW)
     },
-    stateOf: (blob) => (writersOf(blob).length > 0 ? 'coming' : completed.has(blob.id) ? 'here' : undefined),
+    stateOf: (blob) => (writing.has(blob.id) ? 'coming' : completed.has(blob.id) ? 'here' : undefined),
     restore({ blob, number }, events) {
-      if (writing.has(blob.id) || writing.has(`${blob.id}-${number}`))
+      const writers = writing.get(blob.id)
+      if (writers !== undefined && (writers.has(undefined) || writers.has(number)))
         return rejectWrite(
           events,
           failure('already-exists', `cannot restore the chunk: the blob ${blob.id} is being written`),
@@ -135,7 +150,7 @@ export function createChunkStore(
     remove(blob, chunks, done) {
       // Abort the blob's active writers, or they would report success although its first chunks are gone.
       completed.delete(blob.id)
-      for (const writer of writersOf(blob)) writer.fail(REMOVED)
+      for (const writer of Array.from(writing.get(blob.id)?.values() ?? [])) writer.fail(REMOVED)
       removeChunks(blob, chunks, done)
     },
     list(group, done) {
@@ -146,7 +161,7 @@ export function createChunkStore(
           if (!names.ok) return done(names.error.code === 'not-found' ? ok([]) : names)
           const left = names.value.filter((name) => {
             const chunk = name.endsWith(TEMP_SUFFIX) ? chunkOf(group, name.slice(0, -TEMP_SUFFIX.length)) : undefined
-            return chunk !== undefined && writersOf(chunk.blob).length === 0
+            return chunk !== undefined && !writing.has(chunk.blob.id)
           })
           const chunks = names.value.flatMap((name): ChunkName[] => {
             const chunk = chunkOf(group, name)
