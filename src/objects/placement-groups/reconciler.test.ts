@@ -127,6 +127,24 @@ test('a joining replica is promoted only once it has every blob that exists', ()
   assert.deepEqual([b.states, b.commits], [['stays,leaving,stays'], []])
 })
 
+test('a server fetches a few missed blobs at once, and leaves a flood of them to anti-entropy', () => {
+  const b = bench([copy(1n, 'stays'), copy(2n, 'stays')])
+  b.other = Uint8Array.of(1, 2, 3)
+  b.run(1_000)
+  const miss = (from: number, count: number): readonly number[] => {
+    Object.assign(b, { asked: 0, reads: 0 })
+    for (let n = from; n < from + count; n++) {
+      const blob = { group: BLOB.group, id: n.toString(16).padStart(32, '0') }
+      const stored = storedAs(blobKey(blob), encodeBlobRecord({ sizeBytes: 3 }))
+      b.reconciler.onBlob({ stored, isDeleted: false, before: undefined })
+    }
+    b.run(40_000)
+    return [b.asked, Math.sign(b.reads)]
+  }
+  assert.deepEqual(miss(0, 10_001), [0, 1])
+  assert.deepEqual(miss(20_000, 3), [3, 0])
+})
+
 test('a chunk is not deleted because a stale metadata replica lacks its record', () => {
   const b = bench()
   b.other = Uint8Array.of(1, 2, 3)

@@ -12,7 +12,7 @@ import type { Timer } from '../../platform/world/index.ts'
 import { EMPTY_GROUP, type AntiEntropyContext } from './anti-entropy.ts'
 import { createAntiEntropyScheduler } from './anti-entropy-scheduler.ts'
 import { createDeletions } from './deletions.ts'
-import { fetchAll, MAX_CONCURRENT_FETCHES, missingOf, type SizedBlob } from './fetch-chunks.ts'
+import { fetchAll, MAX_CONCURRENT_FETCHES, missingOf, type MissingChunk, type SizedBlob } from './fetch-chunks.ts'
 import type { BlobState } from './lost-blobs.ts'
 import { repairBlob } from './repair.ts'
 import type { PlacementGroup, PlacementGroupRecord } from './records.ts'
@@ -28,6 +28,8 @@ import { decodeBlobRecord, BLOB_RECORDS, type WatchChange } from '../metadata/in
  * fetched from peers.
  */
 const COLLECT_MS = 5_000
+/** A server that has missed more chunks leaves them to anti-entropy, which holds only some placement groups in memory. */
+const MAX_QUEUED_FETCHES = 10_000
 
 /** Counts of corrupt chunks found and repaired. */
 export type Damage = { readonly found: number; readonly repaired: number }
@@ -76,6 +78,7 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
   const verifiedFingerprints = new Map<number, string>()
   let isClosed = false
   let collecting: Timer | undefined
+  let queuedFetches = 0
 
   const isLocal = (group: PlacementGroupRecord | undefined): boolean =>
     group?.copies.some(({ server }) => server === self) === true
@@ -113,6 +116,20 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
   })
   const compare = antiEntropy.begin
 
+  const fetchMissing = (missing: readonly MissingChunk[]): void => {
+    const groups = new Map(missing.map(({ chunk }) => [chunk.blob.group, deletions.countOf(chunk.blob.group)]))
+    if (queuedFetches + missing.length > MAX_QUEUED_FETCHES) {
+      for (const group of groups.keys()) antiEntropy.beginLater(group)
+      return
+    }
+    queuedFetches += missing.length
+    fetchAll(context, chunks, missing, (unfetched) => {
+      queuedFetches -= missing.length
+      const left = new Set([...unfetched.late, ...unfetched.lost].map(({ chunk }) => chunk.blob.group))
+      for (const [group, deleted] of groups) if (left.has(group) || deletions.countOf(group) !== deleted) compare(group)
+    })
+  }
+
   const collect = (): void => {
     collecting ??= world.clock.setTimer(COLLECT_MS, () => {
       collecting = undefined
@@ -124,12 +141,7 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
       const missing = late.flatMap((lateBlob) =>
         chunks.stateOf(lateBlob.blob) === undefined ? missingOf(lateBlob, chunks, undefined) : [],
       )
-      const groups = new Map(missing.map(({ chunk }) => [chunk.blob.group, deletions.countOf(chunk.blob.group)]))
-      fetchAll(context, chunks, missing, (unfetched) => {
-        const left = new Set([...unfetched.late, ...unfetched.lost].map(({ chunk }) => chunk.blob.group))
-        for (const [group, deleted] of groups)
-          if (left.has(group) || deletions.countOf(group) !== deleted) compare(group)
-      })
+      fetchMissing(missing)
       deletions.flush(compare)
     })
   }
