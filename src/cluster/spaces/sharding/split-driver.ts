@@ -20,6 +20,8 @@ import { isOutpaced, nextWindow, withLag, type CatchUp } from './split-pacing.ts
 
 /** A split is aborted after this long without progress. */
 const STUCK_MS = 600_000
+/** Pipelined pages are read in one turn. Those full of tombstones are slow to read, though quick to commit. */
+const MAX_READ_MS = 50
 /** Initial delay before retrying a failed split step. It is short because clients may be waiting for the moved keys. */
 const FIRST_RETRY_MS = 20
 /**
@@ -98,9 +100,10 @@ export function driveSplits({
     if (wanted === undefined) return discard(ended)
     return replica.whenWhole(({ store }) => {
       const child = replicaOf(wanted.child)
+      const readStartMs = nowMs()
       const steps = stepsOf(wanted, child, store)
       if (waitsForIntents(replica, steps)) return ended(ok(), FIRST_RETRY_MS)
-      if (steps.length > 0) return runSteps(steps, wanted, child, ended)
+      if (steps.length > 0) return runSteps(steps, wanted, child, nowMs() - readStartMs, ended)
       if (isPausing() && progress !== undefined && nowMs() - progress.sinceMs > WITHOUT_CHILD_MS) transferLeadership()
       return ended(ok(), electionTimeoutMs / 2)
     })
@@ -148,12 +151,13 @@ export function driveSplits({
     steps: readonly SplitStep[],
     { child: to }: PendingSplit,
     child: Replica | undefined,
+    readMs: number,
     ended: StepDone,
   ): void => {
     const startMs = nowMs()
     const common = { session: undefined, deadlineMs: startMs + 4 * electionTimeoutMs }
     const done = whenAll(steps.length, (result) => {
-      window = nextWindow(steps.length, result.ok && nowMs() - startMs < electionTimeoutMs / 2)
+      window = nextWindow(steps.length, result.ok && readMs < MAX_READ_MS && nowMs() - startMs < electionTimeoutMs / 2)
       ended(result, 0)
     })
     for (const step of steps) {
