@@ -65,7 +65,10 @@ export type ServerOptions = {
   readonly peerTls?: TlsOptions
   /** Allows listening on a non-loopback address without TLS. Default: false. */
   readonly insecure?: boolean
-  /** Time after which a request fails with `timed-out`, except a read under way whose client allows more. Default, as in etcd: 5000 plus two election timeouts. */
+  /**
+   * Time after which a request fails with `timed-out`, except a local read under way whose client allows more. Default,
+   * as in etcd: 5000 plus two election timeouts.
+   */
   readonly requestTimeoutMs?: number
   /** The storage quota, like etcd's `--quota-backend-bytes`. Default (also for 0): 2 GiB. Negative: no quota. */
   readonly quotaBytes?: number

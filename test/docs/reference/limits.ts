@@ -70,6 +70,7 @@ const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit:
     ['Bucket policy', bytes(constant('objects/s3/', 'MAX_POLICY_BYTES'))],
     ['Form of a POST upload, without its file', bytes(constant('objects/s3/', 'MAX_FORM_BYTES'))],
     ['POST uploads in progress per server', count(constant('objects/s3/', 'MAX_OPEN_FORMS'))],
+    ['Received blobs that wait for one disk', count(constant('storage/blobs/', 'MAX_BACKLOG_BLOBS'))],
     ['Lifetime of a presigned URL', days(constant('objects/s3/', 'MAX_EXPIRES_S') * 1000)],
     ['Clock skew of a signed request', `${constant('objects/s3/', 'MAX_SKEW_MS') / 60_000} minutes`],
   ],
