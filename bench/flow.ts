@@ -8,7 +8,7 @@ import type { FlowSettings, PushOptions } from '../src/client/index.ts'
 import { Skein } from '../src/index.ts'
 import { startPostgres } from '../test/support/postgres.testkit.ts'
 import { startSkein, type Cluster } from './cluster.ts'
-import { CHECKPOINT_WAIT_MS, shown, WRITE_ROUND_MS } from './performance/section.ts'
+import { CHECKPOINT_WAIT_MS, ratioCell, shown, WRITE_ROUND_MS } from './performance/section.ts'
 import { medianOf, pause } from './operations/row.ts'
 import { startRedis } from './redis.ts'
 
@@ -87,8 +87,8 @@ async function startLoad({ push, work }: Broker): Promise<Load> {
   return { round, stop }
 }
 
-/** Resolves with the median rate of each load. They take turns, and their first round only warms up. */
-async function measureRates(own: readonly Load[], peers: readonly Load[], isSmoke: boolean): Promise<number[]> {
+/** Resolves with each load's rates. They take turns, and their first round only warms up. */
+async function measureRates(own: readonly Load[], peers: readonly Load[], isSmoke: boolean): Promise<number[][]> {
   const scale = isSmoke ? 1 / 50 : 1
   const rates = new Map([...own, ...peers].map((load) => [load, [] as number[]]))
   await own[0]?.round(WARM_UP_MS * scale)
@@ -97,7 +97,7 @@ async function measureRates(own: readonly Load[], peers: readonly Load[], isSmok
       if (load === peers[0]) await pause(CHECKPOINT_WAIT_MS * scale)
       measured.push(await load.round(WRITE_ROUND_MS * scale))
     }
-  return Array.from(rates.values(), (measured) => medianOf(measured.slice(1)))
+  return Array.from(rates.values(), (measured) => measured.slice(1))
 }
 
 export async function benchFlow(isSmoke: boolean): Promise<void> {
@@ -122,8 +122,8 @@ export async function benchFlow(isSmoke: boolean): Promise<void> {
     const [own, peers] = [await Promise.all(ownBrokers.map(startLoad)), await Promise.all(peerBrokers.map(startLoad))]
     const rates = await measureRates(own, peers, isSmoke)
     for (const { stop } of [...own, ...peers]) await stop()
-    const [plain = 0, defaults = 0, groups = 0, options = 0, onOneServer = 0, adapted = 0] = rates
-    const [onRedis = 0, onPostgres = 0] = rates.slice(own.length)
+    const [plain = [], defaults = [], groups = [], options = [], onOneServer = [], adapted = []] = rates
+    const [onRedis = [], onPostgres = []] = rates.slice(own.length)
     const rows = [
       ['`attempts: 3` as a default', defaults, 'a batched queue without options', plain],
       ['`attempts: 3` as a default', defaults, 'BullMQ on Redis', onRedis],
@@ -135,7 +135,9 @@ export async function benchFlow(isSmoke: boolean): Promise<void> {
     ] as const
     console.log('| work | jobs a second | beside | jobs a second | ratio |\n| --- | --- | --- | --- | --- |')
     for (const [work, ours, peer, theirs] of rows)
-      console.log(`| ${work} | ${shown(ours)} | ${peer} | ${shown(theirs)} | ${(ours / theirs).toFixed(2)} |`)
+      console.log(
+        `| ${work} | ${shown(medianOf(ours))} | ${peer} | ${shown(medianOf(theirs))} | ${ratioCell([ours, theirs])} |`,
+      )
   } finally {
     await Promise.all([skein.stop(), single.stop(), redis.stop(), postgres.close()])
   }

@@ -3,7 +3,7 @@ import { Apiserver, CONFIG_MAPS, configMap } from '../../test/compatibility/kube
 import { adopt, run } from '../cleanup.ts'
 import { cpuMs, etcdVersion, startEtcd, startSkein, type Cluster } from '../cluster.ts'
 import { medianOf, memoryMib, pause } from '../operations/row.ts'
-import { CHECKPOINT_WAIT_MS, inTurns, ROUNDS, sample, shown, type Effort, type Section } from './section.ts'
+import { CHECKPOINT_WAIT_MS, inTurns, ratioCell, ROUNDS, sample, shown, type Effort, type Section } from './section.ts'
 
 const SECRETS = '/api/v1/namespaces/default/secrets'
 /** About the size of a pod. */
@@ -86,8 +86,8 @@ objects of ${OBJECT_BYTES / 1_000} kB. Reads bypass the apiserver's cache. The r
 async function measureRows(sides: readonly Side[], effort: Effort): Promise<readonly (readonly string[])[]> {
   const scale = effort === 'smoke' ? 1 / 50 : 1
   const rows: (readonly string[])[] = []
-  const addRow = (title: string, [ours = Number.NaN, theirs = Number.NaN]: readonly number[]): void =>
-    void rows.push([title, shown(ours), shown(theirs), (ours / theirs).toFixed(2)])
+  const addRow = (title: string, rounds: readonly (readonly number[])[]): void =>
+    void rows.push([title, ...rounds.map((side) => shown(medianOf(side))), ratioCell(rounds)])
   const apply = async (side: Side, { times, inFlight, once }: Load): Promise<number> =>
     repeat(times * scale, inFlight, async (at) => once(side, at))
 
@@ -109,18 +109,18 @@ async function measureRows(sides: readonly Side[], effort: Effort): Promise<read
     )
     addRow(
       `CPU µs per ${load.title}`,
-      samples.map((side) => medianOf(side.map(({ cpuUs }) => cpuUs))),
+      samples.map((side) => side.map(({ cpuUs }) => cpuUs)),
     )
   }
   const beforeMs = sides.map(({ cluster }) => cpuMs(cluster))
   await pause(IDLE_MS * scale)
   addRow(
     'CPU ms per idle second',
-    sides.map(({ cluster }, i) => ((cpuMs(cluster) - (beforeMs[i] ?? 0)) * 1_000) / (IDLE_MS * scale)),
+    sides.map(({ cluster }, i) => [((cpuMs(cluster) - (beforeMs[i] ?? 0)) * 1_000) / (IDLE_MS * scale)]),
   )
   addRow(
     'resident MiB of the largest member',
-    sides.map(({ cluster }) => Math.max(...cluster.pids.map((pid) => memoryMib(pid)))),
+    sides.map(({ cluster }) => [Math.max(...cluster.pids.map((pid) => memoryMib(pid)))]),
   )
   return rows
 }

@@ -3,7 +3,16 @@ import { etcdVersion, startEtcd, startSkein } from '../cluster.ts'
 import { openLoad, type LoadGenerator } from '../grpc-load.ts'
 import { medianOf, pause, quantile } from '../operations/row.ts'
 import { callsOf, fill, type Side } from './keys.ts'
-import { CHECKPOINT_WAIT_MS, inTurns, ROUNDS, shown, type Effort, type Result, type Section } from './section.ts'
+import {
+  CHECKPOINT_WAIT_MS,
+  inTurns,
+  ratioCell,
+  ROUNDS,
+  shown,
+  type Effort,
+  type Result,
+  type Section,
+} from './section.ts'
 
 const RATES = [1_000, 2_500] as const
 const CONNECTIONS = 4
@@ -31,10 +40,8 @@ async function measure(effort: Effort): Promise<Result> {
       offer(driver, rate, isSmoke ? SMOKE_MS : ROUND_MS),
     )
     const cells = (percentile: keyof Percentiles): readonly string[] => {
-      const [ours = Number.NaN, theirs = Number.NaN] = samples.map((side) =>
-        medianOf(side.map((one) => one[percentile])),
-      )
-      return [`${shown(ours)} / ${shown(theirs)}`, (ours / theirs).toFixed(2)]
+      const rounds = samples.map((side) => side.map((one) => one[percentile]))
+      return [rounds.map((side) => shown(medianOf(side))).join(' / '), ratioCell(rounds)]
     }
     table.push([shown(rate), ...cells('p50'), ...cells('p99')])
   }

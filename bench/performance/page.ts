@@ -47,7 +47,7 @@ and the client share these cores and one disk, over loopback without TLS. Other 
 ${others} % of the cores during a section.
 - **Versions:** ${versions.join(', ')}.
 - **Method:** after a warm-up the systems take turns; ${method}. CPU time is that of all servers per call, including \
-deferred work. The ratio is Skein's rate divided by the first peer's.`
+deferred work. The ratio is Skein's rate divided by the first peer's, followed by its range over the rounds.`
 }
 
 /** Replaces the `fresh` sections in the page and keeps its others. `order` lists the names of all sections. */

@@ -81,12 +81,19 @@ export function shown(value: number): string {
   return value.toLocaleString('en', { maximumSignificantDigits: 3 })
 }
 
+/** The ratio of two sides' medians, then the range of the ratios within a round. */
+export function ratioCell([ours = [], theirs = []]: readonly (readonly number[])[]): string {
+  const ofMedians = (medianOf(ours) / medianOf(theirs)).toFixed(2)
+  if (ours.length < 2) return ofMedians
+  const ratios = ours.map((value, round) => value / (theirs[round] ?? Number.NaN))
+  return `${ofMedians} (${Math.min(...ratios).toFixed(2)}–${Math.max(...ratios).toFixed(2)})`
+}
+
 /** The legend of `rateCells`. */
 export const RATE_LEGEND = 'rate/s (CPU µs each)'
 
 /** One cell per side, then the first side's rate divided by the second's. */
 export function rateCells(sides: readonly (readonly Sample[])[]): readonly string[] {
-  const medians = sides.map(medianSample)
-  const [ours = Number.NaN, theirs = Number.NaN] = medians.map(({ perSecond }) => perSecond)
-  return [...medians.map(({ perSecond, cpuUs }) => `${shown(perSecond)} (${shown(cpuUs)})`), (ours / theirs).toFixed(2)]
+  const cells = sides.map(medianSample).map(({ perSecond, cpuUs }) => `${shown(perSecond)} (${shown(cpuUs)})`)
+  return [...cells, ratioCell(sides.map((side) => side.map(({ perSecond }) => perSecond)))]
 }
