@@ -137,7 +137,7 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
     const ran = await run(url, 'import', 'bullmq', 'ordered')
     assert.deepEqual([ran.code, ran.stdout, await old.count()], [0, '23 jobs moved\n', 0])
     assert.equal(ran.stderr.match(/^job "\d+" has the id ".+" in Skein$/gm)?.length, 5)
-    assert.match(ran.stderr, /job "1" gets the lowest priority/)
+    assert.match(ran.stderr, /job "1" gets the priority -9/)
     assert.match(ran.stderr, /5 jobs have another id.*\n2 jobs with a priority above 9/)
     assert.deepEqual(await drained('ordered'), [
       'lifo',

@@ -19,7 +19,7 @@ const IMPORTS: readonly Subcommand[] = [
       prefix: option('PREFIX', 'the key prefix of the BullMQ queue (default bull)'),
       backend: flag('fill the queue that BullMQ keeps in Skein through skein/bullmq, instead of a native queue'),
       lossy: flag(
-        'also move jobs with an option that Skein lacks, and report what each loses; accept a library that is built on BullMQ',
+        'also move jobs with an option that the import drops, and report what each loses; accept a library that is built on BullMQ',
       ),
       ...DRY_RUN,
       ...DATA_OPTIONS,

@@ -25,7 +25,7 @@ export type BullmqImport = {
   readonly dryRun: boolean
   /** What the quota of the space leaves, for a dry run. Default: unknown. */
   readonly freeBytes?: number | undefined
-  /** Also move jobs that would lose a BullMQ option which Skein lacks (`--lossy`). */
+  /** Also move jobs that would lose a BullMQ option which the import drops (`--lossy`). */
   readonly lossy: boolean
   /** Fill the queue of `skein/bullmq` instead of a native one (`--backend`). */
   readonly toBackend?: boolean
@@ -169,7 +169,7 @@ async function ensurePushed(state: State, job: BullmqJob): Promise<string | unde
   for (const difference of translation.differences) countDifference(state, difference)
   if (!translation.isPriorityClamped) return undefined
   state.counts.clamped++
-  state.reporter.notice(`job ${JSON.stringify(job.id)} gets the lowest priority in Skein`)
+  state.reporter.notice(`job ${JSON.stringify(job.id)} gets the priority -9`)
   return undefined
 }
 
@@ -260,8 +260,7 @@ async function reportRemainder(state: State, settings: ReadonlyMap<string, strin
   if (failed > 0)
     reporter.notice(`${failed} failed jobs stay in Redis: to move them, call queue.retryJobs() and import again`)
   if (counts.renamed > 0) reporter.notice(`${counts.renamed} jobs have another id in Skein`)
-  if (counts.clamped > 0)
-    reporter.notice(`${counts.clamped} jobs with a priority above 9 share Skein's lowest priority`)
+  if (counts.clamped > 0) reporter.notice(`${counts.clamped} jobs with a priority above 9 share the priority -9`)
   for (const [difference, count] of state.differences) reporter.notice(`${count} jobs ${difference}`)
   state.forecast?.warnIfTight(reporter)
   const call = configureCallOf(state.queue, settings)
