@@ -122,7 +122,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     ],
     test: {
       file: 'src/cluster/member/groups/snapshots.long.test.ts',
-      name: 'snapshot: the follower loses power after each disk operation',
+      name: 'snapshot: the follower crashes between the install and the reset of its log',
     },
   },
   {

@@ -202,6 +202,25 @@ clusterTest('snapshot: the follower loses power after each disk operation', {}, 
   }
 })
 
+clusterTest('snapshot: the follower crashes between the install and the reset of its log', {}, async (it) => {
+  const { behind } = await fallBehind(it)
+  const { disk } = behind.process
+  let undoReset: (() => void) | undefined
+  disk.fault = (operation, path) => {
+    if (it.count('snapshot-begins') === 0 || operation !== 'write' || !path.startsWith('data/log/')) return undefined
+    disk.fault = undefined
+    undoReset = disk.image('data/log')
+    it.simulation.at(it.simulation.nowMs, () => behind.crash({ silent: false, keepWrites: true }))
+    return undefined
+  }
+  behind.start()
+  await it.until('it crashed', () => undoReset !== undefined && !behind.up)
+  undoReset?.()
+  behind.start()
+  await caughtUp(it, behind)
+  assert.equal(it.count('snapshot-begins'), 1, 'it kept the installed snapshot')
+})
+
 function isThere(it: ClusterTest, server: SimServer): boolean {
   const status = server.running?.status()
   const leader = it.cluster.leader()?.running?.status()
