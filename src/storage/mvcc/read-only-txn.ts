@@ -1,10 +1,10 @@
 /**
- * Runs a transaction that only reads, without the log. Like a range it shows one revision and is read in slices. If the
- * store is compacted in the meantime, it starts again at the newest revision.
+ * Runs a transaction that only reads, without the log. Like a range it shows one revision and is read in slices. If a
+ * compaction may have removed what it reads, it starts again at the newest revision.
  */
 import { err, invariant, ok, type Result } from '../../platform/base/index.ts'
 import type { EngineWriter } from '../engine/index.ts'
-import type { TxnRequest } from '../../protocol/etcd/index.ts'
+import { PACKED_ACTION, type RequestOp, type TxnRequest } from '../../protocol/etcd/index.ts'
 import { QueueIndex } from './queue-index.ts'
 import { queueOps } from './queue-ops.ts'
 import { MAX_RESTARTS, type RangeCursor, type RevisionView } from './range-cursor.ts'
@@ -19,6 +19,15 @@ const refuse = (): void => invariant(false, 'reads-only', 'a transaction that on
 const READ_ONLY_WRITER: EngineWriter = { put: refuse, remove: refuse, discard: refuse, note: refuse }
 /** A read-only transaction needs no lease lookup: only puts check leases. */
 const NO_LEASES = { has: (): boolean => false } as const
+
+/** Whether the transaction may read below its own revision. */
+function readsHistory({ success, failure }: TxnRequest): boolean {
+  return [...success, ...failure].some((op: RequestOp) => {
+    if (op.type === 'range') return op.range.revision !== 0
+    if (op.type === 'packed') return op.packed.action !== PACKED_ACTION.count
+    return op.type !== 'txn' || readsHistory(op.txn)
+  })
+}
 
 export function openReadOnly(
   { reader, space, creationIndexes }: StoreContext,
@@ -58,11 +67,16 @@ export function openReadOnly(
   }
   begin()
 
+  // Near the quota, compactions follow each other quickly. A long count must outlast those that stay behind it.
+  const isOvertaken = (): boolean =>
+    view.compactedRevision !== store.compactedRevision &&
+    (store.compactedRevision > view.revision || readsHistory(request))
+
   return {
     sizeBytes: () => write.heldBytes,
     step(maxRecords) {
       if (body !== undefined) return true
-      if (view.compactedRevision !== store.compactedRevision) {
+      if (isOvertaken()) {
         if (restarts++ === MAX_RESTARTS) {
           body = err(revisionCompacted(view.revision, store.compactedRevision))
           return true

@@ -531,6 +531,30 @@ test('a read-only transaction sees one revision across slices, writes and compac
   assert.deepEqual(valuesOf(compacted), [19, Array.from({ length: 10 }, () => '2')])
 })
 
+test('a read-only transaction outlasts compactions below its revision, unless it reads history', () => {
+  const { store, put, compact, removeOldVersions } = testStore()
+  for (const value of ['1', '2']) for (let i = 0; i < 20; i++) put(`k${i}`, value)
+  const [current, old] = [0, 21].map((revision) =>
+    store.read(txnRequest([], [rangeOp('k', ALL, { revision, countOnly: true })], [])),
+  )
+  assert.ok(current !== undefined && old !== undefined)
+  for (let revision = 30; revision <= 41; revision++) {
+    assert.equal(current.step(1), false)
+    old.step(1)
+    put(`k${revision}`, 'new')
+    compact(revision)
+    removeOldVersions(100)
+  }
+  while (!current.step(1));
+  const [read, refused] = [current.result(), old.result()]
+  assert.ok(read.ok)
+  const response = TXN_RESPONSE.decode(read.value.body)
+  assert.ok(response.ok)
+  const counts = response.value.responses.map((one) => one.type === 'range' && one.range.count)
+  assert.deepEqual([read.value.revision, counts], [41, [20]])
+  assert.equal(!refused.ok && refused.error.code, 'compacted')
+})
+
 test('two spaces in one engine are isolated', () => {
   const { engine, put, range } = testStore()
   const other = openStore(engine, spaceId(65535))
