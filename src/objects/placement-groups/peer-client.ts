@@ -169,9 +169,11 @@ export function createPeers({ world, token, borrow }: PeersContext): Peers {
   }
 }
 
+const PEER_CODES = ['disk-full', 'not-found', 'data-corrupt', 'disk-failed', 'too-many-requests'] as const
+
 function failureOf(server: Address, { status, outcome }: CallResult): Failure {
   const code = status.metadata?.get('skein-code')
-  if (code === 'disk-full' || code === 'not-found' || code === 'data-corrupt' || code === 'disk-failed')
-    return failure(code, `${server}: ${status.message}`)
+  const known = PEER_CODES.find((one) => one === code)
+  if (known !== undefined) return failure(known, `${server}: ${status.message}`)
   return failure('connection-lost', `${server} did not complete the transfer: ${status.message || outcome}`)
 }

@@ -67,6 +67,7 @@ export function s3Error(code: S3Error['code'], message: string): { readonly ok: 
 /** Converts the failure of a blob write into an S3 error. */
 export function blobWriteError({ code, message }: Failure): Result<never, S3Error> {
   if (code === 'quota-exceeded') return s3Error('InsufficientStorage', message)
+  if (code === 'too-many-requests') return s3Error('SlowDown', 'The disks do not keep up: upload less at once.')
   if (code === 'disk-full')
     return s3Error('InsufficientStorage', 'The disk has no space for this: delete objects, or add a disk.')
   return s3Error('ServiceUnavailable', 'The content could not be stored on enough disks: try again.')
