@@ -13,7 +13,7 @@ export type Unfetched = { readonly lost: readonly MissingChunk[]; readonly late:
 export type FetchingContext = {
   /** Reads a blob from all servers that may have it. */
   readonly readAnywhere: (blob: BlobName, from: number, to: number) => BlobReader
-  /** Limits concurrent chunk fetches across all callers. */
+  /** Limits concurrent chunk fetches. */
   readonly fetchSlots: Semaphore
 }
 

@@ -32,6 +32,10 @@ export interface GroupStatsTable {
    */
   set(group: number, compared: (GroupStats & Pick<AntiEntropyResult, 'pages'>) | undefined): void
   change(group: number, change: BlobChange): void
+  /** Counts a missing blob as incomplete. Returns the function to call once its fetch has ended. */
+  fetching(group: number): () => void
+  /** Counts a missing blob as incomplete until an anti-entropy pass that starts later has completed. */
+  defer(group: number): void
   /** A placement group's blob counts; undefined if it has had no anti-entropy pass since startup. */
   get(group: number): GroupStats | undefined
 }
@@ -45,10 +49,20 @@ export const sizeOf = (record: KeyValue | undefined): number => {
   return blob?.ok === true ? blob.value.sizeBytes : 0
 }
 
+/** A placement group's blobs that were found missing between passes. `covered` ones wait for the pass under way. */
+type Backlog = { fetching: number; deferred: number; covered: number }
+
 export function createGroupStats(): GroupStatsTable {
   const groups = new Map<number, { readonly tally: GroupStats; readonly pages: ReadPages }>()
   /** Changes to each placement group since its current anti-entropy pass began. */
   const meanwhile = new Map<number, Difference[]>()
+  const backlogs = new Map<number, Backlog>()
+
+  const backlogOf = (group: number): Backlog => {
+    const backlog = backlogs.get(group) ?? { fetching: 0, deferred: 0, covered: 0 }
+    backlogs.set(group, backlog)
+    return backlog
+  }
 
   const add = (group: number, { id, revision, blobs, bytes }: Difference): void => {
     const counted = groups.get(group)
@@ -60,8 +74,14 @@ export function createGroupStats(): GroupStatsTable {
   }
 
   return {
-    begin: (group) => void meanwhile.set(group, []),
+    begin(group) {
+      meanwhile.set(group, [])
+      const backlog = backlogOf(group)
+      backlog.covered += backlog.deferred
+      backlog.deferred = 0
+    },
     set(group, compared) {
+      backlogOf(group).covered = 0
       const differences = meanwhile.get(group) ?? []
       meanwhile.delete(group)
       groups.delete(group)
@@ -78,6 +98,19 @@ export function createGroupStats(): GroupStatsTable {
       meanwhile.get(group)?.push(difference)
       add(group, difference)
     },
-    get: (group) => groups.get(group)?.tally,
+    fetching(group) {
+      const backlog = backlogOf(group)
+      backlog.fetching++
+      return () => void backlog.fetching--
+    },
+    defer: (group) => void backlogOf(group).deferred++,
+    get(group) {
+      const tally = groups.get(group)?.tally
+      const { fetching, deferred, covered } = backlogOf(group)
+      const missed = fetching + deferred + covered
+      if (tally === undefined || missed === 0) return tally
+      // A pass may have counted the same blobs, and others have been deleted.
+      return { ...tally, late: Math.max(tally.late, Math.min(tally.late + missed, tally.blobs)) }
+    },
   }
 }

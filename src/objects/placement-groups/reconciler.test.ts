@@ -145,6 +145,28 @@ test('a server fetches a few missed blobs at once, and leaves a flood of them to
   assert.deepEqual(miss(20_000, 3), [3, 0])
 })
 
+test('missed blobs count as incomplete until they are fetched, or anti-entropy has run', () => {
+  const b = bench([copy(1n, 'stays'), copy(2n, 'stays')])
+  b.other = Uint8Array.of(1, 2, 3)
+  b.run(1_000)
+  const late = (): number | undefined => b.reconciler.tallies.get(BLOB.group)?.late
+  const miss = (from: number, count: number): void => {
+    for (let n = from; n < from + count; n++) {
+      const blob = { group: BLOB.group, id: n.toString(16).padStart(32, '0') }
+      const stored = { ...storedAs(blobKey(blob), encodeBlobRecord({ sizeBytes: 3 })), modRevision: 1_000 + n }
+      b.reconciler.onBlob({ stored, isDeleted: false, before: undefined })
+    }
+    b.run(5_000)
+  }
+  for (const count of [3, 10_001]) {
+    assert.equal(late(), 0)
+    miss(count, count)
+    assert.equal(late(), count)
+    b.run(40_000)
+  }
+  assert.equal(late(), 0)
+})
+
 test('a chunk is not deleted because a stale metadata replica lacks its record', () => {
   const b = bench()
   b.other = Uint8Array.of(1, 2, 3)

@@ -63,8 +63,13 @@ export type ReconcilerContext = Omit<AntiEntropyContext, 'fetchSlots'> & {
   readonly scrubMs?: number
 }
 
+const blobsOf = (missing: readonly MissingChunk[]): readonly BlobName[] =>
+  Array.from(new Map(missing.map(({ chunk }) => [chunk.blob.id, chunk.blob])).values())
+
 export function createReconciler(options: ReconcilerContext): Reconciler {
   const context = { ...options, fetchSlots: createSemaphore(MAX_CONCURRENT_FETCHES) }
+  /** Newly missed blobs have their own slots: thousands in one queue would starve anti-entropy. */
+  const catchUp = { ...options, fetchSlots: createSemaphore(MAX_CONCURRENT_FETCHES) }
   const { world, self, map, chunks } = context
   const stats = createGroupStats()
   const damage = { found: 0, repaired: 0 }
@@ -119,13 +124,18 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
   const fetchMissing = (missing: readonly MissingChunk[]): void => {
     const groups = new Map(missing.map(({ chunk }) => [chunk.blob.group, deletions.countOf(chunk.blob.group)]))
     if (queuedFetches + missing.length > MAX_QUEUED_FETCHES) {
+      for (const { group } of blobsOf(missing)) stats.defer(group)
       for (const group of groups.keys()) antiEntropy.beginLater(group)
       return
     }
     queuedFetches += missing.length
-    fetchAll(context, chunks, missing, (unfetched) => {
+    const fetching = blobsOf(missing).map(({ group }) => stats.fetching(group))
+    fetchAll(catchUp, chunks, missing, (unfetched) => {
       queuedFetches -= missing.length
-      const left = new Set([...unfetched.late, ...unfetched.lost].map(({ chunk }) => chunk.blob.group))
+      for (const end of fetching) end()
+      const incomplete = blobsOf([...unfetched.late, ...unfetched.lost])
+      for (const { group } of incomplete) stats.defer(group)
+      const left = new Set(incomplete.map(({ group }) => group))
       for (const [group, deleted] of groups) if (left.has(group) || deletions.countOf(group) !== deleted) compare(group)
     })
   }
