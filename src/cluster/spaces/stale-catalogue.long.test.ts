@@ -97,7 +97,11 @@ clusterTest('a space that is created while a server is drained is placed on the 
   const client = clientOf(it, [await it.leader()])
   await client.spaces.create('first')
   for (const server of it.cluster.servers) {
-    const creating = ['a', 'b', 'c', 'd'].map(async (name) => client.spaces.create(`${name}-${server.name.at(-1)}`))
+    // Staggered, so that some are planned after the drain is proposed and before it is applied.
+    const creating = [0, 0.25, 0.5, 1, 2, 4].map(async (delayMs, i) => {
+      await it.simulation.sleep(delayMs)
+      await client.spaces.create(`s${i}-${server.name.at(-1)}`)
+    })
     await Promise.all([...creating, client.spaces.drain(idOf(server))])
     await client.spaces.drain(idOf(server), { undo: true })
   }

@@ -445,6 +445,11 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
         text: 'else if (grows()) waitOrReject(growingWrites)',
         replacement: 'else if (grows !== undefined) waitOrReject(growingWrites)',
       },
+      {
+        file: 'src/cluster/member/storage/shard-quota.ts',
+        text: '&& !grows())',
+        replacement: '&& grows === undefined)',
+      },
     ],
     test: {
       file: 'src/cluster/spaces/sharding/auto-split.long.test.ts',

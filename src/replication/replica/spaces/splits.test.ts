@@ -70,6 +70,19 @@ const action: fc.Arbitrary<Action> = fc.oneof(
   { weight: 8, arbitrary: fc.constantFrom(...ENTRIES).map((type) => ({ type })) },
 )
 
+/** A key that the child may already have is deleted and compacted away, after each of the split's first steps. */
+const DELETIONS = [1, 2, 3, 4].map((steps): [Action[]] => [
+  [
+    { type: 'put', key: 'm/1' },
+    ...Array.from({ length: steps }, (): Action => ({ type: 'step' })),
+    { type: 'delete', key: 'm/1' },
+    { type: 'put', key: 'a' },
+    { type: 'compact' },
+    { type: 'remove' },
+    { type: 'remove' },
+  ],
+])
+
 /** Writes as a client would. Returns false if the shard does not own the key. */
 function write(shard: Shard, type: 'put' | 'delete', key: string, value: string): boolean {
   const { bounds, splits, store, engine } = shard
@@ -147,7 +160,7 @@ test('the child ends up with the parent’s data despite writes, duplicates and 
         assert.deepEqual([revision, keyCount], [shard.store.revision, shard.store.keyCount])
       }
     }),
-    { seed: SEED, numRuns: RUNS },
+    { seed: SEED, numRuns: RUNS, examples: DELETIONS },
   )
 })
 
