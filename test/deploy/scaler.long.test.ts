@@ -157,9 +157,15 @@ test('the scaler keeps the StatefulSet at the number', { skip: missingKubernetes
       await helm('upgrade', release, CHART, ...settings)
       await helm('upgrade', release, CHART, ...settings)
       assert.equal(await sizeOf(name), 5)
-      await scaleTo(name, 7)
-      await helm('rollback', release, '3')
-      assert.equal(await sizeOf(name), 7)
     }
+
+    // With client-side apply the field stays in every revision, so a hook must guard the rollback.
+    const getHooks = ['get', 'hooks', 'client', '--revision=3', '--namespace=data', ...apiserver.helmFlags]
+    assert.match(await helmAt(`https://127.0.0.1:${target.port}`, getHooks), /First scale to 5 servers/)
+    if (isHelm3) return
+    await accountOf('server-skein')
+    await scaleTo('server-skein', 7)
+    await helm('rollback', 'server', '3')
+    assert.equal(await sizeOf('server-skein'), 7)
   })
 })
