@@ -11,8 +11,9 @@ import type { Tasks } from '../../platform/tasks/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import { EMPTY_GROUP, type AntiEntropyContext } from './anti-entropy.ts'
 import { createAntiEntropyScheduler } from './anti-entropy-scheduler.ts'
+import { createCatchUp } from './catch-up.ts'
 import { createDeletions } from './deletions.ts'
-import { fetchAll, MAX_CONCURRENT_FETCHES, missingOf, type MissingChunk, type SizedBlob } from './fetch-chunks.ts'
+import { MAX_CONCURRENT_FETCHES, missingOf, type SizedBlob } from './fetch-chunks.ts'
 import type { BlobState } from './lost-blobs.ts'
 import { repairBlob } from './repair.ts'
 import type { PlacementGroup, PlacementGroupRecord } from './records.ts'
@@ -28,8 +29,6 @@ import { decodeBlobRecord, BLOB_RECORDS, type WatchChange } from '../metadata/in
  * fetched from peers.
  */
 const COLLECT_MS = 5_000
-/** A server that has missed more chunks leaves them to anti-entropy, which holds only some placement groups in memory. */
-const MAX_QUEUED_FETCHES = 10_000
 
 /** Counts of corrupt chunks found and repaired. */
 export type Damage = { readonly found: number; readonly repaired: number }
@@ -63,13 +62,8 @@ export type ReconcilerContext = Omit<AntiEntropyContext, 'fetchSlots'> & {
   readonly scrubMs?: number
 }
 
-const blobsOf = (missing: readonly MissingChunk[]): readonly BlobName[] =>
-  Array.from(new Map(missing.map(({ chunk }) => [chunk.blob.id, chunk.blob])).values())
-
 export function createReconciler(options: ReconcilerContext): Reconciler {
   const context = { ...options, fetchSlots: createSemaphore(MAX_CONCURRENT_FETCHES) }
-  /** Newly missed blobs have their own slots: thousands in one queue would starve anti-entropy. */
-  const catchUp = { ...options, fetchSlots: createSemaphore(MAX_CONCURRENT_FETCHES) }
   const { world, self, map, chunks } = context
   const stats = createGroupStats()
   const damage = { found: 0, repaired: 0 }
@@ -83,7 +77,6 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
   const verifiedFingerprints = new Map<number, string>()
   let isClosed = false
   let collecting: Timer | undefined
-  let queuedFetches = 0
 
   const isLocal = (group: PlacementGroupRecord | undefined): boolean =>
     group?.copies.some(({ server }) => server === self) === true
@@ -121,24 +114,7 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
   })
   const compare = antiEntropy.begin
 
-  const fetchMissing = (missing: readonly MissingChunk[]): void => {
-    const groups = new Map(missing.map(({ chunk }) => [chunk.blob.group, deletions.countOf(chunk.blob.group)]))
-    if (queuedFetches + missing.length > MAX_QUEUED_FETCHES) {
-      for (const { group } of blobsOf(missing)) stats.defer(group)
-      for (const group of groups.keys()) antiEntropy.beginLater(group)
-      return
-    }
-    queuedFetches += missing.length
-    const fetching = blobsOf(missing).map(({ group }) => stats.fetching(group))
-    fetchAll(catchUp, chunks, missing, (unfetched) => {
-      queuedFetches -= missing.length
-      for (const end of fetching) end()
-      const incomplete = blobsOf([...unfetched.late, ...unfetched.lost])
-      for (const { group } of incomplete) stats.defer(group)
-      const left = new Set(incomplete.map(({ group }) => group))
-      for (const [group, deleted] of groups) if (left.has(group) || deletions.countOf(group) !== deleted) compare(group)
-    })
-  }
+  const fetchMissing = createCatchUp({ ...options, stats, antiEntropy, deletions: deletions.countOf })
 
   const collect = (): void => {
     collecting ??= world.clock.setTimer(COLLECT_MS, () => {
