@@ -10,7 +10,7 @@ import { createTasks } from '../../platform/tasks/index.ts'
 import { rebalanceGroups } from './rebalancer.ts'
 import type { PlacementGroup, PlacementGroupRecord } from './records.ts'
 import type { CapacityTracker } from './capacity.ts'
-import { needsAntiEntropy, isDurable, fingerprintOf, afterVerified, writableReplicas, unchecked } from './records.ts'
+import { needsAntiEntropy, isDurable, fingerprintOf, afterVerified, writableReplicas, afterPlanned } from './records.ts'
 import { planMoves, type Plan, type PlacementServer } from '../../cluster/placement/index.ts'
 
 const ENDLESS: Pick<CapacityTracker, 'poll'> = {
@@ -155,7 +155,7 @@ class Model {
       site(server, { awayMs: server === this.away ? 1e9 : 0, isDrained: server === this.drained }),
     )
     const [plan] = planFor(sites, [{ ...this.group, number: 0, revision: 1 }])
-    if (plan !== undefined) this.group.copies = plan.copies.map(unchecked)
+    if (plan !== undefined) this.group.copies = afterPlanned(this.group, plan.copies)
   }
 
   /** Writes a blob, skipping the slowest replica if it is not needed. */

@@ -10,7 +10,7 @@ import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { CapacityTracker } from './capacity.ts'
 import type { PlacementMap } from './placement-map.ts'
-import { type PlacementGroup, unchecked } from './records.ts'
+import { afterPlanned, type PlacementGroup } from './records.ts'
 import type { Plan, Capacity } from '../../cluster/placement/index.ts'
 
 const POLL_MS = 2_000
@@ -97,9 +97,8 @@ export function rebalanceGroups(context: RebalancerContext): Task {
     const done = whenAll(plans.length, (result) => stepDone(result, WATCH_DELAY_MS))
     for (const { space, copies } of plans) {
       const group = map.get(space.number)
-      // A new replica set invalidates the earlier checks that each replica has all blobs.
       if (group === undefined) done()
-      else map.change(group, copies.map(unchecked), done, fence)
+      else map.change(group, afterPlanned(group, copies), done, fence)
     }
     return undefined
   }

@@ -11,7 +11,7 @@ import { createTasks } from '../../platform/tasks/index.ts'
 import { createReconciler, type Reconciler, type ReconcilerContext } from './reconciler.ts'
 import type { GroupReplica, PlacementGroupRecord } from './records.ts'
 import { readingOf, storedAs } from './fake-space.testkit.ts'
-import { encodePlacementGroup, needsAntiEntropy, requiredReplicas, afterVerified } from './records.ts'
+import { encodePlacementGroup, needsAntiEntropy, requiredReplicas, afterPlanned, afterVerified } from './records.ts'
 import { encodeBlobRecord, lostKey, blobKey, placementGroupKey } from '../metadata/index.ts'
 
 const SELF = memberId(1n)
@@ -125,6 +125,19 @@ test('a joining replica is promoted only once it has every blob that exists', ()
   b.other = Uint8Array.of(1, 2, 3)
   b.run(20_000)
   assert.deepEqual([b.states, b.commits], [['stays,leaving,stays'], []])
+})
+
+test('a rebalanced replica that is needed again stays complete, but an abandoned one joins again', () => {
+  const statesAfter = (reason: GroupReplica['reason']): string => {
+    const copies = [copy(1n, 'stays'), copy(2n, 'stays', true), { ...copy(3n, 'leaving'), reason }, copy(4n, 'joining')]
+    const planned = [copy(1n, 'leaving'), copy(2n, 'stays', true), copy(4n, 'joining'), copy(3n, 'joining')]
+    const stored = afterPlanned({ copies }, planned)
+    assert.ok(stored.every(({ isChecked }) => isChecked === false))
+    return stored.map(({ state }) => state).join()
+  }
+  assert.equal(statesAfter('balance'), 'leaving,stays,joining,stays')
+  assert.equal(statesAfter('apart'), 'leaving,stays,joining,stays')
+  assert.equal(statesAfter('away'), 'leaving,stays,joining,joining')
 })
 
 test('a server fetches a few missed blobs at once, and leaves a flood of them to anti-entropy', () => {

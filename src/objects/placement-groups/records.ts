@@ -121,4 +121,22 @@ export function needsAntiEntropy(
   return localReplica.state === 'joining' || afterVerified({ copies }, self) !== undefined
 }
 
-export const unchecked = (replica: GroupReplica): GroupReplica => ({ ...replica, isChecked: false })
+/**
+ * Returns the replica set to store for a plan. A new replica set invalidates the earlier checks.
+ *
+ * Only complete replicas are rebalanced. If a plan needs such a server again before its replica has left, that replica
+ * stays: as a joining one it would lower the failure margin.
+ */
+export function afterPlanned(
+  { copies }: PlacementGroupRecord,
+  planned: readonly GroupReplica[],
+): readonly GroupReplica[] {
+  const rebalanced = copies.filter(
+    ({ state, reason }) => state === 'leaving' && (reason === 'balance' || reason === 'apart'),
+  )
+  const returns = ({ state, server }: GroupReplica): boolean =>
+    state === 'joining' && rebalanced.some((replica) => replica.server === server)
+  return planned.map((replica) => unchecked(returns(replica) ? { ...replica, state: 'stays' } : replica))
+}
+
+const unchecked = (replica: GroupReplica): GroupReplica => ({ ...replica, isChecked: false })

@@ -474,4 +474,19 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
       name: 'anti-entropy reruns with backoff after a problem, rarely for lost blobs, and daily',
     },
   },
+  {
+    name: 'returning-replica-joins-again',
+    bug: 'a complete replica that a plan takes back counts as joining, which lowers the failure margin',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/records.ts',
+        text: 'unchecked(returns(replica) ?',
+        replacement: 'unchecked(returns === undefined ?',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/reconciler.test.ts',
+      name: 'a rebalanced replica that is needed again stays complete, but an abandoned one joins again',
+    },
+  },
 ]
