@@ -26,6 +26,12 @@ test('a rising floor is found under a high sawtooth, but not in the memory of a 
   assert.deepEqual(checkGrowth(run(90, (minute) => ({ server: 1, memory: memoryAt(minute) }))), [])
 })
 
+test('blobs may be reclaimed late, but must be reclaimed', () => {
+  const mibPerMinute = 1.15
+  assert.deepEqual(checkGrowth(run(60, (minute) => ({ blobs: mibPerMinute * (minute < 45 ? 10 : 15) }))), [])
+  assert.equal(checkGrowth(run(46, (minute) => ({ blobs: mibPerMinute * minute })))?.length, 1)
+})
+
 test('a short run has no verdict on growth', () => {
   assert.equal(checkGrowth(run(40, (minute) => ({ memory: 100 * minute }))), undefined)
 })

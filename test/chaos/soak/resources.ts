@@ -12,12 +12,15 @@ const TOLERANCE = 1.1
 /** Never killed, because a restart hides a leak of memory or descriptors. */
 export const SPARED_SERVER = 0
 
-/** `slack` covers the steps in which a resource is allocated. The WAL is freed in whole segments of 64 MiB. */
+/**
+ * `slack` covers the steps in which a resource is allocated. The WAL is freed in whole segments of 64 MiB. Blobs are
+ * reclaimed after 10 to 15 minutes, depending on restarts, and the load deletes 6 MiB in the difference.
+ */
 export const RESOURCES = {
   memory: { title: 'Memory (anonymous, resident)', unit: 'MiB', slack: 8 },
   descriptors: { title: 'File descriptors', unit: 'descriptors', slack: 5 },
   database: { title: 'Disk: database', unit: 'MiB', slack: 1 },
-  blobs: { title: 'Disk: large objects', unit: 'MiB', slack: 2 },
+  blobs: { title: 'Disk: large objects', unit: 'MiB', slack: 6 },
   wal: { title: 'Disk: write-ahead log', unit: 'MiB', slack: 64 },
 } as const
 export type Resource = keyof typeof RESOURCES
