@@ -51,6 +51,12 @@ async function hasAllBlobs(client: Client): Promise<boolean> {
   return missing === 0 && servers.every(({ isAway, late, unchecked }) => !isAway && late + unchecked === 0)
 }
 
+/** Whether every space and shard has its replicas in place, and none on the server named `old`. */
+async function hasMovedSpaces(client: Client, old: string): Promise<boolean> {
+  const { spaces } = await client.spaces.drain()
+  return spaces.every(({ copies }) => copies.every(({ name, state }) => name !== old && state === undefined))
+}
+
 /** The number of spaces in a list such as `1-3,7`. */
 const countSpaces = (ranges: string): number =>
   ranges.split(',').reduce((sum, range) => {
@@ -114,7 +120,8 @@ export async function startServers(flags: readonly string[]): Promise<Servers> {
       endpoints[LAST] = address
       await until('the new server has taken over', async () => {
         const { members } = await client.memberList()
-        return members.length === SERVERS && members.every(({ isLearner }) => !isLearner) && hasAllBlobs(client)
+        const isVoter = members.length === SERVERS && members.every(({ isLearner }) => !isLearner)
+        return isVoter && (await hasMovedSpaces(client, old.name)) && hasAllBlobs(client)
       })
     },
     async stop() {
