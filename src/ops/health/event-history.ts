@@ -2,6 +2,7 @@
  * Merges the servers' event histories, and derives leadership, server downtime and write gaps. Each event is recorded
  * once, by the server that observed it. Leaders are ordered by term, not by clock.
  */
+import { groupBy } from '../../platform/base/index.ts'
 import type { EventHistoryResponse, HistoryEvent, HistorySpace } from '../../protocol/wire/index.ts'
 import { groupSpaces, type SpaceGroup } from './space-groups.ts'
 
@@ -90,19 +91,6 @@ export type Incarnation = {
   /** When the server process was last known to be alive. Undefined if it is still running. */
   readonly toMs: number | undefined
   readonly wasStopped: boolean
-}
-
-export function groupBy<Key, Value>(
-  values: Iterable<Value>,
-  keyOf: (value: Value) => Key,
-): Map<Key, [Value, ...Value[]]> {
-  const groups = new Map<Key, [Value, ...Value[]]>()
-  for (const value of values) {
-    const group = groups.get(keyOf(value))
-    if (group === undefined) groups.set(keyOf(value), [value])
-    else group.push(value)
-  }
-  return groups
 }
 
 /**

@@ -2,9 +2,10 @@
  * Turns the event history into a list of incidents in plain sentences, for the console, the CLI and the lab. One cause
  * gives one incident, however many spaces and servers it affects.
  */
+import { groupBy } from '../../platform/base/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import type { Downtime, WriteGap, ClusterHistory, Leadership, Incarnation } from './event-history.ts'
-import { downtimesOf, groupBy, leadershipsOf, incarnationsOf } from './event-history.ts'
+import { downtimesOf, leadershipsOf, incarnationsOf } from './event-history.ts'
 import { gapsOfAvailableSpaces } from './available-space-outages.ts'
 import { formatList, formatDuration } from './format.ts'
 import type { OutageCause } from './outage-causes.ts'

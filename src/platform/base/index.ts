@@ -58,6 +58,7 @@ export {
   protocolOf,
   type GatedFeature,
 } from './feature-levels.ts'
+export { groupBy } from './group-by.ts'
 export { deleteWhere, type Keyed } from './delete-where.ts'
 export { memoize, memoizeRecent } from './memoize.ts'
 export { Metrics, type Labels, type Metric } from './metric.ts'

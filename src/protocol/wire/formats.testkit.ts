@@ -4,7 +4,17 @@
  */
 import type { RaftMessage } from '../../raft/index.ts'
 import type { GroupId, MemberId, Result } from '../../platform/base/index.ts'
-import { concatBytes, EMPTY, groupId, logIndex, memberId, term, toHex, utf8 } from '../../platform/base/index.ts'
+import {
+  groupBy,
+  concatBytes,
+  EMPTY,
+  groupId,
+  logIndex,
+  memberId,
+  term,
+  toHex,
+  utf8,
+} from '../../platform/base/index.ts'
 import {
   decodeChanges,
   decodeDottedValues,
@@ -528,15 +538,6 @@ export function verdictsOn({ encode, decode }: Sample, bytes: Uint8Array): Verdi
       ),
     ),
   }
-}
-
-function groupBy<K>(numbers: Iterable<number>, keyOf: (number: number) => K): Map<K, number[]> {
-  const groups = new Map<K, number[]>()
-  for (const number of numbers) {
-    const key = keyOf(number)
-    groups.set(key, [...(groups.get(key) ?? []), number])
-  }
-  return groups
 }
 
 /** Formats ascending numbers, with consecutive ones as a range. `nameOf` maps each to the printed value. */
