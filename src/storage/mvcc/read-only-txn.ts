@@ -20,13 +20,14 @@ const READ_ONLY_WRITER: EngineWriter = { put: refuse, remove: refuse, discard: r
 /** A read-only transaction needs no lease lookup: only puts check leases. */
 const NO_LEASES = { has: (): boolean => false } as const
 
-/** Whether the transaction may read below its own revision. */
-function readsHistory({ success, failure }: TxnRequest): boolean {
-  return [...success, ...failure].some((op: RequestOp) => {
-    if (op.type === 'range') return op.range.revision !== 0
-    if (op.type === 'packed') return op.packed.action !== PACKED_ACTION.count
-    return op.type !== 'txn' || readsHistory(op.txn)
-  })
+/** The oldest revision that the transaction may read. Infinite if it reads only its own. */
+function oldestRevisionOf({ success, failure }: TxnRequest): number {
+  const revisionOf = (op: RequestOp): number => {
+    if (op.type === 'range') return op.range.revision === 0 ? Infinity : op.range.revision
+    if (op.type === 'packed' && op.packed.action === PACKED_ACTION.count) return Infinity
+    return op.type === 'txn' ? oldestRevisionOf(op.txn) : -Infinity
+  }
+  return [...success, ...failure].reduce((oldest, op) => Math.min(oldest, revisionOf(op)), Infinity)
 }
 
 export function openReadOnly(
@@ -70,7 +71,7 @@ export function openReadOnly(
   // Near the quota, compactions follow each other quickly. A long count must outlast those that stay behind it.
   const isOvertaken = (): boolean =>
     view.compactedRevision !== store.compactedRevision &&
-    (store.compactedRevision > view.revision || readsHistory(request))
+    store.compactedRevision > Math.min(view.revision, oldestRevisionOf(request))
 
   return {
     sizeBytes: () => write.heldBytes,

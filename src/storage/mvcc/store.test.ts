@@ -531,22 +531,24 @@ test('a read-only transaction sees one revision across slices, writes and compac
   assert.deepEqual(valuesOf(compacted), [19, Array.from({ length: 10 }, () => '2')])
 })
 
-test('a read-only transaction outlasts compactions below its revision, unless it reads history', () => {
+test('a read-only transaction outlasts compactions below the revisions that it reads', () => {
   const { store, put, compact, removeOldVersions } = testStore()
   for (const value of ['1', '2']) for (let i = 0; i < 20; i++) put(`k${i}`, value)
-  const [current, old] = [0, 21].map((revision) =>
+  const [current, recent, old] = [0, 41, 21].map((revision) =>
     store.read(txnRequest([], [rangeOp('k', ALL, { revision, countOnly: true })], [])),
   )
-  assert.ok(current !== undefined && old !== undefined)
+  assert.ok(current !== undefined && recent !== undefined && old !== undefined)
   for (let revision = 30; revision <= 41; revision++) {
     assert.equal(current.step(1), false)
+    recent.step(1)
     old.step(1)
     put(`k${revision}`, 'new')
     compact(revision)
     removeOldVersions(100)
   }
-  while (!current.step(1));
+  while (!current.step(1) || !recent.step(1));
   const [read, refused] = [current.result(), old.result()]
+  assert.deepEqual(recent.result(), read)
   assert.ok(read.ok)
   const response = TXN_RESPONSE.decode(read.value.body)
   assert.ok(response.ok)
