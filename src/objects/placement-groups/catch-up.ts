@@ -1,5 +1,6 @@
 /** Fetches the blobs whose uploads missed this server, as the watch reports them. Anti-entropy gets what is left. */
-import { createSemaphore, type BlobName, type ChunkStore } from '../../storage/blobs/index.ts'
+import { groupBy } from '../../platform/base/index.ts'
+import { createSemaphore, type ChunkStore } from '../../storage/blobs/index.ts'
 import type { AntiEntropyScheduler } from './anti-entropy-scheduler.ts'
 import { fetchAll, MAX_CONCURRENT_FETCHES, type FetchingContext, type MissingChunk } from './fetch-chunks.ts'
 import type { GroupStatsTable } from './group-stats.ts'
@@ -15,8 +16,7 @@ type CatchUpContext = Pick<FetchingContext, 'readAnywhere'> & {
   readonly deletions: (group: number) => number
 }
 
-const blobsOf = (missing: readonly MissingChunk[]): readonly BlobName[] =>
-  Array.from(new Map(missing.map(({ chunk }) => [chunk.blob.id, chunk.blob])).values())
+const countBlobs = (missing: readonly MissingChunk[]): number => new Set(missing.map(({ chunk }) => chunk.blob.id)).size
 
 export function createCatchUp(options: CatchUpContext): (missing: readonly MissingChunk[]) => void {
   const { readAnywhere, chunks, stats, antiEntropy, deletions } = options
@@ -24,23 +24,26 @@ export function createCatchUp(options: CatchUpContext): (missing: readonly Missi
   const context = { readAnywhere, fetchSlots: createSemaphore(MAX_CONCURRENT_FETCHES) }
   let queuedFetches = 0
 
-  return (missing) => {
-    const groups = new Map(missing.map(({ chunk }) => [chunk.blob.group, deletions(chunk.blob.group)]))
-    if (queuedFetches + missing.length > MAX_QUEUED_FETCHES) {
-      for (const { group } of blobsOf(missing)) stats.defer(group)
-      for (const group of groups.keys()) antiEntropy.beginLater(group)
-      return
-    }
+  const fetchGroup = (group: number, missing: readonly MissingChunk[]): void => {
+    const deleted = deletions(group)
     queuedFetches += missing.length
-    const fetching = blobsOf(missing).map(({ group }) => stats.fetching(group))
+    const endCount = stats.pending(group, countBlobs(missing))
     fetchAll(context, chunks, missing, (unfetched) => {
       queuedFetches -= missing.length
-      for (const end of fetching) end()
-      const incomplete = blobsOf([...unfetched.late, ...unfetched.lost])
-      for (const { group } of incomplete) stats.defer(group)
-      const left = new Set(incomplete.map(({ group }) => group))
-      for (const [group, deleted] of groups)
-        if (left.has(group) || deletions(group) !== deleted) antiEntropy.begin(group)
+      endCount()
+      const incomplete = countBlobs([...unfetched.late, ...unfetched.lost])
+      stats.defer(group, incomplete)
+      if (incomplete > 0 || deletions(group) !== deleted) antiEntropy.begin(group)
     })
+  }
+
+  return (missing) => {
+    const isFlood = queuedFetches + missing.length > MAX_QUEUED_FETCHES
+    for (const [group, ofGroup] of groupBy(missing, ({ chunk }) => chunk.blob.group))
+      // A pending pass would fetch the queued chunks a second time, onto a disk that is behind already.
+      if (isFlood || stats.hasDeferred(group)) {
+        stats.defer(group, countBlobs(ofGroup))
+        antiEntropy.beginLater(group)
+      } else fetchGroup(group, ofGroup)
   }
 }

@@ -32,10 +32,12 @@ export interface GroupStatsTable {
    */
   set(group: number, compared: (GroupStats & Pick<AntiEntropyResult, 'pages'>) | undefined): void
   change(group: number, change: BlobChange): void
-  /** Counts a missing blob as incomplete. Returns the function to call once its fetch has ended. */
-  fetching(group: number): () => void
-  /** Counts a missing blob as incomplete until an anti-entropy pass that starts later has completed. */
-  defer(group: number): void
+  /** Counts blobs that are being fetched or written as incomplete. Returns the function that ends this. */
+  pending(group: number, blobs: number): () => void
+  /** Counts missing blobs as incomplete until an anti-entropy pass that starts later has completed. */
+  defer(group: number, blobs: number): void
+  /** Whether missing blobs wait for an anti-entropy pass, or for its end. */
+  hasDeferred(group: number): boolean
   /** A placement group's blob counts; undefined if it has had no anti-entropy pass since startup. */
   get(group: number): GroupStats | undefined
 }
@@ -50,7 +52,7 @@ export const sizeOf = (record: KeyValue | undefined): number => {
 }
 
 /** A placement group's blobs that were found missing between passes. `covered` ones wait for the pass under way. */
-type Backlog = { fetching: number; deferred: number; covered: number }
+type Backlog = { pending: number; deferred: number; covered: number }
 
 export function createGroupStats(): GroupStatsTable {
   const groups = new Map<number, { readonly tally: GroupStats; readonly pages: ReadPages }>()
@@ -59,7 +61,7 @@ export function createGroupStats(): GroupStatsTable {
   const backlogs = new Map<number, Backlog>()
 
   const backlogOf = (group: number): Backlog => {
-    const backlog = backlogs.get(group) ?? { fetching: 0, deferred: 0, covered: 0 }
+    const backlog = backlogs.get(group) ?? { pending: 0, deferred: 0, covered: 0 }
     backlogs.set(group, backlog)
     return backlog
   }
@@ -98,16 +100,17 @@ export function createGroupStats(): GroupStatsTable {
       meanwhile.get(group)?.push(difference)
       add(group, difference)
     },
-    fetching(group) {
+    pending(group, blobs) {
       const backlog = backlogOf(group)
-      backlog.fetching++
-      return () => void backlog.fetching--
+      backlog.pending += blobs
+      return () => void (backlog.pending -= blobs)
     },
-    defer: (group) => void backlogOf(group).deferred++,
+    defer: (group, blobs) => void (backlogOf(group).deferred += blobs),
+    hasDeferred: (group) => backlogOf(group).deferred + backlogOf(group).covered > 0,
     get(group) {
       const tally = groups.get(group)?.tally
-      const { fetching, deferred, covered } = backlogOf(group)
-      const missed = fetching + deferred + covered
+      const { pending, deferred, covered } = backlogOf(group)
+      const missed = pending + deferred + covered
       if (tally === undefined || missed === 0) return tally
       // A pass may have counted the same blobs, and others have been deleted.
       return { ...tally, late: Math.max(tally.late, Math.min(tally.late + missed, tally.blobs)) }

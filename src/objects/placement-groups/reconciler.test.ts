@@ -117,6 +117,16 @@ function bench(copies: readonly GroupReplica[] = JOINING): {
   return Object.assign(result, { reconciler, chunks: context.chunks, files: paths, flip, move })
 }
 
+const numbered = (n: number) => ({ group: BLOB.group, id: n.toString(16).padStart(32, '0') })
+
+/** Delivers the watch events of new blob records. */
+function announce(reconciler: Reconciler, from: number, count: number): void {
+  for (let n = from; n < from + count; n++) {
+    const stored = { ...storedAs(blobKey(numbered(n)), encodeBlobRecord({ sizeBytes: 3 })), modRevision: 1_000 + n }
+    reconciler.onBlob({ stored, isDeleted: false, before: undefined })
+  }
+}
+
 test('a joining replica is promoted only once it has every blob that exists', () => {
   const b = bench()
   b.other = 'connection-lost'
@@ -128,9 +138,9 @@ test('a joining replica is promoted only once it has every blob that exists', ()
 })
 
 test('a rebalanced replica that is needed again stays complete, but an abandoned one joins again', () => {
-  const statesAfter = (reason: GroupReplica['reason']): string => {
-    const copies = [copy(1n, 'stays'), copy(2n, 'stays', true), { ...copy(3n, 'leaving'), reason }, copy(4n, 'joining')]
-    const planned = [copy(1n, 'leaving'), copy(2n, 'stays', true), copy(4n, 'joining'), copy(3n, 'joining')]
+  const statesAfter = (reason: GroupReplica['reason'], successor = copy(4n, 'joining')): string => {
+    const copies = [copy(1n, 'stays'), copy(2n, 'stays', true), { ...copy(3n, 'leaving'), reason }, successor]
+    const planned = [copy(1n, 'leaving'), copy(2n, 'stays', true), successor, copy(3n, 'joining')]
     const stored = afterPlanned({ copies }, planned)
     assert.ok(stored.every(({ isChecked }) => isChecked === false))
     return stored.map(({ state }) => state).join()
@@ -138,6 +148,8 @@ test('a rebalanced replica that is needed again stays complete, but an abandoned
   assert.equal(statesAfter('balance'), 'leaving,stays,joining,stays')
   assert.equal(statesAfter('apart'), 'leaving,stays,joining,stays')
   assert.equal(statesAfter('away'), 'leaving,stays,joining,joining')
+  // Once its successor is complete, it receives no new blobs.
+  assert.equal(statesAfter('balance', copy(4n, 'stays')), 'leaving,stays,stays,joining')
 })
 
 test('a server fetches a few missed blobs at once, and leaves a flood of them to anti-entropy', () => {
@@ -146,11 +158,7 @@ test('a server fetches a few missed blobs at once, and leaves a flood of them to
   b.run(1_000)
   const miss = (from: number, count: number): readonly number[] => {
     Object.assign(b, { asked: 0, reads: 0 })
-    for (let n = from; n < from + count; n++) {
-      const blob = { group: BLOB.group, id: n.toString(16).padStart(32, '0') }
-      const stored = storedAs(blobKey(blob), encodeBlobRecord({ sizeBytes: 3 }))
-      b.reconciler.onBlob({ stored, isDeleted: false, before: undefined })
-    }
+    announce(b.reconciler, from, count)
     b.run(40_000)
     return [b.asked, Math.sign(b.reads)]
   }
@@ -163,21 +171,39 @@ test('missed blobs count as incomplete until they are fetched, or anti-entropy h
   b.other = Uint8Array.of(1, 2, 3)
   b.run(1_000)
   const late = (): number | undefined => b.reconciler.tallies.get(BLOB.group)?.late
-  const miss = (from: number, count: number): void => {
-    for (let n = from; n < from + count; n++) {
-      const blob = { group: BLOB.group, id: n.toString(16).padStart(32, '0') }
-      const stored = { ...storedAs(blobKey(blob), encodeBlobRecord({ sizeBytes: 3 })), modRevision: 1_000 + n }
-      b.reconciler.onBlob({ stored, isDeleted: false, before: undefined })
-    }
-    b.run(5_000)
-  }
   for (const count of [3, 10_001]) {
     assert.equal(late(), 0)
-    miss(count, count)
+    announce(b.reconciler, count, count)
+    b.run(5_000)
     assert.equal(late(), count)
     b.run(40_000)
   }
   assert.equal(late(), 0)
+})
+
+test('blobs that are missed during a flood join it, so that none is fetched twice', () => {
+  const b = bench([copy(1n, 'stays'), copy(2n, 'stays')])
+  b.other = Uint8Array.of(1, 2, 3)
+  b.run(1_000)
+  b.asked = 0
+  announce(b.reconciler, 0, 10_001)
+  b.run(6_000)
+  announce(b.reconciler, 20_000, 3)
+  b.run(6_000)
+  assert.deepEqual([b.asked, b.reconciler.tallies.get(BLOB.group)?.late], [0, 10_004])
+})
+
+test('a blob counts as incomplete while its write to a stalled disk lasts', () => {
+  const b = bench([copy(1n, 'stays'), copy(2n, 'stays')])
+  b.other = Uint8Array.of(1, 2, 3)
+  b.run(1_000)
+  const lateAfter = (ms: number): number | undefined => (b.run(ms), b.reconciler.tallies.get(BLOB.group)?.late)
+  const writer = b.chunks.begin(numbered(7), { onRoom() {}, onFailure: assert.fail })
+  writer.write(Uint8Array.of(1, 2, 3))
+  announce(b.reconciler, 7, 1)
+  assert.deepEqual([lateAfter(6_000), lateAfter(5_000), lateAfter(60_000)], [0, 1, 1])
+  writer.finish(() => {})
+  assert.equal(lateAfter(6_000), 0)
 })
 
 test('a chunk is not deleted because a stale metadata replica lacks its record', () => {

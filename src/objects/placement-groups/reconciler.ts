@@ -68,6 +68,8 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
   const stats = createGroupStats()
   const damage = { found: 0, repaired: 0 }
   let written = new Map<string, SizedBlob>()
+  /** The blobs that were still being written at the last collection, each with the end of its count as incomplete. */
+  let slowWrites = new Map<string, (() => void) | undefined>()
   const deletions = createDeletions(chunks)
   /** Placement groups for which a blob record's watch event arrived before the placement map knew the group. */
   const early = new Set<number>()
@@ -116,6 +118,15 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
 
   const fetchMissing = createCatchUp({ ...options, stats, antiEntropy, deletions: deletions.countOf })
 
+  /** A write that spans two collections is on a slow or stalled disk. A shorter one is normal for the last replica. */
+  const countSlowWrites = (): void => {
+    const before = slowWrites
+    for (const endCount of before.values()) endCount?.()
+    slowWrites = new Map(
+      Array.from(written, ([id, { blob }]) => [id, before.has(id) ? stats.pending(blob.group, 1) : undefined]),
+    )
+  }
+
   const collect = (): void => {
     collecting ??= world.clock.setTimer(COLLECT_MS, () => {
       collecting = undefined
@@ -123,6 +134,7 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
       written = new Map()
       for (const lateBlob of late)
         if (chunks.stateOf(lateBlob.blob) === 'coming') written.set(lateBlob.blob.id, lateBlob)
+      countSlowWrites()
       if (written.size > 0) collect()
       const missing = late.flatMap((lateBlob) =>
         chunks.stateOf(lateBlob.blob) === undefined ? missingOf(lateBlob, chunks, undefined) : [],

@@ -124,14 +124,11 @@ export function needsAntiEntropy(
 /**
  * Returns the replica set to store for a plan. A new replica set invalidates the earlier checks.
  *
- * Only complete replicas are rebalanced. If a plan needs such a server again before its replica has left, that replica
- * stays: as a joining one it would lower the failure margin.
+ * Only complete replicas are rebalanced. If a plan needs such a server again while its replica still receives new
+ * blobs, that replica stays: as a joining one it would lower the failure margin.
  */
-export function afterPlanned(
-  { copies }: PlacementGroupRecord,
-  planned: readonly GroupReplica[],
-): readonly GroupReplica[] {
-  const rebalanced = copies.filter(
+export function afterPlanned(record: PlacementGroupRecord, planned: readonly GroupReplica[]): readonly GroupReplica[] {
+  const rebalanced = completeReplicas(record).filter(
     ({ state, reason }) => state === 'leaving' && (reason === 'balance' || reason === 'apart'),
   )
   const returns = ({ state, server }: GroupReplica): boolean =>

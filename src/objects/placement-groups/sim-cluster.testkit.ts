@@ -29,7 +29,7 @@ export function clusterTest(
     seed,
     quotaBytes,
     ...files
-  }: { servers?: number; seed: number; quotaBytes?: number; scrubMs?: number; dayMs?: number },
+  }: { servers?: number; seed: number; quotaBytes?: number; scrubMs?: number; dayMs?: number; inlineBytes?: number },
   run: (b: Harness) => Promise<void>,
 ): void {
   test(name, async () => {

@@ -489,4 +489,49 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
       name: 'a rebalanced replica that is needed again stays complete, but an abandoned one joins again',
     },
   },
+  {
+    name: 'stale-replica-returns-as-complete',
+    bug: 'a leaving replica that receives no new blobs is taken back as complete',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/records.ts',
+        text: 'const rebalanced = completeReplicas(record)',
+        replacement: 'const rebalanced = record.copies',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/reconciler.test.ts',
+      name: 'a rebalanced replica that is needed again stays complete, but an abandoned one joins again',
+    },
+  },
+  {
+    name: 'stalled-disk-counts-as-complete',
+    bug: 'blobs that a stalled disk has not written are reported as replicated',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/reconciler.ts',
+        text: 'stats.pending(blob.group, 1)',
+        replacement: 'stats.pending(blob.group, 0)',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/slow-disks.long.test.ts',
+      name: 'a disk that is behind is reported as incomplete, and catches up',
+    },
+  },
+  {
+    name: 'peer-overload-is-a-lost-connection',
+    bug: 'an upload that overloaded disks refuse does not get SlowDown',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/peer-client.ts',
+        text: ", 'too-many-requests'] as const",
+        replacement: '] as const',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/slow-disks.long.test.ts',
+      name: 'an upload gets SlowDown if two of three disks are behind',
+    },
+  },
 ]
