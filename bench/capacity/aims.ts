@@ -38,8 +38,8 @@ const times = (step: Step, base: Step): string =>
   `${(step.tookMs / base.tookMs).toFixed(1)} times as long, ${(step.cpuMs / Math.max(1, base.cpuMs)).toFixed(1)} times the CPU time`
 
 function loadRate({ tenths, firstSpilling = 1 }: LoadRun): Verdict {
-  // The first tenth warms up the JIT.
-  const [base, last] = [tenths[Math.max(1, firstSpilling)], tenths.at(-1)]
+  // The first tenth warms up the JIT. The last one is no base for itself.
+  const [base, last] = [tenths[Math.min(Math.max(1, firstSpilling), tenths.length - 2)], tenths.at(-1)]
   if (base === undefined || last === undefined) throw new Error('a load has ten tenths')
   return {
     aim: `the last tenth loads at least half as fast as ${base.name}`,
