@@ -1,5 +1,5 @@
 /** Fetches the blobs whose uploads missed this server, as the watch reports them. Anti-entropy gets what is left. */
-import { groupBy } from '../../platform/base/index.ts'
+import { deleteWhere, groupBy } from '../../platform/base/index.ts'
 import { createSemaphore, type ChunkStore } from '../../storage/blobs/index.ts'
 import type { AntiEntropyScheduler } from './anti-entropy-scheduler.ts'
 import { fetchAll, MAX_CONCURRENT_FETCHES, type FetchingContext, type MissingChunk } from './fetch-chunks.ts'
@@ -23,6 +23,8 @@ export function createCatchUp(options: CatchUpContext): (missing: readonly Missi
   // In a queue shared with anti-entropy, thousands of these fetches would starve it.
   const context = { readAnywhere, fetchSlots: createSemaphore(MAX_CONCURRENT_FETCHES) }
   let queuedFetches = 0
+  /** The placement groups whose blobs a flood has left to anti-entropy. */
+  const flooded = new Set<number>()
 
   const fetchGroup = (group: number, missing: readonly MissingChunk[]): void => {
     const deleted = deletions(group)
@@ -39,9 +41,11 @@ export function createCatchUp(options: CatchUpContext): (missing: readonly Missi
 
   return (missing) => {
     const isFlood = queuedFetches + missing.length > MAX_QUEUED_FETCHES
+    deleteWhere(flooded, (group) => !stats.hasDeferred(group))
     for (const [group, ofGroup] of groupBy(missing, ({ chunk }) => chunk.blob.group))
       // A pending pass would fetch the queued chunks a second time, onto a disk that is behind already.
-      if (isFlood || stats.hasDeferred(group)) {
+      if (isFlood || flooded.has(group)) {
+        flooded.add(group)
         stats.defer(group, countBlobs(ofGroup))
         antiEntropy.beginLater(group)
       } else fetchGroup(group, ofGroup)

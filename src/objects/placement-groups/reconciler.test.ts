@@ -193,12 +193,27 @@ test('blobs that are missed during a flood join it, so that none is fetched twic
   assert.deepEqual([b.asked, b.reconciler.tallies.get(BLOB.group)?.late], [0, 10_004])
 })
 
+test('one failed fetch does not leave later blobs to anti-entropy', () => {
+  const b = bench([copy(1n, 'stays'), copy(2n, 'stays')])
+  b.other = Uint8Array.of(1, 2, 3)
+  b.run(1_000)
+  // The pass that the failure starts never ends.
+  b.chunks.list = () => {}
+  b.other = 'connection-lost'
+  announce(b.reconciler, 0, 1)
+  b.run(6_000)
+  Object.assign(b, { other: Uint8Array.of(1, 2, 3), asked: 0 })
+  announce(b.reconciler, 1, 3)
+  b.run(6_000)
+  assert.deepEqual([b.asked, b.reconciler.tallies.get(BLOB.group)?.late], [3, 1])
+})
+
 test('a blob counts as incomplete while its write to a stalled disk lasts', () => {
   const b = bench([copy(1n, 'stays'), copy(2n, 'stays')])
   b.other = Uint8Array.of(1, 2, 3)
   b.run(1_000)
   const lateAfter = (ms: number): number | undefined => (b.run(ms), b.reconciler.tallies.get(BLOB.group)?.late)
-  const writer = b.chunks.begin(numbered(7), { onRoom() {}, onFailure: assert.fail })
+  const writer = b.chunks.begin(numbered(7), { onRoom() {}, onFailure: ({ message }) => assert.fail(message) })
   writer.write(Uint8Array.of(1, 2, 3))
   announce(b.reconciler, 7, 1)
   assert.deepEqual([lateAfter(6_000), lateAfter(5_000), lateAfter(60_000)], [0, 1, 1])
