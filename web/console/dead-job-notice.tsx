@@ -1,6 +1,5 @@
 /** The overview's notice about dead-lettered jobs, with a link to each queue that has some. */
 import type { JSX } from 'preact'
-import { codecs } from '../../src/client/index.ts'
 import { utf8 } from '../../src/platform/base/index.ts'
 import type { Cluster } from './cluster.ts'
 import { Badge } from './controls.tsx'
@@ -21,8 +20,9 @@ type QueueName = { readonly space: string; readonly queue: string }
 
 /** Undefined if the queue cannot be read, for example without a login to its space. */
 async function deadIn(cluster: Cluster, { space, queue }: QueueName): Promise<number | undefined> {
-  const counts = cluster.client(space).queue(queue, codecs.bytes).counts({ timeoutMs: READ_MS })
-  return (await counts.catch(() => undefined))?.dead
+  // `counts()` would read the whole backlog too.
+  const dead = cluster.client(space).range({ prefix: `${queue}/dead/`, countOnly: true }, { timeoutMs: READ_MS })
+  return (await dead.catch(() => undefined))?.count
 }
 
 export function DeadJobNotice(): JSX.Element | null {

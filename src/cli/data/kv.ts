@@ -77,6 +77,7 @@ export async function get(client: Client, parsed: Parsed, output: Output): Promi
     sortTarget: choice(parsed, 'sort-by', SORT_TARGET) ?? SORT_TARGET.key,
     keysOnly: parsed.flag('keys-only'),
     countOnly: parsed.flag('count-only'),
+    withoutCount: !output.json && !parsed.flag('count-only'),
     serializable: parsed.flag('serializable'),
   })
   if (output.json) {

@@ -31,7 +31,7 @@ export async function hasUnnamedQueue(client: Client): Promise<boolean> {
  */
 export async function checkName(client: Client, name: string, output: Output, hint?: string): Promise<void> {
   const prefix = `${name}/`
-  if ((await client.range({ prefix, countOnly: true })).count > 0) return
+  if ((await client.range({ prefix, limit: 1, keysOnly: true, withoutCount: true })).kvs.length > 0) return
   const nothing = `no key begins with ${name}/jobs/ or another prefix of the queue`
   const watch = client.watch({ prefix, startRevision: 1, signal: AbortSignal.timeout(HISTORY_MS) })
   try {

@@ -89,7 +89,7 @@ async function synchronize(
   mayResume: boolean,
 ): Promise<{ readonly origin: string; readonly synced: Synced }> {
   const { client, target, prefix } = state
-  const { header, kvs } = await client.range({ prefix, keysOnly: true, limit: 1 })
+  const { header, kvs } = await client.range({ prefix, keysOnly: true, limit: 1, withoutCount: true })
   const source = JSON.stringify([state.space, prefix])
   const origin = `${header?.clusterId} ${source}`
   const identity = await client.maintenance.identity()

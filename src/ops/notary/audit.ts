@@ -29,7 +29,7 @@ const MAX_DIFFERENCES = 100
 export async function audit(client: Client, journal: Journal): Promise<Audit> {
   // Capture the last signed revision first: the notary may sign more changes during the audit.
   const { revision: to, note } = journal
-  const { header } = await client.range({ prefix: '', countOnly: true })
+  const { header } = await client.range({ key: '/', countOnly: true })
   // Compare only up to the space's current revision: if it was rolled back, a watch would wait forever for the later
   // ones.
   const reached = Math.min(to, header?.revision ?? 0)

@@ -106,7 +106,7 @@ async function compareAll(client: Client, journal: Journal): Promise<void> {
 }
 
 async function revisionNow(client: Client): Promise<number> {
-  const { header } = await client.range({ prefix: '', countOnly: true })
+  const { header } = await client.range({ key: '/', countOnly: true })
   return header?.revision ?? 0
 }
 

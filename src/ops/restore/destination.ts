@@ -137,10 +137,18 @@ async function observeStrong(cluster: Cluster, wanted: Wanted): Promise<Destinat
   }
 }
 
+/** A count of millions of keys would outlast the request's timeout. */
+const MAX_COUNTED_KEYS = 1_000
+
 async function observeOpen(cluster: Cluster, space: Client, wanted: Wanted): Promise<Destination> {
   const { file, bumpRevision, checksOrigin } = wanted
   const stored = await space.get(MARKER_KEY)
-  const { count: keys, header } = await space.range({ prefix: '', countOnly: true })
+  const { kvs, more, header } = await space.range({
+    prefix: '',
+    limit: MAX_COUNTED_KEYS,
+    keysOnly: true,
+    withoutCount: true,
+  })
   const revision = header?.revision ?? 1
   const level = await levelOf(cluster, file)
   const isRoot = (await denialOf(space)) === undefined
@@ -151,7 +159,7 @@ async function observeOpen(cluster: Cluster, space: Client, wanted: Wanted): Pro
   return {
     type: 'strong',
     marker: stored === undefined || stored.value.length === 0 ? undefined : text(stored.value),
-    content: keys === 0 ? undefined : count(keys, 'key'),
+    content: kvs.length === 0 ? undefined : `${more ? 'more than ' : ''}${count(kvs.length, 'key')}`,
     wasRestored,
     level,
     isRoot,

@@ -264,6 +264,14 @@ clusterTest('a bumped revision compacts the history, and a used space is never b
   assert.equal((await copy.get('a'))?.version, 1)
 })
 
+clusterTest('a restore refuses a large space without counting its keys', {}, async (it) => {
+  const file = await backUp(it, await createShop(it))
+  await clientOf(it).spaces.create('copy')
+  const copy = clientOf(it).space('copy')
+  await Promise.all(Array.from({ length: 1_001 }, async (_, n) => copy.put(`k${n}`, '')))
+  await assert.rejects(restore(it, file), /has more than 1000 keys already/)
+})
+
 clusterTest(
   'below its feature level a restore is by value, warns, and does not raise the level to it',
   { server: { beginsAsOlder: true } },
