@@ -37,6 +37,14 @@ test('the remaining attempts and the next backoff are those of BullMQ', () => {
   }
 })
 
+test('a job keeps its jitter, and a backoff beyond a day', () => {
+  const job = translate({ attempts: 30, backoff: { type: 'exponential', delay: 1_000, jitter: 0.5 } })
+  assert.ok(job.type === 'job')
+  assert.deepEqual([job.options.jitter, job.losses], [0.5, []])
+  assert.match(job.differences.join(), /workers before 0.7.0/)
+  assert.ok((job.options.maxBackoffMs ?? 0) >= 1_000 * 2 ** 28)
+})
+
 test('a job keeps both its custom id and its priority', () => {
   const job = translate({}, { priority: '3' }, 'custom')
   assert.ok(job.type === 'job')
@@ -46,8 +54,6 @@ test('a job keeps both its custom id and its priority', () => {
 test('every option that Skein lacks is a loss', () => {
   for (const [job, loss] of [
     [translate({ attempts: 2, backoff: { type: 'mine' } }), /custom backoff/],
-    [translate({ attempts: 2, backoff: { type: 'fixed', delay: 9, jitter: 0.5 } }), /jitter/],
-    [translate({ attempts: 30, backoff: { type: 'exponential', delay: 1_000 } }), /beyond one day/],
     [translate({ de: { ttl: 5_000 } }, { deid: 'd' }), /throttling/],
     [translate({ de: {} }, { deid: 'd' }, 'custom'), /deduplication id "d"/],
     [translate({ de: { reschedule: true } }, { deid: 'd' }), /debouncing/],

@@ -16,8 +16,6 @@ export type Translation =
       readonly options: PushOptions
       /** Whether the application chose the job's id, rather than BullMQ's counter. */
       readonly isIdChosen: boolean
-      /** Whether the job's BullMQ priority was beyond Skein's range, and was clamped to Skein's lowest. */
-      readonly isPriorityClamped: boolean
       /** The job's BullMQ features that Skein lacks. If there are any, the job is moved only with `--lossy`. */
       readonly losses: readonly string[]
       /** How the job behaves differently around its runs. Each completes the sentence "N jobs …". */
@@ -51,11 +49,11 @@ const SETTLED_OPTIONS = `delay timestamp sizeLimit kl keepLogs stackTraceLimit o
 const TRANSLATED_OPTIONS = 'jobId priority attempts backoff de lifo removeOnComplete removeOnFail tm group'
 const KNOWN_OPTIONS: ReadonlySet<string> = new Set(`${SETTLED_OPTIONS} ${TRANSLATED_OPTIONS}`.split(/\s+/))
 
-const LOWEST_PRIORITY = 9
 /** The default of a BullMQ worker's `maxStalledCount`. Redis does not know what the workers are set to. */
 const MAX_STALLS = 1
-/** Skein's workers cap the backoff at a day. */
-const MAX_BACKOFF_MS = 86_400_000
+/** Skein caps a backoff at a day by default, and BullMQ not at all. */
+const DAY_MS = 86_400_000
+const MAX_BACKOFF_MS = 100 * 365 * DAY_MS
 
 export function translateJob(job: BullmqJob): Translation {
   const field = (name: string): string | undefined => {
@@ -87,19 +85,19 @@ export function translateJob(job: BullmqJob): Translation {
     value: utf8(`{"name":${JSON.stringify(field('name') ?? '')},"data":${data === '' ? '{}' : data}}`),
     options: {
       // BullMQ runs jobs without a priority first, then 1, 2, …; Skein runs 0 first, then -1, -2, ….
-      ...(priority !== 0 && { priority: -Math.min(priority, LOWEST_PRIORITY) }),
+      ...(priority !== 0 && { priority: -priority }),
       ...(id !== undefined && { id }),
       ...retries,
       ...(maxStalls > 0 && { maxStalls }),
     },
     isIdChosen: chosenId !== undefined,
-    isPriorityClamped: priority > LOWEST_PRIORITY,
     losses,
     differences: differencesOf(job, opts, retries),
   }
 }
 
-function differencesOf(job: BullmqJob, opts: JobOpts, { attempts = 1, backoffMs }: PushOptions): readonly string[] {
+function differencesOf(job: BullmqJob, opts: JobOpts, retries: PushOptions): readonly string[] {
+  const { attempts = 1, backoffMs } = retries
   const differences: string[] = []
   const isSet = (retention: unknown): boolean => retention !== undefined && retention !== null && retention !== false
   const isRemoved = (retention: unknown): boolean => retention === true || retention === 0
@@ -111,6 +109,8 @@ function differencesOf(job: BullmqJob, opts: JobOpts, { attempts = 1, backoffMs 
     differences.push('lose removeOnFail: if they fail, they stay in the dead-letter queue until they are deleted')
   if (opts.lifo === true && attempts > 1 && backoffMs === 0)
     differences.push('keep their place, but lose lifo: a retry goes to the back of the queue')
+  if ((retries.jitter ?? retries.maxBackoffMs) !== undefined)
+    differences.push('have jitter or a backoff beyond a day, which workers before 0.7.0 ignore')
   if (opts.tm !== undefined) differences.push('lose their telemetry metadata')
   if (job.hasLogs) differences.push('lose their logs')
   for (const name of Object.keys(opts))
@@ -154,15 +154,16 @@ function retryOptions({ attempts = 1, backoff }: JobOpts, attemptsMade: number, 
   const backoffFactor = type === 'exponential' ? 2 : 1
   // Skein restarts the attempt count at 1, so scale the initial backoff by the attempts already made in BullMQ.
   const backoffMs = delay === 0 ? 0 : delay * backoffFactor ** attemptsMade
-  if (attemptsLeft > 1) {
-    if (type !== 'fixed' && type !== 'exponential') losses.push(`its custom backoff strategy ${JSON.stringify(type)}`)
-    else if (jitter > 0) losses.push('the jitter of its backoff')
-    if (backoffMs * backoffFactor ** (attemptsLeft - 2) > MAX_BACKOFF_MS) losses.push('its backoff beyond one day')
-  }
+  const isRetried = attemptsLeft > 1
+  if (isRetried && type !== 'fixed' && type !== 'exponential')
+    losses.push(`its custom backoff strategy ${JSON.stringify(type)}`)
+  const lastBackoffMs = backoffMs * backoffFactor ** (attemptsLeft - 2)
   return {
     attempts: Math.min(attemptsLeft, Number.MAX_SAFE_INTEGER),
     backoffMs: Math.min(backoffMs, MAX_BACKOFF_MS),
     backoffFactor,
+    ...(isRetried && jitter > 0 && { jitter }),
+    ...(isRetried && lastBackoffMs > DAY_MS && { maxBackoffMs: MAX_BACKOFF_MS }),
   }
 }
 

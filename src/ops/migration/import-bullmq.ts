@@ -4,7 +4,14 @@
  */
 import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
 import { ImportTarget } from '../../client/bullmq/index.ts'
-import { codecs, type Client, type JobQueue, type Operation, type PushOptions } from '../../client/index.ts'
+import {
+  codecs,
+  lacksAction,
+  type Client,
+  type JobQueue,
+  type Operation,
+  type PushOptions,
+} from '../../client/index.ts'
 import { translateJob, type Translation } from './bullmq-job.ts'
 import { configureCallOf } from './bullmq-limits.ts'
 import { BullmqQueue, PENDING_STATES, type BullmqJob, type BullmqScheduler, type BullmqState } from './bullmq-queue.ts'
@@ -58,6 +65,8 @@ type State = BullmqImport & {
 
 const POLL_MS = 200
 const MAX_CONFLICTS = 100
+/** The lowest priority that servers of 0.6.0 know. */
+const LOWEST_NARROW_PRIORITY = -9
 const DIVERGED =
   'it was changed, removed or started in BullMQ while it was being moved, and Skein has its earlier version: correct or cancel that one, and remove the job from BullMQ'
 
@@ -163,11 +172,20 @@ async function ensurePushed(state: State, job: BullmqJob): Promise<string | unde
   if (translation.type === 'unmovable') return translation.reason
   const losses = translation.losses.join(', and ')
   if (losses !== '' && !state.lossy) return `it would lose ${losses}; --lossy accepts that`
-  const problem = await push(state, job, translation)
+  const problem = await push(state, job, translation).catch(async (error: unknown) => {
+    if (!lacksAction(error) || (translation.options.priority ?? 0) >= LOWEST_NARROW_PRIORITY) throw error
+    return pushClamped(state, job, translation)
+  })
   if (problem !== undefined) return problem
   if (losses !== '') state.reporter.notice(`job ${JSON.stringify(job.id)} loses ${losses}`)
   for (const difference of translation.differences) countDifference(state, difference)
-  if (!translation.isPriorityClamped) return undefined
+  return undefined
+}
+
+async function pushClamped(state: State, job: BullmqJob, translation: Movable): Promise<string | undefined> {
+  const options = { ...translation.options, priority: LOWEST_NARROW_PRIORITY }
+  const problem = await push(state, job, { ...translation, options })
+  if (problem !== undefined) return problem
   state.counts.clamped++
   state.reporter.notice(`job ${JSON.stringify(job.id)} gets the priority -9`)
   return undefined
@@ -260,7 +278,10 @@ async function reportRemainder(state: State, settings: ReadonlyMap<string, strin
   if (failed > 0)
     reporter.notice(`${failed} failed jobs stay in Redis: to move them, call queue.retryJobs() and import again`)
   if (counts.renamed > 0) reporter.notice(`${counts.renamed} jobs have another id in Skein`)
-  if (counts.clamped > 0) reporter.notice(`${counts.clamped} jobs with a priority above 9 share the priority -9`)
+  if (counts.clamped > 0)
+    reporter.notice(
+      `${counts.clamped} jobs with a priority above 9 share the priority -9, because the cluster is not upgraded to 0.7.0`,
+    )
   for (const [difference, count] of state.differences) reporter.notice(`${count} jobs ${difference}`)
   state.forecast?.warnIfTight(reporter)
   const call = configureCallOf(state.queue, settings)
