@@ -1,5 +1,5 @@
 #!/bin/sh
-# A hook for `skein scale --run`, for machines that are named after their slots (db-1, db-2, ...) and have skein.service.
+# A hook for `skein scale run`, for machines that are named after their slots (db-1, db-2, ...) and have skein.service.
 # MACHINES is their number. systemd keeps the data directory of a stopped server, and restarts one that crashes.
 #
 # To start and stop cloud instances instead, change these two functions. Never terminate an instance or delete its disk.
@@ -14,7 +14,7 @@ on() {
 
 for number in "${MACHINES-}" "${SKEIN_SERVERS-}" "${SKEIN_FIRST_SLOT-}"; do
   case $number in '' | *[!0-9]*)
-    echo "usage: MACHINES=NUMBER skein scale --run $0" >&2
+    echo "usage: MACHINES=NUMBER skein scale run $0" >&2
     exit 2
     ;;
   esac

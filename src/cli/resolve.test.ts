@@ -35,6 +35,11 @@ test('a former form resolves to its verb and arguments', async () => {
     'value set ann': 'value get set ann',
     'notary --dir d': 'notary run',
     'notary check --dir d': 'notary audit',
+    scale: 'scale show',
+    'scale --min 3 --max 5': 'scale set',
+    'scale --off': 'scale disable',
+    'scale --run show --max 5': 'scale run show',
+    'scale --kubernetes db --service-account d --min 3': 'scale run',
     'follow h:1': 'follow run h:1',
     'follow cancel': 'follow cancel',
   }
@@ -69,7 +74,7 @@ test('an option of another mode is a warning, and keeps the exit code', async ()
     ['restore none --space a', '--region r', 'without an s3:// backup'],
     ['restore --whole-cluster --abandon --data none', '--at monday', 'with --abandon'],
     ['get a --endpoints 127.0.0.1:1 --tls-ca none', '--data d', 'with --endpoints'],
-    ['scale --data none', '--service-account d', 'without --kubernetes'],
+    ['scale run none --data none', '--service-account d', 'without --kubernetes'],
     ['doctor docs', '--all', 'for the directory of one server, without --endpoints'],
     ['up --breakable --max-servers 3', '--auto-compaction-mode revision', 'without --auto-compaction-retention'],
   ]
@@ -77,7 +82,7 @@ test('an option of another mode is a warning, and keeps the exit code', async ()
     const [words, extra] = [line.split(' '), option.split(' ')]
     const plain = await runHere(words)
     assert.doesNotMatch(plain.stderr, /warning/, line)
-    const stderr = `warning: skein ${words[0]} ignores ${extra[0]} ${warning}\n${plain.stderr}`
+    const stderr = `warning: skein ${(await resolved(line)).command.name} ignores ${extra[0]} ${warning}\n${plain.stderr}`
     assert.deepEqual(await runHere([...words, ...extra]), { ...plain, stderr })
   }
 })

@@ -1,4 +1,4 @@
-/** Runs the example scaling hook with a stand-in for `ssh`, alone and under `skein scale --run`. */
+/** Runs the example scaling hook with a stand-in for `ssh`, alone and under `skein scale run`. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -64,7 +64,7 @@ test('a cluster gains a data server through the hook, which stops it only after 
       client.scaling.setPolicy({ min: 4, max: 4 }).then(Boolean, () => false),
     )
     const env = { PATH: machines.path, MACHINES: '4' }
-    processes.push(startSkein(['scale', '--run', HOOK, '--endpoints', endpoints], { env }))
+    processes.push(startSkein(['scale', 'run', HOOK, '--endpoints', endpoints], { env }))
     await untilTrue('the hook starts S4', () => lastCall() === 'S4 enable')
 
     const [port] = await freePorts(1)

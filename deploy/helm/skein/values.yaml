@@ -4,7 +4,7 @@ replicas: 3
 bootstrapReplicas: 3
 
 # With a maximum the cluster sizes itself between replicas and max, through one more pod that may scale this StatefulSet.
-# Before you set it back to 0, run skein scale --off, and set replicas to the number of servers.
+# Before you set it back to 0, run skein scale disable, and set replicas to the number of servers.
 autoscale:
   max: 0
   # How long fewer servers must have been enough.

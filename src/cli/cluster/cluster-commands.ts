@@ -10,7 +10,7 @@ import { doctor, DOCTOR_OPTIONS } from '../doctor/doctor.ts'
 import { drain, DRAIN_OPTIONS } from './drain.ts'
 import { MEMBER_COMMAND } from './member.ts'
 import { flag, option } from '../options.ts'
-import { scale, SCALE_OPTIONS } from './scale.ts'
+import { SCALE_COMMAND } from './scale.ts'
 import { SPACE_COMMAND } from './space.ts'
 import { showHistory } from './status-history.ts'
 import { SINCE_HELP } from '../since.ts'
@@ -64,20 +64,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
   USER_COMMAND,
   ROLE_COMMAND,
   UPGRADE_COMMAND,
-  {
-    name: 'scale',
-    group: 'cluster',
-    summary: 'show how many servers are needed, or let the cluster size itself',
-    usage: '[--min N] [--max N] [--off] [--run PROGRAM]',
-    options: SCALE_OPTIONS,
-    details: [
-      'Without options, says how many servers are needed and why, and names load that more servers would not help.',
-      'With --min and --max the cluster acts on that: it drains and removes its last servers, or asks for more. Its servers must be numbered, such as db-0, db-1, db-2.',
-      '--run calls PROGRAM at each change and once a minute. It must run the first SKEIN_SERVERS servers, keep the disks of those that it stops, and stop none if SKEIN_GROW_ONLY is 1.',
-    ],
-    examples: ['scale', 'scale --min 3 --max 50', 'scale --run ./resize.sh', 'scale --off'],
-    run: scale,
-  },
+  SCALE_COMMAND,
   {
     name: 'drain',
     group: 'cluster',

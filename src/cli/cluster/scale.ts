@@ -11,21 +11,87 @@ import { MAX_SERVERS } from '../../ops/node/supervisor/index.ts'
 import { followSize, underLock, type Hook } from '../../ops/scale/index.ts'
 import { MIN_SCALING_VOTERS, type ScalingStatus } from '../../protocol/wire/index.ts'
 import { CLIENT_OPTIONS, withClient, type CommandSession } from '../client-session.ts'
+import type { Command, Translation } from '../command.ts'
 import { durationMs } from '../duration.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
-import { flag, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
+import { noun } from '../noun.ts'
+import { flag, isGiven, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 
-export const SCALE_OPTIONS: OptionSpecs = {
+const BOUND_OPTIONS: OptionSpecs = {
   min: option('N', 'minimum number of servers (default: as before, else 3)'),
   max: option('N', 'maximum number of servers (required for a new policy)'),
   'shrink-after': option('DURATION', 'how long fewer servers must have been enough (default: as before, else 15m)'),
-  off: flag('end the policy: the cluster keeps its members, and only advises'),
-  run: option('PROGRAM', 'keep running this hook, which starts and stops servers (default: none)'),
+}
+
+const RUN_OPTIONS: OptionSpecs = {
   kubernetes: option('STATEFULSET', 'keep scaling this StatefulSet, from a pod in its namespace (default: none)'),
   'service-account': option('DIR', 'token, ca.crt and namespace for --kubernetes (default: those of the pod)'),
-  ...CLIENT_OPTIONS,
+  ...BOUND_OPTIONS,
+}
+
+export const SCALE_COMMAND: Command = noun({
+  name: 'scale',
+  group: 'cluster',
+  summary: 'show how many servers are needed, or let the cluster size itself',
+  options: CLIENT_OPTIONS,
+  formerForms: {
+    options: { ...RUN_OPTIONS, off: flag('as scale disable'), run: option('PROGRAM', 'as scale run PROGRAM') },
+    translate: translateOptions,
+  },
+  examples: ['scale show', 'scale set --min 3 --max 50', 'scale run ./resize.sh', 'scale disable'],
+  verbs: [
+    {
+      name: 'show',
+      summary: 'say how many servers are needed and why, and name load that more would not help',
+      usage: '',
+      run: async (_words, parsed, output) => scale({}, parsed, output),
+    },
+    {
+      name: 'set',
+      summary: 'set the scaling policy',
+      usage: '[--min N] [--max N] [--shrink-after DURATION]',
+      options: BOUND_OPTIONS,
+      details: [
+        'The cluster then drains and removes its last servers, or asks for more. Its servers must be numbered, such as db-0, db-1, db-2.',
+      ],
+      async run(_words, parsed, output) {
+        if (boundsOf(parsed) === undefined) usage('give --min, --max or --shrink-after')
+        return scale({}, parsed, output)
+      },
+    },
+    {
+      name: 'disable',
+      summary: 'delete the policy: the cluster keeps its members, and only advises',
+      usage: '',
+      run: async (_words, parsed, output) => scale({ clearsPolicy: true }, parsed, output),
+    },
+    {
+      name: 'run',
+      summary: 'keep running a hook that starts and stops servers',
+      usage: 'PROGRAM | --kubernetes STATEFULSET',
+      options: RUN_OPTIONS,
+      details: [
+        'Calls PROGRAM at each change and once a minute. It must run the first SKEIN_SERVERS servers, keep the disks of those that it stops, and stop none if SKEIN_GROW_ONLY is 1.',
+      ],
+      async run([program], parsed, output) {
+        if ((program ?? parsed.text('kubernetes')) === undefined) usage('give a PROGRAM, or --kubernetes')
+        return scale({ program }, parsed, output)
+      },
+    },
+  ],
+})
+
+/** Until 0.6.0, options chose what the command does. */
+function translateOptions(parsed: Parsed): Translation | undefined {
+  if (parsed.positionals.length > 0) return undefined
+  const program = parsed.text('run')
+  const hasHook = (program ?? parsed.text('kubernetes')) !== undefined
+  const hasBounds = Object.keys(BOUND_OPTIONS).some((name) => isGiven(parsed, name))
+  if (parsed.flag('off') && (hasBounds || hasHook)) usage('--off takes no bounds and no hook')
+  if (hasHook) return { verb: 'run', words: program === undefined ? [] : [program] }
+  return { verb: parsed.flag('off') ? 'disable' : hasBounds ? 'set' : 'show', words: [] }
 }
 
 /** A StatefulSet is cheap to read, and a Helm upgrade may have written a stale number. */
@@ -35,14 +101,14 @@ const RETRY_MS = 1_000
 type Bounds = Readonly<Record<'min' | 'max' | 'shrinkAfterMs', number | undefined>>
 type HookFactory = (client: Client, stopped: AbortSignal) => { readonly hook: Hook; readonly repeatMs?: number }
 
-export async function scale(parsed: Parsed, output: Output): Promise<number> {
-  if (parsed.positionals.length > 0) usage('skein scale takes options only, such as --min 3 --max 12')
+type Action = { readonly clearsPolicy?: true; readonly program?: string | undefined }
+
+async function scale({ clearsPolicy, program }: Action, parsed: Parsed, output: Output): Promise<number> {
   const bounds = boundsOf(parsed)
-  const hookOf = hookFromOptions(parsed, output)
-  if (parsed.flag('off') && (bounds ?? hookOf) !== undefined) usage('--off takes no bounds and no hook')
+  const hookOf = hookFactory(program, parsed, output)
   return withClient(parsed, async (client, session) => {
     const apply = async (): Promise<void> => {
-      const status = await (parsed.flag('off') ? client.scaling.clearPolicy() : applyBounds(client, bounds))
+      const status = await (clearsPolicy === true ? client.scaling.clearPolicy() : applyBounds(client, bounds))
       if (output.json) output.object(status)
       else for (const line of describeScaling(status)) output.print(inOneLine(line))
       if (hookOf !== undefined && status.policy === undefined) output.progress('The hook waits for a policy.')
@@ -76,9 +142,9 @@ export async function applyBounds({ scaling }: Client, bounds: Bounds | undefine
   return scaling.setPolicy({ min, max, ...(shrinkAfterMs !== undefined && { shrinkAfterMs }) })
 }
 
-function hookFromOptions(parsed: Parsed, output: Output): HookFactory | undefined {
-  const [program, statefulSet] = [parsed.text('run'), parsed.text('kubernetes')]
-  if (program !== undefined && statefulSet !== undefined) usage('give --run or --kubernetes, but not both')
+function hookFactory(program: string | undefined, parsed: Parsed, output: Output): HookFactory | undefined {
+  const statefulSet = parsed.text('kubernetes')
+  if (program !== undefined && statefulSet !== undefined) usage('give a PROGRAM or --kubernetes, but not both')
   if (statefulSet === undefined) warnIfGiven(parsed, ['service-account'], 'without --kubernetes')
   const report = (servers: number, isGrowOnly = false): void =>
     output.json
@@ -113,11 +179,7 @@ function executable(program: string): string {
   } catch {
     // Reported below.
   }
-  return refuse(
-    'not-found',
-    `--run names ${path}, which is no executable file`,
-    'Give the path of a script, without arguments.',
-  )
+  return refuse('not-found', `the hook ${path} is no executable file`, 'Give the path of a script, without arguments.')
 }
 
 async function follow(

@@ -100,7 +100,7 @@ test('the cluster follows --min from 3 to 8 and back under writes, and a removed
       await untilTrue('every server has a replica', async () => (await holders(client)).size === 8)
       await run('scale', '--min', '3')
       await reaches(3)
-      await run('scale', '--min', '4')
+      await run('scale', 'set', '--min', '4')
       await reaches(4)
       await untilTrue('S4 has a replica again', async () => (await holders(client)).has('S4'))
     } finally {
@@ -133,7 +133,7 @@ test('the policy is set even if the cluster has no leader at first', async () =>
 
 test('an empty server takes the slot of an absent member, and one beyond the number is refused', async () => {
   await withAutoscaling(async ({ client, directory, port, run, reaches }) => {
-    await run('scale', '--min', '4')
+    await run('scale', 'set', '--min', '4')
     await reaches(4)
     const idsOf = async (): Promise<bigint[]> =>
       (await client.memberList()).members
@@ -160,7 +160,7 @@ test('an empty server takes the slot of an absent member, and one beyond the num
       `127.0.0.1:${port}`,
       ...key,
     ])
-    assert.match(refused.stderr, /wants the servers S1 to S4, and S5 is not among them[^]*skein scale --min/)
+    assert.match(refused.stderr, /wants the servers S1 to S4, and S5 is not among them[^]*skein scale set --min/)
   })
 })
 
@@ -169,11 +169,11 @@ test('a founder that was removed joins again when its slot returns', async () =>
     await run('member', 'voters', '3')
     await run('scale', '--min', '3', '--shrink-after', '1s')
     await reaches(3)
-    await run('scale', '--min', '4')
+    await run('scale', 'set', '--min', '4')
     await reaches(4)
     assert.equal(readClusterFile(directory)?.founders, 3)
     await restart()
-    assert.match(await run('scale'), /has 4 servers/)
+    assert.match(await run('scale', 'show'), /has 4 servers/)
   }, 4)
 })
 

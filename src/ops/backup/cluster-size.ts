@@ -15,7 +15,7 @@ const votersOf = ({ wantedVoters, voters, dataServers }: ClusterSize): number | 
 
 const votersCommand = (voters: number): string => `member voters ${voters}`
 const policyCommand = ({ min, max, shrinkAfterMs }: ScalingPolicy): string =>
-  `scale --min ${min} --max ${max} --shrink-after ${Math.ceil(shrinkAfterMs / 1_000)}s`
+  `scale set --min ${min} --max ${max} --shrink-after ${Math.ceil(shrinkAfterMs / 1_000)}s`
 
 /** The arguments of the commands that do what `restoreSize` does. */
 export function sizeCommands(size: ClusterSize): readonly string[] {
@@ -61,7 +61,7 @@ export async function restoreSize(restore: SizeRestore, size: ClusterSize): Prom
       return `the cluster keeps its scaling policy of ${currentPolicy.min} to ${currentPolicy.max} servers; the backup has ${policy.min} to ${policy.max}`
     if (voters !== undefined && voters <= policy.max) await untilVotersAtMost(restore, policy.max)
     if (currentPolicy === undefined) await client.scaling.setPolicy(policy)
-    return `the scaling policy is ${policy.min} to ${policy.max} servers; it needs its hook, skein scale --run or --kubernetes`
+    return `the scaling policy is ${policy.min} to ${policy.max} servers; it needs its hook, skein scale run`
   })
 }
 

@@ -115,7 +115,10 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   'space-elsewhere': kind(true, 'Retry: any server forwards the call to a replica.'),
   'space-kind': kind(false, 'Use another kind of space. `skein space list` shows the kind of each.'),
   'too-many-spaces': kind(false, 'Delete unused spaces. Separate tenants by key prefix, not by space.'),
-  'no-slot': kind(false, 'Raise the minimum with `skein scale --min N`, or end the policy with `skein scale --off`.'),
+  'no-slot': kind(
+    false,
+    'Raise the minimum with `skein scale set --min N`, or end the policy with `skein scale disable`.',
+  ),
   'folders-apart': kind(
     false,
     'Give the keys one partition key, as in `ann/profile` and `ann/orders`, or pass `acrossPartitions: true` to `txn` or `getMany`.',
