@@ -115,7 +115,9 @@ function describeObjects(
   if (missingUsers.length > 0)
     output.print(`  These users of the backup do not exist in this cluster: ${missingUsers.join(', ')}`)
   if (accessKeys.length > 0)
-    output.print(`  ${count(accessKeys.length, 'access key')} restored; they work only with the old cluster’s key`)
+    output.print(
+      `  ${count(accessKeys.length, 'access key')} restored; access keys need the cluster key that was in use at the backup`,
+    )
   else if (allObjects !== undefined && !withKeys)
     output.print('  Access keys were left out, because the cluster had buckets or access keys already.')
 }

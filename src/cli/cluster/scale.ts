@@ -109,6 +109,7 @@ async function scale({ clearsPolicy, program }: Action, parsed: Parsed, output: 
   return withClient(parsed, async (client, session) => {
     const apply = async (): Promise<void> => {
       const status = await (clearsPolicy === true ? client.scaling.clearPolicy() : applyBounds(client, bounds))
+      if (clearsPolicy === true && !output.json) output.progress('Autoscaling is disabled.')
       if (output.json) output.object(status)
       else for (const line of describeScaling(status)) output.print(inOneLine(line))
       if (hookOf !== undefined && status.policy === undefined) output.progress('The hook waits for a policy.')
@@ -146,10 +147,12 @@ function hookFactory(program: string | undefined, parsed: Parsed, output: Output
   const statefulSet = parsed.text('kubernetes')
   if (program !== undefined && statefulSet !== undefined) usage('give a PROGRAM or --kubernetes, but not both')
   if (statefulSet === undefined) warnIfGiven(parsed, ['service-account'], 'without --kubernetes')
+  // A program's exit code does not prove that its servers run.
+  const done = program === undefined ? 'Scaled to' : 'The hook ran for'
   const report = (servers: number, isGrowOnly = false): void =>
     output.json
       ? output.object({ event: 'scaled', servers, isGrowOnly })
-      : output.print(`Scaled to ${isGrowOnly ? 'at least ' : ''}${servers} servers.`)
+      : output.print(`${done} ${isGrowOnly ? 'at least ' : ''}${servers} servers.`)
   if (program !== undefined) {
     const path = executable(program)
     let lastResize = ''
@@ -179,7 +182,11 @@ function executable(program: string): string {
   } catch {
     // Reported below.
   }
-  return refuse('not-found', `the hook ${path} is no executable file`, 'Give the path of a script, without arguments.')
+  return refuse(
+    'not-found',
+    `the hook ${path} is no executable file`,
+    'Give the path of a script, without arguments, and chmod +x it.',
+  )
 }
 
 async function follow(

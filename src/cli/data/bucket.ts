@@ -15,7 +15,7 @@ import { requireBucket } from './require-bucket.ts'
 export async function createBucket(client: Client, name: string, output: Output): Promise<void> {
   await client.buckets.create(name)
   if (output.json) output.object({ event: 'created', name })
-  else output.print(`${name} exists. S3 clients need an access key: ${commandName()} access-key create`)
+  else output.print(`The bucket ${name} is ready. S3 clients need an access key: ${commandName()} access-key create`)
 }
 
 export async function deleteBucket(client: Client, name: string, output: Output): Promise<void> {

@@ -32,18 +32,17 @@ export async function hasUnnamedQueue(client: Client): Promise<boolean> {
 export async function checkName(client: Client, name: string, output: Output, hint?: string): Promise<void> {
   const prefix = `${name}/`
   if ((await client.range({ prefix, limit: 1, keysOnly: true, withoutCount: true })).kvs.length > 0) return
-  const nothing = `no key begins with ${name}/jobs/ or another prefix of the queue`
   const watch = client.watch({ prefix, startRevision: 1, signal: AbortSignal.timeout(HISTORY_MS) })
   try {
     for await (const { events } of watch) if (events.length > 0) return
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
     if (error.code === 'compacted')
-      return output.progress(`${nothing}: either all jobs of the queue ${name} are done, or there is no such queue`)
+      return output.progress(`Either all jobs of the queue ${name} are done, or there is no such queue.`)
     if (error.code !== 'cancelled') throw error
   } finally {
     watch.close()
   }
   const toList = `${commandLine('queue list')} has the names. A queue of skein/bullmq is named bull:NAME.`
-  refuse('not-found', `there is no queue ${name}: ${nothing}`, hint ?? toList)
+  refuse('not-found', `there is no queue ${name}`, hint ?? toList)
 }

@@ -206,7 +206,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
     'Compare the servers (etcdctl endpoint hashkv). If a majority agrees, replace the others, then disarm the alarm.',
   ),
   'backup-damaged': kind(false, 'Use another backup. `skein backup verify FILE` checks whether one is complete.'),
-  'not-found': kind(false, 'Check the path.'),
+  'not-found': kind(false, 'Check the name or path.'),
   'already-exists': kind(false, 'Choose another path.'),
   'precondition-failed': kind(false, 'Read the object again, and use its current ETag.'),
   'permission-denied': kind(

@@ -307,5 +307,6 @@ export function metadataIn<Metadata>(reason: Entry<Metadata> | undefined): Metad
 }
 
 function missing(id: string): SkeinError {
-  return new SkeinError(failure('not-found', `there is no dead-lettered job ${id}`))
+  const hint = 'Check the job’s state. A delayed job needs promote, not retry.'
+  return new SkeinError({ ...failure('not-found', `there is no dead-lettered job ${id}`), hint })
 }
