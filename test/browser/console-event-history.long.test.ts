@@ -19,7 +19,10 @@ describe('the event history in the console', { skip: missing('chromium') }, () =
     await client.put('before', 'the outage')
     const tab = await opened('')
     const { page } = tab
-    await shows(page, 'No server was down, and every space accepted writes throughout.')
+    // On a busy machine the servers can stall as they start, and the page rightly lists that.
+    const quiet = page.getByText('No server was down, and every space accepted writes throughout.')
+    await quiet.or(page.locator('.told li')).first().waitFor()
+    assert.equal(await page.locator('.told li', { hasText: /killed|until now/ }).count(), 0)
     await Promise.all([servers.kill(1), servers.kill(2)])
     await page.getByText(/^Since \d\d:\d\d:\d\d\s\S+\. Nothing can be written to default now\.$/).waitFor()
     await shows(page, 'until now nothing could be written to default')
@@ -45,7 +48,11 @@ describe('the event history in the console', { skip: missing('chromium') }, () =
     const reached = new RegExp(`outage ${number},.*S2 is down`)
     for (let i = 0; i < 360 && !reached.test((await said()) ?? ''); i++) await page.keyboard.press('ArrowLeft')
     assert.match((await said()) ?? '', reached)
-    assert.match((await said()) ?? '', /^\d\d:\d\d:\d\d: outage \d+, Writes \S+\sper second, .*S2 is down, S3 is down$/)
+    // A moment without a sample has a dash.
+    assert.match(
+      (await said()) ?? '',
+      /^\d\d:\d\d:\d\d: outage \d+, Writes (?:–|\S+\sper second), .*S2 is down, S3 is down$/,
+    )
     // Each plot has a text alternative.
     await page.getByRole('img', { name: /^Writes: max \S+\/s at \d\d:\d\d:\d\d\. Reads: / }).waitFor()
     await page.getByRole('img', { name: /^Write p99: max [\d.]+\sm?s at / }).hover()
