@@ -7,6 +7,7 @@ import { ImportTarget } from '../../client/bullmq/index.ts'
 import {
   codecs,
   lacksAction,
+  MAX_NARROW_PRIORITY,
   type Client,
   type JobQueue,
   type Operation,
@@ -65,8 +66,6 @@ type State = BullmqImport & {
 
 const POLL_MS = 200
 const MAX_CONFLICTS = 100
-/** The lowest priority that servers of 0.6.0 know. */
-const LOWEST_NARROW_PRIORITY = -9
 const DIVERGED =
   'it was changed, removed or started in BullMQ while it was being moved, and Skein has its earlier version: correct or cancel that one, and remove the job from BullMQ'
 
@@ -173,7 +172,7 @@ async function ensurePushed(state: State, job: BullmqJob): Promise<string | unde
   const losses = translation.losses.join(', and ')
   if (losses !== '' && !state.lossy) return `it would lose ${losses}; --lossy accepts that`
   const problem = await push(state, job, translation).catch(async (error: unknown) => {
-    if (!lacksAction(error) || (translation.options.priority ?? 0) >= LOWEST_NARROW_PRIORITY) throw error
+    if (!lacksAction(error) || (translation.options.priority ?? 0) >= -MAX_NARROW_PRIORITY) throw error
     return pushClamped(state, job, translation)
   })
   if (problem !== undefined) return problem
@@ -183,7 +182,7 @@ async function ensurePushed(state: State, job: BullmqJob): Promise<string | unde
 }
 
 async function pushClamped(state: State, job: BullmqJob, translation: Movable): Promise<string | undefined> {
-  const options = { ...translation.options, priority: LOWEST_NARROW_PRIORITY }
+  const options = { ...translation.options, priority: -MAX_NARROW_PRIORITY }
   const problem = await push(state, job, { ...translation, options })
   if (problem !== undefined) return problem
   state.counts.clamped++
