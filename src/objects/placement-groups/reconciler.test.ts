@@ -117,6 +117,14 @@ function bench(copies: readonly GroupReplica[] = JOINING): {
   return Object.assign(result, { reconciler, chunks: context.chunks, files: paths, flip, move })
 }
 
+/** A replica whose first anti-entropy pass has completed. */
+function completeReplica(): ReturnType<typeof bench> {
+  const b = bench([copy(1n, 'stays'), copy(2n, 'stays')])
+  b.other = Uint8Array.of(1, 2, 3)
+  b.run(1_000)
+  return b
+}
+
 const numbered = (n: number) => ({ group: BLOB.group, id: n.toString(16).padStart(32, '0') })
 
 /** Delivers the watch events of new blob records. */
@@ -153,9 +161,7 @@ test('a rebalanced replica that is needed again stays complete, but an abandoned
 })
 
 test('a server fetches a few missed blobs at once, and leaves a flood of them to anti-entropy', () => {
-  const b = bench([copy(1n, 'stays'), copy(2n, 'stays')])
-  b.other = Uint8Array.of(1, 2, 3)
-  b.run(1_000)
+  const b = completeReplica()
   const miss = (from: number, count: number): readonly number[] => {
     Object.assign(b, { asked: 0, reads: 0 })
     announce(b.reconciler, from, count)
@@ -167,9 +173,7 @@ test('a server fetches a few missed blobs at once, and leaves a flood of them to
 })
 
 test('missed blobs count as incomplete until they are fetched, or anti-entropy has run', () => {
-  const b = bench([copy(1n, 'stays'), copy(2n, 'stays')])
-  b.other = Uint8Array.of(1, 2, 3)
-  b.run(1_000)
+  const b = completeReplica()
   const late = (): number | undefined => b.reconciler.tallies.get(BLOB.group)?.late
   for (const count of [3, 10_001]) {
     assert.equal(late(), 0)
@@ -181,10 +185,8 @@ test('missed blobs count as incomplete until they are fetched, or anti-entropy h
   assert.equal(late(), 0)
 })
 
-test('blobs that are missed during a flood join it, so that none is fetched twice', () => {
-  const b = bench([copy(1n, 'stays'), copy(2n, 'stays')])
-  b.other = Uint8Array.of(1, 2, 3)
-  b.run(1_000)
+test('blobs that are missed during a flood are left to anti-entropy too', () => {
+  const b = completeReplica()
   b.asked = 0
   announce(b.reconciler, 0, 10_001)
   b.run(6_000)
@@ -194,9 +196,7 @@ test('blobs that are missed during a flood join it, so that none is fetched twic
 })
 
 test('one failed fetch does not leave later blobs to anti-entropy', () => {
-  const b = bench([copy(1n, 'stays'), copy(2n, 'stays')])
-  b.other = Uint8Array.of(1, 2, 3)
-  b.run(1_000)
+  const b = completeReplica()
   // The pass that the failure starts never ends.
   b.chunks.list = () => {}
   b.other = 'connection-lost'
@@ -209,9 +209,7 @@ test('one failed fetch does not leave later blobs to anti-entropy', () => {
 })
 
 test('a blob counts as incomplete while its write to a stalled disk lasts', () => {
-  const b = bench([copy(1n, 'stays'), copy(2n, 'stays')])
-  b.other = Uint8Array.of(1, 2, 3)
-  b.run(1_000)
+  const b = completeReplica()
   const lateAfter = (ms: number): number | undefined => (b.run(ms), b.reconciler.tallies.get(BLOB.group)?.late)
   const writer = b.chunks.begin(numbered(7), { onRoom() {}, onFailure: ({ message }) => assert.fail(message) })
   writer.write(Uint8Array.of(1, 2, 3))
