@@ -31,16 +31,19 @@ export function describeThrown(
   normalizeStack: (stack: string) => string = (stack) => stack,
 ): Pick<JobFailure, 'error' | 'stack' | 'cause'> {
   const cause = causesOf(thrown).map(summaryOf).join('; ').slice(0, MAX_ERROR_LENGTH)
-  const message = messageOf(thrown)
   const stack: unknown = isError(thrown) ? stackOf(thrown) : undefined
-  // A stack starts with the message, and a long one would leave no room for the frames.
-  const trace =
-    typeof stack === 'string' && normalizeStack(stack).replace(message, () => message.slice(0, MAX_ERROR_LENGTH))
   return {
+    ...boundedFailure(messageOf(thrown), typeof stack === 'string' ? normalizeStack(stack) : undefined),
     error: summaryOf(thrown).slice(0, MAX_ERROR_LENGTH),
-    ...(trace !== false && { stack: trace.slice(0, MAX_STACK_LENGTH) }),
     ...(cause !== '' && { cause }),
   }
+}
+
+export function boundedFailure(message: string, stack: unknown): Pick<JobFailure, 'error' | 'stack'> {
+  const error = message.slice(0, MAX_ERROR_LENGTH)
+  if (typeof stack !== 'string') return { error }
+  // A stack starts with the message, and a long one would leave no room for the frames.
+  return { error, stack: stack.replace(message, () => error).slice(0, MAX_STACK_LENGTH) }
 }
 
 /** Follows `cause`, and the `errors` of an AggregateError. */

@@ -59,6 +59,28 @@ test('native changes are refused, and the flow still completes', async (context)
   assert.equal(await parent.getState(), 'waiting')
 })
 
+test("a job's last failure shows with its stack, while it waits for a retry and once it is dead", async (context) => {
+  const connection = { client }
+  const queue = closing(context, new Queue('flaky', { connection }))
+  const job = await queue.add('send', {}, { jobId: 'mail', attempts: 2, backoff: HOUR_MS })
+  const worker = closing(context, new Worker('flaky', null, { connection }))
+  const fail = async (message: string): Promise<unknown> =>
+    (await worker.getNextJob('token')).moveToFailed(new Error(message), 'token', false)
+  const show = async (...words: string[]): Promise<string> =>
+    (await run('queue', 'show', 'bull:flaky', ...words)).stdout
+  assert.equal(await show('mail'), 'mail is waiting\n')
+
+  await fail('first')
+  assert.match(await show('mail'), /^mail is delayed\n\nmail failed in attempt 1:\n {2}Error: first\n +at fail /)
+  assert.match((await run('queue', 'jobs', 'bull:flaky')).stdout, /mail +delayed.* first/)
+  await job.promote()
+  await fail(`second ${'x'.repeat(10_000)}`)
+  assert.match(await show('mail'), /^mail is dead\n\nmail failed in attempt 2:\n {2}Error: second x{993}\n +at fail /)
+  for await (const { failure } of client.queue('bull:flaky').dead.list())
+    assert.equal(failure?.failedMs, (await queue.getJob('mail'))?.finishedOn)
+  assert.match(await show(), /mail failed in attempt 2:/)
+})
+
 test('a new worker drains a queue in a full store, past a job that fails', async (context) => {
   const queue = closing(context, new Queue('full', { connection: { client } }))
   await queue.addBulk(['fails', 'first', 'second'].map((name) => ({ name, data: {}, opts: { removeOnComplete: 10 } })))

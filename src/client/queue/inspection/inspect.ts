@@ -2,7 +2,7 @@
 import { failure, SkeinError, text } from '../../../platform/base/index.ts'
 import type { Codec } from '../../codec.ts'
 import { entryOf, type Entry } from '../../keys/entry.ts'
-import { refuseIfBullmq } from '../bullmq-queues.ts'
+import { bullmqFailureIn, refuseIfBullmq } from '../bullmq-queues.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
 import type { StoreCalls } from '../../store-calls.ts'
@@ -152,7 +152,7 @@ export async function delayedJobs(
 
 export async function* deadJobs<T>(
   client: StoreCalls,
-  { dead, why }: Records,
+  { name, dead, why }: Records,
   codec: Codec<T>,
   options: CallOptions = {},
 ): AsyncGenerator<DeadJob<T>, void, void> {
@@ -174,6 +174,7 @@ export async function* deadJobs<T>(
         failedMs: reason?.failedMs ?? 0,
         attempts: reason?.tries ?? 0,
         ...failureIn(reason),
+        ...bullmqFailureIn(name, job.bytes),
       }
     }
   }

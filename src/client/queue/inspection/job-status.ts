@@ -6,6 +6,7 @@ import type { Entry } from '../../keys/entry.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
+import { bullmqFailureIn } from '../bullmq-queues.ts'
 import { readClaim } from '../claims.ts'
 import { failureIn, type JobFailure } from '../job-failure.ts'
 import type { DeadJobMetadata, JobMetadata } from '../key-layout.ts'
@@ -89,6 +90,7 @@ type OwnKeys = {
 }
 
 export type StoredJobKeys = OwnKeys & {
+  readonly queue: string
   readonly id: string
   readonly key: Uint8Array
   readonly revision: number
@@ -139,6 +141,7 @@ export async function readJobs(
     const keys = own[i] as OwnKeys
     return {
       ...keys,
+      queue: host.records.name,
       id,
       key: keyIn(jobs, id),
       revision,
@@ -250,10 +253,11 @@ function detailsOf(
 /** Decodes on demand, so that a bad value hides nothing else. */
 function withValue<T, Rest extends object>(
   codec: Codec<T>,
-  { key, revision }: StoredJobKeys,
+  { queue, key, revision }: StoredJobKeys,
   rest: Rest,
   bytes: Uint8Array,
 ): Rest & { readonly value: T } {
   const value = { enumerable: true, get: () => decodeValue(codec, key, revision, bytes) }
-  return Object.defineProperty(rest, 'value', value) as Rest & { readonly value: T }
+  const status = { ...rest, ...bullmqFailureIn(queue, bytes) }
+  return Object.defineProperty(status, 'value', value) as Rest & { readonly value: T }
 }
