@@ -227,8 +227,6 @@ export type {
   EnqueueResponse,
   Expiration,
   GroupSummary,
-  JobPage,
-  JobQuery,
   HashKvResponse,
   KeyValue,
   Member,

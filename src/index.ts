@@ -84,8 +84,6 @@ export type {
   DoubleBarrier,
   DrainInfo,
   Election,
-  EnqueueRequest,
-  EnqueueResponse,
   Entry,
   Expiration,
   Failure,
@@ -113,8 +111,6 @@ export type {
   JobDetails,
   JobFailure,
   JobGroup,
-  JobPage,
-  JobQuery,
   JobQueue,
   JobState,
   JobStatus,
@@ -157,8 +153,6 @@ export type {
   Operations,
   Outcome,
   Outgoing,
-  PackedRequest,
-  PackedResponse,
   PartitionOptions,
   PartitionView,
   PastChange,
@@ -239,9 +233,6 @@ export type {
   StoreCalls,
   StoredObject,
   StoredSchedule,
-  TakenJob,
-  TakeRequest,
-  TakeResponse,
   TlsOptions,
   TouchOptions,
   Transaction,
@@ -275,6 +266,17 @@ export type {
   WorkOptions,
   WriteResponse,
   Written,
+} from './client.ts'
+
+// Internals that earlier releases exported. They stay, but are not in the reference.
+export type {
+  EnqueueRequest,
+  EnqueueResponse,
+  PackedRequest,
+  PackedResponse,
+  TakenJob,
+  TakeRequest,
+  TakeResponse,
 } from './client.ts'
 export { codecs, FAILURES, networkOf, serveDevices, sessionStore, SkeinError } from './client.ts'
 export type { Brand, InvariantViolation, MemberId } from './platform/base/index.ts'

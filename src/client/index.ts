@@ -38,8 +38,6 @@ export type {
   EnqueueRequest,
   EnqueueResponse,
   GroupSummary,
-  JobPage,
-  JobQuery,
   HashKvResponse,
   KeyValue,
   Member,

@@ -77,7 +77,7 @@ export type PackedRequest = {
   readonly batch: string
   /** The ids of the jobs to act on. */
   readonly ids: readonly string[]
-  /** The arguments of the actions `list` and `times`. */
+  /** The arguments of the actions `list` and `times`. @internal */
   readonly query?: JobQuery
 }
 
@@ -137,7 +137,7 @@ export type PackedResponse = {
   readonly groupCount?: number
   /** For the action `groups`, the cluster time from which the queue's rate allows another start. */
   readonly nextStartMs?: number
-  /** The response to a `query`. */
+  /** The response to a `query`. @internal */
   readonly page?: JobPage
 }
 

@@ -47,7 +47,7 @@ type Item = { readonly name: string; readonly declaration: Declaration; readonly
 /** The names that an entry point lists after its comment on internals. */
 function internalsOf(path: string): ReadonlySet<string> {
   const { text = '' } = SOURCES.find((file) => file.path === path) ?? {}
-  const [, list = ''] = /^\/\/ Internals .*\nexport \{([^}]*)\}/m.exec(text) ?? []
+  const [, list = ''] = /^\/\/ Internals .*\nexport (?:type )?\{([^}]*)\}/m.exec(text) ?? []
   return new Set(list.match(/\w+/g))
 }
 
@@ -82,6 +82,11 @@ const RECEIVERS: Readonly<Record<string, string>> = {
   JobQueue: 'queue',
   Schedules: 'queue.schedules',
   Operations: 'view.op',
+  Held: 'lock',
+  EmbeddedServer: 'server',
+  ServerHandle: 'server',
+  Relations: 'when.value',
+  AvailableValues: 'space',
 }
 
 function receiverOf(type: string): string {
