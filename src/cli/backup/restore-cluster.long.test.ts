@@ -85,3 +85,36 @@ test('a directory of --all-spaces restores a cluster, and the advice raises an o
   const restored = await withClient([`127.0.0.1:${port}`], async (client) => client.space('orders').get('a'))
   assert.equal(restored?.version, 2)
 })
+
+test('after a lost quorum, a survivor’s backup restores every strong space, and the last backup the rest', async (t) => {
+  const { saved, root } = pathsOf(t)
+  const old = await startCluster(3)
+  t.after(async () => old.close())
+  const rescued = join(root, 'rescued')
+  const survivor = old.endpoints.slice(0, 1)
+  await withClient(old.endpoints, async (client) => {
+    await client.spaces.create('orders')
+    await client.spaces.create('carts', { kind: 'available' })
+    await client.space('carts', { kind: 'available' }).counter('views').add(3)
+    await run(['backup', 'create', saved, '--all-spaces', '--files', '--endpoints', old.endpoints.join(',')])
+    await client.space('orders').put('late', 'after the backup')
+  })
+  await untilTrue('the survivor has the late write', async () => {
+    const read = await skein(['get', 'late', '--space', 'orders', '--serializable', '--endpoints', ...survivor])
+    return read.code === 0
+  })
+  for (const { running } of old.servers.slice(1)) await new Promise<void>((resolve) => running.stop(resolve))
+  const rescue = ['backup', 'create', rescued, '--all-spaces', '--serializable', '--timeout', '3s']
+  assert.match((await skein([...rescue, '--endpoints', ...survivor])).stderr, /carts\.skein was not written/)
+
+  const fresh = await startCluster(3)
+  t.after(async () => fresh.close())
+  const at = ['--endpoints', fresh.endpoints.join(',')]
+  assert.match((await skein(['restore', rescued, '--whole-cluster', ...at])).stdout, /incomplete: space carts\./)
+  await run(['restore', saved, '--all-spaces', ...at])
+  await withClient(fresh.endpoints, async (client) => {
+    assert.deepEqual((await client.space('orders').get('late'))?.value, new TextEncoder().encode('after the backup'))
+    const views = client.space('carts', { kind: 'available' }).counter('views')
+    await untilTrue('the counter is back', async () => (await views.get()) === 3)
+  })
+})
