@@ -10,7 +10,7 @@ export const EXIT = {
   ok: 0,
   /** The cluster or the operating system rejected the operation. */
   refused: 1,
-  /** `get` of a key that does not exist. */
+  /** The key, value, object, lease or job does not exist. */
   notFound: 2,
   /** The command line is wrong. */
   usage: 3,

@@ -56,7 +56,7 @@ export function listAll(output: Output): string[] {
   ]
   return [
     ...Object.entries(GROUPS).flatMap(section),
-    `Exit codes: ${EXIT.ok} success, ${EXIT.refused} rejected, ${EXIT.notFound} no such key, ${EXIT.usage} usage error, ${EXIT.unreachable} no server or no leader,`,
+    `Exit codes: ${EXIT.ok} success, ${EXIT.refused} rejected, ${EXIT.notFound} not found, ${EXIT.usage} usage error, ${EXIT.unreachable} no server or no leader,`,
     `            ${EXIT.unknown} outcome unknown, ${EXIT.removed} removed from its cluster (server),`,
     `            ${EXIT.withoutFiles} objects skipped (backup, restore), ${EXIT.withoutSome} backup incomplete, ${EXIT.internal} internal error`,
   ]

@@ -75,10 +75,13 @@ export const BACKUP_COMMAND: Command = noun({
       summary: 'delete old snapshots of a target, and the content that only they need',
       usage: 'TARGET --keep DURATION | TARGET --at SNAPSHOT',
       options: {
-        keep: duration('delete older snapshots, except the newest one (required without --at)', {
-          oldName: 'keep-days',
-          unitMs: 86_400_000,
-        }),
+        keep: duration(
+          'delete older snapshots, except the newest, and the newest that is complete and intact (required without --at)',
+          {
+            oldName: 'keep-days',
+            unitMs: 86_400_000,
+          },
+        ),
         at: option('SNAPSHOT', 'delete only this snapshot, as named by backup list (required without --keep)'),
       },
       ignores: IGNORED.filter((name) => name !== 'space'),

@@ -5,7 +5,7 @@ import type { Client, SpaceInfo } from '../../client/index.ts'
 import { MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
 import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
-import { findMember } from './member.ts'
+import { findMember } from './member-lookup.ts'
 import { followUp } from '../follow-up.ts'
 import { commandName } from '../command-name.ts'
 import { flag, formerly, option, type OptionSpecs, type Parsed } from '../options.ts'
@@ -137,7 +137,7 @@ export const SPACE_COMMAND: Command = noun({
     {
       ...PERMISSIONS.allow,
       details: [
-        'For available spaces, which share the users of the default space. Strong spaces have their own users.',
+        'For available and sharded spaces, which share the users of the default space. Other strong spaces have their own users.',
       ],
     },
     PERMISSIONS.disallow,

@@ -125,7 +125,7 @@ env:
 {{- if and (not (include "skein.autoscaleMax" .)) (contains " --rejoin" (get ($map.data | default dict) "start.sh")) }}
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- if and $live (lt (int .Values.replicas) (int $live.spec.replicas)) }}
-{{- fail (printf "This cluster sizes itself and has %d servers. Keep autoscale.max, or run skein scale --off and set replicas=%d." (int $live.spec.replicas) (int $live.spec.replicas)) }}
+{{- fail (printf "This cluster sizes itself and has %d servers. Keep autoscale.max, or run skein scale disable and set replicas=%d." (int $live.spec.replicas) (int $live.spec.replicas)) }}
 {{- end }}
 {{- end }}
 {{- else if lt (int .Values.replicas) (int .Values.bootstrapReplicas) }}
