@@ -36,6 +36,7 @@ const RULES: Readonly<Record<string, Rule>> = {
       allow: 'spacePermissions',
       disallow: 'spacePermissions',
     })(parsed),
+  member: byForm({ drain: 'spaces', undrain: 'spaces' }),
   drain: ({ positionals }) => (positionals.length > 0 ? { feature: 'spaces' } : undefined),
   auth: changesAuth,
   user: changesAuth,

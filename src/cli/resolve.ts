@@ -1,7 +1,7 @@
 /** Resolves a command line to one command of the table and its options. The forms of earlier releases are translated. */
 import { nearest } from '../platform/base/index.ts'
 import type { Command, Subcommand } from './command.ts'
-import { COMMANDS, withSubcommands } from './commands.ts'
+import { COMMANDS, FORMER_COMMANDS, withSubcommands } from './commands.ts'
 import { usage } from './exit.ts'
 import { isGiven, parseOptions, type OptionSpecs, type Parsed } from './options.ts'
 
@@ -58,7 +58,7 @@ export async function find(name: string, verb?: string): Promise<Runnable> {
 }
 
 async function findCommand(name: string): Promise<Command> {
-  const command = COMMANDS.find((candidate) => candidate.name === name)
+  const command = [...COMMANDS, ...FORMER_COMMANDS].find((candidate) => candidate.name === name)
   if (command !== undefined) return withSubcommands(command)
   if (name.startsWith('-')) usage(`the command comes first: skein COMMAND ${name}`)
   return rejectUnknown(name, COMMANDS)

@@ -1,4 +1,4 @@
-/** `skein drain` in clusters of real servers. */
+/** `skein member drain`, and its released form `skein drain`, in clusters of real servers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { skein, startSkein, statusWith } from '../../src/cli/cli.testkit.ts'
@@ -30,12 +30,14 @@ test('the drain of the last server exits with the reason, and the advice of doct
   t.after(() => client.close())
   await client.spaces.create('orders', { timeoutMs: 30_000 })
   const at = ['--endpoints', cluster.endpoints.join(',')]
-  const { code, stderr } = await skein(['drain', 'S1', ...at])
+  const { code, stderr } = await skein(['member', 'drain', 'S1', ...at])
   assert.equal(code, 1, stderr)
   assert.match(stderr, /still on S1: orders\. No other server may take them/)
-  const advice = /no other server may take its replicas of orders[^]*drain S1 --undo/
+  const advice = /no other server may take its replicas of orders[^]*member undrain S1/
   assert.match((await skein(['doctor', ...at])).stdout, advice)
-  assert.equal((await skein(['drain', 'S1', '--undo', ...at])).code, 0)
+  for (const list of [['member', 'list', '--drained'], ['drain']])
+    assert.equal((await skein([...list, ...at])).stdout, 'S1\n')
+  assert.equal((await skein(['member', 'undrain', 'S1', ...at])).code, 0)
   assert.doesNotMatch((await skein(['doctor', ...at])).stdout, /drained/)
 })
 
@@ -52,7 +54,7 @@ test('--disk-lost is refused while no server may take a last replica, and then n
   await statusWith(/2 of 3/, at)
   const refused = await skein(['member', 'replace', 'S3', 'S4', '127.0.0.1:1', '--disk-lost', ...at])
   assert.notEqual(refused.code, 0)
-  assert.match(refused.stderr, /S3 has the last replica of carts[^]*drain SERVER --undo/)
+  assert.match(refused.stderr, /S3 has the last replica of carts[^]*member undrain SERVER/)
   assert.equal((await skein(['drain', 'S1', '--undo', ...at])).code, 0)
   const malformed = await skein(['member', 'replace', 'S3', 'no-port', '--disk-lost', ...at])
   assert.match(malformed.stderr, /is not an address/)

@@ -7,7 +7,6 @@ import type { Command } from '../command.ts'
 import { CLIENT_OPTIONS, DATA_OPTIONS, withSession, withSpace } from '../client-session.ts'
 import { DEFRAG_OPTIONS, defrag } from './defrag.ts'
 import { doctor, DOCTOR_OPTIONS } from '../doctor/doctor.ts'
-import { drain, DRAIN_OPTIONS } from './drain.ts'
 import { MEMBER_COMMAND } from './member.ts'
 import { flag, option } from '../options.ts'
 import { SCALE_COMMAND } from './scale.ts'
@@ -66,20 +65,6 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
   UPGRADE_COMMAND,
   SCALE_COMMAND,
   {
-    name: 'drain',
-    group: 'cluster',
-    summary: 'move all replicas off a server',
-    usage: '[SERVER] [--undo]',
-    options: DRAIN_OPTIONS,
-    details: [
-      'Waits until the server has no replicas. It gets no new ones until you run the command with --undo. If you stop waiting, the drain continues.',
-      'Exits with 1 if the drain is undone meanwhile.',
-      'Without SERVER, lists the drained servers. skein member remove drains the server automatically.',
-    ],
-    examples: ['drain S3', 'drain S3 --undo'],
-    run: drain,
-  },
-  {
     name: 'compact',
     group: 'storage',
     summary: 'discard the key history before a revision',
@@ -120,7 +105,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
       '--whole-cluster restores all spaces, users and objects into servers that were started empty, and shows its progress. If it is interrupted, repeat it. If the backup has authentication enabled, add --user root.',
       '--up-data creates a whole local cluster. --data creates one server’s data directory; run it on each server of the new cluster, with the same file.',
       'Keys, revisions, history and leases are restored. If clients still watch or cache data of the old cluster, add --bump-revision N to make them read again.',
-      '--space fills an empty space of a running cluster from a backup of any space. A strong space gets the revisions, history, leases, users and roles of the backup, and rejects clients until it has them all. Sharded and available spaces are restored by value.',
+      '--space fills an empty space of a running cluster from a backup of any space. A strong space gets the revisions, history, leases, users and roles of the backup, and rejects clients until it has them all. A sharded space is restored by value, and an available one is merged with its backup.',
       'From a --files backup, --bucket restores objects, and --all-spaces everything except the default space.',
       'FILE may also be an etcd snapshot, or the data directory of a stopped etcd.',
     ],

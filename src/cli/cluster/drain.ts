@@ -1,51 +1,46 @@
-/** `skein drain SERVER` moves all replicas off a server, for example before it is decommissioned. */
+/** `skein member drain` moves all replicas off a server, for example before it is decommissioned. */
 import type { Client, SpaceInfo } from '../../client/index.ts'
-import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
-import { EXIT, refuse, usage } from '../exit.ts'
-import { findMember } from './member.ts'
+import type { CommandSession } from '../client-session.ts'
+import { refuse } from '../exit.ts'
 import { followUp } from '../follow-up.ts'
 import { commandName } from '../command-name.ts'
-import { flag, type OptionSpecs, type Parsed } from '../options.ts'
+import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { underReplicationWarning, explainStall } from './stuck-drain.ts'
 import type { World } from '../../platform/world/index.ts'
 import { drainServer } from '../../ops/members/index.ts'
+import type { Member } from '../../protocol/etcd/index.ts'
 
-export const DRAIN_OPTIONS: OptionSpecs = {
-  undo: flag('allow replicas on the server again'),
-  ...CLIENT_OPTIONS,
+export type MemberContext = {
+  readonly client: Client
+  readonly session: CommandSession
+  readonly output: Output
+  readonly parsed: Parsed
 }
 
-export async function drain(parsed: Parsed, output: Output): Promise<number> {
-  const [word, ...extra] = parsed.positionals
-  if (extra.length > 0) usage(`usage: ${commandName()} drain [SERVER] [--undo]`)
-  if (word === undefined && parsed.flag('undo')) usage('--undo needs the name of a drained server')
-  return withClient(parsed, async (client, { world }) => {
-    if (word === undefined) {
-      const { drained } = await client.spaces.drain()
-      if (output.json) output.object({ drained })
-      else output.print(drained.map(({ name }) => name).join(', ') || 'No server is drained.')
-      return EXIT.ok
-    }
-    const { id, name } = await findMember(client, word)
-    if (parsed.flag('undo')) {
-      await client.spaces.drain(id, { undo: true })
-      if (output.json) output.object({ event: 'undrained', server: name })
-      else output.print(`${name} can hold replicas again.`)
-      return EXIT.ok
-    }
-    const { isAway, isMember, spaces } = await waitUntilEmpty(world, client, { id, name }, output)
-    const warning = await underReplicationWarning(client, spaces)
-    if (warning !== undefined) output.progress(warning)
-    if (output.json) output.object({ event: 'drained', server: name, isAway })
-    else output.print(isAway ? drainedWhileDownMessage(name) : drainedMessage(parsed, name, isMember))
-    return EXIT.ok
-  })
+export async function listDrained({ client, output }: MemberContext): Promise<void> {
+  const { drained } = await client.spaces.drain()
+  if (output.json) output.object({ drained })
+  else output.print(drained.map(({ name }) => name).join(', ') || 'No server is drained.')
+}
+
+export async function drain({ client, session, output, parsed }: MemberContext, { id, name }: Member): Promise<void> {
+  const { isAway, isMember, spaces } = await waitUntilEmpty(session.world, client, { id, name }, output)
+  const warning = await underReplicationWarning(client, spaces)
+  if (warning !== undefined) output.progress(warning)
+  if (output.json) output.object({ event: 'drained', server: name, isAway })
+  else output.print(isAway ? drainedWhileDownMessage(name) : drainedMessage(parsed, name, isMember))
+}
+
+export async function undrain({ client, output }: MemberContext, { id, name }: Member): Promise<void> {
+  await client.spaces.drain(id, { undo: true })
+  if (output.json) output.object({ event: 'undrained', server: name })
+  else output.print(`${name} can hold replicas again.`)
 }
 
 const drainedMessage = (parsed: Parsed, name: string, isMember: boolean): string =>
   isMember
-    ? `${name} has no replicas, and gets none until you run ${followUp(parsed, ['drain', name, '--undo'])} ; it is still a member.`
+    ? `${name} has no replicas, and gets none until you run ${followUp(parsed, ['member', 'undrain', name])} ; it is still a member.`
     : `${name} has no replicas, and is no longer a member.`
 
 const drainedWhileDownMessage = (name: string): string =>
@@ -75,7 +70,7 @@ async function waitUntilEmpty(
   return refuse(
     'config-change-refused',
     `${stillRemaining}. No other server may take them, so ${name} keeps them, and stays drained`,
-    `Add a server, or let one hold replicas again: ${commandName()} drain SERVER --undo`,
+    `Add a server, or let one hold replicas again: ${commandName()} member undrain SERVER`,
   )
 }
 

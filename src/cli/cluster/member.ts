@@ -6,21 +6,16 @@ import { addressOfUrl, isLoopback } from '../../platform/world/index.ts'
 import { countReplicasOn } from '../../ops/health/index.ts'
 import { removeMember, declareLostForRemoval, replaceLostMember } from '../../ops/members/index.ts'
 import type { Member } from '../../protocol/etcd/index.ts'
-import { CLIENT_OPTIONS, withClient, type CommandSession } from '../client-session.ts'
+import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandName } from '../command-name.ts'
-import { flag, type Parsed } from '../options.ts'
+import { flag } from '../options.ts'
 import type { Command } from '../command.ts'
 import { noun, type Verb } from '../noun.ts'
 import type { Output } from '../output.ts'
 import { table, type Column, type Row } from '../table.ts'
-
-type MemberContext = {
-  readonly client: Client
-  readonly session: CommandSession
-  readonly output: Output
-  readonly parsed: Parsed
-}
+import { drain, listDrained, type MemberContext, undrain } from './drain.ts'
+import { findMember, memberName } from './member-lookup.ts'
 
 const connected =
   (act: (context: MemberContext, words: readonly string[]) => Promise<void>): Verb['run'] =>
@@ -36,7 +31,7 @@ const PRINTS_COMMAND = 'Prints the command that starts the new server. It become
 export const MEMBER_COMMAND: Command = noun({
   name: 'member',
   group: 'cluster',
-  summary: 'list, add, replace, remove, promote or update cluster members',
+  summary: 'list, add, replace, drain, remove, promote or update cluster members',
   details: ['SERVER is a name, an id or an address. A change that would put the quorum at risk is rejected.'],
   options: CLIENT_OPTIONS,
   examples: ['member list', 'member add S4 10.0.0.4:7701', 'member replace S3 S6 10.0.0.6:7701'],
@@ -44,8 +39,11 @@ export const MEMBER_COMMAND: Command = noun({
     {
       name: 'list',
       summary: 'list the members, with their roles and addresses',
-      usage: '',
-      run: connected(async ({ client, output }) => list(client, output)),
+      usage: '[--drained]',
+      options: { drained: flag('only the names of the drained servers') },
+      run: connected(async (context) =>
+        context.parsed.flag('drained') ? listDrained(context) : list(context.client, context.output),
+      ),
     },
     {
       name: 'add',
@@ -72,6 +70,24 @@ export const MEMBER_COMMAND: Command = noun({
         const replaced = await findMember(context.client, server)
         await add(context, words.at(-2) ?? replaced.name, words.at(-1) ?? '', replaced, false)
       }),
+    },
+    {
+      name: 'drain',
+      summary: 'move all replicas off a server, which stays a member',
+      usage: 'SERVER',
+      details: [
+        'Waits until the server has no replicas. It gets no new ones until member undrain. If you stop waiting, the drain continues.',
+        'Exits with 1 if the drain is undone meanwhile.',
+      ],
+      examples: ['drain S3'],
+      run: connected(async (context, [server = '']) => drain(context, await findMember(context.client, server))),
+    },
+    {
+      name: 'undrain',
+      summary: 'let a drained server hold replicas again',
+      usage: 'SERVER',
+      examples: ['undrain S3'],
+      run: connected(async (context, [server = '']) => undrain(context, await findMember(context.client, server))),
     },
     {
       name: 'remove',
@@ -102,6 +118,24 @@ export const MEMBER_COMMAND: Command = noun({
     },
   ],
 })
+
+export const FORMER_DRAIN_COMMAND: Command = {
+  name: 'drain',
+  group: 'cluster',
+  summary: 'the former name of member drain, member undrain and member list --drained',
+  usage: '[SERVER] [--undo]',
+  options: { undo: flag('allow replicas on the server again'), ...CLIENT_OPTIONS },
+  examples: [],
+  run(parsed, output) {
+    const { positionals } = parsed
+    if (positionals.length > 1) usage(`usage: ${commandName()} member drain SERVER`)
+    if (positionals.length === 0 && parsed.flag('undo')) usage('--undo needs the name of a drained server')
+    return connected(async (context, [server]) => {
+      if (server === undefined) return listDrained(context)
+      return (parsed.flag('undo') ? undrain : drain)(context, await findMember(context.client, server))
+    })(positionals, parsed, output)
+  },
+}
 
 async function remove(
   { client, session, output, parsed }: MemberContext,
@@ -229,44 +263,6 @@ function urlOf({ session }: Pick<MemberContext, 'session'>, address: string): st
   if (!/^(?:\[[0-9a-fA-F:.]+\]|[^:[\]/]+):\d{1,5}$/.test(address))
     usage(`${JSON.stringify(address)} is not an address; write HOST:PORT, for instance 10.0.0.4:7701`)
   return `${session.options.tls === undefined ? 'http' : 'https'}://${address}`
-}
-
-/** Finds the member that a command will change. In a stale list, its name may be missing or mean its predecessor. */
-export async function findMember(client: Client, word: string): Promise<Member> {
-  const { members } = await client.memberList({ linearizable: true })
-  return selectMember(members, word)
-}
-
-/**
- * Selects a member by name, id or address. If a leaving member and its replacement share a name or address, the
- * replacement wins, and the leaving one must be given by id.
- */
-export function selectMember(members: readonly Member[], word: string): Member {
-  const id = /^(?:0x)?([0-9a-f]{1,16})$/i.exec(word)?.[1]
-  const matches = members.filter(
-    (member) =>
-      (word !== '' && member.name.toLowerCase() === word.toLowerCase()) ||
-      (id !== undefined && member.id === BigInt(`0x${id}`)) ||
-      member.peerUrls.some((url) => addressOfUrl(url) === word),
-  )
-  const notLeaving = matches.filter(({ leaves }) => leaves !== true)
-  const found = notLeaving.length > 0 ? notLeaving : matches
-  const [only] = found
-  if (only === undefined)
-    refuse(
-      'member-not-found',
-      `there is no member ${JSON.stringify(word)}; the members are ${members.map(memberName).join(', ')}`,
-    )
-  if (found.length > 1)
-    usage(
-      `several members are called ${word}: use one of their ids, ${found.map((member) => member.id.toString(16)).join(', ')}`,
-    )
-  return only
-}
-
-/** Returns the name of a member. A member that has not started has no name yet, so its id and address are used. */
-function memberName({ name, id, peerUrls }: Member): string {
-  return name === '' ? `${id.toString(16)} at ${peerUrls.map(addressOfUrl).join(', ')}` : name
 }
 
 const COLUMNS: readonly Column[] = [

@@ -1,4 +1,4 @@
-/** Diagnoses a stalled `skein drain`. */
+/** Diagnoses a stalled `skein member drain`. */
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import { describeFullDisks } from '../data/bucket-check.ts'

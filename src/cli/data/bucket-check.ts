@@ -2,7 +2,7 @@
 import { formatSize } from '../../ops/health/index.ts'
 import type { BucketCheck, UnreadableObject } from '../../client/index.ts'
 import { withClient } from '../client-session.ts'
-import { selectMember } from '../cluster/member.ts'
+import { selectMember } from '../cluster/member-lookup.ts'
 import { EXIT, usage } from '../exit.ts'
 import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'

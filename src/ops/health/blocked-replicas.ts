@@ -36,7 +36,7 @@ export function examineBlockedReplicas(
         server: name,
         what: `${name} is drained, but no other server may take its replicas of ${stranded.join(', ')}.`,
         evidence: ['every server is drained or being replaced'],
-        fix: `Add a server, or undo a drain: ${line(`drain ${name} --undo`)}`,
+        fix: `Add a server, or undo a drain: ${line(`member undrain ${name}`)}`,
       })
   }
   return findings

@@ -138,7 +138,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   'not-a-learner': kind(false, 'Nothing to do: skein member list shows the voters.'),
   'learner-not-ready': kind(true, 'Start its server, and wait until it has caught up.'),
   'too-many-learners': kind(false, 'Promote or remove one of them first.'),
-  'drain-undone': kind(false, 'Drain it again if needed: skein drain SERVER.'),
+  'drain-undone': kind(false, 'Drain it again if needed: skein member drain SERVER.'),
   'not-enough-started': kind(false, 'First start the members that are not running, or add others.'),
   'unhealthy-cluster': kind(
     true,

@@ -47,7 +47,7 @@ function listOf(names: readonly string[]): string {
 /** The advice is in the message, because hints do not reach clients. */
 export function lastReplicaFailure(name: string, stranded: readonly SpaceRecord[]): Failure {
   const spaces = listOf(stranded.map((space) => space.name))
-  const advice = 'Add a server, or let one hold replicas again: skein drain SERVER --undo'
+  const advice = 'Add a server, or let one hold replicas again: skein member undrain SERVER'
   return failure(
     'invalid-request',
     `${name} has the last replica of ${spaces}, and all other servers are drained. ${advice}`,
