@@ -5,7 +5,7 @@
 import { refuse, SkeinError } from '../../platform/base/index.ts'
 import { jsonObjectIn } from '../../protocol/wire/index.ts'
 import type { CallOptions } from '../rpc/index.ts'
-import { boundedFailure, type JobFailure } from './job-failure.ts'
+import { boundedStack, type JobFailure } from './job-failure.ts'
 import type { Records } from './key-layout.ts'
 
 /** Under the queue's prefix. It exists from the first job until `obliterate`. */
@@ -41,22 +41,30 @@ export function bullmqSummaryOf(value: Uint8Array): string | undefined {
   return record && `${String(record['name'])} ${JSON.stringify(record['data'] ?? null)}`
 }
 
-/** The last failed attempt of a BullMQ job, which is in its value and not in native metadata. */
-export function bullmqFailureIn(
+/** Whether the job's value may know more than `failure`. A native worker records the attempt itself. */
+export const mayHaveBullmqTrace = (queue: string, failure: JobFailure | undefined): failure is JobFailure =>
+  mayBeBullmq(queue) && failure !== undefined && failure.attempt === undefined
+
+/** Completes a job's `failure` with the stack and the attempt, which BullMQ keeps in the job's value. */
+export function bullmqTraceIn(
   queue: string,
-  value: Uint8Array,
-): { readonly error: string; readonly failure: JobFailure } | undefined {
-  const record = mayBeBullmq(queue) ? recordIn(value) : undefined
-  const { failedReason, stacktrace, attemptsMade, finishedOn, processedOn } = record ?? {}
-  if (typeof failedReason !== 'string') return undefined
-  // BullMQ keeps no time for a failure that it retries, so the attempt's start stands in.
-  const failedMs = [finishedOn, processedOn].find((ms) => typeof ms === 'number') ?? 0
-  const failure = {
-    ...boundedFailure(failedReason, newestTrace(stacktrace)),
-    failedMs,
-    ...(typeof attemptsMade === 'number' && attemptsMade > 0 && { attempt: attemptsMade }),
+  failure: JobFailure | undefined,
+  value: Uint8Array | undefined,
+): { readonly failure?: JobFailure } {
+  if (value === undefined || !mayHaveBullmqTrace(queue, failure)) return {}
+  const { failedReason, stacktrace, attemptsMade, processedOn } = recordIn(value) ?? {}
+  if (typeof failedReason !== 'string') return {}
+  const trace = newestTrace(stacktrace)
+  // BullMQ keeps no time for a failure that it retries, so the start of the latest attempt stands in.
+  const isUndated = failure.failedMs === 0 && typeof processedOn === 'number'
+  return {
+    failure: {
+      ...failure,
+      ...(typeof trace === 'string' && { stack: boundedStack(trace) }),
+      ...(typeof attemptsMade === 'number' && attemptsMade > 0 && { attempt: attemptsMade }),
+      ...(isUndated && { failedMs: processedOn }),
+    },
   }
-  return { error: failure.error, failure }
 }
 
 /** `stacktrace` is a JSON list, oldest first. */

@@ -31,19 +31,22 @@ export function describeThrown(
   normalizeStack: (stack: string) => string = (stack) => stack,
 ): Pick<JobFailure, 'error' | 'stack' | 'cause'> {
   const cause = causesOf(thrown).map(summaryOf).join('; ').slice(0, MAX_ERROR_LENGTH)
+  const message = messageOf(thrown)
   const stack: unknown = isError(thrown) ? stackOf(thrown) : undefined
+  // A stack starts with the message, and a long one would leave no room for the frames.
+  const trace =
+    typeof stack === 'string' && normalizeStack(stack).replace(message, () => message.slice(0, MAX_ERROR_LENGTH))
   return {
-    ...boundedFailure(messageOf(thrown), typeof stack === 'string' ? normalizeStack(stack) : undefined),
     error: summaryOf(thrown).slice(0, MAX_ERROR_LENGTH),
+    ...(trace !== false && { stack: trace.slice(0, MAX_STACK_LENGTH) }),
     ...(cause !== '' && { cause }),
   }
 }
 
-export function boundedFailure(message: string, stack: unknown): Pick<JobFailure, 'error' | 'stack'> {
-  const error = message.slice(0, MAX_ERROR_LENGTH)
-  if (typeof stack !== 'string') return { error }
-  // A stack starts with the message, and a long one would leave no room for the frames.
-  return { error, stack: stack.replace(message, () => error).slice(0, MAX_STACK_LENGTH) }
+/** Shortens a stack whose message is not known in full, and keeps its frames. */
+export function boundedStack(stack: string): string {
+  const [head = ''] = stack.split('\n    at ', 1)
+  return (head.slice(0, MAX_STACK_LENGTH / 2) + stack.slice(head.length)).slice(0, MAX_STACK_LENGTH)
 }
 
 /** Follows `cause`, and the `errors` of an AggregateError. */

@@ -4,7 +4,7 @@ import { after, before, test, type TestContext } from 'node:test'
 import * as bullmq from 'bullmq'
 import { startRedis } from '../../../bench/redis.ts'
 import { createSkeinBackend } from '../../../src/bullmq.ts'
-import { skein } from '../../../src/cli/cli.testkit.ts'
+import { skein, untilTrue } from '../../../src/cli/cli.testkit.ts'
 import { Skein, type Client } from '../../../src/index.ts'
 import { ALARM_TYPE } from '../../../src/protocol/etcd/index.ts'
 import { startCluster, until, type TestCluster } from '../../support/cluster.testkit.ts'
@@ -73,9 +73,10 @@ test("a job's last failure shows with its stack, while it waits for a retry and 
   await fail('first')
   assert.match(await show('mail'), /^mail is delayed\n\nmail failed in attempt 1:\n {2}Error: first\n +at fail /)
   assert.match((await run('queue', 'jobs', 'bull:flaky')).stdout, /mail +delayed.* first/)
+  assert.match(await show(), /mail failed in attempt 1:\n {2}Error: first\n +at fail /)
   await job.promote()
-  await fail(`second ${'x'.repeat(10_000)}`)
-  assert.match(await show('mail'), /^mail is dead\n\nmail failed in attempt 2:\n {2}Error: second x{993}\n +at fail /)
+  await fail(`second ${'x'.repeat(20_000)}`)
+  assert.match(await show('mail'), /^mail is dead\n\nmail failed in attempt 2:\n {2}Error: second x{900,}\n +at fail /)
   for await (const { failure } of client.queue('bull:flaky').dead.list())
     assert.equal(failure?.failedMs, (await queue.getJob('mail'))?.finishedOn)
   assert.match(await show(), /mail failed in attempt 2:/)
@@ -92,6 +93,23 @@ test('a new worker drains a queue in a full store, past a job that fails', async
   worker.on('completed', ({ name }) => completed.push(name)).on('error', () => undefined)
   await until(() => completed.length === 2)
   assert.deepEqual(await queue.getJobCounts('waiting', 'active', 'completed'), { waiting: 0, active: 1, completed: 0 })
+})
+
+test('a native job keeps its own failure, even if its value is a failed BullMQ job', async (context) => {
+  const queue = client.queue('team:copies')
+  const copy = {
+    name: 'send',
+    opts: {},
+    timestamp: 1,
+    failedReason: 'theirs',
+    stacktrace: '["theirs"]',
+    attemptsMade: 7,
+  }
+  const id = await queue.push(JSON.stringify(copy), { attempts: 1 })
+  const worker = queue.work(() => assert.fail('ours'))
+  context.after(async () => worker.stop())
+  await untilTrue('the job is dead', async () => (await queue.counts()).dead === 1)
+  assert.match((await run('queue', 'show', 'team:copies', id)).stdout, /failed in attempt 1[^]*ours/)
 })
 
 test('a native queue may have a colon in its name', async () => {

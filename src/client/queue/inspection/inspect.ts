@@ -2,7 +2,7 @@
 import { failure, SkeinError, text } from '../../../platform/base/index.ts'
 import type { Codec } from '../../codec.ts'
 import { entryOf, type Entry } from '../../keys/entry.ts'
-import { bullmqFailureIn, refuseIfBullmq } from '../bullmq-queues.ts'
+import { bullmqTraceIn, mayHaveBullmqTrace, refuseIfBullmq } from '../bullmq-queues.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
 import type { StoreCalls } from '../../store-calls.ts'
@@ -132,7 +132,7 @@ export async function activeJobs(records: Records, options: CallOptions = {}): P
 /** Lists delayed jobs with their due times, earliest first. */
 export async function delayedJobs(
   client: StoreCalls,
-  { due, about }: Records,
+  { name, due, about, later }: Records,
   options: CallOptions & { readonly limit?: number } = {},
 ): Promise<readonly DelayedJob[]> {
   const { limit: _, ...callOptions } = options
@@ -141,13 +141,21 @@ export async function delayedJobs(
   while (jobs.length < keys.length) {
     const page = keys.slice(jobs.length, jobs.length + PAGE).map(({ key }) => readDueKey(key))
     const reads = page.map(({ id }) => about.op.get(id))
-    const read = await commitUnconditionally(client, reads, callOptions).catch((error: unknown) => {
-      // A role may cover only `due/`.
-      if (!(error instanceof SkeinError && error.code === 'permission-denied')) throw error
+    const read = await commitUnconditionally(client, reads, callOptions).catch(skipIfDenied)
+    const listed = page.map(async (job, i): Promise<DelayedJob> => {
+      const known = failureIn(metadataIn(read?.results[i]))
+      if (!mayHaveBullmqTrace(name, known.failure)) return { ...job, ...known }
+      const value = await later.get(job.id, callOptions).catch(skipIfDenied)
+      return { ...job, ...known, ...bullmqTraceIn(name, known.failure, value?.bytes) }
     })
-    for (const [i, job] of page.entries()) jobs.push({ ...job, ...failureIn(metadataIn(read?.results[i])) })
+    jobs.push(...(await Promise.all(listed)))
   }
   return jobs
+}
+
+/** A role may cover only `due/`. */
+function skipIfDenied(error: unknown): undefined {
+  if (!(error instanceof SkeinError && error.code === 'permission-denied')) throw error
 }
 
 export async function* deadJobs<T>(
@@ -174,7 +182,7 @@ export async function* deadJobs<T>(
         failedMs: reason?.failedMs ?? 0,
         attempts: reason?.tries ?? 0,
         ...failureIn(reason),
-        ...bullmqFailureIn(name, job.bytes),
+        ...bullmqTraceIn(name, failureIn(reason).failure, job.bytes),
       }
     }
   }

@@ -6,7 +6,7 @@ import type { Entry } from '../../keys/entry.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
-import { bullmqFailureIn } from '../bullmq-queues.ts'
+import { bullmqTraceIn } from '../bullmq-queues.ts'
 import { readClaim } from '../claims.ts'
 import { failureIn, type JobFailure } from '../job-failure.ts'
 import type { DeadJobMetadata, JobMetadata } from '../key-layout.ts'
@@ -251,13 +251,13 @@ function detailsOf(
 }
 
 /** Decodes on demand, so that a bad value hides nothing else. */
-function withValue<T, Rest extends object>(
+function withValue<T, Rest extends { readonly failure?: JobFailure }>(
   codec: Codec<T>,
   { queue, key, revision }: StoredJobKeys,
   rest: Rest,
   bytes: Uint8Array,
 ): Rest & { readonly value: T } {
   const value = { enumerable: true, get: () => decodeValue(codec, key, revision, bytes) }
-  const status = { ...rest, ...bullmqFailureIn(queue, bytes) }
+  const status = { ...rest, ...bullmqTraceIn(queue, rest.failure, bytes) }
   return Object.defineProperty(status, 'value', value) as Rest & { readonly value: T }
 }
