@@ -96,6 +96,10 @@ test('after a lost quorum, a survivor’s backup restores every strong space, an
     await client.spaces.create('orders')
     await client.spaces.create('carts', { kind: 'available' })
     await client.space('carts', { kind: 'available' }).counter('views').add(3)
+    await client.spaces.createSharded('users')
+    await client.space('users', { kind: 'sharded' }).put('ann/name', 'Ann')
+    await client.buckets.create('photos')
+    await client.bucket('photos').put('cat', 'purr')
     await run(['backup', 'create', saved, '--all-spaces', '--files', '--endpoints', old.endpoints.join(',')])
     await client.space('orders').put('late', 'after the backup')
   })
@@ -110,10 +114,15 @@ test('after a lost quorum, a survivor’s backup restores every strong space, an
   const fresh = await startCluster(3)
   t.after(async () => fresh.close())
   const at = ['--endpoints', fresh.endpoints.join(',')]
-  assert.match((await skein(['restore', rescued, '--whole-cluster', ...at])).stdout, /incomplete: space carts\./)
+  assert.match(
+    (await skein(['restore', rescued, '--whole-cluster', ...at])).stdout,
+    /incomplete: space carts, space users\./,
+  )
   await run(['restore', saved, '--all-spaces', ...at])
   await withClient(fresh.endpoints, async (client) => {
     assert.deepEqual((await client.space('orders').get('late'))?.value, new TextEncoder().encode('after the backup'))
+    assert.ok(await client.space('users', { kind: 'sharded' }).get('ann/name'))
+    assert.equal(await (await client.bucket('photos').get('cat'))?.text(), 'purr')
     const views = client.space('carts', { kind: 'available' }).counter('views')
     await untilTrue('the counter is back', async () => (await views.get()) === 3)
   })
