@@ -10,7 +10,7 @@ export const EXIT = {
   ok: 0,
   /** The cluster or the operating system rejected the operation. */
   refused: 1,
-  /** The key, value, object, lease or job does not exist. */
+  /** A read of a key, value, object or lease, or `queue delete`, found nothing. Other missing things exit with 1. */
   notFound: 2,
   /** The command line is wrong. */
   usage: 3,

@@ -100,7 +100,7 @@ export type ShardInfo = {
   readonly cutWhy?: string
 }
 
-/** A user (defined in the `default` space) and their permission on an available space. */
+/** A user (defined in the `default` space) and their permission on an available or sharded space. */
 export type SpaceUser = {
   /** The user's name. */
   readonly name: string
@@ -184,14 +184,14 @@ export interface SpaceCalls {
     /** Rejects if `drain` with `diskLost` would, and changes nothing. Servers before 0.7.0 check nothing. @internal */
     checkDiskLost(member: bigint, options?: CallOptions): Promise<void>
     /**
-     * Sets the permission on an available space for a user of the `default` space; it applies once authentication is
-     * enabled there. Rejects with `space-kind` for strong spaces, which have their own users and roles.
+     * Sets the permission on an available or sharded space for a user of the `default` space; it applies once authentication is
+     * enabled there. Rejects with `space-kind` for other spaces, which have their own users and roles.
      */
     allow(name: string, user: string, permission: PermissionType, options?: CallOptions): Promise<void>
-    /** Revokes a user's permission on an available space. Rejects with `invalid-request` if there is none. */
+    /** Revokes a user's permission on such a space. Rejects with `invalid-request` if there is none. */
     disallow(name: string, user: string, options?: CallOptions): Promise<void>
     /**
-     * Lists the users, besides root, with access to an available space. With `serializable`, one server answers
+     * Lists the users, besides root, with access to an available or sharded space. With `serializable`, one server answers
      * locally.
      */
     users(name: string, options?: CallOptions & { readonly serializable?: boolean }): Promise<readonly SpaceUser[]>
