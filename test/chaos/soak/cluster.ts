@@ -11,6 +11,7 @@ import { ROOT } from '../../../src/lab/scenarios/mixed/users.ts'
 import { failure, SkeinError } from '../../../src/platform/base/index.ts'
 import type { TlsOptions, World } from '../../../src/platform/world/index.ts'
 import type { Pair } from '../../support/certificates.testkit.ts'
+import { SPARED_SERVER } from './resources.ts'
 
 const PORT = 7701
 const REQUEST_TIMEOUT_MS = 5_000
@@ -20,6 +21,14 @@ const RETRY_LIMIT_MS = 180_000
 const RETRY_MS = 500
 /** Short retention, so that the history stops growing early. Cheap password hashes, because clients log in often. */
 const SERVER_FLAGS = ['--auto-compaction-retention', '5m', '--corrupt-check-interval', '2m', '--bcrypt-cost', '4']
+/** V8 resizes its young generation by over 100 MiB with the allocation rate, which would look like a leak or hide one. */
+const HEAP_PROBE_FLAGS = [
+  '--min-semi-space-size=16',
+  '--max-semi-space-size=16',
+  '--expose-gc',
+  '--import',
+  new URL('heap-probe.js', import.meta.url).href,
+]
 
 export type SoakCluster = {
   readonly world: World
@@ -52,8 +61,10 @@ export function createCluster({ world, hosts, ca, certificate }: Site, directory
   const flags = [...SERVER_FLAGS, '--cluster-token', token]
   flags.push('--tls-ca', ca, '--tls-cert', certificate.cert, '--tls-key', certificate.key)
   writeClusterKey(directory)
-  const commandOf: SoakCluster['commandOf'] = (server, cli) =>
-    hosts.on(server, skeinCommand({ directory, endpoints }, server, flags, cli))
+  const commandOf: SoakCluster['commandOf'] = (server, cli) => {
+    const [node, ...args] = skeinCommand({ directory, endpoints }, server, flags, cli)
+    return hosts.on(server, [node, ...(server === SPARED_SERVER ? HEAP_PROBE_FLAGS : []), ...args])
+  }
   const processes = endpoints.map((_, server) => createProcess(commandOf(server)))
   return {
     world,

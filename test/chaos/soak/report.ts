@@ -2,7 +2,7 @@
 import { serverName } from '../../../src/lab/real/command-lines.ts'
 import type { Timeline } from '../../../src/lab/real/recorder.ts'
 import { chart, escape, faultTable, type InjectedFault, STYLE } from '../../../src/lab/real/report.ts'
-import { type Resource, RESOURCES, type Sample, WARM_UP_MS } from './resources.ts'
+import { type Resource, RESOURCES, type Sample, SPARED_SERVER, WARM_UP_MS } from './resources.ts'
 import type { Tally } from './windows.ts'
 
 export type SoakReport = {
@@ -30,7 +30,7 @@ export function renderSoak(report: SoakReport): string {
   )
   const servers = [...new Set(samples.map(({ server }) => server))].toSorted((a, b) => a - b)
   const resources = (Object.keys(RESOURCES) as Resource[]).map((resource) => {
-    const lines = servers.map((server) => ({
+    const lines = (resource === 'heap' ? [SPARED_SERVER] : servers).map((server) => ({
       name: serverName(server),
       points: samples.filter((one) => one.server === server).map((one) => [one.atMs, one[resource]] as const),
     }))

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkGrowth, type Sample } from './resources.ts'
 
-const STEADY = { server: 0, memory: 100, descriptors: 60, database: 10, blobs: 5, wal: 64 }
+const STEADY = { server: 0, memory: 100, heap: 60, descriptors: 60, database: 10, blobs: 5, wal: 64 }
 
 const run = (minutes: number, at: (minute: number) => Partial<Sample>): readonly Sample[] =>
   Array.from({ length: minutes * 6 + 1 }, (_, i) => ({ ...STEADY, atMs: i * 10_000, ...at(i / 6) }))
@@ -23,7 +23,17 @@ test('a leak is found, even under a sawtooth', () => {
 test('a rising floor is found under a high sawtooth, but not in the memory of a server that restarts', () => {
   const memoryAt = (minute: number): number => 100 + minute + 40 * (minute % 5)
   assert.equal(checkGrowth(run(90, (minute) => ({ memory: memoryAt(minute) })))?.length, 1)
-  assert.deepEqual(checkGrowth(run(90, (minute) => ({ server: 1, memory: memoryAt(minute) }))), [])
+  const restarting = run(90, (minute) => ({ server: 1, memory: memoryAt(minute) }))
+  assert.deepEqual(checkGrowth([...restarting, ...run(90, () => ({}))]), [])
+  assert.match(checkGrowth(restarting)?.join() ?? '', /^growth: S1 has no samples[^,]*, so its memory was not checked$/)
+})
+
+test('a leak of a quarter of a MiB a minute is found in the live heap, though resident memory hides it', () => {
+  const samples = run(90, (minute) => ({ memory: 150 + minute / 4, heap: 60 + minute / 4 }))
+  assert.deepEqual(
+    checkGrowth(samples)?.map((problem) => problem.split(' went')[0]),
+    ['growth: heap of S1'],
+  )
 })
 
 test('blobs may be reclaimed late, but must be reclaimed', () => {

@@ -1,4 +1,4 @@
-/** Samples what each server uses, from outside, and checks that none of it grows after the warm-up. */
+/** Samples what each server uses, and checks that none of it grows after the warm-up. */
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { serverName } from '../../../src/lab/real/command-lines.ts'
@@ -18,6 +18,7 @@ export const SPARED_SERVER = 0
  */
 export const RESOURCES = {
   memory: { title: 'Memory (anonymous, resident)', unit: 'MiB', slack: 8 },
+  heap: { title: 'Live heap and buffers', unit: 'MiB', slack: 1 },
   descriptors: { title: 'File descriptors', unit: 'descriptors', slack: 5 },
   database: { title: 'Disk: database', unit: 'MiB', slack: 1 },
   blobs: { title: 'Disk: large objects', unit: 'MiB', slack: 6 },
@@ -39,7 +40,9 @@ export function sample(directory: string, server: number, pid: number | undefine
     }
     const memory = Number(/^RssAnon:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1_024
     if (Number.isNaN(memory)) return undefined
-    return { atMs, server, memory, descriptors: readdirSync(`/proc/${pid}/fd`).length, ...disk }
+    // Written by heap-probe.ts.
+    const heap = server === SPARED_SERVER ? Number(readFileSync(`${data}.heap`, 'utf8')) / MIB : 0
+    return { atMs, server, memory, heap, descriptors: readdirSync(`/proc/${pid}/fd`).length, ...disk }
   } catch (error) {
     if (!['ENOENT', 'ESRCH', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
     return undefined
@@ -62,6 +65,8 @@ export function checkGrowth(samples: readonly Sample[]): readonly string[] | und
   if (endMs < WARM_UP_MS + MIN_OBSERVED_MS) return undefined
   const thirdMs = (endMs - WARM_UP_MS) / 3
   const problems: string[] = []
+  if (!samples.some(({ server, atMs }) => server === SPARED_SERVER && atMs >= endMs - thirdMs))
+    problems.push(`growth: ${serverName(SPARED_SERVER)} has no samples at the end, so its memory was not checked`)
   for (const server of new Set(samples.map((one) => one.server)))
     for (const resource of Object.keys(RESOURCES) as Resource[]) {
       // A restarted server's memory shows only how long it has been up.
