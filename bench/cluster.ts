@@ -27,7 +27,7 @@ export type Cluster = {
 export const SKEIN: string = fileURLToPath(new URL('../src/cli/main.js', import.meta.url))
 
 /** The total CPU time of the cluster's processes so far. */
-export function cpuMs(cluster: Cluster): number {
+export function cpuMs(cluster: Pick<Cluster, 'pids'>): number {
   return cluster.pids.reduce((sum, pid) => sum + spentMs(pid), 0)
 }
 

@@ -14,7 +14,7 @@ import { timeToFirstSuccess } from './operations/failover.ts'
 import { leaderOf, load, medianOf, pause, quantile, untilSuccess } from './operations/row.ts'
 import { callsOf } from './performance/keys.ts'
 import { tableOf } from './performance/page.ts'
-import { CHECKPOINT_WAIT_MS, inTurns, shown, WRITE_ROUND_MS } from './performance/section.ts'
+import { CHECKPOINT_WAIT_MS, inTurns, shown, spreadCell, WRITE_ROUND_MS } from './performance/section.ts'
 
 const MEMBERS = 3
 const [CLIENT_PORT, PEER_PORT] = [7701, 7702]
@@ -125,8 +125,8 @@ async function loadRows(sides: readonly Side[], plan: Plan): Promise<readonly (r
       drive(side, kind, plan, async (calls) => calls.offer(OFFERED_PER_SECOND, durationMs)),
     )
     const cells = latencies.map((rounds) => {
-      const sorted = rounds.flat().toSorted((a, b) => a - b)
-      return `${shown(quantile(sorted, 0.5))} / ${shown(quantile(sorted, 0.99))}`
+      const sorted = rounds.map((round) => round.toSorted((a, b) => a - b))
+      return [0.5, 0.99].map((q) => spreadCell(sorted.map((round) => quantile(round, q)))).join(' / ')
     })
     rows.push([`${OFFERED_PER_SECOND} ${kind} a second: p50 / p99, ms`, ...cells])
   }
@@ -137,13 +137,12 @@ async function loadRows(sides: readonly Side[], plan: Plan): Promise<readonly (r
     }),
   )
   const inFlight = IN_FLIGHT.connections * IN_FLIGHT.perConnection
-  return [...rows, [`${inFlight} in flight: puts a second`, ...rates.map((rounds) => shown(medianOf(rounds)))]]
+  return [...rows, [`${inFlight} in flight: puts a second`, ...rates.map(spreadCell)]]
 }
 
 async function pauseRow(hosts: Hosts, sides: readonly Side[], { failovers }: Plan): Promise<readonly string[]> {
   const pauses = await inTurns(sides, failovers, async (side) => dropLeader(hosts, side))
-  const cells = pauses.map((ms) => `${shown(medianOf(ms))} (${shown(Math.min(...ms))}–${shown(Math.max(...ms))})`)
-  return ['leader’s packets dropped: write pause, ms', ...cells]
+  return ['leader’s packets dropped: write pause, ms', ...pauses.map(spreadCell)]
 }
 
 /** Returns the time until the other members acknowledge a write. */

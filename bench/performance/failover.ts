@@ -1,9 +1,9 @@
 /** The time without writes after the leader crashes or hangs, against etcd. */
 import { Skein } from '../../src/index.ts'
 import { failLeader, type Fault } from '../operations/failover.ts'
-import { medianOf, type Bench } from '../operations/row.ts'
+import type { Bench } from '../operations/row.ts'
 import { etcdVersion, startEtcd, startSkein, type Cluster } from '../cluster.ts'
-import { inTurns, shown, type Section } from './section.ts'
+import { inTurns, spreadCell, type Section } from './section.ts'
 
 const FAULTS = { full: 5, quick: 3, smoke: 1 } as const
 const SPACE = 'other'
@@ -27,9 +27,7 @@ export const failover: Section = {
       [skein, { signal: 'SIGSTOP' }],
     ]
     const times = await inTurns(cases, FAULTS[effort], async ([cluster, fault]) => failLeader(cluster, connect, fault))
-    const [killed = '', etcdKilled = '', spaceKilled = '', etcdStopped = '', stopped = ''] = times.map(
-      (ms) => `${shown(medianOf(ms))} (${shown(Math.min(...ms))}–${shown(Math.max(...ms))})`,
-    )
+    const [killed = '', etcdKilled = '', spaceKilled = '', etcdStopped = '', stopped = ''] = times.map(spreadCell)
     return {
       peers: [version],
       about: `From the fault until a write is acknowledged, ${FAULTS[effort]} times each. Three members with default \

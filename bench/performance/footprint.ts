@@ -1,9 +1,9 @@
 /** The memory and CPU time of idle servers, and the restart of a large one, against etcd. */
 import { Skein } from '../../src/index.ts'
 import { restartOnce } from '../operations/restart.ts'
-import { load, medianOf, memoryMib, pause, type Bench } from '../operations/row.ts'
+import { load, memoryMib, pause, type Bench } from '../operations/row.ts'
 import { cpuMs, etcdVersion, startEtcd, startSkein, type Cluster } from '../cluster.ts'
-import { inTurns, ROUNDS, shown, type Section } from './section.ts'
+import { inTurns, ROUNDS, shown, spreadCell, type Section } from './section.ts'
 
 const KEYS = 1_000_000
 /** Time for the JIT to compile the idle path. It passes during the restarts. */
@@ -33,26 +33,29 @@ export const footprint: Section = {
     for (const cluster of large) await cluster.stop()
 
     await rested
-    const idlePercent = await Promise.all(idle.map(async (cluster) => cpuPercent(cluster, IDLE_MS * scale)))
-    const row = (title: string, values: readonly number[]): readonly string[] => [title, ...values.map(shown)]
+    const idlePercents = await Promise.all(idle.map(async (cluster) => cpuPercents(cluster, IDLE_MS * scale)))
+    const row = (title: string, sides: readonly (readonly number[])[]): readonly string[] => [
+      title,
+      ...sides.map(spreadCell),
+    ]
     return {
       peers: [version],
-      about: `An idle server is one of three that hold one key. The restart follows \`kill -9\` of a single server with \
+      about: `The idle servers are the three of a cluster that holds one key. The restart follows \`kill -9\` of a single server with \
 ${shown(keys)} keys of 100 bytes, with a warm page cache.`,
       table: [
-        ['', 'Skein', 'etcd'],
+        ['median (range)', 'Skein', 'etcd'],
         row(
           'idle: resident memory, MiB',
-          idle.map(({ pids }) => Math.max(...pids.map((pid) => memoryMib(pid)))),
+          idle.map(({ pids }) => pids.map((pid) => memoryMib(pid))),
         ),
-        row('idle: CPU, % of a core', idlePercent),
+        row('idle: CPU, % of a core', idlePercents),
         row(
           'restart: until the first read, s',
-          restarts.map((side) => medianOf(side.map(({ servingMs }) => servingMs / 1_000))),
+          restarts.map((side) => side.map(({ servingMs }) => servingMs / 1_000)),
         ),
         row(
           'restart and key count: peak memory, MiB',
-          restarts.map((side) => medianOf(side.map(({ peakMib }) => peakMib))),
+          restarts.map((side) => side.map(({ peakMib }) => peakMib)),
         ),
       ],
     }
@@ -65,9 +68,12 @@ async function write(cluster: Cluster, keys: number): Promise<void> {
   client.close()
 }
 
-/** The mean CPU use of one server. */
-async function cpuPercent(cluster: Cluster, durationMs: number): Promise<number> {
-  const [beforeMs, startMs] = [cpuMs(cluster), performance.now()]
-  await pause(durationMs)
-  return ((cpuMs(cluster) - beforeMs) / cluster.pids.length / (performance.now() - startMs)) * 100
+/** The CPU use of each server. */
+async function cpuPercents({ pids }: Cluster, durationMs: number): Promise<readonly number[]> {
+  const measure = async (pid: number): Promise<number> => {
+    const [beforeMs, startMs] = [cpuMs({ pids: [pid] }), performance.now()]
+    await pause(durationMs)
+    return ((cpuMs({ pids: [pid] }) - beforeMs) / (performance.now() - startMs)) * 100
+  }
+  return Promise.all(pids.map(measure))
 }

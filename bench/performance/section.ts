@@ -81,6 +81,11 @@ export function shown(value: number): string {
   return value.toLocaleString('en', { maximumSignificantDigits: 3 })
 }
 
+/** The median of the rounds, then their range. */
+export function spreadCell(rounds: readonly number[]): string {
+  return `${shown(medianOf(rounds))} (${shown(Math.min(...rounds))}–${shown(Math.max(...rounds))})`
+}
+
 /** The ratio of two sides' medians, then the range of the ratios within a round. */
 export function ratioCell([ours = [], theirs = []]: readonly (readonly number[])[]): string {
   const ofMedians = (medianOf(ours) / medianOf(theirs)).toFixed(2)
