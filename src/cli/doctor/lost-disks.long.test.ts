@@ -62,8 +62,8 @@ test('doctor names the majority that started on empty disks, and its advice brin
   })
   assert.doesNotMatch(running.get('S3')?.stderr() ?? '', /member replace/)
 
-  const [, backup = ''] = /skein (backup create FILE .*?),/.exec(finding?.fix ?? '') ?? []
-  const saved = await skein(backup.split(' ').map((word) => (word === 'FILE' ? join(directory.path, 'saved') : word)))
+  const [, backup = ''] = /skein (backup create DIR .*?),/.exec(finding?.fix ?? '') ?? []
+  const saved = await skein(backup.split(' ').map((word) => (word === 'DIR' ? join(directory.path, 'saved') : word)))
   assert.equal(saved.code, 0, saved.stderr)
   assert.match(saved.stdout, /revision 2\b/)
 
