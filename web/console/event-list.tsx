@@ -27,6 +27,7 @@ export function EventList({ eventHistory, incidents: { incidents: report } }: Pr
   const [isWhole, setWhole] = useState(false)
   const outages = report.filter(isNumbered)
   const shown = isWhole ? report : mostImportant(report)
+  if (report.length === 0 && eventHistory.silent.length > 0) return <p class="dim">No incident is recorded.</p>
   if (report.length === 0) return <p class="dim">No server was down, and every space accepted writes throughout.</p>
   return (
     <>

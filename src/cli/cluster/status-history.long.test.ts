@@ -1,8 +1,9 @@
 /** Tests `skein status --since` on real processes. */
 import assert from 'node:assert/strict'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { freePortRange, skein, startCluster, statusWith, temporaryDirectory } from '../cli.testkit.ts'
+import { freePortRange, skein, startCluster, statusWith, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
 
 const QUIET = /No server was down, and every space accepted writes throughout\./
 
@@ -23,6 +24,11 @@ test('status --since lists an outage while it lasts and afterwards, but not in a
     return stdout
   }
   await succeed('put', 'before', 'the outage')
+  // A new server records nothing until it knows its peers' clocks, so one that is killed earlier is not in the history.
+  await untilTrue('S1 knows that every server has started', async () => {
+    const events = await readFile(join(temporary.path, 'data', 'S1', 'past.events'), 'utf8').catch(() => '')
+    return events.match(/"type":"started"/g)?.length === 3
+  })
 
   for (const name of ['S2', 'S3']) await succeed('kill', name)
   const during = await statusWith(/until now nothing could be written to default/, ['--since', '1h', ...at])

@@ -44,6 +44,7 @@ export async function showHistory(
     for (const incident of incidents.toReversed()) output.print(incidentLine(incident, output))
     if (eventHistory.silent.length === eventHistory.servers.length)
       output.print('No server returned its event history.')
+    else if (incidents.length === 0 && eventHistory.silent.length > 0) output.print('No incident is recorded.')
     else if (incidents.length === 0) output.print('No server was down, and every space accepted writes throughout.')
     if (older.length > 0)
       output.print(`${older.map(({ name }) => name).join(', ')} sent no history: that version keeps none.`)
