@@ -42,6 +42,13 @@ test('blobs may be reclaimed late, but must be reclaimed', () => {
   assert.equal(checkGrowth(run(46, (minute) => ({ blobs: mibPerMinute * minute })))?.length, 1)
 })
 
+test('the WAL may fill until the cleaner starts, but must then be cleaned', () => {
+  const mibPerMinute = 6
+  const cleaned = (minute: number): number => mibPerMinute * (minute < 54 ? minute : 44 + (minute % 10))
+  assert.deepEqual(checkGrowth(run(90, (minute) => ({ wal: cleaned(minute) }))), [])
+  assert.equal(checkGrowth(run(90, (minute) => ({ wal: mibPerMinute * minute })))?.length, 1)
+})
+
 test('a short run has no verdict on growth', () => {
   assert.equal(checkGrowth(run(40, (minute) => ({ memory: 100 * minute }))), undefined)
 })

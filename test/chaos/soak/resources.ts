@@ -14,7 +14,8 @@ export const SPARED_SERVER = 0
 
 /**
  * `slack` covers the steps in which a resource is allocated. The WAL is freed in whole segments of 64 MiB. Blobs are
- * reclaimed after 10 to 15 minutes, depending on restarts, and the load deletes 6 MiB in the difference.
+ * reclaimed after 10 to 15 minutes, depending on restarts, and the load deletes 6 MiB in the difference. Growth counts
+ * from `floor`: the WAL cleaner starts at four segments of garbage, which this load writes only after the warm-up.
  */
 export const RESOURCES = {
   memory: { title: 'Memory (anonymous, resident)', unit: 'MiB', slack: 8 },
@@ -22,7 +23,7 @@ export const RESOURCES = {
   descriptors: { title: 'File descriptors', unit: 'descriptors', slack: 5 },
   database: { title: 'Disk: database', unit: 'MiB', slack: 1 },
   blobs: { title: 'Disk: large objects', unit: 'MiB', slack: 6 },
-  wal: { title: 'Disk: write-ahead log', unit: 'MiB', slack: 64 },
+  wal: { title: 'Disk: write-ahead log', unit: 'MiB', slack: 64, floor: 256 },
 } as const
 export type Resource = keyof typeof RESOURCES
 
@@ -77,11 +78,11 @@ export function checkGrowth(samples: readonly Sample[]): readonly string[] | und
           .map((one) => one[resource])
         return values.toSorted((a, b) => a - b)[Math.floor(q * values.length)] ?? 0
       }
-      const { unit, slack } = RESOURCES[resource]
+      const { unit, slack, floor } = { floor: 0, ...RESOURCES[resource] }
       const grown = [
         { before: quantile(WARM_UP_MS, 0.9), after: quantile(endMs - thirdMs, 0.5) },
         { before: quantile(WARM_UP_MS, 0.1), after: quantile(endMs - thirdMs, 0.1) },
-      ].find(({ before, after }) => after > before * TOLERANCE + slack)
+      ].find(({ before, after }) => after > Math.max(before, floor) * TOLERANCE + slack)
       if (grown === undefined) continue
       const change = `from ${grown.before.toFixed(1)} to ${grown.after.toFixed(1)} ${unit}`
       problems.push(`growth: ${resource} of ${serverName(server)} went ${change}`)
