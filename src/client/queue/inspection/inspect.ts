@@ -142,13 +142,13 @@ export async function delayedJobs(
     const page = keys.slice(jobs.length, jobs.length + PAGE).map(({ key }) => readDueKey(key))
     const reads = page.map(({ id }) => about.op.get(id))
     const read = await commitUnconditionally(client, reads, callOptions).catch(skipIfDenied)
-    const listed = page.map(async (job, i): Promise<DelayedJob> => {
+    const withFailure = async (job: DelayedJob, i: number): Promise<DelayedJob> => {
       const known = failureIn(metadataIn(read?.results[i]))
       if (!mayHaveBullmqTrace(name, known.failure)) return { ...job, ...known }
       const value = await later.get(job.id, callOptions).catch(skipIfDenied)
       return { ...job, ...known, ...bullmqTraceIn(name, known.failure, value?.bytes) }
-    })
-    jobs.push(...(await Promise.all(listed)))
+    }
+    jobs.push(...(await Promise.all(page.map(withFailure))))
   }
   return jobs
 }
