@@ -10,9 +10,11 @@ const INTERVAL_MS = 10_000
 const file = `${process.argv[process.argv.indexOf('--data') + 1]}.heap`
 
 function probe(): void {
+  const { gc } = globalThis
+  if (gc === undefined) throw new Error('the heap probe needs --expose-gc')
   // The second collection waits for the first to free its buffers.
-  globalThis.gc?.()
-  globalThis.gc?.()
+  gc()
+  gc()
   const { heapUsed, external } = process.memoryUsage()
   writeFileSync(`${file}.tmp`, String(heapUsed + external))
   renameSync(`${file}.tmp`, file)
