@@ -138,7 +138,8 @@ async function saveFile(client: ObjectClient, text: string, destination: string,
     else output.print(`${inOneLine(path)} has ${formatSize(sizeBytes)}.`)
     return EXIT.ok
   } catch (error) {
-    file.destroy()
+    // The stream may still be opening the file, which would then appear after its removal.
+    if (!file.closed) await new Promise<void>((resolve) => void file.destroy().once('close', resolve))
     throw error
   } finally {
     remove()
