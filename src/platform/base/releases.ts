@@ -9,6 +9,7 @@ export const RELEASED: readonly { readonly version: string; readonly level: numb
   { version: '0.4.0', level: 21 },
   { version: '0.5.0', level: 26 },
   { version: '0.6.0', level: 32 },
+  { version: '0.7.0', level: 35 },
 ]
 
 /** Returns the releases whose highest feature level is `level`, or this version if it is above all of them. */

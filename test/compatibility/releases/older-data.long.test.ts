@@ -121,6 +121,24 @@ async function writeFlowControl(client: Client, round: string): Promise<void> {
   await client.buckets.makePublic('photos', { prefix: `small-${round.replaceAll(' ', '-')}` })
 }
 
+const knowsJobOrder = ({ version }: Release): boolean => compareVersions(version, '0.7.0') >= 0
+
+/** Writes what came with 0.7.0: wide priorities, a push to the front, a stored schedule and a cross-shard transaction. */
+async function writeJobOrder(client: Client, round: string): Promise<void> {
+  const ordered = client.space('jobs').queue(`ordered ${round}`, codecs.text)
+  await ordered.push('fourth', { priority: -1000 })
+  await ordered.push('third', { attempts: 2 })
+  await ordered.push('second', { front: true })
+  await ordered.push('first', { priority: 1000 })
+  await client.space('jobs').queue(`scheduled ${round}`, codecs.text).schedules.set('leap', { cron: '0 0 29 2 *' }, 'x')
+  const visitors = client.space('visitors', { kind: 'wide' })
+  const puts = ['a', 'z'].map((folder) => visitors.op.put(`${folder}/${round}`, round))
+  await visitors
+    .txn({ acrossPartitions: true })
+    .do(...puts)
+    .commit()
+}
+
 async function make(release: Release): Promise<void> {
   const older = buildOlder(release.commit)
   const servers = await serverProcesses(1)
@@ -138,6 +156,7 @@ async function make(release: Release): Promise<void> {
     if (key !== undefined && release.knowsVersions) await writeVersions(client, round, servers.endpoints[0] ?? '', key)
     if (knowsBatches(release)) await writeBatches(client, round)
     if (knowsFlowControl(release)) await writeFlowControl(client, round)
+    if (knowsJobOrder(release)) await writeJobOrder(client, round)
   }
   await writeAll('in the engine')
   await servers.stop(0)
@@ -315,6 +334,20 @@ async function assertGroups(client: Client): Promise<void> {
   }
 }
 
+async function assertJobOrder(client: Client): Promise<void> {
+  for (const round of ['in the engine', 'in the log']) {
+    const ordered = client.space('jobs').queue(`ordered ${round}`, codecs.text)
+    for (const value of BATCH) {
+      const job = await ordered.take()
+      assert.equal(job.value, value)
+      await job.complete()
+    }
+    const names: string[] = []
+    for await (const { name } of client.space('jobs').queue(`scheduled ${round}`).schedules.list()) names.push(name)
+    assert.deepEqual(names, ['leap'])
+  }
+}
+
 async function assertPublicPrefixes(endpoint: string): Promise<void> {
   const isPublic = async (key: string): Promise<boolean> =>
     (await fetch(`http://${endpoint}/photos/${key}`, { method: 'HEAD' })).ok
@@ -351,6 +384,7 @@ for (const release of RELEASES) {
       await assertGroups(first.client)
       await assertPublicPrefixes(options.listen)
     }
+    if (knowsJobOrder(release)) await assertJobOrder(first.client)
     if (knowsVersions) {
       await assertVersions(options.listen, accessKeyIn(directory))
       const rules = await s3Client(options.listen, accessKeyIn(directory))('GET', '/in-the-log?lifecycle')
@@ -411,6 +445,7 @@ for (const release of RELEASES) {
     await assertJobs(server.client)
     if (knowsBatches(release)) await assertBatches(server.client)
     if (knowsFlowControl(release)) await assertGroups(server.client)
+    if (knowsJobOrder(release)) await assertJobOrder(server.client)
   })
 
   if (!knowsVersions) continue

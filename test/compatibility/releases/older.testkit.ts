@@ -1,6 +1,6 @@
 /**
  * Builds an older release from Git history, using this checkout's node_modules, so both must have the same
- * dependencies.
+ * dependencies, apart from patch versions.
  */
 import { execFileSync } from 'node:child_process'
 import {
@@ -39,6 +39,7 @@ export const RELEASES: readonly Release[] = [
   { version: '0.4.0', commit: 'ed8413a5', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
   { version: '0.5.0', commit: '89cf807f', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
   { version: '0.6.0', commit: 'c73ce2f3', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
+  { version: '0.7.0', commit: '0b318e76', knowsSpaces: true, knowsFiles: true, knowsVersions: true },
 ]
 
 /** Returns why the version cannot be built here, or false if it can. */
@@ -127,10 +128,10 @@ type Lock = {
   readonly packages: Readonly<Record<string, { readonly version?: string; readonly dependencies?: object }>>
 }
 
-/** The runtime dependencies, with their versions. */
+/** The runtime dependencies, with their major and minor versions. */
 function versionsIn(directory: string): readonly string[] {
   const { packages } = JSON.parse(readFileSync(join(directory, 'package-lock.json'), 'utf8')) as Lock
   return Object.keys(packages['']?.dependencies ?? {}).map(
-    (name) => `${name} ${packages[`node_modules/${name}`]?.version}`,
+    (name) => `${name} ${packages[`node_modules/${name}`]?.version?.replace(/\.\d+$/, '')}`,
   )
 }
