@@ -1,6 +1,7 @@
 /**
  * mvcc: etcd's versioned key-value store on a storage engine: revisions, transactions, ranges, leases, watches,
  * compaction. Start with `apply.ts` (writes), `store.ts` (reads) and `watch-hub.ts` (watches).
+ * `queue/` has the server's half of job queues.
  *
  * Guarantees: (1) applying a request is deterministic, so replicas agree; (2) a failed request changes nothing; (3) a
  * range reads one revision, however many time slices it takes; (4) keys live only in the engine, so memory does not
@@ -10,7 +11,6 @@
  * until it completes: see `rollback.ts`. Source: etcd 3.4 `mvcc/`, `etcdserver/apply.go`,
  * `etcdserver/api/v3rpc/key.go`.
  */
-export { type JobOutcomes, jobOutcomesIn } from './job-outcomes.ts'
 export type { Interval } from './key-layout.ts'
 export { kindInterval, MAX_KEY_BYTES, replicaPrefix, spaceInterval, versionsFrom } from './key-layout.ts'
 export { MAX_LEASE_TTL, MAX_LEASES, MAX_RESPONSE_BYTES, MAX_SORTED_PAIRS } from './limits.ts'
@@ -33,8 +33,7 @@ export type { ApplyResponse, MvccOperation, StoreOptions } from './apply.ts'
 export type { MvccStore, ReadRequest } from './store.ts'
 export { openStore, revisionsOf } from './store.ts'
 export type { WrittenChange } from './write.ts'
-export type { QueueMetrics } from './queue-metrics.ts'
-export { countWorkers, readQueueMetrics } from './queue-metrics.ts'
+export { countWorkers, type JobOutcomes, jobOutcomesIn, type QueueMetrics, readQueueMetrics } from './queue/index.ts'
 export type { SampledKey } from './sample.ts'
 export type { Slice } from './time-slice.ts'
 export type { WatchEvent } from './watch-event.ts'

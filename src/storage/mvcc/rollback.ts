@@ -19,7 +19,7 @@ import {
   supersededKey,
   unfinishedKey,
 } from './key-layout.ts'
-import type { QueueIndex } from './queue-index.ts'
+import type { QueueIndex } from './queue/queue-index.ts'
 import { CHANGE_STEPS, type Slice } from './time-slice.ts'
 import { storedLease, storedMain, storedSub } from './version-encoding.ts'
 import { supersededAt } from './versions.ts'

@@ -280,11 +280,11 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     bug: 'delayed jobs are delivered before they are due',
     edits: [
       {
-        file: 'src/storage/mvcc/dequeue.ts',
+        file: 'src/storage/mvcc/queue/dequeue.ts',
         text: 'if (atMs <= timeMs) items.push(item)',
         replacement: 'items.push(item)',
       },
-      { file: 'src/storage/mvcc/dequeue.ts', text: 'if (atMs > timeMs) {', replacement: 'if (atMs < 0) {' },
+      { file: 'src/storage/mvcc/queue/dequeue.ts', text: 'if (atMs > timeMs) {', replacement: 'if (atMs < 0) {' },
     ],
     scenario: 'queue',
     check: 'queue-early',

@@ -24,7 +24,7 @@ export const JOB_CONTROL_MUTANTS: readonly Mutant[] = [
     'a job that is pushed to the front stays behind earlier ones there',
     'worker-priority',
     {
-      file: 'src/storage/mvcc/job-priority.ts',
+      file: 'src/storage/mvcc/queue/job-priority.ts',
       text: 'Uint8Array.from(bytes, (byte) => 255 - byte)',
       replacement: 'bytes',
     },
@@ -65,7 +65,7 @@ export const JOB_CONTROL_MUTANTS: readonly Mutant[] = [
     },
   ),
   inScenario('dead-jobs-expire-at-once', 'a take deletes dead jobs that keepDead retains', 'worker-lost', {
-    file: 'src/storage/mvcc/dequeue.ts',
+    file: 'src/storage/mvcc/queue/dequeue.ts',
     text: 'failedMs + keepDeadMs <= timeMs',
     replacement: 'failedMs - keepDeadMs <= timeMs',
   }),
@@ -80,7 +80,7 @@ export const JOB_CONTROL_MUTANTS: readonly Mutant[] = [
     bug: 'a page starts with the last packed job of the page before it',
     edits: [
       {
-        file: 'src/storage/mvcc/list-jobs.ts',
+        file: 'src/storage/mvcc/queue/list-jobs.ts',
         text: 'compareBytes(order, after) > 0',
         replacement: 'compareBytes(order, after) >= 0',
       },
@@ -104,13 +104,13 @@ export const JOB_CONTROL_MUTANTS: readonly Mutant[] = [
     bug: 'a job that was indexed before the upgrade stays at its narrow rank too',
     edits: [
       {
-        file: 'src/storage/mvcc/queue-index.ts',
+        file: 'src/storage/mvcc/queue/queue-index.ts',
         text: 'if (isWide(now)) this.#removeFree',
         replacement: 'if (now < 0) this.#removeFree',
       },
     ],
     test: {
-      file: 'src/storage/mvcc/job-order.test.ts',
+      file: 'src/storage/mvcc/queue/job-order.test.ts',
       name: 'older commands ignore wide ranks, and the first newer ones index them',
     },
   },

@@ -1,11 +1,11 @@
 /** Mutants in the groups and limits of queues. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
-const INDEX = 'src/storage/mvcc/group-index.ts'
-const PLAN = 'src/storage/mvcc/take-plan.ts'
+const INDEX = 'src/storage/mvcc/queue/group-index.ts'
+const PLAN = 'src/storage/mvcc/queue/take-plan.ts'
 const CLIENT_TESTS = 'src/client/queue/flow-control.long.test.ts'
 const TURNS = {
-  file: 'src/storage/mvcc/queue-groups.test.ts',
+  file: 'src/storage/mvcc/queue/queue-groups.test.ts',
   name: 'ungrouped jobs lose their turn when each take uses up the rate',
 }
 
@@ -30,7 +30,7 @@ export const QUEUE_FLOW_MUTANTS: readonly Mutant[] = [
     replacement: '(flow?.concurrency ?? Infinity) - active * 0',
   }),
   inScenario('group-forgets-starts', 'a group’s rate counts only the starts of its last turn', 'queue-rate', {
-    file: 'src/storage/mvcc/take-turns.ts',
+    file: 'src/storage/mvcc/queue/take-turns.ts',
     text: 'group.record?.starts ?? []',
     replacement: '[]',
   }),
@@ -94,7 +94,7 @@ export const QUEUE_FLOW_MUTANTS: readonly Mutant[] = [
     name: 'expired-rate-counts-as-group',
     bug: 'ungrouped jobs keep their turn if each take uses up the rate',
     edits: [
-      { file: 'src/storage/mvcc/take-turns.ts', text: '> finished.length', replacement: '> plan.expired.length' },
+      { file: 'src/storage/mvcc/queue/take-turns.ts', text: '> finished.length', replacement: '> plan.expired.length' },
     ],
     test: TURNS,
   },

@@ -2,12 +2,15 @@
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const TAKEN = {
-  file: 'src/storage/mvcc/dequeue.long.test.ts',
+  file: 'src/storage/mvcc/queue/dequeue.long.test.ts',
   name: 'take claims the same jobs as a model without an index',
 }
 
-const SEGMENTS = 'src/storage/mvcc/segments.ts'
-const BATCHED = { file: 'src/storage/mvcc/batched-queue.test.ts', name: 'a batched queue behaves like a list of jobs' }
+const SEGMENTS = 'src/storage/mvcc/queue/segments.ts'
+const BATCHED = {
+  file: 'src/storage/mvcc/queue/batched-queue.test.ts',
+  name: 'a batched queue behaves like a list of jobs',
+}
 
 const PRIORITIES = {
   file: 'src/client/queue/producer/priority.test.ts',
@@ -44,7 +47,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     bug: 'the packed jobs of a lost worker are not unpacked',
     edits: [
       {
-        file: 'src/storage/mvcc/held-batches.ts',
+        file: 'src/storage/mvcc/queue/held-batches.ts',
         text: 'else if (unpackJob(write, queue, job)) recordLost',
         replacement: 'else recordLost',
       },
@@ -58,7 +61,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     bug: 'an unpacked job goes to the back of the queue',
     edits: [
       {
-        file: 'src/storage/mvcc/queue-keys.ts',
+        file: 'src/storage/mvcc/queue/queue-keys.ts',
         text: 'Math.min(revision, write.next.main)',
         replacement: 'revision, write.next.main',
       },
@@ -70,7 +73,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     bug: 'a completed job counts as held while its batch has others',
     edits: [
       {
-        file: 'src/storage/mvcc/held-batches.ts',
+        file: 'src/storage/mvcc/queue/held-batches.ts',
         text: '!last.ids.has(id)',
         replacement: 'last.ids.has(id.slice(1))',
       },
@@ -97,7 +100,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     bug: 'the index ignores metadata that is written after its job',
     edits: [
       {
-        file: 'src/storage/mvcc/queue-index.ts',
+        file: 'src/storage/mvcc/queue/queue-index.ts',
         text: 'if (!readsPriority(queue, id)) return\n',
         replacement: 'if (id.length > 0) return\n',
       },
@@ -109,7 +112,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     bug: 'a claimed job with a custom id and a priority stays indexed as free',
     edits: [
       {
-        file: 'src/storage/mvcc/queue-index.ts',
+        file: 'src/storage/mvcc/queue/queue-index.ts',
         text: 'if (rank !== NO_PRIORITY) writer.remove(withRank(key, rank))',
         replacement: '',
       },
@@ -121,7 +124,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     bug: 'a job whose claim has expired with its lease is not free again',
     edits: [
       {
-        file: 'src/storage/mvcc/queue-index.ts',
+        file: 'src/storage/mvcc/queue/queue-index.ts',
         text: 'if (to === undefined) this.#putFree(writer, queue, id, job)',
         replacement: 'if (to === undefined) return',
       },
@@ -139,7 +142,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   {
     name: 'job-given-back-and-taken',
     bug: 'the transaction that requeues a job claims it again',
-    edits: [{ file: 'src/storage/mvcc/dequeue.ts', text: ' || write.hasChanged(claims)', replacement: '' }],
+    edits: [{ file: 'src/storage/mvcc/queue/dequeue.ts', text: ' || write.hasChanged(claims)', replacement: '' }],
     test: TAKEN,
   },
   {
@@ -189,7 +192,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     bug: 'the jobs of a batch that a stopping worker releases are deleted',
     edits: [
       {
-        file: 'src/storage/mvcc/held-batches.ts',
+        file: 'src/storage/mvcc/queue/held-batches.ts',
         text: 'for (const job of leaving) unpackJob(write, queue, job)',
         replacement: 'void unpackJob',
       },

@@ -134,7 +134,7 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
     bug: 'cancelling the last job of a segment deletes the cursor of another',
     edits: [
       {
-        file: 'src/storage/mvcc/segments.ts',
+        file: 'src/storage/mvcc/queue/segments.ts',
         text: 'if (cursor?.startsWith(name) === true) write',
         replacement: 'if (cursor !== undefined) write',
       },

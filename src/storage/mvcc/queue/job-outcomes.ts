@@ -1,0 +1,60 @@
+/**
+ * Counts completed and failed jobs in a write, for queue metrics. A transaction finishes a job by deleting it with its
+ * claim; for a retry or dead letter it also writes the job elsewhere (client/queue/key-layout.ts). A packed
+ * job is completed if it leaves its batch without getting its own key.
+ */
+import { fromLatin1, latin1, text } from '../../../platform/base/index.ts'
+import { decodeBatch } from '../../../protocol/wire/index.ts'
+import { isTombstone, storedValue } from '../version-encoding.ts'
+import type { WrittenChange } from '../write.ts'
+
+export type JobOutcomes = { readonly queue: string; readonly done: number; readonly failed: number }
+
+const NONE: readonly JobOutcomes[] = []
+const CLAIMS = '/claims/'
+const HELD = /^(.+?)\/held\/[0-9a-f]{16}\//s
+
+/** Counts, per queue, the jobs that one write's `changes` complete or dead-letter. Cheap if there are none. */
+export function jobOutcomesIn(changes: readonly WrittenChange[]): readonly JobOutcomes[] {
+  if (!changes.some(mayEndJob)) return NONE
+  let keys: ReadonlyMap<string, boolean> | undefined
+  const ends = new Map<string, { done: number; failed: number }>()
+  /** Whether a key exists now. Undefined if this write did not change it. */
+  const exists = (key: string): boolean | undefined =>
+    (keys ??= new Map(changes.map((one) => [latin1(one.key), !isTombstone(one.stored)]))).get(key)
+  const count = (queue: string, outcome: 'done' | 'failed'): void => {
+    const end = ends.get(queue) ?? { done: 0, failed: 0 }
+    ends.set(queue, end)
+    end[outcome]++
+  }
+  for (const { key, stored, before } of changes.filter(mayEndJob)) {
+    const name = latin1(key)
+    const [, batched] = HELD.exec(name) ?? []
+    if (batched !== undefined) {
+      const left = new Set(idsIn(stored))
+      for (const id of idsIn(before))
+        if (!left.has(id) && exists(`${batched}/jobs/${id}`) !== true) count(batched, 'done')
+    }
+    const at = name.indexOf(CLAIMS)
+    if (at <= 0 || !isTombstone(stored)) continue
+    const [queue, id] = [name.slice(0, at), name.slice(at + CLAIMS.length)]
+    if (exists(`${queue}/jobs/${id}`) !== false || exists(`${queue}/later/${id}`) === true) continue
+    count(queue, exists(`${queue}/dead/${id}`) === true ? 'failed' : 'done')
+  }
+  return Array.from(ends, ([queue, end]) => ({ queue: text(fromLatin1(queue)), ...end }))
+}
+
+function mayEndJob(change: WrittenChange): change is WrittenChange & { readonly before: Uint8Array } {
+  const { key, stored, before } = change
+  return before !== undefined && !isTombstone(before) && (isTombstone(stored) || mayBeBatch(key))
+}
+
+/** A quick test for `/h`, which spares most puts the conversion of their key to text. */
+function mayBeBatch(key: Uint8Array): boolean {
+  for (let at = 1; at < key.length; at++) if (key[at] === 0x68 && key[at - 1] === 0x2f) return true
+  return false
+}
+
+function idsIn(stored: Uint8Array): readonly string[] {
+  return isTombstone(stored) ? [] : (decodeBatch(storedValue(stored))?.jobs.map(({ id }) => id) ?? [])
+}

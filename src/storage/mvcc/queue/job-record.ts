@@ -1,0 +1,55 @@
+/** Reads and rewrites a job's metadata, `about/ID`. Clients write it, so it is untrusted. */
+import { utf8 } from '../../../platform/base/index.ts'
+import type { JobDefaults } from '../../../protocol/wire/index.ts'
+import { DEFAULT_NAMES, escapeGroup, isGroupName, isJobMetadata, jsonObjectIn } from '../../../protocol/wire/index.ts'
+import { storedLayout, storedValue } from '../version-encoding.ts'
+
+/** The record of a job without options, as clients write it. Old log entries are replayed, so it must never change. */
+const BUILT_IN = { attempts: 10, backoffMs: 1_000, backoffFactor: 2, writes: 0 } as const
+
+/** The largest time that fits a key under `due/`. */
+const MAX_TIME_MS = 10 ** 15
+
+/** `JSON.stringify` recurses. Much deeper metadata would overflow the stack, on every replica and at every replay. */
+const MAX_REWRITTEN_DEPTH = 32
+
+function isWithinDepth(value: unknown, depth: number): boolean {
+  if (typeof value !== 'object' || value === null) return true
+  return depth > 0 && Object.values(value).every((inner) => isWithinDepth(inner, depth - 1))
+}
+
+/** The record of a plain job at its first attempt. */
+export const firstRecord = (defaults: JobDefaults | undefined): Uint8Array =>
+  utf8(JSON.stringify({ ...BUILT_IN, ...defaults }))
+
+/** The job's earliest start time. */
+export function notBefore(about: Uint8Array | undefined): number {
+  const atMs = about && jsonObjectIn(storedValue(about))?.['atMs']
+  return typeof atMs === 'number' && atMs < MAX_TIME_MS ? atMs : 0
+}
+
+/** The job's group as it appears in keys, and whether the job has a slot of it. Undefined if it has no group. */
+export function groupIn(
+  about: Uint8Array | undefined,
+): { readonly group: Uint8Array; readonly hasSlot: boolean } | undefined {
+  const fields = about && jsonObjectIn(storedValue(about))
+  if (!isJobMetadata(fields) || !isGroupName(fields['group'])) return undefined
+  return { group: utf8(escapeGroup(fields['group'])), hasSlot: fields['slot'] === true }
+}
+
+/**
+ * The record after a claim, or undefined if it stays as it is. A grouped job takes its slot. At the first attempt, the
+ * options that the producer listed in `fromDefaults` get the queue's defaults.
+ */
+export function claimedRecord(about: Uint8Array, defaults: JobDefaults | undefined): Uint8Array | undefined {
+  const fields = jsonObjectIn(storedValue(about))
+  if (!isJobMetadata(fields) || !isWithinDepth(fields, MAX_REWRITTEN_DEPTH)) return undefined
+  const { fromDefaults, ...rest } = fields
+  const takesSlot = isGroupName(rest['group']) && rest['slot'] !== true
+  if (fromDefaults === undefined && !takesSlot) return undefined
+  const isFirstAttempt = storedLayout(about).version <= (rest['writes'] as number)
+  const listed: readonly unknown[] = isFirstAttempt && Array.isArray(fromDefaults) ? fromDefaults : []
+  const bound = DEFAULT_NAMES.filter((name) => listed.includes(name) && defaults?.[name] !== undefined)
+  const options = Object.fromEntries(bound.map((name) => [name, defaults?.[name]]))
+  return utf8(JSON.stringify({ ...rest, ...options, ...(takesSlot && { slot: true }) }))
+}

@@ -1,0 +1,591 @@
+/**
+ * Secondary index of queue jobs: unclaimed jobs in dequeue order, delayed jobs by due time. It lives in the engine, so
+ * it needs no memory and is part of snapshots and backups.
+ *
+ * A queue is a set of keys that clients write with any transaction (client/queue/key-layout.ts):
+ *
+ *   NAME/jobs/ID        a job that may run now
+ *   NAME/claims/ID      exists while a worker holds the job
+ *   NAME/due/TIME-ID    a delayed job
+ *   NAME/about/ID       the job's metadata, which has the priority if ID is a custom one
+ *
+ * A batched queue has more keys (protocol/wire/packed-jobs.ts). Its segments are indexed in dequeue order, its batches
+ * by name, and a lease is indexed as lost exactly while it has a batch but no leased key `NAME/workers/LEASE`.
+ *
+ * A job is indexed as free exactly while `jobs/ID` exists without a lease and `claims/ID` does not exist. That depends
+ * only on the newest versions of the two keys, so it survives a rollback. Unlike deleted keys, removed entries leave no
+ * tombstones for reads to skip.
+ *
+ * Dead and retained jobs are indexed by finish time (`finished-index.ts`). In a queue with flow control, a job that has a group is filed under it instead (`group-index.ts`).
+ *
+ * Only registered queues are indexed. The first `take` registers a queue; each `take` backfills up to `MAX_INDEXED`
+ * existing keys.
+ */
+import type { SpaceId } from '../../../platform/base/index.ts'
+import {
+  compareBytes,
+  concatBytes,
+  EMPTY,
+  equalBytes,
+  invariant,
+  labChecksEnabled,
+  latin1,
+  readU32,
+  readU53,
+  startsWith,
+  strictText,
+  utf8,
+  writeU32,
+  writeU53,
+} from '../../../platform/base/index.ts'
+import type { EngineReader, EngineWriter } from '../../engine/index.ts'
+import type { JobDefaults } from '../../../protocol/wire/index.ts'
+import {
+  decodeBatch,
+  decodeSegment,
+  isGeneratedId,
+  isSegmentName,
+  leaseName,
+  locateJob,
+  originOf,
+  parseBatchName,
+} from '../../../protocol/wire/index.ts'
+import { FinishedIndex } from './finished-index.ts'
+import { GroupIndex } from './group-index.ts'
+import { lacksRanks, sectionAt, SECTIONS, type IndexedQueue, type Section } from './indexed-queue.ts'
+import { IndexLists } from './index-lists.ts'
+import { bandOf, idAfter, isWide, NO_PRIORITY, ORDER_BYTES } from './job-priority.ts'
+import { rankInId, rankInMetadata, turnIn, withRank } from './job-priority.ts'
+import { groupIn } from './job-record.ts'
+import { keyFits, newestKey, queueKey, READY_BYTES, readyKey } from '../key-layout.ts'
+import { readQueue, writeQueue } from './queue-record.ts'
+import { NO_SETTINGS, readSettings, type QueueSettings } from './queue-settings.ts'
+import { isTombstone, storedKey, storedLayout, storedLease, storedSub, storedValue } from '../version-encoding.ts'
+import { CHANGE_STEPS, type Slice, type Work } from '../time-slice.ts'
+import { versionInterval, visitLive } from '../versions.ts'
+
+/** Maximum number of existing keys that one command backfills into a newly registered queue's index. */
+export const MAX_INDEXED: number = 5_000
+
+const SLASH = 0x2f
+/** Matches `TIME-ID`. Other keys that clients put under `due/` are not jobs. */
+const DUE_ITEM = /^\d{15}-./s
+const SETTINGS = utf8('settings')
+const CURSOR = utf8('cursor')
+const LEASE_DIGITS = 16
+/** Exclusive end of the prefix `jobs/`. */
+const AFTER_JOBS = utf8('jobs0')
+
+/** The lists of a queue's index. The numbers are stored in engine keys. */
+const LIST = { free: 0, due: 1, segments: 2, held: 3, lost: 4 } as const
+/** The sections that each backfill covers, in key order. */
+const PACKED_SECTIONS = ['about', 'held', 'segments'] as const
+const FLOW_SECTIONS = ['about', 'claims', 'groups', 'held'] as const
+const ORDER_SECTIONS = ['about', 'done', 'why'] as const
+export type QueueList = keyof typeof LIST
+
+export type WaitingSegment = {
+  readonly name: string
+  /** The number of waiting jobs. It may be too low if some were cancelled. */
+  readonly count: number
+}
+
+type Backfill = {
+  readonly revision: number
+  readonly slice: () => Slice
+  readonly onKey: (key: Uint8Array, stored: Uint8Array) => void
+}
+
+type Features = Readonly<Record<'withBatches' | 'withFlowControl' | 'withJobOrder', boolean>>
+
+type QueueKey = { readonly queue: IndexedQueue; readonly section: Section; readonly id: Uint8Array }
+
+export class QueueIndex {
+  readonly groups: GroupIndex
+  readonly finished: FinishedIndex
+  readonly #reader: EngineReader
+  readonly #space: SpaceId
+  readonly #maxIndexed: number
+  readonly #onJob: (() => void) | undefined
+  readonly #lists: IndexLists
+  /** Cache of the last queue lookup: a transaction usually touches one queue. */
+  #last: IndexedQueue | undefined
+
+  constructor(
+    reader: EngineReader,
+    space: SpaceId,
+    { maxIndexed, onJob }: { readonly maxIndexed?: number; readonly onJob?: () => void } = {},
+  ) {
+    this.#reader = reader
+    this.#space = space
+    this.#maxIndexed = maxIndexed ?? MAX_INDEXED
+    this.#onJob = onJob
+    this.#lists = new IndexLists(reader)
+    this.groups = new GroupIndex(reader, space, onJob)
+    this.finished = new FinishedIndex(reader, space)
+  }
+
+  find(name: Uint8Array): IndexedQueue | undefined {
+    return this.#findPrefix(concatBytes([name, Uint8Array.of(SLASH)]))
+  }
+
+  settings({ prefix }: Pick<IndexedQueue, 'prefix'>): QueueSettings {
+    const stored = this.#live(concatBytes([prefix, SETTINGS]))
+    return stored === undefined ? NO_SETTINGS : readSettings(storedValue(stored))
+  }
+
+  /** The default options that apply to a queue's jobs. */
+  defaults(queue: Pick<IndexedQueue, 'prefix'>): JobDefaults | undefined {
+    return this.#findPrefix(queue.prefix)?.isControlled === true ? this.settings(queue).flow?.defaults : undefined
+  }
+
+  /**
+   * Updates the index when a key's newest version changes, also on rollback. `from` and `to` may be tombstones or
+   * undefined.
+   */
+  follow(writer: EngineWriter, key: Uint8Array, from: Uint8Array | undefined, to: Uint8Array | undefined): void {
+    for (let at = key.indexOf(SLASH); at >= 0; at = key.indexOf(SLASH, at + 1)) {
+      const section = sectionAt(key, at)
+      if (section === undefined) continue
+      const queue = this.#findPrefix(key.subarray(0, at + 1))
+      const id = key.subarray(at + SECTIONS[section].length)
+      if (queue !== undefined && id.length > 0) this.#followIn(writer, { queue, section, id }, liveOf(from), liveOf(to))
+      if (queue !== undefined && id.length > 0 && labChecksEnabled()) this.#checkJob({ queue, section, id }, from)
+    }
+  }
+
+  /** Returns the jobs that this claim key refers to: at most one per registered queue whose name prefixes the key. */
+  claimedBy(key: Uint8Array): readonly { readonly queue: IndexedQueue; readonly id: Uint8Array }[] {
+    const found: { queue: IndexedQueue; id: Uint8Array }[] = []
+    for (let at = key.indexOf(SLASH); at >= 0; at = key.indexOf(SLASH, at + 1)) {
+      const queue = sectionAt(key, at) === 'claims' ? this.#findPrefix(key.subarray(0, at + 1)) : undefined
+      if (queue !== undefined) found.push({ queue, id: key.subarray(at + SECTIONS.claims.length) })
+    }
+    return found
+  }
+
+  /** The queue of which `key` is the `workers/` key of this lease, if its batches are indexed. */
+  workedBy(key: Uint8Array, lease: bigint): IndexedQueue | undefined {
+    const at = key.length - LEASE_DIGITS - SECTIONS.workers.length
+    if (at < 0 || sectionAt(key, at) !== 'workers') return undefined
+    const queue = this.#findPrefix(key.subarray(0, at + 1))
+    return queue?.seesPacked === true && latin1(key).endsWith(leaseName(lease)) ? queue : undefined
+  }
+
+  /** Returns the first segments in dequeue order, until they have `mostJobs` waiting jobs. */
+  segments(queue: IndexedQueue, mostJobs: number): readonly WaitingSegment[] {
+    const found: WaitingSegment[] = []
+    let jobs = 0
+    if (queue.seesPacked)
+      this.visit(queue, 'segments', (item) => {
+        const count = (item[item.length - 1] as number) + 1
+        found.push({ name: latin1(item, item.length - 1), count })
+        // Do not count the first segment: it may be partly taken.
+        if (found.length > 1) jobs += count
+        return jobs < mostJobs
+      })
+    const cursor = found.length === 0 ? undefined : this.#live(concatBytes([queue.prefix, CURSOR]))
+    const next = cursor && locateJob(latin1(storedValue(cursor)))
+    if (next === undefined) return found
+    // The cursor's segment comes first even if a restore put another before it: moving the cursor would repeat jobs.
+    const { segment: name, position } = next
+    const count = found.find((one) => one.name === name)?.count ?? 0
+    return [{ name, count: Math.max(1, count - position) }, ...found.filter((one) => one.name !== name)]
+  }
+
+  /** Returns the names of the first batches, of one lease or (with '') of any. */
+  batches({ number }: IndexedQueue, lease: string, most: number): readonly Uint8Array[] {
+    const [start, end] = [this.#key(number, 'held', utf8(lease)), this.#key(number, 'held', utf8(`${lease}g`))]
+    const cursor = this.#reader.scan(start, end, { keysOnly: true })
+    const names: Uint8Array[] = []
+    while (names.length < most && cursor.next()) names.push(cursor.key.subarray(READY_BYTES))
+    cursor.close()
+    return names
+  }
+
+  /** Create revision of the queue's next unclaimed job, or undefined if there is none. */
+  firstReady(prefix: Uint8Array): number | undefined {
+    const queue = this.#findPrefix(prefix)
+    if (queue === undefined) return undefined
+    const grouped = queue.isControlled ? this.groups.firstRevisions(queue) : []
+    const first = Math.min(this.firstUngrouped(queue) ?? Infinity, ...grouped)
+    return first === Infinity ? undefined : first
+  }
+
+  /** The same among the jobs without a group. */
+  firstUngrouped(queue: IndexedQueue): number | undefined {
+    const orders: Uint8Array[] = []
+    for (const list of ['free', 'segments'] as const)
+      this.visit(queue, list, (_item, order) => (orders.push(order), false))
+    const [first] = orders.sort(compareBytes)
+    return first && readU53(turnIn(first), 0)
+  }
+
+  /**
+   * Visits a list in order, until `visit` returns false: unclaimed jobs (by id), delayed jobs (by `TIME-ID`) or lost
+   * leases. `order` is the item with its sort key, as from `packedOrder`.
+   */
+  visit({ number }: IndexedQueue, list: QueueList, visit: (item: Uint8Array, order: Uint8Array) => boolean): void {
+    const hasOrder = list === 'free' || list === 'segments'
+    this.#lists.visit(readyKey(this.#space, number, LIST[list], 0), (key) => {
+      const order = key.subarray(READY_BYTES)
+      return visit(hasOrder ? idAfter(order) : order, order)
+    })
+  }
+
+  /** The first `most` values of `order` that `visit` would pass, from `from` on. */
+  page({ number }: IndexedQueue, list: QueueList, from: Uint8Array, most: number): readonly Uint8Array[] {
+    return this.#lists.page(readyKey(this.#space, number, LIST[list], 0), from, most)
+  }
+
+  /**
+   * Registers the queue if needed and backfills its next `MAX_INDEXED` keys at `revision`, the newest. Blocks other
+   * commands until done. Replay after a crash gives the same result.
+   */
+  *prepare(
+    name: Uint8Array,
+    revision: number,
+    slice: () => Slice,
+    { withBatches, withFlowControl, withJobOrder }: Features,
+  ): Work<void> {
+    let queue = this.find(name) ?? this.#register(slice().writer, concatBytes([name, Uint8Array.of(SLASH)]))
+    const { prefix } = queue
+    if (withBatches && !queue.seesPacked) {
+      queue = { ...queue, seesPacked: true, packedFrom: concatBytes([prefix, SECTIONS.about.subarray(1)]) }
+      this.#save(slice().writer, queue)
+    }
+    if (withJobOrder && !queue.isOrdered) queue = this.#order(slice().writer, queue)
+    // A restore or an undo brings settings and grouped jobs without the `control` operation of their clients.
+    if (withFlowControl && !queue.isControlled && this.settings(queue).flow !== undefined)
+      queue = this.control(slice().writer, name)
+    let { restFrom, packedFrom, flowFrom, orderFrom } = queue
+    let hasGroups = false
+    const backfill: Backfill = {
+      revision,
+      slice,
+      onKey: (key, stored) => void (hasGroups ||= startsWith(key, aboutPrefix) && groupIn(stored) !== undefined),
+    }
+    const aboutPrefix = concatBytes([prefix, SECTIONS.about.subarray(1)])
+    if ((restFrom ?? packedFrom ?? flowFrom ?? orderFrom) !== undefined) {
+      if (restFrom !== undefined)
+        restFrom = yield* this.#backfill(restFrom, concatBytes([prefix, AFTER_JOBS]), backfill)
+      packedFrom = yield* this.#backfillSections(prefix, PACKED_SECTIONS, packedFrom, backfill)
+      flowFrom = yield* this.#backfillSections(prefix, FLOW_SECTIONS, flowFrom, backfill)
+      orderFrom = yield* this.#backfillSections(prefix, ORDER_SECTIONS, orderFrom, backfill)
+      // Progress is saved last, so that a replay after a crash covers the same keys.
+      this.#save(slice().writer, { ...queue, restFrom, packedFrom, flowFrom, orderFrom })
+    }
+    if (!withFlowControl || queue.isControlled) return
+    this.visit(queue, 'free', (id) => ((hasGroups ||= groupIn(this.#newest(queue, 'about', id)) !== undefined), false))
+    if (hasGroups) this.control(slice().writer, name)
+  }
+
+  /** Turns on a queue's flow control, and registers the queue if needed. The next takes backfill its existing keys. */
+  control(writer: EngineWriter, name: Uint8Array): IndexedQueue {
+    const queue = this.find(name) ?? this.#register(writer, concatBytes([name, Uint8Array.of(SLASH)]))
+    if (queue.isControlled) return queue
+    const from = concatBytes([queue.prefix, SECTIONS.about.subarray(1)])
+    const packedFrom = queue.seesPacked ? queue.packedFrom : from
+    const controlled = { ...queue, seesPacked: true, packedFrom, isControlled: true, flowFrom: from }
+    this.#save(writer, controlled)
+    // An idle worker's take runs the backfill.
+    this.#onJob?.()
+    return controlled
+  }
+
+  /** Turns on the index of wide ranks and finished jobs. */
+  #order(writer: EngineWriter, queue: IndexedQueue): IndexedQueue {
+    const about = concatBytes([queue.prefix, SECTIONS.about.subarray(1)])
+    // In a new index, another backfill is about to read all metadata.
+    const isCovered = equalBytes(queue.packedFrom ?? EMPTY, about)
+    const orderFrom = isCovered ? concatBytes([queue.prefix, SECTIONS.done.subarray(1)]) : about
+    const ordered = { ...queue, isOrdered: true, orderFrom }
+    this.#save(writer, ordered)
+    return ordered
+  }
+
+  /** Continues a backfill of several sections at `from`. Returns the key to resume from, or undefined at its end. */
+  *#backfillSections(
+    prefix: Uint8Array,
+    sections: readonly Section[],
+    from: Uint8Array | undefined,
+    backfill: Backfill,
+  ): Work<Uint8Array | undefined> {
+    if (from === undefined) return undefined
+    for (const section of sections) {
+      const [start, end] = [concatBytes([prefix, utf8(`${section}/`)]), concatBytes([prefix, utf8(`${section}0`)])]
+      if (compareBytes(from, end) >= 0) continue
+      const rest = yield* this.#backfill(compareBytes(from, start) > 0 ? from : start, end, backfill)
+      if (rest !== undefined) return rest
+    }
+    return undefined
+  }
+
+  /** Indexes up to `MAX_INDEXED` keys of a range. Returns the key to resume from, or undefined at its end. */
+  *#backfill(from: Uint8Array, to: Uint8Array, { revision, slice, onKey }: Backfill): Work<Uint8Array | undefined> {
+    let { start, end } = versionInterval(this.#space, from, to)
+    let last: Uint8Array | undefined
+    let left = this.#maxIndexed
+    for (;;) {
+      const rest = visitLive(this.#reader, { start, end }, revision, slice(), (stored) => {
+        const key = storedKey(stored)
+        this.follow(slice().writer, key, undefined, stored)
+        onKey(key, stored)
+        slice().left -= CHANGE_STEPS
+        last = key
+        return --left > 0
+      })
+      if (rest === undefined || left === 0) break
+      start = rest
+      yield
+    }
+    return left === 0 && last !== undefined ? concatBytes([last, new Uint8Array(1)]) : undefined
+  }
+
+  #register(writer: EngineWriter, prefix: Uint8Array): IndexedQueue {
+    // The record with an empty queue name holds the last assigned queue number.
+    const last = this.#reader.get(queueKey(this.#space, EMPTY))
+    const number = (last === undefined ? 0 : readU32(last, 0)) + 1
+    const record = new Uint8Array(4)
+    writeU32(record, 0, number)
+    writer.put(queueKey(this.#space, EMPTY), record)
+    const queue = {
+      prefix,
+      number,
+      restFrom: concatBytes([prefix, SECTIONS.due.subarray(1)]),
+      seesPacked: false,
+      packedFrom: undefined,
+      isControlled: false,
+      flowFrom: undefined,
+      isOrdered: false,
+      orderFrom: undefined,
+    }
+    this.#save(writer, queue)
+    return queue
+  }
+
+  #save(writer: EngineWriter, queue: IndexedQueue): void {
+    writeQueue(writer, this.#space, queue)
+    this.#last = undefined
+  }
+
+  #findPrefix(prefix: Uint8Array): IndexedQueue | undefined {
+    if (this.#last !== undefined && equalBytes(this.#last.prefix, prefix)) return this.#last
+    const queue = readQueue(this.#reader, this.#space, prefix)
+    if (queue !== undefined) this.#last = queue
+    return queue
+  }
+
+  #followIn(
+    writer: EngineWriter,
+    { queue, section, id }: QueueKey,
+    from: Uint8Array | undefined,
+    to: Uint8Array | undefined,
+  ): void {
+    if (queue.isControlled && this.#followFlow(writer, { queue, section, id }, from, to)) return
+    if (section === 'later' || section === 'groups') return
+    if (section === 'done' || section === 'why') {
+      if (queue.isOrdered) this.finished.follow(writer, { queue, section, id }, from, to)
+    } else if (section === 'segments' || section === 'held' || section === 'workers') {
+      if (queue.seesPacked) this.#followPacked(writer, { queue, section, id }, from, to)
+    } else if (section === 'due') {
+      if (!DUE_ITEM.test(latin1(id))) return
+      if (from !== undefined && to === undefined) writer.remove(this.#key(queue.number, 'due', id))
+      if (from === undefined && to !== undefined) this.#put(writer, this.#key(queue.number, 'due', id))
+    } else if (section === 'claims') {
+      if ((from === undefined) === (to === undefined)) return
+      const job = jobOf(this.#newest(queue, 'jobs', id))
+      if (job === undefined) return
+      if (to === undefined) this.#putFree(writer, queue, id, job)
+      else this.#removeFree(writer, queue, id, job)
+    } else if (section === 'about') {
+      this.#followPriority(writer, { queue, section, id }, from, to)
+    } else if (this.#newest(queue, 'claims', id) === undefined) {
+      const [before, now] = [jobOf(from), jobOf(to)]
+      if (before !== undefined) this.#removeFree(writer, queue, id, before)
+      if (now !== undefined) this.#putFree(writer, queue, id, now)
+    }
+  }
+
+  /** Lab check, after a key has changed from `from`: its job is indexed as free exactly if it is, and only once. */
+  #checkJob({ queue, section, id }: QueueKey, from: Uint8Array | undefined): void {
+    const isBackfilled = queue.restFrom === undefined && queue.packedFrom === undefined && !lacksRanks(queue)
+    if (!isBackfilled || (section !== 'jobs' && section !== 'claims' && section !== 'about')) return
+    const rank = this.#customRank(queue, id)
+    const entryOf = (job: Uint8Array | undefined): Uint8Array | undefined => {
+      const key = job && this.#freeKey(queue, id, job)
+      return key && rank !== NO_PRIORITY ? withRank(key, rank) : key
+    }
+    const isIndexed = (entry: Uint8Array): boolean => this.#reader.get(entry) !== undefined
+    const name = `${latin1(queue.prefix)}jobs/${latin1(id)}`
+    const entry = entryOf(jobOf(this.#newest(queue, 'jobs', id)))
+    const isFree =
+      this.#newest(queue, 'claims', id) === undefined && !(queue.isControlled && this.groups.has(queue, id))
+    if (entry !== undefined) invariant(isIndexed(entry) === isFree, 'free-jobs-indexed', name)
+    const oldEntry = section === 'jobs' ? entryOf(jobOf(liveOf(from))) : undefined
+    if (oldEntry !== undefined && !equalBytes(oldEntry, entry ?? EMPTY))
+      invariant(!isIndexed(oldEntry), 'old-job-unindexed', name)
+  }
+
+  /** Returns true if the key is that of a grouped job, which is in none of the lists of this file. */
+  #followFlow(
+    writer: EngineWriter,
+    { queue, section, id }: QueueKey,
+    from: Uint8Array | undefined,
+    to: Uint8Array | undefined,
+  ): boolean {
+    const { groups } = this
+    if (section === 'groups') groups.followGroupKey(writer, queue, id)
+    if (section === 'claims') groups.followClaims(writer, queue, 'claims', id, to === undefined ? 0 : 1)
+    if (section === 'held' && parseBatchName(strictText(id) ?? '') !== undefined)
+      groups.followClaims(writer, queue, 'batches', id, (to && decodeBatch(storedValue(to)))?.jobs.length ?? 0)
+    if (section === 'jobs' || section === 'claims' || section === 'later') return groups.followJob(writer, queue, id)
+    if (section !== 'about') return false
+    const { wasGrouped, isGrouped } = groups.followMetadata(writer, queue, id, to)
+    if (wasGrouped === isGrouped) return isGrouped
+    const job = jobOf(this.#newest(queue, 'jobs', id))
+    if (job === undefined || this.#newest(queue, 'claims', id) !== undefined) return true
+    if (wasGrouped) this.#putFree(writer, queue, id, job)
+    // A backfill has no `from`, and finds the job indexed by its present priority.
+    else
+      for (const about of [from, to]) this.#removeFree(writer, queue, id, job, rankInMetadata(about, queue.isOrdered))
+    return true
+  }
+
+  #followPriority(
+    writer: EngineWriter,
+    { queue, id }: QueueKey,
+    from: Uint8Array | undefined,
+    to: Uint8Array | undefined,
+  ): void {
+    if (!readsPriority(queue, id)) return
+    const [before, now] = [rankInMetadata(from, queue.isOrdered), rankInMetadata(to, queue.isOrdered)]
+    if (before === now || this.#newest(queue, 'claims', id) !== undefined) return
+    const job = jobOf(this.#newest(queue, 'jobs', id))
+    if (job === undefined) return
+    this.#removeFree(writer, queue, id, job, before)
+    // A backfill has no `from`, and finds the job indexed by its narrow rank.
+    if (isWide(now)) this.#removeFree(writer, queue, id, job, now)
+    this.#putFree(writer, queue, id, job)
+  }
+
+  /** The rank from a custom id's metadata, or NO_PRIORITY. */
+  #customRank(queue: IndexedQueue, id: Uint8Array): number {
+    return readsPriority(queue, id) ? rankInMetadata(this.#newest(queue, 'about', id), queue.isOrdered) : NO_PRIORITY
+  }
+
+  #putFree(writer: EngineWriter, queue: IndexedQueue, id: Uint8Array, job: Uint8Array): void {
+    const [key, rank] = [this.#freeKey(queue, id, job), this.#customRank(queue, id)]
+    this.#put(writer, rank === NO_PRIORITY ? key : withRank(key, rank))
+  }
+
+  #removeFree(
+    writer: EngineWriter,
+    queue: IndexedQueue,
+    id: Uint8Array,
+    job: Uint8Array,
+    rank = this.#customRank(queue, id),
+  ): void {
+    const key = this.#freeKey(queue, id, job)
+    // Until the backfill reaches its metadata, the job is indexed without its priority.
+    writer.remove(key)
+    if (rank !== NO_PRIORITY) writer.remove(withRank(key, rank))
+    if (isWide(rank)) writer.remove(withRank(key, bandOf(rank)))
+  }
+
+  #followPacked(
+    writer: EngineWriter,
+    { queue, section, id }: QueueKey,
+    from: Uint8Array | undefined,
+    to: Uint8Array | undefined,
+  ): void {
+    if (section === 'segments') {
+      const [before, now] = [from && this.#segmentKey(queue, id, from), to && this.#segmentKey(queue, id, to)]
+      if (before !== undefined) writer.remove(before)
+      if (now !== undefined) this.#put(writer, now)
+      return
+    }
+    const lease = id.subarray(0, LEASE_DIGITS)
+    const worker = this.#newest(queue, 'workers', lease)
+    const isAlive =
+      worker !== undefined && storedLease(worker) !== 0n && leaseName(storedLease(worker)) === latin1(lease)
+    if (section === 'held') {
+      if (parseBatchName(strictText(id) ?? '') === undefined) return
+      const key = this.#key(queue.number, 'held', id)
+      if (to !== undefined && decodeBatch(storedValue(to)) !== undefined) writer.put(key, EMPTY)
+      else writer.remove(key)
+      if (isAlive) return
+    } else if (id.length !== LEASE_DIGITS || parseBatchName(`${latin1(id)}/-`) === undefined) return
+    const key = this.#key(queue.number, 'lost', lease)
+    if (!isAlive && this.batches(queue, latin1(lease), 1).length > 0) this.#put(writer, key)
+    else writer.remove(key)
+  }
+
+  #put(writer: EngineWriter, key: Uint8Array): void {
+    this.#lists.put(writer, key, READY_BYTES)
+    this.#onJob?.()
+  }
+
+  #newest({ prefix }: IndexedQueue, section: Section, id: Uint8Array): Uint8Array | undefined {
+    return this.#live(concatBytes([prefix, SECTIONS[section].subarray(1), id]))
+  }
+
+  #live(key: Uint8Array): Uint8Array | undefined {
+    return keyFits(key) ? liveOf(this.#reader.get(newestKey(this.#space, key))) : undefined
+  }
+
+  #key(queue: number, list: QueueList, item: Uint8Array): Uint8Array {
+    const key = readyKey(this.#space, queue, LIST[list], item.length)
+    key.set(item, READY_BYTES)
+    return key
+  }
+
+  /** Ends with the number of jobs minus one, so that counting them reads no values. Undefined for a foreign key. */
+  #segmentKey({ number }: IndexedQueue, name: Uint8Array, stored: Uint8Array): Uint8Array | undefined {
+    const segment = isSegmentName(latin1(name)) ? decodeSegment(storedValue(stored)) : undefined
+    if (segment === undefined) return undefined
+    const order = packedOrder(name, storedLayout(stored).createRevision)
+    return this.#key(number, 'segments', concatBytes([order, Uint8Array.of(segment.jobs.length - 1)]))
+  }
+
+  /**
+   * Job order: priority, then create revision, then sub revision of the last write. It must never change, because old
+   * log entries are replayed.
+   */
+  #freeKey({ number }: IndexedQueue, id: Uint8Array, job: Uint8Array): Uint8Array {
+    const { createRevision, modRevision, version } = storedLayout(job)
+    // Only unpacking backdates a new key. The job keeps the place that it had in its segment.
+    if (version === 1 && createRevision < modRevision) return this.#key(number, 'free', packedOrder(id, createRevision))
+    const key = readyKey(this.#space, number, LIST.free, ORDER_BYTES + id.length)
+    key[READY_BYTES] = rankInId(id)
+    writeU53(key, READY_BYTES + 1, createRevision)
+    writeU32(key, READY_BYTES + 9, storedSub(job))
+    key.set(id, READY_BYTES + ORDER_BYTES)
+    return key
+  }
+}
+
+/** The sort key of a packed job, comparable with those of unclaimed jobs. `revision` created its segment. */
+export function packedOrder(id: Uint8Array, revision: number): Uint8Array {
+  const order = new Uint8Array(ORDER_BYTES + id.length)
+  const origin = originOf(id)
+  order[0] = NO_PRIORITY
+  writeU53(order, 1, revision)
+  // A restore by value creates many segments at one revision. Their names then give the order.
+  writeU32(order, 9, origin.revision === revision ? origin.sub : 0)
+  order.set(id, ORDER_BYTES)
+  return order
+}
+
+function readsPriority({ seesPacked }: IndexedQueue, id: Uint8Array): boolean {
+  return seesPacked && !isGeneratedId(latin1(id))
+}
+
+function liveOf(stored: Uint8Array | undefined): Uint8Array | undefined {
+  return stored === undefined || isTombstone(stored) ? undefined : stored
+}
+
+/** Returns the stored version if it is a job. A key with a lease is a client's lock, not a job. */
+function jobOf(stored: Uint8Array | undefined): Uint8Array | undefined {
+  return stored !== undefined && storedLease(stored) === 0n ? stored : undefined
+}

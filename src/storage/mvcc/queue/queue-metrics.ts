@@ -1,0 +1,107 @@
+/**
+ * Queue metrics: how long the next job has waited, and when repeating jobs are due. Reads only the head of each queue
+ * and the schedule keys, so the cost does not depend on the backlog.
+ */
+import { concatBytes, text, utf8, type SpaceId } from '../../../platform/base/index.ts'
+import { decodeScheduleRecord, jsonObjectIn, leaseName } from '../../../protocol/wire/index.ts'
+import type { EngineReader } from '../../engine/index.ts'
+import { queueKey, queuePrefix, queuesEnd } from '../key-layout.ts'
+import { QueueIndex } from './queue-index.ts'
+import type { RevisionMetadata } from '../revision-metadata.ts'
+import { storedKey, storedLease, storedValue } from '../version-encoding.ts'
+import { versionInterval, visitLive } from '../versions.ts'
+
+export type QueueMetrics = {
+  readonly name: string
+  /** Cluster time at which the queue's next job became ready. Undefined if no job is waiting. */
+  readonly waitsSinceMs: number | undefined
+  /** The number of groups that have jobs, or starts within the window of their rate. */
+  readonly groups: number
+  /** The handlers that ignore their signal, and so occupy slots of their workers. */
+  readonly hungHandlers: number
+  /** The next scheduled run of each repeating job. */
+  readonly ticks: readonly { readonly name: string; readonly dueMs: number }[]
+}
+
+/** Maximum queues reported, and maximum repeating jobs across all queues. */
+const MAX_QUEUES = 100
+const MAX_TICKS = 100
+/** Maximum records scanned when reading job schedules or counting workers; tombstones count too. */
+const MAX_SCAN_STEPS = 1_000
+/** The key ranges with the next run time of each repeating job and each stored schedule, in Unix milliseconds. */
+const NEXT_TICKS = [
+  { from: utf8('next/'), to: utf8('next0'), dueMsOf: (value: Uint8Array) => Number(text(value)) },
+  {
+    from: utf8('schedules/'),
+    to: utf8('schedules0'),
+    dueMsOf: (value: Uint8Array) => decodeScheduleRecord(value)?.nextMs ?? 0,
+  },
+] as const
+
+/** Key range where clients register workers that have waited for a job. */
+const WORKERS = { from: 'workers/', to: 'workers0' } as const
+
+/** Returns metrics for the queues that servers index. `nowMs` is the cluster time. */
+export function readQueueMetrics(
+  reader: EngineReader,
+  space: SpaceId,
+  { notes, revision }: { readonly notes: Pick<RevisionMetadata, 'timeOf'>; readonly revision: number },
+  nowMs: number,
+): readonly QueueMetrics[] {
+  const index = new QueueIndex(reader, space)
+  const prefixes: Uint8Array[] = []
+  const cursor = reader.scan(queueKey(space, new Uint8Array(0)), queuesEnd(space), { keysOnly: true })
+  while (prefixes.length < MAX_QUEUES && cursor.next()) {
+    const prefix = queuePrefix(cursor.key)
+    if (prefix.length > 0) prefixes.push(prefix)
+  }
+  cursor.close()
+  const budget = { left: MAX_SCAN_STEPS }
+  let ticksLeft = MAX_TICKS
+  return prefixes.map((prefix) => {
+    const ticks: { name: string; dueMs: number }[] = []
+    for (const range of NEXT_TICKS) {
+      if (budget.left <= 0) break
+      const from = concatBytes([prefix, range.from])
+      visitLive(reader, versionInterval(space, from, concatBytes([prefix, range.to])), revision, budget, (stored) => {
+        const name = text(storedKey(stored).subarray(from.length))
+        const dueMs = range.dueMsOf(storedValue(stored))
+        // A name is a label, and so must not come twice.
+        if (dueMs > 0 && !ticks.some((tick) => tick.name === name)) ticks.push({ name, dueMs })
+        return --ticksLeft > 0
+      })
+    }
+    const next = index.firstReady(prefix)
+    const waitsSinceMs = next === undefined ? undefined : (notes.timeOf(next)?.timeMs ?? nowMs)
+    const queue = index.find(prefix.subarray(0, -1))
+    const groups = queue?.isControlled === true ? index.groups.totals(queue).groups : 0
+    const hungHandlers = countHungHandlers(reader, space, revision, prefix)
+    return { name: text(prefix.subarray(0, -1)), waitsSinceMs, groups, hungHandlers, ticks }
+  })
+}
+
+/** Adds up what workers publish as `hung/LEASE` (client/queue/worker/hung-handlers.ts). */
+function countHungHandlers(reader: EngineReader, space: SpaceId, revision: number, prefix: Uint8Array): number {
+  const [from, to] = [concatBytes([prefix, utf8('hung/')]), concatBytes([prefix, utf8('hung0')])]
+  let count = 0
+  visitLive(reader, versionInterval(space, from, to), revision, { left: MAX_SCAN_STEPS }, (stored) => {
+    const isOfWorker = text(storedKey(stored).subarray(from.length)) === leaseName(storedLease(stored))
+    const hung = isOfWorker ? jsonObjectIn(storedValue(stored))?.['hung'] : undefined
+    if (typeof hung === 'number' && Number.isSafeInteger(hung) && hung > 0) count += hung
+    return true
+  })
+  return count
+}
+
+/** Counts the clients whose workers recently waited for a job from this queue, up to a thousand. */
+export function countWorkers(
+  reader: EngineReader,
+  space: SpaceId,
+  { revision }: { readonly revision: number },
+  queue: string,
+): number {
+  let count = 0
+  const interval = versionInterval(space, utf8(`${queue}/${WORKERS.from}`), utf8(`${queue}/${WORKERS.to}`))
+  visitLive(reader, interval, revision, { left: MAX_SCAN_STEPS }, () => ++count > 0)
+  return count
+}

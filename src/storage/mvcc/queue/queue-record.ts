@@ -1,0 +1,46 @@
+/** The engine records of an indexed queue: its number, which parts of the index are on, and their backfills' progress. */
+import { EMPTY, readU32, writeU32, type SpaceId } from '../../../platform/base/index.ts'
+import type { EngineReader, EngineWriter } from '../../engine/index.ts'
+import type { IndexedQueue } from './indexed-queue.ts'
+import { keyFits, queueKey, readyKey } from '../key-layout.ts'
+
+/** In place of a list: the record that holds `packedFrom`. */
+const PACKED_STATE = 5
+/** The same for `flowFrom`. */
+const FLOW_STATE = 6
+/** The same for `orderFrom`. */
+const ORDER_STATE = 18
+
+export function writeQueue(writer: EngineWriter, space: SpaceId, queue: IndexedQueue): void {
+  const { prefix, number, restFrom = EMPTY, packedFrom = EMPTY, flowFrom = EMPTY, orderFrom = EMPTY } = queue
+  if (queue.isOrdered) writer.put(readyKey(space, number, ORDER_STATE, 0), orderFrom)
+  if (queue.seesPacked) writer.put(readyKey(space, number, PACKED_STATE, 0), packedFrom)
+  if (queue.isControlled) writer.put(readyKey(space, number, FLOW_STATE, 0), flowFrom)
+  const record = new Uint8Array(4 + restFrom.length)
+  writeU32(record, 0, number)
+  record.set(restFrom, 4)
+  writer.put(queueKey(space, prefix), record)
+}
+
+export function readQueue(reader: EngineReader, space: SpaceId, prefix: Uint8Array): IndexedQueue | undefined {
+  const record = keyFits(prefix) ? reader.get(queueKey(space, prefix)) : undefined
+  if (record === undefined) return undefined
+  const number = readU32(record, 0)
+  const packed = reader.get(readyKey(space, number, PACKED_STATE, 0))
+  const flow = packed && reader.get(readyKey(space, number, FLOW_STATE, 0))
+  const order = packed && reader.get(readyKey(space, number, ORDER_STATE, 0))
+  return {
+    // A copy, so that a cache of queues does not retain the request's buffer.
+    prefix: prefix.slice(),
+    number,
+    restFrom: unlessEmpty(record.subarray(4)),
+    seesPacked: packed !== undefined,
+    packedFrom: unlessEmpty(packed),
+    isControlled: flow !== undefined,
+    flowFrom: unlessEmpty(flow),
+    isOrdered: order !== undefined,
+    orderFrom: unlessEmpty(order),
+  }
+}
+
+const unlessEmpty = (key: Uint8Array | undefined): Uint8Array | undefined => (key?.length === 0 ? undefined : key)
