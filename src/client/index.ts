@@ -82,6 +82,7 @@ export { lockLines, type Contender, type LockQueue } from './locks/list-locks.ts
 export type { FoundJob, JobLabels } from './queue/inspection/find-job.ts'
 export { describeFlow, flowStatus, WAIT_REASONS, waitReason, type WaitReason } from './queue/inspection/wait-reasons.ts'
 export { findJob, jobLabels, jobValues, waitingJobs } from './queue/inspection/find-job.ts'
+export { mayRetry, retry } from './retry.ts'
 export { createSignals } from './rpc/index.ts'
 export { createWaitScope, isTransient } from './wait-scope.ts'
 export { bullmqSummaryOf } from './queue/bullmq-queues.ts'

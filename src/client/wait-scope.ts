@@ -5,6 +5,7 @@
 import { DEFAULT_TTL_SECONDS, failure, jitteredBackoffMs, refuse, SkeinError } from '../platform/base/index.ts'
 import type { World } from '../platform/world/index.ts'
 import type { Lease, LeaseCalls } from './lease-types.ts'
+import { mayRetry } from './retry.ts'
 import { checkTypes, type Signals } from './rpc/index.ts'
 import type { WatchCalls } from './types.ts'
 
@@ -56,12 +57,9 @@ export interface Scope {
   end(): void
 }
 
-/** Error codes that are transient for a read, although not `retryable` in general. */
-const TRANSIENT_CODES: ReadonlySet<string> = new Set(['timed-out', 'outcome-unknown', 'compacted'])
-
-/** Whether the error is transient for a read. */
+/** Whether a read may succeed if it starts again, which it does at the newest revision. */
 export function isTransient(error: unknown): boolean {
-  return error instanceof SkeinError && (error.retryable || TRANSIENT_CODES.has(error.code))
+  return mayRetry('idempotent', error) || (error instanceof SkeinError && error.code === 'compacted')
 }
 
 const BACKOFF = { firstMs: 20, longestMs: 500 } as const

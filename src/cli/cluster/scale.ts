@@ -3,7 +3,7 @@ import { accessSync, constants, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, SkeinError } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
+import { retry, type Client } from '../../client/index.ts'
 import { describeScaling } from '../../ops/health/index.ts'
 import { listenForStop } from '../../ops/node/index.ts'
 import { kubernetesHook, runCommand, SERVICE_ACCOUNT } from '../../ops/node/scale/index.ts'
@@ -208,17 +208,14 @@ async function follow(
   const eachServer = endpoints.addresses.map((address) => connect({ ...options, endpoints: [address] }))
   // The hook does not wait for the bounds to be set: it may be needed to bring a quorum back.
   const following = followSize({ world, client, eachServer, signal, onError, ...hookOf(client, signal) })
-  const applyWhenUp = async (): Promise<void> => {
-    while (!signal.aborted) {
-      try {
-        return await apply()
-      } catch (error) {
-        if (!(error instanceof SkeinError && (error.retryable || error.code === 'timed-out'))) throw error
+  const applyWhenUp = async (): Promise<void> =>
+    retry(async () => (signal.aborted ? undefined : apply()), {
+      policy: 'idempotent',
+      async pause(_failures, error) {
         onError(error)
         await sleep(RETRY_MS)
-      }
-    }
-  }
+      },
+    })
   try {
     await Promise.race([applyWhenUp(), following])
     await following

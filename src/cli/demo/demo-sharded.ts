@@ -2,8 +2,7 @@
  * `skein demo wide`: fills a sharded space beyond any one server's quota. Each claim is verified before it is printed.
  */
 import { formatSize } from '../../ops/health/index.ts'
-import { SkeinError } from '../../platform/base/index.ts'
-import type { Client, SpaceInfo, ShardedSpace } from '../../client/index.ts'
+import { retry, type Client, type SpaceInfo, type ShardedSpace } from '../../client/index.ts'
 import { pause, waitForLeader } from '../cluster/wait-for-leader.ts'
 import type { Connect } from '../client-session.ts'
 import type { DemoServers } from './demo-servers.ts'
@@ -82,15 +81,11 @@ export async function runShardedDemo(
 /** Retries `act` on retryable errors, to outlast a leader failover, which takes seconds on a busy machine. */
 async function withRetries(action: () => Promise<unknown>): Promise<void> {
   const deadlineMs = performance.now() + LIMIT_MS
-  for (;;) {
-    try {
-      await action()
-      return
-    } catch (error) {
-      if (!(error instanceof SkeinError) || !error.retryable || performance.now() > deadlineMs) throw error
-    }
-    await pause(POLL_MS)
-  }
+  await retry(action, {
+    policy: 'not-applied',
+    givesUp: () => performance.now() > deadlineMs,
+    pause: async () => pause(POLL_MS),
+  })
 }
 
 /** Fills the space to its target size, with keys spread over the partition keys `a/` to `z/`. */

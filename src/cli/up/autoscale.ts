@@ -1,6 +1,6 @@
 /** `skein up --max-servers`: sets the scaling policy, and starts and stops local servers as it asks. */
 import { setTimeout as pause } from 'node:timers/promises'
-import { SkeinError } from '../../platform/base/index.ts'
+import { retry } from '../../client/index.ts'
 import { MIN_SCALING_VOTERS } from '../../protocol/wire/index.ts'
 import type { ClusterDirectory, Supervisor } from '../../ops/node/supervisor/index.ts'
 import { addressesOf, serverAddress, serverName } from '../../ops/node/supervisor/index.ts'
@@ -27,15 +27,11 @@ export type Autoscaling = {
 /** Sets the policy, and waits for the first election if that is slow. */
 export async function setUpPolicy(context: Autoscaling): Promise<void> {
   const endMs = performance.now() + START_MS
-  for (;;) {
-    try {
-      return await applyPolicy(context)
-    } catch (error) {
-      const isTransient = error instanceof SkeinError && (error.retryable || error.code === 'outcome-unknown')
-      if (!isTransient || context.signal.aborted || performance.now() > endMs) throw error
-    }
-    await pause(POLL_MS)
-  }
+  await retry(async () => applyPolicy(context), {
+    policy: 'idempotent',
+    givesUp: () => context.signal.aborted || performance.now() > endMs,
+    pause: async () => pause(POLL_MS),
+  })
 }
 
 /** Idempotent. A minimum from an earlier run stays, as far as the maximum allows. */

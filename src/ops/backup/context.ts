@@ -21,11 +21,6 @@ export function stopwatch({ clock }: Pick<World, 'clock'>): () => number {
   return () => Math.max(clock.monotonicMs() - monotonicMs, clock.wallMs() - wallMs)
 }
 
-/** Whether an error may pass, so that a retry is worthwhile: a timeout, a lost connection or an unknown outcome. */
-export const isTransient = (error: unknown): boolean =>
-  error instanceof SkeinError &&
-  (error.retryable || ['outcome-unknown', 'timed-out', 'connection-lost', 'unreachable'].includes(error.code))
-
 export const isDamage = (error: unknown): error is SkeinError =>
   error instanceof SkeinError && error.code === 'backup-damaged'
 

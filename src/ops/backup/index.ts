@@ -9,7 +9,7 @@
  * simulator. Source: restic's design, for content addressing and locks.
  */
 export type { BackupContext } from './context.ts'
-export { isDamage, isTransient, sleep } from './context.ts'
+export { isDamage, sleep } from './context.ts'
 export { listSnapshots, readManifest, readManifests } from './manifest.ts'
 export type { Manifest, SavedObjects } from './manifest.ts'
 export type { ChosenSnapshot } from './choose-snapshot.ts'

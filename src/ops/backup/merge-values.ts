@@ -7,11 +7,12 @@
  * The actor id is a hash of the backup, the space's generation and the number of earlier complete restores. Commands that
  * cannot see each other's writes therefore agree on it without a quorum.
  */
+import { retry } from '../../client/index.ts'
 import type { AvailableSpace, Exchange } from '../../client/index.ts'
 import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
 import type { Change, CrdtMessage, VersionVector } from '../../protocol/wire/index.ts'
 import { decodeCrdtMessage, encodeCrdtMessage } from '../../protocol/wire/index.ts'
-import { digestOf, isTransient, sleep, type BackupContext } from './context.ts'
+import { digestOf, sleep, type BackupContext } from './context.ts'
 import { MARKER_KEY } from './formats/index.ts'
 import { eachChange, findLastRecords, type LastRecords, type ReadRecords } from './merge-changes.ts'
 
@@ -91,14 +92,11 @@ export async function mergeValues(
     if (highest === 0) await onMarked?.()
     if (number > highest) [failures, highest] = [0, number]
   }
-  for (;;) {
-    try {
-      return await sendMissing(merge, { round, read, onSent })
-    } catch (error) {
-      if (!isTransient(error) || ++failures === ATTEMPTS) throw error
-      await sleep(merge.world, PAUSE_MS)
-    }
-  }
+  return retry(async () => sendMissing(merge, { round, read, onSent }), {
+    policy: 'idempotent',
+    givesUp: () => ++failures === ATTEMPTS,
+    pause: async () => sleep(merge.world, PAUSE_MS),
+  })
 }
 
 type Attempt = {

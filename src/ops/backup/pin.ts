@@ -2,10 +2,11 @@
  * Pins the cluster's object content (blobs) against garbage collection during a backup or restore. The pin is a renewed
  * lease.
  */
+import { retry } from '../../client/index.ts'
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { ObjectBackupCalls } from '../../client/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import { randomId, isTransient, sleep, type BackupContext } from './context.ts'
+import { randomId, sleep, type BackupContext } from './context.ts'
 
 /** The cluster expires a pin that is not renewed for this long. */
 const PIN_TTL_MS = 180_000
@@ -55,22 +56,21 @@ export async function pinBlobs(
   let isOver = false
   let hasExpired = false
   let timer: Timer | undefined
-  const confirm = async (): Promise<number> => {
-    for (;;) {
-      const requestedMs = clock.monotonicMs()
-      try {
-        const revision = hasExpired ? 0 : await calls.hold(id, 'renew')
-        hasExpired = revision === 0
-        if (hasExpired) throw PIN_EXPIRED()
-        renewedMs = requestedMs
-        return revision
-      } catch (error) {
-        // Keep retrying the renewal: a cluster without a leader expires no pins, and usually elects one soon.
-        if (isOver || hasExpired || !isTransient(error) || clock.monotonicMs() - renewedMs > PIN_TTL_MS) throw error
-        await sleep(world, PAUSE_MS)
-      }
-    }
+  const renew = async (): Promise<number> => {
+    const requestedMs = clock.monotonicMs()
+    const revision = hasExpired ? 0 : await calls.hold(id, 'renew')
+    hasExpired = revision === 0
+    if (hasExpired) throw PIN_EXPIRED()
+    renewedMs = requestedMs
+    return revision
   }
+  // A cluster without a leader expires no pins, and usually elects one soon.
+  const confirm = async (): Promise<number> =>
+    retry(renew, {
+      policy: 'idempotent',
+      givesUp: () => isOver || hasExpired || clock.monotonicMs() - renewedMs > PIN_TTL_MS,
+      pause: async () => sleep(world, PAUSE_MS),
+    })
   const renewLater = (): void => {
     timer = clock.setTimer(RENEW_MS, () => {
       // Ignore a failed background renewal: the pin is confirmed once more before the backup's manifest is written.

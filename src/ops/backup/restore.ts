@@ -2,6 +2,7 @@
  * Restores one object, a prefix, a bucket or everything into a running cluster. Objects keep their date, ETag and
  * headers. A damaged object is skipped and reported, and the restore continues.
  */
+import { retry } from '../../client/index.ts'
 import { EMPTY, failure, fromLatin1, latin1, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { ObjectBackupCalls } from '../../client/index.ts'
 import type { StoredBlob } from '../../objects/metadata/index.ts'
@@ -11,7 +12,7 @@ import { ownerOf, RULES } from '../../objects/s3/index.ts'
 import type { RestoreResponse } from '../../protocol/wire/index.ts'
 import { chunksOf, getChunk, transferWeight } from './chunks.ts'
 import { ACCESS_KEYS, mergeBuckets, mergeObjects, LOST_CONTENT, GRANTS, type SavedObject } from './saved-objects.ts'
-import { randomId, forEach, sequentialByName, isTransient, sleep, type BackupContext } from './context.ts'
+import { randomId, forEach, sequentialByName, sleep, type BackupContext } from './context.ts'
 import { createBucketOpener } from './bucket-opener.ts'
 import { addExpiring, type Expiring } from './expiry-summary.ts'
 import { pinBlobs, type Pin } from './pin.ts'
@@ -354,19 +355,19 @@ async function restoreBlob(context: BackupContext, pin: Pin, file: string, blob:
         yield bytes.subarray(offset, offset + MESSAGE_BYTES)
     }
   }
-  for (let attempt = 1; ; attempt++) {
-    try {
-      const written = decodeBlobList(await pin.calls.writeBlob({ hold: pin.id, file }, content()))
-      const [restoredBlob] = written.ok ? written.value.blobs : []
-      if (restoredBlob?.sizeBytes === blob.sizeBytes) return restoredBlob
-      throw new SkeinError(
-        failure('outcome-unknown', `cannot restore the object ${file}: a server has not stored all of its content`),
-      )
-    } catch (error) {
-      if (!isTransient(error) || attempt >= ATTEMPTS) throw error
-      await sleep(context.world, PAUSE_MS)
-    }
+  const upload = async (): Promise<StoredBlob> => {
+    const written = decodeBlobList(await pin.calls.writeBlob({ hold: pin.id, file }, content()))
+    const [restoredBlob] = written.ok ? written.value.blobs : []
+    if (restoredBlob?.sizeBytes === blob.sizeBytes) return restoredBlob
+    throw new SkeinError(
+      failure('outcome-unknown', `cannot restore the object ${file}: a server has not stored all of its content`),
+    )
   }
+  return retry(upload, {
+    policy: 'idempotent',
+    givesUp: (failures) => failures >= ATTEMPTS,
+    pause: async () => sleep(context.world, PAUSE_MS),
+  })
 }
 const PAUSE_MS = 500
 

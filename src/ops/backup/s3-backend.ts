@@ -4,6 +4,7 @@
  * Create-if-absent uses `If-None-Match: *`, with a fallback for servers that ignore or reject it (`emulated-create.ts`).
  * Source: AWS, "Amazon S3 API Reference".
  */
+import { mayRetry } from '../../client/index.ts'
 import { EMPTY, equalBytes, failure, SkeinError, toBase64, utf8 } from '../../platform/base/index.ts'
 import {
   digestsOf,
@@ -15,7 +16,7 @@ import {
   type Signer,
 } from '../../objects/s3/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { digestOf, isTransient, sleep } from './context.ts'
+import { digestOf, sleep } from './context.ts'
 import type { Deadline, Backend } from './deadlines.ts'
 import type { S3Response } from './s3-errors.ts'
 import { isNoSuchKey, isRetryable, parseError, errorFor, refusesKey, rejectsConditions } from './s3-errors.ts'
@@ -198,7 +199,7 @@ function retrying(config: S3Bucket): (draft: RequestDraft, deadline: Deadline) =
         const retryAfterMs = Number(response.fields?.get('retry-after')) * 1_000
         if (retryAfterMs > pauseMs) pauseMs = Math.min(retryAfterMs, MAX_RETRY_AFTER_MS)
       } catch (error) {
-        if (attempt >= attempts || !isTransient(error)) throw error
+        if (attempt >= attempts || !mayRetry('idempotent', error)) throw error
       }
       await sleep(world, pauseMs)
     }

@@ -6,6 +6,7 @@
  * record that refers to it, the backup therefore has an object for every saved record: a deleted one from the first
  * listing, an overwritten one with its newer content.
  */
+import { mayRetry } from '../../client/index.ts'
 import { failure, latin1, SkeinError, text, type Failure } from '../../platform/base/index.ts'
 import type { ObjectBackupCalls } from '../../client/index.ts'
 import { liveRecordOf } from '../../storage/mvcc/index.ts'
@@ -13,7 +14,7 @@ import { numberedUserIn } from '../../replication/replica/index.ts'
 import type { BackupHeader, BackupPair } from '../../protocol/wire/index.ts'
 import { chunksOf, encodeChunk, transferWeight, type SavedChunk } from './chunks.ts'
 import { isSaved, blobsIn, mergeObjects, sizeIn } from './saved-objects.ts'
-import { forEach, isTransient, sleep, type BackupContext } from './context.ts'
+import { forEach, sleep, type BackupContext } from './context.ts'
 import { pinBlobs, type Pin } from './pin.ts'
 import { takeInventory } from './inventory.ts'
 import { writeListing, type Listing, type SavedRecord } from './listing.ts'
@@ -76,7 +77,8 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
     pin = await (objectCalls && pinBlobs(context, objectCalls))?.catch((error: unknown) => {
       // Objects cannot be backed up during an unfinished upgrade, or while their metadata has no quorum. Either may
       // last for days: back up the spaces anyway.
-      if (!(error instanceof SkeinError) || !(error.code === 'unimplemented' || isTransient(error))) throw error
+      if (!(error instanceof SkeinError) || !(error.code === 'unimplemented' || mayRetry('idempotent', error)))
+        throw error
       lacksObjects = error
       return undefined
     })
@@ -175,7 +177,7 @@ async function saveListing(
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const server = others[attempt % others.length]
     const names = await listingFrom(context, pieces, pin.calls, server).catch((error: unknown) => {
-      if (isTransient(error)) return undefined
+      if (mayRetry('idempotent', error)) return undefined
       throw error
     })
     if (names !== undefined && names.revision >= revision) return names

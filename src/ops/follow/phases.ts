@@ -3,7 +3,7 @@
  * stalled process: it cannot complete the cutover after another has re-enabled etcd's writes.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
+import { retry as retryCall, type Client } from '../../client/index.ts'
 import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
 import type { FollowState, FollowStep } from '../../protocol/wire/index.ts'
 
@@ -22,7 +22,6 @@ export type MigrationClusters = {
 
 const RETRY_MS = 500
 const ATTEMPTS_PER_REPORT = 6
-const UNCERTAIN: ReadonlySet<string> = new Set(['outcome-unknown', 'timed-out'])
 /** etcd's writes are re-enabled if the cutover that blocked them makes no progress for this long. */
 export const MAX_WRITE_BLOCK_MS = 30_000
 /**
@@ -31,25 +30,23 @@ export const MAX_WRITE_BLOCK_MS = 30_000
 const ALARMS = 0x73_6b_65_69_6e_00_00_00n
 const ALARM_ID_BITS = 24
 
-export const isTransient = (error: unknown): error is SkeinError =>
-  error instanceof SkeinError && (error.retryable || UNCERTAIN.has(error.code))
-
-/** Retries on transient errors and unknown outcomes. `request` must be idempotent. */
+/** Sends an idempotent request until it succeeds, or the migration has a reason to stop. */
 export async function retry<T>(
   { pause, onRetrying, abortReason }: Pick<MigrationClusters, 'pause' | 'onRetrying' | 'abortReason'>,
   request: () => Promise<T>,
 ): Promise<T> {
-  for (let attempt = 1; ; attempt++) {
+  const attempt = async (): Promise<T> => {
     const aborted = abortReason?.()
     if (aborted !== undefined) throw new SkeinError(failure('cancelled', aborted))
-    try {
-      return await request()
-    } catch (error) {
-      if (!isTransient(error)) throw error
-      if (attempt % ATTEMPTS_PER_REPORT === 0) onRetrying?.(error.message)
-    }
-    await pause(RETRY_MS)
+    return request()
   }
+  return retryCall(attempt, {
+    policy: 'idempotent',
+    async pause(failures, { message }) {
+      if (failures % ATTEMPTS_PER_REPORT === 0) onRetrying?.(message)
+      await pause(RETRY_MS)
+    },
+  })
 }
 
 /**

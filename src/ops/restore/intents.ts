@@ -3,7 +3,7 @@ import type { Client } from '../../client/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import { intentLeaseId, intentName, type RestoreIntent } from '../../protocol/wire/index.ts'
 import { MAX_LEASE_TTL } from '../../storage/mvcc/index.ts'
-import { isTransient } from '../backup/index.ts'
+import { mayRetry } from '../../client/index.ts'
 import type { Reporter } from './settings.ts'
 
 export interface Intent {
@@ -15,7 +15,8 @@ export interface Intent {
 
 /** Whether a request has certainly had no effect, and a prompt retry would have none either. */
 export const isRejection = (error: unknown): error is SkeinError =>
-  error instanceof SkeinError && (error.code === 'quota-exceeded' || !isTransient(error))
+  error instanceof SkeinError &&
+  (error.code === 'quota-exceeded' || (error.code !== 'connection-lost' && !mayRetry('idempotent', error)))
 
 /** A `default` that is full, or rejects this user, does not prevent the restore of something else. */
 export function intentOf(

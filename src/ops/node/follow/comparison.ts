@@ -9,7 +9,8 @@ import type { HashKvResponse } from '../../../protocol/etcd/index.ts'
 import { ETCD_USER, openBolt, type BoltFile, type FollowState } from '../../../protocol/wire/index.ts'
 import { refuse, SkeinError, toHex } from '../../../platform/base/index.ts'
 import { temporaryDirectory } from '../index.ts'
-import { isTransient, leaseTimes } from '../../follow/index.ts'
+import { mayRetry } from '../../../client/index.ts'
+import { leaseTimes } from '../../follow/index.ts'
 
 export type Side = { readonly client: Client; readonly endpoints: readonly string[] }
 
@@ -45,7 +46,7 @@ async function atAnyMember<T>({ endpoints }: Side, call: (endpoint: string) => P
     try {
       return await call(endpoint)
     } catch (error) {
-      if (!isTransient(error)) throw error
+      if (!mayRetry('idempotent', error)) throw error
       lastError = error
     }
   }
