@@ -2,7 +2,7 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import { cancelled, CLOSED, type CallOptions, type Calls } from '../rpc/index.ts'
 
-type ClientSignals = { readonly calls: Pick<Calls, 'signals'>; readonly closed: AbortSignal }
+export type ClientSignals = { readonly calls: Pick<Calls, 'signals'>; readonly closed: AbortSignal }
 
 /** Awaits `promise`, but rejects as soon as the signal aborts or the client closes. */
 export function untilAborted<T>(

@@ -30,6 +30,7 @@ import { cancelled, CLOSED, type Call, type CallOptions, type Calls } from '../r
 import { cancellable, untilAborted } from './cancellation.ts'
 import { errorOfResponse, errorOfRpc, tooOld } from './errors.ts'
 import { createHttpPool, type HttpConnection, type HttpPool } from './http-connection.ts'
+import { Slots } from './slots.ts'
 import type { SignRequest } from './types.ts'
 
 /** Further requests wait, so that a burst of calls cannot exhaust the servers' connections. */
@@ -80,9 +81,7 @@ export type ObjectRequests = {
   readonly calls: Calls
   readonly closed: AbortSignal
   readonly pool: HttpPool
-  /** The calls that wait for one of the `MAX_CONCURRENT_REQUESTS`, oldest first. */
-  readonly waiting: Set<() => void>
-  running: number
+  readonly requestSlots: Slots
   /** The streams that `put` has read from. */
   readonly usedStreams: WeakSet<object>
 }
@@ -90,7 +89,8 @@ export type ObjectRequests = {
 export function createObjectRequests(calls: Calls, tls: TlsOptions | undefined, closed: AbortSignal): ObjectRequests {
   const pool = createHttpPool(calls.world, tls)
   calls.signals.on(closed, () => pool.abortAll(new SkeinError(CLOSED)))
-  return { calls, closed, pool, waiting: new Set(), running: 0, usedStreams: new WeakSet() }
+  const requestSlots = new Slots({ calls, closed }, MAX_CONCURRENT_REQUESTS)
+  return { calls, closed, pool, requestSlots, usedStreams: new WeakSet() }
 }
 
 async function backOff(requests: ObjectRequests, options: CallOptions, pauseMs: number): Promise<void> {
@@ -142,32 +142,16 @@ export async function send<T>(
   options: CallOptions,
   read: ReadResponse<T>,
 ): Promise<T> {
-  const { waiting, calls } = requests
-  if (requests.running < MAX_CONCURRENT_REQUESTS) requests.running++
-  else {
-    let start = (): void => {}
-    const turn = new Promise<void>((resolve) => waiting.add((start = resolve)))
-    await untilAborted(requests, options, turn).catch((error: unknown) => {
-      if (!waiting.delete(start)) passOn(requests)
-      throw error
-    })
-  }
+  const { requestSlots, calls } = requests
+  await requestSlots.acquire(options)
   try {
     const deadlineMs = calls.deadlineOf(options)
     const timeoutMs = deadlineMs - calls.world.clock.monotonicMs()
     const silenceMs = Math.min(MAX_SILENCE_MS, timeoutMs / Math.min(3, calls.connections.length))
     return await sendWithRetries({ requests, request, options, silenceMs, deadlineMs, isCommitting: false }, read)
   } finally {
-    passOn(requests)
+    requestSlots.release()
   }
-}
-
-/** Gives a finished request's place to the next waiting one. */
-function passOn(requests: ObjectRequests): void {
-  const [next] = requests.waiting
-  if (next === undefined) return void requests.running--
-  requests.waiting.delete(next)
-  next()
 }
 
 async function sendWithRetries<T>(transfer: Transfer, read: ReadResponse<T>): Promise<T> {
