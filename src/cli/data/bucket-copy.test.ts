@@ -1,11 +1,11 @@
 /** Tests `skein bucket copy` with files that change and a bucket that rejects them. */
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { refuse, type FailureCode } from '../../platform/base/index.ts'
-import { copyFiles, type Target } from './bucket-copy.ts'
+import { copyFiles, putFile, type Target } from './bucket-copy.ts'
 
 const notLinux = process.platform === 'linux' ? false : 'other systems have no names that are not Unicode'
 
@@ -133,4 +133,10 @@ test('a file that shrinks during its upload is sent again, and a link is left ou
     return undefined
   })
   assert.deepEqual(await copyFiles(folder, target), { files: 1, bytes: 2, leftOut: 1, failed: [] })
+})
+
+test('a file that reports size 0 is read to its end', { skip: process.platform !== 'linux' }, async () => {
+  const file = { path: Buffer.from('/proc/version') }
+  const stored = await putFile(file, { name: 'version', key: 'version' }, bucketFor().target.bucket)
+  assert.equal(stored, readFileSync(file.path).length)
 })

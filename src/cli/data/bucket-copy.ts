@@ -93,15 +93,20 @@ export async function putFile(
 
 class FileShrank extends Error {}
 
-/** The first `size` bytes of a file, which may grow meanwhile. The Blob of `fs.openAsBlob` would fail then. */
+/**
+ * The first `size` bytes of a file, which may grow meanwhile. The Blob of `fs.openAsBlob` would fail then.
+ * A file of size 0 is read to its end, because those in /proc have content.
+ */
 function blobOf(file: FileHandle, size: number, type: string): ObjectBody {
+  const end = size === 0 ? Infinity : size
   const stream = (): ReadableStream<Uint8Array> => {
     let position = 0
     return new ReadableStream({
       async pull(controller) {
-        if (position === size) return controller.close()
-        const buffer = new Uint8Array(Math.min(READ_BYTES, size - position))
+        if (position === end) return controller.close()
+        const buffer = new Uint8Array(Math.min(READ_BYTES, end - position))
         const { bytesRead } = await file.read({ buffer, position })
+        if (bytesRead === 0 && size === 0) return controller.close()
         if (bytesRead === 0) throw new FileShrank('it became shorter while it was copied')
         position += bytesRead
         return controller.enqueue(buffer.subarray(0, bytesRead))

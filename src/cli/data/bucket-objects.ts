@@ -1,6 +1,6 @@
 /** `skein object list`, `get`, `put` and `rm`: basic object operations without an S3 client. */
 import { once } from 'node:events'
-import { createWriteStream } from 'node:fs'
+import { createReadStream, createWriteStream } from 'node:fs'
 import { rename, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
@@ -177,7 +177,7 @@ export async function putObject(client: ObjectClient, from: string, text: string
   if (isFolder && from === STANDARD) usage(`${JSON.stringify(text)} names no object: write BUCKET/KEY`)
   const location = isFolder ? `${bucket}/${key}${basename(from)}` : text
   const destination = { name: location, key: parseObjectPath(location).key }
-  const { path, remove } = from === STANDARD ? await savedInput() : { path: from, remove: () => {} }
+  const { path, remove } = await seekable(from)
   try {
     const stored = await putFile({ path: Buffer.from(path) }, destination, client.bucket(bucket))
     if (typeof stored !== 'number')
@@ -190,12 +190,15 @@ export async function putObject(client: ObjectClient, from: string, text: string
   }
 }
 
-/** Spools stdin to a temporary file, so that its object gets an MD5 as its ETag, like any other file. */
-async function savedInput(): Promise<Temporary> {
+/** Spools stdin or a pipe to a temporary file, so that its object gets an MD5 as its ETag, like any other file. */
+async function seekable(from: string): Promise<Temporary> {
+  const stats = from === STANDARD ? undefined : await stat(from).catch(() => undefined)
+  const isPipe = stats !== undefined && !stats.isFile() && !stats.isDirectory()
+  if (from !== STANDARD && !isPipe) return { path: from, remove: () => {} }
   const { path: directory, remove } = temporaryDirectory('skein-put-')
   const path = join(directory, 'input')
   try {
-    await pipeline(process.stdin, createWriteStream(path, { mode: 0o600 }))
+    await pipeline(isPipe ? createReadStream(from) : process.stdin, createWriteStream(path, { mode: 0o600 }))
   } catch (error) {
     remove()
     throw error

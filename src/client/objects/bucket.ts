@@ -42,13 +42,14 @@ export function openBucket(requests: ObjectRequests, bucket: string): Bucket {
       refuse('invalid-request', `an object key has at most ${MAX_KEY_BYTES} bytes`)
     return { bucket, key }
   }
+  const checkedPut = (key: string, options: PutObjectOptions): ObjectName => {
+    const name = checked(key, options)
+    const unknown = unknownOption('bucket.put', options, Object.keys(PUT_OPTIONS))
+    if (unknown !== undefined) refuse('invalid-request', unknown)
+    return name
+  }
   return {
-    async put(key, body, options = {}) {
-      const name = checked(key, options)
-      const unknown = unknownOption('bucket.put', options, Object.keys(PUT_OPTIONS))
-      if (unknown !== undefined) refuse('invalid-request', unknown)
-      return putObject(requests, name, body, options)
-    },
+    put: async (key, body, options = {}) => putObject(requests, () => checkedPut(key, options), body, options),
     get: async (key, options = {}) => getObject(requests, checked(key, options), options),
     async head(key, options = {}) {
       checked(key, options)
@@ -67,7 +68,7 @@ export function openBucket(requests: ObjectRequests, bucket: string): Bucket {
     signedBy(sign) {
       const signed = (key: string): ObjectName => ({ ...checked(key, {}), sign })
       return {
-        put: async (key, body, options = {}) => putObject(requests, signed(key), body, options),
+        put: async (key, body, options = {}) => putObject(requests, () => signed(key), body, options),
         get: async (key, options = {}) => getObject(requests, signed(key), options),
         delete: async (key) => void (await sendForXml(requests, { ...signed(key), operation: 'DeleteObject' }, {})),
         list: async (parameters) =>

@@ -17,22 +17,3 @@ export function untilAborted<T>(
     void promise.then(resolve, reject).finally(() => subscriptions.forEach((unsubscribe) => unsubscribe()))
   })
 }
-
-/** Iterates over the application's source, but does not wait for a stalled one once the call is cancelled. */
-export async function* cancellable<T>(
-  client: ClientSignals,
-  options: CallOptions,
-  source: AsyncIterable<T> | Iterable<T>,
-): AsyncGenerator<T> {
-  const iterator = Symbol.asyncIterator in source ? source[Symbol.asyncIterator]() : source[Symbol.iterator]()
-  try {
-    for (;;) {
-      const next = await untilAborted(client, options, Promise.resolve(iterator.next()))
-      if (next.done === true) return
-      yield next.value
-    }
-  } finally {
-    // Not awaited, because it waits for a pending `next`.
-    Promise.resolve(iterator.return?.()).catch(() => {})
-  }
-}

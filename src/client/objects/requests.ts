@@ -27,7 +27,7 @@ import type { Address, TlsOptions, World } from '../../platform/world/index.ts'
 import type { Http1ResponseHead } from '../../protocol/http/index.ts'
 import { OBJECT_PATHS, PRESIGN_REQUEST, PRESIGN_RESPONSE } from '../../protocol/wire/index.ts'
 import { cancelled, CLOSED, type Call, type CallOptions, type Calls } from '../rpc/index.ts'
-import { cancellable, untilAborted } from './cancellation.ts'
+import { untilAborted } from './cancellation.ts'
 import { errorOfResponse, errorOfRpc, tooOld } from './errors.ts'
 import { createHttpPool, type HttpConnection, type HttpPool } from './http-connection.ts'
 import { Slots } from './slots.ts'
@@ -82,7 +82,9 @@ export type ObjectRequests = {
   readonly closed: AbortSignal
   readonly pool: HttpPool
   readonly requestSlots: Slots
-  /** The streams that `put` has read from. */
+  /** For the uploads that buffer a stream. These are apart, because that stream may be a download that must resume. */
+  readonly streamSlots: Slots
+  /** The streams that `put` has taken. */
   readonly usedStreams: WeakSet<object>
 }
 
@@ -90,7 +92,8 @@ export function createObjectRequests(calls: Calls, tls: TlsOptions | undefined, 
   const pool = createHttpPool(calls.world, tls)
   calls.signals.on(closed, () => pool.abortAll(new SkeinError(CLOSED)))
   const requestSlots = new Slots({ calls, closed }, MAX_CONCURRENT_REQUESTS)
-  return { calls, closed, pool, requestSlots, usedStreams: new WeakSet() }
+  const streamSlots = new Slots({ calls, closed }, MAX_CONCURRENT_REQUESTS)
+  return { calls, closed, pool, requestSlots, streamSlots, usedStreams: new WeakSet() }
 }
 
 async function backOff(requests: ObjectRequests, options: CallOptions, pauseMs: number): Promise<void> {
@@ -170,7 +173,7 @@ async function sendWithRetries<T>(transfer: Transfer, read: ReadResponse<T>): Pr
         return await attempt(transfer, connections[server]?.address ?? '', read)
       } catch (error) {
         mayHaveCommitted ||= transfer.isCommitting
-        if (!(error instanceof SkeinError)) throw error
+        if (!isOfServer(error)) throw error
         const isSilent = error.code === 'timed-out'
         if (isSilent || error.code === 'unreachable') balancer.failed(server)
         // A repeated CompleteMultipartUpload has no effect, however late it arrives.
@@ -184,11 +187,14 @@ async function sendWithRetries<T>(transfer: Transfer, read: ReadResponse<T>): Pr
     }
   } catch (error) {
     if (mayHaveCommitted) throw unknownOutcome(request, error)
-    if (!(error instanceof SkeinError)) throw error
+    if (!isOfServer(error)) throw error
     // For a write, `timed-out` would mean that the outcome is unknown.
     throw error.code === 'timed-out' ? new SkeinError(failure('unreachable', error.message)) : error
   }
 }
+
+const isOfServer = (error: unknown): error is SkeinError =>
+  error instanceof SkeinError && error.details['party'] !== 'source'
 
 function unknownOutcome({ key }: ObjectName, cause: unknown): SkeinError {
   const message = `the object ${JSON.stringify(key)} may or may not have been stored: ${messageOf(cause)}`
@@ -268,8 +274,7 @@ async function sendBody(
   connection: HttpConnection,
   { sizeBytes, chunks }: ReplayableBody,
 ): Promise<{ readonly isWhole: boolean; readonly md5: string | undefined }> {
-  const { requests, options } = transfer
-  const { clock, hasher } = requests.calls.world
+  const { clock, hasher } = transfer.requests.calls.world
   const md5 = hasher?.('md5')
   const refused = { isWhole: false, md5: undefined }
   if (!(await connection.isWritable())) return refused
@@ -277,7 +282,7 @@ async function sendBody(
   let sentBytes = 0
   // The last chunk commits the object, so it waits until the source has ended at the announced size.
   let lastChunk: Uint8Array | undefined
-  for await (const chunk of cancellable(requests, options, chunks())) {
+  for await (const chunk of chunks()) {
     if (chunk.length === 0) continue
     sentBytes += chunk.length
     if (sentBytes > sizeBytes) break
@@ -288,10 +293,14 @@ async function sendBody(
     transfer.deadlineMs += clock.monotonicMs() - progressMs
     progressMs = clock.monotonicMs()
   }
-  if (sentBytes !== sizeBytes || lastChunk === undefined)
-    throw new SkeinError(failure('invalid-request', `the content no longer has its size of ${sizeBytes} bytes`))
+  if (sentBytes !== sizeBytes || lastChunk === undefined) throw wrongSize(sizeBytes)
   connection.write(lastChunk)
   return { isWhole: true, md5: md5 && toHex(md5.digest()) }
+}
+
+export function wrongSize(sizeBytes: number): SkeinError {
+  const refusal = failure('invalid-request', `the content no longer has its size of ${sizeBytes} bytes`)
+  return new SkeinError({ ...refusal, hint: 'If the Blob reports a wrong size, pass its stream instead.' })
 }
 
 /** Sends a request whose response is an XML document or empty. */

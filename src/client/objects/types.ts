@@ -117,7 +117,8 @@ export type SignedBucket = Pick<Bucket, 'put' | 'get'> & {
  */
 export interface Bucket {
   /**
-   * Stores an object atomically. A stream needs constant memory, and may have up to 78 GiB.
+   * Stores an object atomically. A stream needs constant memory, and may have up to 78 GiB. It must be unread, and
+   * is cancelled if the call fails.
    *
    * ```ts
    * await photos.put('cat.jpg', createReadStream('cat.jpg'), { contentType: 'image/jpeg' })

@@ -3,17 +3,19 @@
  * parts of a multipart upload, each of which stays in memory until a server has it.
  */
 import { asBytes, EMPTY, refuse, toHex, utf8 } from '../../platform/base/index.ts'
+import type { Clock, Timer } from '../../platform/world/index.ts'
 import type { CallOptions } from '../rpc/index.ts'
-import { cancellable } from './cancellation.ts'
 import { elementText } from './errors.ts'
 import { conditionHeaders, storedHeaders, unquotedEtag, versionField } from './headers.ts'
 import {
   sendForXml,
+  wrongSize,
   type ObjectName,
   type ObjectRequest,
   type ObjectRequests,
   type ReplayableBody,
 } from './requests.ts'
+import { chunksOf, hasMethod, openSource, type Source } from './source.ts'
 import type { ObjectBody, PutObjectOptions, PutObjectResult } from './types.ts'
 
 const PART_BYTES = 8_388_608
@@ -23,6 +25,8 @@ const MAX_PUT_BYTES = 5_368_709_120
 /** The size of one write to the socket, so that a slow upload shows progress. */
 const WRITE_BYTES = 262_144
 const ABORT_TIMEOUT_MS = 2_000
+/** A source that is silent for this long loses its slot: it may be waiting for an upload that has none yet. */
+const IDLE_SOURCE_MS = 2_000
 const HIGH_SURROGATE = /[\ud800-\udbff]/
 
 type Upload = {
@@ -35,54 +39,104 @@ type Upload = {
 
 type BlobLike = Extract<ObjectBody, { readonly size: number }>
 
+type Content =
+  | { readonly type: 'bytes'; readonly bytes: Uint8Array }
+  | { readonly type: 'blob'; readonly blob: BlobLike }
+  | { readonly type: 'stream'; readonly source: Source }
+
+/** `checkedName` throws if the call's arguments are invalid. It is called here, so that a stream is cancelled then too. */
 export async function putObject(
   requests: ObjectRequests,
-  name: ObjectName,
+  checkedName: () => ObjectName,
   body: ObjectBody,
   options: PutObjectOptions,
 ): Promise<PutObjectResult> {
-  const blob = isBlob(body) ? body : undefined
-  const stored = storedHeaders(blob?.type ? { ...options, contentType: options.contentType ?? blob.type } : options)
-  const upload: Upload = { requests, name, options, stored, conditions: conditionHeaders(options) }
-  const bytes = bytesOf(body)
-  if (bytes !== undefined) return putWhole(upload, replayable(bytes))
-  if (blob !== undefined && blob.size <= MAX_PUT_BYTES)
-    return putWhole(upload, { sizeBytes: blob.size, chunks: () => inPieces(blob.stream()) })
-
-  if (blob === undefined) claimStream(requests, body)
-  const parts = partsOf(cancellable(requests, options, iterableOf(blob?.stream() ?? body)))
+  const content = contentOf(requests, body)
   try {
-    const first = (await parts.next()).value as Part
-    return await (first.isLast ? putWhole(upload, replayable(first.bytes)) : putInParts(upload, first, parts))
+    const name = checkedName()
+    const blobType = content.type === 'blob' ? content.blob.type : ''
+    const stored = storedHeaders(blobType ? { ...options, contentType: options.contentType ?? blobType } : options)
+    const upload: Upload = { requests, name, options, stored, conditions: conditionHeaders(options) }
+    if (content.type === 'bytes') return await putWhole(upload, replayable(content.bytes))
+    return await (content.type === 'blob' ? putBlob(upload, content.blob) : putStream(upload, () => content.source))
   } finally {
-    await parts.return(undefined)
+    if (content.type === 'stream') content.source.close()
   }
 }
 
-const hasMethod = (value: unknown, name: PropertyKey): boolean =>
-  typeof value === 'object' && value !== null && typeof Reflect.get(value, name) === 'function'
+function contentOf(requests: ObjectRequests, body: ObjectBody): Content {
+  if (isDetached(body)) refuse('invalid-request', 'the body has lost its bytes, because its buffer was transferred')
+  const bytes = bytesOf(body)
+  if (bytes !== undefined) return { type: 'bytes', bytes }
+  return isBlob(body) ? { type: 'blob', blob: body } : { type: 'stream', source: openSource(requests, body) }
+}
 
 const isBlob = (body: ObjectBody): body is BlobLike =>
-  hasMethod(body, 'stream') && Number.isSafeInteger((body as BlobLike).size)
+  hasMethod(body, 'stream') && typeof (body as BlobLike).size === 'number'
+
+/** A detached buffer looks empty, but allows no new view. */
+function isDetached(body: unknown): boolean {
+  if (!ArrayBuffer.isView(body)) return false
+  try {
+    return new Uint8Array(body.buffer).length < body.byteLength
+  } catch {
+    return true
+  }
+}
+
+function putBlob(upload: Upload, blob: BlobLike): Promise<PutObjectResult> {
+  const { requests, options } = upload
+  const { size } = blob
+  const open = (): Source => openSource(requests, blob.stream())
+  // The Blob of a file reports 0 if that is missing, in /proc, or a multiple of 4 GiB, and Infinity for a pipe.
+  if (!Number.isSafeInteger(size) || size <= 0) return putStream(upload, open)
+  if (size > MAX_PUT_BYTES) return putStream(upload, open, size)
+  return putWhole(upload, { sizeBytes: size, chunks: () => inPieces(chunksOf(requests, options, open())) })
+}
+
+/** Reads nothing until it is this upload's turn, so that the uploads that wait need no memory. */
+async function putStream(upload: Upload, open: () => Source, sizeBytes?: number): Promise<PutObjectResult> {
+  const { requests, options } = upload
+  const { streamSlots, requestSlots, calls } = requests
+  await streamSlots.acquire(options)
+  let hasSlot = true
+  const releaseSlot = (): void => {
+    if (hasSlot) streamSlots.release()
+    hasSlot = false
+  }
+  let parts: AsyncGenerator<Part, undefined> | undefined
+  try {
+    // Other kinds of request may be ahead too.
+    await requestSlots.acquire(options)
+    requestSlots.release()
+    const source = withIdleTimer(calls.world.clock, open(), releaseSlot)
+    parts = partsOf(chunksOf(requests, options, source), sizeBytes)
+    const first = (await parts.next()).value as Part
+    return await (first.isLast ? putWhole(upload, replayable(first.bytes)) : putInParts(upload, first, parts))
+  } finally {
+    releaseSlot()
+    await parts?.return(undefined)
+  }
+}
+
+function withIdleTimer(clock: Clock, source: Source, onIdle: () => void): Source {
+  let timer: Timer | undefined
+  return {
+    read() {
+      timer = clock.setTimer(IDLE_SOURCE_MS, onIdle)
+      return source.read().finally(() => timer?.cancel())
+    },
+    close() {
+      timer?.cancel()
+      source.close()
+    },
+  }
+}
 
 function bytesOf(value: unknown): Uint8Array | undefined {
   if (typeof value === 'string') return utf8(value)
   const isBuffer = Object.prototype.toString.call(value) === '[object ArrayBuffer]'
   return isBuffer ? new Uint8Array(value as ArrayBuffer) : asBytes(value)
-}
-
-/** A stream that was read before yields only its rest, which a repeated `put` would store as the whole object. */
-function claimStream({ usedStreams }: ObjectRequests, body: unknown): void {
-  if (!['getReader', 'next', 'pipe'].some((method) => hasMethod(body, method))) return
-  const stream = body as { readonly readableEnded?: boolean }
-  if (usedStreams.has(stream) || stream.readableEnded === true)
-    refuse('invalid-request', 'the body is a stream that has already been read', 'Open the stream again.')
-  usedStreams.add(stream)
-}
-
-function iterableOf(stream: unknown): AsyncIterable<unknown> {
-  if (hasMethod(stream, Symbol.asyncIterator)) return stream as AsyncIterable<unknown>
-  return refuse('invalid-request', 'the body must be a string, a Uint8Array, an ArrayBuffer, a Blob or a stream')
 }
 
 const chunkOf = (chunk: unknown): Uint8Array =>
@@ -109,8 +163,9 @@ function* piecesOf(bytes: Uint8Array): Generator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += WRITE_BYTES) yield bytes.subarray(at, at + WRITE_BYTES)
 }
 
-async function* inPieces(stream: unknown): AsyncGenerator<Uint8Array> {
-  for await (const chunk of encoded(iterableOf(stream))) yield* piecesOf(chunk)
+/** The pieces are copies, because a source may reuse its buffer while the socket still has them. */
+async function* inPieces(chunks: AsyncIterable<unknown>): AsyncGenerator<Uint8Array> {
+  for await (const chunk of encoded(chunks)) for (const piece of piecesOf(chunk)) yield new Uint8Array(piece)
 }
 
 const replayable = (bytes: Uint8Array): ReplayableBody => ({ sizeBytes: bytes.length, chunks: () => piecesOf(bytes) })
@@ -118,10 +173,12 @@ const replayable = (bytes: Uint8Array): ReplayableBody => ({ sizeBytes: bytes.le
 type Part = { readonly bytes: Uint8Array; readonly isLast: boolean }
 
 /** Splits a stream into parts; there is at least one. They are copies, because a source may reuse its buffer. */
-async function* partsOf(chunks: AsyncIterable<unknown>): AsyncGenerator<Part, undefined> {
+async function* partsOf(chunks: AsyncIterable<unknown>, sizeBytes?: number): AsyncGenerator<Part, undefined> {
   let buffer = EMPTY
   let usedBytes = 0
+  let readBytes = 0
   for await (const chunk of encoded(chunks)) {
+    readBytes += chunk.length
     for (let rest = chunk; rest.length > 0;) {
       if (usedBytes === PART_BYTES) {
         yield { bytes: buffer, isLast: false }
@@ -140,6 +197,7 @@ async function* partsOf(chunks: AsyncIterable<unknown>): AsyncGenerator<Part, un
       rest = rest.subarray(taken.length)
     }
   }
+  if (sizeBytes !== undefined && readBytes !== sizeBytes) throw wrongSize(sizeBytes)
   yield { bytes: buffer.subarray(0, usedBytes), isLast: true }
 }
 
