@@ -6,7 +6,7 @@ import { EXIT, refuse, usage } from '../exit.ts'
 import { listLocks } from './lock-list.ts'
 import { commandName } from '../command-name.ts'
 import { duration, flag, secondsOf, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
-import { onStdoutClosed, type Output } from '../output.ts'
+import { onStdoutClosed, toJson, type Output } from '../output.ts'
 import { listenForStop, runGuarded, type StopSignals } from '../../ops/node/index.ts'
 
 const HOLD_OPTIONS: OptionSpecs = {
@@ -50,7 +50,7 @@ export async function lock(client: Client, parsed: Parsed, output: Output): Prom
     output,
     (options) => client.lock(name, options),
     async (held, signals) => {
-      if (command.length > 0) return runHolding(held, command, signals, ttlOf(parsed))
+      if (command.length > 0) return runHolding(held, command, signals, ttlOf(parsed), output)
       printHeld(held, output)
       return untilStoppedOrLost(held, signals)
     },
@@ -163,6 +163,7 @@ async function runHolding(
   command: readonly string[],
   signals: StopSignals,
   ttlSeconds: number,
+  output: Output,
 ): Promise<number> {
   const [program = '', ...words] = command
   const token = String(held.token)
@@ -170,19 +171,29 @@ async function runHolding(
   // Also set the environment variables of `etcdctl lock`, so that scripts written for it keep working.
   const etcdVariables = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: token }
   const env = { ...process.env, ...skeinVariables, ...etcdVariables }
-  const stopped = new AbortController()
-  void signals.requested.then((signal) => stopped.abort(signal))
+  const report = (message: string): void =>
+    output.progress(output.json ? toJson({ notice: message }) : `skein: ${message}`)
+  // At once, because the program may be slow to exit, or impossible to end.
+  const onLost = (): void => report(`the lock is lost: ending ${program}`)
+  held.signal.addEventListener('abort', onLost)
   // If this process dies, its lease has two thirds of the TTL left. The program must have ended by then.
   const graceMs = Math.min(MAX_GRACE_MS, (ttlSeconds * 1_000) / 3)
-  const guard = { lost: held.signal, stopped: stopped.signal, graceMs, remainingMs: held.remainingMs }
-  const { code, signal } = await runGuarded(program, words, { stdio: 'inherit', env }, guard).catch(
-    (error: NodeJS.ErrnoException) =>
+  const guard = {
+    lost: held.signal,
+    stopRequested: signals.requested,
+    graceMs,
+    remainingMs: held.remainingMs,
+    onSurvivor: report,
+  }
+  const { code, signal } = await runGuarded(program, words, { stdio: 'inherit', env }, guard)
+    .catch((error: NodeJS.ErrnoException) =>
       refuse(
         'not-found',
         `${program} cannot be run: ${SPAWN_ERROR_TEXTS[error.code ?? ''] ?? error.message}`,
         'Check the command after --.',
       ),
-  )
+    )
+    .finally(() => held.signal.removeEventListener('abort', onLost))
   if (held.signal.reason instanceof SkeinError) throw held.signal.reason
   return code ?? (signal === null ? EXIT.refused : SIGNAL_EXIT + constants.signals[signal])
 }

@@ -1,12 +1,12 @@
 /** Tests that the processes of `skein lock -- PROGRAM` do not outlive the lock. */
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { after, before, describe, test } from 'node:test'
 import { startCluster, type TestCluster } from '../../../test/support/cluster.testkit.ts'
 import { Skein, type Client } from '../../index.ts'
-import { MAIN, startSkein, untilTrue, type Running } from '../cli.testkit.ts'
+import { MAIN, skein, startSkein, untilTrue, type Running } from '../cli.testkit.ts'
 
 function isRunning(pid: number): boolean {
   try {
@@ -108,6 +108,68 @@ describe('the program of skein lock', { skip: !existsSync('/proc/self') }, () =>
     process.kill(-holder.pid, 'SIGINT')
     await holder.ended()
     assert.match(holder.stdout(), /cleaned/)
+  })
+
+  /** Prints the signals that it gets, and exits with 5 at the next line of input. */
+  const LOGS_SIGNALS = `for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => console.log(signal))
+    process.stdin.on('data', () => setTimeout(() => process.exit(5), 100))
+    console.log('runs')`
+  const startLogging = async (name: string): Promise<Running> => {
+    const holder = startSkein([...lockWords(name), process.execPath, '-e', LOGS_SIGNALS], { detached: true })
+    await holder.line(/^runs/)
+    return holder
+  }
+
+  for (const signal of ['SIGINT', 'SIGHUP', 'SIGTERM'] as const)
+    test(`gets a ${signal} to the process group once, and keeps the lock`, async () => {
+      const holder = await startLogging('group')
+      process.kill(-holder.pid, signal)
+      await holder.line(/^SIG/)
+      assert.equal(await client.tryLock('group'), undefined)
+      holder.child.stdin?.write('exit\n')
+      assert.deepEqual([(await holder.ended()).code, holder.stdout()], [5, `runs\n${signal}\n`])
+    })
+
+  test('gets SIGTERM for a signal to skein lock alone, also after it has survived Ctrl-C', async () => {
+    const [alone, survivor] = await Promise.all([startLogging('alone'), startLogging('survivor')])
+    alone.child.kill('SIGINT')
+    process.kill(-survivor.pid, 'SIGINT')
+    await survivor.line(/^SIGINT/)
+    survivor.child.kill('SIGTERM')
+    for (const holder of [alone, survivor]) {
+      await holder.line(/^SIGTERM/)
+      holder.child.stdin?.write('exit\n')
+      assert.equal((await holder.ended()).code, 5)
+    }
+  })
+
+  test('survives a hangup under nohup, with its environment', async () => {
+    const options = { detached: true, env: { _: '/usr/bin/nohup', 'app.mode': 'night' } }
+    const holder = startSkein([...lockWords('nohup'), 'sh', '-c', 'echo runs; read line; exit 5'], options)
+    await holder.line(/^runs/)
+    process.kill(-holder.pid, 'SIGHUP')
+    holder.child.stdin?.write('exit\n')
+    assert.equal((await holder.ended()).code, 5)
+    assert.equal((await skein([...lockWords('nohup'), 'printenv', 'app.mode'], options)).stdout, 'night\n')
+    assert.match((await skein([...lockWords('nohup'), 'no-such-program'], options)).stderr, /there is no such program/)
+  })
+
+  const withoutKill = ['--bounding-set', '-kill', '--inh-caps', '-kill']
+  const asNobody = ['setpriv', '--reuid', '65534', '--regid', '65534', '--clear-groups']
+  const mayChangeUser = spawnSync('setpriv', [...withoutKill, ...asNobody, 'true']).status === 0
+  const skip = mayChangeUser || process.env['CI'] === 'true' ? false : 'it takes root and the program setpriv'
+  test('is named at once if the lock is lost and it belongs to another user', { skip }, async (t) => {
+    const program = [...asNobody, 'sh', '-c', 'echo pid $$ >&2; read line']
+    const holder = spawn('setpriv', [...withoutKill, process.execPath, MAIN, ...lockWords('sudo'), ...program])
+    t.after(() => holder.stdin.end())
+    let printed = ''
+    holder.stderr.on('data', (data: Buffer) => (printed += data.toString()))
+    await untilTrue('the program runs', () => /pid \d+\n/.test(printed))
+    await client.revokeLease((await client.range({ prefix: 'sudo/' })).kvs[0]?.lease ?? 0n)
+    await untilTrue('the program is named', () => printed.includes('another user'))
+    assert.match(printed, /^pid (\d+)\nskein: the lock is lost.*\nskein: process \1 cannot be ended/)
+    holder.stdin.end()
+    assert.deepEqual(await once(holder, 'close'), [1, null])
   })
 
   test('can prompt on the terminal, and ends with Ctrl-C', async () => {

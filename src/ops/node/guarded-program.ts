@@ -4,7 +4,9 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { inheritingNohup } from './nohup.ts'
 import { findProcess, systemMs, terminateTree, type WatchdogReport } from './process-tree.ts'
+import { openStopRelay } from './stop-relay.ts'
 
 type Guard = {
   /** Aborts when the lock no longer protects the program. */
@@ -13,15 +15,17 @@ type Guard = {
   readonly remainingMs?: (() => number) | undefined
   /** The time from SIGTERM to SIGKILL if the lock is lost or this process dies. */
   readonly graceMs: number
-  /** Aborts to stop the program while the lock is still held, so it may take its time. The reason names the signal. */
-  readonly stopped?: AbortSignal
+  /** Resolves to stop the program while the lock is still held, so it may take its time. The reason names the signal. */
+  readonly stopRequested?: Promise<string>
+  /** Called with a sentence about each process that cannot be ended. */
+  readonly onSurvivor: (message: string) => void
 }
 
 type Exit = { readonly code: number | null; readonly signal: NodeJS.Signals | null }
 
 /** How long the rest of a tree may outlive a stopped program. */
 const ORPHAN_GRACE_MS = 10_000
-/** Ctrl-C has reached the descendants too, and SIGTERM would cut short their clean-up. */
+/** Ctrl-C has reached the descendants too, and SIGTERM at the program's exit would cut short their clean-up. */
 const CTRL_C_GRACE_MS = 5_000
 const REPORT_EVERY_MS = 200
 
@@ -45,20 +49,24 @@ export async function runGuarded(
   await once(watchdog, 'spawn')
   watchdog.stdin.on('error', () => undefined)
   let reporting: NodeJS.Timeout | undefined
+  let root: WatchdogReport['root']
+  const relay = guard.stopRequested && openStopRelay(guard.stopRequested, () => isInOwnGroup(root))
   try {
     // The marker alone must do if this process dies or is paused right after the spawn.
     reportTo(watchdog.stdin, undefined, guard)
-    const child = spawn(program, args, { ...options, env: { ...options.env, [marker]: '1' } })
-    const root = child.pid === undefined ? undefined : findProcess(child.pid)
+    const [file, ...words] = inheritingNohup(program, args)
+    const child = spawn(file, words, { ...options, env: { ...options.env, [marker]: '1' } })
+    root = child.pid === undefined ? undefined : findProcess(child.pid)
     const report = (): void => reportTo(watchdog.stdin, root, guard)
     report()
     reporting = setInterval(report, REPORT_EVERY_MS)
     const exited = once(child, 'exit').then(([code, signal]): Exit => ({ code, signal }))
     const lost = abortOf(guard.lost).then(report)
-    await Promise.race([exited, lost, abortOf(guard.stopped)])
+    await Promise.race([exited, lost, abortOf(relay?.missed)])
     // Ctrl-C reaches the program too, whose exit may be reported first.
     await nextTurn()
-    const isInterrupted = guard.lost.aborted || guard.stopped?.aborted === true || child.signalCode !== null
+    const isStopped = (await relay?.wasRequested()) === true
+    const isInterrupted = guard.lost.aborted || isStopped || child.signalCode !== null
     if (!isInterrupted) return await exited
 
     let deadlineMs = Number.POSITIVE_INFINITY
@@ -68,19 +76,27 @@ export async function runGuarded(
     void exited.then(() => killWithin(ORPHAN_GRACE_MS))
     // Where processes cannot be listed, at least the program ends.
     if (root === undefined) child.kill('SIGTERM')
-    const sparedUntilMs = guard.stopped?.reason === 'SIGINT' ? performance.now() + CTRL_C_GRACE_MS : 0
+    const sparedUntilMs = isStopped ? performance.now() + CTRL_C_GRACE_MS : 0
     await terminateTree(
       { marker, root },
       {
         isOverdue: () => performance.now() >= deadlineMs,
-        sparesDescendants: () => !guard.lost.aborted && performance.now() < sparedUntilMs,
+        isSpared: () => !guard.lost.aborted && relay?.missed.aborted === false && performance.now() < sparedUntilMs,
+        onSurvivor: guard.onSurvivor,
       },
     )
     return await exited
   } finally {
     clearInterval(reporting)
+    relay?.close()
     watchdog.kill('SIGKILL')
   }
+}
+
+/** Whether a signal to this process's group reaches the program. `timeout`, for one, makes a group of its own. */
+function isInOwnGroup(root: WatchdogReport['root']): boolean {
+  const current = root && findProcess(root.pid)
+  return current === undefined || current.group === findProcess(process.pid)?.group
 }
 
 function reportTo(watchdog: NodeJS.WritableStream, root: WatchdogReport['root'], { lost, remainingMs }: Guard): void {

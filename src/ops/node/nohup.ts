@@ -3,8 +3,9 @@
  * signals back to their default action when it starts. So this looks for other traces of nohup, and for a shell that
  * ignores SIGHUP.
  */
-import { readFileSync } from 'node:fs'
-import { basename } from 'node:path'
+import { accessSync, constants, readFileSync, statSync } from 'node:fs'
+import { basename, delimiter, join } from 'node:path'
+import { isatty } from 'node:tty'
 
 const ACCESS_MODE = 0b11
 const WRITE_ONLY = 0b01
@@ -41,4 +42,28 @@ export const OUTLIVES_TERMINAL: boolean = isNamed || hasUnreadableInput() || par
 /** Environment variables that pass the nohup state on to a child process. */
 export function hangupEnvironment(): Readonly<Record<string, string>> {
   return OUTLIVES_TERMINAL ? { _: 'nohup' } : {}
+}
+
+/**
+ * Returns the command line that starts a program with SIGHUP ignored, if this process runs under nohup: Node.js resets
+ * the signals of its children too. A program that cannot be run is left alone, so that `spawn` reports why.
+ */
+export function inheritingNohup(program: string, args: readonly string[]): readonly [string, ...string[]] {
+  if (!OUTLIVES_TERMINAL || !isExecutable(program)) return [program, ...args]
+  // nohup would redirect a terminal, and a shell drops variables whose names are not identifiers.
+  if (![0, 1, 2].some(isatty) && isExecutable('nohup')) return ['nohup', program, ...args]
+  return ['/bin/sh', '-c', 'trap "" HUP; exec "$0" "$@"', program, ...args]
+}
+
+function isExecutable(program: string): boolean {
+  const directories = (process.env['PATH'] ?? '/usr/bin:/bin').split(delimiter)
+  const paths = program.includes('/') ? [program] : directories.map((directory) => join(directory, program))
+  return paths.some((path) => {
+    try {
+      accessSync(path, constants.X_OK)
+      return statSync(path).isFile()
+    } catch {
+      return false
+    }
+  })
 }

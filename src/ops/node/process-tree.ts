@@ -32,6 +32,8 @@ export type WatchdogReport = Pick<ProcessTree, 'root'> & { readonly expiresMs?: 
 export const systemMs = (): number => Number(process.hrtime.bigint() / 1_000_000n)
 
 const POLL_MS = 50
+/** A process that outlives SIGKILL for this long is stuck in the kernel, as on a dead NFS mount. */
+const STUCK_MS = 2_000
 const HAS_PROC = process.platform === 'linux'
 
 /** Returns a running process. A zombie does not count: a container may have no init that reaps it. */
@@ -87,28 +89,37 @@ function membersOf(marker: string, known: readonly Process[]): readonly Process[
 type Escalation = {
   /** Whether it is time for SIGKILL. */
   readonly isOverdue: () => boolean
-  /** While this is true, only the root gets SIGTERM. */
-  readonly sparesDescendants?: () => boolean
+  /** While this is true, nothing gets SIGTERM. */
+  readonly isSpared?: () => boolean
+  /** Called once for each process that cannot be ended, with a sentence about it. */
+  readonly onSurvivor: (message: string) => void
 }
 
 /** Sends the tree SIGTERM, and later SIGKILL. Resolves when none of its processes is left. */
 export async function terminateTree(
   { marker, root }: ProcessTree,
-  { isOverdue, sparesDescendants }: Escalation,
+  { isOverdue, isSpared, onSurvivor }: Escalation,
 ): Promise<void> {
   let members = membersOf(marker, root === undefined ? [] : [root])
-  const isRoot = ({ pid }: Process): boolean => pid === root?.pid
+  const reported = new Set<number>()
+  const report = (pid: number, why: string): void => {
+    if (!reported.has(pid)) onSurvivor(`process ${pid} cannot be ended, and still runs: ${why}`)
+    reported.add(pid)
+  }
   // Parents come first, or a shell would start its next command.
-  if (!isOverdue()) signalAll(members.filter(isRoot), 'SIGTERM')
+  const signalAll = (signal: NodeJS.Signals): void => {
+    for (const { pid } of members) if (!isSignalAllowed(pid, signal)) report(pid, 'it belongs to another user')
+  }
   let isTermSent = false
+  let killedMs: number | undefined
   for (let emptyScans = 0; emptyScans < 2;) {
-    if (isOverdue()) signalAll(members, 'SIGKILL')
-    else if (!isTermSent && sparesDescendants?.() !== true) {
+    if (isOverdue()) {
+      signalAll('SIGKILL')
+      killedMs ??= systemMs()
+      if (systemMs() - killedMs > STUCK_MS) for (const { pid } of members) report(pid, 'SIGKILL has had no effect')
+    } else if (!isTermSent && isSpared?.() !== true) {
       // Only once: later processes belong to a clean-up, and may finish.
-      signalAll(
-        members.filter((member) => !isRoot(member)),
-        'SIGTERM',
-      )
+      signalAll('SIGTERM')
       isTermSent = true
     }
     if (members.length > 0) await sleep(POLL_MS)
@@ -118,12 +129,11 @@ export async function terminateTree(
   }
 }
 
-function signalAll(members: readonly Process[], signal: NodeJS.Signals): void {
-  for (const { pid } of members) {
-    try {
-      process.kill(pid, signal)
-    } catch {
-      // It has exited, or belongs to another user and can only be waited for.
-    }
+/** Sends a signal. A process that has exited meanwhile needs none. */
+function isSignalAllowed(pid: number, signal: NodeJS.Signals): boolean {
+  try {
+    return process.kill(pid, signal)
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== 'EPERM'
   }
 }

@@ -9,6 +9,8 @@ const CHECK_MS = 100
 
 // A service manager signals all processes of a unit, and may kill the parent later.
 process.on('SIGTERM', () => undefined)
+// The reader of standard error may have died with the parent.
+process.stderr.on('error', () => undefined)
 
 const [marker = '', graceMs] = process.argv.slice(2)
 const { root } = await new Promise<WatchdogReport>((resolve) => {
@@ -25,4 +27,10 @@ const { root } = await new Promise<WatchdogReport>((resolve) => {
   }, CHECK_MS).unref()
 })
 const deadlineMs = systemMs() + Number(graceMs)
-await terminateTree({ marker, root }, { isOverdue: () => systemMs() >= deadlineMs })
+await terminateTree(
+  { marker, root },
+  {
+    isOverdue: () => systemMs() >= deadlineMs,
+    onSurvivor: (message) => void process.stderr.write(`skein: ${message}\n`),
+  },
+)

@@ -29,7 +29,7 @@ export async function runCommand(
       program,
       [],
       { stdio: ['ignore', 2, 2], env, detached: true },
-      { lost: lost.signal, graceMs: 0 },
+      { lost: lost.signal, graceMs: 0, onSurvivor: (message) => void process.stderr.write(`skein: ${message}\n`) },
     )
     if (code !== 0) throw new Error(`${program} ${code === null ? `was ended by ${signal}` : `exited with ${code}`}`)
   } finally {
