@@ -106,7 +106,10 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
         await exit
       }
       const said = await play('from-bullmq', cluster.endpoints, { REDIS_URL: url })
-      assert.match(said, /^\d+ jobs moved\nrecreate this job scheduler with schedules\.set\(\): report, 0 6 \* \* \*\n/)
+      assert.match(
+        said,
+        /^\d+ jobs moved\nrecreate this job scheduler with queue\.schedules\.set\("report", \{"cron":"0 6 \* \* \*"/,
+      )
       await until(() => done.size === JOBS)
       const [next, ...others] = await mails.delayed()
       assert.ok(next !== undefined && others.length === 0, 'the mail of the next hour waits')

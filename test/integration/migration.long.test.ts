@@ -223,7 +223,7 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
       assert.deepEqual([ran.code, named(ran)], [1, [...left, ...Object.keys(lossy)].toSorted()])
       assert.match(
         ran.stdout,
-        /^2 jobs .*\nrecreate this job scheduler with schedules\.set\(\): report, 0 6 1 1 \*, tz Europe\/Berlin\n$/,
+        /^2 jobs .*\nrecreate this job scheduler with queue\.schedules\.set\("report", .*Europe\/Berlin.*\n$/,
       )
       assert.match(ran.stderr, /1 failed jobs stay in Redis/)
     }
@@ -232,6 +232,34 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
     assert.match(ran.stderr, /job "strategy" loses .*custom backoff/)
     for (const id of left) assert.ok(await old.getJob(id), id)
     assert.deepEqual(await drained('odd'), ['of Skein', 'fine', 'strategy', 'both'])
+  })
+
+  test('the advised schedules tick when the job schedulers did, and push the same jobs', async (t) => {
+    const old = bullmq(t, 'advised')
+    const repeats = {
+      local: { pattern: '0 9 1 * *' },
+      monthStep: { pattern: '0 9 */30 * 1', tz: 'America/New_York' },
+      weekStep: { pattern: '0 0 9 29 * */6', tz: 'Asia/Tokyo' },
+      oneField: { pattern: '0 9 */30 * *', tz: 'UTC' },
+    }
+    const template = { name: 'report', data: { to: 'ann' }, opts: { attempts: 3, backoff: 500 } }
+    for (const [id, repeat] of Object.entries(repeats)) await old.upsertJobScheduler(id, repeat, template)
+    const { stdout } = await run(url, 'import', 'bullmq', 'advised')
+    assert.equal(stdout.match(/it has no tz/g)?.length, 1)
+    const { schedules } = client.queue('advised', codecs.json())
+    for (const [, words] of stdout.matchAll(/queue\.schedules\.set\((.*)\)$/gm)) {
+      const call = JSON.parse(`[${words}]`) as Parameters<typeof schedules.set>
+      assert.deepEqual(call[3], { attempts: 3, backoffMs: 500, backoffFactor: 1 })
+      await schedules.set(...call)
+    }
+    for (const id of Object.keys(repeats)) {
+      const [schedule, scheduler] = await Promise.all([schedules.get(id), old.getJobScheduler(id)])
+      assert.deepEqual(
+        [schedule?.nextMs, schedule?.value],
+        [scheduler?.next, { name: 'report', data: template.data }],
+        id,
+      )
+    }
   })
 
   test('a queue of BullMQ 5 is paused as version 5 does it, and its paused list is moved', async (t) => {

@@ -2,7 +2,15 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freeQuotaBytes, type Client } from '../../client/index.ts'
 import type { MigrationClock, RedisConnection, Reporter } from '../../ops/migration/index.ts'
-import { exportPostgresql, importBullmq, importRedis, REDIS_ENCODINGS, RemoteError } from '../../ops/migration/index.ts'
+import {
+  adviseSchedule,
+  adviseUpsert,
+  exportPostgresql,
+  importBullmq,
+  importRedis,
+  REDIS_ENCODINGS,
+  RemoteError,
+} from '../../ops/migration/index.ts'
 import { variable } from '../../platform/world/node/index.ts'
 import { spaceName, withClient, withSpace } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
@@ -40,12 +48,12 @@ export async function runImportBullmq(parsed: Parsed, output: Output): Promise<n
       output.object({ dryRun, moved, problems: reporter.problems, schedulers: listed })
     } else {
       output.print(`${moved} jobs ${dryRun ? 'would be moved' : 'moved'}`)
-      for (const { key, fields } of schedulers)
-        output.print(
-          inOneLine(
-            `recreate this job scheduler with ${toBackend ? 'upsertJobScheduler' : 'schedules.set'}(): ${describeScheduler(key, fields)}`,
-          ),
-        )
+      const { timeZone } = Intl.DateTimeFormat().resolvedOptions()
+      for (const scheduler of schedulers) {
+        const { call, differences } = toBackend ? adviseUpsert(scheduler) : adviseSchedule(scheduler, timeZone)
+        output.print(inOneLine(`recreate this job scheduler with queue.${call}`))
+        for (const difference of differences) output.print(`  ${inOneLine(difference)}`)
+      }
     }
     if (schedulers.length > 0 && !dryRun)
       reporter.notice(
@@ -55,19 +63,6 @@ export async function runImportBullmq(parsed: Parsed, output: Output): Promise<n
       reporter.notice('the BullMQ queue stays paused: queue.resume() lets its workers run what is left')
     return exitCode(reporter)
   })
-}
-
-/**
- * Describes a BullMQ job scheduler. Legacy repeatable jobs have no Redis hash, so their key (with the schedule) is
- * shown.
- */
-function describeScheduler(key: string, fields: ReadonlyMap<string, string>): string {
-  const [name = key, pattern, every] = ['name', 'pattern', 'every'].map((field) => fields.get(field))
-  const schedule = pattern ?? (every === undefined ? [] : `every ${every} ms`)
-  const optionalFields = ['tz', 'startDate', 'endDate', 'limit', 'data'].flatMap((field) =>
-    fields.has(field) ? `${field} ${fields.get(field)}` : [],
-  )
-  return [name, schedule, optionalFields].flat().join(', ')
 }
 
 export async function runImportRedis(parsed: Parsed, output: Output): Promise<number> {

@@ -23,7 +23,7 @@ export type Translation =
     }
 
 /** The fields of a BullMQ job's `opts` that affect how it runs. */
-type JobOpts = {
+export type JobOpts = {
   readonly jobId?: string | number
   readonly priority?: number
   readonly attempts?: number
@@ -147,7 +147,7 @@ function chosenIdOf(
   return isCustom ? job.id : deduplicationId
 }
 
-function retryOptions({ attempts = 1, backoff }: JobOpts, attemptsMade: number, losses: string[]): PushOptions {
+export function retryOptions({ attempts = 1, backoff }: JobOpts, attemptsMade: number, losses: string[]): PushOptions {
   // Give the job at least one attempt: a pending job may have used them all, for example before a manual retry.
   const attemptsLeft = Math.max(1, Math.ceil(attempts) - attemptsMade)
   const { type = 'fixed', delay = 0, jitter = 0 } = typeof backoff === 'number' ? { delay: backoff } : (backoff ?? {})
