@@ -234,6 +234,38 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
     assert.deepEqual(await drained('odd'), ['of Skein', 'fine', 'strategy', 'both'])
   })
 
+  test('a job stays in Redis with the one that keepLastIfActive has kept behind it', async (t) => {
+    const old = bullmq(t, 'kept')
+    const options = { attempts: 2, backoff: DAY_MS, deduplication: { id: 'page', keepLastIfActive: true } }
+    await old.add('first', {}, options)
+    const worker = new Worker('kept', null, { connection: connection() })
+    t.after(() => worker.close())
+    const active = await worker.getNextJob('token')
+    await old.add('second', {}, options)
+    await active?.moveToFailed(new Error('once'), 'token')
+    for (const more of [['--dry-run'], ['--lossy'], ['--backend']]) {
+      const ran = await run(url, 'import', 'bullmq', 'kept', ...more)
+      assert.deepEqual([ran.code, named(ran)], [1, ['1']])
+      assert.match(ran.stderr, /keepLastIfActive/)
+    }
+    assert.deepEqual([await old.getDelayedCount(), await redis.hget('bull:kept:dn:page', 'name')], [1, 'second'])
+  })
+
+  test('a server that may be a node of a Redis Cluster makes the import incomplete', async (t) => {
+    const real = await connectRedis(url)
+    t.after(() => real.close())
+    const proxy: RedisConnection = {
+      address: 'proxy',
+      call: (command, ...args) => real.call(['HELLO', 'INFO'].includes(command) ? 'UNKNOWN' : command, ...args),
+    }
+    for (const singleNode of [false, true]) {
+      const reporter = recorder()
+      const keys = { prefix: 'proxied:', targetPrefix: 'proxied/', encoding: 'text', keepExisting: false } as const
+      await importRedis({ client, redis: proxy, clock: CLOCK, reporter, ...keys, dryRun: false, singleNode })
+      assert.equal(reporter.lines.length, singleNode ? 0 : 1)
+    }
+  })
+
   test('the advised schedules tick when the job schedulers did, and push the same jobs', async (t) => {
     const old = bullmq(t, 'advised')
     const repeats = {

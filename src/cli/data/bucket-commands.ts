@@ -190,12 +190,15 @@ export const OBJECT_COMMAND: Command = noun({
     {
       name: 'copy',
       summary: 'upload a folder with everything below it',
-      usage: 'FOLDER BUCKET/PREFIX',
+      usage: 'FOLDER BUCKET/PREFIX [--skip-special]',
+      options: { 'skip-special': flag('exit with 0 although symbolic links and special files are not copied') },
       details: [
         'Sets each object’s content type from its file extension. If a file fails, it reports it, copies the others, and exits with 1.',
       ],
       run: connected(async (context, directory, place) =>
-        transferIn(context, place, (_, objects) => copyTo(objects, { directory, place }, context.output)),
+        transferIn(context, place, (_, objects) =>
+          copyTo(objects, { directory, place, skipsSpecial: context.parsed.flag('skip-special') }, context.output),
+        ),
       ),
     },
     {

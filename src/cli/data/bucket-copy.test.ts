@@ -132,7 +132,11 @@ test('a file that shrinks during its upload is sent again, and a link is left ou
     writeFileSync(join(folder, 'note'), 'hi')
     return undefined
   })
-  assert.deepEqual(await copyFiles(folder, target), { files: 1, bytes: 2, leftOut: 1, failed: [] })
+  assert.deepEqual(await copyFiles(folder, target, true), { files: 1, bytes: 2, leftOut: 1, failed: [] })
+  assert.deepEqual(
+    (await copyFiles(folder, target)).failed.map(({ name }) => name),
+    ['link'],
+  )
 })
 
 test('a file that reports size 0 is read to its end', { skip: process.platform !== 'linux' }, async () => {

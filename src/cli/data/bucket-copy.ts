@@ -12,6 +12,7 @@ const READ_BYTES = 262_144
 const MAX_ATTEMPTS = 10
 /** `unimplemented` means that the file is too large for the servers' release. */
 const CODES_OF_ONE_FILE: readonly string[] = ['invalid-request', 'request-too-large', 'unimplemented']
+const NOT_REGULAR = 'it is a link or a special file; --skip-special accepts that'
 /** How long a transfer may make no progress: enough for a restart of a server. */
 export const TRANSFER_TIMEOUT_MS = 60_000
 
@@ -26,8 +27,11 @@ export type CopyReport = {
   readonly failed: readonly FailedFile[]
 }
 
-/** Uploads all regular files under the directory. Aborts only if all servers fail or the bucket rejects access. */
-export async function copyFiles(directory: string, target: Target): Promise<CopyReport> {
+/**
+ * Uploads all regular files under the directory. Others count as failed, unless `skipsSpecial`. Aborts only if all servers
+ * fail or the bucket rejects access.
+ */
+export async function copyFiles(directory: string, target: Target, skipsSpecial = false): Promise<CopyReport> {
   const listed = await filesBelow(directory).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOTDIR')
       refuse('invalid-request', `${directory} is not a directory`, 'Name the directory that contains the file.')
@@ -35,7 +39,8 @@ export async function copyFiles(directory: string, target: Target): Promise<Copy
     return refuse(code, `${directory} cannot be read: ${error.message}`)
   })
   const pending = [...listed.files]
-  const failed = [...listed.failed]
+  const special = skipsSpecial ? [] : listed.others.map((name) => ({ name, reason: NOT_REGULAR }))
+  const failed = [...listed.failed, ...special]
   const sizes: number[] = []
   const worker = async (): Promise<void> => {
     for (let file = pending.pop(); file !== undefined; file = pending.pop()) {
@@ -48,7 +53,7 @@ export async function copyFiles(directory: string, target: Target): Promise<Copy
   return {
     files: sizes.length,
     bytes: sizes.reduce((sum, size) => sum + size, 0),
-    leftOut: listed.others,
+    leftOut: listed.others.length,
     failed: failed.toSorted((a, b) => (a.name < b.name ? -1 : 1)),
   }
 }

@@ -45,16 +45,20 @@ export async function openRestored(
   }
 }
 
-type CopyPaths = { readonly directory: string; readonly place: string }
+type CopyPaths = { readonly directory: string; readonly place: string; readonly skipsSpecial: boolean }
 
 export async function copyTo(
   client: ObjectClient,
-  { directory, place: location }: CopyPaths,
+  { directory, place: location, skipsSpecial }: CopyPaths,
   output: Output,
 ): Promise<number> {
   const [name = ''] = location.split('/', 1)
   const { copyFiles } = await import('./bucket-copy.ts')
-  const copied = await copyFiles(directory, { bucket: client.bucket(name), folder: location.slice(name.length + 1) })
+  const copied = await copyFiles(
+    directory,
+    { bucket: client.bucket(name), folder: location.slice(name.length + 1) },
+    skipsSpecial,
+  )
   if (output.json) output.object({ event: 'copied', ...copied })
   else for (const line of describeCopy(copied, location)) output.print(line)
   return copied.failed.length === 0 ? EXIT.ok : EXIT.refused

@@ -14,8 +14,8 @@ export type FailedFile = { readonly name: string; readonly reason: string }
 export type DirectoryListing = {
   readonly files: readonly DirectoryFile[]
   readonly failed: readonly FailedFile[]
-  /** The number of symlinks and special files, such as sockets. */
-  readonly others: number
+  /** The printable names of symlinks and special files, such as sockets. */
+  readonly others: readonly string[]
 }
 
 const SLASH = Buffer.from('/')
@@ -24,7 +24,7 @@ const SLASH = Buffer.from('/')
 export async function filesBelow(directory: string): Promise<DirectoryListing> {
   const files: DirectoryFile[] = []
   const failed: FailedFile[] = []
-  let others = 0
+  const others: string[] = []
   const collect = (path: Buffer, name: Buffer, entries: readonly Dirent<Buffer>[]): readonly DirectoryFile[] => {
     const subdirectories: DirectoryFile[] = []
     for (const entry of entries) {
@@ -34,7 +34,7 @@ export async function filesBelow(directory: string): Promise<DirectoryListing> {
       }
       if (entry.isFile()) files.push(found)
       else if (entry.isDirectory()) subdirectories.push(found)
-      else others++
+      else others.push(readable(found.name))
     }
     return subdirectories
   }

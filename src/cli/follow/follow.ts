@@ -97,7 +97,7 @@ async function run(clusters: MigrationClusters, output: Output): Promise<number>
       if (phase === 'following') throw error
       if (phase !== 'equal') {
         output.print(phase === 'open' ? 'the cluster now serves clients' : 'the migration was cancelled')
-        return EXIT.ok
+        return phase === 'open' ? EXIT.ok : EXIT.refused
       }
     }
   }

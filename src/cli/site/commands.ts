@@ -45,7 +45,9 @@ const SUBCOMMANDS: readonly Subcommand[] = [
       ...DIR,
       via: option('PLACE', 'the carrier: an existing directory, or s3://BUCKET/PREFIX (required)'),
       every: option('DURATION', 'how often to read and write the carrier (default 1m)'),
-      once: flag('read and write the carrier once, then exit; with 1 if it has a refused file'),
+      once: flag(
+        'read and write the carrier once, then exit; with 1 if a file is refused, or a bundle waits for a missing one',
+      ),
       queue: flag('the carrier takes files away: write each once, and delete those that were read'),
       full: flag('send everything again, for a one-way link that has lost a bundle'),
       listen: option('HOST:PORT', 'serve Prometheus metrics at /metrics (default: none)'),

@@ -106,7 +106,7 @@ test('two clusters share a space through a directory', async (t) => {
     await once(earth, '--queue')
     rmSync(folderOf(earth), { recursive: true })
     await once(earth, '--queue')
-    await once(mars, '--queue')
+    assert.equal((await runHere(syncWords(mars, via, '--once', '--queue'))).code, 1, 'a bundle waits for the lost one')
     rmSync(folderOf(mars), { recursive: true })
     assert.equal(await mars.crew.counter('days').get(), 8)
     await once(earth, '--queue', '--full')

@@ -69,7 +69,8 @@ export async function sync(parsed: Parsed, output: Output): Promise<number> {
           await saveStatus()
           if (errors.length > 0) throw errors[0]
           printStatus(link, agent.status(), output)
-          return agent.status().refusedTotal > 0 ? EXIT.refused : EXIT.ok
+          const { refusedTotal, waiting } = agent.status()
+          return refusedTotal > 0 || waiting > 0 ? EXIT.refused : EXIT.ok
         }
         if (output.json) output.object({ event: 'ready', space: link.space, peer: peerOf(link), metrics: metrics?.url })
         else output.print(`syncing ${link.space} with ${peerOf(link)}${metrics ? `; metrics at ${metrics.url}` : ''}`)

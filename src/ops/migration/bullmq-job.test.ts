@@ -16,6 +16,7 @@ function translate(opts: object, more: Readonly<Record<string, string>> = {}, id
     hasProgress: 'progress' in more,
     hasLogs: false,
     hasChildren: false,
+    hasSuccessor: false,
     isNextOfScheduler: false,
     isQueuePaused: true,
   })

@@ -30,6 +30,8 @@ export type BullmqJob = JobVersion & {
   readonly hasProgress: boolean
   readonly hasLogs: boolean
   readonly hasChildren: boolean
+  /** Whether `keepLastIfActive` has kept another job, which BullMQ adds when this one finishes. */
+  readonly hasSuccessor: boolean
   /** Whether this is a BullMQ job scheduler's next occurrence, as opposed to an earlier one that awaits a retry. */
   readonly isNextOfScheduler: boolean
   readonly isQueuePaused: boolean
@@ -64,6 +66,10 @@ local function digest()
   for i = 1, #fields do fields[i] = redis.sha1hex(fields[i] or '') end
   return redis.sha1hex(table.concat(fields))
 end
+local function successors()
+  local deduplication = redis.call('HGET', job, 'deid')
+  return deduplication and redis.call('EXISTS', base .. 'dn:' .. deduplication) or 0
+end
 -- The low 12 bits of a score order the jobs of one millisecond. The hash's own delay is stale after a retry.
 local function due()
   return math.floor(math.min(tonumber(redis.call('ZSCORE', base .. 'delayed', id) or 0) / 4096, 2 ^ 53))
@@ -92,6 +98,7 @@ return {
   bytes,
   (progress and progress ~= '' and progress ~= '0') and 1 or 0,
   redis.call('EXISTS', job .. ':logs'),
+  successors(),
 }`
 
 const READ_HISTORY = `${PRELUDE}
@@ -104,7 +111,7 @@ return {
 
 const REMOVE = `${PRELUDE}
 local expected, now = tonumber(ARGV[3]), tonumber(ARGV[4])
-if digest() ~= ARGV[2] or math.max(due(), now) ~= math.max(expected, now) then return 0 end
+if digest() ~= ARGV[2] or math.max(due(), now) ~= math.max(expected, now) or successors() > 0 then return 0 end
 if redis.call('ZREM', base .. 'delayed', id) == 0 and redis.call('ZREM', base .. 'prioritized', id) == 0
   and redis.call('LREM', base .. 'paused', -1, id) == 0 and redis.call('LREM', base .. 'wait', -1, id) == 0 then
   return 0
@@ -217,7 +224,8 @@ export class BullmqQueue {
   async job(id: string): Promise<BullmqJob | undefined> {
     const reply = await this.#run(READ, id)
     if (reply === null) return undefined
-    const [hash, digest, dueMs, children, isNext, isPaused, sizeBytes, hasProgress, hasLogs] = replyList(reply)
+    const [hash, digest, dueMs, children, isNext, isPaused, sizeBytes, hasProgress, hasLogs, successors] =
+      replyList(reply)
     const fields = new Map(pairsOf(replyList(hash)).map(([name, value]) => [replyText(name) ?? '', replyBytes(value)]))
     return {
       id,
@@ -228,6 +236,7 @@ export class BullmqQueue {
       hasProgress: hasProgress === 1,
       hasLogs: hasLogs === 1,
       hasChildren: children !== 0,
+      hasSuccessor: successors === 1,
       isNextOfScheduler: isNext === 1,
       isQueuePaused: isPaused === 1,
     }

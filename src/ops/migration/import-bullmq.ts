@@ -68,6 +68,7 @@ const POLL_MS = 200
 const MAX_CONFLICTS = 100
 const DIVERGED =
   'it was changed, removed or started in BullMQ while it was being moved, and Skein has its earlier version: correct or cancel that one, and remove the job from BullMQ'
+const HAS_SUCCESSOR = 'keepLastIfActive has kept another job behind it: let a BullMQ worker finish it, and import again'
 
 export async function importBullmq(options: BullmqImport): Promise<BullmqResult> {
   const { client, redis, queue, dryRun, reporter } = options
@@ -166,6 +167,7 @@ async function visit(state: State, id: string): Promise<boolean> {
 async function ensurePushed(state: State, job: BullmqJob): Promise<string | undefined> {
   const receipt = await state.receipts.find(job)
   if (receipt !== undefined) return matchesReceipt(job, receipt, state.clock.now().getTime()) ? undefined : DIVERGED
+  if (job.hasSuccessor) return HAS_SUCCESSOR
   if (state.backend !== undefined) return pushToBackend(state, state.backend, job)
   const translation = translateJob(job)
   if (translation.type === 'unmovable') return translation.reason

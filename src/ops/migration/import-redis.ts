@@ -87,7 +87,10 @@ async function isClusterNode({ redis, reporter }: RedisImport): Promise<boolean>
   }
   const info = await redis.call('INFO', 'cluster').catch(ignoreErrorReply)
   if (info === undefined)
-    reporter.notice(`${redis.address} rejects HELLO and INFO: if it is a node of a Redis Cluster, keys are missing`)
+    reporter.problem(
+      'any key of another node',
+      `${redis.address} rejects HELLO and INFO, so it may be a node of a Redis Cluster; --single-node accepts that`,
+    )
   return (replyText(info) ?? '').includes('cluster_enabled:1')
 }
 
