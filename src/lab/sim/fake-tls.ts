@@ -4,8 +4,8 @@
  */
 import type { CertificateRules, TlsIdentity } from '../../platform/world/index.ts'
 
-export function identityOf(cert: string | undefined): TlsIdentity | undefined {
-  if (cert?.startsWith('sim-cert:') !== true) return undefined
+export function identityOf(cert: unknown): TlsIdentity | undefined {
+  if (typeof cert !== 'string' || !cert.startsWith('sim-cert:')) return undefined
   const [commonName = '', ...subjectAltNames] = cert.slice('sim-cert:'.length).trim().split(';')
   return { commonName, subjectAltNames }
 }

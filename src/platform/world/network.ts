@@ -10,16 +10,16 @@ export type Address = string
 /** The names in the peer's TLS certificate. */
 export type TlsIdentity = { readonly commonName: string; readonly subjectAltNames: readonly string[] }
 
-/** The local certificate and the rules for accepting the peer's. All PEM, as strings or files. */
+/** The local certificate and the rules for accepting the peer's. Each is PEM text, the bytes of a PEM or DER file, a list of these, or a path in `files`. */
 export type TlsOptions = {
   /** The local certificate chain. */
-  readonly cert?: string
+  readonly cert?: string | Uint8Array | readonly (string | Uint8Array)[]
   /** The private key of `cert`. */
-  readonly key?: string
+  readonly key?: string | Uint8Array | readonly (string | Uint8Array)[]
   /** Trusted CA certificates. Default: those that Node.js trusts. */
-  readonly ca?: string
+  readonly ca?: string | Uint8Array | readonly (string | Uint8Array)[]
   /** Certificate revocation lists (CRLs). An expired list stays in force until it is replaced. */
-  readonly crl?: string
+  readonly crl?: string | Uint8Array | readonly (string | Uint8Array)[]
   /** PEM file paths instead of strings. Re-read for new connections, so renewing a certificate needs no restart. */
   readonly files?: {
     /** The path of the certificate chain. */

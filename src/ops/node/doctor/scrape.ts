@@ -2,6 +2,7 @@
 import http from 'node:http'
 import https from 'node:https'
 import type { TlsOptions } from '../../../platform/world/index.ts'
+import { tlsTextsOf } from '../../../platform/world/node/index.ts'
 import { parseMetrics, type Scrape } from '../../health/index.ts'
 
 const MAX_BYTES = 16 * 1024 * 1024
@@ -40,6 +41,7 @@ function fetchText(url: string, tls: TlsOptions | undefined, timeoutMs: number):
   })
 }
 
-function secrets({ ca, cert, key }: TlsOptions): https.RequestOptions {
-  return { ...(ca !== undefined && { ca }), ...(cert !== undefined && { cert }), ...(key !== undefined && { key }) }
+function secrets(tls: TlsOptions): https.RequestOptions {
+  const { crl: _, ...texts } = tlsTextsOf(tls)
+  return texts
 }

@@ -128,3 +128,4 @@ function createMacrotasks(): () => Promise<void> {
       for (let i = 0; i < MACROTASKS_AT_ONCE; i++) nextMacrotask(pass)
     })
 }
+export { textsOf as tlsTextsOf } from './tls-credentials.ts'

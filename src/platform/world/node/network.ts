@@ -7,7 +7,7 @@ import tls from 'node:tls'
 import { err, failure, ok, PHRASE } from '../../base/index.ts'
 import { parseAddress, type Diagnostics, type DialOptions, type Network, type TlsOptions } from '../index.ts'
 import { adoptSocket } from './connection.ts'
-import { createCredentials, type Credentials } from './tls-credentials.ts'
+import { createCredentials, textsOf, type Credentials } from './tls-credentials.ts'
 import { dialFailure } from './failures.ts'
 import { createListen } from './listener.ts'
 import { certificateProblem } from './peer-certificate.ts'
@@ -26,8 +26,8 @@ export function createNetwork(turns: Turns, diagnostics: Diagnostics): Network {
    */
   const credentialsCache = new Map<string, Credentials>()
   const credentialsOf = (options: TlsOptions): Credentials => {
-    const { cert, key, ca, crl, files, requestClientCert } = options
-    const id = JSON.stringify([cert, key, ca, crl, files, requestClientCert === true])
+    const { files, requestClientCert } = options
+    const id = JSON.stringify([textsOf(options), files, requestClientCert === true])
     const credentials = credentialsCache.get(id) ?? createCredentials(options, diagnostics)
     credentialsCache.set(id, credentials)
     return credentials

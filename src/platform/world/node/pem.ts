@@ -3,7 +3,7 @@
  * byte-order mark that OpenSSL cannot parse.
  */
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto'
-import { fileText, plainText } from '../../base/index.ts'
+import { asBytes, fileText, plainText } from '../../base/index.ts'
 
 export type PemPart = 'cert' | 'ca' | 'crl' | 'key' | 'publicKey'
 
@@ -43,6 +43,16 @@ export function pemOf(part: PemPart, bytes: Uint8Array): string {
   const asPem = (label: string): string => elements.map((der) => encode(label, der)).join('')
   const matching = others.length === 0 ? first : LABELS[part].find((label) => isKey(part, asPem(label)))
   return elements.length === 0 ? text : asPem(matching ?? first)
+}
+
+/** Returns an option such as `tls.ca` as text. Like Node.js, it takes text, bytes, or a list of these. */
+export function pemOfOption(part: PemPart, given: unknown): string | undefined {
+  if (given === undefined || given === null) return undefined
+  if (typeof given === 'string') return given
+  const bytes = asBytes(given)
+  const list = Array.isArray(given) ? given.map((one) => pemOfOption(part, one)) : []
+  // An empty string would mean that the option is not given, and so trust the system's CAs.
+  return (bytes === undefined ? list.join('\n') : pemOf(part, bytes)) || 'not PEM'
 }
 
 /**

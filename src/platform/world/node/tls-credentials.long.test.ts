@@ -3,7 +3,8 @@
  * logged.
  */
 import assert from 'node:assert/strict'
-import { copyFileSync, mkdirSync, renameSync, symlinkSync } from 'node:fs'
+import { X509Certificate } from 'node:crypto'
+import { copyFileSync, mkdirSync, readFileSync, renameSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import tls from 'node:tls'
@@ -151,4 +152,24 @@ test('files missing at startup are reported by name', needs, async (t) => {
   const listening = await listen(world, { files: { cert: '/nowhere/cert.pem', key: '/nowhere/key.pem' } })
   assert.ok(!listening.ok)
   assert.match(listening.error.message, /\/nowhere\/cert\.pem cannot be read \(ENOENT\)/)
+})
+
+test('certificates and keys may be bytes or lists, and anything else is refused by name', needs, async (t) => {
+  const [testCa, other] = [createTestCa(t), createTestCa(t, 'other')]
+  const { cert, key } = testCa.issue('server')
+  const { world } = openWorld(t)
+  const listening = await listen(world, { cert: readFileSync(cert), key: new Uint8Array(readFileSync(key)) })
+  assert.ok(listening.ok)
+  const problemWith = (ca: unknown): Promise<string> =>
+    new Promise((resolve) => {
+      world.network.dial(listening.value.address, { tls: { ca } as TlsOptions, timeoutMs: WITHIN_MS }, (dialled) => {
+        resolve(dialled.ok ? '' : dialled.error.message)
+        return DEAF
+      })
+    })
+  const pem = readFileSync(testCa.ca)
+  for (const ca of [pem, new X509Certificate(pem).raw, [readFileSync(other.ca, 'utf8'), pem]])
+    assert.equal(await problemWith(ca), '')
+  assert.notEqual(await problemWith(readFileSync(other.ca)), '')
+  for (const ca of [Buffer.alloc(0), [], 7, {}]) assert.match(await problemWith(ca), /tls\.ca has no certificate/)
 })

@@ -7,11 +7,11 @@ import fs from 'node:fs'
 import tls from 'node:tls'
 import type { Diagnostics, TlsOptions, Validity } from '../index.ts'
 import { cipherList } from './ciphers.ts'
-import { pemOf, pemProblem, readableCertificates, tidyPem } from './pem.ts'
+import { pemOf, pemOfOption, pemProblem, readableCertificates, tidyPem } from './pem.ts'
 import { NO_REVOCATIONS, readRevocations, type Revocations } from './crl.ts'
 import { PHRASE } from '../../base/index.ts'
 
-type Texts = Pick<TlsOptions, 'cert' | 'key' | 'ca' | 'crl'>
+type Texts = { readonly [Part in 'cert' | 'key' | 'ca' | 'crl']?: string }
 const PARTS = ['cert', 'key', 'ca', 'crl'] as const satisfies readonly (keyof Texts)[]
 
 export type Loaded = {
@@ -33,7 +33,7 @@ export function createCredentials(given: TlsOptions, diagnostics: Diagnostics): 
   const { files } = given
   if (files === undefined) {
     let loaded: Loaded | Error | undefined
-    return { load: (done) => done((loaded ??= make(cleaned(given), given))) }
+    return { load: (done) => done((loaded ??= make(cleaned(textsOf(given)), given))) }
   }
 
   let lastGood: { readonly key: string; readonly loaded: Loaded } | undefined
@@ -71,7 +71,7 @@ export function createCredentials(given: TlsOptions, diagnostics: Diagnostics): 
   return {
     load(done) {
       if (waiting.push(done) > 1) return
-      readFiles(given, files, (texts) => {
+      readFiles(textsOf(given), files, (texts) => {
         const result = loadOrKeepLast(texts)
         const callbacks = waiting
         waiting = []
@@ -81,17 +81,19 @@ export function createCredentials(given: TlsOptions, diagnostics: Diagnostics): 
   }
 }
 
+/** The parts that the options hold themselves, not in files. */
+export function textsOf(given: TlsOptions): Texts {
+  const texts = PARTS.map((part) => [part, pemOfOption(part, given[part])] as const)
+  return Object.fromEntries(texts.filter(([, text]) => text !== undefined))
+}
+
 /** Lays out PEM strings as OpenSSL needs them. */
 function cleaned(given: Texts): Texts {
   const texts = PARTS.flatMap((part) => (given[part] === undefined ? [] : [[part, tidyPem(given[part])] as const]))
   return Object.fromEntries(texts)
 }
 
-function readFiles(
-  given: TlsOptions,
-  files: NonNullable<TlsOptions['files']>,
-  done: (texts: Texts | Error) => void,
-): void {
+function readFiles(given: Texts, files: NonNullable<TlsOptions['files']>, done: (texts: Texts | Error) => void): void {
   const texts: { -readonly [Part in keyof Texts]: Texts[Part] } = {}
   /** TLS files are read concurrently, but the error reported is always the first in the order cert, key, CA, CRL. */
   const problems = new Map<string, Error>()
