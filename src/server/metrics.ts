@@ -182,6 +182,12 @@ export function addVitals(metrics: Metrics, vitals: Vitals): void {
   metrics.gauge('nodejs_external_memory_bytes', 'Off-heap memory owned by JavaScript objects.', vitals.externalBytes)
   gaugeIfKnown('skein_disk_free_bytes', 'Free space on the file system of the data directory.', vitals.diskFreeBytes)
   gaugeIfKnown('skein_disk_size_bytes', 'Size of the file system of the data directory.', vitals.diskSizeBytes)
+  gaugeIfKnown('skein_disk_free_inodes', 'Free inodes on that file system.', vitals.diskInodes?.free)
+  gaugeIfKnown(
+    'skein_disk_inodes',
+    'Inodes of that file system. Absent if it has no fixed number.',
+    vitals.diskInodes?.total,
+  )
   metrics.histogram('skein_loop_delay_seconds', 'Event loop delay.', vitals.loopDelaySeconds)
   metrics.counter(
     'skein_loop_busy_seconds_total',

@@ -15,3 +15,9 @@ test('a half-empty disk takes no more objects once only the reserved inodes are 
 test('a file system without a fixed number of inodes is limited only by its bytes', () => {
   assert.deepEqual(objectSpaceOf(DISK), { bytes: 550, inodes: Infinity })
 })
+
+test('a file system without a size is limited only by its inodes', () => {
+  const unlimited = { freeBytes: 0, sizeBytes: 0 }
+  assert.deepEqual(objectSpaceOf(unlimited), { bytes: Infinity, inodes: Infinity })
+  assert.deepEqual(objectSpaceOf({ ...unlimited, inodes: { free: 1, total: 100 } }), { bytes: 0, inodes: 0 })
+})

@@ -21,7 +21,9 @@ export function objectSpaceOf(space: DiskSpace | undefined): ObjectSpace {
     Math.max(0, free - Math.min(maxReserve, total * RESERVED_FRACTION))
   const { free = Infinity, total = 0 } = space.inodes ?? {}
   const inodes = Math.floor(beyondReserve(free, total, RESERVED_INODES))
-  return { bytes: inodes === 0 ? 0 : beyondReserve(space.freeBytes, space.sizeBytes, RESERVED_BYTES), inodes }
+  // A file system without a limit, such as ramfs, reports a size of 0.
+  const bytes = space.sizeBytes === 0 ? Infinity : beyondReserve(space.freeBytes, space.sizeBytes, RESERVED_BYTES)
+  return { bytes: inodes === 0 ? 0 : bytes, inodes }
 }
 
 /** Returns a getter for the space available to objects. While `isUsed`, logs when it runs out or recovers. */

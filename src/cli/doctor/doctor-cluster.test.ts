@@ -133,6 +133,8 @@ test('reports mismatched clusters, mixed versions and alarms', () => {
 
 test('reports problems in one server’s metrics', () => {
   assert.deepEqual(withMetrics('skein_disk_free_bytes 50\nskein_disk_size_bytes 100\n'), [])
+  assert.deepEqual(withMetrics('skein_disk_free_inodes 21\nskein_disk_inodes 100\n'), [])
+  assert.match(withMetrics('skein_disk_free_inodes 20\nskein_disk_inodes 100\n').join(), /^few-inodes/)
   assert.deepEqual(withMetrics('skein_disk_free_bytes 5\nskein_disk_size_bytes 100\n'), ['disk-nearly-full S1'])
   assert.deepEqual(withMetrics('skein_log_full 1\nskein_disk_free_bytes 0\nskein_disk_size_bytes 100\n'), [
     'disk-full S1',

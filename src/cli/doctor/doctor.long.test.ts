@@ -27,7 +27,7 @@ const codes = ({ findings }: DoctorReport): string[] =>
  * Findings that the tests ignore: a small, busy machine may cause them, and a new cluster whose servers connect late
  * may start below its highest feature level.
  */
-const OFTEN_TRUE = /^(?:upgrade-unfinished|few-files|slow-disk|slow-loop|leader-changes|disk-nearly-full)\b/
+const OFTEN_TRUE = /^(?:upgrade-unfinished|few-files|slow-disk|slow-loop|leader-changes|disk-nearly-full|few-inodes)\b/
 const telling = (told: DoctorReport): string[] => codes(told).filter((code) => !OFTEN_TRUE.test(code))
 
 describe('skein doctor', () => {

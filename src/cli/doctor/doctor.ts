@@ -6,6 +6,7 @@ import { statfs } from 'node:fs/promises'
 import { diagnose } from '../../ops/doctor/index.ts'
 import type { Finding, LargeCluster, LiveState } from '../../ops/health/index.ts'
 import {
+  examineInodes,
   errorsFirst,
   isClusterUnreachable,
   mergeFindings,
@@ -101,7 +102,11 @@ function examineLogOf(log: ServerLog, { cluster, scrapes }: LiveState): readonly
 async function examineDisk(directory: string, lacksMetrics: boolean): Promise<readonly Finding[]> {
   const stats = await statfs(directory)
   const space = lacksMetrics ? await diskSpaceOf(directory) : undefined
-  return [...examineFileSystem(directory, stats), ...(space === undefined ? [] : examineSpace(directory, space))]
+  return [
+    ...examineFileSystem(directory, stats),
+    ...(space === undefined ? [] : examineSpace(directory, space)),
+    ...(space?.inodes === undefined ? [] : examineInodes(directory, space.inodes)),
+  ]
 }
 
 type Examined = {

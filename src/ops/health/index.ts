@@ -63,3 +63,4 @@ export { describeGroup, examineObjectGroups, type Margin, marginOf } from './fai
 export { describeScaling, examineScaling } from './scaling.ts'
 export { examineKeyRotation } from './key-rotation.ts'
 export { formatQuotaUse } from './object-storage.ts'
+export { examineInodes } from './server-metrics.ts'

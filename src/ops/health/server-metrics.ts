@@ -5,6 +5,7 @@ import { type Scrape, quantileOf, singleSample } from './prometheus.ts'
 
 /** Thresholds for findings, from etcd's documentation and alerting rules. */
 const DISK_LOW = 0.1
+const INODES_LOW = 0.2
 const DISK_VERY_LOW = 0.02
 const SLOW_SYNC_S = 0.1
 const SLOW_LOOP_S = 0.1
@@ -20,6 +21,7 @@ const CERTIFICATE_LIFETIME_FRACTION = 0.25
 export function examineMetrics(server: string, metrics: Scrape, nowMs: number): Finding[] {
   return [
     ...diskOf(server, metrics),
+    ...inodesOf(server, metrics),
     ...slowness(server, metrics),
     ...fileDescriptorsOf(server, metrics),
     ...frequentElections(server, metrics, nowMs),
@@ -69,6 +71,30 @@ function diskOf(server: string, metrics: Scrape): Finding[] {
   const severity = free / size < DISK_VERY_LOW ? 'error' : 'warning'
   const what = `The disk of ${server} is nearly full: ${percent(free / size)} is free.`
   return [{ code: 'disk-nearly-full', severity, server, what, evidence: [space], fix }]
+}
+
+function inodesOf(server: string, metrics: Scrape): Finding[] {
+  const free = singleSample(metrics, 'skein_disk_free_inodes')
+  const total = singleSample(metrics, 'skein_disk_inodes')
+  if (free === undefined || total === undefined) return []
+  return examineInodes(server, { free, total }).map((finding) => Object.assign(finding, { server }))
+}
+
+/** `owner` is the server or directory whose disk it is. */
+export function examineInodes(
+  owner: string,
+  { free, total }: { readonly free: number; readonly total: number },
+): Finding[] {
+  if (free / total > INODES_LOW) return []
+  return [
+    {
+      code: 'few-inodes',
+      severity: 'warning',
+      what: `The disk of ${owner} is running out of inodes: ${percent(1 - free / total)} are in use.`,
+      evidence: [`${free} of ${total} inodes are free`],
+      fix: 'Delete objects or other files, add a server, or move to a file system with more inodes.',
+    },
+  ]
 }
 
 function slowness(server: string, metrics: Scrape): Finding[] {

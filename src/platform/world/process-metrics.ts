@@ -17,6 +17,8 @@ export type Vitals = {
   /** Free space on the data directory's file system. Sampled in the background, so it lags by one call. */
   readonly diskFreeBytes: number | undefined
   readonly diskSizeBytes: number | undefined
+  /** Undefined if the file system has no fixed number of inodes. */
+  readonly diskInodes: { readonly free: number; readonly total: number } | undefined
   /** Event loop delay: how late a timer fires. */
   readonly loopDelaySeconds: HistogramReader
   /** How many seconds the event loop has been busy, and not waiting for events. */

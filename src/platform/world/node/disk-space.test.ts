@@ -84,3 +84,12 @@ test('df agrees with the reported size of this disk', { skip: notLinux }, async 
   answerWith(t, Object.assign(real, { bsize: 256 * real.bsize }))
   assert.equal((await diskSpaceOf('.'))?.sizeBytes, expected?.sizeBytes)
 })
+
+test('a file system without a size has no free bytes to report, but its inodes', async (t) => {
+  answerWith(t, { type: 0x01_02_19_94, bsize: 4 * KIB, blocks: 0, bavail: 0, files: 100, ffree: 7 })
+  const world = openNodeWorld({ onFail: assert.ifError })
+  t.after(() => world.stop())
+  while (world.vitals?.('data').diskInodes === undefined) await passed(5)
+  const { diskFreeBytes, diskSizeBytes, diskInodes } = world.vitals('data')
+  assert.deepEqual([diskFreeBytes, diskSizeBytes, diskInodes], [undefined, undefined, { free: 7, total: 100 }])
+})

@@ -8,7 +8,7 @@ import { resolve } from 'node:path'
 // The global `performance` may have been replaced by a test runner with one that has only a clock.
 import { performance } from 'node:perf_hooks'
 import { exponentialBounds, Histogram } from '../../base/index.ts'
-import type { Diagnostics, Vitals } from '../index.ts'
+import type { DiskSpace, Diagnostics, Vitals } from '../index.ts'
 import { createClockJumps } from './clock-jumps.ts'
 import { createSpaceReader } from './disk-space.ts'
 import { time } from './time.ts'
@@ -23,7 +23,7 @@ const QUIET_MS = 10_000
 /** The position of `vsize` (bytes) in /proc/self/stat, counted from the field after the name: see proc(5). */
 const VIRTUAL_SIZE_FIELD = 20
 
-type SlowVitals = Pick<Vitals, 'virtualBytes' | 'openFiles' | 'diskFreeBytes' | 'diskSizeBytes'>
+type SlowVitals = Pick<Vitals, 'virtualBytes' | 'openFiles' | 'diskFreeBytes' | 'diskSizeBytes' | 'diskInodes'>
 
 type ProcessMetrics = {
   readonly vitals: (directory: string) => Vitals
@@ -44,6 +44,7 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
     openFiles: undefined,
     diskFreeBytes: undefined,
     diskSizeBytes: undefined,
+    diskInodes: undefined,
   }
 
   const measure = (): void => {
@@ -88,9 +89,7 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
     )
     // Subtract one for the descriptor with which /proc/self/fd itself is being read.
     fs.readdir('/proc/self/fd', (error, names) => ended(error ? {} : { openFiles: names.length - 1 }))
-    readSpace(resolve(root, directory), (space) =>
-      ended(space === undefined ? {} : { diskFreeBytes: space.freeBytes, diskSizeBytes: space.sizeBytes }),
-    )
+    readSpace(resolve(root, directory), (space) => ended(space === undefined ? {} : diskVitalsOf(space)))
   }
 
   const loopDelay: ProcessMetrics['loopDelay'] = () => {
@@ -141,4 +140,10 @@ function readMaxFiles(): number | undefined {
 function virtualBytesOf(stat: string): number | undefined {
   const bytes = Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[VIRTUAL_SIZE_FIELD])
   return Number.isSafeInteger(bytes) ? bytes : undefined
+}
+
+/** A file system without a limit reports a size of 0, and its 0 free bytes would look like a full disk. */
+function diskVitalsOf({ freeBytes, sizeBytes, inodes }: DiskSpace): Partial<SlowVitals> {
+  const [diskFreeBytes, diskSizeBytes] = sizeBytes === 0 ? [] : [freeBytes, sizeBytes]
+  return { diskFreeBytes, diskSizeBytes, diskInodes: inodes }
 }
