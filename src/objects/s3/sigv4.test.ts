@@ -1,7 +1,7 @@
 // The examples are those of AWS' documentation of Signature Version 4 for S3, with its example key.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ok, type Result } from '../../platform/base/index.ts'
+import { latin1, ok, utf8, type Result } from '../../platform/base/index.ts'
 import type { S3Error } from './errors.ts'
 import { checkSignature, checkTime, isSigned, readSignature, signingKey, targetOf } from './sigv4.ts'
 
@@ -125,4 +125,10 @@ test('S3 requests are recognized by their signature, and V2 or malformed signatu
   for (const text of ['AWS4-HMAC-SHA256 ', 'AWS4-HMAC-SHA256 Credential=a,SignedHeaders=b,Signature=c'])
     assert.equal(codeOf(check(header(text))), 'AuthorizationHeaderMalformed')
   assert.equal(codeOf(check({ ...PRESIGNED, path: '/x?X-Amz-Signature=1' })), 'AuthorizationQueryParametersError')
+})
+
+test('a UTF-8 value keeps its last byte, which Latin-1 reads as a no-break space', () => {
+  const signature = '06a8799963df4391f96be663aca4a63d41300e87e65dba28bb938b942855f71a'
+  const fields = { 'x-amz-meta-title': latin1(utf8('città')) }
+  assert.equal(codeOf(check(signed('PUT', '/note', `${NAMES};x-amz-meta-title`, signature, fields))), undefined)
 })

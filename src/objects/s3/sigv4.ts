@@ -8,7 +8,7 @@
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { fromLatin1, latin1, ok, PHRASE, toHex, utf8, type Result } from '../../platform/base/index.ts'
-import { isoDate, parseBasicDate, parseHttpDate, type HttpRequest } from '../../protocol/http/index.ts'
+import { isoDate, parseBasicDate, parseHttpDate, trimWhitespace, type HttpRequest } from '../../protocol/http/index.ts'
 import { parametersOf, percentDecoded, percentEncoded, type Parameter } from './percent-encoding.ts'
 import { s3Error, type S3Error } from './errors.ts'
 
@@ -243,7 +243,10 @@ function canonicalRequest(
     .sort(queryOrder)
     .map(([name, value]) => `${name}=${value}`)
     .join('&')
-  const headers = signedFields.map((name) => `${name}:${(fields.get(name) ?? '').trim().replaceAll(/ +/g, ' ')}\n`)
+  // Values are Latin-1, so `trim` would take the last byte of a UTF-8 `à` for a no-break space.
+  const headers = signedFields.map(
+    (name) => `${name}:${trimWhitespace(fields.get(name) ?? '').replaceAll(/ +/g, ' ')}\n`,
+  )
   return [method, path, query, headers.join(''), signedFields.join(';'), payload].join('\n')
 }
 

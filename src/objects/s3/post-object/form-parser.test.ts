@@ -130,3 +130,9 @@ test('a boundary has 1 to 70 characters, with or without quotes', () => {
   for (const parameters of ['', '; boundary=', `; boundary=${'a'.repeat(71)}`])
     assert.equal(boundaryOf(`multipart/form-data${parameters}`).ok, false)
 })
+
+test('an unquoted file name keeps a UTF-8 byte that Latin-1 reads as a no-break space', () => {
+  const filename = 'citt\xc3\xa0.txt'
+  const body = encode(['file', 'meow']).replace('name="file"', `name="file"; filename=${filename}`)
+  assert.deepEqual(parse(body), { fields: [], filename, content: 'meow' })
+})

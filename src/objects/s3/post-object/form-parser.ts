@@ -41,7 +41,7 @@ export function boundaryOf(contentType: string): Result<string, S3Error> {
 
 /** Parses the parameters of a header value. Browsers do not escape backslashes, so only `\"` is an escape. */
 function parametersOf(header: string): ReadonlyMap<string, string> {
-  const all = header.matchAll(/;[ \t]*([\w*-]+)=(?:"((?:\\"|[^"])*)"|([^\s";]*))/g)
+  const all = header.matchAll(/;[ \t]*([\w*-]+)=(?:"((?:\\"|[^"])*)"|([^ \t\r\n";]*))/g)
   return new Map(
     Array.from(all, ([, name = '', quoted, token = '']) => [
       name.toLowerCase(),
