@@ -3,7 +3,7 @@
  * paused or partitioned server costs milliseconds instead of a timeout.
  */
 import { statSync } from 'node:fs'
-import { SkeinError, tlsHintFor, PHRASE } from '../platform/base/index.ts'
+import { DEFAULT_TIMEOUT_MS, PHRASE, SkeinError, tlsHintFor } from '../platform/base/index.ts'
 import type { AvailableSpace, Client, ClientOptions, ShardedSpace } from '../client/index.ts'
 import { codecs, connectClient } from '../client/index.ts'
 import type { TlsOptions, World } from '../platform/world/index.ts'
@@ -19,6 +19,7 @@ import { withFlags } from './flag-wording.ts'
 import { readPemFile } from './option-files.ts'
 import { explainRejectedUser, USER_OPTION, userOf } from './password.ts'
 import { rejectOtherCluster } from './up/other-cluster.ts'
+import { durationText } from './duration.ts'
 
 export const CLIENT_OPTIONS: OptionSpecs = {
   endpoints: option(
@@ -26,7 +27,10 @@ export const CLIENT_OPTIONS: OptionSpecs = {
     'servers to connect to; one is enough (default: SKEIN_ENDPOINTS, else the cluster in --data, else local ports 7701 to 7705)',
   ),
   ...DATA_OPTION,
-  timeout: duration('request timeout (default 10s)', { oldName: 'timeout-ms', unitMs: 1 }),
+  timeout: duration(`request timeout (default ${durationText(DEFAULT_TIMEOUT_MS)})`, {
+    oldName: 'timeout-ms',
+    unitMs: 1,
+  }),
   ...USER_OPTION,
   'tls-ca': option('FILE', 'use TLS, and verify the servers with this CA certificate (default: SKEIN_TLS_CA)'),
   'tls-cert': option('FILE', 'client certificate for mTLS (default: none)'),

@@ -11,7 +11,7 @@
  * unfragmented response would exceed `MAX_RESPONSE_BYTES` is cancelled. Source: etcd 3.4
  * `etcdserver/api/v3rpc/watch.go`, `interceptor.go`.
  */
-import { concatBytes, failure, type Failure } from '../../platform/base/index.ts'
+import { concatBytes, failure, SERVER_DEFAULTS, type Failure } from '../../platform/base/index.ts'
 import type { WatchEvent } from '../../storage/mvcc/index.ts'
 import type { StreamCall, StreamHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
@@ -28,7 +28,7 @@ import {
 } from './watch-stream.ts'
 
 /** The default of etcd's `--experimental-watch-progress-notify-interval`, plus up to 10 % jitter. */
-const PROGRESS_INTERVAL_MS = 600_000
+const PROGRESS_INTERVAL_MS = SERVER_DEFAULTS.watchProgressMs
 const PROGRESS_JITTER = 0.1
 
 const STOPPING = failure('stopping', 'cannot serve the watch: this server is shutting down')

@@ -7,6 +7,7 @@ import type { Output } from '../output.ts'
 import { ENCRYPTION_OPTION } from './encryption-key.ts'
 import { checkSelection } from './known-target.ts'
 import { isBucket, S3_OPTIONS } from './s3-settings.ts'
+import { DEFAULT_PORT, DEFAULT_SERVERS } from '../../ops/node/supervisor/index.ts'
 
 export const RESTORE_OPTIONS: OptionSpecs = {
   ...CLIENT_OPTIONS,
@@ -30,8 +31,11 @@ export const RESTORE_OPTIONS: OptionSpecs = {
     'with --data: token of the new cluster; pass the same one to skein server (default: empty)',
   ),
   'up-data': option('DIR', 'create a whole local cluster, for skein up --data DIR (default: none)'),
-  servers: option('N', 'with --up-data: number of servers (default 5)'),
-  port: option('PORT', 'with --up-data: port of the first server; the others use the following ports (default 7701)'),
+  servers: option('N', `with --up-data: number of servers (default ${DEFAULT_SERVERS})`),
+  port: option(
+    'PORT',
+    `with --up-data: port of the first server; the others use the following ports (default ${DEFAULT_PORT})`,
+  ),
   ...ENCRYPTION_OPTION,
   ...S3_OPTIONS,
   at: option(

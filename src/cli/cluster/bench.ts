@@ -12,12 +12,14 @@ import type { Output } from '../output.ts'
 import { table } from '../table.ts'
 import { listenForStop } from '../../ops/node/index.ts'
 
+const DEFAULTS = { requests: 10_000, clients: 4, concurrency: 64, valueBytes: 100, keys: 1_000 } as const
+
 export const BENCH_OPTIONS: OptionSpecs = {
-  requests: option('N', 'number of puts, and of reads (default 10000)'),
-  clients: option('N', 'number of clients, each with its own connections (default 4)'),
-  concurrency: option('N', 'number of requests in flight, across all clients (default 64)'),
-  'value-bytes': option('BYTES', 'size of each value (default 100)'),
-  keys: option('N', 'number of distinct keys (default 1000)'),
+  requests: option('N', `number of puts, and of reads (default ${DEFAULTS.requests})`),
+  clients: option('N', `number of clients, each with its own connections (default ${DEFAULTS.clients})`),
+  concurrency: option('N', `number of requests in flight, across all clients (default ${DEFAULTS.concurrency})`),
+  'value-bytes': option('BYTES', `size of each value (default ${DEFAULTS.valueBytes})`),
+  keys: option('N', `number of distinct keys (default ${DEFAULTS.keys})`),
   serializable: flag('use serializable instead of linearizable reads'),
 }
 
@@ -33,15 +35,15 @@ export type BenchSummary = {
 }
 
 export async function bench(session: CommandSession, parsed: Parsed, output: Output): Promise<number> {
-  const requests = parsed.number('requests', 1, 100_000_000) ?? 10_000
-  const concurrency = parsed.number('concurrency', 1, 10_000) ?? 64
+  const requests = parsed.number('requests', 1, 100_000_000) ?? DEFAULTS.requests
+  const concurrency = parsed.number('concurrency', 1, 10_000) ?? DEFAULTS.concurrency
   const space = spaceName(parsed)
-  const clients = Array.from({ length: parsed.number('clients', 1, 1_000) ?? 4 }, () => {
+  const clients = Array.from({ length: parsed.number('clients', 1, 1_000) ?? DEFAULTS.clients }, () => {
     const client = session.connect({ ...session.options, endpoints: [...session.endpoints.addresses] })
     return space === undefined ? client : client.space(space)
   })
-  const keys = parsed.number('keys', 1, 10_000_000) ?? 1_000
-  const value = new Uint8Array(parsed.number('value-bytes', 0, 1024 * 1024) ?? 100).fill(120)
+  const keys = parsed.number('keys', 1, 10_000_000) ?? DEFAULTS.keys
+  const value = new Uint8Array(parsed.number('value-bytes', 0, 1024 * 1024) ?? DEFAULTS.valueBytes).fill(120)
   const serializable = parsed.flag('serializable')
   const prefix = `skein-bench/${toHex(randomBytes(8))}/`
   const key = (i: number): string => prefix + String(i % keys).padStart(8, '0')

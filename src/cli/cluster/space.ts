@@ -1,6 +1,6 @@
 /** `skein space`: lists, creates, splits, resizes, moves and deletes spaces, and sets leader zones and permissions. */
 import { createInterface } from 'node:readline/promises'
-import { text } from '../../platform/base/index.ts'
+import { DEFAULT_REPLICAS, text } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
 import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
@@ -64,7 +64,7 @@ export const SPACE_COMMAND: Command = noun({
       summary: 'create a space',
       usage: 'NAME [--replicas N] [--available | --sharded [--splits KEY]…]',
       options: {
-        ...replicasOption('default 3'),
+        ...replicasOption(`default ${DEFAULT_REPLICAS}`),
         available: flag('an eventually consistent space whose replicas accept writes during a partition'),
         sharded: formerly('wide', flag('a sharded space, which can outgrow one server')),
         splits: formerly(

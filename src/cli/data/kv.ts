@@ -26,7 +26,7 @@ export const REPLICAS_OPTION: OptionSpecs = {
     'copies',
     option(
       'N',
-      'available spaces: wait up to a second for this number of replicas, and print how many have the write (default 1)',
+      'available spaces: wait up to a second for this number of replicas, and print how many have the write (default: no wait)',
     ),
   ),
 }

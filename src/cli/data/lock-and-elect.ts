@@ -8,9 +8,13 @@ import { commandName } from '../command-name.ts'
 import { duration, flag, secondsOf, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
 import { onStdoutClosed, toJson, type Output } from '../output.ts'
 import { listenForStop, runGuarded, type StopSignals } from '../../ops/node/index.ts'
+import { durationText } from '../duration.ts'
 
 const HOLD_OPTIONS: OptionSpecs = {
-  ttl: duration('lease TTL: how long others wait if this command crashes (default 15s)', { unitMs: 1_000 }),
+  ttl: duration(
+    `lease TTL: how long others wait if this command crashes (default ${durationText(DEFAULT_TTL_SECONDS * 1_000)})`,
+    { unitMs: 1_000 },
+  ),
   wait: duration('how long to wait for the lock or the leadership; 0 tries once (default: no limit)', {
     oldName: 'wait-ms',
     unitMs: 1,

@@ -3,21 +3,26 @@ import { resolve } from 'node:path'
 import { quote } from '../../platform/base/index.ts'
 import { CLI, isIsolated, runIsolated, startChaos, TARGETS, type ChaosResult } from '../../lab/real/index.ts'
 import { usage } from '../exit.ts'
-import { limitOf } from './time-limit.ts'
+import { limitOf, limitOptions } from './time-limit.ts'
 import { commandName } from '../command-name.ts'
 import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import { makeDirectoryFor, STOP_SIGNALS } from '../../ops/node/index.ts'
 import { paint, type Output } from '../output.ts'
+import { durationText } from '../duration.ts'
+
+const DEFAULTS = { servers: 3, clients: 10, seed: 1, durationMs: 60_000, out: './skein-chaos' } as const
 
 export const LAB_CHAOS_OPTIONS: OptionSpecs = {
   target: option('NAME', `system under test: ${TARGETS.join(', ')} (default skein)`),
-  servers: option('N', 'number of servers, 3 or 5; redis-lock always has one (default 3)'),
-  clients: option('N', 'number of concurrent clients (default 10)'),
+  servers: option('N', `number of servers, 3 or 5; redis-lock always has one (default ${DEFAULTS.servers})`),
+  clients: option('N', `number of concurrent clients (default ${DEFAULTS.clients})`),
   netns: flag('put each server on a host of its own, in network namespaces whose packets the kernel drops and delays'),
+  seed: option('SEED', `seed for the fault schedule (default ${DEFAULTS.seed})`),
+  ...limitOptions(`duration of the run (default ${durationText(DEFAULTS.durationMs)})`),
+  out: option('DIR', `directory for history.jsonl and report.html (default ${DEFAULTS.out})`),
 }
 
 const EXITS = { yes: 0, no: 1, unknown: 2 } as const
-const DEFAULT_MS = 60_000
 
 /**
  * Exits with 0 if the history is linearizable, 1 if not or if a server crashed or did not recover, 2 if unknown. Ctrl-C
@@ -30,12 +35,12 @@ export async function labChaos(parsed: Parsed, output: Output): Promise<number> 
   const target =
     TARGETS.find((target) => target === targetName) ??
     usage(`--target must be one of ${TARGETS.join(', ')}, not ${JSON.stringify(targetName)}`)
-  const servers = parsed.number('servers', 3, 5) ?? 3
+  const servers = parsed.number('servers', 3, 5) ?? DEFAULTS.servers
   if (servers === 4) usage('--servers must be 3 or 5, because 4 servers survive no more failures than 3')
-  const directory = resolve(parsed.text('out') ?? './skein-chaos')
-  const clients = parsed.number('clients', 1, 100) ?? 10
-  const durationMs = limitOf(parsed) ?? DEFAULT_MS
-  const seed = parsed.number('seed', 0, Number.MAX_SAFE_INTEGER) ?? 1
+  const directory = resolve(parsed.text('out') ?? DEFAULTS.out)
+  const clients = parsed.number('clients', 1, 100) ?? DEFAULTS.clients
+  const durationMs = limitOf(parsed) ?? DEFAULTS.durationMs
+  const seed = parsed.number('seed', 0, Number.MAX_SAFE_INTEGER) ?? DEFAULTS.seed
   const usesHosts = parsed.flag('netns')
   if (usesHosts && !isIsolated()) {
     const values = { target, servers, clients, seconds: durationMs / 1_000, seed, out: directory }

@@ -2,14 +2,16 @@
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import {
   checkHistory,
-  type CheckHistoryOptions,
-  type Format,
   FORMATS,
   guessFormat,
   guessModel,
+  LATE_MS,
+  MAX_STEPS,
+  MODELS,
+  type CheckHistoryOptions,
+  type Format,
   type HistoryVerdict,
   type ModelName,
-  MODELS,
 } from '../../lab/checkers/index.ts'
 import { describe, describeForPrograms, EXIT, usage } from '../exit.ts'
 import { readPieces } from './history-file.ts'
@@ -17,6 +19,7 @@ import { commandName } from '../command-name.ts'
 import { duration, flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import { paint, toJson, type Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
+import { durationText } from '../duration.ts'
 
 const VERDICT_EXIT = { yes: EXIT.ok, no: 1, unknown: 2 } as const
 
@@ -26,8 +29,8 @@ export const LAB_CHECK_OPTIONS: OptionSpecs = {
   initial: option('VALUE', 'initial value of a register (default: nil, or 0 in EDN files)'),
   'linearizable-keys': flag('rw-register: assume that each key is linearizable, so that real time orders its versions'),
   strict: flag('transactions: check strict serializability, which includes real-time order'),
-  late: duration('lease: how long a lease may outlive its TTL (default 10s)', { unitMs: 1 }),
-  'max-steps': option('N', 'number of search steps after which the verdict is unknown (default 10000000)'),
+  late: duration(`lease: how long a lease may outlive its TTL (default ${durationText(LATE_MS)})`, { unitMs: 1 }),
+  'max-steps': option('N', `number of search steps after which the verdict is unknown (default ${MAX_STEPS})`),
 }
 
 /** Checks a history file and returns the verdict as exit code. Throws if the file or the options are invalid. */

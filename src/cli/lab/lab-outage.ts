@@ -6,8 +6,10 @@ import { option, type OptionSpecs, type Parsed } from '../options.ts'
 import { paint, type Output } from '../output.ts'
 import { wrap } from '../wrap.ts'
 
+const DEFAULT_SEED = 1
+
 export const LAB_OUTAGE_OPTIONS: OptionSpecs = {
-  seed: option('SEED', 'seed for delays and the timing of writes (default 1)'),
+  seed: option('SEED', `seed for delays and the timing of writes (default ${DEFAULT_SEED})`),
 }
 
 export const OUTAGE_NAMES: string = OUTAGES.map(({ name }) => name).join(', ')
@@ -23,7 +25,7 @@ export async function labOutage(parsed: Parsed, output: Output): Promise<number>
     return usage(
       `${name === undefined || outage !== undefined ? '' : `there is no outage ${JSON.stringify(name)}; `}name one outage: ${OUTAGE_NAMES}`,
     )
-  const seed = parsed.number('seed', 0, Number.MAX_SAFE_INTEGER) ?? 1
+  const seed = parsed.number('seed', 0, Number.MAX_SAFE_INTEGER) ?? DEFAULT_SEED
   const { plan, workload, ...description } = outage
   if (!output.json) printOutage(outage, output)
   const { run, problems } = await rerun({ scenario: 'outages', given: { seed, plan, workload } }, {}, parsed, output)

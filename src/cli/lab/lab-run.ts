@@ -16,15 +16,17 @@ import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { makeDirectoryFor } from '../../ops/node/index.ts'
 
+const DEFAULT_SEED = 1
+
 export const LAB_RUN_OPTIONS: OptionSpecs = {
   scenario: option('NAME', `comma-separated scenarios: ${SCENARIOS.map(({ name }) => name).join(', ')} (default all)`),
   seeds: option(
     'N',
     'number of runs, divided evenly among the scenarios (default: about 20, or no limit with --duration)',
   ),
-  seed: option('SEED', 'first seed; each further scenario starts a million higher (default 1)'),
+  seed: option('SEED', `first seed; each further scenario starts a million higher (default ${DEFAULT_SEED})`),
   workers: option('N', 'number of worker threads (default: one per CPU)'),
-  shard: option('I/N', 'run only shard I of N, counted from 0, to spread a campaign over machines (default 0/1)'),
+  shard: option('I/N', 'run only shard I of N, counted from 0, to spread a campaign over machines (default: all runs)'),
   results: option(
     'FILE',
     'append each run’s result to FILE for skein lab merge, and skip runs that it already has (default: none)',
@@ -71,7 +73,7 @@ export async function labRun(parsed: Parsed, output: Output): Promise<number> {
   const reportWriter = createReportWriter(output, out)
   const { stop, campaign, done } = startCampaign({
     scenarios,
-    firstSeed: parsed.number('seed', 0, MAX_FIRST_SEED) ?? 1,
+    firstSeed: parsed.number('seed', 0, MAX_FIRST_SEED) ?? DEFAULT_SEED,
     ...shard,
     runLimitMs: RUN_LIMIT_MS,
     limitMs,

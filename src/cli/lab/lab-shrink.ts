@@ -28,7 +28,7 @@ export const LAB_SHRINK_OPTIONS: OptionSpecs = {
   check: option('NAME', 'check that must still fail (default: the one that failed in the recorded run)'),
 }
 
-const DEFAULT_MS = 300_000
+export const SHRINK_LIMIT_MS = 300_000
 /** A reduced test case that runs this many times as long as the original failing run is treated as hanging. */
 const SLOWER = 5
 const MIN_LIMIT_MS = 10_000
@@ -55,7 +55,7 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
     return reportNothingToShrink(output, { file: path }, reason)
   }
   const check = checkOption === undefined ? checkOf(recorded.problem) : currentCheckName(checkOption)
-  const totalMs = limitOf(parsed) ?? DEFAULT_MS
+  const totalMs = limitOf(parsed) ?? SHRINK_LIMIT_MS
   const out = parsed.text('out') ?? path.replace(/(?:\.json)?$/, '.min.json')
   const from = hashOf(build, check, recorded.given)
   const earlier = searchedBefore(out, from)

@@ -12,13 +12,15 @@ import { LAB_OUTAGE_OPTIONS, labOutage, OUTAGE_NAMES } from './lab-outage.ts'
 import { LAB_REPLAY_OPTIONS, labReplay } from './lab-replay.ts'
 import { LAB_RUN_OPTIONS, labRun } from './lab-run.ts'
 import { labShow } from './lab-show.ts'
-import { LAB_SHRINK_OPTIONS, labShrink } from './lab-shrink.ts'
+import { LAB_SHRINK_OPTIONS, labShrink, SHRINK_LIMIT_MS } from './lab-shrink.ts'
 import { duration, flag, option } from '../options.ts'
 import { guarded, type Output } from '../output.ts'
+import { durationText } from '../duration.ts'
+import { RUN_LIMIT_MS } from './lab-thread.ts'
 
 const OF_FAILURES = option('DIR', 'directory for reproducers, one file per failure (default ./skein-failures)')
 
-const LIMIT_OF_RUN = limitOptions('time limit of the run (default 15m)')
+const LIMIT_OF_RUN = limitOptions(`time limit of the run (default ${durationText(RUN_LIMIT_MS)})`)
 
 const COMMANDS: readonly Subcommand[] = [
   {
@@ -56,7 +58,7 @@ const COMMANDS: readonly Subcommand[] = [
     options: {
       ...LAB_SHRINK_OPTIONS,
       ...LAB_REPLAY_OPTIONS,
-      ...limitOptions('time limit of the search (default 5m)'),
+      ...limitOptions(`time limit of the search (default ${durationText(SHRINK_LIMIT_MS)})`),
       out: option('FILE', 'output file; its HTML page is written beside it (default FILE.min.json)'),
     },
     details: [
@@ -131,12 +133,7 @@ const COMMANDS: readonly Subcommand[] = [
     name: 'chaos',
     summary: 'kill, pause and partition real processes, and check the client history',
     usage: '[--target NAME] [--netns] [--duration DURATION]',
-    options: {
-      ...LAB_CHAOS_OPTIONS,
-      seed: option('SEED', 'seed for the fault schedule (default 1m)'),
-      ...limitOptions('duration of the run (default 1)'),
-      out: option('DIR', 'directory for history.jsonl and report.html (default ./skein-chaos)'),
-    },
+    options: LAB_CHAOS_OPTIONS,
     details: [
       'Starts Skein, etcd or a naive Redis lock on this machine. Exit codes are those of skein lab check, and 1 also if a server exits by itself or does not recover within a minute after the faults. Ctrl-C stops the run early and checks the history so far.',
       'By default the servers are on loopback, behind proxies. --netns needs Linux, root or user namespaces, iproute2, nftables, and netem or vde-wirefilter with vdeplug. It leaves this machine’s own network alone.',

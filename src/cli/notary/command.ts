@@ -3,6 +3,7 @@ import { DATA_OPTIONS } from '../client-session.ts'
 import type { Command } from '../command.ts'
 import { noun } from '../noun.ts'
 import { flag, option, type OptionSpecs } from '../options.ts'
+import { DEFAULT_LISTEN } from './defaults.ts'
 
 const DIR: OptionSpecs = { dir: option('DIR', 'directory of the notary’s signing key and Merkle tree (required)') }
 const CHANGE_OPTIONS: OptionSpecs = {
@@ -30,7 +31,7 @@ export const NOTARY_COMMAND: Command = noun({
       usage: '--dir DIR [--space NAME]',
       options: {
         ...DIR,
-        listen: option('HOST:PORT', 'listen address (default 127.0.0.1:7790)'),
+        listen: option('HOST:PORT', `listen address (default ${DEFAULT_LISTEN})`),
         name: option('NAME', 'prefix of a new log’s origin, ideally a domain that you own (default: the host name)'),
         rev: option('REVISION', 'the first revision of a new log (default: the oldest retained)'),
         ...DATA_OPTIONS,
@@ -46,7 +47,7 @@ export const NOTARY_COMMAND: Command = noun({
       name: 'prove',
       summary: 'print an inclusion proof for a change',
       usage: 'KEY [VALUE] --rev REVISION --notary-key KEY',
-      options: { ...CHANGE_OPTIONS, url: option('URL', 'address of the notary (default http://127.0.0.1:7790)') },
+      options: { ...CHANGE_OPTIONS, url: option('URL', `address of the notary (default http://${DEFAULT_LISTEN})`) },
       examples: ['prove role/ann admin --rev 17 --notary-key KEY > ann.tlog-proof'],
       run: async (words, parsed, output) => (await import('./index.ts')).prove(words, parsed, output),
     },

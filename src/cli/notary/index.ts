@@ -10,6 +10,7 @@ import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { printable } from '../printable.ts'
+import { DEFAULT_LISTEN } from './defaults.ts'
 
 export async function prove(words: readonly string[], parsed: Parsed, output: Output): Promise<number> {
   const change = changeOf(parsed, words, 'prove')
@@ -36,7 +37,7 @@ export async function verify(
 }
 
 function urlOf(parsed: Parsed): string {
-  const url = parsed.text('url') ?? 'http://127.0.0.1:7790'
+  const url = parsed.text('url') ?? `http://${DEFAULT_LISTEN}`
   return URL.canParse(url) && /^https?:/.test(url)
     ? url
     : usage(`--url takes an address like http://HOST:PORT, not ${url}`)

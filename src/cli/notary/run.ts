@@ -19,15 +19,15 @@ import type { Output } from '../output.ts'
 import { listenForStop } from '../../ops/node/index.ts'
 import { createNotaryApi, type NotaryApi } from './http-api.ts'
 import { makeKey, readSignature } from './key.ts'
+import { DEFAULT_LISTEN } from './defaults.ts'
 
-const LISTEN = '127.0.0.1:7790'
 /** Retry delays for watching the cluster: short for transient errors, long for the others. */
 const RETRY_MS = 1_000
 const LONG_RETRY_MS = 10_000
 
 export async function runNotary(parsed: Parsed, output: Output): Promise<number> {
   const directory = parsed.text('dir') ?? usage('name the directory of the notary’s tree: --dir DIR')
-  const listen = parsed.text('listen') ?? LISTEN
+  const listen = parsed.text('listen') ?? DEFAULT_LISTEN
   if (parseAddress(listen) === undefined) usage(`--listen takes HOST:PORT, not ${JSON.stringify(listen)}`)
   const world = openNodeWorld({
     onFail(violation) {

@@ -3,10 +3,11 @@
  * Source: etcd `pkg/flags/flag.go` and `server/etcdmain/config.go`.
  */
 import { existsSync } from 'node:fs'
-import { unquoted } from '../../platform/base/index.ts'
+import { SERVER_DEFAULTS, unquoted } from '../../platform/base/index.ts'
 import { usage } from '../exit.ts'
 import { flag, option, type OptionSpecs } from '../options.ts'
 import { goBool, goInt } from './go-syntax.ts'
+import { durationText } from '../duration.ts'
 
 /** The etcd flags that `skein etcd` supports, with the same effect as in etcd. */
 export const ETCD_OPTIONS: OptionSpecs = {
@@ -27,7 +28,7 @@ export const ETCD_OPTIONS: OptionSpecs = {
   'client-cert-allowed-cn': option('NAME,…', 'allowed common names in client certificates (default: any)'),
   'tls-min-version': option('VERSION', 'minimum TLS version: TLS1.2 or TLS1.3 (default TLS1.2)'),
   'cipher-suites': option('NAME,…', 'allowed TLS 1.2 cipher suites (default: those of Node.js)'),
-  'quota-backend-bytes': option('BYTES', 'storage quota; negative disables it (default 2147483648)'),
+  'quota-backend-bytes': option('BYTES', `storage quota; negative disables it (default ${SERVER_DEFAULTS.quotaBytes})`),
   'auto-compaction-mode': option('MODE', 'periodic or revision (default periodic)'),
   'auto-compaction-retention': option(
     'N',
@@ -35,15 +36,18 @@ export const ETCD_OPTIONS: OptionSpecs = {
   ),
   'watch-progress-notify-interval': option(
     'DURATION',
-    'interval of progress notifications to idle watches (default 10m)',
+    `interval of progress notifications to idle watches (default ${durationText(SERVER_DEFAULTS.watchProgressMs)})`,
   ),
   'experimental-watch-progress-notify-interval': option(
     'DURATION',
-    'the same, by its name before etcd 3.6 (default 10m)',
+    `the same, by its name before etcd 3.6 (default ${durationText(SERVER_DEFAULTS.watchProgressMs)})`,
   ),
   'auth-token': option('KIND', 'type of auth token: simple or jwt,… (default simple)'),
-  'auth-token-ttl': option('SECONDS', 'idle time after which an auth token expires (default 300)'),
-  'bcrypt-cost': option('COST', 'bcrypt cost of password hashes (default 10)'),
+  'auth-token-ttl': option(
+    'SECONDS',
+    `idle time after which an auth token expires (default ${SERVER_DEFAULTS.authTokenTtlMs / 1_000})`,
+  ),
+  'bcrypt-cost': option('COST', `bcrypt cost of password hashes (default ${SERVER_DEFAULTS.bcryptCost})`),
   cors: option('ORIGIN,…', 'allowed CORS origins (default: none)'),
   'host-whitelist': option('NAME,…', 'without TLS, accept HTTP requests only for these hosts (default: no list)'),
   'enable-grpc-gateway': flag('serve the JSON gateway; on unless set to false'),
@@ -74,8 +78,8 @@ export const ETCD_OPTIONS: OptionSpecs = {
     'FILE',
     'not a flag of etcd: a second cluster key during a rotation (default: none)',
   ),
-  'heartbeat-interval': option('MS', 'Raft heartbeat interval (default 100)'),
-  'election-timeout': option('MS', 'Raft election timeout (default 1000)'),
+  'heartbeat-interval': option('MS', `Raft heartbeat interval (default ${SERVER_DEFAULTS.heartbeatIntervalMs})`),
+  'election-timeout': option('MS', `Raft election timeout (default ${SERVER_DEFAULTS.electionTimeoutMs})`),
 }
 
 const setOf = (names: string): ReadonlySet<string> => new Set(names.split(/\s+/))

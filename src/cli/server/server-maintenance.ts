@@ -1,9 +1,10 @@
 /** Server options for quota, compaction, watches, corruption checks and auth tokens. Most use etcd's flag names. */
 import type { ServerOptions } from '../../cluster/member/index.ts'
 import { jwtOf } from './auth-token.ts'
-import { durationMs, durationOrCountMs, HOUR_MS } from '../duration.ts'
+import { durationMs, durationOrCountMs, durationText, HOUR_MS } from '../duration.ts'
 import { usage } from '../exit.ts'
 import { duration, option, type OptionSpecs, type Parsed, warnIfGiven } from '../options.ts'
+import { DEFAULT_VOTERS, SERVER_DEFAULTS } from '../../platform/base/index.ts'
 
 /** The shortest interval of progress notifications, as in etcd. */
 export const MIN_WATCH_PROGRESS_MS = 100
@@ -11,7 +12,7 @@ export const MIN_WATCH_PROGRESS_MS = 100
 export const MAINTENANCE_OPTIONS: OptionSpecs = {
   'quota-bytes': option(
     'BYTES',
-    'storage quota of the database and of each space, above which writes are rejected; -1 disables it (default 2147483648)',
+    `storage quota of the database and of each space, above which writes are rejected; -1 disables it (default ${SERVER_DEFAULTS.quotaBytes})`,
   ),
   'object-quota-bytes': option(
     'BYTES',
@@ -27,23 +28,32 @@ export const MAINTENANCE_OPTIONS: OptionSpecs = {
   ),
   'watch-progress-notify-interval': option(
     'DURATION',
-    'interval of progress notifications to idle watches that ask for them, at least 100ms (default 10m)',
+    `interval of progress notifications to idle watches that ask for them, at least 100ms (default ${durationText(SERVER_DEFAULTS.watchProgressMs)})`,
   ),
   'corrupt-check-interval': option(
     'DURATION',
-    'interval of the leader’s hash check of all replicas, such as 1h (default 0: never)',
+    'interval of the leader’s hash check of all replicas, such as 1h, or 0 (default: never)',
   ),
   'auth-token': option(
     'KIND',
     'type of auth token: simple, or jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m (default simple)',
   ),
-  'auth-token-ttl': duration('idle time after which an auth token expires (default 5m)', { unitMs: 1_000 }),
-  'bcrypt-cost': option('COST', 'bcrypt cost of password hashes, 4 to 31; each step doubles the time (default 10)'),
+  'auth-token-ttl': duration(
+    `idle time after which an auth token expires (default ${durationText(SERVER_DEFAULTS.authTokenTtlMs)})`,
+    { unitMs: 1_000 },
+  ),
+  'bcrypt-cost': option(
+    'COST',
+    `bcrypt cost of password hashes, 4 to 31; each step doubles the time (default ${SERVER_DEFAULTS.bcryptCost})`,
+  ),
   'replace-after': option(
     'DURATION',
-    'how long a server may be unreachable before its replicas and its vote move elsewhere, or never (default 10m)',
+    `how long a server may be unreachable before its replicas and its vote move elsewhere, or never (default ${durationText(SERVER_DEFAULTS.replaceAfterMs)})`,
   ),
-  voters: option('N', 'number of voters beyond which joining servers become data servers, 1 to 32 (default 5)'),
+  voters: option(
+    'N',
+    `number of voters beyond which joining servers become data servers, 1 to 32 (default ${DEFAULT_VOTERS})`,
+  ),
 }
 
 type Maintenance = Pick<

@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs'
 import { join as joinPath } from 'node:path'
-import { fileText, hexKeyOfFile, SkeinError } from '../../platform/base/index.ts'
+import { fileText, hexKeyOfFile, SERVER_DEFAULTS, SkeinError } from '../../platform/base/index.ts'
 import type { BootstrapMember, Identity, ServerOptions } from '../../cluster/member/index.ts'
 import { isLoopback, type Diagnostics, type LogLevel } from '../../platform/world/index.ts'
 import { fileDiagnostics, openNodeWorld, streamDiagnostics } from '../../platform/world/node/index.ts'
@@ -19,6 +19,7 @@ import { commandLine } from '../command-name.ts'
 import { HOST_OPTIONS, httpHostsOf } from './http-hosts.ts'
 import { duration, flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
+import { durationText } from '../duration.ts'
 
 export const LOG_LEVELS: readonly string[] = ['debug', 'info', 'warn', 'error'] satisfies LogLevel[]
 
@@ -64,13 +65,19 @@ export const SERVER_OPTIONS: OptionSpecs = {
     'dial these members at other addresses, such as a proxy (default: their advertised addresses)',
   ),
   engine: option('NAME', 'storage engine: lmdb, or memory, which holds all data in RAM (default lmdb)'),
-  'election-timeout': duration('Raft election timeout (default 1s)', { oldName: 'election-timeout-ms', unitMs: 1 }),
-  'heartbeat-interval': duration('Raft heartbeat interval, at most a fifth of the election timeout (default 100ms)', {
-    oldName: 'heartbeat-interval-ms',
+  'election-timeout': duration(`Raft election timeout (default ${durationText(SERVER_DEFAULTS.electionTimeoutMs)})`, {
+    oldName: 'election-timeout-ms',
     unitMs: 1,
   }),
+  'heartbeat-interval': duration(
+    `Raft heartbeat interval, at most a fifth of the election timeout (default ${durationText(SERVER_DEFAULTS.heartbeatIntervalMs)})`,
+    {
+      oldName: 'heartbeat-interval-ms',
+      unitMs: 1,
+    },
+  ),
   'spare-copy-delay': duration(
-    'lazy replication: maximum delay of small writes to followers outside the quorum; 0 disables it (default 5ms)',
+    `lazy replication: maximum delay of small writes to followers outside the quorum; 0 disables it (default ${durationText(SERVER_DEFAULTS.spareCopyDelayMs)})`,
     { oldName: 'spare-copy-delay-ms', unitMs: 1 },
   ),
   'cluster-token': option('TEXT', 'distinguishes this cluster from others with the same server names (default: empty)'),

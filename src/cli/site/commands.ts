@@ -4,6 +4,7 @@ import { CLIENT_OPTIONS } from '../client-session.ts'
 import type { Command, Subcommand } from '../command.ts'
 import { usage } from '../exit.ts'
 import { flag, option } from '../options.ts'
+import { DEFAULT_EVERY } from './defaults.ts'
 
 const DIR = { dir: option('DIR', 'the directory of this end of the link: its key and its spool (required)') } as const
 const AS = { as: option('NAME', 'the name of this site (required)') } as const
@@ -44,7 +45,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     options: {
       ...DIR,
       via: option('PLACE', 'the carrier: an existing directory, or s3://BUCKET/PREFIX (required)'),
-      every: option('DURATION', 'how often to read and write the carrier (default 1m)'),
+      every: option('DURATION', `how often to read and write the carrier (default ${DEFAULT_EVERY})`),
       once: flag(
         'read and write the carrier once, then exit; with 1 if a file is refused, or a bundle waits for a missing one',
       ),

@@ -22,6 +22,7 @@ import { freeBuffersEarly } from '../server/garbage.ts'
 import { argumentsOf, required, withLock } from './directory.ts'
 import { serveMetrics } from './metrics.ts'
 import { printStatus, STATUS_FILE } from './status.ts'
+import { DEFAULT_EVERY } from './defaults.ts'
 
 const MIN_EVERY_MS = 100
 const MAX_EVERY_MS = 7 * 86_400_000
@@ -30,7 +31,7 @@ export async function sync(parsed: Parsed, output: Output): Promise<number> {
   freeBuffersEarly()
   argumentsOf(parsed)
   const directory = required(parsed, 'dir', 'DIR')
-  const everyMs = everyMsOf(parsed.text('every') ?? '1m')
+  const everyMs = everyMsOf(parsed.text('every') ?? DEFAULT_EVERY)
   const listen = parsed.text('listen')
   const address = listen === undefined ? undefined : parseAddress(listen)
   if (listen !== undefined && address === undefined) usage(`--listen takes HOST:PORT, not ${JSON.stringify(listen)}`)

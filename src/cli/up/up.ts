@@ -48,7 +48,10 @@ import { openNodeWorld, readPageFiles } from '../../platform/world/node/index.ts
 const BREAKABLE_DATA = './skein-breakable'
 
 export const UP_OPTIONS: OptionSpecs = {
-  servers: option('N', 'number of servers in a new cluster; those beyond --voters are data servers (default 5)'),
+  servers: option(
+    'N',
+    `number of servers in a new cluster; those beyond --voters are data servers (default ${DEFAULT_SERVERS})`,
+  ),
   'max-servers': option(
     'N',
     'grow and shrink with the load, up to this number of servers; see skein help scale (default: a fixed size)',

@@ -1,5 +1,14 @@
 /** Validates server options and applies defaults before anything is opened. */
-import { asBytes, DEFAULT_VOTERS, err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
+import {
+  asBytes,
+  DEFAULT_VOTERS,
+  err,
+  failure,
+  ok,
+  SERVER_DEFAULTS,
+  type Failure,
+  type Result,
+} from '../../platform/base/index.ts'
 import { addressProblem, isHostName, isLoopback, type Address, type TlsOptions } from '../../platform/world/index.ts'
 import { isFailureDomainName, isSpaceName, MAX_SPACE_PORTS, type ServerSite } from '../../protocol/wire/index.ts'
 import { MAX_MEMBERS } from '../../replication/replica/index.ts'
@@ -32,15 +41,15 @@ const MIN_ELECTION_TIMEOUT_MS = 50
  * Default time before an unreachable server's replicas are rebuilt elsewhere. Long enough for a machine upgrade or
  * crash restart.
  */
-const REPLACE_AFTER_MS = 600_000
-const SPARE_COPY_DELAY_MS = { usual: 5, most: 100 } as const
+const REPLACE_AFTER_MS = SERVER_DEFAULTS.replaceAfterMs
+const SPARE_COPY_DELAY_MS = { usual: SERVER_DEFAULTS.spareCopyDelayMs, most: 100 } as const
 
 /** Validates options and applies defaults. Errors: invalid-request (names the option), insecure-address. */
 export function resolveOptions(options: ServerOptions): Result<Settings> {
   const invalid =
     checkOptions(options) ?? checkAuthOptions(options) ?? checkVoters(options.voterCount ?? DEFAULT_VOTERS)
   if (invalid !== undefined) return err(invalid)
-  const electionTimeoutMs = options.electionTimeoutMs ?? 1000
+  const electionTimeoutMs = options.electionTimeoutMs ?? SERVER_DEFAULTS.electionTimeoutMs
   return ok({
     name: options.name,
     address: advertisedBy(options) ?? options.listen,
@@ -49,7 +58,8 @@ export function resolveOptions(options: ServerOptions): Result<Settings> {
     peerTls: peerTlsOf(options),
     engine: options.engine ?? 'lmdb',
     electionTimeoutMs,
-    heartbeatIntervalMs: options.heartbeatIntervalMs ?? Math.min(100, electionTimeoutMs / 5),
+    heartbeatIntervalMs:
+      options.heartbeatIntervalMs ?? Math.min(SERVER_DEFAULTS.heartbeatIntervalMs, electionTimeoutMs / 5),
     spareCopyDelayMs: options.spareCopyDelayMs ?? SPARE_COPY_DELAY_MS.usual,
     requestTimeoutMs: options.requestTimeoutMs ?? 5000 + 2 * electionTimeoutMs,
     replaceAfterMs: options.replaceAfterMs ?? REPLACE_AFTER_MS,

@@ -38,3 +38,5 @@ export { type Effect, type Part, type Saw, type Wrote, checkAvailable } from './
 export { type Interval, checkOutages } from './guarantees/outages.ts'
 export { checkPatience, type Wait } from './guarantees/failover-latency.ts'
 export { checkQueueFlow, type FlowHistory, type ObservedClaim } from './guarantees/queue-flow.ts'
+export { LATE_MS } from './jepsen/leases.ts'
+export { MAX_STEPS } from './jepsen/search.ts'

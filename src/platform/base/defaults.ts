@@ -18,3 +18,16 @@ export const METADATA_REPLICAS = 5
 
 /** Voters of the home group. Five survive two failures, and more would only slow down writes to `default`. */
 export const DEFAULT_VOTERS = 5
+
+/** Server options. They are here so that the command's help can state them without loading the server. */
+export const SERVER_DEFAULTS = {
+  electionTimeoutMs: 1_000,
+  heartbeatIntervalMs: 100,
+  spareCopyDelayMs: 5,
+  replaceAfterMs: 600_000,
+  watchProgressMs: 600_000,
+  authTokenTtlMs: 300_000,
+  bcryptCost: 10,
+  /** 2 GiB, as etcd's `--quota-backend-bytes`. */
+  quotaBytes: 2_147_483_648,
+} as const

@@ -39,6 +39,7 @@ export {
   DEFAULT_TIMEOUT_MS,
   DEFAULT_TTL_SECONDS,
   MIN_SAFE_REPLICAS,
+  SERVER_DEFAULTS,
 } from './defaults.ts'
 export type { AnyFailure, Failure, FailureCode, FailureKind } from './failure.ts'
 export { failure, KINDS as FAILURE_KINDS, refuse, SkeinError } from './failure.ts'

@@ -17,7 +17,7 @@
  * In-flight writes are not counted and may overshoot the quota. Source: etcd 3.4 `etcdserver/quota.go`,
  * `etcdserver/api/v3rpc/quota.go`.
  */
-import { failure, type Failure, type MemberId } from '../../../platform/base/index.ts'
+import { failure, SERVER_DEFAULTS, type Failure, type MemberId } from '../../../platform/base/index.ts'
 import type { ServerOptions } from '../types.ts'
 import type { QuotaCompactor } from './quota-compactor.ts'
 import { MAX_OVERSHOOT_FACTOR, type SpaceSize } from './space-size.ts'
@@ -27,7 +27,7 @@ import type { World } from '../../../platform/world/index.ts'
 import { ALARM_ACTION, ALARM_TYPE, ALARM_REQUEST, type AlarmMember } from '../../../protocol/etcd/index.ts'
 
 /** The default of etcd's `--quota-backend-bytes`. */
-export const DEFAULT_QUOTA_BYTES: number = 2 * 1024 * 1024 * 1024
+export const DEFAULT_QUOTA_BYTES: number = SERVER_DEFAULTS.quotaBytes
 
 /** Quota fraction from which writes wait for compaction. */
 const TIGHT_FRACTION = 15 / 16

@@ -2,7 +2,7 @@
  * Hashes and verifies passwords with bounded concurrency and a bounded queue. bcrypt is deliberately slow, so a burst
  * of logins would otherwise delay all other requests.
  */
-import { err, failure, ok, type Result } from '../../../platform/base/index.ts'
+import { err, failure, ok, SERVER_DEFAULTS, type Result } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 
 const MAX_CONCURRENT = 2
@@ -25,7 +25,11 @@ export interface Passwords {
 const DUMMY_HASH = '$2b$10$iBrqJVJgfTavmym/0UmPA.tdGNKNluD9pMZilhhpOZ8FjCDHT4nHi'
 
 /** The allowed values of etcd's `--bcrypt-cost`. */
-export const BCRYPT_COST = { least: 4, most: 31, usual: 10 } as const
+export const BCRYPT_COST: Readonly<Record<'least' | 'most' | 'usual', number>> = {
+  least: 4,
+  most: 31,
+  usual: SERVER_DEFAULTS.bcryptCost,
+}
 
 export function createPasswords({ passwords }: Pick<World, 'passwords'>, cost: number): Passwords {
   const dummyHash = DUMMY_HASH.replace('$10$', `$${String(cost).padStart(2, '0')}$`)

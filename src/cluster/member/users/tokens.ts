@@ -9,14 +9,23 @@
  * (ms), user name.
  */
 import type { ClusterId, Result } from '../../../platform/base/index.ts'
-import { concatBytes, fromHex, memoizeRecent, ok, strictText, toHex, utf8 } from '../../../platform/base/index.ts'
+import {
+  concatBytes,
+  fromHex,
+  memoizeRecent,
+  ok,
+  SERVER_DEFAULTS,
+  strictText,
+  toHex,
+  utf8,
+} from '../../../platform/base/index.ts'
 import { equalProofs, signToken } from '../../../replication/transport/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { TokenClock } from './token-time.ts'
 import type { Keyring } from './keyring.ts'
 
 /** The default of etcd's `--auth-token-ttl`. */
-export const TOKEN_TTL_MS = 300_000
+export const TOKEN_TTL_MS: number = SERVER_DEFAULTS.authTokenTtlMs
 /** Size of the LRU cache of each token's last use. An evicted token's expiry is counted from its issue time. */
 const MAX_CACHED = 20_000
 /** Each server uses one root token at a time. */

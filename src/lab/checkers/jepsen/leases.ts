@@ -23,7 +23,7 @@ type Lease = {
   readonly looks: TimedOperation[]
 }
 
-const LATE_MS = 10_000
+export const LATE_MS = 10_000
 
 /** Checks that no lease expires early, expires too late or reappears. Throws `HistoryParseError`. */
 export function checkRecordedLeases(

@@ -42,7 +42,7 @@ export type SearchResult<Call, Answer> =
   | { readonly verdict: 'no'; readonly at: Timed<Call, Answer> }
   | { readonly verdict: 'unknown'; readonly why: string }
 
-const MAX_STEPS = 10_000_000
+export const MAX_STEPS = 10_000_000
 const MEBIBYTE = 1024 * 1024
 const MAX_MEMORY = 512 * MEBIBYTE
 /** Measured memory overhead of a memoization cache entry without its key, and of an empty typed array. */

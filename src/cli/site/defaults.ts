@@ -1,0 +1,3 @@
+/** What `skein site sync` and its help share. */
+
+export const DEFAULT_EVERY = '1m'
