@@ -1,25 +1,4 @@
-/**
- * `npm run bench` compares Skein's puts and gets with etcd's, and with `--quick` does so in about a minute. `--smoke`
- * runs a benchmark with a tiny load, only to prove that it works. An argument selects another benchmark:
- * - `performance [SECTION...] [--write]`: the tables of docs/performance.md.
- * - `kubernetes`: CPU time and memory under a real kube-apiserver, against etcd. Also a section of `performance`.
- * - `network`: latency, throughput and failover with delayed and dropped packets, against etcd.
- * - `operations [ROW...]`: restart, failover, memory, watchers, leases and more.
- * - `lab`: simulator speed.
- * - `lab scenarios [ROUNDS [NAME...]]`: simulation seeds per CPU hour.
- * - `histogram`: the cost of an observation for /metrics.
- * - `applications [JOBS [DIRECTORY]]`: queues, locks, sessions, rate limits and counters, against Redis and BullMQ,
- *   optionally with the servers built in DIRECTORY.
- * - `flow`: queues with default options and with ordered groups, against BullMQ on Redis and on PostgreSQL.
- * - `backlog [JOBS]`: job throughput and server memory with a million waiting jobs.
- * - `capacity [LOAD...] [--fraction=F[,F...]] [--scale-quotas]`: maintenance of millions of objects, keys or jobs, and
- *   thousands of clients, against its aims.
- * - `large-cluster [SERVERS... | planner | real | load | growth] [--write]`: large simulated clusters, their planner,
- *   40 real processes, a hot shard, autoscaling.
- * - `sites [latency | blackout | loss | load | snapshot]`: a link between two clusters, against its targets.
- * - `sizing [resources [WORD] | regions]`: memory, disk and descriptors of a server; elections on a slow network.
- * - `compare-build DIRECTORY [keys | queues | shards]`: this version against the one built in DIRECTORY.
- */
+/** `npm run bench`: runs the benchmark that the arguments select. `HELP` lists them. */
 import { benchApplications } from './applications/index.ts'
 import { benchBacklog } from './backlog.ts'
 import { benchCapacity } from './capacity/index.ts'
@@ -33,6 +12,42 @@ import { benchOperations } from './operations/index.ts'
 import { benchSites } from './sites.ts'
 import { benchSizing } from './sizing/index.ts'
 
+const HELP = `usage: npm run bench -- [BENCHMARK] [--quick | --smoke]
+
+Without a benchmark, compares Skein's puts and gets with etcd's, and with --quick does so in about a minute.
+--smoke runs a benchmark with a tiny load, only to prove that it works.
+
+performance [SECTION...] [--write]
+    The tables of docs/performance.md.
+kubernetes
+    CPU time and memory under a real kube-apiserver, against etcd. Also a section of performance.
+network
+    Latency, throughput and failover with delayed and dropped packets, against etcd.
+operations [ROW...]
+    Restart, failover, memory, watchers, leases and more.
+lab
+    Simulator speed.
+lab scenarios [ROUNDS [NAME...]]
+    Simulation seeds per CPU hour.
+histogram
+    The cost of an observation for /metrics.
+applications [JOBS [DIRECTORY]]
+    Queues, locks, sessions, rate limits and counters, against Redis and BullMQ, optionally with the servers built in DIRECTORY.
+flow
+    Queues with default options and with ordered groups, against BullMQ on Redis and on PostgreSQL.
+backlog [JOBS]
+    Job throughput and server memory with a million waiting jobs.
+capacity [LOAD...] [--fraction=F[,F...]] [--scale-quotas]
+    Maintenance of millions of objects, keys or jobs, and thousands of clients, against its aims.
+large-cluster [SERVERS... | planner | real | load | growth] [--write]
+    Large simulated clusters, their planner, 40 real processes, a hot shard, autoscaling.
+sites [latency | blackout | loss | load | snapshot]
+    A link between two clusters, against its targets.
+sizing [resources [WORD] | regions]
+    Memory, disk and descriptors of a server; elections on a slow network.
+compare-build DIRECTORY [keys | queues | shards]
+    This version against the one built in DIRECTORY.`
+
 /** Names that the manuals of earlier releases give. */
 const FORMER_NAMES: ReadonlyMap<string, string> = new Map([
   ['figures', 'performance'],
@@ -45,7 +60,11 @@ const effort = isSmoke ? 'smoke' : process.argv.includes('--quick') ? 'quick' : 
 const [name, count, ...more] = process.argv.slice(2).filter((argument) => !argument.startsWith('--'))
 const options = process.argv.slice(2).filter((argument) => argument.startsWith('--'))
 const what = FORMER_NAMES.get(name ?? '') ?? name
-if (what === undefined) await benchPerformance(['keys'], effort, false)
+// A misspelt option must not start a long benchmark.
+const unknown = options.find((option) => !HELP.split(/[\s[\]=]/).includes(option.replace(/=.*/, '')))
+if (options.includes('--help') || what === 'help' || process.argv.includes('-h')) console.log(HELP)
+else if (unknown !== undefined) throw new Error(`unknown option ${unknown}: --help lists them`)
+else if (what === undefined) await benchPerformance(['keys'], effort, false)
 else if (what === 'performance')
   await benchPerformance(count === undefined ? [] : [count, ...more], effort, process.argv.includes('--write'))
 else if (what === 'kubernetes') await benchPerformance([what], effort, false)
@@ -64,4 +83,4 @@ else if (what === 'large-cluster')
   await benchLargeCluster(count === undefined ? [] : [count, ...more], isSmoke, process.argv.includes('--write'))
 else if (what === 'lab' && count === 'scenarios') await benchScenarios(Number(more[0] ?? 1), more.slice(1))
 else if (what === 'lab') await benchLab(isSmoke)
-else throw new Error(`unknown benchmark ${what}: bench/main.ts lists them`)
+else throw new Error(`unknown benchmark ${what}: --help lists them`)

@@ -1,6 +1,6 @@
 /** Tests that a benchmark leaves no process or file behind after a timeout or a signal. */
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -126,4 +126,12 @@ test('a benchmark killed by a signal cleans up its servers and files', needsLinu
   } finally {
     rmSync(directory, { recursive: true, force: true })
   }
+})
+
+test('--help and an unknown option start no benchmark', () => {
+  const run = (...words: string[]) => spawnSync(process.execPath, [BENCH, ...words], { encoding: 'utf8' })
+  assert.match(run('histogram', '--help').stdout, /^usage: npm run bench/)
+  const { status, stdout, stderr } = run('histogram', '--smok')
+  assert.deepEqual([status, stdout], [1, ''])
+  assert.match(stderr, /unknown option --smok/)
 })
