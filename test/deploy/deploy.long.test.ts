@@ -298,7 +298,10 @@ describe('the chart', { skip: missing('helm') }, () => {
       const script = at(job, 'spec.template.spec.containers.0.command.2') as string
       for (const size of [2, 3]) assert.deepEqual(runScript(script, {}, listing(size)), [])
       assert.throws(() => runScript(script, {}, listing(4)), { stderr: /would stop the member db-skein-3/ })
-      assert.throws(() => runScript(script, {}, 'false'))
+      for (const skein of [listing(4), 'false'])
+        assert.throws(() => runScript(script, {}, skein), {
+          stderr: /pending-rollback.*helm rollback db REVISION --no-hooks/,
+        })
     }
   })
 

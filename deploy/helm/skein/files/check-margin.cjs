@@ -2,7 +2,9 @@
 // Parallel the controller stops the last pod whatever the state of the others, and ignores disruption budgets.
 const [text, replacedFirst] = [require('node:fs').readFileSync(0, 'utf8'), process.env.REPLACED_FIRST]
 const refuse = (why) => {
-  console.error(`${why} To go on at the risk of an outage: --set requireFailureMargin=false, or --no-hooks.`)
+  // helm rollback has no --set.
+  const override = replacedFirst === 'last' ? '--no-hooks' : '--set requireFailureMargin=false, or --no-hooks'
+  console.error(`${why} To go on at the risk of an outage: ${override}.`)
   process.exit(1)
 }
 if (text.trim() === '') refuse('The failure margin is unknown. With authentication, set userSecretName.')

@@ -149,6 +149,11 @@ fi
 ask="--endpoints $service:{{ .Values.service.port }}{{ include "skein.trust" . }}"
 {{- end }}
 
+{{/* Helm leaves a release pending if a pre-rollback hook fails, so such a script names the way out whenever it does. */}}
+{{- define "skein.rollbackExit" -}}
+trap '[ $? -eq 0 ] || echo "Helm now refuses upgrades, because the release is pending-rollback. Before anything else, roll back to the revision that helm history shows as deployed: helm rollback {{ .Release.Name }} REVISION --no-hooks --namespace {{ .Release.Namespace }}" >&2' EXIT
+{{- end }}
+
 {{/* Fails while the cluster cannot afford a rolling update. */}}
 {{- define "skein.checkMargin" -}}
 {{ include "skein.hookStart" .root }}

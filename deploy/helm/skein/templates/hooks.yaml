@@ -61,6 +61,7 @@ spec:
             - sh
             - -c
             - |
+              {{- if eq $job.hook "pre-rollback" }}{{ include "skein.rollbackExit" . | nindent 14 }}{{ end }}
               {{- $job.script | nindent 14 }}
           {{- with include "skein.userEnv" . }}{{ . | nindent 10 }}{{ end }}
           securityContext: {{- include "skein.containerSecurity" . | nindent 12 }}
