@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { hintFor } from '../client/rpc/error-hints.ts'
-import { Skein } from '../index.ts'
+import { codecs, Skein, type SkeinError } from '../index.ts'
 import { FAILURES, TLS_CAUSES, tlsHintFor } from '../platform/base/index.ts'
 import { freePortRange, runHere, temporaryDirectory } from './cli.testkit.ts'
 import { COMMANDS, withSubcommands } from './commands.ts'
@@ -28,6 +28,29 @@ test('no hint of the command line names an option of the library', () => {
   ]
   for (const hint of hints)
     assert.doesNotMatch(withFlags(hint ?? assert.fail()), /`\w+`|the options? |\b(?!subjectAltName|macOS)[a-z]+[A-Z]/)
+})
+
+test('the advice for a sharded space and for an undecodable job can be followed', async (t) => {
+  const directory = temporaryDirectory()
+  const server = await Skein.start({ dataDirectory: directory.path, listen: '127.0.0.1:0', thread: false })
+  t.after(async () => {
+    await server.stop()
+    await directory.remove()
+  })
+  const { client } = server
+  await client.spaces.createSharded('ledger')
+  await assert.rejects(client.space('ledger').get('a/b'), ({ message, hint }: SkeinError) => {
+    assert.match(message, /client\.space\("ledger", \{ kind: 'sharded' \}\)/)
+    assert.doesNotMatch(withFlags(message + hint), /client\.space|`kind`/)
+    return true
+  })
+  assert.equal(await client.space('ledger', { kind: 'sharded' }).get('a/b'), undefined)
+
+  await client.queue('bills', codecs.text).push('not JSON')
+  const job = await client.queue('bills', codecs.json()).take()
+  assert.throws(() => job.value, { hint: /`codecs\.bytes`/ })
+  await job.requeue()
+  assert.equal((await client.queue('bills', codecs.bytes).take()).value.length, 8)
 })
 
 test('the advice for a full space ends the fault, and doctor reports it until then', async (t) => {

@@ -8,7 +8,8 @@ const PHRASES: readonly (readonly [library: string | RegExp, cli: string])[] = [
   ['without `atMostStaleMs`', 'without --at-most-stale'],
   [/, or `ignore(?:Value|Lease)`/, ''],
   [': `ignoreValue` and `ignoreLease` keep what is there', ''],
-  ['Read the entry’s `bytes`, or use the codec', 'In a program, read the entry’s bytes, or use the codec'],
+  [': `codecs.bytes` reads any', ''],
+  [/Open the space with its `kind`, or use/, 'Use'],
   [/, or pass `acrossPartitions: true` to `txn` or `getMany`/, ''],
   ['Push with keepResult.', 'Let the program that pushes the job keep its result.'],
   ['needs the option clusterKey', 'needs --cluster-key-file'],
@@ -19,7 +20,7 @@ const PHRASES: readonly (readonly [library: string | RegExp, cli: string])[] = [
   [/^withinMs must be above 0, and finite/, 'the duration must be above 0'],
   [/^min, max and shrinkAfterMs must /, '--min, --max and --shrink-after must '],
   [
-    /; \S+ and newer use it as client\.space\(.*\), and their skein backup saves it/,
+    /; (?:open it as client\.space\(.*\), and back it up with .* or newer|\S+ and newer use it as client\.space\(.*\), and their skein backup saves it)/,
     '; get, put, del, watch and backup do',
   ],
 ]

@@ -9,7 +9,8 @@ import type { Member } from '../../protocol/etcd/index.ts'
 import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandName } from '../command-name.ts'
-import { flag } from '../options.ts'
+import { followUp } from '../follow-up.ts'
+import { flag, type Parsed } from '../options.ts'
 import type { Command } from '../command.ts'
 import { noun, type Verb } from '../noun.ts'
 import type { Output } from '../output.ts'
@@ -209,20 +210,26 @@ async function add(
   // A replacement with the old member's name gets a new data directory: on the old one it would start as the old
   // member.
   const directory = replaces?.name === memberName ? `${memberName}-${added.id.toString(16)}` : memberName
-  const command = commandFor(context, memberName, address, directory, response.members)
+  const command = commandFor(context, memberName, url, directory, response.members)
   if (output.json) {
     output.object({ event: 'added', member: memberJson(added), members: response.members.map(memberJson), command })
     return
   }
   const id = added.id.toString(16)
-  output.print(`${memberName} (member ${id}) is added. ${nextSteps(added, replaces)}`)
-  output.print('Start it on its machine, on an empty directory and with the key of the cluster:')
+  output.print(`${memberName} (member ${id}) is added. ${nextSteps(parsed, added, replaces)}`)
+  output.print(
+    'Start it on its machine, on an empty directory, with the key of the cluster and the other servers’ options:',
+  )
   output.print(`  ${command}`)
 }
 
-function nextSteps({ id, isLearner, isData, replaces: pending }: Member, replaces: Member | undefined): string {
+function nextSteps(
+  parsed: Parsed,
+  { id, isLearner, isData, replaces: pending }: Member,
+  replaces: Member | undefined,
+): string {
   if (isData === true && pending !== undefined && replaces !== undefined)
-    return `It is a data server. ${memberName(replaces)} leaves once it has started and the replicas have moved. To undo this until then: ${commandName()} member remove ${id.toString(16)}`
+    return `It is a data server. ${memberName(replaces)} leaves once it has started and the replicas have moved. To undo this until then: ${followUp(parsed, ['member', 'remove', id.toString(16)])}`
   if (isData === true) return 'It is a data server. The member that it replaces leaves when its replicas have moved.'
   if (isLearner) return 'It gets all data once it has started, and does not vote until it is promoted.'
   if (replaces === undefined) return 'It votes once it has started and caught up; until then nothing depends on it.'
@@ -233,12 +240,13 @@ function nextSteps({ id, isLearner, isData, replaces: pending }: Member, replace
 function commandFor(
   { session, parsed }: MemberContext,
   name: string,
-  address: string,
+  url: string,
   /** The name of the new server's data directory. */
   dataDirectory: string,
   members: readonly Member[],
 ): string {
   const { directory } = session.endpoints
+  const address = addressOfUrl(url)
   const joinAddresses = members.flatMap((member) =>
     member.name === '' ? [] : member.clientUrls.slice(0, 1).map(addressOfUrl),
   )
@@ -252,9 +260,13 @@ function commandFor(
       directory === undefined ? `./skein-data/${quote(dataDirectory)}` : quote(resolve(directory, dataDirectory)),
     ],
   ]
-  const ca = parsed.text('tls-ca')
-  if (ca !== undefined) words.push(['--tls-cert', 'FILE'], ['--tls-key', 'FILE'], ['--tls-ca', quote(ca)])
-  else if (!isLoopback(address)) words.push(['--insecure'])
+  const { tls } = session.options
+  const ca = parsed.text('tls-ca') ?? tls?.files?.ca
+  if (tls !== undefined) words.push(['--tls-cert', 'FILE'], ['--tls-key', 'FILE'])
+  if (tls?.ca !== undefined) words.push(['--tls-ca', ca === undefined ? 'FILE' : quote(ca)])
+  // Otherwise this one server would admit clients without a certificate.
+  if (tls?.cert !== undefined) words.push(['--client-cert-auth'])
+  if (tls === undefined && !isLoopback(address)) words.push(['--insecure'])
   return `${commandName()} server ${words.map((pair) => pair.join(' ')).join(' ')}`
 }
 

@@ -226,7 +226,11 @@ export function render(
   const command = (words: string): string => commandLine(words, endpoints.directory)
   if (options.large)
     lines.push(`${describeLargeCluster(options.large)} To ask all: ${commandLineFor(endpoints, 'status --all')}`)
-  return [...lines, ...describeMigration(cluster, command), ...describeVersions(cluster)]
+  return [
+    ...lines,
+    ...describeMigration(cluster, command),
+    ...describeVersions(cluster, (words) => commandLineFor(endpoints, words)),
+  ]
 }
 
 function rowOf(

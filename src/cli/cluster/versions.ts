@@ -1,10 +1,9 @@
 /** The section of `skein status` on server versions. */
 import { compareVersions, describeLevel, firstVersionWith, LEVELS } from '../../platform/base/index.ts'
-import { commandName } from '../command-name.ts'
 import { canFinishUpgrade, levelIn, versionsIn, type ClusterState } from '../../ops/health/index.ts'
 
 /** During an upgrade, lists the servers on an older version and says whether a rollback is still possible. */
-export function describeVersions(cluster: ClusterState): readonly string[] {
+export function describeVersions(cluster: ClusterState, command: (words: string) => string): readonly string[] {
   const versions = versionsIn(cluster)
   const newest = versions.reduce((a = '', b = '') => (compareVersions(a, b) < 0 ? b : a), '') ?? ''
   const older = cluster.probes.flatMap(({ name }, i) => {
@@ -15,9 +14,7 @@ export function describeVersions(cluster: ClusterState): readonly string[] {
   return [
     ...(older.length > 0 ? [`An older version runs on ${older.join(', ')}: install ${newest} there too.`] : []),
     ...(canFinishUpgrade(cluster)
-      ? [
-          `The upgrade can be finished, which makes queues faster and leaves no way back: ${commandName()} upgrade finish`,
-        ]
+      ? [`The upgrade can be finished, which makes queues faster and leaves no way back: ${command('upgrade finish')}`]
       : []),
     // The feature level is not worth showing after a finished upgrade or in a new cluster.
     ...(level > 0 && (level < LEVELS.commands || older.length > 0)

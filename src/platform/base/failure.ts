@@ -113,7 +113,10 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   'space-unknown': kind(false, 'Create it with `skein space create NAME`, or use one that `skein space list` shows.'),
   'space-exists': kind(false, 'Use it, or choose another name: `skein space list` shows all.'),
   'space-elsewhere': kind(true, 'Retry: any server forwards the call to a replica.'),
-  'space-kind': kind(false, 'Use another kind of space. `skein space list` shows the kind of each.'),
+  'space-kind': kind(
+    false,
+    'Open the space with its `kind`, or use another kind of space. `skein space list` shows the kind of each.',
+  ),
   'too-many-spaces': kind(false, 'Delete unused spaces. Separate tenants by key prefix, not by space.'),
   'no-slot': kind(
     false,
@@ -218,7 +221,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   cancelled: kind(false, 'Repeat the call if you still need the result. The `cause` is the signal’s reason.'),
   'codec-failed': kind(
     false,
-    'Read the entry’s `bytes`, or use the codec that wrote it. The `cause` is what the codec threw.',
+    'Use a codec or schema that accepts the stored value: `codecs.bytes` reads any. The `cause` is what the codec threw.',
   ),
   contended: kind(true, 'Retry later, spread the writes over more keys, or take a lock.'),
   'lease-lost': kind(false, 'Stop the protected work, then acquire it again. A longer TTL survives longer pauses.'),

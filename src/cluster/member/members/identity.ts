@@ -218,7 +218,7 @@ export function lostDiskFailure(identity: Identity, directory: string): ReturnTy
 
 /** The hint for replacing a member that has lost its disk. */
 export function replaceMemberHint(name: string, address: Address): string {
-  return `give its place to a new one: skein member replace ${name} NEW ${address} --endpoints ANOTHER-SERVER, then start NEW on an empty directory as that command says.`
+  return `give its place to a new one: skein member replace ${name} NEW ${address} --endpoints ANOTHER-SERVER, with any --tls-ca and --user that the cluster needs, then start NEW on an empty directory as that command says.`
 }
 
 export function saveIdentity(

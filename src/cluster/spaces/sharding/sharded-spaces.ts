@@ -142,10 +142,10 @@ function fingerprintOf(shards: readonly SpaceRecord[], served: ShardedSpacesCont
 }
 
 export function shardedSpaceError(name: string): Failure {
-  const usage = `client.space(${JSON.stringify(name)}, { kind: 'wide' })`
+  const usage = `client.space(${JSON.stringify(name)}, { kind: 'sharded' })`
   return failure(
     'space-kind',
-    `the space ${name} is sharded, which this call does not support; ${firstVersionWith(LEVELS.sharding)} and newer use it as ${usage}, and their skein backup saves it`,
+    `the space ${name} is sharded, which this call does not support; open it as ${usage}, and back it up with skein ${firstVersionWith(LEVELS.sharding)} or newer`,
   )
 }
 
