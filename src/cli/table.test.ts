@@ -199,7 +199,8 @@ test('during an upgrade, status shows the older servers and whether a rollback i
   })
   const newer = { knownLevel: MAX_SUPPORTED_LEVEL, level: 0, skeinVersion: '0.10.0' }
   const second = { knownLevel: 4, level: 0 }
-  const told = (...servers: ServerProbe[]): readonly string[] => describeVersions(clusterStateOf(servers))
+  const told = (...servers: ServerProbe[]): readonly string[] =>
+    describeVersions(clusterStateOf(servers), (words) => `skein ${words}`)
   assert.deepEqual(told(at('S1', {}), at('S2', {})), [])
   const finish = 'The upgrade can be finished, which makes queues faster and leaves no way back: skein upgrade finish'
   assert.deepEqual(told(at('S1', newer), at('S2', newer)), [finish])
