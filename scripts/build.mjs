@@ -186,6 +186,13 @@ async function bundleCommand(build) {
   }
 }
 
+/** In the source the compiler demands the space of each step of a transaction. Applications may build one without it. */
+function relaxStepTypes() {
+  const file = join(dist, 'src', 'client', 'keys', 'transaction.d.ts')
+  const required = /(@internal \*\/\s+readonly space): string[^;]*;/g
+  writeFileSync(file, readFileSync(file, 'utf8').replace(required, '$1?: string | undefined;'))
+}
+
 /** Concurrent builds would write the same files. The lock is released when this process exits. */
 async function waitForOthers() {
   try {
@@ -234,6 +241,7 @@ if (status === 0) {
     jsx: 'automatic',
     jsxImportSource: 'preact',
   })
+  relaxStepTypes()
   await buildConsole(build)
   buildCommonJs(buildSync)
   await bundleCommand(build)

@@ -21,6 +21,7 @@ import { createConflictBackoff } from './conflict-backoff.ts'
 import { createClusterTime, type ClusterTime } from './primitives/cluster-time.ts'
 import { createCoordination, type CoordinationCalls } from './coordination-calls.ts'
 import { createJobWaits } from './queue/dispatch/await-job.ts'
+import { createHasQueue } from './queue/has-queue.ts'
 import type { ObservedRevision } from './queue/producer/push.ts'
 import { attachInternals } from './internals.ts'
 import { createKeyCalls } from './keys/key-calls.ts'
@@ -94,7 +95,8 @@ export function connectClient(world: World, options: ClientOptions): Client {
       return Promise.resolve()
     },
   })
-  attachInternals(client, { world: core.environment, closed, time: core.time, awaitJob, shared: new Map() })
+  const space = spaceOf(options.metadata)
+  attachInternals(client, { space, world: core.environment, closed, time: core.time, awaitJob, shared: new Map() })
   const publicClient = withNameChecks(client, warnThrottled)
   return publicClient
 }
@@ -137,7 +139,8 @@ export function createCore(world: World, options: ClientOptions): Core {
   const { clock, random, warn, zone, normalizeStack } = world
   const warnThrottled = throttleWarnings(warn)
   const warnOnce = createWarnOnce(warn)
-  const views = { pause: createConflictBackoff(world), warn: warnThrottled, warnOnce, space: spaceOf(options.metadata) }
+  const inOwnSpace = { warnOnce, space: spaceOf(options.metadata), hasQueue: createHasQueue(() => client) }
+  const views = { ...inOwnSpace, pause: createConflictBackoff(world), warn: warnThrottled }
   const environment = {
     clock,
     random,
@@ -147,7 +150,7 @@ export function createCore(world: World, options: ClientOptions): Core {
     ...(zone && { zone }),
     ...(normalizeStack && { normalizeStack }),
   }
-  const time = createClusterTime(world, calls.connections)
+  const time = createClusterTime(clock, calls)
   const client: CoreCalls = {
     ...leases.calls,
     ...createMemberCalls(call),

@@ -3,9 +3,10 @@ import type { ClientEnvironment } from './wait-scope.ts'
 
 export type ClientInternals = {
   readonly world: ClientEnvironment
+  readonly space: string
   readonly closed: AbortSignal
   /** The cluster's time. */
-  readonly time: { wallMs(): number; synced(): Promise<void> }
+  readonly time: { wallMs(): number; clusterMs(): number; synced(): Promise<void> }
   /** Resolves when the queue may have a job, or the signal aborts. */
   readonly awaitJob: (queue: Uint8Array, signal: AbortSignal) => Promise<void>
   /** State that the adapters of one client share. */

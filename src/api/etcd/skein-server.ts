@@ -25,25 +25,39 @@ import {
   RESTORE_PATH,
   shardedSpaceNameOf,
   SPACE_METADATA,
+  type DescribeResponse,
 } from '../../protocol/wire/index.ts'
 import { rejectCall, withFeature } from './call.ts'
+
+/** A client may know only this server, so it gets the time on which the voters agree. */
+function timesOf(requests: Requests, clockMs: () => number): Partial<DescribeResponse> {
+  const agreedMs = requests.agreedMs()
+  const cluster = requests.timeOfChanges()
+  return {
+    wallMs: Math.max(0, Math.floor(agreedMs ?? clockMs())),
+    isMedian: agreedMs !== undefined,
+    // A new cluster is still at level 0. One that an upgrade has left at a low level exchanges no clocks.
+    lacksMedian: agreedMs === undefined && (requests.hasFeature('commands') || !requests.hasFeature('spaces')),
+    ...(cluster.ok && { clusterMs: cluster.value.nowMs }),
+  }
+}
 
 export function skeinHandlers(requests: Requests, clockMs: () => number): ReadonlyMap<string, UnaryHandler> {
   const describe: UnaryHandler = (_bytes, call) => {
     const { clusterId, memberId } = requests
-    const wallMs = Math.max(0, Math.floor(clockMs()))
+    const times = timesOf(requests, clockMs)
     const { appliedIndex, leader, isLearner, role } = requests.status()
     // Every server answers for the space `default`, so Describe omits the routing hints `isHere` and `leads` for it.
     const { processId, address } = requests.contact
     const space = call.metadata.get(SPACE_METADATA)
     if (space === undefined)
-      return call.respond([DESCRIBE_RESPONSE.encode({ clusterId, memberId, appliedIndex, wallMs, processId })])
+      return call.respond([DESCRIBE_RESPONSE.encode({ clusterId, memberId, appliedIndex, ...times, processId })])
     const isHere = !call.metadata.has(FORWARDED_METADATA) && leader !== undefined && !isLearner && role !== 'data'
     const leads = leader === memberId
     // Like `MemberList`, reveal an address only to users. Shards have the users of `default`.
     const users = shardedSpaceNameOf(space) === undefined ? requests.users : requests.clusterUsers
     const direct = call.metadata.has(FORWARDED_METADATA) && users.refusal('user', call) === undefined ? { address } : {}
-    const described = { clusterId, memberId, appliedIndex, isHere, leads, wallMs, processId, ...direct }
+    const described = { clusterId, memberId, appliedIndex, isHere, leads, ...times, processId, ...direct }
     return call.respond([DESCRIBE_RESPONSE.encode(described)])
   }
   const proveKey: UnaryHandler = (bytes, call) => {

@@ -64,6 +64,6 @@ export class ImportTarget {
       await makeWaiting(tx, job, { priority })
       tx.emit(queue, { event: 'waiting', jobId: id })
     }
-    return { request: tx.toRequest(), read: () => id }
+    return { space: session.internals.space, request: tx.toRequest(), read: () => id }
   }
 }

@@ -66,7 +66,7 @@ export class Session {
 
   /** How far the cluster's clock is ahead of the application's. It ignores jitter, which would reorder delayed jobs. */
   skewMs(): number {
-    const measuredMs = this.clusterMs() - this.applicationMs()
+    const measuredMs = Math.round(this.internals.time.clusterMs()) - this.applicationMs()
     if (Math.abs(measuredMs) < CLOCK_TOLERANCE_MS) this.#skewMs = 0
     else if (Math.abs(measuredMs - this.#skewMs) >= CLOCK_TOLERANCE_MS) this.#skewMs = measuredMs
     return this.#skewMs

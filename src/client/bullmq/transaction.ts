@@ -107,7 +107,11 @@ export class Transaction {
     const revision = this.#revision
     const request = nested(requests.map((range) => ({ type: 'range', range: { ...range, revision } })))
     const reading = merged(this.session.client)
-      .read({ request, read: (response) => expected(response, 'txn').txn.responses })
+      .read({
+        space: this.session.internals.space,
+        request,
+        read: (response) => expected(response, 'txn').txn.responses,
+      })
       .then((done) => {
         this.#revision ||= done.revision
         return done.result.map((response) => expected(response, 'range').range)
@@ -326,6 +330,7 @@ export class Transaction {
       return succeeded ? revision : undefined
     }
     const { result, revision } = await merged(client).write({
+      space: this.session.internals.space,
       request: nested(operations, compare),
       read: (response) => expected(response, 'txn').txn.succeeded,
     })
@@ -347,13 +352,13 @@ export async function transact<T>(
   { known, persists, maySplit = false }: TransactOptions = {},
 ): Promise<T> {
   const { world, closed, time } = session.internals
-  await time.synced()
   let mayHaveCommitted = false
   for (let run = 0, conflicts = 0; ; run++) {
     const tx = new Transaction(session, run === 0, run === 0 ? known : undefined)
     tx.mayHaveCommitted = mayHaveCommitted
     let hasRun = false
     try {
+      await time.synced()
       const result = await body(tx)
       hasRun = true
       if (await tx.commit()) return result

@@ -34,10 +34,10 @@ export async function getMany<T>(
 }
 
 /** Pins a range operation to `revision`; 0 means the latest. */
-function atRevision<T>({ request, read }: Operation<T>, revision: number): Operation<T> {
+function atRevision<T>({ request, ...rest }: Operation<T>, revision: number): Operation<T> {
   return {
+    ...rest,
     request: request.type === 'range' ? { type: 'range', range: { ...request.range, revision } } : request,
-    read,
   }
 }
 

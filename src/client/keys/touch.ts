@@ -7,7 +7,7 @@ import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import type { KeyCalls, TouchOptions } from './key-types.ts'
 import { merged } from './coalescing.ts'
-import { expected, type Operation } from './transaction.ts'
+import { expected, spaceOfTransactions, type Operation } from './transaction.ts'
 
 /** The lease caches behind keys with a TTL. */
 export type LeaseCaches = { readonly ttlLeases: TtlLeases; readonly foreignLeases: ForeignLeases }
@@ -42,6 +42,7 @@ async function find(
   if (options !== undefined) return (await client.range({ key, keysOnly: true }, options)).kvs[0]
   const request: RequestOp = { type: 'range', range: { ...RANGE_DEFAULTS, key, keysOnly: true } }
   const reading: Operation<KeyValue | undefined> = {
+    space: spaceOfTransactions(client),
     request,
     read: (response) => expected(response, 'range').range.kvs[0],
   }

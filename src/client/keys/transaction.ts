@@ -3,9 +3,12 @@
  * (`view.op`), so one transaction can span several views. Results are typed and in operation order. Values are decoded
  * lazily, so a codec error never fails a commit.
  *
+ * Every step names its space, so that no step acts on another space's keys. The published declarations make that field
+ * optional (scripts/build.mjs), because applications build steps from etcd's messages too.
+ *
  * The method is `do` rather than etcd's `then`, which would make the builder a thenable.
  */
-import { EMPTY, refuse } from '../../platform/base/index.ts'
+import { EMPTY, refuse, text } from '../../platform/base/index.ts'
 import type { Compare, RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 import { encodeValue, type Codec } from '../codec.ts'
@@ -17,8 +20,8 @@ import type { CallOptions } from '../rpc/index.ts'
 export type Comparison = {
   /** The compare as etcd's message. */
   readonly compare: Compare
-  /** The space of the view that built it. @internal */
-  readonly space?: string | undefined
+  /** The space of the view that built it. Undefined only if the code that builds it also commits it. @internal */
+  readonly space: string | undefined
 }
 
 /** A transaction operation with result type `R`, built by `view.op`. */
@@ -28,7 +31,11 @@ export type Operation<R> = {
   /** Converts the operation's response to its result. */
   readonly read: (response: ResponseOp | undefined) => R
   /** The space of the view that built it. @internal */
-  readonly space?: string | undefined
+  readonly space: string
+  /** The queues of `default` to which it pushes. @internal */
+  readonly queues?: readonly Uint8Array[]
+  /** Completes `request` before it is sent, with what was not known when it was built. @internal */
+  readonly prepare?: (options: CallOptions | undefined) => Promise<void>
 }
 
 /** The tuple of the results of a tuple of operations. */
@@ -96,10 +103,18 @@ type Steps = {
 }
 
 /** The space in which views and transactions work, and where their warnings go. */
-export type SpaceContext = { readonly space: string; readonly warnOnce: WarnOnce }
+export type SpaceContext = {
+  readonly space: string
+  readonly warnOnce: WarnOnce
+  /** Missing in a sharded space, which has no queues. */
+  readonly hasQueue?: (name: Uint8Array, options: CallOptions | undefined) => Promise<boolean>
+}
 
-export function createTransaction(call: TxnCall, { space, warnOnce }: SpaceContext): Transaction {
-  const host = { call, space, warnOnce }
+/** The space in which a client's transactions commit. */
+export const spaceOfTransactions = (client: { txn(): Transaction }): string => client.txn().nested().space
+
+export function createTransaction(call: TxnCall, { space, warnOnce, hasQueue }: SpaceContext): Transaction {
+  const host = { call, space, warnOnce, ...(hasQueue && { hasQueue }) }
   return transactionOf(host, { compare: [], done: [], otherwise: [] }, () => undefined) as Transaction
 }
 
@@ -148,11 +163,20 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
     },
     nested() {
       use()
-      return { request: { type: 'txn', txn: request }, read: (response) => read(expected(response, 'txn').txn), space }
+      const queues = queuesIn(steps)
+      return {
+        request: { type: 'txn', txn: request },
+        read: (response) => read(expected(response, 'txn').txn),
+        space,
+        ...(queues.length > 0 && { queues }),
+        ...(needsPreparation(steps) && { prepare: async (options) => prepareAll(steps, options) }),
+      }
     },
     async commit(options) {
       use()
       isCommitted = true
+      if (space !== 'default') for (const queue of queuesIn(steps)) await checkQueue(host, queue, options)
+      if (needsPreparation(steps)) await prepareAll(steps, options)
       const response = await call(request, options)
       return { ...read(response), revision: response.header?.revision ?? 0 }
     },
@@ -179,6 +203,27 @@ function checkSpace({ space, warnOnce }: SpaceContext, { space: origin }: Compar
   if (origin === 'default') return warnOnce('foreignSpace')
   const message = `a transaction cannot span spaces: this one is in ${space}, and has an operation or condition from ${origin}`
   refuse('invalid-request', message)
+}
+
+function queuesIn({ done, otherwise }: Steps): readonly Uint8Array[] {
+  return [...done, ...otherwise].flatMap(({ queues }) => queues ?? [])
+}
+
+const needsPreparation = ({ done, otherwise }: Steps): boolean =>
+  [done, otherwise].some((branch) => branch.some(({ prepare }) => prepare !== undefined))
+
+async function prepareAll({ done, otherwise }: Steps, options: CallOptions | undefined): Promise<void> {
+  for (const { prepare } of [...done, ...otherwise]) await prepare?.(options)
+}
+
+/** A job of `default` would be written into this space, where it is lost unless a queue has the same name. */
+async function checkQueue(host: SpaceContext, queue: Uint8Array, options: CallOptions | undefined): Promise<void> {
+  if ((await host.hasQueue?.(queue, options)) === true) return
+  refuse(
+    'invalid-request',
+    `a transaction cannot span spaces: this one is in ${host.space}, and pushes to the queue ${text(queue)} of default`,
+    'Keep the queue in the space of its data, or push the job after the transaction, with an id.',
+  )
 }
 
 function dropsAny(before: readonly Operation<unknown>[], after: readonly Operation<unknown>[]): boolean {

@@ -152,7 +152,7 @@ export function createDoubleBarrier(
    */
   const begin = async (waiter: WaiterKey, signal: AbortSignal): Promise<void> => {
     const success: readonly RequestOp[] = [{ type: 'put', put: { ...PUT_DEFAULTS, key: ready } }]
-    const { succeeded } = await client.txn({ compare: [stillExists(waiter).compare], success, failure: [] }, { signal })
+    const { succeeded } = await client.txn({ compare: [stillExists(waiter)], success, failure: [] }, { signal })
     if (!succeeded) refuse('lease-lost', 'the lease expired or was revoked while waiting at the barrier')
   }
 

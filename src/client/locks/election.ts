@@ -79,7 +79,7 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
     options?: CallOptions,
   ): Promise<void> => {
     const put = { ...PUT_DEFAULTS, key: waiter.key, value, lease }
-    const request = { compare: [stillExists(waiter).compare], success: [{ type: 'put', put }] as const, failure: [] }
+    const request = { compare: [stillExists(waiter)], success: [{ type: 'put', put }] as const, failure: [] }
     const { succeeded } = await client.txn(request, options)
     if (!succeeded) refuse('lease-lost', `cannot proclaim: ${text(waiter.key)} is no longer the leader`)
   }

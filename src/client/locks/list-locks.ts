@@ -7,7 +7,7 @@ import { RANGE_DEFAULTS, type KeyValue } from '../../protocol/etcd/index.ts'
 import { isWaiterKey } from '../../protocol/wire/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
-import { expected, type Operation } from '../keys/transaction.ts'
+import { expected, spaceOfTransactions, type Operation } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 
@@ -64,7 +64,7 @@ export async function lockLines(
     : onLeases(client, maxLocks, options))
   const kvs: KeyValue[] = []
   for (let i = 0; i < found.keys.length; i += KEYS_PER_TXN) {
-    const reads = found.keys.slice(i, i + KEYS_PER_TXN).map(readKey)
+    const reads = found.keys.slice(i, i + KEYS_PER_TXN).map((key) => readKey(spaceOfTransactions(client), key))
     const { results } = await commitUnconditionally(client, reads, options)
     // Skip lock keys that were deleted since they were listed.
     kvs.push(...results.flatMap((kv) => (kv === undefined ? [] : [kv])))
@@ -122,8 +122,9 @@ async function mapInBatches<T, R>(items: readonly T[], request: (item: T) => Pro
   return results
 }
 
-function readKey(key: Uint8Array): Operation<KeyValue | undefined> {
+function readKey(space: string, key: Uint8Array): Operation<KeyValue | undefined> {
   return {
+    space,
     request: { type: 'range', range: { ...RANGE_DEFAULTS, key } },
     read: (response) => expected(response, 'range').range.kvs[0],
   }

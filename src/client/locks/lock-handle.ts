@@ -121,12 +121,14 @@ export function createHandle(
       return lease.id
     },
     remainingMs: () => lease.remainingMs(),
-    held: stillExists(waiter),
+    held: { space: spaceOf(client), compare: stillExists(waiter) },
     release,
     releaseWith: releaseWith as Held['releaseWith'],
     [Symbol.asyncDispose]: release,
   }
 }
+
+const spaceOf = (client: CoordinationHost['client']): string => client.with({}).op.get('').space
 
 type Committed = { readonly revision: number; readonly results: readonly unknown[] }
 
@@ -137,10 +139,11 @@ async function commitAndDelete(
   options: CallOptions | undefined,
 ): Promise<Committed> {
   checkOperations(operations)
-  const deletion = { request: deletionOf(waiter.key), read: () => undefined }
+  const space = spaceOf(client)
+  const deletion = { space, request: deletionOf(waiter.key), read: () => undefined }
   const { succeeded, revision, results } = await client
     .txn()
-    .if(stillExists(waiter))
+    .if({ space, compare: stillExists(waiter) })
     .do(...operations, deletion)
     .commit(options)
   if (!succeeded) throw notHeld(waiter)

@@ -9,14 +9,20 @@
  * Source: etcd 3.4 `clientv3/concurrency/key.go`, `mutex.go`; Kleppmann, "How to do distributed locking" (2016).
  */
 import { EMPTY, equalBytes, refuse, SkeinError } from '../../platform/base/index.ts'
-import type { KeyValue, RangeRequest, RangeResponse, RequestOp, ResponseOp } from '../../protocol/etcd/index.ts'
+import type {
+  Compare,
+  KeyValue,
+  RangeRequest,
+  RangeResponse,
+  RequestOp,
+  ResponseOp,
+} from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { createdAt, firstPage, isWaiterKey, nextPage, waiterAt, waiterRequest } from '../../protocol/wire/index.ts'
 import type { QueueEnd } from '../../protocol/wire/index.ts'
 import type { KeyCleanup } from '../leases/key-cleanup.ts'
 import type { LeasePool } from '../leases/lease-pool.ts'
 import { nextChange, type HolderLease, type WaitScope, type ClientEnvironment } from '../wait-scope.ts'
-import type { Comparison } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 
@@ -41,8 +47,8 @@ export type WaiterKey = {
 }
 
 /** A transaction compare that holds while the waiter's key exists with its original create revision. */
-export function stillExists({ key, token }: WaiterKey): Comparison {
-  return { compare: createdAt(key, token) }
+export function stillExists({ key, token }: WaiterKey): Compare {
+  return createdAt(key, token)
 }
 
 /**
@@ -62,7 +68,7 @@ export async function enter(
   const options = isOwn ? { signal } : {}
   const put = { ...PUT_DEFAULTS, key, value, lease: lease.id }
   const request = {
-    compare: [stillExists({ key, token: 0 }).compare],
+    compare: [stillExists({ key, token: 0 })],
     success: [{ type: 'put', put }, ...before.map((prefix) => rangeOp(waiterRequest(prefix, 'oldest')))],
     failure: [{ type: 'range', range: { ...RANGE_DEFAULTS, key } }],
   } as const
@@ -135,7 +141,7 @@ export async function readRanges(
   options: CallOptions | undefined,
   waiter?: WaiterKey,
 ): Promise<Read> {
-  const compare = waiter === undefined ? [] : [stillExists(waiter).compare]
+  const compare = waiter === undefined ? [] : [stillExists(waiter)]
   const { succeeded, header, responses } = await client.txn(
     { compare, success: ranges.map(rangeOp), failure: [] },
     options,
@@ -216,7 +222,7 @@ export async function deleteIfCreatedAfter(client: StoreCalls, key: Uint8Array, 
 /** Deletes the waiter's key, unless it has been recreated since. */
 export async function leave(client: StoreCalls, waiter: WaiterKey): Promise<void> {
   await client.txn({
-    compare: [stillExists(waiter).compare],
+    compare: [stillExists(waiter)],
     success: [deletionOf(waiter.key)],
     failure: [],
   })

@@ -235,7 +235,11 @@ async function write(
       .if(isSame, ...(known === undefined ? onlyIf : []))
       .do(view.op.put('', value, options), ...operations)
       .else(view.op.get(''))
-    if (keysOf(operations) !== undefined) return merged(client).write(change.nested())
+    // Only `commit` prepares operations, and checks that this space has the queue of a job from `default`.
+    const needsCommit = operations.some(
+      ({ queues, prepare }) => prepare !== undefined || (queues !== undefined && isSame.space !== 'default'),
+    )
+    if (!needsCommit && keysOf(operations) !== undefined) return merged(client).write(change.nested())
     const result = await change.commit()
     return { result, revision: result.revision }
   }

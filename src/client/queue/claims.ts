@@ -75,7 +75,7 @@ export function claimOf(
   { lease, token, sinceMs, defaults }: Omit<Claim, keyof Taken | 'held'>,
 ): Claim {
   const exists = stillExists({ key: keyIn(records.claims, job.key), token })
-  const held = batch === undefined ? exists : { compare: { ...exists.compare, batch } }
+  const held = { space: records.space, compare: batch === undefined ? exists : { ...exists, batch } }
   return { job, about, batch, createdMs, lease, token, sinceMs, defaults, held }
 }
 
@@ -110,6 +110,7 @@ export function claimFirst(
   const { jobs, about } = records
   const next = others.length === 0 ? undefined : claimFirst(records, claimant, others)
   return {
+    space: records.space,
     request: { type: 'txn', txn: claiming(records, claimant, id, next?.request) },
     read(response) {
       const { succeeded, responses } = expected(response, 'txn').txn

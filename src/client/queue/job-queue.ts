@@ -8,7 +8,6 @@
  */
 import type { OptionNames, Warn } from '../../platform/base/index.ts'
 import { callback, failure, latin1, refuse, SkeinError, text, toHex } from '../../platform/base/index.ts'
-import type { ResponseOp } from '../../protocol/etcd/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { codecs, encodeValue, checkedCodec, type Codec } from '../codec.ts'
 import type { ClusterTime } from '../primitives/cluster-time.ts'
@@ -25,6 +24,7 @@ import { getJob } from './inspection/get-job.ts'
 import { listJobs } from './inspection/list-jobs.ts'
 import { promoteJob } from './producer/promote.ts'
 import { checkGroup, readFlowStatus } from './groups.ts'
+import { datedPush, inClusterTime, isDelayed } from './producer/due-time.ts'
 import { purgeJobs } from './producer/purge.ts'
 import { idleWorkers } from './worker/idle-workers.ts'
 import {
@@ -128,14 +128,14 @@ export function createQueues(given: QueueDependencies): Queues {
   }
 }
 
-/** Replaces the wall clock with cluster time, so that producers' and workers' clock skew does not matter. */
+/** Replaces the wall clock with cluster time, by which the servers judge the jobs' times. */
 function withClusterTime({ world, time }: AdminDependencies): ClientEnvironment {
   const { clock } = world
   return {
     ...world,
     clock: {
       monotonicMs: () => clock.monotonicMs(),
-      wallMs: () => time.wallMs(),
+      wallMs: () => time.clusterMs(),
       setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
     },
   }
@@ -255,14 +255,15 @@ function adminCalls<T, R>(
   known: Pick<KnownQueue, 'records' | 'batching' | 'pusher'>,
   codec: Codec<T>,
 ): AdminQueue<T, R> {
-  const { client, warnSparingly } = parts
+  const { client, warnSparingly, time } = parts
   const { records, pusher } = known
   const encode = (value: T): Uint8Array => encodeValue(codec, keyIn(records.jobs, ''), value)
+  const ofDefault = records.space === 'default' ? { queues: [records.nameBytes] } : {}
   return {
     async push(value: T, options: SinglePushOptions & WithOutcome = {}) {
       const bytes = encode(value)
-      if (options.delayMs !== undefined) await parts.time.synced()
-      const pushed = await pusher.push(bytes, options)
+      if (isDelayed(options)) await time.synced(options)
+      const pushed = await pusher.push(bytes, inClusterTime(time, options))
       return (options.withOutcome === true ? pushed : pushed.id) as never
     },
     async pushMany(values, given = {}) {
@@ -275,15 +276,16 @@ function adminCalls<T, R>(
         value: encode(value),
         options: { ...shared, ...each?.(value, i) },
       }))
-      if (pushes.some(({ options }) => options.delayMs !== undefined)) await parts.time.synced()
-      return pusher.pushMany(pushes, { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) })
+      if (pushes.some(({ options }) => isDelayed(options))) await time.synced(given)
+      const dated = pushes.map(({ value, options }) => ({ value, options: inClusterTime(time, options) }))
+      return pusher.pushMany(dated, { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) })
     },
     get: async (id, options) => getJob({ client, records }, codec, id, options),
     list: (options) => listJobs({ client, records }, codec, options) as never,
     promote: async (id, options) => promoteJob({ client, records }, id, options),
     cancel: async (id, options) => cancelJob(client, records, id, options),
     purge: async (options) => purgeJobs({ client, records }, options),
-    groups: async (options) => (await readFlowStatus(client, records, () => parts.time.wallMs(), options)).groups,
+    groups: async (options) => (await readFlowStatus(client, records, () => time.clusterMs(), options)).groups,
     result: async (id, options = {}) => (await awaitResult({ ...parts, records }, id, options)) as never,
     async size(options) {
       return countReadyJobs(client, records, options)
@@ -316,9 +318,9 @@ function adminCalls<T, R>(
     settings: async (options) => settingsOf((await records.all.get(SETTINGS, options))?.bytes),
     op: {
       push(value: T, options: PushOptions & WithOutcome = {}) {
-        const { request, read } = pusher.operation(encode(value), options)
-        const made = { request, read: (response: ResponseOp | undefined) => read(response).id }
-        return (options.withOutcome === true ? { request, read } : made) as never
+        const push = { ...datedPush(time, pusher, encode(value), options), ...ofDefault }
+        const withId: Operation<string> = { ...push, read: (response) => push.read(response).id }
+        return (options.withOutcome === true ? push : withId) as never
       },
     },
   }

@@ -37,6 +37,7 @@ import { MAX_NARROW_PRIORITY, type JobDefaults } from '../../protocol/wire/index
 import { toBytes, type Bytes } from '../bytes.ts'
 import { codecs, type Codec } from '../codec.ts'
 import type { ClientEnvironment } from '../wait-scope.ts'
+import { spaceOfTransactions } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { View } from '../watches/view-types.ts'
 
@@ -100,6 +101,7 @@ export function delayedUntil({ front: _front, ...metadata }: JobMetadata, atMs: 
 export type DeadJobMetadata = JobMetadata & { readonly tries: number }
 
 export type Records = {
+  readonly space: string
   readonly name: string
   readonly nameBytes: Uint8Array
   /** A view of all the queue's keys. */
@@ -150,6 +152,7 @@ export function recordsOf(client: StoreCalls, name: Bytes): Records {
   const view = <T>(codec: Codec<T>, section: string): View<T> =>
     client.with({ codec, prefix: concatBytes([prefix, utf8(section)]) })
   return {
+    space: spaceOfTransactions(client),
     name: text(toBytes('the name', name)),
     nameBytes: toBytes('the name', name),
     all: view(codecs.bytes, ''),

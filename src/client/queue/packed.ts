@@ -13,11 +13,12 @@ export type Batching = {
 }
 
 export function packedOperation(
-  { nameBytes: queue }: Records,
+  { space, nameBytes: queue }: Records,
   action: keyof typeof PACKED_ACTION,
   { batch = '', ids = [], query }: Partial<Pick<PackedRequest, 'batch' | 'ids' | 'query'>> = {},
 ): Operation<PackedResponse> {
   return {
+    space,
     request: { type: 'packed', packed: { queue, action: PACKED_ACTION[action], batch, ids, ...(query && { query }) } },
     read: (response) => expected(response, 'packed').packed,
   }

@@ -24,8 +24,9 @@ const MAX_RENAMED_LENGTH = 256
 
 /** Reads a key's mod revision without its value. 0 means that the key does not exist. */
 export function revisionOf<T>(view: View<T>, id: string): Operation<number> {
-  const { request } = view.op.get(id)
+  const { request, space } = view.op.get(id)
   return {
+    space,
     request: request.type === 'range' ? { type: 'range', range: { ...request.range, keysOnly: true } } : request,
     read: (response) => expected(response, 'range').range.kvs[0]?.modRevision ?? 0,
   }
@@ -53,8 +54,8 @@ export async function withEarlierRecords<T extends { readonly succeeded: boolean
   for (const id of custom) {
     for (const view of [results, done]) if (!isWritten(keyIn(view, id))) operations.push(view.op.delete(id))
     if (isWritten(keyIn(why, id))) continue
-    const { request, read } = revisionOf(why, id)
-    operations.push({ request, read: (response) => read(response) > 0 && dead.push(id) })
+    const { read, ...reading } = revisionOf(why, id)
+    operations.push({ ...reading, read: (response) => read(response) > 0 && dead.push(id) })
   }
   const outcome = await commit(operations).catch(async (error: unknown) => {
     // A role may lack these keys, and the application's own operations may fill the transaction.
@@ -105,7 +106,7 @@ async function supersede(
   await client
     .txn()
     .if(dead.when(id).modRevision.equals(deadAt))
-    .do({ request: { type: 'put', put }, read: () => undefined })
+    .do({ space: records.space, request: { type: 'put', put }, read: () => undefined })
     .commit(options)
 }
 

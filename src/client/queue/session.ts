@@ -9,6 +9,7 @@ import { MAX_PARKED_JOBS } from '../../protocol/wire/index.ts'
 import type { ErrorReporter } from '../background-errors.ts'
 import type { Operation } from '../keys/transaction.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
+import type { ClusterTime } from '../primitives/cluster-time.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import { holderLeaseOf, type ClientEnvironment, type HolderLease, type HoldOptions } from '../wait-scope.ts'
 import type { Claim } from './claims.ts'
@@ -27,6 +28,7 @@ type SessionParts = {
   readonly world: ClientEnvironment
   readonly client: StoreCalls
   readonly closed: AbortSignal
+  readonly time: ClusterTime
   /** The leases that expire the records of completed jobs. */
   readonly ttlLeases: TtlLeases
   readonly warnSparingly: Warn
@@ -118,7 +120,7 @@ async function leaseInFullStore(session: Session): Promise<HolderLease> {
   const request = { type: 'take', take: { queue: records.nameBytes, lease: id, mark, most: 0, spare: 0, ttl } } as const
   await client
     .txn()
-    .do({ request, read: () => undefined })
+    .do({ space: records.space, request, read: () => undefined })
     .commit()
   const lease = await client.adoptLease(id)
   return { lease, isOwn: true, release: async () => lease.revoke().catch(() => undefined) }

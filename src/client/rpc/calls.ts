@@ -18,6 +18,7 @@ import { createDirectRouting, type DirectRouting } from './direct-routing.ts'
 import { checkedEndpoint } from './endpoints.ts'
 import { classifyFailure } from './classify-error.ts'
 import type { StreamServers } from './failover-stream.ts'
+import type { HandshakeListener } from './dialling.ts'
 import { createHedging } from './hedging.ts'
 import { createKnownCluster, type KnownCluster } from './cluster-identity.ts'
 import { createLeaderRouting } from './leader-routing.ts'
@@ -62,6 +63,8 @@ export interface Calls {
   readonly invoker: Invoker
   readonly call: Call
   readonly callAt: CallAt
+  /** Sets the one listener for the handshakes of `connections`. */
+  readonly onHandshake: (listener: HandshakeListener) => void
   /** Borrows the client's connection to this server, or opens a temporary one. */
   connectionTo(endpoint: Address): BorrowedConnection
   /** Creates a separate set of lazy connections to the same endpoints, in order. The caller closes them. */
@@ -101,7 +104,7 @@ export function createCalls(world: World, options: CallsOptions): Calls {
   const base = metadataOf(options)
   const connect = (address: Address): DialledConnection =>
     createServerConnection(world, address, options.tls, DIAL_TIMEOUT_MS, base.get(SPACE_METADATA))
-  const newConnections = (): readonly ServerConnection[] =>
+  const newConnections = (): readonly DialledConnection[] =>
     options.endpoints.map((endpoint) => connect(checkedEndpoint(endpoint)))
   const connections = newConnections()
   const deadlineOf = (call: CallOptions | undefined): number =>
@@ -159,6 +162,7 @@ export function createCalls(world: World, options: CallsOptions): Calls {
     credentials,
     invoker,
     deadlineOf,
+    onHandshake: (listener) => connections.forEach((connection) => connection.onHandshake(listener)),
     connectionTo,
     newConnections,
     call: callWith(invoker, cluster),

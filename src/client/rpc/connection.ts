@@ -7,7 +7,7 @@ import { GRPC_STATUS, type GrpcStatus, type Metadata } from '../../protocol/http
 import { SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { Address, Timer, TlsOptions, World } from '../../platform/world/index.ts'
 import { isFromSkein, notFound, type ServerIdentity } from './handshake.ts'
-import type { Endpoint } from './dialling.ts'
+import type { Endpoint, HandshakeListener } from './dialling.ts'
 import { dial, failWaiting, repeatHandshakeIfNeeded, startHandshake, pump, flagNewSpace } from './dialling.ts'
 import type { CallResult, OpenStream, StreamHandlers, Transport } from './transport.ts'
 
@@ -56,6 +56,7 @@ export interface ServerConnection {
 export interface DialledConnection extends ServerConnection {
   /** The server's identity if a call would be sent without waiting, otherwise undefined. Never dials. */
   ready(): ServerIdentity
+  onHandshake(listener: HandshakeListener): void
 }
 
 /** The limit on calls queued for a connection; further ones are rejected. */
@@ -93,12 +94,14 @@ export function createServerConnection(
     transports: new Set(),
     consecutiveRejections: 0,
     hasServed: false,
+    onHandshake: undefined,
   }
   return {
     address,
     call: (request, done) => call(endpoint, request, done),
     stream: (request, opened, handlers) => stream(endpoint, request, opened, handlers),
     ready: () => (endpoint.state.type === 'ready' && endpoint.waiting.length === 0 ? endpoint.state.server : undefined),
+    onHandshake: (listener) => void (endpoint.onHandshake = listener),
     ensureHandshake: (deadlineMs, done) => identify(endpoint, deadlineMs, done),
     resetHandshake() {
       if (endpoint.state.type === 'ready') startHandshake(endpoint, endpoint.state.transport, endpoint.state.server)

@@ -33,6 +33,9 @@ type ConnectionState =
   | { readonly type: 'ready'; readonly transport: Transport; readonly server: ServerIdentity }
   | { readonly type: 'closed' }
 
+/** Receives a server's handshake response, and the monotonic time at which it was requested. */
+export type HandshakeListener = (server: ServerIdentity, beganMs: number) => void
+
 /** The client's state for one endpoint. */
 export type Endpoint = {
   readonly world: World
@@ -50,6 +53,7 @@ export type Endpoint = {
   consecutiveRejections: number
   /** Whether a handshake with this endpoint has ever succeeded. */
   hasServed: boolean
+  onHandshake: HandshakeListener | undefined
 }
 
 /** Starts queued calls until the connection's stream limit is reached. */
@@ -117,6 +121,7 @@ export function startHandshake(endpoint: Endpoint, transport: Transport, known: 
   const onSilent = (): void => {
     if (isCurrent()) endpoint.state = { type: 'introducing', transport, isSilent: true }
   }
+  const beganMs = endpoint.world.clock.monotonicMs()
   const wasRequested = handshake(
     endpoint.world,
     transport,
@@ -124,7 +129,10 @@ export function startHandshake(endpoint: Endpoint, transport: Transport, known: 
     (handshakeOptions) => {
       if (!isCurrent()) return
       if (handshakeOptions.type === 'turned-away') return onRejected(endpoint, transport)
-      if (handshakeOptions.type === 'serves') return isReady(endpoint, transport, handshakeOptions.server)
+      if (handshakeOptions.type === 'serves') {
+        endpoint.onHandshake?.(handshakeOptions.server, beganMs)
+        return isReady(endpoint, transport, handshakeOptions.server)
+      }
       endpoint.state = { type: 'idle' }
       transport.retire()
       const { why: cause, instead } = handshakeOptions

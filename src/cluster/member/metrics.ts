@@ -31,6 +31,8 @@ export type Measurements = {
   readonly tasks: readonly TaskStatus[]
   readonly acceptedKeyUses: Readonly<Record<string, number>>
   readonly names: ReadonlyMap<MemberId, string>
+  /** The largest lead of a local replica's cluster time over the voters' clocks. */
+  readonly timeAheadMs: number
   readonly versionOf: (peer: MemberId) => string | undefined
 }
 
@@ -51,14 +53,22 @@ export function measureServer(member: MemberState, server: ServerStatus, { chang
     tasks: tasks.status(),
     acceptedKeyUses: member.keys.acceptedUses,
     names: directory.names,
+    timeAheadMs: timeAheadMs(member),
     versionOf: (peer) => levels.versionOf(peer),
   }
+}
+
+function timeAheadMs({ clocks, groups }: MemberState): number {
+  const nowMs = clocks.agreedMs()
+  if (nowMs === undefined) return 0
+  return Array.from(groups.all()).reduce((most, { replica }) => Math.max(most, replica.timeMs() - nowMs), 0)
 }
 
 export function dataServerMetrics(measured: ServerMeasurements): readonly Metric[] {
   const metrics = new Metrics()
   addRole(metrics, measured)
   addLevels(metrics, measured)
+  addTime(metrics, measured)
   addDisk(metrics, measured)
   addPeers(metrics, measured)
   addKeys(metrics, measured)
@@ -69,6 +79,7 @@ export function dataServerMetrics(measured: ServerMeasurements): readonly Metric
 export function serverMetrics(measured: Measurements): readonly Metric[] {
   const metrics = new Metrics()
   addConsensus(metrics, measured)
+  addTime(metrics, measured)
   addDisk(metrics, measured)
   addStore(metrics, measured)
   addPeers(metrics, measured)
@@ -97,6 +108,11 @@ function addKeys(metrics: Metrics, { acceptedKeyUses }: ServerMeasurements): voi
       uses,
       { credential },
     )
+}
+
+function addTime(metrics: Metrics, { timeAheadMs: aheadMs }: ServerMeasurements): void {
+  const help = 'How far cluster time is ahead of the voters’ clocks, in the space where that is most.'
+  metrics.gauge('skein_cluster_time_ahead_seconds', help, Math.floor(aheadMs / 1_000))
 }
 
 function addLevels(metrics: Metrics, { server }: ServerMeasurements): void {

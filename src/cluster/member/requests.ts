@@ -218,6 +218,8 @@ export interface Requests {
    * `undatedMs` bounds the time of those that have none yet, in the state that is applied when it is called.
    */
   timeOfChanges(): Result<{ readonly nowMs: number; readonly undatedMs: () => number }>
+  /** The median of the voters' wall clocks, or undefined unless a majority has reported and it is unambiguous. */
+  agreedMs(): number | undefined
   /** Predicts the space's size after writes that are made while its history is pinned. */
   forecastQuota(query: QuotaQuery, done: (forecast: QuotaForecast) => void): void
   /**

@@ -9,6 +9,8 @@ export type ClockReading = { readonly aheadMs: number; readonly errorMs: number 
 const MAX_SKEW_MS = 1_000
 /** Beyond this skew, auth tokens and certificates fail. */
 const WRONG_MS = 300_000
+/** Cluster time makes up a smaller lead within two minutes. */
+const MAX_LEAD_MS = 60_000
 /** The metric that reports a server's wall clock. */
 export const WALL_CLOCK_METRIC = 'skein_wall_clock_seconds'
 const HERE = 'this machine'
@@ -63,5 +65,27 @@ export function examineClocks(
   })
   return skewed.map((clock) => findingOf(clock))
 }
+
+/** Cluster time never goes back, so it stays ahead after a clock that was ahead has been corrected. */
+export function examineClusterTime(scrapes: readonly (Scrape | undefined)[]): readonly Finding[] {
+  const leads = scrapes.map((metrics) => singleSample(metrics, 'skein_cluster_time_ahead_seconds') ?? 0)
+  const aheadMs = Math.max(0, ...leads) * 1_000
+  if (aheadMs <= MAX_LEAD_MS) return []
+  return [
+    {
+      code: 'cluster-time-ahead',
+      severity: 'warning',
+      what: `Cluster time is ${span(aheadMs)} ahead of the servers' clocks.`,
+      evidence: [
+        'servers have run with a clock that was ahead, and cluster time never goes back',
+        'until the clocks catch up, job delays, backoffs, queue rates and keepDead take twice as long',
+      ],
+      fix: `Keep the clocks synchronized. It runs at half speed, so it is right again after ${span(2 * aheadMs)} of uptime. Set stored schedules again whose next tick is too late.`,
+    },
+  ]
+}
+
+const DAY_MS = 86_400_000
+const span = (ms: number): string => (ms < DAY_MS ? seconds(ms) : `${(ms / DAY_MS).toFixed(1)} days`)
 
 const direction = (aheadMs: number): string => `${seconds(Math.abs(aheadMs))} ${aheadMs < 0 ? 'behind' : 'ahead of'}`

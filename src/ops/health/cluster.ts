@@ -1,7 +1,7 @@
 /** Cluster-level health checks, as pure functions of the servers' status and metrics. */
 import { FAILURE_KINDS } from '../../platform/base/index.ts'
 import { examineBackups } from './backups.ts'
-import { type ClockReading, examineClocks } from './clock-skew.ts'
+import { type ClockReading, examineClocks, examineClusterTime } from './clock-skew.ts'
 import {
   type ClusterState,
   fullVoters,
@@ -64,6 +64,7 @@ export function examineCluster(live: LiveState, nowMs: number): readonly Finding
       cluster.probes.map(({ name }) => name),
       live.clocks ?? [],
     ),
+    ...examineClusterTime(scrapes),
   ]
   for (const [i, server] of cluster.probes.entries()) {
     const metrics = scrapes[i]

@@ -136,8 +136,8 @@ export class Receipts {
 }
 
 /** A push with a taken job id is a no-op. As a condition of the whole transaction, it keeps the receipt unwritten too. */
-function isIdFree({ request }: Operation<string>): readonly Comparison[] {
-  return request.type === 'txn' ? request.txn.compare.map((compare) => ({ compare })) : []
+function isIdFree({ space, request }: Operation<string>): readonly Comparison[] {
+  return request.type === 'txn' ? request.txn.compare.map((compare) => ({ space, compare })) : []
 }
 
 /**

@@ -31,8 +31,14 @@ export type DescribeResponse = {
   readonly isHere?: boolean
   /** Whether the responding replica is the leader. */
   readonly leads?: boolean
-  /** The server's clock in Unix milliseconds. Older versions omit it. */
+  /** The time of day in Unix milliseconds. Older versions omit it. */
   readonly wallMs?: number
+  /** Whether `wallMs` is the median of the voters' clocks, and not the server's own. Omitted before 0.8.0. */
+  readonly isMedian?: boolean
+  /** Whether the server exchanges clocks, but knows too few for a median. */
+  readonly lacksMedian?: boolean
+  /** The space's cluster time. Omitted by a server without a replica, and before 0.8.0. */
+  readonly clusterMs?: number
   /** A random id of the responding process. Older versions omit it. */
   readonly processId?: bigint
   /** The responding server's address, if the call was forwarded to it and the caller is authenticated. */
@@ -48,6 +54,9 @@ export const DESCRIBE_RESPONSE: MessageCodec<DescribeResponse> = message('Descri
   wallMs: optional(uint64Field(6)),
   processId: optional(bigUint64Field(15)),
   address: optional(stringField(16)),
+  isMedian: optional(boolField(17)),
+  clusterMs: optional(uint64Field(18)),
+  lacksMedian: optional(boolField(19)),
 })
 
 /**

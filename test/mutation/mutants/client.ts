@@ -218,8 +218,8 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/locks/lock-handle.ts',
-        text: 'held: stillExists(waiter),',
-        replacement: 'held: stillExists({ key: new Uint8Array(1), token: 0 }),',
+        text: 'compare: stillExists(waiter) },',
+        replacement: 'compare: stillExists({ key: new Uint8Array(1), token: 0 }) },',
       },
     ],
     scenario: 'lock',

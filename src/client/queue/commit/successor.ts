@@ -19,7 +19,14 @@ export function withSuccessor(
   operations: readonly Operation<unknown>[],
 ): readonly Operation<unknown>[] | undefined {
   const requests = operations.map(({ request }) => request)
-  return rewriteBranch(session, claim, requests)?.map((request) => ({ request, read: () => undefined }))
+  const rewritten = rewriteBranch(session, claim, requests)
+  // Each keeps its space, for the commit to check.
+  const rebuild = (request: RequestOp, i: number): Operation<unknown> => ({
+    ...(operations[i] as Operation<unknown>),
+    request,
+    read: () => undefined,
+  })
+  return rewritten?.map(rebuild)
 }
 
 /** Every path through the returned branch replaces or deletes the job's metadata. */

@@ -116,9 +116,10 @@ function listing<Value, T>(
   request: Partial<RangeRequest>,
   itemOf: (id: string, kv: KeyValue) => T,
 ): Operation<Listed<T>> {
-  const { request: all } = view.op.list(range)
+  const { request: all, space } = view.op.list(range)
   const prefixBytes = keyIn(view, '').length
   return {
+    space,
     request: all.type === 'range' ? { type: 'range', range: { ...all.range, ...request, withoutCount: true } } : all,
     read(response) {
       const { kvs, more } = expected(response, 'range').range

@@ -71,6 +71,7 @@ export class ServerDispatch implements ClaimSource {
     const take = { queue: records.nameBytes, lease: lease.id, mark, most, spare, ttl: 0, packs, appliesDefaults }
     const ids = this.#parkedIds()
     const operation: Operation<TakeResponse> = {
+      space: records.space,
       request: { type: 'take', take: ids.length === 0 ? take : { ...take, parked: { ids } } },
       read: (response) => expected(response, 'take').take,
     }
@@ -132,6 +133,7 @@ export class ServerDispatch implements ClaimSource {
     else {
       session.settings = settingsOf(settings)
       session.batching.isOn = isBatched
+      session.time.observe(response.timeMs)
     }
     const batch = batchName(lease.id, mark)
     const prefixBytes = keyIn(session.records.jobs, '').length

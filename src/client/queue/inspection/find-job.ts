@@ -71,8 +71,9 @@ function countBefore<T>(view: View<T>, id: string): Operation<number> {
 }
 
 /** Turns a range operation into a count-only one. */
-function counted({ request }: Operation<unknown>): Operation<number> {
+function counted({ request, space }: Operation<unknown>): Operation<number> {
   return {
+    space,
     request: request.type === 'range' ? { type: 'range', range: { ...request.range, countOnly: true } } : request,
     read: (response) => expected(response, 'range').range.count,
   }

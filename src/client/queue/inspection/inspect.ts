@@ -110,8 +110,9 @@ async function countWithPacked(
 }
 
 function countOf<T>(view: View<T>): Operation<number> {
-  const { request } = view.op.list()
+  const { request, space } = view.op.list()
   return {
+    space,
     request: request.type === 'range' ? { type: 'range', range: { ...request.range, countOnly: true } } : request,
     read: (response) => expected(response, 'range').range.count,
   }

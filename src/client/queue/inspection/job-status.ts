@@ -155,21 +155,21 @@ export async function readJobs(
 }
 
 function together<T>({ client }: JobReader, reads: readonly Operation<T>[]): Operation<readonly T[]> {
-  const { request, read } = client
+  const { read, ...nested } = client
     .txn()
     .do(...reads)
     .nested()
-  return { request, read: (response) => read(response).results as readonly T[] }
+  return { ...nested, read: (response) => read(response).results as readonly T[] }
 }
 
 function ownKeysOf({ client, records }: JobReader, id: string): Operation<OwnKeys> {
   const { jobs, claims, later, about, dead, why } = records
-  const { request, read } = client
+  const { read, ...nested } = client
     .txn()
     .do(jobs.op.get(id), claims.op.get(id), later.op.get(id), about.op.get(id), dead.op.get(id), why.op.get(id))
     .nested()
   return {
-    request,
+    ...nested,
     read(response) {
       const outcome = read(response)
       const [ready, claim, delayed, known, failed, reason] = outcome.succeeded ? outcome.results : []

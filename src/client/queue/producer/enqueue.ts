@@ -6,11 +6,12 @@ import type { Batching } from '../packed.ts'
 
 /** The operation that adds one segment. Its result is the ids of the jobs. */
 export function enqueueOperation(
-  { nameBytes: queue }: Records,
+  { space, nameBytes: queue }: Records,
   batching: Batching,
   jobs: readonly Uint8Array[],
 ): Operation<readonly string[]> {
   return {
+    space,
     request: { type: 'enqueue', enqueue: { queue, jobs } },
     read(response) {
       const { firstId, isBatched } = expected(response, 'enqueue').enqueue

@@ -166,8 +166,8 @@ export function createPusher(
     return (batching.isOn = false)
   }
   const enqueueOne = (value: Uint8Array): Operation<PushOutcome> => {
-    const { request, read } = enqueueOperation(records, batching, [value])
-    return { request, read: (response) => ({ id: read(response)[0] as string, isNew: true }) }
+    const { read, ...enqueue } = enqueueOperation(records, batching, [value])
+    return { ...enqueue, read: (response) => ({ id: read(response)[0] as string, isNew: true }) }
   }
   /** Pushes one segment, or one job with options. */
   const pushRun = async (run: readonly Push[]): Promise<readonly Pushed[]> => {
@@ -423,10 +423,10 @@ async function pushInBatches(
 }
 
 /** A compare that holds if no job id is based on this or a later revision, so that a new id sorts last. */
-function nothingSince({ jobs }: Records, revision: number): Comparison {
+function nothingSince({ space, jobs }: Records, revision: number): Comparison {
   const interval = { key: keyIn(jobs, orderOf(revision)), rangeEnd: keyIn(jobs, '1') }
   const operand = { type: 'create', revision: 0 } as const
-  return { compare: { ...interval, result: COMPARE_RESULT.equal, target: COMPARE_TARGET.create, operand } }
+  return { space, compare: { ...interval, result: COMPARE_RESULT.equal, target: COMPARE_TARGET.create, operand } }
 }
 
 /** The operation that adds a job. It is a no-op if a caller-chosen id is in use. */
@@ -436,19 +436,18 @@ function addition(host: Host, id: string, value: Uint8Array, options: PushTimes)
   const nowMs = clock.wallMs()
   const atMs = startOf(options, nowMs)
   const isUsual = !needsMetadata(options)
-  if (isUsual && options.id === undefined)
-    return { request: jobs.op.put(id, value).request, read: () => ({ id, isNew: true }) }
+  if (isUsual && options.id === undefined) return { ...jobs.op.put(id, value), read: () => ({ id, isNew: true }) }
   const { metadata, before } = newJobOf(records, id, options, nowMs)
   const added =
     atMs !== undefined && atMs > nowMs ? delayOperations(records, id, value, atMs) : [jobs.op.put(id, value)]
   const isNew = options.id === undefined ? [] : [jobs.when(id).missing(), later.when(id).missing()]
-  const { request, read } = client
+  const { read, ...nested } = client
     .txn()
     .if(...isNew)
     // The metadata goes first, so that the servers index the job once, in its final place.
     .do(...before, ...(isUsual ? [] : [about.op.put(id, metadata)]), ...added)
     .nested()
-  return { request, read: (response) => ({ id, isNew: read(response).succeeded }) }
+  return { ...nested, read: (response) => ({ id, isNew: read(response).succeeded }) }
 }
 
 /** A generated id encodes a narrow priority. The servers read any other from the metadata. */
@@ -512,8 +511,8 @@ function checkClaimable(records: Records, id: string): void {
 
 /** The job's earliest wall-clock start time, or undefined if it is not delayed. */
 function startOf({ delayMs, at, atMs }: PushTimes, nowMs: number): number | undefined {
-  if (at !== undefined) return at.getTime()
   if (atMs !== undefined) return atMs
+  if (at !== undefined) return at.getTime()
   return delayMs === undefined ? undefined : nowMs + delayMs
 }
 

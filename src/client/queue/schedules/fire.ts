@@ -33,9 +33,9 @@ async function tickOperations(
   name: string,
   record: ScheduleRecord,
 ): Promise<readonly Operation<unknown>[]> {
-  const { world, records } = host
+  const { world, records, time } = host
   const tickAfter = tickOf(record.schedule as Schedule, world)
-  const nowMs = world.clock.wallMs()
+  const nowMs = time.wallMs()
   const atMs = lastTick(tickAfter, record.nextMs, Math.floor(nowMs)) ?? record.nextMs
   const nextMs = tickAfter(atMs) ?? noTick()
   const { catchUpMs = Infinity } = record.options as ScheduleOptions

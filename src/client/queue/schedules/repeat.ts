@@ -86,7 +86,7 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
     }
   }
   const run = async (): Promise<void> => {
-    await time.synced()
+    await persist(async () => time.synced())
     const beganMs = time.wallMs()
     let noted: TickState | undefined
     let awaitedMs: number | undefined

@@ -121,12 +121,12 @@ class TimetableFollower {
   }
 
   async #fireWhenDue(): Promise<void> {
-    const { world } = this.#host
+    const { world, time } = this.#host
     const { signal } = this.#closing
     while (!signal.aborted) {
       const from = this.#from
       // Reading the cluster time costs calls, which a queue without schedules must not pay.
-      const leftMs = from === FIRST ? 0 : from === undefined ? Infinity : readDueKey(from).atMs - world.clock.wallMs()
+      const leftMs = from === FIRST ? 0 : from === undefined ? Infinity : readDueKey(from).atMs - time.wallMs()
       if (from === undefined || leftMs > 0) {
         await this.#sleep(leftMs)
         continue
@@ -159,7 +159,7 @@ class TimetableFollower {
     const keys = page.filter(({ key, bytes }) => ENTRY.test(key) && bytes.length === 0).map(({ key }) => key)
     if (keys.length === 0) return afterPage
     await time.synced()
-    const nowMs = world.clock.wallMs()
+    const nowMs = time.wallMs()
     const due = keys.filter((key) => readDueKey(key).atMs <= nowMs)
     if (due.length === 0 || signal.aborted) return keys[0]
     const outcomes = await Promise.all(due.map(async (key) => this.#fire(key)))

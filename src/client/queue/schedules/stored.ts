@@ -152,11 +152,11 @@ async function setSchedule(host: ScheduleHost, name: string, wanted: Definition,
     .if(records.schedules.when(name).missing(), records.schedules.when(name).exists())
     .do(pushOperation(host, name, { ...wanted, value: EMPTY }, 0))
     .nested()
-  await time.synced()
+  await time.synced(options)
   for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
     const entry = await records.schedules.get(name, options)
     const before = entry && recordIn(records, entry)
-    const nextMs = nextTickOf(wanted, tickAfter, before, world.clock.wallMs())
+    const nextMs = nextTickOf(wanted, tickAfter, before, time.wallMs())
     const record = { ...wanted, nextMs, lastMs: before?.lastMs }
     const isSame = entry !== undefined && equalBytes(entry.bytes, encodeScheduleRecord(record))
     if (isSame && (await records.timetable.get(dueKey(nextMs, name), options)) !== undefined) return

@@ -3,7 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CLAIMED, isAbandoned, transition, type AttemptEvent, type AttemptState } from './attempt.ts'
 
-const complete = { type: 'complete', operations: [{ request: { type: 'none' }, read: () => undefined }] } as const
+const complete = {
+  type: 'complete',
+  operations: [{ request: { type: 'none' }, read: () => undefined, space: 'default' }],
+} as const
 const fail = { type: 'fail', error: 'thrown' } as const
 const requeue = { type: 'requeue' } as const
 const EVENTS = {

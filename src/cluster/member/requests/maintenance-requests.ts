@@ -43,8 +43,10 @@ type ServerMaintenance = Pick<
   | 'knownIdentity'
   | 'proveKeys'
   | 'keyFingerprints'
+  | 'agreedMs'
 >
 
+const MAX_SKEW_MS = 2_000
 const UNFINISHED_RESTORE = failure('invalid-request', 'the cluster cannot be backed up until its restore is complete')
 
 /** The maintenance requests that concern the server, not a replica. */
@@ -63,6 +65,11 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
     knownIdentity: () => member.metadata()?.clusterIdentity()?.id,
     proveKeys: (nonce) => keys.all.map((key) => proveKey(key, nonce, identity.current.cluster)),
     keyFingerprints: () => keys.all.map(keyFingerprint),
+    agreedMs() {
+      // Of two clocks that disagree, either may be the wrong one.
+      const [lower = 0, upper = lower] = member.clocks.readings()
+      return upper - lower < MAX_SKEW_MS ? member.clocks.agreedMs() : undefined
+    },
     defragment(done) {
       const beforeBytes = engine.stats().diskBytes
       engine.defragment((result) => {
