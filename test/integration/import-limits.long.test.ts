@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { after, before, describe, test, type TestContext } from 'node:test'
 import { createServer as createTlsServer } from 'node:tls'
-import { Queue } from 'bullmq'
+import { Queue, Worker } from 'bullmq'
 import { Redis } from 'ioredis'
 import { type RedisServer, startRedis } from '../../bench/redis.ts'
 import { type CommandResult, runHere, untilTrue } from '../../src/cli/cli.testkit.ts'
@@ -56,6 +56,51 @@ describe('imports at the limits', { skip: missing('redis-server') }, () => {
     const errors: string[] = []
     for await (const { error } of queue.dead.list()) errors.push(error)
     assert.deepEqual(errors, ['its own failure'])
+  })
+
+  test('a job stays in Redis with the one that keepLastIfActive has kept behind it', async (t) => {
+    const old = bullmq(t, 'kept')
+    const options = { attempts: 2, backoff: DAY_MS, deduplication: { id: 'page', keepLastIfActive: true } }
+    await old.add('first', {}, options)
+    const worker = new Worker('kept', null, { connection: { host: '127.0.0.1', port: server.port } })
+    t.after(() => worker.close())
+    const active = await worker.getNextJob('token')
+    await old.add('second', {}, options)
+    await active?.moveToFailed(new Error('once'), 'token')
+    for (const more of [['--dry-run'], ['--lossy'], ['--backend']]) {
+      const ran = await run(url, 'import', 'bullmq', 'kept', ...more)
+      assert.deepEqual([ran.code, named(ran)], [1, ['1']])
+      assert.match(ran.stderr, /keepLastIfActive/)
+    }
+    assert.deepEqual([await old.getDelayedCount(), await redis.hget('bull:kept:dn:page', 'name')], [1, 'second'])
+  })
+
+  test('the advised schedules tick when the job schedulers did, and push the same jobs', async (t) => {
+    const old = bullmq(t, 'advised')
+    const repeats = {
+      local: { pattern: '0 9 1 * *' },
+      monthStep: { pattern: '0 9 */30 * 1', tz: 'America/New_York' },
+      weekStep: { pattern: '0 0 9 29 * */6', tz: 'Asia/Tokyo' },
+      oneField: { pattern: '0 9 */30 * *', tz: 'UTC' },
+    }
+    const template = { name: 'report', data: { to: 'ann' }, opts: { attempts: 3, backoff: 500 } }
+    for (const [id, repeat] of Object.entries(repeats)) await old.upsertJobScheduler(id, repeat, template)
+    const { stdout } = await run(url, 'import', 'bullmq', 'advised')
+    assert.equal(stdout.match(/it has no tz/g)?.length, 1)
+    const { schedules } = client.queue('advised', codecs.json())
+    for (const [, words] of stdout.matchAll(/queue\.schedules\.set\((.*)\)$/gm)) {
+      const call = JSON.parse(`[${words}]`) as Parameters<typeof schedules.set>
+      assert.deepEqual(call[3], { attempts: 3, backoffMs: 500, backoffFactor: 1 })
+      await schedules.set(...call)
+    }
+    for (const id of Object.keys(repeats)) {
+      const [schedule, scheduler] = await Promise.all([schedules.get(id), old.getJobScheduler(id)])
+      assert.deepEqual(
+        [schedule?.nextMs, schedule?.value],
+        [scheduler?.next, { name: 'report', data: template.data }],
+        id,
+      )
+    }
   })
 
   test('a queue of another library is refused before it is paused', async (t) => {

@@ -234,23 +234,6 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
     assert.deepEqual(await drained('odd'), ['of Skein', 'fine', 'strategy', 'both'])
   })
 
-  test('a job stays in Redis with the one that keepLastIfActive has kept behind it', async (t) => {
-    const old = bullmq(t, 'kept')
-    const options = { attempts: 2, backoff: DAY_MS, deduplication: { id: 'page', keepLastIfActive: true } }
-    await old.add('first', {}, options)
-    const worker = new Worker('kept', null, { connection: connection() })
-    t.after(() => worker.close())
-    const active = await worker.getNextJob('token')
-    await old.add('second', {}, options)
-    await active?.moveToFailed(new Error('once'), 'token')
-    for (const more of [['--dry-run'], ['--lossy'], ['--backend']]) {
-      const ran = await run(url, 'import', 'bullmq', 'kept', ...more)
-      assert.deepEqual([ran.code, named(ran)], [1, ['1']])
-      assert.match(ran.stderr, /keepLastIfActive/)
-    }
-    assert.deepEqual([await old.getDelayedCount(), await redis.hget('bull:kept:dn:page', 'name')], [1, 'second'])
-  })
-
   test('a server that may be a node of a Redis Cluster makes the import incomplete', async (t) => {
     const real = await connectRedis(url)
     t.after(() => real.close())
@@ -263,34 +246,6 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
       const keys = { prefix: 'proxied:', targetPrefix: 'proxied/', encoding: 'text', keepExisting: false } as const
       await importRedis({ client, redis: proxy, clock: CLOCK, reporter, ...keys, dryRun: false, singleNode })
       assert.equal(reporter.lines.length, singleNode ? 0 : 1)
-    }
-  })
-
-  test('the advised schedules tick when the job schedulers did, and push the same jobs', async (t) => {
-    const old = bullmq(t, 'advised')
-    const repeats = {
-      local: { pattern: '0 9 1 * *' },
-      monthStep: { pattern: '0 9 */30 * 1', tz: 'America/New_York' },
-      weekStep: { pattern: '0 0 9 29 * */6', tz: 'Asia/Tokyo' },
-      oneField: { pattern: '0 9 */30 * *', tz: 'UTC' },
-    }
-    const template = { name: 'report', data: { to: 'ann' }, opts: { attempts: 3, backoff: 500 } }
-    for (const [id, repeat] of Object.entries(repeats)) await old.upsertJobScheduler(id, repeat, template)
-    const { stdout } = await run(url, 'import', 'bullmq', 'advised')
-    assert.equal(stdout.match(/it has no tz/g)?.length, 1)
-    const { schedules } = client.queue('advised', codecs.json())
-    for (const [, words] of stdout.matchAll(/queue\.schedules\.set\((.*)\)$/gm)) {
-      const call = JSON.parse(`[${words}]`) as Parameters<typeof schedules.set>
-      assert.deepEqual(call[3], { attempts: 3, backoffMs: 500, backoffFactor: 1 })
-      await schedules.set(...call)
-    }
-    for (const id of Object.keys(repeats)) {
-      const [schedule, scheduler] = await Promise.all([schedules.get(id), old.getJobScheduler(id)])
-      assert.deepEqual(
-        [schedule?.nextMs, schedule?.value],
-        [scheduler?.next, { name: 'report', data: template.data }],
-        id,
-      )
     }
   })
 

@@ -10,10 +10,10 @@ import type { CallOptions } from '../rpc/index.ts'
 import { untilAborted } from './cancellation.ts'
 import type { ObjectRequests } from './requests.ts'
 
-type Read = { readonly done?: boolean | undefined; readonly value?: unknown }
+type SourceRead = { readonly done?: boolean | undefined; readonly value?: unknown }
 
-export interface Source {
-  read(): Promise<Read>
+export interface UploadSource {
+  read(): Promise<SourceRead>
   /** Idempotent. Never throws, and does not wait for the source. */
   close(): void
 }
@@ -36,7 +36,7 @@ export const hasMethod = (value: unknown, name: PropertyKey): boolean =>
   typeof value === 'object' && value !== null && typeof Reflect.get(value, name) === 'function'
 
 /** Takes ownership of a stream. If it refuses one, it cancels it, unless another reader has it. */
-export function openSource({ usedStreams }: ObjectRequests, stream: unknown): Source {
+export function openSource({ usedStreams }: ObjectRequests, stream: unknown): UploadSource {
   const isWeb = hasMethod(stream, 'getReader')
   if (!isWeb && !hasMethod(stream, Symbol.asyncIterator))
     refuse('invalid-request', 'the body must be a string, a Uint8Array, an ArrayBuffer, a Blob or a stream')
@@ -55,7 +55,7 @@ function refuseUsed(): never {
   return refuse('invalid-request', 'the body is a stream that has already been read', hint)
 }
 
-function openWebStream(stream: ReadableStream<unknown>): Source {
+function openWebStream(stream: ReadableStream<unknown>): UploadSource {
   if (stream.locked) refuseUsed()
   if (isDisturbed(stream)) {
     stream.cancel().catch(ignore)
@@ -82,7 +82,7 @@ function isDisturbed(stream: ReadableStream<unknown>): boolean {
   }
 }
 
-function openNodeStream(stream: NodeStream): Source {
+function openNodeStream(stream: NodeStream): UploadSource {
   const wasRead = (): boolean => stream.readableDidRead === true || stream.readableEnded === true
   // An error while the upload waits would crash the process. The first read reports it.
   stream.on('error', ignore)
@@ -116,7 +116,7 @@ function destroy(stream: NodeStream): void {
   stream.destroy()
 }
 
-function openIterable(iterable: AsyncIterable<unknown>): Source {
+function openIterable(iterable: AsyncIterable<unknown>): UploadSource {
   let iterator = hasMethod(iterable, 'next') ? iterable[Symbol.asyncIterator]() : undefined
   const finish = async (): Promise<unknown> => iterator?.return?.()
   return {
@@ -132,12 +132,12 @@ function openIterable(iterable: AsyncIterable<unknown>): Source {
 export async function* chunksOf(
   requests: ObjectRequests,
   options: CallOptions,
-  source: Source,
+  source: UploadSource,
 ): AsyncGenerator<unknown> {
   const { timeoutMs = Infinity } = options
   const { clock } = requests.calls.world
   let timer: Timer | undefined
-  const readInTime = (): Promise<Read> =>
+  const readInTime = (): Promise<SourceRead> =>
     new Promise((resolve, reject) => {
       if (timeoutMs !== Infinity) timer = clock.setTimer(timeoutMs, () => reject(stalled(timeoutMs)))
       source.read().then(resolve, reject)

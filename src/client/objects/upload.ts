@@ -15,7 +15,7 @@ import {
   type ObjectRequests,
   type ReplayableBody,
 } from './requests.ts'
-import { chunksOf, hasMethod, openSource, type Source } from './source.ts'
+import { chunksOf, hasMethod, openSource, type UploadSource } from './source.ts'
 import type { ObjectBody, PutObjectOptions, PutObjectResult } from './types.ts'
 
 const PART_BYTES = 8_388_608
@@ -42,7 +42,7 @@ type BlobLike = Extract<ObjectBody, { readonly size: number }>
 type Content =
   | { readonly type: 'bytes'; readonly bytes: Uint8Array }
   | { readonly type: 'blob'; readonly blob: BlobLike }
-  | { readonly type: 'stream'; readonly source: Source }
+  | { readonly type: 'stream'; readonly source: UploadSource }
 
 /** `checkedName` throws if the call's arguments are invalid. It is called here, so that a stream is cancelled then too. */
 export async function putObject(
@@ -87,7 +87,7 @@ function isDetached(body: unknown): boolean {
 function putBlob(upload: Upload, blob: BlobLike): Promise<PutObjectResult> {
   const { requests, options } = upload
   const { size } = blob
-  const open = (): Source => openSource(requests, blob.stream())
+  const open = (): UploadSource => openSource(requests, blob.stream())
   // The Blob of a file reports 0 if that is missing, in /proc, or a multiple of 4 GiB, and Infinity for a pipe.
   if (!Number.isSafeInteger(size) || size <= 0) return putStream(upload, open)
   if (size > MAX_PUT_BYTES) return putStream(upload, open, size)
@@ -95,7 +95,7 @@ function putBlob(upload: Upload, blob: BlobLike): Promise<PutObjectResult> {
 }
 
 /** Reads nothing until it is this upload's turn, so that the uploads that wait need no memory. */
-async function putStream(upload: Upload, open: () => Source, sizeBytes?: number): Promise<PutObjectResult> {
+async function putStream(upload: Upload, open: () => UploadSource, sizeBytes?: number): Promise<PutObjectResult> {
   const { requests, options } = upload
   const { streamSlots, requestSlots, calls } = requests
   await streamSlots.acquire(options)
@@ -119,7 +119,7 @@ async function putStream(upload: Upload, open: () => Source, sizeBytes?: number)
   }
 }
 
-function withIdleTimer(clock: Clock, source: Source, onIdle: () => void): Source {
+function withIdleTimer(clock: Clock, source: UploadSource, onIdle: () => void): UploadSource {
   let timer: Timer | undefined
   return {
     read() {

@@ -1,4 +1,5 @@
 /** docs/reference/limits.md: the limits that users can reach, with values from the constants that enforce them. */
+import { SERVER_DEFAULTS } from '../../../src/platform/base/index.ts'
 import { LIMITS } from '../../../src/cluster/member/limits.ts'
 import { page, table } from './markdown.ts'
 import { constant } from './source.ts'
@@ -27,7 +28,7 @@ const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit:
     ['Leases per space', count(constant('storage/mvcc/', 'MAX_LEASES'))],
     ['Lease TTL', `${count(constant('storage/mvcc/', 'MAX_LEASE_TTL'))} seconds`],
     ['Watches per replica', count(constant('storage/mvcc/', 'MAX_WATCHERS'))],
-    ['Storage per space, by default (`--quota-bytes`)', bytes(constant('cluster/member/', 'DEFAULT_QUOTA_BYTES'))],
+    ['Storage per space, by default (`--quota-bytes`)', bytes(SERVER_DEFAULTS.quotaBytes)],
   ],
   'Clusters and spaces': [
     ['Servers', count(constant('replication/replica/', 'MAX_SERVERS'))],
