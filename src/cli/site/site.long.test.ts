@@ -105,6 +105,7 @@ test('two clusters share a space through a directory', async (t) => {
     await earth.crew.counter('days').add(1)
     await once(earth, '--queue')
     rmSync(folderOf(earth), { recursive: true })
+    await earth.crew.set('aboard').add('cyd')
     await once(earth, '--queue')
     assert.equal((await runHere(syncWords(mars, via, '--once', '--queue'))).code, 1, 'a bundle waits for the lost one')
     rmSync(folderOf(mars), { recursive: true })
