@@ -65,11 +65,6 @@ test('writes are rejected at the quota, and delete, compact, defrag and disarm r
   const again = await skein(['compact', String(header?.revision), ...at])
   assert.equal(again.code, 1)
   assert.match(again.stderr, /has been compacted[^]*Nothing to do/)
-  // The servers delete the compacted history in the background.
-  await untilTrue('what was deleted is gone from each database', async () => {
-    const found = await Promise.all(endpoints.map((endpoint) => client.status(endpoint)))
-    return found.every(({ dbSizeInUse }) => dbSizeInUse < QUOTA_BYTES / 4)
-  })
   const before = servers(directory.path).map(fileBytes)
   const defragmented = await skein(['defrag', '--cluster', '--endpoints', endpoints[0] as string])
   assert.equal(defragmented.code, 0, defragmented.stderr)

@@ -1,5 +1,5 @@
 /** Maintenance requests: disk usage, defragmentation, backups, hashes, readiness and feature levels. */
-import { err, failure, LEVELS, NEWEST_FEATURE, ok } from '../../../platform/base/index.ts'
+import { err, failure, LEVELS, NEWEST_FEATURE, ok, type Done } from '../../../platform/base/index.ts'
 import {
   NOTE_EVERY_MS,
   openBackup,
@@ -14,6 +14,7 @@ import type { Readiness } from '../members/readiness.ts'
 import type { Requests } from '../requests.ts'
 import type { ServedSpace } from '../served-space.ts'
 import { keyFingerprint, proveKey } from '../../../replication/transport/index.ts'
+import { whenCompactedHistoryRemoved } from '../storage/compacted-history.ts'
 
 export type MaintenanceRequests = Pick<
   Requests,
@@ -52,7 +53,6 @@ const UNFINISHED_RESTORE = failure('invalid-request', 'the cluster cannot be bac
 /** The maintenance requests that concern the server, not a replica. */
 export function createServerMaintenance(member: MemberState): ServerMaintenance {
   const { world, storage, levels, keys, identity } = member
-  const { engine } = storage
   return {
     storage: () => storage.sizes(),
     isDiskFull: () => storage.isFull(),
@@ -71,18 +71,24 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
       return upper - lower < MAX_SKEW_MS ? member.clocks.agreedMs() : undefined
     },
     defragment(done) {
-      const beforeBytes = engine.stats().diskBytes
-      engine.defragment((result) => {
-        const errorFields = result.ok ? {} : { code: result.error.code, message: result.error.message }
-        world.diagnostics.log('info', 'defragmented', {
-          before: beforeBytes,
-          after: engine.stats().diskBytes,
-          ...errorFields,
-        })
-        done(result)
-      })
+      const replicas = member.groups.all().map(({ replica }) => replica)
+      whenCompactedHistoryRemoved(world.clock, replicas, () => defragmentNow(member, done))
     },
   }
+}
+
+function defragmentNow({ world, storage: { engine }, isClosed }: MemberState, done: Done<void>): void {
+  if (isClosed) return done(err(failure('stopping', 'the server is stopping')))
+  const beforeBytes = engine.stats().diskBytes
+  engine.defragment((result) => {
+    const errorFields = result.ok ? {} : { code: result.error.code, message: result.error.message }
+    world.diagnostics.log('info', 'defragmented', {
+      before: beforeBytes,
+      after: engine.stats().diskBytes,
+      ...errorFields,
+    })
+    done(result)
+  })
 }
 
 export function createMaintenanceRequests(
