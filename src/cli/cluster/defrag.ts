@@ -1,4 +1,5 @@
 /** `skein defrag`. Defragments one server at a time, because a server is slower while it does so. */
+import type { Client } from '../../client/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import { reachableAddresses } from './survey.ts'
 import { shortReason } from '../../ops/doctor/index.ts'
@@ -14,16 +15,24 @@ export const DEFRAG_OPTIONS: OptionSpecs = {
 }
 
 /** A long timeout, because the server copies its whole database file before it responds. */
-const DEFRAG_TIMEOUT_MS = 600_000
+export const DEFRAG_TIMEOUT_MS = 600_000
 
-/** If defragmenting one server fails, continues with the others and returns exit code `EXIT.refused`. */
 export async function defrag(session: CommandSession, parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 0)
     usage(`skein defrag takes options only, not ${JSON.stringify(parsed.positionals[0])}`)
   const { connect, endpoints, options } = session
   const client = connect({ ...options, endpoints: endpoints.addresses })
   const addresses = parsed.flag('cluster') ? await reachableAddresses(client, endpoints.addresses) : endpoints.addresses
-  const timeoutMs = options.timeoutMs ?? DEFRAG_TIMEOUT_MS
+  return defragmentEach(client, addresses, options.timeoutMs ?? DEFRAG_TIMEOUT_MS, output)
+}
+
+/** If defragmenting one server fails, continues with the others and returns exit code `EXIT.refused`. */
+export async function defragmentEach(
+  client: Client,
+  addresses: readonly string[],
+  timeoutMs: number,
+  output: Output,
+): Promise<number> {
   let code: number = EXIT.ok
   for (const address of addresses) {
     try {
