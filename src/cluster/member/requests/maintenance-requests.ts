@@ -71,8 +71,10 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
       return upper - lower < MAX_SKEW_MS ? member.clocks.agreedMs() : undefined
     },
     defragment(done) {
+      // A full disk takes no checkpoint.
+      if (storage.isFull()) return defragmentNow(member, done)
       const replicas = member.groups.all().map(({ replica }) => replica)
-      whenCompactedHistoryRemoved(world.clock, replicas, () => defragmentNow(member, done))
+      return whenCompactedHistoryRemoved(world.clock, replicas, () => defragmentNow(member, done))
     },
   }
 }

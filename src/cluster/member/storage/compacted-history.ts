@@ -5,18 +5,18 @@ import type { Replica } from '../../../replication/replica/index.ts'
 /** A shard split holds the removal back for minutes, and a smaller file is then better than none. */
 const MAX_WAIT_MS = 60_000
 
-/** Calls back once, when the replicas have removed what is compacted now or have closed, or after a minute. */
+/** Calls back once, when the replicas have durably removed what is compacted now or have closed, or after a minute. */
 export function whenCompactedHistoryRemoved(clock: Clock, replicas: readonly Replica[], done: () => void): void {
-  const busy = replicas.filter(({ store }) => store.hasOldVersions())
-  if (busy.length === 0) return done()
-  let left = busy.length
+  if (replicas.length === 0) return done()
+  let left = replicas.length
   const finish = (): void => {
     left = 0
     timer.cancel()
     done()
   }
   const timer = clock.setTimer(MAX_WAIT_MS, finish)
-  for (const replica of busy)
+  // Also if nothing is left to remove: until the next checkpoint, a removal is only in memory.
+  for (const replica of replicas)
     replica.whenOldVersionsRemoved(replica.store.compactedRevision, () => {
       if (--left === 0) finish()
     })
