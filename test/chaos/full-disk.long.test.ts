@@ -5,6 +5,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { repository } from '../architecture/sources.ts'
 import { Skein, SkeinError } from '../../src/index.ts'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 
@@ -104,4 +105,37 @@ test(title, { skip: unmountable() }, async () => {
     run('umount', ['-l', directory])
     rmSync(directory, { recursive: true, force: true })
   }
+})
+
+/** Prints how many of twenty large commits fail. lmdb before 3.5.9 overflowed a buffer with their error message. */
+const FAILS_LARGE_COMMITS = `
+import { rmSync, writeFileSync } from 'node:fs'
+import { open } from 'lmdb'
+const directory = process.argv[1]
+const db = open({ path: directory + '/data.mdb', encoding: 'binary', eventTurnBatching: false, overlappingSync: false })
+const write = (prefix) => Promise.all([1, 2, 3].map((i) => db.put(prefix + i, Buffer.alloc(1_100_000))))
+for (const prefix of 'abcd') await write(prefix)
+try {
+  writeFileSync(directory + '/filler', Buffer.alloc(32 << 20))
+} catch {}
+let failures = 0
+for (let round = 0; round < 20; round++)
+  await write('new').catch(({ commitError }) => {
+    failures++
+    commitError?.catch(() => {})
+  })
+rmSync(directory + '/filler')
+await write('new')
+process.stdout.write(String(failures))`
+
+test('lmdb survives large commits that meet a full disk', { skip: unmountable() }, (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'skein-full-'))
+  assert.ok(mountTmpfs(directory, 32))
+  t.after(() => {
+    run('umount', ['-l', directory])
+    rmSync(directory, { recursive: true, force: true })
+  })
+  const args = ['--input-type=module', '-e', FAILS_LARGE_COMMITS, directory]
+  const { status, stdout, stderr } = spawnSync(process.execPath, args, { cwd: repository(), encoding: 'utf8' })
+  assert.deepEqual([status, stdout], [0, '20'], stderr)
 })
