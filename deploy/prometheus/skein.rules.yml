@@ -187,14 +187,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'Server {{ $labels.instance }} knows of {{ $value }} alarms: writes are rejected.'
-          action: 'See which: etcdctl alarm list. NOSPACE: delete or compact, defragment, then disarm. What happened: `skein status --since 15m`.'
+          action: 'See which: etcdctl alarm list. NOSPACE: delete data, then run `skein reclaim`. What happened: `skein status --since 15m`.'
       - alert: SkeinQuotaNearlyReached
         expr: max by (namespace, job, space) (skein_space_size_bytes / skein_space_quota_bytes) > 0.8
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: 'The space {{ $labels.space }} of {{ $labels.job }} fills {{ $value | humanizePercentage }} of its quota.'
-          action: 'Delete data, compact and defragment, or raise --quota-bytes (for .files, --object-quota-bytes). What happened: `skein status --since 15m`.'
+          action: 'Delete data and run `skein reclaim --space NAME` (not needed for .files), or raise --quota-bytes (for .files, --object-quota-bytes). What happened: `skein status --since 15m`.'
       - alert: SkeinLoopDelay
         expr: skein:loop_delay_seconds:p99 > 0.1
         for: 10m

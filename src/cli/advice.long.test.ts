@@ -74,7 +74,7 @@ test('the advice for a full space ends the fault, and doctor reports it until th
   const put = (key: number) => runHere(['put', `${key}`, 'x'.repeat(100_000), '--space', 'orders', ...at])
   for (let key = 0; (await put(key)).code === 0; key++) assert.ok(key < 100, 'the quota is never reached')
   const { stderr } = await put(0)
-  assert.match(stderr, /Raise --quota-bytes on every server/)
+  assert.match(stderr, /raise --quota-bytes on every server/)
   assert.match((await runHere(['doctor', ...at])).stdout, /alarm is raised in the space orders/)
 
   await server.stop()

@@ -67,6 +67,7 @@ const IN_PROCESS_COMMANDS: ReadonlySet<string> = new Set([
   'member',
   'pause',
   'put',
+  'reclaim',
   'restart',
   'resume',
   'status',

@@ -1,22 +1,14 @@
 /** Follows "Restore a cluster" in docs/operations/backup-and-restore.md, with the commands as the page has them. */
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { ROOT } from '../../src/cli/backup/backup-files.testkit.ts'
 import { startFilledCluster } from '../../src/cli/backup/replicated-state.testkit.ts'
 import { skein, temporaryDirectory } from '../../src/cli/cli.testkit.ts'
-import { repository } from '../architecture/sources.ts'
 import { allReady, startCluster } from '../support/cluster.testkit.ts'
+import { commandsOf } from './runbooks.testkit.ts'
 
 const TARGET = '/mnt/backup'
-
-/** The arguments of each `skein` command in the shell blocks of a section. */
-function commandsOf(heading: string): readonly (readonly string[])[] {
-  const page = readFileSync(join(repository(), 'docs/operations/backup-and-restore.md'), 'utf8')
-  const section = page.split(/^#+ /m).find((text) => text.startsWith(`${heading}\n`)) ?? ''
-  return [...section.matchAll(/^ *skein ([^#\n]+)/gm)].map(([, line = '']) => line.trim().split(/ +/))
-}
 
 test('the runbook restores all replicated state, and the target takes the next backup', async (t) => {
   const directory = temporaryDirectory()
@@ -29,8 +21,8 @@ test('the runbook restores all replicated state, and the target takes the next b
     assert.equal(code, exitCode, `skein ${words.join(' ')}: ${stdout}${stderr}`)
     return stdout
   }
-  const [backup = []] = commandsOf('Backup and restore')
-  const steps = commandsOf('Restore a cluster')
+  const [backup = []] = commandsOf('backup-and-restore', 'Backup and restore')
+  const steps = commandsOf('backup-and-restore', 'Restore a cluster')
   const check = steps.at(-1) ?? []
   assert.equal(steps.length, 4)
 

@@ -25,7 +25,7 @@ export const ALARM_COMMAND: Command = noun({
   group: 'storage',
   summary: 'list or disarm the alarms that block writes',
   details: [
-    'NOSPACE: a server’s database has reached --quota-bytes. Raise that, or delete data and run skein compact and skein defrag. Then disarm the alarm.',
+    'NOSPACE: a server’s database has reached --quota-bytes. Delete data and run skein reclaim, or raise the quota and disarm the alarm.',
     'CORRUPT: a server’s replica differs from the others. If a majority of them agrees, replace that server, then disarm the alarm.',
   ],
   options: DATA_OPTIONS,
@@ -44,11 +44,12 @@ export async function alarm(
   parsed: Parsed,
   output: Output,
 ): Promise<number> {
-  const runOn = async ({ maintenance }: Client): Promise<readonly AlarmMember[]> => {
+  const runOn = async (space: Client): Promise<readonly AlarmMember[]> => {
+    const { maintenance } = space
     if (form === 'list') return maintenance.alarms()
     if (!parsed.flag('all-spaces')) return maintenance.disarm()
     // The hint for a full quota names this command, which must not let writes into a corrupt space.
-    return maintenance.disarm((await maintenance.alarms()).filter(({ alarm: type }) => type === ALARM_TYPE.nospace))
+    return maintenance.disarm(await quotaAlarms(space))
   }
   const alarms: (AlarmMember & { readonly space?: string })[] = []
   let code: number = EXIT.ok
@@ -78,8 +79,12 @@ export async function alarm(
   return code
 }
 
+export async function quotaAlarms({ maintenance }: Client): Promise<readonly AlarmMember[]> {
+  return (await maintenance.alarms()).filter(({ alarm: type }) => type === ALARM_TYPE.nospace)
+}
+
 /** Available spaces and shards raise no NOSPACE alarm. */
-async function strongSpaces(client: Client): Promise<readonly string[]> {
+export async function strongSpaces(client: Client): Promise<readonly string[]> {
   const spaces = await client.spaces.list()
   const names = spaces.flatMap(({ name, kind, part }) => (kind === 'available' || part !== undefined ? [] : [name]))
   return [...new Set(['default', ...names])]

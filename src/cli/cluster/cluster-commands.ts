@@ -9,6 +9,7 @@ import { DEFRAG_OPTIONS, defrag } from './defrag.ts'
 import { doctor, DOCTOR_OPTIONS } from '../doctor/doctor.ts'
 import { MEMBER_COMMAND } from './member.ts'
 import { flag, option } from '../options.ts'
+import { RECLAIM_COMMAND } from './reclaim.ts'
 import { SCALE_COMMAND } from './scale.ts'
 import { SPACE_COMMAND } from './space.ts'
 import { showHistory } from './status-history.ts'
@@ -64,6 +65,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
   ROLE_COMMAND,
   UPGRADE_COMMAND,
   SCALE_COMMAND,
+  RECLAIM_COMMAND,
   {
     name: 'compact',
     group: 'storage',

@@ -1,6 +1,6 @@
 /** Runs `skein import` and `skein export`: reads the options, connects both stores, and prints the report. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { freeQuotaBytes, type Client } from '../../client/index.ts'
+import { readFreeQuota, type Client } from '../../client/index.ts'
 import type { MigrationClock, RedisConnection, Reporter } from '../../ops/migration/index.ts'
 import {
   adviseSchedule,
@@ -151,7 +151,9 @@ async function withRedis(
       const space = spaceName(parsed)
       const dryRun = parsed.flag('dry-run')
       const connection = { ...options, endpoints: endpoints.addresses }
-      const freeBytes = dryRun ? await freeQuotaBytes(world, connection, { space, key: targetPrefix }) : undefined
+      const freeBytes = dryRun
+        ? (await readFreeQuota(world, connection, { space, key: targetPrefix }))?.freeBytes
+        : undefined
       const client = space === undefined ? cluster : cluster.space(space)
       const code = await use({ client, redis, freeBytes }).catch(explainRemote(`Redis at ${redis.address}`, redisHint))
       if (dryRun && freeBytes === undefined)

@@ -1,4 +1,4 @@
-/** Asks how many bytes a space can still take, for the dry run of an import. */
+/** Asks how many bytes a space can still take, for the dry run of an import and for `skein reclaim`. */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { forecastQuota, readBounds } from './history.ts'
@@ -12,11 +12,11 @@ const OVERSIZED_BYTES = 2 ** 48
  * Resolves with what the quota leaves once the history is compacted, as it would be under pressure. Undefined if the
  * user may not read `key`, or the servers are older than 0.6.0.
  */
-export async function freeQuotaBytes(
+export async function readFreeQuota(
   world: World,
   options: ClientOptions,
   { space, key }: { readonly space: string | undefined; readonly key: string },
-): Promise<number | undefined> {
+): Promise<{ readonly freeBytes: number; readonly quotaBytes: number } | undefined> {
   const spaceOptions = space === undefined ? options : { ...options, metadata: inSpace(options.metadata, space) }
   const { call, invoker, direct } = createCalls(world, spaceOptions)
   const keys = key === '' ? {} : { key }
@@ -25,7 +25,8 @@ export async function freeQuotaBytes(
     const request = { addedBytes: OVERSIZED_BYTES, pinnedRevision: newestRevision }
     const { neededBytes, quotaBytes } = await forecastQuota(call, keys, request)
     if (neededBytes === 0) return undefined
-    return quotaBytes === 0 ? Number.POSITIVE_INFINITY : quotaBytes - (neededBytes - OVERSIZED_BYTES)
+    const limitBytes = quotaBytes === 0 ? Number.POSITIVE_INFINITY : quotaBytes
+    return { freeBytes: limitBytes - (neededBytes - OVERSIZED_BYTES), quotaBytes: limitBytes }
   } catch (error) {
     if (error instanceof SkeinError && ['permission-denied', 'unimplemented'].includes(error.code)) return undefined
     throw error

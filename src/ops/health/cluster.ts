@@ -1,4 +1,5 @@
 /** Cluster-level health checks, as pure functions of the servers' status and metrics. */
+import type { Commands } from './commands.ts'
 import { FAILURE_KINDS } from '../../platform/base/index.ts'
 import { examineBackups } from './backups.ts'
 import { type ClockReading, examineClocks, examineClusterTime } from './clock-skew.ts'
@@ -45,7 +46,7 @@ export function examineCluster(live: LiveState, nowMs: number): readonly Finding
     ...withoutFailureMargin(cluster),
     ...partitionedServers(cluster),
     ...laggingServers(cluster),
-    ...alarms(cluster),
+    ...alarms(cluster, live.commands),
     ...examineTasks(cluster),
     ...alarmsOfSpaces(live),
     ...mixedVersions(live),
@@ -153,7 +154,10 @@ function laggingServers({ probes, leader }: ClusterState): Finding[] {
     }))
 }
 
-function alarms({ probes }: ClusterState): Finding[] {
+const quotaFix = ({ line }: Commands): string =>
+  `Delete data, then run: ${line('reclaim')} ; or raise --quota-bytes on every server, then run: ${line('alarm disarm --all-spaces')}`
+
+function alarms({ probes }: ClusterState, commands: Commands): Finding[] {
   const texts = new Set(probes.flatMap(({ status }) => status?.errors ?? []))
   return [...texts]
     .filter((text) => /alarm/i.test(text))
@@ -165,10 +169,10 @@ function alarms({ probes }: ClusterState): Finding[] {
         : `An alarm is raised: ${text.trim()}.`,
       evidence: [text.trim()],
       fix: /nospace/i.test(text)
-        ? FAILURE_KINDS['quota-exceeded'].hint
+        ? quotaFix(commands)
         : /corrupt/i.test(text)
           ? `${FAILURE_KINDS['data-corrupt'].hint} Without a majority the alarm may name the intact server: first save each with skein backup create FILE --serializable.`
-          : 'Fix the cause, then disarm it: skein alarm disarm',
+          : `Fix the cause, then disarm it: ${commands.line('alarm disarm')}`,
     }))
 }
 
@@ -181,7 +185,7 @@ function alarmsOfSpaces({ scrapes, commands }: LiveState): Finding[] {
     severity: 'error',
     what: `An alarm is raised in the space ${space}: writes to it are rejected.`,
     evidence: [`skein_space_alarms{space="${space}"} is above 0`],
-    fix: `See which: ${commands.line(`alarm list --space ${space}`)} ; for NOSPACE: ${FAILURE_KINDS['quota-exceeded'].hint}`,
+    fix: `See which: ${commands.line(`alarm list --space ${space}`)} ; for NOSPACE: ${quotaFix(commands)}`,
   }))
 }
 

@@ -195,7 +195,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   ),
   'quota-exceeded': kind(
     false,
-    'Raise --quota-bytes on every server, or delete, compact and defragment. Then run skein alarm disarm --all-spaces',
+    'Delete data, then run `skein reclaim`. Or raise --quota-bytes on every server, then run skein alarm disarm --all-spaces',
   ),
   following: kind(true, 'Use etcd until the operator has run skein follow finish.'),
   restoring: kind(true, 'Wait for skein restore. If it was interrupted, run it again or delete the space.'),
