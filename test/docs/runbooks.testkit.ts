@@ -23,8 +23,8 @@ export type SecuredCluster = TestCluster & {
   /** Logs in as root. */
   readonly client: Client
   /** Runs a command as root, checks its exit code, and resolves with all that it has printed. */
-  run(words: Words | undefined, exitCode?: number, endpoints?: readonly string[]): Promise<string>
-  stop(name: string): Promise<void>
+  readonly run: (words: Words | undefined, exitCode?: number, endpoints?: readonly string[]) => Promise<string>
+  readonly stop: (name: string) => Promise<void>
 }
 
 /** Returns a function that starts clusters with one CA, whose commands share a working directory. */

@@ -129,11 +129,7 @@ function openIterable(iterable: AsyncIterable<unknown>): UploadSource {
  * Yields a source's chunks, and closes it. Stops waiting for one when the call is cancelled, or after the call's own
  * `timeoutMs`. The client's default does not apply, because a source may pause for much longer than a server.
  */
-export async function* chunksOf(
-  requests: ObjectRequests,
-  options: CallOptions,
-  source: UploadSource,
-): AsyncGenerator<unknown> {
+export async function* chunksOf(requests: ObjectRequests, options: CallOptions, source: UploadSource): AsyncGenerator {
   const { timeoutMs = Infinity } = options
   const { clock } = requests.calls.world
   let timer: Timer | undefined

@@ -4,6 +4,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 const REQUESTS = 'src/client/objects/requests.ts'
 const DOWNLOAD = 'src/client/objects/download.ts'
 const FAILOVER_TESTS = 'src/client/objects/failover.long.test.ts'
+const SOURCE_TESTS = 'src/client/objects/source.long.test.ts'
 const RESUMES = 'a download resumes after its connection fails, but not with another object'
 
 export const BUCKET_CLIENT_MUTANTS: readonly Mutant[] = [
@@ -44,6 +45,24 @@ export const BUCKET_CLIENT_MUTANTS: readonly Mutant[] = [
     bug: 'the retry of a conditional put fails against the object that its first attempt has written',
     edits: [{ file: 'src/client/objects/upload.ts', text: "'amz-sdk-invocation-id'", replacement: "'attempt'" }],
     test: { file: FAILOVER_TESTS, name: 'a conditional put whose response is lost recognizes its own write' },
+  },
+  {
+    name: 'bucket-stores-used-stream',
+    bug: 'a web stream that was read before replaces the object with its rest',
+    edits: [
+      {
+        file: 'src/client/objects/source.ts',
+        text: 'if (isDisturbed(stream))',
+        replacement: 'if (isDisturbed(stream) && stream.locked)',
+      },
+    ],
+    test: { file: SOURCE_TESTS, name: 'a stream that was partly read, cancelled or locked is refused' },
+  },
+  {
+    name: 'bucket-trusts-empty-blob',
+    bug: 'a Blob that reports size 0 is stored as empty without being read',
+    edits: [{ file: 'src/client/objects/upload.ts', text: '|| size <= 0', replacement: '|| size < 0' }],
+    test: { file: SOURCE_TESTS, name: 'a Blob is stored whole or not at all, whatever size it reports' },
   },
   {
     name: 'bucket-presigned-as-root',
