@@ -1,7 +1,7 @@
 /** skein.v1.Shards: the steps and queries of snapshots and transactions across shards. Only shards serve them. */
 import { failure, type Failure } from '../../platform/base/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
-import { SHARD_PATHS, SHARD_QUERY, SHARD_STEP } from '../../protocol/wire/index.ts'
+import { SHARD_PATHS, SHARD_QUERY, SHARD_STEP, type ShardStep } from '../../protocol/wire/index.ts'
 import type { Call, UnaryHandler } from '../listener/index.ts'
 import { rejectCall, sessionOf, withFeature } from './call.ts'
 import { costOfTxn } from './quota-cost.ts'
@@ -15,6 +15,13 @@ export type CrossShardAccess = {
 
 const SERVERS_ONLY: Failure = failure('permission-denied', 'only the servers of the cluster resolve transactions')
 const NO_SHARD: Failure = failure('space-kind', 'this space is not a shard')
+
+/** Clients of every release send `prepare`. */
+function asLogged(requests: Requests, step: ShardStep): ShardStep {
+  return step.type === 'prepare' && requests.hasFeature('partitionLocks')
+    ? { ...step, type: 'preparePartitions' }
+    : step
+}
 
 export function crossShardHandlers(
   requests: Requests,
@@ -30,13 +37,13 @@ export function crossShardHandlers(
     if (!decoded.ok) return rejectCall(call, decoded.error)
     const session = sessionOf(call)
     if (!session.ok) return rejectCall(call, session.error)
-    const request = decoded.value
+    const request = asLogged(requests, decoded.value)
     // Charged when the keys are locked, because a committed transaction must complete even in a full shard.
     const costBytes = 'request' in request ? costOfTxn(request.request) : 0
     const write = {
       kind: 'crossShard',
       caller: call,
-      bytes,
+      bytes: request === decoded.value ? bytes : SHARD_STEP.encode(request),
       session: session.value,
       costBytes,
       deadlineMs: call.deadlineMs,
@@ -47,7 +54,7 @@ export function crossShardHandlers(
       )
     // A server's step follows from an intent, so the cluster has the feature level even if this server does not know yet.
     if (request.type === 'resolve') return asServer(call, propose)
-    if (request.type === 'forget') return rejectCall(call, SERVERS_ONLY)
+    if (request.type === 'forget' || decoded.value.type === 'preparePartitions') return rejectCall(call, SERVERS_ONLY)
     return asUser(['read', 'write'], call, () => withFeature(requests, 'crossShard', call, propose))
   }
 

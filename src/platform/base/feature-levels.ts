@@ -112,6 +112,10 @@ const FEATURES = {
   jobOrder: 34,
   /** Snapshots and transactions across shards: `crossShard` commands. No call raises the cluster to this level. */
   crossShard: 35,
+  /** Intents that lock whole partition keys on a transaction's secondary shards. No call requires this level. */
+  partitionLocks: 36,
+  /** Auth tokens that name the cluster's identity. No call requires this level. */
+  boundTokens: 37,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES

@@ -32,6 +32,8 @@ export type TxnStep =
   | { readonly type: 'begin'; readonly request: TxnRequest }
   /** The same on a secondary shard. */
   | { readonly type: 'prepare'; readonly txn: EntryId; readonly request: TxnRequest }
+  /** What a server makes of `prepare` from the feature level `partitionLocks` on: it locks whole partition keys. */
+  | { readonly type: 'preparePartitions'; readonly txn: EntryId; readonly request: TxnRequest }
   /** Decides the transaction, on its primary. The first of these two in the log wins. */
   | { readonly type: 'commit'; readonly txn: EntryId; readonly votes: readonly EntryId[] }
   | { readonly type: 'abort'; readonly txn: EntryId; readonly votes: readonly EntryId[] }
@@ -107,6 +109,7 @@ export const SHARD_STEP: Format<ShardStep> = format(
     release: [8, { hold: index }],
     pin: [9, { pin: u32, revision: count }],
     unpin: [10, { pin: u32 }],
+    preparePartitions: [11, { txn: ENTRY_ID, request: TXN }],
   }),
 )
 
@@ -147,6 +150,8 @@ export const INQUIRE_RESPONSE: Format<readonly Resolution[]> = format('the decis
 export type LockRecord =
   /** Pending writes. It locks the written and the compared keys. */
   | { readonly type: 'intent'; readonly index: LogIndex; readonly txn: EntryId; readonly request: TxnRequest }
+  /** An intent that also keeps other writes out of the partition keys that it writes. */
+  | { readonly type: 'partitionIntent'; readonly index: LogIndex; readonly txn: EntryId; readonly request: TxnRequest }
   /** On the primary, the outcome of the transaction that began at `index`, until its secondaries have resolved it. */
   | {
       readonly type: 'decision'
@@ -166,6 +171,7 @@ export const LOCK_RECORD: Format<LockRecord> = format(
     decision: [2, { index, isCommitted: flag, votes: VOTES }],
     hold: [3, { index }],
     fence: [4, { index, child: group }],
+    partitionIntent: [5, { index, txn: ENTRY_ID, request: TXN }],
   }),
 )
 

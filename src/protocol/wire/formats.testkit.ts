@@ -421,6 +421,7 @@ export const SAMPLES: readonly Sample[] = [
     release: { type: 'release', hold: txn.index },
     pin: { type: 'pin', pin: 7, revision: 258 },
     unpin: { type: 'unpin', pin: 7 },
+    'prepare partitions': { type: 'preparePartitions', txn, request: deletion },
   }),
   ...samplesOf('response to a step', STEP_RESPONSE.encode, STEP_RESPONSE.decode, {
     locked: { outcome: { type: 'locked', id: vote, existing: [true, false] }, revision: 9 },
@@ -432,6 +433,7 @@ export const SAMPLES: readonly Sample[] = [
     intent: { type: 'intent', index: vote.index, txn, request: deletion },
     decision: { type: 'decision', index: txn.index, isCommitted: true, votes: [vote] },
     hold: { type: 'hold', index: txn.index },
+    'partition intent': { type: 'partitionIntent', index: vote.index, txn, request: deletion },
     fence: { type: 'fence', index: txn.index, child: G },
   }),
   ...samplesOf('entry of following', encodeFollowEntry, decodeFollowEntry, followEntries),

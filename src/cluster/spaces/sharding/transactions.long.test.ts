@@ -173,8 +173,30 @@ clusterTest('a repeated begin or prepare does not write twice', {}, async (it) =
   assert.equal(await balances(space), '40 newer')
 })
 
-clusterTest('a scan within a partition key also waits for an intent that is newer than it', {}, async (it) => {
+clusterTest('no write overtakes a secondary’s intent in its partition key', {}, async (it) => {
   const accounts = await bank(it)
+  const { space, step } = accounts
+  const pending = await prepared(accounts)
+  const other = idOf(await step(0, { type: 'begin', request: putOf(space, 'bob/a', '') }))
+  assert.equal((await step(1, { type: 'prepare', txn: other, request: putOf(space, 'zoe/a', '') })).type, 'conflict')
+  assert.equal((await step(1, { type: 'begin', request: putOf(space, 'zoe/a', '') })).type, 'conflict')
+  // Neither another partition key nor the primary's is locked.
+  await Promise.all(['zed/a', 'ann/a'].map(async (key) => space.put(key, '')))
+  const receipt = space.put('zoe/receipt', '')
+  await it.simulation.sleep(100)
+  await step(0, { type: 'commit', ...pending })
+  const [{ revision }, balance] = [await receipt, await space.get('zoe/balance')]
+  assert.ok(balance?.value !== '100' && (balance?.modRevision ?? Infinity) < revision)
+})
+
+const KEY_LOCKS = { server: { beginsAsOlder: true } } as const
+
+clusterTest('a scan within a partition key also waits for an intent that is newer than it', KEY_LOCKS, async (it) => {
+  const { running, process } = await it.leader()
+  await it.simulation.sleep(1_000)
+  await it.completed((done) => running?.need('crossShard', process.world.clock.monotonicMs() + 5_000, done))
+  await it.simulation.sleep(1_000)
+  const accounts = await bank(it, { isUpgraded: false })
   const { space, step } = accounts
   const older = await prepared(accounts)
   const scan = space.scan({ prefix: 'zoe/' }).all()

@@ -18,7 +18,7 @@ import type { LogIndex, Result, SpaceId } from '../../../platform/base/index.ts'
 import { concatBytes, crc32, EMPTY, err, failure, invariant, ok, utf8 } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { ClientSession, Command, CommandKind } from '../../../protocol/wire/index.ts'
-import { isDoKind, positionInSessionId, RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
+import { isDoKind, SHARD_STEP, positionInSessionId, RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
 import { numberKey, readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
 import { allResults, findResult, lastUseOf, withResult, type SessionResult } from './session-record.ts'
 import type { Answer } from '../types.ts'
@@ -38,7 +38,16 @@ const SERVER_AMENDED: ReadonlySet<CommandKind> = new Set(['leaseGrant', 'member'
 export function fingerprintOf({ kind, body }: Pick<Command, 'kind' | 'body'>): number {
   // The feature level picks between these kinds, and it may rise between a request and its retry.
   const name = isDoKind(kind) ? 'do' : kind
-  return crc32(SERVER_AMENDED.has(kind) ? EMPTY : body, crc32(utf8(name)))
+  const sent = kind === 'crossShard' ? stepAsSent(body) : body
+  return crc32(SERVER_AMENDED.has(kind) ? EMPTY : sent, crc32(utf8(name)))
+}
+
+/** The feature level also picks the form in which a `prepare` is logged. */
+function stepAsSent(body: Uint8Array): Uint8Array {
+  const step = SHARD_STEP.decode(body)
+  return step.ok && step.value.type === 'preparePartitions'
+    ? SHARD_STEP.encode({ ...step.value, type: 'prepare' })
+    : body
 }
 
 /** The cached result of an earlier attempt, a failure if that result was evicted, or undefined for a new request. */

@@ -10,6 +10,7 @@ test('a primary commits only the votes in its record, and presumes an abort with
   const decision = { type: 'decision', index: txn.index, isCommitted: true, votes: [vote], sinceMs: 0 } as const
   const locks: Locks = {
     intents: new Map(),
+    writersIn: () => [],
     decisions: new Map([[txn.index, decision]]),
     holds: new Map(),
     fence: undefined,

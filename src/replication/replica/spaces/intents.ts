@@ -3,7 +3,8 @@
  * the primary shard's log. Any step may arrive late, twice or never.
  *
  * Invariants: (1) only the primary's log decides, and once: by the entry that removes its intent; (2) an unlocked key
- * has its latest committed value; (3) an intent never moves to another shard. Source: Sinfonia (SOSP 2007) and
+ * has its latest committed value; (3) an intent never moves to another shard; (4) no write to a partition key overtakes a
+ * secondary's intent there, which may have committed already. Source: Sinfonia (SOSP 2007) and
  * Percolator (OSDI 2010).
  */
 import { compareBytes, type GroupId, type LogIndex } from '../../../platform/base/index.ts'
@@ -53,6 +54,7 @@ export function transition(context: StepContext, step: TxnStep): StepResult {
       // The id comes from the log, so a repeated `begin` starts another transaction and cannot revive an aborted one.
       return lock(context, step, entry)
     case 'prepare':
+    case 'preparePartitions':
       return step.txn.shard === entry.shard ? CONFLICT : lock(context, step, step.txn)
     case 'commit':
     case 'abort':
@@ -74,7 +76,7 @@ export function transition(context: StepContext, step: TxnStep): StepResult {
   }
 }
 
-type LockStep = Extract<TxnStep, { type: 'begin' | 'prepare' }>
+type LockStep = Extract<TxnStep, { type: 'begin' | 'prepare' | 'preparePartitions' }>
 
 function lock(context: StepContext, step: LockStep, txn: EntryId): StepResult {
   const { entry, comparesHold, exists } = context
@@ -85,7 +87,9 @@ function lock(context: StepContext, step: LockStep, txn: EntryId): StepResult {
   const written = keysOfTransaction({ ...request, compare: [] })
   return {
     outcome: { type: 'locked', id: entry, existing: written.map(({ key }) => exists(key)) },
-    effects: [add({ type: 'intent', index: entry.index, txn, request })],
+    effects: [
+      add({ type: step.type === 'preparePartitions' ? 'partitionIntent' : 'intent', index: entry.index, txn, request }),
+    ],
   }
 }
 
@@ -93,6 +97,8 @@ function lock(context: StepContext, step: LockStep, txn: EntryId): StepResult {
 export function isLockBlocked({ locks, splits }: LockedShard, { type, request }: LockStep): boolean {
   const keys = keysOfTransaction(request)
   if (locks.intentsOn(keys).length > 0) return true
+  const writers = locks.writersIn(keysOfTransaction({ ...request, compare: [] }))
+  if (type === 'preparePartitions' ? writers.length > 0 : writers.some(locksPartitions)) return true
   // A hold waits for the transactions that have begun, so it must not block their `prepare`.
   if (type === 'begin' && locks.holds.size > 0) return true
   if (type === 'begin' && locks.decisions.size >= MAX_DECISIONS) return true
@@ -104,8 +110,11 @@ export function isLockBlocked({ locks, splits }: LockedShard, { type, request }:
 
 /** Whether an ordinary write to these keys must wait. */
 export function isWriteBlocked(locks: Locks, keys: readonly KeyInterval[]): boolean {
-  return locks.holds.size > 0 || locks.intentsOn(keys).length > 0
+  return locks.holds.size > 0 || locks.intentsOn(keys).length > 0 || locks.writersIn(keys).some(locksPartitions)
 }
+
+/** A primary's intent need not: its writes take their place in the log when the transaction commits. */
+const locksPartitions = ({ type }: Intent): boolean => type === 'partitionIntent'
 
 function decide({ locks, entry }: StepContext, step: Extract<TxnStep, { type: 'commit' | 'abort' }>): StepResult {
   const { txn, votes } = step

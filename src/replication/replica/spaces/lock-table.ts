@@ -6,12 +6,12 @@ import type { LogIndex, SpaceId } from '../../../platform/base/index.ts'
 import { EMPTY, invariant, latin1 } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { KeyInterval, LockRecord } from '../../../protocol/wire/index.ts'
-import { covers, keysOfTransaction, LOCK_RECORD, sizeOfTxn } from '../../../protocol/wire/index.ts'
+import { covers, keysOfTransaction, LOCK_RECORD, partitionKeyOf, sizeOfTxn } from '../../../protocol/wire/index.ts'
 import { numberKey, recordEnd, recordKey } from '../metadata-records.ts'
 
 /** `sinceMs` is when this replica first saw the record. It is not replicated, so applying an entry must not read it. */
 type Stored<Type extends LockRecord['type']> = Extract<LockRecord, { type: Type }> & { readonly sinceMs: number }
-export type Intent = Stored<'intent'>
+export type Intent = Stored<'intent' | 'partitionIntent'>
 
 /** The maps are by log index, oldest first. */
 export interface Locks {
@@ -24,7 +24,14 @@ export interface Locks {
   readonly changes: number
   /** The intents that lock any of these keys. */
   intentsOn(keys: readonly KeyInterval[]): readonly Intent[]
+  /** The intents that write under the partition keys of these keys, each of which lies within one. */
+  writersIn(keys: readonly KeyInterval[]): readonly Intent[]
 }
+
+const partitionsOf = (keys: readonly KeyInterval[]): ReadonlySet<string> =>
+  new Set(keys.map(({ key }) => latin1(partitionKeyOf(key))))
+const writtenPartitionsOf = ({ request }: Intent): ReadonlySet<string> =>
+  partitionsOf(keysOfTransaction({ ...request, compare: [] }))
 
 export class LockTable implements Locks {
   readonly intents: Map<LogIndex, Intent> = new Map()
@@ -35,6 +42,8 @@ export class LockTable implements Locks {
   changes = 0
   /** By key, in Latin-1. */
   readonly #owners = new Map<string, { readonly key: Uint8Array; readonly intent: Intent }>()
+  /** By partition key, in Latin-1. */
+  readonly #writers = new Map<string, Set<Intent>>()
   readonly #space: SpaceId
 
   constructor(engine: EngineReader, space: SpaceId, nowMs: number) {
@@ -63,6 +72,10 @@ export class LockTable implements Locks {
     return [...found]
   }
 
+  writersIn(keys: readonly KeyInterval[]): readonly Intent[] {
+    return Array.from(partitionsOf(keys)).flatMap((partition) => Array.from(this.#writers.get(partition) ?? []))
+  }
+
   add(record: LockRecord, writer: EngineWriter, nowMs: number): void {
     invariant(!this.#has(record.index), 'one-lock-record-per-entry', () => `index ${record.index}`)
     writer.put(numberKey(this.#space, 'lock', record.index), LOCK_RECORD.encode(record))
@@ -75,6 +88,10 @@ export class LockTable implements Locks {
     const intent = this.intents.get(index)
     if (intent !== undefined) {
       for (const { key } of keysOfTransaction(intent.request)) this.#owners.delete(latin1(key))
+      for (const partition of writtenPartitionsOf(intent)) {
+        const writers = this.#writers.get(partition)
+        if (writers?.delete(intent) === true && writers.size === 0) this.#writers.delete(partition)
+      }
       this.intentBytes -= sizeOfTxn(intent.request)
     }
     for (const records of [this.intents, this.decisions, this.holds]) records.delete(index)
@@ -90,6 +107,7 @@ export class LockTable implements Locks {
     this.changes++
     switch (record.type) {
       case 'intent':
+      case 'partitionIntent':
         return this.#lock({ ...record, sinceMs })
       case 'decision':
         return void this.decisions.set(record.index, { ...record, sinceMs })
@@ -108,6 +126,8 @@ export class LockTable implements Locks {
     const keys = keysOfTransaction(intent.request)
     invariant(this.intentsOn(keys).length === 0, 'one-intent-per-key', () => `index ${intent.index}`)
     for (const { key } of keys) this.#owners.set(latin1(key), { key, intent })
+    for (const partition of writtenPartitionsOf(intent))
+      this.#writers.set(partition, (this.#writers.get(partition) ?? new Set<Intent>()).add(intent))
     this.intents.set(intent.index, intent)
     this.intentBytes += sizeOfTxn(intent.request)
   }
