@@ -146,13 +146,17 @@ export function createApi(member: MemberState, home: Replica, sizeBytes: ServedS
 export function openUsers(member: MemberState, replica: UsersContext['replica'], generation: ClusterId): Users {
   const { world, options, settings, passwords, levels, jwt, identity, clocks } = member
   const clock = { ...clocks.agreed.clock, readings: clocks.readings }
-  const ownSize = createTokens(clock, member.keys, generation, options.authTokenTtlMs ?? TOKEN_TTL_MS)
+  const issuer = {
+    identity: () => member.metadata()?.clusterIdentity()?.id,
+    isBinding: () => levels.current >= LEVELS.boundTokens,
+  }
+  const ownSize = createTokens(clock, member.keys, generation, options.authTokenTtlMs ?? TOKEN_TTL_MS, issuer)
   const space = generation === identity.current.cluster ? undefined : generation
   return createUsers({
     replica,
     passwords,
     levels,
-    tokens: jwt === undefined ? ownSize : createJwtTokens(clock, jwt, space, ownSize),
+    tokens: jwt === undefined ? ownSize : createJwtTokens(clock, jwt, space, ownSize, issuer),
     limit: (deadlineMs) => Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs),
   })
 }

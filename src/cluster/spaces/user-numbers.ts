@@ -11,6 +11,8 @@ import { encodeSpaceChange } from '../../protocol/wire/index.ts'
 export type UserStatus = 'root' | 'user' | 'gone' | 'later'
 
 export interface NumberedUsers {
+  /** A number names one user only within the cluster of this identity. */
+  readonly identity: () => bigint | undefined
   statusOf(number: number): UserStatus
   nameOf(number: number): string | undefined
   numberOf(user: string): number | undefined
@@ -22,7 +24,7 @@ export interface NumberedUsers {
 }
 
 export type NumberedUsersContext = {
-  readonly home: Pick<Metadata, 'auth' | 'userNumbers' | 'linearizable' | 'propose'>
+  readonly home: Pick<Metadata, 'auth' | 'userNumbers' | 'clusterIdentity' | 'linearizable' | 'propose'>
   readonly levels: Pick<Levels, 'need'>
   /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
@@ -30,6 +32,7 @@ export type NumberedUsersContext = {
 
 export function createNumberedUsers({ home, levels, limit }: NumberedUsersContext): NumberedUsers {
   return {
+    identity: () => home.clusterIdentity()?.id,
     nameOf: (number) => home.userNumbers.nameOf(number),
     numberOf: (user) => home.userNumbers.of(user),
     statusOf(number) {

@@ -7,6 +7,7 @@
  * - `SKEINU…`: the user whose number follows.
  * - `SKEIND` plus the rest of such an id: used in a download or upload URL that a server presigns for a user. Its secret is
  *   never disclosed, it has no record to revoke, and the URL expires: after a minute, or a shared link within a week.
+ *   It ends with a part of the cluster's identity, because a restore assigns user numbers again.
  */
 import { latin1, ok, type Done } from '../../platform/base/index.ts'
 import type { S3Error } from './errors.ts'
@@ -41,8 +42,21 @@ const ID_PREFIX = 'SKEIN'
 const DOWNLOAD_PREFIX = `${ID_PREFIX}D`
 
 /** Returns an access key id for a download URL that a server presigns for this owner. */
-export const downloadKeyId = (owner: KeyOwner, random: Uint8Array): string =>
-  (DOWNLOAD_PREFIX + accessKeyId(owner, random).slice(ID_PREFIX.length)).slice(0, ID_CHARACTERS)
+export function downloadKeyId(owner: KeyOwner, random: Uint8Array, identity: bigint | undefined): string {
+  const id = (DOWNLOAD_PREFIX + accessKeyId(owner, random).slice(ID_PREFIX.length)).slice(0, ID_CHARACTERS)
+  return identity === undefined ? id : id + lettersOf(identity)
+}
+
+const IDENTITY_CHARACTERS = 10
+const lettersOf = (identity: bigint): string =>
+  Array.from({ length: IDENTITY_CHARACTERS }, (_, at) => LETTERS[Number((identity >> BigInt(5 * at)) & 31n)]).join('')
+
+/** Which cluster has presigned a URL. Other ids, and those of servers before 0.8.0, count as this cluster's. */
+export function issuerOf(id: string, identity: bigint | undefined): 'this' | 'other' | 'unknown' {
+  if (!isDownloadKeyId(id) || id.length <= ID_CHARACTERS) return 'this'
+  if (identity === undefined) return 'unknown'
+  return id.slice(ID_CHARACTERS) === lettersOf(identity) ? 'this' : 'other'
+}
 
 export const isDownloadKeyId = (id: string): boolean => id.startsWith(DOWNLOAD_PREFIX)
 

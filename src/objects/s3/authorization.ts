@@ -4,7 +4,7 @@
  */
 import { ok, type Result } from '../../platform/base/index.ts'
 import type { Call, UnaryHandler } from '../../api/listener/index.ts'
-import { ownerOf } from './access-keys.ts'
+import { issuerOf, ownerOf } from './access-keys.ts'
 import { s3Error, type S3Error } from './errors.ts'
 import type { Store } from './store.ts'
 
@@ -22,6 +22,8 @@ export type S3Users = {
   readonly callerOf: (call: Call) => { readonly name: string; readonly isRoot: boolean } | undefined
   /** A user's status: `root` has all permissions, `gone` was deleted, and `later` is not yet known to this server. */
   readonly statusOf: (number: number) => 'root' | 'user' | 'gone' | 'later'
+  /** The cluster's identity, once this server knows it. */
+  readonly identity: () => bigint | undefined
   readonly nameOf: (number: number) => string | undefined
   readonly numberOf: (name: string) => number | undefined
   /** Calls back with the user's numeric id, assigning one if needed. */
@@ -31,6 +33,9 @@ export type S3Users = {
 /** Returns the user whose bucket permissions apply, or undefined if the access key is unrestricted. */
 export function userOf(users: S3Users, accessKey: string): Result<number | undefined, S3Error> {
   const owner = ownerOf(accessKey)
+  const issuer = issuerOf(accessKey, users.identity())
+  if (issuer === 'other') return LINK_PREDATES_RESTORE
+  if (issuer === 'unknown') return USER_NOT_YET_KNOWN
   if (owner === 'root') return ok(undefined)
   if (owner === 'open') return users.isAuthEnabled() ? KEY_PREDATES_AUTH : ok(undefined)
   const status = users.statusOf(owner)
@@ -48,6 +53,10 @@ export function provisionalUserOf(users: S3Users, accessKey: string): Result<num
 const KEY_PREDATES_AUTH = s3Error(
   'AccessDenied',
   'This access key was created before authentication was enabled: root can create another.',
+)
+const LINK_PREDATES_RESTORE = s3Error(
+  'AccessDenied',
+  'This URL was presigned by another cluster, or before a restore: ask for a new one.',
 )
 const USER_DELETED = s3Error('InvalidAccessKeyId', 'The user of this access key was deleted.')
 export const USER_NOT_YET_KNOWN: ReturnType<typeof s3Error> = s3Error(

@@ -195,7 +195,7 @@ function presignHandler(context: BrowseContext): UnaryHandler {
         : ok({ parameters: downloadParameters(request.value) })
     if (!transfer.ok) return call.fail(toStatus(transfer.error))
     const response = (owner: KeyOwner): void => {
-      const id = downloadKeyId(owner, random.bytes(ID_RANDOM_BYTES))
+      const id = downloadKeyId(owner, random.bytes(ID_RANDOM_BYTES), users.identity())
       const path = `/${percentEncoded(fromLatin1(bucket))}/${percentEncoded(key, true)}`
       const signer = { id, secret: secretOf(id) }
       const signed = presignedPath({ host, path, ...transfer.value, seconds: validSeconds }, signer, clock.wallMs())

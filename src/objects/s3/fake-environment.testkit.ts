@@ -232,6 +232,7 @@ export class FakeEnvironment {
       },
       nameOf,
       numberOf,
+      identity: () => undefined,
       number: (name, _untilMs, done) => {
         const [number, reason] = [numberOf(name), this.failures.number]
         done(number === undefined || reason !== undefined ? err(reason ?? NO_USER) : ok(number))

@@ -32,6 +32,7 @@ export const NO_USERS: S3Users = {
   statusOf: () => 'gone',
   nameOf: () => undefined,
   numberOf: () => undefined,
+  identity: () => undefined,
   number: (_name, _deadlineMs, done) => done({ ok: false, error: failure('invalid-request', 'there is no such user') }),
 }
 

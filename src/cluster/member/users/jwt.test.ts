@@ -7,6 +7,7 @@ import { openNodeWorld } from '../../../platform/world/node/index.ts'
 import { createJwtTokens, openJwtSigner } from './jwt.ts'
 import type { Tokens } from './tokens.ts'
 
+const ISSUER = { identity: () => undefined, isBinding: () => true }
 const SECRET = utf8('a secret of the operator')
 const own: Tokens = { issue: () => ok('own'), holderOf: () => undefined }
 
@@ -16,7 +17,13 @@ function rig(generation?: bigint) {
   assert.ok(signer.ok)
   const it = { nowMs: 1_000_000_500 }
   const clock = { wallMs: () => it.nowMs, readings: () => [it.nowMs] }
-  const tokens = createJwtTokens(clock, signer.value, generation === undefined ? undefined : clusterId(generation), own)
+  const tokens = createJwtTokens(
+    clock,
+    signer.value,
+    generation === undefined ? undefined : clusterId(generation),
+    own,
+    ISSUER,
+  )
   return Object.assign(it, { tokens })
 }
 
@@ -95,7 +102,7 @@ test('while two voters’ clocks disagree, a token lasts its lifetime by the clo
   let nowMs = 1_000_000_000
   const readings = (): readonly number[] => [nowMs - 3_600_000, nowMs]
   const servers = [0, 1].map((at) =>
-    createJwtTokens({ wallMs: () => readings()[at] ?? 0, readings }, signer.value, undefined, own),
+    createJwtTokens({ wallMs: () => readings()[at] ?? 0, readings }, signer.value, undefined, own, ISSUER),
   )
   const issued = servers.map((server) => server.issue({ name: 'ann', passwordRevision: 1, revision: 1 }))
   const holders = () => issued.flatMap((token) => servers.map((one) => token.ok && one.holderOf(token.value)?.name))

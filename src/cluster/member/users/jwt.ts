@@ -3,12 +3,13 @@
  * verify or issue tokens. As in etcd, a token carries the auth revision, and any change of users or roles invalidates
  * it.
  *
- * Tokens for `default` have only etcd's claims. Other spaces have their own users, so their tokens add a `space` claim.
+ * Beside etcd's claims, `cluster` keeps a token from outliving a restore, which winds the auth revision back. Spaces other
+ * than `default` have their own users, so their tokens add `space`.
  */
 import type { ClusterId, Result } from '../../../platform/base/index.ts'
 import { err, failure, fromBase64, ok, strictText, toBase64, utf8 } from '../../../platform/base/index.ts'
 import type { Signer, World } from '../../../platform/world/index.ts'
-import type { Holder, Tokens } from './tokens.ts'
+import { isOtherIssuer, tagOf, type Holder, type TokenIssuer, type Tokens } from './tokens.ts'
 import type { JwtOptions } from '../types.ts'
 import { hasExpired, type TokenClock } from './token-time.ts'
 
@@ -19,7 +20,13 @@ const MAX_VERIFIED = 20_000
 
 export type JwtSigner = Signer & { readonly method: string; readonly ttlMs: number }
 
-type Claims = { readonly username: string; readonly revision: number; readonly exp?: number; readonly space?: string }
+type Claims = {
+  readonly username: string
+  readonly revision: number
+  readonly exp?: number
+  readonly space?: string
+  readonly cluster?: number
+}
 type VerifiedToken = { readonly holder: Holder; readonly fromMs: number; readonly untilMs: number }
 
 const VERIFY_ONLY = err(
@@ -54,12 +61,13 @@ export function createJwtTokens(
   signer: JwtSigner,
   generation: ClusterId | undefined,
   simpleTokens: Tokens,
+  issuer: TokenIssuer,
 ): Tokens {
   const space = generation?.toString(16)
   const verified = new Map<string, VerifiedToken>()
   const verify = (token: string): VerifiedToken | undefined => {
     const claims = openToken(signer, token)
-    if (claims === undefined || claims['space'] !== space) return undefined
+    if (claims === undefined || claims['space'] !== space || isOtherIssuer(issuer, claims['cluster'])) return undefined
     const { username: name, revision, exp, iat, nbf } = claims
     if (typeof name !== 'string' || !isTime(revision)) return undefined
     const [until, ...since] = [exp ?? Number.POSITIVE_INFINITY, iat ?? 0, nbf ?? 0]
@@ -72,7 +80,14 @@ export function createJwtTokens(
     issue({ name, revision }) {
       if (signer.sign === undefined) return VERIFY_ONLY
       const exp = Math.floor((clock.wallMs() + signer.ttlMs) / 1_000)
-      const claims: Claims = { username: name, revision, exp, ...(space !== undefined && { space }) }
+      const cluster = tagOf(issuer)
+      const claims: Claims = {
+        username: name,
+        revision,
+        exp,
+        ...(cluster !== 0 && { cluster }),
+        ...(space !== undefined && { space }),
+      }
       const body = `${encodePart({ alg: signer.method, typ: 'JWT' })}.${encodePart(claims)}`
       return ok(`${body}.${toBase64Url(signer.sign(utf8(body)))}`)
     },

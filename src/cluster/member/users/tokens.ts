@@ -5,8 +5,9 @@
  * As in etcd, a token expires when idle. Each server tracks that separately, starting from the issue time by the
  * cluster's median clock.
  *
- * Format, in hex: signature (16 bytes), space generation u64 (0 for all spaces), password revision u64, issue time u64
- * (ms), user name.
+ * Format, in hex: signature (16 bytes), space generation u64 (0 for all spaces), issuer u32, password revision u32, issue
+ * time u64 (ms), user name. The issuer is a part of the cluster's identity, or 0: a restore keeps the cluster key, may
+ * keep the generation, and reuses password revisions.
  */
 import type { ClusterId, Result } from '../../../platform/base/index.ts'
 import {
@@ -53,6 +54,19 @@ export interface Tokens {
   holderOf(token: string): Holder | undefined
 }
 
+export type TokenIssuer = {
+  /** The cluster's identity, once this server knows it. */
+  readonly identity: () => bigint | undefined
+  /** Whether every server accepts a token that names it. */
+  readonly isBinding: () => boolean
+}
+
+/** An identity is odd, so only an unknown one has the tag 0. */
+export const tagOf = ({ identity }: TokenIssuer): number => Number(BigInt.asUintN(32, identity() ?? 0n))
+
+export const isOtherIssuer = (issuer: TokenIssuer, tag: unknown): boolean =>
+  (tag ?? 0) !== 0 && tagOf(issuer) !== 0 && tag !== tagOf(issuer)
+
 type Clocks = { readonly clock: Pick<World['clock'], 'wallMs'> }
 
 const isRecent = (issuedMs: number, ttlMs: number, clock: Pick<TokenClock, 'readings'>): boolean =>
@@ -63,10 +77,12 @@ export function createTokens(
   keys: Keyring,
   generation: ClusterId,
   ttlMs: number,
+  issuer: TokenIssuer,
 ): Tokens {
   const lastUses = new Map<string, { readonly holder: Holder; readonly usedMs: number }>()
   return {
-    issue: (holder) => ok(issueToken({ clock }, keys.signing, generation, holder)),
+    issue: (holder) =>
+      ok(issueToken({ clock }, keys.signing, generation, holder, issuer.isBinding() ? tagOf(issuer) : 0)),
     holderOf(token) {
       const nowMs = clock.monotonicMs()
       const cached = lastUses.get(token)
@@ -78,6 +94,7 @@ export function createTokens(
       }
       const opened = openToken(keys, generation, token)
       if (opened === undefined || !isRecent(opened.issuedMs, ttlMs, clock)) return undefined
+      if (isOtherIssuer(issuer, opened.tag)) return undefined
       if (lastUses.size >= MAX_CACHED) for (const oldest of lastUses.keys()) if (lastUses.delete(oldest)) break
       lastUses.set(token, { holder: opened.holder, usedMs: nowMs })
       return opened.holder
@@ -102,10 +119,17 @@ export function rootTokenCheck(clock: Pick<TokenClock, 'readings'>, keys: Keyrin
   }
 }
 
-export function issueToken({ clock }: Clocks, clusterKey: Uint8Array, generation: bigint, holder: Holder): string {
+export function issueToken(
+  { clock }: Clocks,
+  clusterKey: Uint8Array,
+  generation: bigint,
+  holder: Holder,
+  tag = 0,
+): string {
   const header = new DataView(new ArrayBuffer(HEADER_BYTES))
   header.setBigUint64(0, generation)
-  header.setBigUint64(8, BigInt(holder.passwordRevision ?? 0))
+  header.setUint32(8, tag)
+  header.setUint32(12, holder.passwordRevision ?? 0)
   header.setBigUint64(16, BigInt(Math.floor(clock.wallMs())))
   const body = concatBytes([new Uint8Array(header.buffer), utf8(holder.name)])
   return toHex(concatBytes([signToken(clusterKey, body).subarray(0, SIGNATURE_BYTES), body]))
@@ -115,7 +139,7 @@ function openToken(
   keys: Keyring,
   generation: ClusterId,
   token: string,
-): { readonly holder: Holder; readonly issuedMs: number } | undefined {
+): { readonly holder: Holder; readonly issuedMs: number; readonly tag: number } | undefined {
   const bytes = fromHex(token)
   if (bytes === undefined || bytes.length <= SIGNATURE_BYTES + HEADER_BYTES) return undefined
   const body = bytes.subarray(SIGNATURE_BYTES)
@@ -127,7 +151,7 @@ function openToken(
   const name = strictText(body.subarray(HEADER_BYTES))
   const tokenGeneration = header.getBigUint64(0)
   if (name === undefined || (tokenGeneration !== generation && tokenGeneration !== ALL_SPACES)) return undefined
-  const revision = Number(header.getBigUint64(8))
+  const revision = header.getUint32(12)
   const holder = { name, passwordRevision: revision === 0 ? undefined : revision }
-  return { holder, issuedMs: Number(header.getBigUint64(16)) }
+  return { holder, tag: header.getUint32(8), issuedMs: Number(header.getBigUint64(16)) }
 }
