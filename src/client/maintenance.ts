@@ -27,7 +27,8 @@ import {
   RESTORE_PATH,
 } from '../protocol/wire/index.ts'
 import { GRPC_STATUS, type Metadata } from '../protocol/http/index.ts'
-import type { Address } from '../platform/world/index.ts'
+import type { Address, Clock } from '../platform/world/index.ts'
+import { BackupSession, type SessionStream } from './backup-session.ts'
 import {
   classifyFailure,
   type BorrowedConnection,
@@ -95,6 +96,8 @@ export interface Maintenance {
    * The `etcd` format is compatible with `etcdctl snapshot restore`.
    */
   snapshot(endpoint?: Address, format?: 'skein' | 'etcd'): AsyncIterable<SnapshotPart>
+  /** Lets this space take part in the instant of a cluster's backup. @internal */
+  backupSession(): BackupSession
 }
 
 export type MaintenanceHost = {
@@ -106,7 +109,7 @@ export type MaintenanceHost = {
   readonly callAt: CallAt
   /** Borrows a connection to `endpoint`, or to any server if it is undefined. Undefined if all have been tried. */
   connection(endpoint: Address | undefined, tried: ReadonlySet<Address>): BorrowedConnection | undefined
-  readonly nowMs: () => number
+  readonly clock: Clock
 }
 
 const PATH = '/etcdserverpb.Maintenance'
@@ -177,9 +180,13 @@ export function createMaintenance(host: MaintenanceHost): Maintenance {
     snapshot: (endpoint, format = 'skein') => ({
       [Symbol.asyncIterator]: () => openSnapshot(host, `${PATH}/Snapshot`, endpoint, format),
     }),
+    backupSession: () => openBackupSession(host, `${PATH}/Snapshot`),
   }
   return maintenance
 }
+
+export const openBackupSession = (host: MaintenanceHost, path: string): BackupSession =>
+  new BackupSession(host.clock, (firstRequest) => openSnapshot(host, path, undefined, 'skein', firstRequest))
 
 /** Streams a snapshot from `path`, an RPC with the same responses as `Maintenance/Snapshot`. */
 export function openSnapshot(
@@ -187,7 +194,8 @@ export function openSnapshot(
   path: string,
   endpoint: Address | undefined,
   format: BackupFormat,
-): AsyncIterator<SnapshotPart> {
+  firstRequest: Uint8Array = EMPTY,
+): SessionStream {
   const tried = new Set<Address>()
   let release = (): void => undefined
   let cancel = (): void => undefined
@@ -234,10 +242,10 @@ export function openSnapshot(
     // Name the snapshot format: a proxy's `user-agent` could make the server mistake Skein's client for etcd's.
     const requestMetadata = new Map([...metadata, [FORMAT_METADATA, format]])
     cancel = to.stream(
-      { path, metadata: requestMetadata, deadlineMs: host.nowMs() + OPEN_LIMIT_MS },
+      { path, metadata: requestMetadata, deadlineMs: host.clock.monotonicMs() + OPEN_LIMIT_MS },
       (opened) => {
         stream = opened
-        opened.send(EMPTY)
+        opened.send(firstRequest)
       },
       {
         onMessage(message) {
@@ -277,6 +285,7 @@ export function openSnapshot(
   sendRequest()
 
   return {
+    send: (message) => void (isFinished || stream?.send(message)),
     async next() {
       const isReady = (): boolean => chunks.length > 0 || isFinished
       while (!isReady()) {

@@ -22,7 +22,8 @@ import {
 } from '../protocol/wire/index.ts'
 import type { Address, World } from '../platform/world/index.ts'
 import { createCalls, classifyFailure, type Calls, type OpenStream, type ClientOptions } from './rpc/index.ts'
-import { openSnapshot, type SnapshotPart } from './maintenance.ts'
+import type { BackupSession } from './backup-session.ts'
+import { openBackupSession, openSnapshot, type SnapshotPart } from './maintenance.ts'
 import { maintenanceHost } from './server-calls.ts'
 
 /** The RPCs that back up and restore S3 objects. Every method rejects with `SkeinError`. */
@@ -34,6 +35,8 @@ export interface ObjectBackupCalls {
   hold(id: string, act: PinAction): Promise<number>
   /** Streams a snapshot of the object metadata space, like `maintenance.snapshot`. */
   snapshot(server?: Address): AsyncIterable<SnapshotPart>
+  /** Lets the object metadata space take part in the backup's instant. */
+  backupSession(): BackupSession
   /** Reads a range of a blob. May return fewer bytes than requested. */
   readBlob(range: BlobRange): Promise<Uint8Array>
   /** Uploads a blob of an object being restored, and resolves with its entry for the object's blob list. */
@@ -62,6 +65,7 @@ export function connectObjectBackup(world: World, options: ClientOptions): Objec
     snapshot: (server) => ({
       [Symbol.asyncIterator]: () => openSnapshot(host, OBJECT_BACKUP_PATHS.snapshot, server, 'skein'),
     }),
+    backupSession: () => openBackupSession(host, OBJECT_BACKUP_PATHS.snapshot),
     readBlob: (range) => invoke(OBJECT_BACKUP_PATHS.readBlob, false, BLOB_RANGE.encode(range), checkedBytes),
     writeBlob: (blob, content) => writeBlob(calls, blob, content),
     restoreFile: (file) =>

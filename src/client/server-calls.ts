@@ -62,6 +62,6 @@ export function maintenanceHost(calls: Calls): MaintenanceHost {
       const to = connections[balancer.pick(new Set(avoid)) ?? -1]
       return to && { to, release: () => undefined }
     },
-    nowMs: () => world.clock.monotonicMs(),
+    clock: world.clock,
   }
 }

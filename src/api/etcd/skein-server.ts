@@ -31,8 +31,10 @@ import { rejectCall, withFeature } from './call.ts'
 
 /** A client may know only this server, so it gets the time on which the voters agree. */
 function timesOf(requests: Requests, clockMs: () => number): Partial<DescribeResponse> {
-  const agreedMs = requests.agreedMs()
   const cluster = requests.timeOfChanges()
+  // Cluster time that was never logged is only this server's own guess.
+  const isLogged = cluster.ok && cluster.value.undatedMs() !== Infinity
+  const agreedMs = requests.agreedMs(isLogged ? cluster.value.nowMs : undefined)
   return {
     wallMs: Math.max(0, Math.floor(agreedMs ?? clockMs())),
     isMedian: agreedMs !== undefined,

@@ -9,8 +9,9 @@ import type { StreamHandler } from '../listener/index.ts'
 import type { Backup, Requests } from '../../cluster/member/index.ts'
 import { SNAPSHOT_RESPONSE } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS, type Metadata } from '../../protocol/http/index.ts'
-import { FORMAT_METADATA, type BackupFormat } from '../../protocol/wire/index.ts'
+import { BACKUP_SESSION_REQUEST, BACKUP_STEP, FORMAT_METADATA, type BackupFormat } from '../../protocol/wire/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
+import { BackupSession } from './backup-session.ts'
 import { toStatus } from './errors.ts'
 
 /** Limits on the time and the number of chunks spent sending a backup before yielding to the event loop. */
@@ -52,6 +53,7 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
   const handler: StreamHandler = (call) => {
     let hasRequest = false
     let backup: Backup | undefined
+    let session: BackupSession | undefined
     let estimateBytes = requests.storage().inUseBytes
     let isClosed = false
     let isBlocked = false
@@ -61,6 +63,7 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
     const close = (): void => {
       isClosed = true
       stallTimer?.cancel()
+      session?.close()
       backup?.close()
       backup = undefined
       open.delete(abort)
@@ -113,10 +116,26 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
         return pump()
       })
 
+    const sendCaptured = (captured: Backup): void => {
+      backup = captured
+      if (all.size >= MAX_BACKUPS) return refuse(TOO_MANY)
+      all.add(abort)
+      return pump()
+    }
+    const onSessionStep = (step: number): void => {
+      session ??= new BackupSession(requests, { respond: (bytes) => void call.send(bytes), refuse, send: sendCaptured })
+      open.add(abort)
+      wait()
+      session.onStep(step)
+    }
+
     return {
-      onMessage() {
+      onMessage(message) {
         if (hasRequest || isClosed) return
         if (isStopped) return abort()
+        const request = BACKUP_SESSION_REQUEST.decode(message)
+        const step = request.ok ? request.value.step : BACKUP_STEP.none
+        if (session !== undefined || step !== BACKUP_STEP.none) return onSessionStep(step)
         if (all.size >= MAX_BACKUPS) return refuse(TOO_MANY)
         const format = formatFor(call.metadata)
         const stale = format === 'skein' ? undefined : requests.staleLevelError('snapshots')
@@ -136,7 +155,7 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
       },
       onWritable() {
         isBlocked = false
-        pump()
+        if (backup !== undefined) pump()
       },
       onCancel: close,
     }

@@ -1,6 +1,13 @@
 /** `skein backup create TARGET --all-spaces --files`: an incremental backup of all spaces and objects. */
 import { count, formatSize } from '../../ops/health/index.ts'
-import { clusterSource, describeStale, saveCluster, storedName, type SaveReport } from '../../ops/backup/index.ts'
+import {
+  clusterSource,
+  describeNoInstant,
+  describeStale,
+  saveCluster,
+  storedName,
+  type SaveReport,
+} from '../../ops/backup/index.ts'
 import { connectObjectBackup } from '../../client/index.ts'
 import { withAdoptCommand } from './adopt.ts'
 import { withClient } from '../client-session.ts'
@@ -50,7 +57,7 @@ function printReport(
   { name, manifest, chunks, sentChunks, sentBytes, lostChunks, lacksObjects }: SaveReport,
 ): void {
   const spaces = manifest.spaces.map((space) => space.name)
-  const { files, staleSpaces } = manifest
+  const { files, staleSpaces, instant } = manifest
   if (output.json)
     return output.object({
       moment: name,
@@ -60,6 +67,7 @@ function printReport(
       sentChunks,
       sentBytes,
       lostChunks,
+      instant,
       ...(staleSpaces !== undefined && { staleSpaces }),
       ...(lacksObjects !== undefined && { lacksFiles: lacksObjects.message }),
     })
@@ -70,6 +78,7 @@ function printReport(
     output.print(
       `  No server could provide ${count(lostChunks, 'chunk')}. skein backup verify names the objects that need them.`,
     )
+  if (instant?.isCommon === false) output.print(`  ${describeNoInstant(instant.reason)}`)
   for (const stale of staleSpaces ?? []) output.print(`  Incomplete: ${describeStale(stale)}`)
   if (lacksObjects !== undefined) output.print(`  The objects are not in it: ${lacksObjects.message}`)
 }

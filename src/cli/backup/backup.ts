@@ -2,8 +2,8 @@
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { SkeinError } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
-import { allSpaceFilesIn, requireFile } from '../../ops/node/backup-files/index.ts'
+import { internalsOf, type Client, type ClientInternals } from '../../client/index.ts'
+import { allSpaceFilesIn, requireFile, SUFFIX } from '../../ops/node/backup-files/index.ts'
 import { printSummary, printEtcdSummary } from './print-summary.ts'
 import { warnInsideDataDirectory } from './data-directory-warning.ts'
 import type { FileKey, VerifiedFile } from '../../ops/node/backup/index.ts'
@@ -42,7 +42,8 @@ export async function createBackup(
 
 async function saveToFiles(path: string, parsed: Parsed, output: Output, withClients: WithClients): Promise<number> {
   const { rejectExisting, saveDirectory, saveFile } = await import('../../ops/node/backup/index.ts')
-  const { listSpaces, PARTLY_RESTORED, sourcesOf, stateOf } = await import('../../ops/backup/index.ts')
+  const { describeNoInstant, listSpaces, openInstant, PARTLY_RESTORED, sourcesOf, stateOf } =
+    await import('../../ops/backup/index.ts')
   const readOptions = sourceOptions(parsed, output)
   const options = { replaces: parsed.flag('force'), isForEtcd: isForEtcd(parsed), cipher: await cipherOf(parsed) }
   const printSaved = (file: string, saved: VerifiedFile): number => {
@@ -50,18 +51,27 @@ async function saveToFiles(path: string, parsed: Parsed, output: Output, withCli
       saved.type === 'etcd'
         ? printEtcdSummary(output, file, 'written for etcd', saved.summary)
         : printSummary(output, file, saved.summary, 'written')
-    if (saved.isPartial !== true) return code
+    if (saved.isPartial !== true) return saved.tear === undefined ? code : EXIT.withoutSome
     output.progress(`warning: ${file} has only a part of the space: ${PARTLY_RESTORED}`)
     return EXIT.withoutSome
   }
   if (parsed.flag('all-spaces'))
     return withClients(async (client) => {
-      const spaces = await listSpaces(client, parsed.flag('serializable'))
+      const sources = sourcesOf(client, await listSpaces(client, readOptions.serializable), readOptions)
+      // Before any write is held.
+      for (const name of sources.keys()) rejectExisting(join(path, `${name}${SUFFIX}`), options)
+      const instant = await openInstant(
+        (internalsOf(client) as ClientInternals).world,
+        sources,
+        readOptions.serializable,
+      )
       let code: number = EXIT.ok
-      await saveDirectory(sourcesOf(client, spaces, readOptions), path, options, (file, result) => {
+      await saveDirectory(instant, path, options, (file, result) => {
         if (result instanceof SkeinError) output.progress(`${file} was not written: ${result.message}`)
         else code = Math.max(code, printSaved(file, result))
-      })
+      }).finally(instant.close)
+      const record = instant.record()
+      if (!record.isCommon) output.progress(describeNoInstant(record.reason))
       return code
     })
   rejectExisting(path, options)
@@ -84,11 +94,14 @@ export async function verifyBackup(location: string, parsed: Parsed, output: Out
   if (parsed.text('at') !== undefined && !output.json)
     output.progress(`warning: ${location} has no snapshots, so --at is ignored`)
   const { keysOfDirectory, verifyFile } = await import('../../ops/node/backup/index.ts')
+  const { TORN } = await import('../../ops/backup/index.ts')
   const cipher = await cipherOf(parsed)
   const verify = async (path: string, key: FileKey): Promise<number> => {
     requireFile(path)
-    const { type, summary } = await verifyFile(path, key)
-    if (type === 'skein') return printSummary(output, path, summary, 'is intact')
+    const { type, summary, tear } = await verifyFile(path, key)
+    if (tear !== undefined) output.progress(`warning: ${path} ${TORN}: ${tear}`)
+    if (type === 'skein')
+      return Math.max(printSummary(output, path, summary, 'is intact'), tear === undefined ? 0 : EXIT.withoutSome)
     return printEtcdSummary(output, path, `is intact: a ${summary.kind} of etcd ${summary.version}`, summary)
   }
   const files = allSpaceFilesIn(location)
@@ -96,12 +109,15 @@ export async function verifyBackup(location: string, parsed: Parsed, output: Out
   const keyOf = keysOfDirectory(location, cipher)
   let code: number = EXIT.ok
   for (const { name, file } of files)
-    await verify(file, keyOf(name)).catch((error: unknown) => {
-      if (!(error instanceof SkeinError) || !['backup-damaged', 'not-found'].includes(error.code)) throw error
-      if (output.json) output.object({ file, problem: error.message })
-      else output.progress(error.message)
-      code = EXIT.refused
-    })
+    code = await verify(file, keyOf(name)).then(
+      (own) => code || own,
+      (error: unknown) => {
+        if (!(error instanceof SkeinError) || !['backup-damaged', 'not-found'].includes(error.code)) throw error
+        if (output.json) output.object({ file, problem: error.message })
+        else output.progress(error.message)
+        return EXIT.refused
+      },
+    )
   return code
 }
 

@@ -2,7 +2,14 @@
  * `skein backup list`, `verify` and `prune`. They read the backup directory or S3 bucket, and contact no Skein server.
  */
 import { count, formatSize } from '../../ops/health/index.ts'
-import { checkTarget, prune, readManifests, requireTarget, type BackupContext } from '../../ops/backup/index.ts'
+import {
+  checkTarget,
+  describeStale,
+  prune,
+  readManifests,
+  requireTarget,
+  type BackupContext,
+} from '../../ops/backup/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -33,6 +40,8 @@ type SnapshotSummary = {
   readonly spaces: readonly string[]
   /** The spaces and buckets that the snapshot does not have whole. Undefined if there are none. */
   readonly incomplete: readonly string[] | undefined
+  /** Whether the spaces were saved at one instant. Undefined before 0.8.0. */
+  readonly isInstant: boolean | undefined
   /** The number of S3 objects in the backup snapshot. Undefined if it was made without objects. */
   readonly files: number | undefined
   readonly bytes: number | undefined
@@ -45,6 +54,7 @@ async function list(context: BackupContext, output: Output): Promise<number> {
     moment: name,
     spaces: manifest?.spaces.map((space) => space.name) ?? [],
     incomplete: manifest?.staleSpaces?.map((stale) => stale.bucket ?? stale.name),
+    isInstant: manifest?.instant?.isCommon,
     files: manifest?.files?.count,
     bytes: manifest?.files?.bytes,
     problem: problem?.message,
@@ -89,7 +99,12 @@ async function check(context: BackupContext, parsed: Parsed, output: Output): Pr
         : `The damage could not be recorded, so the next backup sends again only what is missing or truncated: ${inOneLine(notRecorded)}`,
     )
   }
-  return damage.length === 0 ? EXIT.ok : EXIT.refused
+  if (damage.length > 0) return EXIT.refused
+  // The newest that was checked is the one that a restore would choose.
+  const newest = (await readManifests(context)).findLast(({ name }) => moments.includes(name))
+  const torn = newest?.manifest?.staleSpaces?.filter(({ isTorn }) => isTorn === true) ?? []
+  for (const stale of torn) output.progress(`warning: in the snapshot ${newest?.name}, ${describeStale(stale)}`)
+  return torn.length === 0 ? EXIT.ok : EXIT.withoutSome
 }
 
 async function pruneSnapshots(context: BackupContext, parsed: Parsed, output: Output): Promise<number> {

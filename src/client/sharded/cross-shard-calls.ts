@@ -132,9 +132,3 @@ const CLEANUP = { timeoutMs: 2_000 } as const
 export async function sendCleanup(context: ShardedCalls, shard: Shard, step: ShardStep): Promise<void> {
   await sendStep(context, shard, step, CLEANUP).catch(() => undefined)
 }
-
-/** Like `Promise.all`, but rejects only once all have settled, so that the caller knows everything that it must free. */
-export async function allSettled<T>(promises: readonly Promise<T>[]): Promise<readonly T[]> {
-  await Promise.allSettled(promises)
-  return Promise.all(promises)
-}

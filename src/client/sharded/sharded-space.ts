@@ -21,7 +21,7 @@ import { createShardMap } from './shard-map.ts'
 import { createRouting } from './routing.ts'
 import { createShardedScan, currentShards, type ShardedScan, type ShardedScanOptions } from './sharded-scan.ts'
 import { openShardedWatch, type ShardedWatch, type ShardedWatchOptions } from './sharded-watch.ts'
-import { openSnapshot, type ShardedSnapshot } from './snapshot.ts'
+import { beginSnapshot, openSnapshot, type PendingSnapshot, type ShardedSnapshot } from './snapshot.ts'
 
 /** The option of `txn` and `getMany` in a sharded space. */
 export type PartitionOptions = {
@@ -75,6 +75,8 @@ export interface ShardedSpace<T = string> extends PartitionView<T> {
    * ```
    */
   snapshot(options?: CallOptions): Promise<ShardedSnapshot<T>>
+  /** Lets this space take part in the instant of a cluster's backup. @internal */
+  beginSnapshot(): PendingSnapshot<T>
   /**
    * Watches a key, a range or (by default) the whole space. Changes under one partition key arrive once and in order;
    * there is no order across shards.
@@ -150,7 +152,8 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
         const range = intervalOf(defined({ prefix: under, from, to }))
         return createShardedScan(currentShards(map, routing), range, scanOptions, entry)
       },
-      snapshot: async (options) => openSnapshot(context, onClose, scope, options),
+      snapshot: async (options) => openSnapshot(context, beginSnapshot(context, onClose, scope), options),
+      beginSnapshot: () => beginSnapshot(context, onClose, scope),
       watch({ key, prefix: under, from, to, ...watchOptions } = {}) {
         checkTypes(watchOptions)
         const range = defined({ prefix: under, from, to })

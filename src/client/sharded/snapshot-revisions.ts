@@ -1,90 +1,52 @@
 /**
- * Finds one revision for each shard, which together are the space's state at one instant.
- *
- * It reads every shard's revision, and then again. If none has changed, each shard had its revision between the two
- * rounds. A status waits for the shard's intents, so no transaction that committed by then is missing. Holds pause the
- * writes of a busy space, but may lapse at any time: only the second round gives safety.
+ * A shard's part in finding an instant (`../instant.ts`). Its history is pinned, so its revision is all that it keeps. A
+ * status waits for the shard's intents, so no transaction that committed by then is missing.
  */
+import { invariant } from '../../platform/base/index.ts'
 import { SHARD_PATHS, SHARD_QUERY, STATUS_RESPONSE, type ShardStatus } from '../../protocol/wire/index.ts'
+import type { InstantSource } from '../instant.ts'
 import type { CallOptions } from '../rpc/index.ts'
-import { allSettled, retryConflicts, sendCleanup, sendStep, unlessMoved } from './cross-shard-calls.ts'
-import type { ShardedCalls, TimeLeft } from './cross-shard-calls.ts'
+import { sendCleanup, sendStep, unlessMoved, type ShardedCalls } from './cross-shard-calls.ts'
 import type { Shard } from './shard-map.ts'
-import type { Pins } from './snapshot-pins.ts'
 
 /** A shard with the keys that it owned at `revision`. */
 export type ShardAtRevision = Shard & Pick<ShardStatus, 'revision'>
 
-/** The transactions that began before the holds still complete, which can take further rounds. */
-const MAX_HELD_ROUNDS = 5
-/** Writers get time to catch up between two holds. */
-const BACKOFF_STEPS = 20
+export class ShardSource implements InstantSource {
+  readonly #context: ShardedCalls
+  readonly #shard: Shard
+  #latest: ShardAtRevision | undefined
 
-type Attempt =
-  | { readonly type: 'agreed'; readonly shards: readonly ShardAtRevision[] }
-  /** Only this is a reason to hold the shards. */
-  | { readonly type: 'changed' }
-  /** A shard has split, or has an intent whose client is gone. */
-  | { readonly type: 'blocked' }
-
-/** Resolves with the shards in key order, each pinned. */
-export async function findRevisions(
-  context: ShardedCalls,
-  pins: Pins,
-  options: CallOptions | undefined,
-): Promise<readonly ShardAtRevision[]> {
-  return retryConflicts(context, { what: 'the snapshot', backoffSteps: BACKOFF_STEPS }, options, async (left) => {
-    const shards = await context.map.all(left())
-    // Before any hold, so that a shard without a leader does not stall the others.
-    if (!(await pins.cover(shards, left()))) return undefined
-    const unheld = await readUntilAgreed(context, shards, 2, left)
-    const attempt = unheld.type === 'changed' ? await readWhileHeld(context, shards, left) : unheld
-    return attempt.type === 'agreed' ? attempt.shards : undefined
-  })
-}
-
-async function readWhileHeld(context: ShardedCalls, shards: readonly Shard[], left: TimeLeft): Promise<Attempt> {
-  const releases: (() => Promise<void>)[] = []
-  const hold = async (shard: Shard): Promise<void> => {
-    const { outcome } = await sendStep(context, shard, { type: 'hold' }, left())
-    if (outcome.type !== 'locked') return
-    releases.push(async () => sendCleanup(context, shard, { type: 'release', hold: outcome.id.index }))
+  constructor(context: ShardedCalls, shard: Shard) {
+    this.#context = context
+    this.#shard = shard
   }
-  try {
-    await allSettled(shards.map(hold))
-    return await readUntilAgreed(context, shards, MAX_HELD_ROUNDS, left)
-  } finally {
-    await Promise.all(releases.map(async (release) => release()))
-  }
-}
 
-async function readUntilAgreed(
-  context: ShardedCalls,
-  shards: readonly Shard[],
-  maxRounds: number,
-  left: TimeLeft,
-): Promise<Attempt> {
-  let previous: readonly ShardAtRevision[] = []
-  for (let round = 0; round < maxRounds; round++) {
-    const found = await Promise.all(shards.map(async (shard) => readRevision(context, shard, left())))
-    const current = found.filter((shard) => shard !== undefined)
-    if (current.length < shards.length) return { type: 'blocked' }
-    const isUnchanged = current.every(({ revision }, at) => revision === previous[at]?.revision)
-    if (isUnchanged) return { type: 'agreed', shards: current }
-    previous = current
+  /** The result of the latest `read`, which must have had one. */
+  latest(): ShardAtRevision {
+    invariant(this.#latest !== undefined, 'shard-was-read')
+    return this.#latest
   }
-  return { type: 'changed' }
-}
 
-/** The shard map covers all keys, and each shard confirms its part of it. */
-async function readRevision(
-  context: ShardedCalls,
-  shard: Shard,
-  options: CallOptions,
-): Promise<ShardAtRevision | undefined> {
-  const message = SHARD_QUERY.encode({ type: 'status', bounds: shard })
-  const rpc = { path: SHARD_PATHS.query, message, writes: false, decode: STATUS_RESPONSE.decode }
-  const status = await unlessMoved(context, shard, context.routing.open(shard).calls.call(rpc, options))
-  if (status === undefined || status.hasIntents) return undefined
-  return { ...shard, clusterId: status.clusterId, revision: status.revision }
+  /**
+   * The shard map covers all keys, and each shard confirms its part of it. Undefined if the shard has split, or has an
+   * intent whose client is gone.
+   */
+  async read(options: CallOptions): Promise<number | undefined> {
+    const [context, shard] = [this.#context, this.#shard]
+    const message = SHARD_QUERY.encode({ type: 'status', bounds: shard })
+    const rpc = { path: SHARD_PATHS.query, message, writes: false, decode: STATUS_RESPONSE.decode }
+    const status = await unlessMoved(context, shard, context.routing.open(shard).calls.call(rpc, options))
+    if (status === undefined || status.hasIntents) return undefined
+    this.#latest = { ...shard, clusterId: status.clusterId, revision: status.revision }
+    return status.revision
+  }
+
+  async hold(options: CallOptions): Promise<() => Promise<void>> {
+    const [context, shard] = [this.#context, this.#shard]
+    const { outcome } = await sendStep(context, shard, { type: 'hold' }, options)
+    return async () => {
+      if (outcome.type === 'locked') await sendCleanup(context, shard, { type: 'release', hold: outcome.id.index })
+    }
+  }
 }

@@ -2,6 +2,7 @@
 import { compareBytes, EMPTY, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
+import { findInstant, type InstantSource } from '../instant.ts'
 import { entryOf, type Entry } from '../keys/entry.ts'
 import type { ViewRange } from '../keys/operations.ts'
 import type { RangeCall } from '../keys/scan.ts'
@@ -9,10 +10,10 @@ import { checkTypes, isOtherCluster, otherCluster, type CallOptions } from '../r
 import { scopeOf, type ViewScope } from '../watches/view-scope.ts'
 import type { ViewOptions } from '../watches/view-types.ts'
 import { defined } from '../watches/views.ts'
-import type { ShardedCalls } from './cross-shard-calls.ts'
+import { retryConflicts, type ShardedCalls } from './cross-shard-calls.ts'
 import { createShardedScan, type ScanSource, type ShardedScan, type ShardedScanOptions } from './sharded-scan.ts'
 import { createPins } from './snapshot-pins.ts'
-import { findRevisions, type ShardAtRevision } from './snapshot-revisions.ts'
+import { ShardSource, type ShardAtRevision } from './snapshot-revisions.ts'
 
 /**
  * A sharded space as it was at one instant. It keeps the shards from compacting that state until it is closed. Reads
@@ -31,30 +32,70 @@ export interface ShardedSnapshot<T = string> {
   [Symbol.asyncDispose](): Promise<void>
 }
 
+/** A snapshot whose instant the caller finds, maybe together with other spaces. */
+export interface PendingSnapshot<T> {
+  /** Pins the shards' history, and resolves with the shards, or with undefined if one no longer exists. */
+  prepare(options: () => CallOptions): Promise<readonly InstantSource[] | undefined>
+  /** The snapshot at the latest reads of those shards. */
+  open(): ShardedSnapshot<T>
+  /** Also closes the snapshot. Never rejects. */
+  close(): Promise<void>
+}
+
 /** `onClientClose` has a function for each open snapshot, which stops its timer. */
-export async function openSnapshot<T>(
+export function beginSnapshot<T>(
   context: ShardedCalls,
   onClientClose: Set<() => void>,
   scope: ViewScope<T>,
-  options: CallOptions | undefined,
-): Promise<ShardedSnapshot<T>> {
+): PendingSnapshot<T> {
   const pins = createPins(context)
   onClientClose.add(pins.stopRenewing)
+  let shards: readonly ShardSource[] = []
   let isClosed = false
   const close = async (): Promise<void> => {
     isClosed = true
     onClientClose.delete(pins.stopRenewing)
     await pins.release()
   }
+  return {
+    async prepare(left) {
+      const all = await context.map.all(left())
+      // Before any hold, so that a shard without a leader does not stall the others.
+      if (!(await pins.cover(all, left()))) return undefined
+      return (shards = all.map((shard) => new ShardSource(context, shard)))
+    },
+    open() {
+      const revisions = shards.map((shard) => shard.latest())
+      return viewOf(
+        sourceOf(context, revisions, () => isClosed),
+        scope,
+        close,
+      )
+    },
+    close,
+  }
+}
+
+/** Writers get time to catch up between two holds. */
+const BACKOFF_STEPS = 20
+
+export async function openSnapshot<T>(
+  context: ShardedCalls,
+  pending: PendingSnapshot<T>,
+  options: CallOptions | undefined,
+): Promise<ShardedSnapshot<T>> {
   try {
-    const shards = await findRevisions(context, pins, options)
-    return viewOf(
-      sourceOf(context, shards, () => isClosed),
-      scope,
-      close,
+    return await retryConflicts(
+      context,
+      { what: 'the snapshot', backoffSteps: BACKOFF_STEPS },
+      options,
+      async (left) => {
+        const shards = await pending.prepare(left)
+        return shards !== undefined && (await findInstant(shards, left)) ? pending.open() : undefined
+      },
     )
   } catch (error) {
-    await close()
+    await pending.close()
     throw error
   }
 }

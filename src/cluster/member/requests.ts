@@ -178,6 +178,10 @@ export interface Requests {
    * server stops first.
    */
   backup(format: BackupFormat, done: (result: Result<Backup>) => void): void
+  /** Opens a backup for a backup session. It fails without a quorum, so `revision` is linearizable. */
+  captureBackup(done: (result: Result<{ readonly backup: Backup; readonly revision: number }>) => void): void
+  /** Pauses the space's writes for at most an election timeout. The result releases them. */
+  holdWrites(done: (result: Result<() => void>) => void): void
   /**
    * Hashes the local keys at a revision (0: latest), with Skein's or etcd's algorithm. Errors: compacted,
    * future-revision, too-many-requests.
@@ -218,8 +222,8 @@ export interface Requests {
    * `undatedMs` bounds the time of those that have none yet, in the state that is applied when it is called.
    */
   timeOfChanges(): Result<{ readonly nowMs: number; readonly undatedMs: () => number }>
-  /** The median of the voters' wall clocks, or undefined unless a majority has reported and it is unambiguous. */
-  agreedMs(): number | undefined
+  /** The median of the voters' wall clocks, or undefined until a majority has reported. Of two that disagree, only the one that `clusterMs` confirms counts. */
+  agreedMs(clusterMs: number | undefined): number | undefined
   /** Predicts the space's size after writes that are made while its history is pinned. */
   forecastQuota(query: QuotaQuery, done: (forecast: QuotaForecast) => void): void
   /**

@@ -1,6 +1,7 @@
 /** Selects the snapshot that a restore reads. */
 import { refuse } from '../../platform/base/index.ts'
 import { isDamage, type BackupContext } from './context.ts'
+import { describeNoInstant } from './instant.ts'
 import { noSuchSnapshot, readManifests, type Manifest, type StaleSpace } from './manifest.ts'
 import { describeStale } from './save-spaces.ts'
 import { snapshotsWithWhole } from './unfinished-restores.ts'
@@ -8,7 +9,7 @@ import { snapshotsWithWhole } from './unfinished-restores.ts'
 export type ChosenSnapshot = {
   readonly name: string
   readonly manifest: Manifest
-  /** Whether it has only a part of a space or bucket that is to be restored. */
+  /** Whether it lacks writes of a space or bucket that is to be restored. */
   readonly isPartial?: boolean
 }
 
@@ -40,20 +41,25 @@ export async function chooseSnapshot(
     refuse(problem.code, problem.message, `The newest that can be read: --at ${readable.name}`)
   }
   for (const stale of manifest.staleSpaces ?? []) warn(`warning: in the snapshot ${name}, ${describeStale(stale)}`)
+  if (manifest.instant?.isCommon === false && space === undefined && bucket === undefined)
+    warn(describeNoInstant(manifest.instant.reason))
   const isWanted = (stale: StaleSpace): boolean =>
     bucket === undefined ? space === undefined || stale.name === space : stale.bucket === bucket
-  const isPartial = manifest.staleSpaces?.some((stale) => stale.from === 'partial-restore' && isWanted(stale)) === true
+  const isPartial = manifest.staleSpaces?.some(isWanted) === true
   const chosen = { name, manifest, ...(isPartial && { isPartial }) }
   if (at !== undefined) return chosen
   // Repeating an interrupted restore must not complete it from the backup of its own first half.
   for (const stale of manifest.staleSpaces ?? []) {
     const lacksData = stale.isRestoring === true && stale.from !== 'earlier-snapshot'
-    const whole =
-      lacksData && isWanted(stale) ? (await snapshotsWithWhole(context, snapshots, stale)).at(-1) : undefined
+    // One space is easily restored again, so a warning is enough. A whole cluster is not.
+    const isUnfit = (lacksData || (stale.isTorn === true && space === undefined)) && isWanted(stale)
+    const whole = isUnfit ? (await snapshotsWithWhole(context, snapshots, stale)).at(-1) : undefined
     if (whole !== undefined)
       refuse(
         'not-found',
-        `the newest snapshot, ${name}, was made during a restore of ${stale.bucket ?? stale.name}, and lacks its data`,
+        lacksData
+          ? `the newest snapshot, ${name}, was made during a restore of ${stale.bucket ?? stale.name}, and lacks its data`
+          : `in the newest snapshot, ${name}, ${describeStale(stale)}`,
         `The newest with all of it: --at ${whole}. To restore what this one has: --at ${name}.`,
       )
   }

@@ -19,12 +19,16 @@ export type SavedSpace = {
   readonly revision: number
   /** The space was saved during an unfinished restore. */
   readonly isPartial?: boolean
+  /** Why a sharded space may have half of a transaction across shards. */
+  readonly tear?: string
 }
 
 export type StaleSpace = {
   readonly name: string
   /** What the snapshot has instead: a replica that may lag, the space as in an earlier snapshot, nothing, or a part. */
   readonly from: 'replica' | 'earlier-snapshot' | 'nowhere' | 'partial-restore'
+  /** It may have half of a transaction across shards. `from` is `replica`, which older versions know. */
+  readonly isTorn?: boolean
   /** A restore into it was running, or had been interrupted. */
   readonly isRestoring?: boolean
   /** For the space of the object metadata: the one bucket that is incomplete. */
@@ -35,16 +39,19 @@ export type StaleSpace = {
 }
 
 export type SavedObjects = {
-  /** The number and total size of objects at the end of the backup. */
+  /** The number and total size of objects in the first listing. */
   readonly count: number
   readonly bytes: number
-  /** The object listing from the end of the backup, then the one from its start if they differ. */
+  /** The object listing that counts, then one that only adds objects, from the other end of the backup. */
   readonly listings: readonly Listing[]
   /** User names, by the numbers used in grants and access keys. */
   readonly users: Readonly<Record<string, string>>
   /** Absent in backups of versions before 0.5.0, which did not save lifecycle rules. */
   readonly withRules?: true
 }
+
+/** What a backup records of its instant. */
+export type InstantRecord = { readonly isCommon: true } | { readonly isCommon: false; readonly reason: string }
 
 export type Manifest = {
   readonly format: number
@@ -62,6 +69,10 @@ export type Manifest = {
   readonly spaces: readonly SavedSpace[]
   /** The spaces that had no quorum or were being restored, and so may lack writes or be missing from `spaces`. Absent if there are none. */
   readonly staleSpaces?: readonly StaleSpace[]
+  /** Whether the spaces and the object metadata were saved at one instant. Absent before 0.8.0. */
+  readonly instant?: InstantRecord
+  /** How far the clock that gave `beganMs` was ahead of the servers'. Absent if by less than a minute, and before 0.8.0. */
+  readonly clockAheadMs?: number
   /** The snapshot's S3 objects. Absent if only spaces were backed up. */
   readonly files?: SavedObjects
 }

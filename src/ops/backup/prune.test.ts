@@ -12,7 +12,8 @@ import { prune } from './prune.ts'
 import { takeInventory } from './inventory.ts'
 import { writeListing } from './listing.ts'
 import { takeLock } from './lock.ts'
-import { listSnapshots, nextSequence, readManifest, writeManifest } from './manifest.ts'
+import { listSnapshots, nextSequence, readManifest, writeManifest, type Manifest } from './manifest.ts'
+import { expired } from './retention.ts'
 import { openPieces, pieceName } from './pieces.ts'
 
 const DAY_MS = 86_400_000
@@ -225,3 +226,13 @@ test(
     assert.deepEqual((await prune(context, { snapshot: real, owner: 'prune' })).kept, [twin])
   }),
 )
+
+test('a backup machine whose clock has jumped a year ahead expires only what is old by the servers’ clocks', () => {
+  const YEAR_MS = 365 * DAY_MS
+  const listed = (ageDays: number, clockAheadMs = 0) => ({
+    name: String(ageDays),
+    manifest: { beganMs: NOW_MS - ageDays * DAY_MS + clockAheadMs, clockAheadMs } as Manifest,
+  })
+  const snapshots = [listed(20), listed(10), listed(1, YEAR_MS), listed(0, YEAR_MS)]
+  assert.deepEqual(expired(snapshots, RETENTION.beforeMs + YEAR_MS, NOW_MS + YEAR_MS), [snapshots[0]])
+})

@@ -13,15 +13,19 @@ const MAX_CLOCK_SKEW_MS = 86_400_000
 
 /**
  * Returns the backup snapshots older than `beforeMs`. Creation order overrides dates: one created after a recent
- * snapshot counts as recent, and one dated in the future is as old as its successor.
+ * snapshot counts as recent, and one dated in the future is as old as its successor. It must be old by the servers'
+ * clocks too, so that a backup machine whose clock has jumped ahead does not delete all earlier snapshots.
  */
 export function expired(
   snapshots: readonly ListedSnapshot[],
   beforeMs: number,
   nowMs: number,
 ): readonly ListedSnapshot[] {
-  const isBefore = ({ name, manifest }: ListedSnapshot, ms: number): boolean =>
-    manifest === undefined ? name < snapshotName(ms) : manifest.beganMs < ms
+  const aheadMs = snapshots.findLast(({ manifest }) => manifest !== undefined)?.manifest?.clockAheadMs ?? 0
+  const isBefore = ({ name, manifest }: ListedSnapshot, ms: number): boolean => {
+    if (manifest === undefined) return name < snapshotName(ms - Math.max(0, aheadMs))
+    return manifest.beganMs < ms && manifest.beganMs - (manifest.clockAheadMs ?? 0) < ms - aheadMs
+  }
   const firstRecent = snapshots.findIndex(
     (candidate) => !isBefore(candidate, beforeMs) && isBefore(candidate, nowMs + MAX_CLOCK_SKEW_MS),
   )
@@ -66,6 +70,7 @@ export async function damageFinder(
     // A part of a space does not replace a replica that merely lagged.
     for (const { name, bucket = '', from } of staleSpaces)
       if (from === 'partial-restore') damage.add(`rest of ${name}/${bucket}`)
+    for (const { name, isTorn } of staleSpaces) if (isTorn === true) damage.add(`transactions in ${name}`)
     for (const { name, pieces } of spaces) if (!(await areIntact(pieces))) damage.add(spaceDamage(name))
     for (const listing of files?.listings ?? []) {
       if (!(await areIntact(listing.map(({ id }) => id)))) damage.add(LISTING)

@@ -47,6 +47,7 @@ export async function saveSpaces(
     if (saved?.isPartial === true)
       stale.push({ name, from: 'partial-restore', reason: PARTLY_RESTORED, isRestoring: true })
     else if (staleness !== undefined) stale.push(staleness)
+    if (saved?.tear !== undefined) stale.push({ name, from: 'replica', isTorn: true, reason: saved.tear })
   }
   return { spaces, stale }
 }
@@ -89,8 +90,11 @@ async function lastSaved(context: BackupContext, name: string): Promise<SavedSpa
   return newest?.manifest?.spaces.find((space) => space.name === name)
 }
 
+export const TORN: string = 'may have half of a transaction across shards, because it was saved without a snapshot'
+
 /** Says what a snapshot has of a space or bucket that it could not save whole. */
-export function describeStale({ name, bucket, from, reason }: StaleSpace): string {
+export function describeStale({ name, bucket, from, reason, isTorn }: StaleSpace): string {
+  if (isTorn === true) return `the space ${name} ${TORN}: ${reason}`
   const descriptions = {
     replica: 'is saved from one replica, and may lack its latest writes',
     'earlier-snapshot': 'is saved as it was in the previous snapshot',

@@ -1,21 +1,21 @@
 /**
  * Backs up a cluster: all spaces and, optionally, all objects.
  *
- * Each space has its own Raft log, so there is no cluster-wide consistent point. Instead, the backup pins all blobs,
- * lists the objects, saves the spaces, and lists the objects again. If an application writes an object before the
- * record that refers to it, the backup therefore has an object for every saved record: a deleted one from the first
- * listing, an overwritten one with its newer content.
+ * It pins all blobs, finds an instant (`instant.ts`), lists the objects and saves the spaces. If a space was saved at a
+ * later time, it lists the objects again. If an application writes an object before the record that refers to it, the
+ * backup therefore has an object for every saved record, from one listing or the other.
  */
 import { mayRetry } from '../../client/index.ts'
 import { failure, latin1, SkeinError, text, type Failure } from '../../platform/base/index.ts'
 import type { ObjectBackupCalls } from '../../client/index.ts'
 import { liveRecordOf } from '../../storage/mvcc/index.ts'
 import { numberedUserIn } from '../../replication/replica/index.ts'
-import type { BackupHeader, BackupPair } from '../../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE, type BackupHeader, type BackupPair } from '../../protocol/wire/index.ts'
 import { chunksOf, encodeChunk, transferWeight, type SavedChunk } from './chunks.ts'
 import { isSaved, blobsIn, mergeObjects, sizeIn } from './saved-objects.ts'
 import { forEach, sleep, type BackupContext } from './context.ts'
 import { pinBlobs, type Pin } from './pin.ts'
+import { openInstant, type Instant } from './instant.ts'
 import { takeInventory } from './inventory.ts'
 import { writeListing, type Listing, type SavedRecord } from './listing.ts'
 import { removeUnfinished, takeLock, type TargetLock } from './lock.ts'
@@ -29,7 +29,7 @@ import {
 } from './manifest.ts'
 import { openPieces, type Pieces } from './pieces.ts'
 import { saveSpaces } from './save-spaces.ts'
-import { verifiedChunks, type SpaceSource } from './spaces.ts'
+import { sessionCapture, verifiedChunks, type SpaceSource } from './spaces.ts'
 import type { ClusterHistory } from './same-history.ts'
 import { claimTarget, requireSameData, type TargetOwner } from './target-owner.ts'
 import { intendedRestoreIn, partialBucketsIn, withIntended } from './unfinished-restores.ts'
@@ -37,7 +37,11 @@ import { intendedRestoreIn, partialBucketsIn, withIntended } from './unfinished-
 export type BackupSource = TargetOwner & {
   /** Omitted if the cluster may have no quorum. */
   readonly history?: ClusterHistory
+  /** Whether each space is read from one server, without a quorum. */
+  readonly isSerializable?: boolean
   readonly spaces: ReadonlyMap<string, SpaceSource>
+  /** The time on which the servers agree, if they report one. */
+  readonly serversMs?: () => Promise<number | undefined>
   /** The RPCs that read the cluster's S3 objects. Omitted if only spaces are backed up. */
   readonly files?: ObjectBackupCalls
   /** Who is making the backup (host and process), shown to other commands that find the backup target locked. */
@@ -67,6 +71,7 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
   await claimTarget(context, input.cluster)
   const lock = await takeLock(context, input.owner, input.onWait)
   let pin: Pin | undefined
+  let instant: Instant | undefined
   try {
     await requireSameData(context, input)
     await removeUnfinished(context)
@@ -82,29 +87,21 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
       lacksObjects = error
       return undefined
     })
-    const servers = async (): Promise<readonly string[]> => (await input.spaces.get('default')?.servers()) ?? []
-    const first = pin === undefined ? undefined : await saveListing(context, pieces, { hold: pin, servers })
+    const liveObjects = pin && objectMetadataOf(pin, input)
+    const sources = new Map([...input.spaces, ...(liveObjects ? [[OBJECT_METADATA_SPACE, liveObjects] as const] : [])])
+    instant = await openInstant(context.world, sources, input.isSerializable === true)
+    const objectsAtInstant = instant.sources.get(OBJECT_METADATA_SPACE)
+    const first = objectsAtInstant && (await saveListing(context, pieces, objectsAtInstant))
     const isInsideCluster = await holdsLock(context, first?.listing ?? [], input.s3Prefix, lock)
     const beganMs = Math.floor(clock.wallMs())
-    const users: Record<string, string> = {}
-    const intended: StaleSpace[] = []
-    const onHomePairs = (pairs: readonly BackupPair[], header: BackupHeader): void => {
-      for (const pair of pairs) {
-        const user = numberedUserIn(pair)
-        if (user !== undefined) users[user.number] = user.name
-        const restore = intendedRestoreIn(pair, header)
-        if (restore !== undefined) intended.push(restore)
-      }
-    }
-    const { spaces, stale } = await saveSpaces(context, pieces, input.spaces, onHomePairs)
+    const clockAheadMs = await clockAheadMsOf(context, input)
+    const { spaces, stale, users, intended } = await saveSpacesAt(context, pieces, instant, input)
     const sent = { chunks: 0, sentChunks: 0, sentBytes: 0, lostChunks: 0 }
     let saved: SavedObjects | undefined
-    if (pin !== undefined && first !== undefined) {
-      const last = await saveListing(context, pieces, { hold: pin, servers })
-      const isSame = JSON.stringify(first.listing) === JSON.stringify(last.listing)
-      const listings = isSame ? [last.listing] : [last.listing, first.listing]
+    if (pin !== undefined && liveObjects !== undefined && first !== undefined) {
+      const { listings, count, bytes } = await allListings(context, pieces, instant, { first, liveObjects })
       await saveContent(context, pin, listings, sent)
-      saved = { listings, users, count: last.count, bytes: last.bytes, withRules: true }
+      saved = { listings, users, count, bytes, withRules: true }
       await pin.confirm()
     } else if (objectCalls !== undefined && lacksObjects === undefined)
       saved = { listings: [], users, count: 0, bytes: 0 }
@@ -117,6 +114,8 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
       owner: input.owner,
       beganMs,
       endedMs: Math.floor(clock.wallMs()),
+      ...(clockAheadMs !== undefined && { clockAheadMs }),
+      instant: instant.record(),
       spaces,
       ...(staleSpaces.length > 0 && { staleSpaces }),
       ...(saved !== undefined && { files: saved }),
@@ -136,9 +135,59 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
     await lock.confirm()
     throw error
   } finally {
+    await instant?.close()
     await pin?.end()
     await lock.release()
   }
+}
+
+/** A smaller difference does not matter to retention. */
+const MIN_CLOCK_AHEAD_MS = 60_000
+
+async function clockAheadMsOf({ world }: BackupContext, { serversMs }: BackupSource): Promise<number | undefined> {
+  const agreedMs = await serversMs?.()
+  const aheadMs = agreedMs === undefined ? 0 : Math.round(world.clock.wallMs() - agreedMs)
+  return Math.abs(aheadMs) < MIN_CLOCK_AHEAD_MS ? undefined : aheadMs
+}
+
+/** Also collects from `default` the users' numbers and the restores that are under way. */
+async function saveSpacesAt(
+  context: BackupContext,
+  pieces: Pieces,
+  instant: Instant,
+  input: BackupSource,
+): Promise<
+  Awaited<ReturnType<typeof saveSpaces>> & { readonly users: Record<string, string>; readonly intended: StaleSpace[] }
+> {
+  const users: Record<string, string> = {}
+  const intended: StaleSpace[] = []
+  const onHomePairs = (pairs: readonly BackupPair[], header: BackupHeader): void => {
+    for (const pair of pairs) {
+      const user = numberedUserIn(pair)
+      if (user !== undefined) users[user.number] = user.name
+      const restore = intendedRestoreIn(pair, header)
+      if (restore !== undefined) intended.push(restore)
+    }
+  }
+  const sources = new Map(Array.from(instant.sources).filter(([name]) => name !== OBJECT_METADATA_SPACE))
+  const { spaces, stale } = await saveSpaces(context, pieces, sources, onHomePairs)
+  const names = Array.from(input.spaces.keys())
+  return { spaces: spaces.toSorted((a, b) => names.indexOf(a.name) - names.indexOf(b.name)), stale, users, intended }
+}
+
+/** Lists the objects again if a space was saved after `first`. Where the listings differ, the one in front counts. */
+async function allListings(
+  context: BackupContext,
+  pieces: Pieces,
+  instant: Instant,
+  { first, liveObjects }: { readonly first: ListingResult; readonly liveObjects: SpaceSource },
+): Promise<Pick<SavedObjects, 'listings' | 'count' | 'bytes'>> {
+  const { isCommon } = instant.record()
+  const hasAvailableSpaces = Array.from(instant.sources.values()).some(({ capture }) => capture === undefined)
+  const last = isCommon && !hasAvailableSpaces ? first : await saveListing(context, pieces, liveObjects)
+  const isSame = JSON.stringify(first.listing) === JSON.stringify(last.listing)
+  if (isCommon) return { ...first, listings: isSame ? [first.listing] : [first.listing, last.listing] }
+  return { ...last, listings: isSame ? [last.listing] : [last.listing, first.listing] }
 }
 
 /**
@@ -162,21 +211,26 @@ const ATTEMPTS = 20
 
 type ListingResult = Pick<SavedObjects, 'count' | 'bytes'> & { readonly listing: Listing }
 
-type ListingSource = { readonly hold: Pin; readonly servers: () => Promise<readonly string[]> }
+function objectMetadataOf(pin: Pin, { spaces }: BackupSource): SpaceSource {
+  return {
+    minRevision: async () => pin.confirm(),
+    async *chunks(server) {
+      for await (const { bytes } of pin.calls.snapshot(server)) yield bytes
+    },
+    servers: async () => (await spaces.get('default')?.servers()) ?? [],
+    capture: () => sessionCapture(pin.calls.backupSession()),
+  }
+}
 
-/** Saves a listing of all objects at one revision no older than this call. If a replica lags, the others are tried. */
-async function saveListing(
-  context: BackupContext,
-  pieces: Pieces,
-  { hold: pin, servers }: ListingSource,
-): Promise<ListingResult> {
-  const revision = await pin.confirm()
-  const first = await listingFrom(context, pieces, pin.calls)
+/** Saves a listing of all objects at one revision no older than the source's. If a replica lags, the others are tried. */
+async function saveListing(context: BackupContext, pieces: Pieces, source: SpaceSource): Promise<ListingResult> {
+  const revision = await source.minRevision()
+  const first = await listingFrom(context, pieces, source.chunks())
   if (first.revision >= revision) return first
-  const others = await servers()
+  const others = await source.servers()
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const server = others[attempt % others.length]
-    const names = await listingFrom(context, pieces, pin.calls, server).catch((error: unknown) => {
+    const names = await listingFrom(context, pieces, source.chunks(server)).catch((error: unknown) => {
       if (mayRetry('idempotent', error)) return undefined
       throw error
     })
@@ -190,15 +244,11 @@ async function saveListing(
 async function listingFrom(
   context: BackupContext,
   pieces: Pieces,
-  calls: ObjectBackupCalls,
-  server?: string,
+  received: AsyncIterable<Uint8Array>,
 ): Promise<ListingResult & { readonly revision: number }> {
   let pendingRecords: SavedRecord[] = []
   let [count, bytes] = [0, 0]
   const writer = writeListing(context, pieces)
-  const received = (async function* () {
-    for await (const next of calls.snapshot(server)) yield next.bytes
-  })()
   const onPairs = (pairs: readonly BackupPair[]): void => {
     for (const { key, value } of pairs) {
       const newest = liveRecordOf(key, value)

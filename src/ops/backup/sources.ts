@@ -1,11 +1,11 @@
 /** What a backup reads from a running cluster: each kind of space as a byte stream, and the cluster's identity. */
-import type { Client, SpaceInfo } from '../../client/index.ts'
+import { internalsOf, type Client, type SpaceInfo } from '../../client/index.ts'
 import { refuse, SkeinError } from '../../platform/base/index.ts'
 import type { HashFunctions } from '../../protocol/wire/index.ts'
-import { saveAvailableSpace, saveShardedSpace, shardedSpacesIn } from './formats/index.ts'
+import { saveAvailableSpace, saveShardedSpace, shardedCapture, shardedSpacesIn } from './formats/index.ts'
 import type { ClusterHistory, LiveSpace, SpaceHistory } from './same-history.ts'
 import type { BackupSource } from './save.ts'
-import type { SpaceSource } from './spaces.ts'
+import { sessionCapture, type SpaceSource } from './spaces.ts'
 import type { TargetOwner } from './target-owner.ts'
 
 export type SourceOptions = {
@@ -26,13 +26,19 @@ export const NO_QUORUM_HINT: string =
 export async function clusterSource(
   client: Client,
   options: SourceOptions,
-): Promise<Pick<BackupSource, keyof TargetOwner | 'history' | 'spaces'>> {
+): Promise<Pick<BackupSource, keyof TargetOwner | 'history' | 'spaces' | 'serversMs' | 'isSerializable'>> {
   const { serializable } = options
   const found = await listSpaces(client, serializable)
   return {
     ...(await ownerOf(client, found, serializable)),
     ...(!serializable && { history: historyOf(client, found) }),
+    isSerializable: serializable,
     spaces: sourcesOf(client, found, options),
+    async serversMs() {
+      const time = internalsOf(client)?.time
+      await time?.synced()
+      return time?.wallMs()
+    },
   }
 }
 
@@ -61,6 +67,10 @@ export function sourcesOf(
       minRevision: async () => Promise.resolve(0),
       chunks: () => saveShardedSpace(options.checksums, client, name, shards, options.warn),
       servers: noOtherServers,
+      capture: () => ({
+        ...shardedCapture(options.checksums, client, { name, shards }, options.warn),
+        revision: () => 0,
+      }),
     }
     return [name, source] as const
   })
@@ -83,6 +93,8 @@ export const stateOf = (client: Client, { serializable, format, servers }: Sourc
     for await (const { bytes } of client.maintenance.snapshot(server, format)) yield bytes
   },
   servers: async () => servers(client),
+  capture: () => sessionCapture(client.maintenance.backupSession()),
+  hasQueues: async (timeoutMs) => (await client.queues({ timeoutMs })).length > 0,
 })
 
 const valuesOf = (client: Client, space: SpaceInfo, { checksums }: SourceOptions): SpaceSource => ({

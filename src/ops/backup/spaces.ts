@@ -1,11 +1,32 @@
 /** Streams one space's backup file into the backup target as content-addressed pieces, verifying it on the way. */
+import type { BackupSession, CallOptions, InstantSource } from '../../client/index.ts'
 import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
 import type { BackupHeader, BackupPair, BackupTrailer } from '../../protocol/wire/index.ts'
 import { createBackupDecoder } from '../../protocol/wire/index.ts'
 import type { BackupContext } from './context.ts'
+import { tearIn } from './formats/index.ts'
 import type { SavedSpace } from './manifest.ts'
 import { getPiece, inPieces, type Pieces } from './pieces.ts'
 import { hasMarkerAfter } from './restore-marker.ts'
+
+/** How a space takes part in an instant. */
+export interface SpaceCapture {
+  /** Checks that each Raft group has a quorum, and resolves with the groups, or with undefined to be asked again. */
+  prepare(options: CallOptions): Promise<readonly InstantSource[] | undefined>
+  /** The revision in the header of that backup file. */
+  revision(): number
+  /** Streams the backup file as of the groups' latest reads. `onTorn` is called if it had to read later states. */
+  chunks(onTorn: (cause: SkeinError) => void): AsyncIterable<Uint8Array>
+  /** Never rejects. */
+  close(): Promise<void>
+}
+
+export const sessionCapture = (session: BackupSession): SpaceCapture => ({
+  prepare: async (options) => session.read(options).then(() => [session]),
+  revision: () => session.revision,
+  chunks: () => session.chunks(),
+  close: async () => Promise.resolve(session.close()),
+})
 
 /** Where the backup of one space is read from. */
 export type SpaceSource = {
@@ -15,6 +36,9 @@ export type SpaceSource = {
   readonly chunks: (server?: string) => AsyncIterable<Uint8Array>
   /** Resolves with the addresses of other servers to try if the first one's backup lacks recent writes. */
   readonly servers: () => Promise<readonly string[]>
+  /** Omitted for an available space, which has no instant. */
+  readonly capture?: () => SpaceCapture
+  readonly hasQueues?: (timeoutMs: number) => Promise<boolean>
 }
 
 type DecodeHooks = { readonly onPairs?: (pairs: readonly BackupPair[], header: BackupHeader) => void }
@@ -56,9 +80,11 @@ export async function saveSpace(
     let sizeBytes = 0
     let revision = 0
     let isPartial = false
+    let tear: string | undefined
     const hooks: DecodeHooks = {
       onPairs(pairs, header) {
         isPartial = hasMarkerAfter(header, pairs, isPartial)
+        tear ??= tearIn(header, pairs)
         onPairs?.(pairs, header)
       },
     }
@@ -72,7 +98,14 @@ export async function saveSpace(
       ids.push(await pieces.put(piece))
       sizeBytes += piece.length
     }
-    return { name, pieces: ids, sizeBytes, revision, ...(isPartial ? { isPartial } : {}) }
+    return {
+      name,
+      pieces: ids,
+      sizeBytes,
+      revision,
+      ...(isPartial ? { isPartial } : {}),
+      ...(tear !== undefined && { tear }),
+    }
   }
   const first = await saveFrom()
   if (first.revision >= minRevision) return first

@@ -42,8 +42,8 @@ export function withIntended(
   intended: readonly StaleSpace[],
   spaces: readonly SavedSpace[],
 ): readonly StaleSpace[] {
-  const keyOf = ({ name, bucket, isRestoring, hasOtherSource }: StaleSpace): string =>
-    JSON.stringify([name, bucket, isRestoring, hasOtherSource])
+  const keyOf = ({ name, bucket, isRestoring, hasOtherSource, isTorn }: StaleSpace): string =>
+    JSON.stringify([name, bucket, isRestoring, hasOtherSource, isTorn])
   const saved = new Set(spaces.map(({ name }) => name))
   const all = new Map(found.map((stale) => [keyOf(stale), stale]))
   for (const stale of intended) {
@@ -53,14 +53,15 @@ export function withIntended(
   return [...all.values()]
 }
 
-/** The names of the snapshots that were made while this space or bucket existed and was not being restored. */
+/** The names of the snapshots that were made while this space or bucket existed, and have it neither torn nor half restored. */
 export async function snapshotsWithWhole(
   context: BackupContext,
   snapshots: readonly ListedSnapshot[],
   { name: space, bucket, hasOtherSource }: StaleSpace,
 ): Promise<readonly string[]> {
   const hasWhole = async ({ spaces, staleSpaces = [], files }: Manifest): Promise<boolean> => {
-    if (staleSpaces.some((one) => one.name === space && one.bucket === bucket && one.isRestoring === true)) return false
+    const own = staleSpaces.filter((one) => one.name === space && one.bucket === bucket)
+    if (own.some(({ isRestoring, isTorn }) => isRestoring === true || isTorn === true)) return false
     if (bucket === undefined) return spaces.some(({ name }) => name === space)
     // An intent has no room for the name of a second bucket, so any may be the source.
     if (hasOtherSource === true) return files !== undefined

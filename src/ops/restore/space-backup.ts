@@ -18,6 +18,7 @@ import type { World } from '../../platform/world/index.ts'
 import type { SavedShards } from '../backup/formats/index.ts'
 import {
   isShardedKey,
+  tearIn,
   shardsIn,
   isAvailableBackup,
   isShardedBackup,
@@ -37,6 +38,8 @@ export type SpaceBackup = {
   readonly isOfDefault: boolean
   /** Whether the space was saved during an unfinished restore. */
   readonly isPartial: boolean
+  /** Why a sharded space may have half of a transaction across shards. */
+  readonly tear: string | undefined
   /** The number of keys in the backup. 0 for an available space. */
   readonly keys: number
   /** Set for a sharded space. */
@@ -72,10 +75,12 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
   let orderedQueue: string | undefined
   let keys = 0
   let isPartial = false
+  let tear: string | undefined
   let size = UNKNOWN_SIZE
   const summary = await readPairs(world, path, (pairs, header) => {
     const kind = kindOf(header)
     isPartial = hasMarkerAfter(header, pairs, isPartial)
+    tear ??= tearIn(header, pairs)
     for (const pair of pairs) {
       settings = unwrap(SETTINGS_IN[kind](pair)) ?? settings
       if (kind === 'wide') shards ??= shardsIn(pair)
@@ -100,6 +105,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
     kind: kindOf(summary),
     isOfDefault: isBackupOfDefault(summary),
     isPartial,
+    tear,
     keys,
     shards,
     users,

@@ -11,7 +11,7 @@ import {
   restoreSavedPermissions,
   restoreShardedPairs,
 } from '../backup/formats/index.ts'
-import { mergeValues, planMerge, type ReadRecords, type SavedValues } from '../backup/index.ts'
+import { mergeValues, planMerge, TORN, type ReadRecords, type SavedValues } from '../backup/index.ts'
 import { count } from '../health/index.ts'
 import { observeSpace, type Cluster } from './destination.ts'
 import { isRejection, type Intent } from './intents.ts'
@@ -239,6 +239,10 @@ export async function warnOf(restore: SpaceRestore, plan: SpacePlan): Promise<vo
   } = restore
   if (file.isPartial && !('reason' in plan)) {
     output.progress(`warning: ${name} gets only a part of its data: this backup was made during an unfinished restore`)
+    onInexact?.()
+  }
+  if (file.tear !== undefined && !('reason' in plan)) {
+    output.progress(`warning: ${name} ${TORN}: ${file.tear}`)
     onInexact?.()
   }
   if (plan.type === 'merge' && plan.silence !== undefined)

@@ -166,6 +166,7 @@ function snapshotStats({ done, failed }: Omit<SnapshotStats, 'open'>, open: numb
 function close(replica: ReplicaState): void {
   if (replica.isClosed) return
   replica.isClosed = true
+  replica.applier.writeHolds.resume()
   replica.timer?.handle.cancel()
   replica.delayedAppendTimer?.handle.cancel()
   // Report the end of write availability: if a write was already stalled, the outage began before this shutdown.

@@ -72,8 +72,14 @@ function checkWritable(replica: ReplicaState, nowMs: number): Failure | undefine
  */
 const VALIDATED_KINDS: ReadonlySet<CommandKind> = new Set(['space', 'auth'])
 
+/** The clients' commands that a hold pauses. Every command for queues begins with `do`. */
+const changesKeys = (kind: CommandKind): boolean =>
+  kind.startsWith('do') || kind === 'put' || kind === 'txn' || kind === 'deleteRange' || kind === 'leaseRevoke'
+
 export function propose(replica: ReplicaState, request: ProposalRequest, done: (result: Result<Answer>) => void): void {
-  const { proposals, options, world, environment } = replica
+  const { proposals, options, world, environment, applier } = replica
+  const later = (): void => propose(replica, request, done)
+  if (changesKeys(request.kind) && applier.writeHolds.pauses(request.bytes.length, later)) return
   const rejection = checkWritable(replica, world.clock.monotonicMs()) ?? proposals.admit(request.bytes.length)
   if (rejection !== undefined) return done(err(rejection))
   const level = COMMAND_LEVELS[request.kind] ?? 0

@@ -260,7 +260,7 @@ export type StoreView = Omit<MvccStore, 'handover' | 'removeOldVersions' | 'isWh
 export type WholeState = {
   readonly store: MvccStore
   /** A snapshot of the engine that holds only whole writes of this replica. Fails with `too-many-requests`. */
-  readonly openSnapshot: () => Result<EngineSnapshot>
+  readonly openSnapshot: (use?: 'session') => Result<EngineSnapshot>
 }
 
 export interface Replica {

@@ -4,7 +4,7 @@
  * the frozen one and the store.
  */
 import type { Result, Writable } from '../../platform/base/index.ts'
-import { err, failure, invariant, labChecksEnabled, logIndex, ok } from '../../platform/base/index.ts'
+import { invariant, labChecksEnabled, logIndex, ok } from '../../platform/base/index.ts'
 import type { Store, StoreView, World } from '../../platform/world/index.ts'
 import { createCheckpoints } from './checkpoints.ts'
 import { MergedCursor } from './merged-cursor.ts'
@@ -14,8 +14,7 @@ import { createRestores } from './restores.ts'
 import { slotRangesOf, type Routes, slotOf } from './routes.ts'
 import { storeCursor } from './store-cursor.ts'
 import type { Engine, EngineOptions, EngineReader, EngineSnapshot, EngineWriter } from './types.ts'
-
-const MAX_SNAPSHOTS = 4
+import { SnapshotLimits } from './snapshot-limits.ts'
 
 /** Marks a key that a memtable does not contain, as opposed to a deleted key, which yields undefined. */
 const MISSING: unique symbol = Symbol('missing')
@@ -63,6 +62,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
   const { applied } = records.value
   const durable = new Map(applied)
   const views = new Set<StoreView>()
+  const snapshots = new SnapshotLimits()
   let isClosed = false
   let isInBatch = false
   /** Lab check: a checkpoint or snapshot that begins inside a batch would have half of it. */
@@ -152,11 +152,9 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
       checkBetweenBatches()
       checkpoints.request(done)
     },
-    openSnapshot(max = MAX_SNAPSHOTS): Result<EngineSnapshot> {
-      if (views.size >= max)
-        return err(
-          failure('too-many-requests', `${views.size} engine snapshots are open, the limit is ${MAX_SNAPSHOTS}`),
-        )
+    openSnapshot(max): Result<EngineSnapshot> {
+      const admitted = snapshots.admit(max)
+      if (!admitted.ok) return admitted
       checkBetweenBatches()
       const view = store.pin()
       views.add(view)
@@ -175,6 +173,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
         }),
         appliedIndex: (group) => indexes.get(group) ?? logIndex(0),
         close() {
+          admitted.value()
           if (views.delete(view)) view.close()
         },
       })

@@ -3,18 +3,18 @@
  * engine is back at its last checkpoint, in the simulator as on a real machine.
  */
 import type { GroupId, LogIndex, Result } from '../../platform/base/index.ts'
-import { err, failure, Histogram, invariant, logIndex, ok } from '../../platform/base/index.ts'
+import { Histogram, invariant, logIndex, ok } from '../../platform/base/index.ts'
 import { MAX_STORE_KEY_BYTES, replaceWithin, type Timer, type World } from '../../platform/world/index.ts'
 import { prepareDirectory } from './directory.ts'
 import { COMMIT_BOUNDS } from './committer.ts'
 import { type Content, parse, serialise } from './memory-file.ts'
 import { OrderedMap } from './ordered-map.ts'
 import type { Engine, EngineCursor, EngineOptions, EngineReader, EngineSnapshot, EngineWriter } from './types.ts'
+import { SnapshotLimits } from './snapshot-limits.ts'
 
 const FILE = 'memory.checkpoint'
 /** The checkpoint is read into one array, and this is the longest that Node.js 20 has. */
 const MAX_FILE_BYTES = 4 * 1024 * 1024 * 1024
-const MAX_SNAPSHOTS = 4
 
 type Memory = {
   readonly world: World
@@ -43,7 +43,7 @@ type Memory = {
    * undo.
    */
   unswapped: Swap[]
-  snapshots: number
+  readonly snapshots: SnapshotLimits
 }
 
 /** A restore or erase waiting for a checkpoint: it replaces all key-value pairs in a key range. */
@@ -98,7 +98,7 @@ function memoryWith(world: World, options: EngineOptions, content: Content, limi
     isClosed: false,
     waiting: [],
     unswapped: [],
-    snapshots: 0,
+    snapshots: new SnapshotLimits(),
   }
 }
 
@@ -135,7 +135,7 @@ function engineOver(memory: Memory): Engine {
       return memory.underPressure
     },
     checkpoint: (done) => checkpoint(memory, done),
-    openSnapshot: (max = MAX_SNAPSHOTS) => openSnapshot(memory, max),
+    openSnapshot: (max) => openSnapshot(memory, max),
     openRestore(group, start, end) {
       let staged = new OrderedMap<Uint8Array>()
       return {
@@ -179,22 +179,15 @@ function engineOver(memory: Memory): Engine {
   }
 }
 
-function openSnapshot(memory: Memory, max: number): Result<EngineSnapshot> {
-  if (memory.snapshots >= max)
-    return err(
-      failure('too-many-requests', `${memory.snapshots} engine snapshots are open, the limit is ${MAX_SNAPSHOTS}`),
-    )
-  memory.snapshots++
+function openSnapshot(memory: Memory, max: number | 'session' | undefined): Result<EngineSnapshot> {
+  const admitted = memory.snapshots.admit(max)
+  if (!admitted.ok) return admitted
   const frozen = memory.content.map.snapshot()
   const indexes = new Map(memory.content.applied)
-  let isOpen = true
   return ok({
     reader: readerOver(frozen),
     appliedIndex: (group) => indexes.get(group) ?? logIndex(0),
-    close() {
-      if (isOpen) memory.snapshots--
-      isOpen = false
-    },
+    close: admitted.value,
   })
 }
 

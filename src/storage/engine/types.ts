@@ -102,9 +102,10 @@ export interface Engine extends EngineReader {
   checkpoint(done: (result: Result<void>) => void): void
   /**
    * Opens a point-in-time view, e.g. to send a snapshot. Fails with too-many-requests if too many are open. `max`
-   * lowers that limit for this call, to reserve views for other callers.
+   * lowers that limit for this call, to reserve views for other callers. The views of backup sessions, one for each
+   * space and all of one instant, have a limit of their own.
    */
-  openSnapshot(max?: number): Result<EngineSnapshot>
+  openSnapshot(max?: number | 'session'): Result<EngineSnapshot>
   openRestore(group: GroupId, start: Uint8Array, end: Uint8Array): EngineRestore
   /**
    * Durably deletes a key range and then the group's applied index. Apply nothing to the group until `done`. A crash

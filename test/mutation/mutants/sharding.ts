@@ -122,9 +122,9 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
     bug: 'a snapshot takes each shard’s revision at a different instant',
     edits: [
       {
-        file: 'src/client/sharded/snapshot-revisions.ts',
-        text: 'revision === previous[at]?.revision',
-        replacement: 'revision === (previous[at]?.revision ?? revision)',
+        file: 'src/client/instant.ts',
+        text: 'revision === previous[at]',
+        replacement: 'revision === (previous[at] ?? revision)',
       },
     ],
     scenario: 'cross-shard',

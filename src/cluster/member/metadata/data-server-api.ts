@@ -89,6 +89,8 @@ const WITHOUT_KEYS = {
   write: refuse,
   read: refuse,
   backup: refuse,
+  captureBackup: refuse,
+  holdWrites: refuse,
   hashKeys: refuse,
   moveLeader: refuse,
   leases: { keepAlive: refuse, timeToLive: refuse, list: refuse },

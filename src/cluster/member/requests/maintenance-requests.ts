@@ -1,18 +1,13 @@
 /** Maintenance requests: disk usage, defragmentation, backups, hashes, readiness and feature levels. */
 import { err, failure, LEVELS, NEWEST_FEATURE, ok, type Done } from '../../../platform/base/index.ts'
-import {
-  NOTE_EVERY_MS,
-  openBackup,
-  openEtcdSnapshot,
-  readTime,
-  settingsOf,
-} from '../../../replication/replica/index.ts'
+import { NOTE_EVERY_MS, readTime } from '../../../replication/replica/index.ts'
 import type { FollowRecord } from '../../../protocol/wire/index.ts'
 import type { MemberState } from '../member.ts'
 import { identify } from '../members/cluster-identity.ts'
 import type { Readiness } from '../members/readiness.ts'
 import type { Requests } from '../requests.ts'
 import type { ServedSpace } from '../served-space.ts'
+import { createBackupRequests } from './backup-requests.ts'
 import { keyFingerprint, proveKey } from '../../../replication/transport/index.ts'
 import { whenCompactedHistoryRemoved } from '../storage/compacted-history.ts'
 
@@ -21,6 +16,8 @@ export type MaintenanceRequests = Pick<
   | 'alarms'
   | 'whenOldVersionsRemoved'
   | 'backup'
+  | 'captureBackup'
+  | 'holdWrites'
   | 'hashKeys'
   | 'problem'
   | 'timeOfChanges'
@@ -48,7 +45,6 @@ type ServerMaintenance = Pick<
 >
 
 const MAX_SKEW_MS = 2_000
-const UNFINISHED_RESTORE = failure('invalid-request', 'the cluster cannot be backed up until its restore is complete')
 
 /** The maintenance requests that concern the server, not a replica. */
 export function createServerMaintenance(member: MemberState): ServerMaintenance {
@@ -65,10 +61,12 @@ export function createServerMaintenance(member: MemberState): ServerMaintenance 
     knownIdentity: () => member.metadata()?.clusterIdentity()?.id,
     proveKeys: (nonce) => keys.all.map((key) => proveKey(key, nonce, identity.current.cluster)),
     keyFingerprints: () => keys.all.map(keyFingerprint),
-    agreedMs() {
-      // Of two clocks that disagree, either may be the wrong one.
+    agreedMs(clusterMs) {
+      const agreedMs = member.clocks.agreedMs()
       const [lower = 0, upper = lower] = member.clocks.readings()
-      return upper - lower < MAX_SKEW_MS ? member.clocks.agreedMs() : undefined
+      if (agreedMs === undefined || upper - lower < MAX_SKEW_MS) return agreedMs
+      // Of two clocks that disagree, either may be the wrong one.
+      return [lower, upper].find((clockMs) => clusterMs !== undefined && Math.abs(clockMs - clusterMs) < MAX_SKEW_MS)
     },
     defragment(done) {
       // A full disk takes no checkpoint.
@@ -94,10 +92,12 @@ function defragmentNow({ world, storage: { engine }, isClosed }: MemberState, do
 }
 
 export function createMaintenanceRequests(
-  { world, settings, storage, self, levels, metadata }: MemberState,
-  { clusterId, space: number, replica }: ServedSpace,
+  member: MemberState,
+  served: ServedSpace,
   readiness: Readiness,
 ): MaintenanceRequests {
+  const { world, settings, storage, levels } = member
+  const { space: number, replica } = served
   const { engine } = storage
   const undatedMs = (): number => {
     const loggedMs = readTime(engine, number)
@@ -116,34 +116,7 @@ export function createMaintenanceRequests(
     clusterRestore: () => replica.clusterRestore(),
     following: () => followingOf(replica.following(), () => replica.timeMs()),
     timeOfChanges: () => ok({ nowMs: replica.timeMs(), undatedMs }),
-    backup(format, done) {
-      // Wait for partly applied writes to finish, or the backup would restore them half done.
-      const open = (): void =>
-        replica.whenWhole((whole) => {
-          // Reject a backup while the space is being restored: the partial data would look like a complete backup.
-          const refusal = replica.refusalOfClients()
-          if (refusal?.code === 'restoring') return done(err(refusal))
-          const { done: stepsDone = 0, steps = 0 } = replica.clusterRestore() ?? {}
-          if (stepsDone < steps) return done(err(UNFINISHED_RESTORE))
-          const listed = metadata()
-            ?.spaces()
-            .find((space) => space.number === replica.group)
-          return done(
-            format === 'etcd'
-              ? openEtcdSnapshot(world, whole, number, self)
-              : openBackup(
-                  world,
-                  whole,
-                  { group: replica.group, space: number, self },
-                  clusterId,
-                  listed && settingsOf(listed),
-                ),
-          )
-        })
-      // Try a linearizable barrier, so that the backup has all acknowledged writes. Proceed even if it fails: after
-      // permanent quorum loss, this replica may be all that is left.
-      replica.linearizable(world.clock.monotonicMs() + settings.requestTimeoutMs, open)
-    },
+    ...createBackupRequests(member, served),
   }
 }
 

@@ -22,4 +22,6 @@ export {
   saveShardedSpace,
   settingsInSharded,
   shardedSpacesIn,
+  shardedCapture,
+  tearIn,
 } from './sharded-space.ts'

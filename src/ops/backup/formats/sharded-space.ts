@@ -3,10 +3,19 @@
  * split moves. The first record holds the split keys. The first byte of each record's key is its type (`RECORD`).
  */
 import type { Result } from '../../../platform/base/index.ts'
-import { compareBytes, concatBytes, EMPTY, equalBytes, LEVELS, SkeinError, utf8 } from '../../../platform/base/index.ts'
+import {
+  compareBytes,
+  concatBytes,
+  EMPTY,
+  equalBytes,
+  LEVELS,
+  SkeinError,
+  text,
+  utf8,
+} from '../../../platform/base/index.ts'
 import { codecs, type Client, type Entry, type SpaceInfo, type ShardedSpace } from '../../../client/index.ts'
-import type { ShardedSnapshot } from '../../../client/index.ts'
-import type { BackupPair, HashFunctions, SpaceSettings } from '../../../protocol/wire/index.ts'
+import type { CallOptions, InstantSource, ShardedSnapshot } from '../../../client/index.ts'
+import type { BackupHeader, BackupPair, HashFunctions, SpaceSettings } from '../../../protocol/wire/index.ts'
 import {
   createBackupEncoder,
   CREATE_SHARDED_REQUEST,
@@ -25,7 +34,7 @@ const SPACE = 0xffff
 const GROUP = 1
 
 const MARKER = utf8(RESTORE_MARKER_KEY)
-const RECORD = { parts: 0, key: 1, users: 2, settings: 3 } as const
+const RECORD = { parts: 0, key: 1, users: 2, settings: 3, tear: 4 } as const
 
 /** Keys are gathered into blocks of at least this size in the backup file, to amortise block headers. */
 const BLOCK_BYTES = 262_144
@@ -41,12 +50,63 @@ export function settingsInSharded({ key, value }: BackupPair): Result<readonly S
   return key[0] === RECORD.settings ? decodeSpaceSettings(value) : undefined
 }
 
-export async function* saveShardedSpace(
+/** Why the backup may hold half of a transaction across shards, if one of these records says so. */
+export function tearIn(header: BackupHeader, pairs: readonly BackupPair[]): string | undefined {
+  const found = isShardedBackup(header) ? pairs.find(({ key }) => key[0] === RECORD.tear) : undefined
+  return found && text(found.value)
+}
+
+type SavedSpace = { readonly name: string; readonly shards: readonly SpaceInfo[] }
+
+export function saveShardedSpace(
   checksums: HashFunctions,
   client: Client,
   name: string,
   shards: readonly SpaceInfo[],
   warn: (message: string) => void,
+): AsyncGenerator<Uint8Array> {
+  const open = async (): Promise<ShardedSnapshot<Uint8Array>> => bytesOf(client, name).snapshot()
+  return save(checksums, client, { name, shards }, open, (cause) => warn(withoutSnapshot(name, cause)))
+}
+
+const withoutSnapshot = (name: string, { message }: SkeinError): string =>
+  `the backup of ${name} is consistent only within each partition key, because it has no snapshot: ${message}`
+
+/** The space's part in the instant of a cluster's backup. */
+export function shardedCapture(
+  checksums: HashFunctions,
+  client: Client,
+  space: SavedSpace,
+  warn: (message: string) => void,
+): {
+  prepare(options: CallOptions): Promise<readonly InstantSource[] | undefined>
+  chunks(onTorn: (cause: SkeinError) => void): AsyncIterable<Uint8Array>
+  close(): Promise<void>
+} {
+  const pending = bytesOf(client, space.name).beginSnapshot()
+  const open = async (): Promise<ShardedSnapshot<Uint8Array>> => Promise.resolve(pending.open())
+  return {
+    async prepare(options) {
+      const shards = await pending.prepare(() => options)
+      // A shard that was pinned in an earlier attempt may have lost its quorum since.
+      await Promise.all((shards ?? []).map(async (shard) => shard.read(options)))
+      return shards
+    },
+    chunks: (onTorn) =>
+      save(checksums, client, space, open, (cause) => {
+        warn(withoutSnapshot(space.name, cause))
+        onTorn(cause)
+      }),
+    close: async () => pending.close(),
+  }
+}
+
+async function* save(
+  checksums: HashFunctions,
+  client: Client,
+  { name, shards }: SavedSpace,
+  openSnapshot: () => Promise<ShardedSnapshot<Uint8Array>>,
+  reportNoSnapshot: (cause: SkeinError) => void,
 ): AsyncGenerator<Uint8Array> {
   const encoder = createBackupEncoder(checksums)
   const record = (kind: number, key: Uint8Array, value: Uint8Array): BackupPair => ({
@@ -65,12 +125,16 @@ export async function* saveShardedSpace(
     const marker = markerAtStart ?? (await space.get(RESTORE_MARKER_KEY))
     return marker === undefined ? [] : [record(RECORD.key, MARKER, marker.bytes)]
   }
-  const onNoSnapshot = ({ message }: SkeinError): void =>
-    warn(`the backup of ${name} is consistent only within each partition key, because it has no snapshot: ${message}`)
+  let tear: string | undefined
+  const onNoSnapshot = (cause: SkeinError): void => {
+    // A cluster without snapshots has no transactions across shards either.
+    if (cause.code !== 'unimplemented') tear = cause.message
+    reportNoSnapshot(cause)
+  }
   let isPastMarker = false
   let block: BackupPair[] = []
   let sizeBytes = 0
-  for await (const { keyBytes, bytes } of entriesOf(space, onNoSnapshot)) {
+  for await (const { keyBytes, bytes } of entriesOf(space, openSnapshot, onNoSnapshot)) {
     // A backup's keys must ascend.
     if (!isPastMarker && compareBytes(keyBytes, MARKER) >= 0) {
       isPastMarker = true
@@ -88,12 +152,14 @@ export async function* saveShardedSpace(
   const users = await usersOf(client, name)
   if (users.length > 0) yield encoder.block([record(RECORD.users, EMPTY, SPACE_USERS_RESPONSE.encode({ users }))])
   yield encoder.block([record(RECORD.settings, EMPTY, encodeSpaceSettings(shards.map(settingsOfInfo)))])
+  if (tear !== undefined) yield encoder.block([record(RECORD.tear, EMPTY, utf8(tear))])
   yield encoder.end()
 }
 
 /** Reads from a snapshot. If there is none, or a full shard compacts it, the rest is read one partition key at a time. */
 async function* entriesOf(
   space: ShardedSpace<Uint8Array>,
+  openSnapshot: () => Promise<ShardedSnapshot<Uint8Array>>,
   onNoSnapshot: (cause: SkeinError) => void,
 ): AsyncGenerator<Entry<Uint8Array>> {
   const options = { wholePartitions: true }
@@ -101,7 +167,7 @@ async function* entriesOf(
   let cause: SkeinError
   let snapshot: ShardedSnapshot<Uint8Array> | undefined
   try {
-    snapshot = await space.snapshot()
+    snapshot = await openSnapshot()
     for await (const entry of snapshot.scan(options)) {
       yield entry
       lastKey = entry.keyBytes

@@ -24,6 +24,8 @@ const MANIFEST = '.skein-spaces.json'
 
 type Manifest = {
   readonly spaces: readonly string[]
+  /** Whether the spaces were saved at one instant. Absent before 0.8.0, and until all are saved. */
+  readonly instant?: { readonly isCommon: boolean; readonly reason?: string }
   /** If the files are encrypted: the key's id, and a random id of this backup. */
   readonly encryption?: { readonly key: string; readonly backup: string }
 }

@@ -17,10 +17,14 @@ import { nodeChecksums } from '../../../platform/world/node/index.ts'
 import { createBackupDecoder, type BackupHeader } from '../../../protocol/wire/index.ts'
 import {
   hasMarkerAfter,
+  isShardedBackup,
   isUnavailable,
+  tearIn,
   verifiedChunks,
   NO_QUORUM_HINT,
   PARTLY_RESTORED,
+  TORN,
+  type Instant,
   type SpaceSource,
 } from '../../backup/index.ts'
 import { SUFFIX, summaryOf, writeManifest } from '../backup-files/index.ts'
@@ -41,23 +45,30 @@ export type VerifiedFile = (
 ) & {
   /** The space has just been saved during an unfinished restore. */
   readonly isPartial?: boolean
+  /** Why a sharded space may have half of a transaction across shards. */
+  readonly tear?: string | undefined
 }
 
 /** Reads a whole backup or etcd snapshot, which verifies its checksums. */
 export async function verifyFile(path: string, key: FileKey): Promise<VerifiedFile> {
   const plaintext = decrypted(path, key)
-  if (plaintext !== undefined) {
-    const chunks = verifiedChunks({ world: nodeChecksums }, plaintext)
-    for (;;) {
-      const chunk = await chunks.next()
-      if (chunk.done === true) return { type: 'skein', summary: chunk.value }
-    }
+  if (plaintext !== undefined) return verifyChunks(plaintext)
+  return withBackup(path, async (file, etcd) => {
+    if (etcd !== undefined) return { type: 'etcd', summary: etcd, isPartial: await fileHasMarker(file) }
+    const summary = await summaryOf(file)
+    return isShardedBackup(summary) ? verifyChunks(createReadStream(file)) : { type: 'skein', summary }
+  })
+}
+
+async function verifyChunks(plaintext: AsyncIterable<Uint8Array>): Promise<VerifiedFile> {
+  let tear: string | undefined
+  const chunks = verifiedChunks({ world: nodeChecksums }, plaintext, {
+    onPairs: (pairs, header) => void (tear ??= tearIn(header, pairs)),
+  })
+  for (;;) {
+    const chunk = await chunks.next()
+    if (chunk.done === true) return { type: 'skein', summary: chunk.value, tear }
   }
-  return withBackup(path, async (file, etcd) =>
-    etcd === undefined
-      ? { type: 'skein', summary: await summaryOf(file) }
-      : { type: 'etcd', summary: etcd, isPartial: await fileHasMarker(file) },
-  )
 }
 
 async function fileHasMarker(file: string): Promise<boolean> {
@@ -101,6 +112,8 @@ export async function saveFile(source: SpaceSource, file: string, options: SaveF
         `a part of the space must not replace ${file}: ${PARTLY_RESTORED}`,
         'Complete the restore first, or choose another name.',
       )
+    if (saved.tear !== undefined && existsSync(path))
+      refuse('compacted', `the new backup must not replace ${file}: it ${TORN}: ${saved.tear}`, 'Choose another name.')
     onDisk(path, () => renameSync(unfinished, path))
     await syncDirectory(dirname(path)).catch((error: unknown) => unwritable(path, error))
     return saved
@@ -174,17 +187,17 @@ function onDisk<T>(path: string, action: () => T): T {
 
 /** Saves each space to a file in `directory`. One that cannot be read now does not block the others, but fails the call. */
 export async function saveDirectory(
-  sources: ReadonlyMap<string, SpaceSource>,
+  { sources, record }: Pick<Instant, 'sources' | 'record'>,
   directory: string,
   options: SaveFileOptions,
   report: (file: string, result: VerifiedFile | SkeinError) => void,
 ): Promise<void> {
   await makeDirectoryDurably(directory)
   const fileOf = (name: string): string => join(directory, `${name}${SUFFIX}`)
-  for (const name of sources.keys()) rejectExisting(fileOf(name), options)
   const { cipher } = options
   const encryption = cipher && { encryption: { key: cipher.keyId, backup: randomUUID() } }
-  writeManifest(directory, { spaces: Array.from(sources.keys()), ...encryption })
+  const manifest = { spaces: Array.from(sources.keys()), ...encryption }
+  writeManifest(directory, manifest)
   const keyOf = keysOfDirectory(directory, cipher)
   let firstError: SkeinError | undefined
   for (const [name, source] of sources) {
@@ -197,4 +210,5 @@ export async function saveDirectory(
     report(fileOf(name), result)
   }
   if (firstError !== undefined) throw firstError
+  writeManifest(directory, { ...manifest, instant: record() })
 }

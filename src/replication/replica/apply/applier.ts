@@ -36,6 +36,7 @@ import { createVersionGcScheduler, type VersionGcScheduler } from '../maintenanc
 import { createMetadataJournal, type MetadataJournal } from '../metadata-journal.ts'
 import type { Position } from '../metadata-records.ts'
 import { readPosition, readTime, readU64, recordEnd, recordKey, u64, writePosition } from '../metadata-records.ts'
+import { WriteHolds } from '../spaces/write-holds.ts'
 import { createClusterTime, type ClusterTime } from '../cluster-time.ts'
 import type {
   Answer,
@@ -106,6 +107,7 @@ export interface Applier {
   /** The shard's split state. Immutable: each change creates a new object. */
   readonly splits: ShardSplits
   readonly locks: Locks
+  readonly writeHolds: WriteHolds
   /** The store's watchers. They survive a snapshot install. */
   readonly watches: WatchHub
   /** Delivers applied changes to watchers; schedules another turn if more remain. */
@@ -172,6 +174,7 @@ export function createApplier(
 ): Applier {
   const state = openState(world, options, environment, start, handlers)
   return {
+    writeHolds: state.writeHolds,
     get store() {
       return state.store
     },
@@ -292,6 +295,7 @@ function openState(
     hasLoggedRollback: false,
     wholeWaiters: [],
     transactions: 0,
+    writeHolds: new WriteHolds(world.clock, options.raft.electionTimeoutMs),
     leasesGranted: 0,
     leasesRevoked: 0,
   }
@@ -513,7 +517,7 @@ function rollBackIncompleteWrite(state: ApplierState): void {
 
 function ifWhole({ store, environment }: ApplierState): WholeState | undefined {
   if (!store.isWhole()) return undefined
-  return { store, openSnapshot: () => environment.engine.openSnapshot() }
+  return { store, openSnapshot: (use) => environment.engine.openSnapshot(use) }
 }
 
 function whenWhole(state: ApplierState, callback: (whole: WholeState) => void): void {

@@ -32,6 +32,7 @@ import { applyFollow, checkWriteWhileFollowing } from '../etcd-mirror.ts'
 import { applyRestore, refusalWhileRestoring } from '../spaces/restoring.ts'
 import { checkPlacement } from '../spaces/placement-check.ts'
 import { readTime, writeTime } from '../metadata-records.ts'
+import type { WriteHolds } from '../spaces/write-holds.ts'
 import type { ClusterTime } from '../cluster-time.ts'
 import type { Answer, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
 import type { DedupWindows } from '../proposals/dedup-window.ts'
@@ -64,6 +65,7 @@ export type AppliedState = LoadedState & {
   readonly environment: ReplicaEnvironment
   readonly reopenStore: () => void
   readonly members: Members
+  readonly writeHolds: WriteHolds
   appliedIndex: LogIndex
   /** Counts transactions since this server's start, for metrics. */
   transactions: number

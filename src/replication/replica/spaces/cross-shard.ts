@@ -22,6 +22,7 @@ import {
 } from './intents.ts'
 import type { Locks, LockTable } from './lock-table.ts'
 import { checkWriteInShard } from './shard-bounds.ts'
+import type { WriteHolds } from './write-holds.ts'
 
 /** The part of the applied state that these steps use. */
 type ShardState = {
@@ -32,6 +33,7 @@ type ShardState = {
   readonly bounds: ShardBounds | undefined
   readonly splits: ShardSplits
   readonly locks: LockTable
+  readonly writeHolds: WriteHolds
 }
 
 const MAX_SNAPSHOTS = 256
@@ -52,7 +54,7 @@ export function applyShardStep(
   writer: EngineWriter,
 ): Result<Answer> {
   const { bounds, splits, locks, store, alarms, options } = state
-  if (bounds === undefined) return err(failure('space-kind', 'this space is not a shard'))
+  if (bounds === undefined) return applyUnsharded(state, step, index)
   const operation = { type: 'crossShard', request: step } as const
   const rejection = checkWriteInShard({ bounds, splits }, operation) ?? alarms.refusal(operation)
   if (rejection !== undefined) return err(rejection)
@@ -72,6 +74,17 @@ export function applyShardStep(
   )
   for (const effect of effects) carryOut(state, effect, writer)
   return answer(store, outcome)
+}
+
+/** No stored state changes, so it does not matter that servers before 0.8.0 reject these steps. */
+function applyUnsharded({ writeHolds, store, options }: ShardState, step: ShardStep, index: LogIndex): Result<Answer> {
+  if (step.type === 'hold') {
+    writeHolds.add(index)
+    return answer(store, { type: 'locked', id: { shard: options.group, index }, existing: [] })
+  }
+  if (step.type !== 'release') return err(failure('space-kind', 'this space is not a shard'))
+  writeHolds.release(step.hold)
+  return answer(store, DONE)
 }
 
 const answer = ({ revision }: MvccStore, outcome: StepOutcome): Result<Answer> =>
@@ -148,7 +161,7 @@ export function blockedWrite(
   const step = operation.type === 'crossShard' && 'request' in operation.request ? operation.request : undefined
   const isBlocked = (): boolean =>
     step === undefined ? checkUnlocked(shard.locks, operation) !== undefined : isLockBlocked(shard, step)
-  return isBlocked() ? { step: step?.type, isBlocked } : undefined
+  return isBlocked() ? { step: step && (step.type === 'begin' ? 'begin' : 'prepare'), isBlocked } : undefined
 }
 
 /** Whether a snapshot may still read keys that the shard has handed off. Discarding them compacts their revisions. */
