@@ -26,6 +26,7 @@ import { WAL_MUTANTS } from './mutants/wal.ts'
 import { MIGRATION_MUTANTS } from './mutants/migration.ts'
 import { NOTARY_MUTANTS } from './mutants/notary.ts'
 import { QUEUE_FLOW_MUTANTS } from './mutants/queue-flow.ts'
+import { IMPERFECT_CLIENT_MUTANTS } from './mutants/imperfect-clients.ts'
 import { JOB_CONTROL_MUTANTS } from './mutants/job-control.ts'
 import { WORKER_MUTANTS } from './mutants/worker.ts'
 import { QUEUE_MUTANTS } from './mutants/queue.ts'
@@ -79,6 +80,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SCALING_MUTANTS,
   ...CHURN_MUTANTS,
   ...SHARDING_MUTANTS,
+  ...IMPERFECT_CLIENT_MUTANTS,
   ...LOAD_MUTANTS,
   ...CRDT_MUTANTS,
   ...CRDT_REPLICA_MUTANTS,

@@ -1,18 +1,21 @@
 /**
  * The bank and list-append workloads across shards, with splits and coordinators that die. Every `getMany`, snapshot and
  * backup has the bank's total, also once restored, the lists are strictly serializable, and no intent survives healing.
- * A backup without a snapshot tears no partition key.
+ * A backup without a snapshot records that it is torn, and tears no partition key. A watch gets a receipt after its
+ * transfer. Some clients are imperfect, and add a job to their transfer.
  */
 import { codecs, connectClient, type Client, type ShardedSpace } from '../../client/index.ts'
-import { isShardedKey, saveShardedSpace, shardedSpacesIn } from '../../ops/backup/formats/index.ts'
+import { isShardedKey, saveShardedSpace, shardedSpacesIn, tearIn } from '../../ops/backup/formats/index.ts'
 import { verifiedChunks } from '../../ops/backup/index.ts'
 import { restoreOneSpace } from '../../ops/restore/index.ts'
 import { SkeinError, text } from '../../platform/base/index.ts'
-import type { BackupPair } from '../../protocol/wire/index.ts'
+import type { BackupHeader, BackupPair } from '../../protocol/wire/index.ts'
 import type { Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
 import { restoreFromFile } from './backup-commands.ts'
 import { checkRecord, createRecord, type Record } from './history-recorder.ts'
+import { connectImperfect } from './imperfect-client.ts'
+import { LedgerWatcher, RECEIPT_KEY, TRANSFER_KEY } from './ledger-watcher.ts'
 import { commitSteps, stepsOf } from './list-append.ts'
 import { scenarioFrom, type OperationContext, type ScenarioTemplate } from './scenario-template.ts'
 import { awaitSplits, splitRandomShard } from './sharding-splits.ts'
@@ -40,7 +43,7 @@ const BALLAST_BYTES = 30_000
 const hasSmallQuota = (seed: number): boolean => seed % 4 === 3
 
 /** `crossings` are the transfers whose accounts are certain to be in two shards. */
-type Counter = 'transfers' | 'crossings' | 'deaths' | 'reads' | 'snapshots' | 'backups' | 'warned' | 'full'
+type Counter = 'transfers' | 'crossings' | 'deaths' | 'reads' | 'snapshots' | 'backups' | 'torn' | 'refused' | 'full'
 
 /** The values of balances and statements, by key. */
 type Books = ReadonlyMap<string, number>
@@ -54,6 +57,7 @@ type State = {
   /** The latest backup from a snapshot that is small enough to restore. */
   backup: { readonly chunks: readonly Uint8Array[]; readonly books: Books } | undefined
   readonly lists: Record
+  readonly watcher: LedgerWatcher
   readonly problems: string[]
   readonly tally: { [name in Counter]: number }
 }
@@ -71,14 +75,15 @@ export const CROSS_SHARD_KEYS: ScenarioTemplate<State, readonly [stage: Stage]> 
     isAlone: false,
     backup: undefined,
     lists: createRecord(),
+    watcher: new LedgerWatcher(stage),
     problems: [],
-    tally: { transfers: 0, crossings: 0, deaths: 0, reads: 0, snapshots: 0, backups: 0, warned: 0, full: 0 },
+    tally: { transfers: 0, crossings: 0, deaths: 0, reads: 0, snapshots: 0, backups: 0, torn: 0, refused: 0, full: 0 },
   }),
-  async prepare(client, _state, sleep) {
+  async prepare(client, { watcher }, sleep) {
     // Creation fails until every server is reachable.
     for (; ; await sleep(RETRY_MS)) {
       const error = await client.spaces.createSharded(SPACE, { splits: SPLIT_KEYS }).then(() => undefined, passOver)
-      if (error === undefined || error.code === 'space-exists') return
+      if (error === undefined || error.code === 'space-exists') return watcher.start(SPACE)
     }
   },
   async act(turn, state) {
@@ -86,6 +91,7 @@ export const CROSS_SHARD_KEYS: ScenarioTemplate<State, readonly [stage: Stage]> 
     const kind = turn.fraction(21)
     if (kind < 0.02) return splitRandomShard(turn, SPACE)
     if (kind < 0.04) return transferAndDie(turn, state)
+    if (kind < 0.09) return transferImperfectly(turn, state)
     if (kind < 0.4) return transfer(turn, client, state)
     if (kind < 0.45) return rewrite(turn)
     if (kind < 0.55) return checkRead(client, state, id)
@@ -97,6 +103,7 @@ export const CROSS_SHARD_KEYS: ScenarioTemplate<State, readonly [stage: Stage]> 
   },
   async settle(client, state, sleep) {
     const { stage, problems } = state
+    state.watcher.stop()
     if (state.fills) await accountsOf(client).deleteRange({ prefix: BALLAST })
     problems.push(...(await awaitSplits(client, SPACE, () => stage.simulation.nowMs, sleep)))
     // A snapshot waits for all intents, so it fails if one is never resolved.
@@ -107,12 +114,17 @@ export const CROSS_SHARD_KEYS: ScenarioTemplate<State, readonly [stage: Stage]> 
     if (!state.isAlone) return
     await checkRestore(client, state, backupUnderFaults ?? state.backup)
     // Faults can last for a whole run.
-    if (state.tally.crossings === 0) await move(client, state, 'ann/balance', 'zoe/balance', 1)
+    if (state.tally.crossings === 0)
+      await move(client, state, { id: 'last', from: 'ann/balance', to: 'zoe/balance', amount: 1 })
     if (state.tally.crossings === 0) problems.push('coverage: no transaction across shards has committed')
   },
   lines: ({ lists }) => lists.lines,
-  tally: ({ tally }) => tally,
-  check: ({ lists, problems }) => [...problems, ...checkRecord('serializable', lists, 'append', { strict: true })],
+  tally: ({ tally, watcher }) => ({ ...tally, receipts: watcher.checked }),
+  check: ({ lists, problems, watcher }) => [
+    ...problems,
+    ...watcher.problems,
+    ...checkRecord('serializable', lists, 'append', { strict: true }),
+  ],
 }
 
 function passOver(error: unknown): SkeinError {
@@ -120,35 +132,62 @@ function passOver(error: unknown): SkeinError {
   return error
 }
 
-async function transfer({ integer }: OperationContext, client: Client, state: State): Promise<void> {
+async function transfer({ id, integer }: OperationContext, client: Client, state: State): Promise<void> {
   const first = integer(1, ACCOUNTS.length)
   const from = ACCOUNTS[first] as string
   const to = ACCOUNTS[(first + 1 + integer(2, ACCOUNTS.length - 1)) % ACCOUNTS.length] as string
-  return move(client, state, from, to, 1 + integer(3, 50))
+  return move(client, state, { id, from, to, amount: 1 + integer(3, 50) })
 }
+
+/** A sharded space has no queues, so a transaction with a job must not commit. */
+async function transferImperfectly(turn: OperationContext, state: State): Promise<void> {
+  const client = connectImperfect(state.stage, `${turn.id.replace(/-\d+$/, '')}-imperfect`, (item) =>
+    turn.fraction(10 + item),
+  )
+  try {
+    if (turn.fraction(4) < 0.7) return await transfer(turn, client, state)
+    const error = await accountsOf(client)
+      .txn(ACROSS)
+      .do(accountsOf(client).op.delete('ann/reminder'), client.queue('reminders').op.push(turn.id))
+      .commit()
+      .then(() => undefined, passOver)
+    if (error === undefined) state.problems.push(`job-lost: a sharded space has accepted the job ${turn.id}`)
+    state.tally.refused++
+  } finally {
+    client.close()
+  }
+}
+
+type Transfer = { readonly id: string; readonly from: string; readonly to: string; readonly amount: number }
 
 const statementOf = (account: string): string => account.replace(/balance$/, 'statement')
 
 async function move(
   client: Client,
-  { tally, isAlone }: State,
-  from: string,
-  to: string,
-  amount: number,
+  { tally, isAlone, watcher }: State,
+  { id, from, to, amount }: Transfer,
 ): Promise<void> {
   const accounts = accountsOf(client)
   const [payer, payee] = await Promise.all([accounts.get(from), accounts.get(to)])
   const { op, when } = accounts
   const write = (account: string, balance: number) =>
     (isAlone ? [account, statementOf(account)] : [account]).map((key) => op.put(key, balance))
+  const notes = client.space(SPACE, { kind: 'sharded' })
+  const beside = (name: string): readonly string[] => [from, to].map((account) => account.replace(/balance$/, name))
+  watcher.expect(id)
   const { succeeded } = await accounts
     .txn(ACROSS)
     .if(when(from).unchangedSince(payer), when(to).unchangedSince(payee))
-    .do(...write(from, (payer?.value ?? 0) - amount), ...write(to, (payee?.value ?? 0) + amount))
+    .do(
+      ...write(from, (payer?.value ?? 0) - amount),
+      ...write(to, (payee?.value ?? 0) + amount),
+      ...beside(TRANSFER_KEY).map((key) => notes.op.put(key, id)),
+    )
     .commit()
   if (!succeeded) return
   tally.transfers++
   if (SPLIT_KEYS.some((split) => from < split !== to < split)) tally.crossings++
+  await Promise.all(beside(RECEIPT_KEY).map(async (key) => notes.put(key, id)))
 }
 
 /** Kills the coordinator after one of its steps, with the next one unsent, in flight or applied. */
@@ -252,18 +291,20 @@ async function checkBackup(client: Client, state: State, by: string): Promise<vo
   const { world } = state.stage.simulation.process('settle')
   const shards = shardedSpacesIn(await client.spaces.list()).get(SPACE) ?? []
   const books = new Map<string, number>()
-  const warnings: string[] = []
-  const onPairs = (pairs: readonly BackupPair[]): void => {
+  const found: { tear?: string | undefined } = {}
+  const onPairs = (pairs: readonly BackupPair[], header: BackupHeader): void => {
+    found.tear ??= tearIn(header, pairs)
     for (const pair of pairs.filter(isShardedKey)) {
       const key = text(pair.key.subarray(1))
       if (isInBooks(key)) books.set(key, Number(text(pair.value)))
     }
   }
-  const saved = saveShardedSpace(world, client, SPACE, shards, (warning) => void warnings.push(warning))
+  const saved = saveShardedSpace(world, client, SPACE, shards, () => undefined)
   const chunks: Uint8Array[] = []
   for await (const chunk of verifiedChunks({ world }, saved, { onPairs })) chunks.push(chunk)
   checkPartitions(state, `the backup of ${by}`, books)
-  if (warnings.length > 0) return void state.tally.warned++
+  // The command exits with 8 for such a file, and no prune lets it replace another.
+  if (found.tear !== undefined) return void state.tally.torn++
   const balances = ACCOUNTS.map((account) => books.get(account) ?? 0)
   checkTotal(state, `the backup of ${by}`, balances)
   state.tally.backups++

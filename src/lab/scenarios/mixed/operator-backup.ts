@@ -1,9 +1,10 @@
 /** `skein backup` and `skein backup forget`. The scenario `backups` has them race for one target. */
-import type { Manifest, PruneReport, SaveReport } from '../../../ops/backup/index.ts'
+import type { BackupContext, Manifest, PruneReport, SaveReport } from '../../../ops/backup/index.ts'
 import { listSnapshots, prune, readManifests } from '../../../ops/backup/index.ts'
 import { BackupDirectory } from '../backup-commands.ts'
-import { backupsOf, completeBackup } from './backup-model.ts'
-import { type MixedOperator, spaceOf } from './operator.ts'
+import { backupsOf, completeBackup, savedContents, type SavedKind } from './backup-model.ts'
+import { CHAIN, chainProblems, isLink, whileChainGrows } from './causal-chain.ts'
+import { type MixedOperator, type OperatorStage, spaceOf } from './operator.ts'
 import { stalledBackup } from './stalled-backup.ts'
 
 const STALL_CHANCE = 0.5
@@ -13,7 +14,7 @@ export const BACKUP: MixedOperator = {
   rounds: 2,
   start(operator) {
     const { client, shared, workloads, insist, perform } = operator
-    const { command, damage } = backupsOf(operator, 'backup')
+    const { command, context, damage } = backupsOf(operator, 'backup')
     const strong = new Set([shared.name, ...workloads.flatMap(({ kind, name }) => (kind === 'strong' ? [name] : []))])
     return {
       async act(round) {
@@ -23,14 +24,31 @@ export const BACKUP: MixedOperator = {
           revisions.set(name, header?.revision ?? 0)
         }
         const spaces = new Set([...strong, ...workloads.flatMap(({ kind, name }) => (kind === 'bucket' ? [] : [name]))])
-        await perform({
-          ...command,
-          checkDone: async (report) => [...omissionsOf(report, spaces, revisions), ...(await damage())],
-        })
+        const checkDone = async (report: SaveReport): Promise<readonly string[]> => [
+          ...omissionsOf(report, spaces, revisions),
+          ...(await damage()),
+        ]
+        const result = await whileChainGrows(operator, async () => perform({ ...command, checkDone }))
+        if (result.type === 'done') await checkChain(operator, context, result.report)
         if (round === 1 && operator.draw('stalled') < STALL_CHANCE) await stalledBackup(operator, 'backup')
       },
     }
   },
+}
+
+async function checkChain(operator: OperatorStage, context: BackupContext, report: SaveReport): Promise<void> {
+  const lengthOf = async (name: string, kind: SavedKind): Promise<number | undefined> => {
+    const contents = await savedContents(context, report.manifest, name, kind)
+    return contents && Array.from(contents.keys()).filter(isLink).length
+  }
+  const lengths = {
+    data: await lengthOf(CHAIN.data, 'strong'),
+    shards: await lengthOf(CHAIN.shards, 'sharded'),
+    bucket: undefined,
+    jobs: await lengthOf(CHAIN.jobs, 'strong'),
+  }
+  for (const problem of chainProblems(report, lengths, true)) operator.report(problem)
+  if (lengths.jobs !== undefined) operator.count(report.manifest.instant?.isCommon === true ? 'instants' : 'no instant')
 }
 
 /** A snapshot has every space, with all writes from before the command, or says that it has not. */

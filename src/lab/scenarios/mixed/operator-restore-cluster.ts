@@ -7,12 +7,15 @@ import type { Signer } from '../../../objects/s3/index.ts'
 import type { SaveReport } from '../../../ops/backup/index.ts'
 import { inspectCluster, isComplete, previewWholeCluster, restoreWholeCluster } from '../../../ops/restore/index.ts'
 import { underLock } from '../../../ops/scale/index.ts'
-import { SkeinError } from '../../../platform/base/index.ts'
+import { LEVELS, SkeinError } from '../../../platform/base/index.ts'
 import type { SimCluster } from '../../cluster.ts'
 import { openRestore } from '../backup-commands.ts'
 import type { OperatorBackups } from './backup-model.ts'
 import { backupsOf, completeBackup, differencesOf, liveContents, MARKERS } from './backup-model.ts'
 import { revisionsOf, savedContents } from './backup-model.ts'
+import { CHAIN, chainProblems, lengthsIn, whileChainGrows } from './causal-chain.ts'
+import { presignAfterBackup } from './old-links.ts'
+import { levelOfMix } from './shape.ts'
 import type { CommandProcess } from './command-process.ts'
 import { bucketDifferences, fillBucket, objectsAt, SMALL_CHUNKS, withObjectBackups } from './operator-restore-bucket.ts'
 import { onceConverged } from './operator-restore.ts'
@@ -21,6 +24,7 @@ import { withSecondCluster } from './second-cluster.ts'
 import { ROOT } from './users.ts'
 
 const BUCKET = 'records'
+const LINKED_OBJECT = 'linked'
 const TITLE = 'restore DIR --whole-cluster'
 const RESTORE_STEPS = 45
 const MAX_CRASH_DELAY_MS = 100
@@ -43,9 +47,13 @@ export const RESTORE_CLUSTER: MixedOperator = {
     async act() {
       const backups = backupsOf(operator, 'restore-cluster')
       const signer = await fillBucket(operator, BUCKET)
-      const snapshot = await completeBackup(operator, backups)
+      await operator.insist(async () => operator.client.bucket(BUCKET).put(LINKED_OBJECT, 'private'))
+      const snapshot = await whileChainGrows(operator, async () => completeBackup(operator, backups))
       if (snapshot === undefined) return
       await withSecondCluster(operator, { first: 101, server: SMALL_CHUNKS }, async (fresh, client) => {
+        const link = { bucket: BUCKET, key: LINKED_OBJECT, address: fresh.endpoints[0] ?? '' }
+        const hasLinks = operator.mix.hasUsers === true && levelOfMix(operator.mix) >= LEVELS.identity
+        const followOldLink = hasLinks ? await presignAfterBackup(operator, link) : undefined
         const stopHook = operator.draw('hook') < 0.5 ? await startHook(operator, client) : undefined
         const isDone = await restoreInto(operator, backups, snapshot, { fresh, client })
         await stopHook?.()
@@ -54,9 +62,26 @@ export const RESTORE_CLUSTER: MixedOperator = {
         const problems = await differences(operator, backups, { snapshot, signer }, { fresh, client })
         for (const problem of [...problems.map((one) => `outcome: ${TITLE}: ${one}`), ...fresh.problems])
           operator.report(problem)
+        await checkChain(operator, snapshot, client)
+        await followOldLink?.(client)
       })
     },
   }),
+}
+
+async function checkChain(
+  { insist, report, count }: OperatorStage,
+  snapshot: SaveReport,
+  client: Client,
+): Promise<void> {
+  const spaces = await insist(async () => client.spaces.list())
+  const buckets = await insist(async () => client.buckets.list())
+  // Its last store to be created. A refusal may have ended the set-up.
+  if (!buckets.some(({ name }) => name === CHAIN.bucket)) return
+  const hasAvailableSpace = spaces.some(({ kind }) => kind === 'available')
+  for (const problem of chainProblems(snapshot, await insist(async () => lengthsIn(client)), hasAvailableSpace))
+    report(problem)
+  count('restored chains')
 }
 
 /** Runs rounds as `skein scale --run` does, under its lock. Resolves after the first, with a function that stops it. */

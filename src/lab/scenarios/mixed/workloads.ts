@@ -22,6 +22,7 @@ import { startWatches } from '../watch.ts'
 import { levelOfMix } from './shape.ts'
 import { CONFIG } from './workload-config.ts'
 import { CRDT_SPACE, CRDTS } from './workload-crdts.ts'
+import { ERRANDS, IMPERFECT_CLIENTS } from './workload-imperfect.ts'
 import { JOBS } from './workload-queue.ts'
 import type { MixedWorkload } from './workload.ts'
 
@@ -65,6 +66,7 @@ export const WORKLOADS: readonly MixedWorkload[] = [
   fromTemplate(RATE_LIMIT),
   CONFIG,
   JOBS,
+  fromTemplate(IMPERFECT_CLIENTS, { data: { kind: 'strong', name: ERRANDS } }),
   {
     name: 'watch',
     data: { kind: 'strong', name: 'watched' },

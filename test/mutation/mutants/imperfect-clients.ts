@@ -1,0 +1,128 @@
+/** Bugs that need a client which errs, or a backup of several Raft groups. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+import type { Case } from '../../../src/lab/index.ts'
+
+const seeds = 200
+const hasImperfect = ({ workload: { mix } }: Case): boolean => mix?.workloads.includes('imperfect') === true
+const hasOperator = ({ workload: { mix } }: Case, name: string): boolean =>
+  mix?.operators.includes(name) === true && mix.release === undefined
+
+const WRONG_CLOCKS = 'src/client/queue/wrong-clocks.long.test.ts'
+
+export const IMPERFECT_CLIENT_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'mixed-job-of-default-lost-elsewhere',
+    bug: 'a job of default is written into a space that lacks its queue',
+    edits: [
+      {
+        file: 'src/client/keys/transaction.ts',
+        text: '(await host.hasQueue?.(queue, options)) === true',
+        replacement: '(await host.hasQueue?.(queue, options)) !== undefined',
+      },
+    ],
+    scenario: 'mixed',
+    check: 'job-lost',
+    seeds,
+    needs: hasImperfect,
+  },
+  {
+    name: 'mixed-push-dated-by-own-clock',
+    bug: 'the delay of op.push counts from the clock of a client that has not reached a server yet',
+    edits: [
+      {
+        file: 'src/client/keys/transaction.ts',
+        text: 'if (needsPreparation(steps)) await',
+        replacement: 'if (!needsPreparation(steps)) await',
+      },
+    ],
+    scenario: 'mixed',
+    check: 'job-early',
+    seeds,
+    needs: hasImperfect,
+  },
+  {
+    name: 'mixed-ticks-by-own-clock',
+    bug: 'a worker fires the ticks that are due by its own clock',
+    edits: [
+      {
+        file: 'src/client/primitives/cluster-time.ts',
+        text: '    return readings.wallMs()\n',
+        replacement: '    return Math.max(clock.wallMs(), readings.wallMs())\n',
+      },
+    ],
+    scenario: 'mixed',
+    check: 'schedule-postponed',
+    seeds,
+    needs: hasImperfect,
+  },
+  {
+    name: 'dead-job-dated-by-other-clock',
+    bug: 'a worker dates a failure by the servers’ clocks, and keepDead judges it by cluster time',
+    edits: [
+      {
+        file: 'src/client/primitives/cluster-time.ts',
+        text: '>= MIN_LEAD_MS',
+        replacement: '>= MIN_LEAD_MS * Infinity',
+      },
+    ],
+    test: { file: WRONG_CLOCKS, name: 'cluster time that is a month ahead keeps dead jobs, delays and ticks' },
+  },
+  {
+    name: 'cross-shard-write-overtakes-intent',
+    bug: 'a secondary’s intent locks only its keys, so a later write to their partition key is applied first',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/intents.ts',
+        text: ' || locks.writersIn(keys).some(locksPartitions)',
+        replacement: '',
+      },
+    ],
+    scenario: 'cross-shard',
+    check: 'watch',
+    seeds: 60,
+  },
+  {
+    name: 'cross-shard-torn-backup-unrecorded',
+    bug: 'a backup that lost its snapshot only warns',
+    edits: [
+      {
+        file: 'src/ops/backup/formats/sharded-space.ts',
+        text: "cause.code !== 'unimplemented'",
+        replacement: "cause.code === 'unimplemented'",
+      },
+    ],
+    scenario: 'cross-shard',
+    check: 'sum',
+    seeds,
+  },
+  {
+    name: 'mixed-backup-is-no-instant',
+    bug: 'a backup takes one round of revisions for an instant',
+    edits: [
+      {
+        file: 'src/client/instant.ts',
+        text: 'revision === previous[at]',
+        replacement: 'revision === (previous[at] ?? revision)',
+      },
+    ],
+    scenario: 'mixed',
+    check: 'causal',
+    seeds,
+    needs: (drawn) => hasOperator(drawn, 'backup') || hasOperator(drawn, 'restore-cluster'),
+  },
+  {
+    name: 'mixed-link-survives-restore',
+    bug: 'a presigned link names only a user number, which a restore assigns again',
+    edits: [
+      {
+        file: 'src/objects/s3/authorization.ts',
+        text: "issuer === 'other'",
+        replacement: "issuer === 'other' && owner === 'open'",
+      },
+    ],
+    scenario: 'mixed',
+    check: 'old-credential',
+    seeds: 400,
+    needs: (drawn) => hasOperator(drawn, 'restore-cluster') && drawn.workload.mix?.hasUsers === true,
+  },
+]
