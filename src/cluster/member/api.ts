@@ -287,10 +287,10 @@ const partitionKeyFull = (name: string, sizes: string): Failure =>
   failure('folder-full', `one partition key holds nearly all of the shard ${name}: ${sizes}`)
 
 /**
- * Revisions kept in the object metadata space. With this many tombstones under a prefix, a list page takes about 200
- * ms.
+ * Puts and deletes kept in the history of the object metadata space. With this many tombstones under a prefix, a list
+ * page takes about 200 ms.
  */
-const MAX_OBJECT_METADATA_REVISIONS = 50_000
+const MAX_OBJECT_METADATA_CHANGES = 50_000
 /** Only requests in progress read old revisions of object metadata. */
 const MIN_OBJECT_METADATA_RETENTION_MS = 60_000
 
@@ -326,7 +326,7 @@ function startAutoCompaction(
     }
   const history = createQuotaCompactor(world, {
     ...host,
-    ...(name === OBJECT_METADATA_SPACE && { maxRevisions: MAX_OBJECT_METADATA_REVISIONS }),
+    ...(name === OBJECT_METADATA_SPACE && { maxChanges: MAX_OBJECT_METADATA_CHANGES }),
     limitBytes: quotaOf(quotaOptionOf(options, name)),
     // A shard's pins are those of snapshots, and a long backup must not fill it.
     pinsYield: isShard,

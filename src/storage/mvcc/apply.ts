@@ -96,6 +96,7 @@ export type StoreState = StoreContext & {
   /** Number of live keys; undefined if the store was created by an older version that did not count them. */
   keyCount: number | undefined
   addedBytes: number
+  changeCount: number
   /** Revision of an incomplete write found when the store was opened. Cleared once it is rolled back. */
   leftover: number | undefined
   /** Work budget and engine writer of the current turn. Set on every apply. */
@@ -180,6 +181,7 @@ function finish(state: StoreState, write: Write): void {
   state.revision = write.revision
   state.notes.made(state.revision, sliceOf(state))
   state.addedBytes += write.addedBytes
+  state.changeCount += write.next.sub
   if (state.keyCount !== undefined) state.keyCount += write.keysAdded
   if (write.changes === undefined) state.options.onManyWritten?.()
   else state.options.onWritten?.(write.changes)

@@ -13,7 +13,7 @@
  */
 export type { Interval } from './key-layout.ts'
 export { kindInterval, MAX_KEY_BYTES, replicaPrefix, spaceInterval, versionsFrom } from './key-layout.ts'
-export { MAX_LEASE_TTL, MAX_LEASES, MAX_RESPONSE_BYTES, MAX_SORTED_PAIRS } from './limits.ts'
+export { MAX_LEASE_TTL, MAX_LEASES, MAX_RESPONSE_BYTES, MAX_SORTED_PAIRS, MAX_TXN_OPS } from './limits.ts'
 export { recompacted } from './compaction.ts'
 export { removedByCompaction } from './compaction-estimate.ts'
 export { oldestPin } from './history-pins.ts'

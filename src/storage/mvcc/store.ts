@@ -87,6 +87,8 @@ export interface MvccStore {
   readonly keyCount: number | undefined
   /** Bytes added by writes since the store was opened. Compaction does not reduce this counter. */
   readonly addedBytes: number
+  /** Keys put or deleted since the store was opened. One revision may have many. */
+  readonly changeCount: number
   /**
    * Persists the key count if it has changed. Call once at the end of each engine batch, which is cheaper than on each
    * write.
@@ -150,6 +152,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     compaction,
     keyCount: newest === 1 ? 0 : readKeyCount(engine, space),
     addedBytes: 0,
+    changeCount: 0,
     leftover,
     slice: undefined,
     running: undefined,
@@ -182,6 +185,9 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     },
     get addedBytes() {
       return state.addedBytes
+    },
+    get changeCount() {
+      return state.changeCount
     },
     saveCount,
     hasOldVersions: () => state.compaction.finished < state.compactedRevision || handover.hasDiscarded(),

@@ -10,9 +10,9 @@ const LIMIT_BYTES = 1_000_000
 const MINUTE_MS = 60_000
 
 /** A fake store with 100 bytes per revision, plus `liveBytes` that compaction cannot free. */
-function open({ revision = 1, liveBytes = 0, leads = true, minutesAgo = 0, maxRevisions = Infinity } = {}) {
+function open({ revision = 1, liveBytes = 0, leads = true, minutesAgo = 0, maxChanges = Infinity } = {}) {
   const state = { nowMs: 0, leads, liveBytes }
-  const store = { revision, compactedRevision: -1, addedBytes: 0 }
+  const store = { revision, compactedRevision: -1, addedBytes: 0, changeCount: 0 }
   const steps: number[] = []
   const timers: { readonly atMs: number; readonly act: () => void }[] = []
   const usedBytes = (): number => state.liveBytes + 100 * (store.revision - Math.max(1, store.compactedRevision))
@@ -27,7 +27,7 @@ function open({ revision = 1, liveBytes = 0, leads = true, minutesAgo = 0, maxRe
   const diagnostics = { log: (_level: string, event: string) => void logged.push(event) }
   const history = createQuotaCompactor({ clock, diagnostics } as never, {
     limitBytes: LIMIT_BYTES,
-    maxRevisions,
+    maxChanges,
     leads: () => state.leads,
     store: () => store,
     usedBytes,
@@ -46,8 +46,9 @@ function open({ revision = 1, liveBytes = 0, leads = true, minutesAgo = 0, maxRe
         else timers.push(timer)
     }
   }
-  const write = (count: number): void => {
+  const write = (count: number, changesEach: number = 1): void => {
     store.revision += count
+    store.changeCount += count * changesEach
     store.addedBytes += count * 100
   }
   pass(minutesAgo * MINUTE_MS)
@@ -66,8 +67,19 @@ test('above half the quota, the older half of the history is compacted as often 
   assert.equal(store.revision - store.compactedRevision, 3_499)
 })
 
-test('a revision cap compacts regardless of size, but never the last minute', () => {
-  const { store, steps, pass, write } = open({ minutesAgo: 2, maxRevisions: 1_000 })
+test('the cap counts each change of a transaction, and assumes the worst of the history before a restart', () => {
+  const { steps, pass, write } = open({ minutesAgo: 2, maxChanges: 1_000 })
+  write(16, 60)
+  pass(2 * MINUTE_MS)
+  assert.deepEqual(steps, [])
+  write(1, 60)
+  pass(2 * MINUTE_MS)
+  assert.deepEqual(steps, [18])
+  assert.deepEqual(open({ revision: 18, minutesAgo: 2, maxChanges: 1_000 }).steps, [18])
+})
+
+test('a cap on changes compacts regardless of size, but never the last minute', () => {
+  const { store, steps, pass, write } = open({ minutesAgo: 2, maxChanges: 1_000 })
   write(999)
   pass(2 * MINUTE_MS)
   assert.deepEqual(steps, [])

@@ -2,7 +2,7 @@
  * The default compaction policy, used when no retention is configured. Once a space uses half its quota, each step
  * compacts the older half of its history, so a store that was already full at upgrade is cleared too.
  *
- * Tombstones slow range reads until compacted, so a space may also cap its number of old revisions.
+ * Tombstones slow range reads until compacted, so a space may also cap its number of old changes.
  *
  * The last minute is kept until three quarters of the quota are used, so that interrupted watches and reads can resume.
  * Backups read an immutable snapshot and are unaffected. Pinned history is kept at any size, unless `pinsYield`.
@@ -12,6 +12,7 @@
  */
 import type { Failure } from '../../../platform/base/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
+import { createChangeCounter } from './change-counter.ts'
 
 /** Fractions of the quota at which compaction starts, and at which it may also remove the last minute of history. */
 const START_FRACTION = 1 / 2
@@ -34,12 +35,13 @@ type Versions = {
   readonly revision: number
   readonly compactedRevision: number
   readonly addedBytes: number
+  readonly changeCount: number
 }
 
 export type QuotaCompactorHost = {
   readonly limitBytes: number
-  /** Compact regardless of size once this many revisions are older than a minute. */
-  readonly maxRevisions?: number
+  /** Compact regardless of size once this many puts and deletes are older than a minute. */
+  readonly maxChanges?: number
   readonly leads: () => boolean
   readonly store: () => Versions
   /** The oldest revision that a history pin protects, if any. */
@@ -69,7 +71,8 @@ export function createQuotaCompactor(
   host: QuotaCompactorHost,
 ): QuotaCompactor {
   const { clock, diagnostics } = world
-  const { limitBytes, maxRevisions = Number.POSITIVE_INFINITY } = host
+  const { limitBytes, maxChanges = Number.POSITIVE_INFINITY } = host
+  const changes = Number.isFinite(maxChanges) ? createChangeCounter() : undefined
   /** Revision samples, oldest first, reaching back to the newest one older than `RECENT_MS`. */
   const samples: { readonly revision: number; readonly atMs: number }[] = []
   /** The store's revision and bytes written when all eligible history was last compacted. */
@@ -82,6 +85,7 @@ export function createQuotaCompactor(
 
   const takeSample = (): void => {
     const atMs = clock.monotonicMs()
+    changes?.sample(host.store())
     samples.push({ revision: host.store().revision, atMs })
     while (samples.length > 1 && atMs - (samples[1]?.atMs ?? atMs) >= RECENT_MS) samples.shift()
   }
@@ -91,8 +95,8 @@ export function createQuotaCompactor(
     const [first] = samples
     return first !== undefined && clock.monotonicMs() - first.atMs >= RECENT_MS ? first.revision : 0
   }
-  const hasTooManyRevisions = (): boolean =>
-    newestExpired() - Math.max(1, host.store().compactedRevision) >= maxRevisions
+  const hasTooManyChanges = (): boolean =>
+    (changes?.between(host.store().compactedRevision, newestExpired()) ?? 0) >= maxChanges
 
   /** Returns the newest revision that may be compacted now. */
   const newestCompactable = (usedBytes: number): number => {
@@ -107,7 +111,7 @@ export function createQuotaCompactor(
     const to = Math.min(newestCompactable(usedBytes), pinned)
     const from = Math.max(1, compactedRevision)
     if (to <= from) return undefined
-    if (hasTooManyRevisions()) return Math.min(newestExpired(), pinned)
+    if (hasTooManyChanges()) return Math.min(newestExpired(), pinned)
     // Ignore `clearedAt` if the store's revision or bytes written are now lower: a Raft snapshot has replaced the
     // store.
     const isSameStore =
@@ -131,7 +135,7 @@ export function createQuotaCompactor(
     // If a write is waiting for quota, treat the space as nearly full: the write has just measured it, whereas
     // `usedBytes` may be stale.
     const usedBytes = Math.max(host.usedBytes(), hasWaitingWrites ? limitBytes * URGENT_FRACTION : 0)
-    if (usedBytes < limitBytes * START_FRACTION && !hasTooManyRevisions()) {
+    if (usedBytes < limitBytes * START_FRACTION && !hasTooManyChanges()) {
       aboveSinceMs = undefined
       return false
     }
