@@ -31,7 +31,7 @@ function collectThousand(role: typeof LEADER) {
     const key = `${GARBAGE}${id}`
     entries.set(key, { key: fromLatin1(key), value, createRevision: 1, modRevision: 1, version: 1, lease: 0n })
   }
-  let reads = 0
+  let [reads, commits] = [0, 0]
   const files: Pick<GarbageContext['metadata'], 'read' | 'commit'> = {
     read(ranges, _untilMs, done) {
       reads++
@@ -41,6 +41,7 @@ function collectThousand(role: typeof LEADER) {
       done(ok([{ kvs: kvs.slice(0, asked?.limit), more: false, count: 0 }]))
     },
     commit({ success }, _patience, done) {
+      assert.ok(++commits <= 40 && success.length <= 128, `commit ${commits} has ${success.length} operations`)
       // Cross-region write latency.
       world.clock.setTimer(170, () => {
         for (const one of success) if (one.type === 'deleteRange') entries.delete(latin1(one.deleteRange.key))
@@ -56,7 +57,7 @@ function collectThousand(role: typeof LEADER) {
   }
 }
 
-test('a thousand deleted objects are freed within seconds after the grace period', () => {
+test('a thousand deleted objects are freed in 40 transactions, within seconds after the grace period', () => {
   const at = collectThousand(LEADER)
   assert.equal(at(FREE_AFTER_MS - 1_000).left, 1000)
   assert.equal(at(FREE_AFTER_MS + 65_000).left, 0)

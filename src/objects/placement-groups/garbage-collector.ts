@@ -35,7 +35,29 @@ const OVERDUE_AFTER_MS = FREE_AFTER_MS + 3 * POLL_MS
 const PAGE = 100
 /** Blobs per transaction: each has two keys, and the limit is 128 operations. */
 const BLOBS_PER_TXN = 50
+/** Garbage entries per transaction. With `BLOBS_PER_TXN` blobs among them, that makes 125 operations. */
+const ENTRIES_PER_TXN = 25
 const TIMEOUT_MS = 15_000
+
+/** A garbage entry, and those of its blobs that still have a record. */
+type Garbage = { readonly entry: KeyValue; readonly blobs: readonly BlobName[] }
+
+/** Groups garbage entries into transactions. An entry with too many blobs for one stands alone. */
+function inBatches(entries: readonly KeyValue[]): readonly (readonly Garbage[])[] {
+  const batches: Garbage[][] = []
+  let blobCount = 0
+  for (const entry of entries) {
+    if (labChecksEnabled()) checkGarbageEntry(entry.key, entry.value)
+    const list = decodeBlobList(entry.value)
+    const blobs = list.ok ? list.value.blobs : []
+    const open = batches.at(-1)
+    const fits = open !== undefined && open.length < ENTRIES_PER_TXN && blobCount + blobs.length <= BLOBS_PER_TXN
+    if (fits) open.push({ entry, blobs })
+    else batches.push([{ entry, blobs }])
+    blobCount = (fits ? blobCount : 0) + blobs.length
+  }
+  return batches
+}
 
 export type GarbageContext = Pick<GroupScanContext, 'pageRecords'> & {
   readonly world: Pick<World, 'clock'>
@@ -83,33 +105,33 @@ export function collectGarbage(context: GarbageContext): Task {
         invariant(name.startsWith(GARBAGE), 'collects-only-garbage', name)
         if (entry.modRevision <= expiredThrough && entry.modRevision < pinnedFrom) old.push(entry)
       }
-      // Free all garbage entries concurrently, because cross-region writes are slow.
-      const freed = whenAll(old.length, (result) => {
+      const batches = inBatches(old)
+      // Free all batches concurrently, because cross-region writes are slow.
+      const freed = whenAll(batches.length, (result) => {
         const last = entries.at(-1)
         if (!result.ok) return done(result)
         const isLastPage = last === undefined || entries.length < pageRecords
         const isLeftToLeader = !isLeader && from === GARBAGE && old.length === 0
         return isLastPage || isLeftToLeader ? done() : scan(`${latin1(last.key)}\0`, done)
       })
-      for (const entry of old) {
-        if (labChecksEnabled()) checkGarbageEntry(entry.key, entry.value)
-        const list = decodeBlobList(entry.value)
-        free(entry, list.ok ? list.value.blobs : [], freed)
-      }
+      for (const batch of batches) free(batch, freed)
     })
 
   /**
-   * Deletes a deleted object's blob records in batches, and its garbage entry with the last batch. Each batch requires
-   * the entry as it was read: a restore removes it when an object takes over its blobs.
+   * Deletes blob records, and their garbage entries with the last of them. Each transaction requires the entries as they
+   * were read: a restore removes one when an object takes over its blobs. The others then wait for the next scan.
    */
-  const free = (entry: KeyValue, blobs: readonly BlobName[], done: StepDone): void => {
+  const free = (batch: readonly Garbage[], done: StepDone): void => {
+    const blobs = batch.flatMap((garbage) => garbage.blobs)
     const isLast = blobs.length <= BLOBS_PER_TXN
+    invariant(isLast || batch.length === 1, 'large-garbage-entry-alone')
     const records = blobs.slice(0, BLOBS_PER_TXN).flatMap((blob) => [blobKey(blob), lostKey(blob)])
-    const success = [...records, ...(isLast ? [entry.key] : [])].map(deleteOp)
-    const compare = [unchanged(entry.key, entry.modRevision)]
+    const success = [...records, ...(isLast ? batch.map(({ entry }) => entry.key) : [])].map(deleteOp)
+    const compare = batch.map(({ entry }) => unchanged(entry.key, entry.modRevision))
     metadata.commit({ compare, success, failure: [] }, { untilMs: untilMs() }, (response) => {
       if (!response.ok || !response.value.succeeded || isLast) return done(response)
-      return free(entry, blobs.slice(BLOBS_PER_TXN), done)
+      const rest = batch.map(({ entry }) => ({ entry, blobs: blobs.slice(BLOBS_PER_TXN) }))
+      return free(rest, done)
     })
   }
 

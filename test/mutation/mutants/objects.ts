@@ -392,8 +392,8 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/placement-groups/garbage-collector.ts',
-        text: '[unchanged(entry.key, entry.modRevision)]',
-        replacement: '[unchanged(entry.key, entry.modRevision)].slice(1)',
+        text: 'unchanged(entry.key, entry.modRevision))',
+        replacement: 'unchanged(entry.key, entry.modRevision)).slice(1)',
       },
     ],
     test: {
