@@ -11,6 +11,8 @@ const MAX_REMEMBERED = 20_000
 export interface Deletions {
   /** Queues a blob for removal from the local disk, because its metadata record was deleted. 0 is an unknown size. */
   record(blob: BlobName, sizeBytes: number): void
+  /** Notes the deletion of a blob that has no chunks here, in case they still arrive. */
+  remember(blob: BlobName): void
   /** Whether the blob is among the recent deletions. */
   has(blob: BlobName): boolean
   /** Counts blob deletions in the placement group. A repair that races a deletion leaves an orphaned chunk. */
@@ -28,14 +30,18 @@ export function createDeletions(chunks: ChunkStore): Deletions {
   let waiting = new Map<number, QueuedBlobs>()
   // One removal at a time: reads and uploads share the disk's FIFO queue, and must not wait for a mass deletion.
   const turns = createSemaphore(1)
+  const remember = ({ id }: BlobName): void => {
+    deletedIds.add(id)
+    const [oldest] = deletedIds
+    if (deletedIds.size > MAX_REMEMBERED && oldest !== undefined) deletedIds.delete(oldest)
+  }
   return {
     record({ group, id }, sizeBytes) {
       waiting.set(group, (waiting.get(group) ?? new Map<string, number>()).set(id, sizeBytes))
       counts.set(group, (counts.get(group) ?? 0) + 1)
-      deletedIds.add(id)
-      const [oldest] = deletedIds
-      if (deletedIds.size > MAX_REMEMBERED && oldest !== undefined) deletedIds.delete(oldest)
+      remember({ group, id })
     },
+    remember,
     has: ({ id }) => deletedIds.has(id),
     countOf: (group) => counts.get(group) ?? 0,
     flush(onFailure) {

@@ -404,3 +404,24 @@ test('a move triggers anti-entropy only on the servers that it affects', () => {
     [[4n], [1n, 3n, 4n], [2n]],
   )
 })
+
+test('releasing an unused blob id lists no directory, unless a crash may have left chunks of it', () => {
+  const b = completeReplica()
+  const { list } = b.chunks
+  let listings = 0
+  b.chunks.list = (group, done) => (listings++, list(group, done))
+  const release = (n: number, { wasSeen }: { readonly wasSeen: boolean }): number => {
+    const stored = storedAs(blobKey(numbered(n)), encodeBlobRecord({ sizeBytes: 0 }))
+    if (wasSeen) b.reconciler.onBlob({ stored, isDeleted: false, before: undefined })
+    b.reconciler.onBlob({ stored, isDeleted: true, before: stored })
+    b.run(20_000)
+    return listings
+  }
+  assert.deepEqual([release(1, { wasSeen: true }), release(2, { wasSeen: false })], [0, 1])
+  const writer = b.chunks.begin(numbered(3), { onRoom() {}, onFailure: () => assert.fail() })
+  writer.write(Uint8Array.of(1))
+  writer.finish(() => {})
+  b.run(1_000)
+  release(3, { wasSeen: true })
+  assert.deepEqual(b.files(), [`files/05/${BLOB.id}-0`], 'an upload that was never committed is removed')
+})

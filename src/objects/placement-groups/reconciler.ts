@@ -29,6 +29,8 @@ import { decodeBlobRecord, BLOB_RECORDS, type WatchChange } from '../metadata/in
  * fetched from peers.
  */
 const COLLECT_MS = 5_000
+/** Bounds the reserved ids whose commit or deletion the watch has missed. */
+const MAX_RESERVED = 10_000
 
 /** Counts of corrupt chunks found and repaired. */
 export type Damage = { readonly found: number; readonly repaired: number }
@@ -77,6 +79,8 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
   const checking = new Set<string>()
   /** For each placement group, the replica set under which the local replica was last found complete. */
   const verifiedFingerprints = new Map<number, string>()
+  /** The ids of uncommitted blobs that were reserved since this server started, so no crash has left chunks of them. */
+  const reserved = new Set<string>()
   let isClosed = false
   let collecting: Timer | undefined
 
@@ -171,21 +175,24 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
     tallies: stats,
     damage,
     onBlob({ stored, isDeleted, before }) {
-      const [, name = '', id = ''] =
-        /^([0-9a-f]{2})\/([0-9a-f]{32})$/.exec(latin1(stored.key).slice(BLOB_RECORDS.length)) ?? []
-      const blob = { group: Number.parseInt(name, 16), id }
+      const blob = blobOfKey(stored.key)
+      const { id } = blob
       if (id !== '' && map.get(blob.group) === undefined) early.add(blob.group)
       if (id === '' || !isLocal(map.get(blob.group))) return
       stats.change(blob.group, { id, revision: stored.modRevision, before, after: isDeleted ? undefined : stored })
+      const wasReserved = reserved.delete(id)
       if (isDeleted) {
         written.delete(id)
+        // An aborted write removes its own chunks. Most such ids were never used at all.
+        if (wasReserved && before?.version === 1 && chunks.stateOf(blob) === undefined) return deletions.remember(blob)
         deletions.record(blob, sizeOf(before))
         return collect()
       }
       // Chunks are deleted some time after their record, which is safe only if it never returns.
       if (labChecksEnabled()) invariant(!deletions.has(blob), 'blob-record-not-recreated', id)
       const record = decodeBlobRecord(stored.value)
-      if (!record.ok || record.value.sizeBytes === 0) return
+      if (!record.ok) return
+      if (record.value.sizeBytes === 0) return addReserved(reserved, id)
       written.set(id, { blob, sizeBytes: record.value.sizeBytes })
       return collect()
     },
@@ -230,4 +237,16 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
       antiEntropy.close()
     },
   }
+}
+
+/** The id is empty if the key is no blob's. */
+function blobOfKey(key: Uint8Array): { readonly group: number; readonly id: string } {
+  const [, name = '', id = ''] = /^([0-9a-f]{2})\/([0-9a-f]{32})$/.exec(latin1(key).slice(BLOB_RECORDS.length)) ?? []
+  return { group: Number.parseInt(name, 16), id }
+}
+
+function addReserved(reserved: Set<string>, id: string): void {
+  reserved.add(id)
+  const [oldest] = reserved
+  if (reserved.size > MAX_RESERVED && oldest !== undefined) reserved.delete(oldest)
 }
