@@ -122,6 +122,9 @@ test('anti-entropy reruns with backoff after a problem, rarely for lost blobs, a
 
 test('dozens of groups are checked concurrently, and one that falls due meanwhile is checked again', () => {
   const { around, stage, comparisons } = begin()
+  comparisons.begin(0)
+  around.settle()
+  Object.assign(stage, { listed: [], told: [] })
   const begun: number[] = []
   around.onRequest = () => {
     if (begun.push(stage.listed.length) === 1) comparisons.begin(0)
@@ -130,6 +133,16 @@ test('dozens of groups are checked concurrently, and one that falls due meanwhil
   around.settle()
   assert.deepEqual([begun[0], stage.told.length, stage.listed.at(-1)], [32, 41, '0 at 0'])
   assert.equal(begun.length, 2, 'concurrent passes share a metadata read')
+})
+
+test('the more blobs a placement group has, the fewer groups are held at once, and two until that is known', () => {
+  const { around, stage, comparisons } = begin()
+  stage.here = Array.from({ length: 40_000 }, (_, number) => ({ blob: blobOf('a'), number }))
+  const held: number[] = []
+  around.onRequest = () => void held.push(stage.listed.length - stage.told.length)
+  for (let group = 0; group < 40; group++) comparisons.begin(group)
+  around.settle()
+  assert.deepEqual([held[0], Math.max(...held), stage.told.length], [2, 5, 40])
 })
 
 test('a former replica keeps only lost blobs, and uploads in progress that have a record', () => {

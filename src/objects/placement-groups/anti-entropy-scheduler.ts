@@ -3,12 +3,16 @@
  * reads. Only a few are repaired at once, to limit network and disk load.
  */
 import { createSemaphore, type ChunkStore } from '../../storage/blobs/index.ts'
-import { reconcileGroup, type AntiEntropyResult, type AntiEntropyContext, type RepairLimit } from './anti-entropy.ts'
+import { reconcileGroup, type AntiEntropyResult, type AntiEntropyContext, type PassContext } from './anti-entropy.ts'
 import { MAX_CONCURRENT_FETCHES } from './fetch-chunks.ts'
 import { batchReads } from '../metadata/index.ts'
 import type { Tasks } from '../../platform/tasks/index.ts'
 
 const MAX_CONCURRENT = 32
+/** A pass holds all names and records of its placement group, which take about 350 bytes for each blob. */
+const MAX_HELD_BLOBS = 200_000
+/** So that a pass that waits for a peer does not hold up all others. */
+const MIN_CONCURRENT = 2
 const DAY_MS = 86_400_000
 /** The first retry of a failed or incomplete pass is soon: a server that has just started may not reach its peers yet. */
 const FIRST_RETRY_MS = 2_000
@@ -43,10 +47,16 @@ export type SchedulerContext = AntiEntropyContext & {
 
 export function createAntiEntropyScheduler(options: SchedulerContext): AntiEntropyScheduler {
   const { world, metadata, chunks, all, deletions, onBegin, onCompared } = options
-  const context: SchedulerContext & RepairLimit = {
+  /** The number of blobs in each placement group, as of its last pass. Ids are random, so all have about as many. */
+  const sizes = new Map<number, number>()
+  const context: SchedulerContext & PassContext = {
     ...options,
     metadata: { ...metadata, read: batchReads(world, metadata.read) },
     repairSlots: createSemaphore(MAX_CONCURRENT_FETCHES),
+    onRead(group, blobs) {
+      if (sizes.size === 0) world.endOfTurn(next)
+      sizes.set(group, blobs)
+    },
   }
   /** Placement groups due for anti-entropy, in FIFO order. */
   const due = new Set<number>()
@@ -84,9 +94,16 @@ export function createAntiEntropyScheduler(options: SchedulerContext): AntiEntro
     later(group, delayMs)
   }
 
+  const concurrency = (): number => {
+    if (sizes.size === 0) return MIN_CONCURRENT
+    const fitting = Math.floor(MAX_HELD_BLOBS / Math.max(1, ...sizes.values()))
+    return Math.max(MIN_CONCURRENT, Math.min(MAX_CONCURRENT, fitting))
+  }
+
   const next = (): void => {
+    const limit = concurrency()
     for (const group of due) {
-      if (isClosed || comparing.size === MAX_CONCURRENT) return
+      if (isClosed || comparing.size >= limit) return
       if (comparing.has(group)) continue
       due.delete(group)
       comparing.add(group)

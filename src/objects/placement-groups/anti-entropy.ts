@@ -16,8 +16,12 @@ import { readGroup, type GroupScanContext, type ReadPages, type GroupBlobs } fro
 import type { World } from '../../platform/world/index.ts'
 
 export type AntiEntropyContext = RepairContext & GroupScanContext & { readonly world: World }
-/** Limits how many placement groups are repaired concurrently. */
-export type RepairLimit = { readonly repairSlots: Semaphore }
+export type PassContext = {
+  /** Limits how many placement groups are repaired concurrently. */
+  readonly repairSlots: Semaphore
+  /** Reports how many chunk names or blob records the pass holds in memory. */
+  readonly onRead: (group: number, blobs: number) => void
+}
 
 /** The result of an anti-entropy pass over one placement group. */
 export type AntiEntropyResult = {
@@ -46,7 +50,7 @@ export const EMPTY_GROUP: Omit<AntiEntropyResult, 'copies'> = {
 }
 
 export function reconcileGroup(
-  context: AntiEntropyContext & RepairLimit & { readonly isElsewhere: (group: number) => boolean },
+  context: AntiEntropyContext & PassContext & { readonly isElsewhere: (group: number) => boolean },
   chunks: ChunkStore,
   group: number,
   done: Done<AntiEntropyResult>,
@@ -58,6 +62,7 @@ export function reconcileGroup(
     return readGroup(context, group, (read) => {
       if (!read.ok) return done(read)
       const { blobs, isHere: isLocal, pages } = read.value
+      context.onRead(group, Math.max(blobs.size, listed.value.length))
       // A former replica keeps blobs that are marked lost, until the current replicas have recovered them.
       const isWanted = (lossRecord: BlobInfo | undefined): boolean =>
         lossRecord !== undefined && (isLocal || lossRecord.lost !== undefined)
@@ -87,7 +92,7 @@ type GroupInventory = { readonly group: number; readonly read: GroupBlobs; reado
 
 /** Repairs the placement group's incomplete blobs sequentially, within the concurrency limit. */
 function repairAll(
-  context: AntiEntropyContext & RepairLimit,
+  context: AntiEntropyContext & PassContext,
   chunks: ChunkStore,
   { group, read, listed }: GroupInventory,
   done: (repaired: Pick<AntiEntropyResult, 'late' | 'lost' | 'repaired'>) => void,
