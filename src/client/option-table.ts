@@ -300,6 +300,7 @@ const BUCKETS: Table<Client['buckets']> = {
   address: [3, PRESIGN],
   objectVersions: [2, { ...CALL, after: true, limit: true }],
   deleteObject: [2, { ...CALL, ifMatch: true }],
+  deleteObjects: [2, CALL],
   check: [0, { ...CALL, bucket: true, without: true, limit: true }],
 }
 /** `put` checks its own options. */

@@ -4,6 +4,7 @@ import {
   OBJECT_VERSIONS_RESPONSE,
   PRESIGN_RESPONSE,
   DELETE_OBJECT_REQUEST,
+  DELETE_OBJECTS_REQUEST,
   OBJECT_VERSIONS_REQUEST,
   PRESIGN_REQUEST,
   OBJECT_PATHS,
@@ -67,6 +68,8 @@ export interface SingleObjectCalls {
   objectVersions(name: string, key: string, options?: ObjectVersionsOptions): Promise<ObjectVersionList>
   /** Deletes an object, like S3's DeleteObject: a bucket with versioning keeps it as a noncurrent version. */
   deleteObject(name: string, key: string, options?: DeleteObjectOptions): Promise<void>
+  /** Deletes up to 1,000 objects. If it rejects, some may be deleted. Used by `skein object delete`. @internal */
+  deleteObjects(name: string, keys: readonly string[], options?: CallOptions): Promise<void>
   /** Resolves with a presigned download path for an object on `host`. It has the caller's permissions. */
   presign(name: string, key: string, host: string, options?: PresignOptions): Promise<string>
   /** @deprecated Use `presign`. */
@@ -124,6 +127,10 @@ export function createSingleObjectCalls(call: Call): SingleObjectCalls {
       const request = { bucket, key: encodeWritableName('the key', key), ifMatch: ifMatch ?? '' }
       const message = DELETE_OBJECT_REQUEST.encode(request)
       await call({ path: OBJECT_PATHS.deleteObject, message, writes: true, decode: () => ok(true) }, options)
+    },
+    async deleteObjects(bucket, keys, options) {
+      const message = DELETE_OBJECTS_REQUEST.encode({ bucket, keys })
+      await call({ path: OBJECT_PATHS.deleteObjects, message, writes: true, decode: () => ok(true) }, options)
     },
     presign,
     address: presign,

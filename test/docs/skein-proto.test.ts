@@ -82,6 +82,7 @@ const CODECS: Readonly<Record<string, Again>> = {
   ObjectVersionsRequest: again(wire.OBJECT_VERSIONS_REQUEST.decode, wire.OBJECT_VERSIONS_REQUEST.encode),
   ObjectVersionsResponse: again(wire.OBJECT_VERSIONS_RESPONSE.decode, wire.OBJECT_VERSIONS_RESPONSE.encode),
   DeleteObjectRequest: again(wire.DELETE_OBJECT_REQUEST.decode, wire.DELETE_OBJECT_REQUEST.encode),
+  DeleteObjectsRequest: again(wire.DELETE_OBJECTS_REQUEST.decode, wire.DELETE_OBJECTS_REQUEST.encode),
   PublicAccessRequest: again(wire.PUBLIC_ACCESS_REQUEST.decode, wire.PUBLIC_ACCESS_REQUEST.encode),
   PublicAccessResponse: again(wire.PUBLIC_ACCESS_RESPONSE.decode, wire.PUBLIC_ACCESS_RESPONSE.encode),
   HistoryRequest: again(wire.HISTORY_REQUEST.decode, wire.HISTORY_REQUEST.encode),

@@ -211,6 +211,7 @@ test('only root manages spaces and object storage, and users manage their own ac
     OBJECT_PATHS.address,
     OBJECT_PATHS.objectVersions,
     OBJECT_PATHS.deleteObject,
+    OBJECT_PATHS.deleteObjects,
   ]
   const seen: readonly string[] = [SPACE_PATHS.list, SPACE_PATHS.parts]
   for (const [path, who] of passing(guarded, () => begun))

@@ -117,13 +117,14 @@ const SELF_SERVICE_PATHS: ReadonlySet<string> = new Set([
   OBJECT_PATHS.listKeys,
   OBJECT_PATHS.listBuckets,
   OBJECT_PATHS.quota,
-  // For the next six RPCs, the space that stores the object metadata checks the caller's bucket permission.
+  // For the following RPCs, the space that stores the object metadata checks the caller's bucket permission.
   OBJECT_PATHS.undelete,
   OBJECT_PATHS.list,
   OBJECT_PATHS.measure,
   OBJECT_PATHS.address,
   OBJECT_PATHS.objectVersions,
   OBJECT_PATHS.deleteObject,
+  OBJECT_PATHS.deleteObjects,
 ])
 
 /**

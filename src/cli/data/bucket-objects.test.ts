@@ -11,7 +11,8 @@ import { getObject, removeObjects } from './bucket-objects.ts'
 
 const OUTPUT = { ...createOutput(false), print: () => {}, progress: () => {} }
 
-const clientWith = (bucket: object): Client => ({ bucket: () => bucket }) as unknown as Client
+const clientWith = (bucket: object, buckets: object = {}): Client =>
+  ({ bucket: () => bucket, buckets }) as unknown as Client
 
 test('a download that fails midway overwrites nothing and leaves no temporary file', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'skein-get-'))
@@ -55,4 +56,23 @@ test('a recursive delete continues after an object that fails, and names it', as
   isRefused = () => false
   assert.equal(await removeObjects(client, 'photos/a', true, OUTPUT), 0)
   assert.equal(stored.size, 0)
+})
+
+test('a recursive delete sends many objects at once, and singly those of a call that fails', async () => {
+  const stored = new Set(Array.from({ length: 1_000 }, (_, i) => `a/${1_000 + i}`))
+  let singles = 0
+  const bucket = {
+    async *list() {
+      yield* Array.from(stored, (key) => ({ key }))
+    },
+    delete: async (key: string) => void (singles++, stored.delete(key)),
+  }
+  const deleteObjects = async (_name: string, keys: readonly string[]): Promise<void> => {
+    if (keys.includes('a/1999')) refuse('unimplemented', 'this server is older')
+    for (const key of keys) stored.delete(key)
+  }
+  const lines: string[] = []
+  const output = { ...OUTPUT, print: (line: string) => void lines.push(line) }
+  assert.equal(await removeObjects(clientWith(bucket, { deleteObjects }), 'photos/a', true, output), 0)
+  assert.deepEqual([lines, singles, stored.size], [['1000 files in photos/a deleted.'], 100, 0])
 })

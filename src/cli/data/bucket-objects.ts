@@ -22,6 +22,8 @@ const DELETE_CONCURRENCY = 8
 const MAX_TRANSIENT_FAILURES = 2 * DELETE_CONCURRENCY
 const OUTAGE_CODES: readonly string[] = ['unreachable', 'no-leader', 'connection-lost', 'timed-out', 'outcome-unknown']
 const DELETE_BATCH = 1_000
+/** Ten transactions in a row, which fit a call's timeout across regions too. */
+const KEYS_PER_CALL = 300
 const STANDARD = '-'
 
 type ObjectPath = { readonly bucket: string; readonly key: string }
@@ -224,7 +226,9 @@ export async function removeObjects(
   const removal: Removal = { removed: 0, failed: [] }
   try {
     for await (const names of keysToRemove(objects, start, isRecursive)) {
-      await removeEach(objects, names, removal)
+      const left = isRecursive ? await removeInBulk(client, bucket, names) : names
+      removal.removed += names.length - left.length
+      await removeEach(objects, left, removal)
       // A user who may delete nothing gets an error, not a list of all objects.
       const [first] = removal.failed
       const isDenied = removal.removed === 0 && removal.failed.every(({ error }) => error.code === 'permission-denied')
@@ -251,6 +255,27 @@ async function* keysToRemove(bucket: Bucket, prefix: string, isRecursive: boolea
     batch = []
   }
   yield batch
+}
+
+/**
+ * Resolves with the keys of the calls that failed, also on a server before 0.8.0. Deleting those one by one shows which
+ * objects are at fault.
+ */
+async function removeInBulk({ buckets }: ObjectClient, bucket: string, names: readonly string[]): Promise<string[]> {
+  const remove = async (keys: readonly string[]): Promise<readonly string[]> => {
+    if (buckets.deleteObjects === undefined) return keys
+    try {
+      await buckets.deleteObjects(bucket, keys)
+      return []
+    } catch (error) {
+      if (!(error instanceof SkeinError)) throw error
+      return keys
+    }
+  }
+  const calls = Array.from({ length: Math.ceil(names.length / KEYS_PER_CALL) }, async (_, at) =>
+    remove(names.slice(at * KEYS_PER_CALL, (at + 1) * KEYS_PER_CALL)),
+  )
+  return (await Promise.all(calls)).flat()
 }
 
 /** Deletes objects concurrently. Throws only if no server takes any delete, after those in flight have completed. */

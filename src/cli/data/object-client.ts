@@ -10,7 +10,7 @@ import type { CommandSession } from '../client-session.ts'
 
 export type ObjectClient = {
   bucket(name: string): Pick<Bucket, 'put' | 'get' | 'delete' | 'list'>
-  readonly buckets: Pick<Client['buckets'], 'listObjects'>
+  readonly buckets: Pick<Client['buckets'], 'listObjects'> & Partial<Pick<Client['buckets'], 'deleteObjects'>>
 }
 
 /** As much clock skew as servers allow any other signed request. */

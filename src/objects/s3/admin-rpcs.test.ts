@@ -403,3 +403,23 @@ test('a lagging server that cannot catch up does not claim that a user has no gr
   service.failures.learn = failure('no-leader', 'there is no leader')
   assert.equal(refusalOf(service, OBJECT_PATHS.allow, { name: 'photos', user: 'reader' }), 'no-leader')
 })
+
+test('one call deletes many objects in few transactions, with the caller’s permission', () => {
+  const service = Service.withBucket(['ann'])
+  const keys = Array.from({ length: 70 }, (_, at) => `é${at}`)
+  for (const key of [...keys, 'kept']) service.must(`PUT /photos/${encodeURIComponent(key)}`, { body: 'meow' })
+  const remove = (some: readonly string[], user: string = 'root', bucket: string = 'photos') =>
+    service.call(OBJECT_PATHS.deleteObjects, wire.DELETE_OBJECTS_REQUEST.encode({ bucket, keys: some }), { user })
+  service.entries('allow', { name: 'photos', user: 'ann', right: 1 })
+  assert.equal(remove(keys, 'ann'), 'permission-denied')
+  for (const invalid of [[], ['kept', ''], Array.from({ length: 1_001 }, () => 'kept')])
+    assert.equal(remove(invalid), 'invalid-request')
+  assert.equal(remove(['b'], 'root', 'photos/a'), 'invalid-request')
+  const before = service.store.revision()
+  assert.equal(remove(keys).length, 0)
+  assert.equal(service.store.revision() - before, 3)
+  assert.deepEqual(
+    service.space.under('o/').map(([key]) => key),
+    ['o/photos/kept'],
+  )
+})

@@ -3,11 +3,12 @@
  * presigned URL. That of a download forces an attachment unless the caller asks otherwise, and that of an upload is
  * bound to the page's origin. Stored HTML is sandboxed either way (`responder.ts`).
  */
-import { EMPTY, failure, fromLatin1, latin1, ok, PHRASE, type Failure } from '../../platform/base/index.ts'
+import { EMPTY, failure, fromLatin1, latin1, ok, PHRASE, utf8, type Failure } from '../../platform/base/index.ts'
 import { toStatus } from '../../api/etcd/index.ts'
 import type { Call, UnaryHandler } from '../../api/listener/index.ts'
 import {
   DELETE_OBJECT_REQUEST,
+  DELETE_OBJECTS_REQUEST,
   OBJECT_VERSIONS_REQUEST,
   OBJECT_VERSIONS_RESPONSE,
   PRESIGN_REQUEST,
@@ -26,6 +27,7 @@ import type { S3Users } from './authorization.ts'
 import { downloadKeyId, ID_RANDOM_BYTES, type KeyOwner } from './access-keys.ts'
 import { type S3Request, internalRequest, isBucketName, parseObjectPath } from './request.ts'
 import { deleteOne } from './delete-object.ts'
+import { deleteMany, MAX_OBJECTS } from './delete-objects.ts'
 import { failureOf } from './admin-handlers.ts'
 import { type Entry, listObjects } from './listing.ts'
 import { percentEncoded } from './percent-encoding.ts'
@@ -55,6 +57,7 @@ export function browseHandlers(context: BrowseContext): ReadonlyMap<string, Unar
   return new Map([
     ...bucketHandlers(context),
     ...objectHandlers(context),
+    [OBJECT_PATHS.deleteObjects, deleteObjectsHandler(context)],
     [OBJECT_PATHS.address, presignHandler(context)],
   ])
 }
@@ -171,6 +174,29 @@ function objectHandlers(context: BrowseContext): Handlers {
   ]
 }
 
+function deleteObjectsHandler(context: BrowseContext): UnaryHandler {
+  return (message, call) => {
+    const request = DELETE_OBJECTS_REQUEST.decode(message)
+    if (!request.ok) return call.fail(toStatus(request.error))
+    const { bucket, keys } = request.value
+    if (keys.length === 0 || keys.length > MAX_OBJECTS) return call.fail(toStatus(BAD_COUNT))
+    if (!keys.every((key) => namesObject({ bucket, key: utf8(key) }))) return call.fail(toStatus(NO_OBJECT_NAMED))
+    const reading = requestFor(context, bucket, call)
+    if (reading === undefined) return call.fail(toStatus(NO_DELETING))
+    const req: S3Request = { ...reading, right: 'write', isCancelled: () => call.cancelled }
+    const deletions = keys.map((key) => ({ key, version: undefined }))
+    return deleteMany(context, req, deletions, (deleted) => {
+      if (!deleted.ok)
+        return call.fail(toStatus(deleted.error.code === 'AccessDenied' ? NO_DELETING : failureOf(deleted.error)))
+      const refused = deleted.value.filter(([kind]) => kind === 'Error').length
+      if (refused === 0) return call.respond([EMPTY])
+      return call.fail(
+        toStatus(failure('invalid-request', `${refused} of ${keys.length} objects could not be deleted`)),
+      )
+    })
+  }
+}
+
 /** Applies S3's rules for names. A slash in the bucket's name would address an object of another bucket. */
 function namesObject({ bucket, key }: { readonly bucket: string; readonly key: Uint8Array }): boolean {
   return isBucketName(bucket) && key.length > 0 && parseObjectPath(`/${bucket}/${percentEncoded(key)}`).ok
@@ -231,6 +257,7 @@ const REPLACED: Failure = failure(
   'invalid-request',
   `the object was not deleted, because it ${PHRASE.overwritten} since it was listed`,
 )
+const BAD_COUNT: Failure = failure('invalid-request', `a request deletes 1 to ${MAX_OBJECTS} objects`)
 const BAD_TOKEN: Failure = failure('invalid-request', 'the pagination token was not issued by a server')
 const BAD_VALIDITY: Failure = failure(
   'invalid-request',

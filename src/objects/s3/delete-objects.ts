@@ -1,5 +1,5 @@
 /** DeleteObjects deletes up to a thousand objects or versions with one request, in several transactions. */
-import { err, latin1, ok, utf8, type Result } from '../../platform/base/index.ts'
+import { err, latin1, ok, utf8, type Done, type Result } from '../../platform/base/index.ts'
 import type { RangeResponse, RequestOp } from '../../protocol/etcd/index.ts'
 import { xmlResponse } from './response.ts'
 import type { S3Request } from './request.ts'
@@ -23,7 +23,7 @@ import { childOf, readXml, type Tree } from './xml.ts'
 import { contentKey, headKey, listKey, neverVersioned, deleteOp, range, unchanged } from '../metadata/index.ts'
 import { isTrue } from './scalars.ts'
 
-const MAX_OBJECTS = 1000
+export const MAX_OBJECTS = 1000
 /** Objects per transaction: the limit is 128 operations, and each object needs up to four. */
 const OBJECTS_PER_TXN = 30
 /** The limit on concurrent deletions of one DeleteObjects request, when each is its own transaction. */
@@ -67,15 +67,28 @@ export const deleteObjects: BodyOperation = (context, req, content, reply) => {
   if (isConditional(req) || req.fields.has('if-unmodified-since'))
     return reply(s3Error('NotImplemented', 'DeleteObjects takes no conditions: delete each object with If-Match.'))
   const isQuiet = children.some((child) => child.name === 'Quiet' && isTrue(child.text))
-  const respond = (elements: Tree): void =>
-    reply(ok(xmlResponse('DeleteResult', isQuiet ? elements.filter(([kind]) => kind === 'Error') : elements)))
+  return deleteMany(context, req, deletions, (deleted) => {
+    if (!deleted.ok) return reply(deleted)
+    const elements = isQuiet ? deleted.value.filter(([kind]) => kind === 'Error') : deleted.value
+    return reply(ok(xmlResponse('DeleteResult', elements)))
+  })
+}
+
+/** Calls back with a `Deleted` or an `Error` element for each deletion. */
+export function deleteMany(
+  context: OperationContext,
+  req: S3Request,
+  deletions: readonly Deletion[],
+  done: Done<Tree, S3Error>,
+): void {
+  const respond = (elements: Tree): void => done(ok(elements))
   const isPlain = deletions.every(({ version }) => version === undefined || version === NULL_VERSION)
-  if (context.versionedBuckets.has(req.bucket) || !isPlain) return deleteEach(context, req, deletions, respond, reply)
+  if (context.versionedBuckets.has(req.bucket) || !isPlain) return deleteEach(context, req, deletions, respond, done)
   // Deduplicate the object keys: a transaction must not change the same key twice.
   const distinctKeys = Array.from(new Set(deletions.map(({ key }) => key)))
   const onDeleted = (result: Result<void, S3Error>): void => {
-    if (result === VERSIONED) return deleteEach(context, req, deletions, respond, reply)
-    return result.ok ? respond(deletions.map(({ key }) => ['Deleted', [['Key', key]]])) : reply(result)
+    if (result === VERSIONED) return deleteEach(context, req, deletions, respond, done)
+    return result.ok ? respond(deletions.map(({ key }) => ['Deleted', [['Key', key]]])) : done(result)
   }
   return runPlan(context, req, planDeletions(context.store, req, distinctKeys), onDeleted, onDeleted)
 }

@@ -123,6 +123,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     OBJECT_PATHS.keep,
     OBJECT_PATHS.undelete,
     OBJECT_PATHS.deleteObject,
+    OBJECT_PATHS.deleteObjects,
     OBJECT_BACKUP_PATHS.hold,
     OBJECT_BACKUP_PATHS.writeBlob,
     OBJECT_BACKUP_PATHS.restoreFile,

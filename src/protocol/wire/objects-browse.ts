@@ -10,6 +10,7 @@ import {
   messageField,
   optional,
   repeatedField,
+  STRING,
   stringField,
   uint64Field,
 } from '../etcd/index.ts'
@@ -194,4 +195,12 @@ export const DELETE_OBJECT_REQUEST: MessageCodec<DeleteObjectRequest> = message(
   bucket: stringField(1),
   key: bytesField(2),
   ifMatch: stringField(3),
+})
+
+/** The call fails unless all objects are deleted. Some may be deleted even then. */
+type DeleteObjectsRequest = { readonly bucket: string; readonly keys: readonly string[] }
+
+export const DELETE_OBJECTS_REQUEST: MessageCodec<DeleteObjectsRequest> = message('DeleteObjectsRequest', {
+  bucket: stringField(1),
+  keys: repeatedField(2, STRING),
 })

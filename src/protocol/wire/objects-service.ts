@@ -42,6 +42,8 @@ export const OBJECT_PATHS = {
   objectVersions: '/skein.v1.Files/ObjectVersions',
   /** Deletes an object: `DeleteObjectRequest` → an empty message. Requires write permission on the bucket. */
   deleteObject: '/skein.v1.Files/DeleteObject',
+  /** The same for up to 1,000 objects: `DeleteObjectsRequest`. Servers before 0.8.0 answer `unimplemented`. */
+  deleteObjects: '/skein.v1.Files/DeleteObjects',
 } as const
 
 export type ObjectAdminRequest = {
