@@ -182,8 +182,10 @@ export type BucketQuota = {
   readonly sizeBytes?: number
   /** Its quota on the server that responded. Absent if there is none. */
   readonly quotaBytes?: number
-  /** The size up to which a new object is stored inline, and so counts towards the quota. */
+  /** The size up to which a new object is stored inline, and so counts towards the quota until it is packed. */
   readonly inlineBytes: number
+  /** True if the cluster feature level allows packing small objects. */
+  readonly hasPacks?: boolean
 }
 
 /** Options of `buckets.makePublic` and `buckets.makePrivate`. */
@@ -397,8 +399,13 @@ async function measure(
 
 async function quotaOf(call: Call, options: CallOptions | undefined): Promise<BucketQuota> {
   const rpc = { path: OBJECT_PATHS.quota, message: EMPTY, writes: false, decode: OBJECT_QUOTA_RESPONSE.decode }
-  const { sizeBytes, quotaBytes, inlineBytes } = await call(rpc, options)
-  return { ...(sizeBytes > 0 && { sizeBytes }), ...(quotaBytes > 0 && { quotaBytes }), inlineBytes }
+  const { sizeBytes, quotaBytes, inlineBytes, hasPacks } = await call(rpc, options)
+  return {
+    ...(sizeBytes > 0 && { sizeBytes }),
+    ...(quotaBytes > 0 && { quotaBytes }),
+    inlineBytes,
+    ...(hasPacks && { hasPacks }),
+  }
 }
 
 export function createBucketCalls(call: Call): BucketCalls {

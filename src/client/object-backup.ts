@@ -2,6 +2,14 @@
 import { crc32, EMPTY, failure, ok, readU32, refuse, SkeinError, type Result } from '../platform/base/index.ts'
 import { GRPC_STATUS, type Metadata } from '../protocol/http/index.ts'
 import {
+  BATCH_RESULTS,
+  BATCHED_OBJECTS,
+  batchedBytes,
+  PACKS_METADATA,
+  RESTORE_BATCH,
+  type BatchedObject,
+  type BatchResult,
+  type RestoreBatch,
   PIN_RESPONSE,
   RESTORE_RESPONSE,
   OBJECT_BLOB,
@@ -23,7 +31,7 @@ import {
 import type { Address, World } from '../platform/world/index.ts'
 import { createCalls, classifyFailure, type Calls, type OpenStream, type ClientOptions } from './rpc/index.ts'
 import type { BackupSession } from './backup-session.ts'
-import { openBackupSession, openSnapshot, type SnapshotPart } from './maintenance.ts'
+import { openBackupSession, openSnapshot, type MaintenanceHost, type SnapshotPart } from './maintenance.ts'
 import { maintenanceHost } from './server-calls.ts'
 
 /** The RPCs that back up and restore S3 objects. Every method rejects with `SkeinError`. */
@@ -33,7 +41,7 @@ export interface ObjectBackupCalls {
    * or 0 if the pin is gone or there are no objects.
    */
   hold(id: string, act: PinAction): Promise<number>
-  /** Streams a snapshot of the object metadata space, like `maintenance.snapshot`. */
+  /** Streams a snapshot of the object metadata space, like `maintenance.snapshot`. It may have pointers into packs. */
   snapshot(server?: Address): AsyncIterable<SnapshotPart>
   /** Lets the object metadata space take part in the backup's instant. */
   backupSession(): BackupSession
@@ -43,6 +51,8 @@ export interface ObjectBackupCalls {
   writeBlob(blob: ObjectBlob, content: AsyncIterable<Uint8Array>): Promise<Uint8Array>
   /** Restores an object's metadata, unless the object already exists. */
   restoreFile(file: RestoreObjectRequest): Promise<RestoreResponse>
+  /** Restores small objects within `BATCH_LIMITS`, and resolves with a result for each. Idempotent. */
+  restoreBatch(batch: RestoreBatch, objects: readonly BatchedObject[]): Promise<readonly BatchResult[]>
   restoreBucket(bucket: RestoreBucketRequest): Promise<RestoreResponse>
   restoreKey(key: RestoreKeyRequest): Promise<RestoreResponse>
   /** Records in the cluster that a full backup has completed, just now or at `madeMs`. */
@@ -52,7 +62,7 @@ export interface ObjectBackupCalls {
 
 export function connectObjectBackup(world: World, options: ClientOptions): ObjectBackupCalls {
   const calls = createCalls(world, options)
-  const host = maintenanceHost(calls)
+  const host = savingPacks(maintenanceHost(calls))
   const invoke = <T>(
     path: string,
     writes: boolean,
@@ -67,7 +77,8 @@ export function connectObjectBackup(world: World, options: ClientOptions): Objec
     }),
     backupSession: () => openBackupSession(host, OBJECT_BACKUP_PATHS.snapshot),
     readBlob: (range) => invoke(OBJECT_BACKUP_PATHS.readBlob, false, BLOB_RANGE.encode(range), checkedBytes),
-    writeBlob: (blob, content) => writeBlob(calls, blob, content),
+    writeBlob: (blob, content) => upload(calls, OBJECT_BACKUP_PATHS.writeBlob, OBJECT_BLOB.encode(blob), content),
+    restoreBatch: (batch, objects) => restoreBatch(calls, batch, objects),
     restoreFile: (file) =>
       invoke(OBJECT_BACKUP_PATHS.restoreFile, !file.asks, RESTORE_OBJECT_REQUEST.encode(file), RESTORE_RESPONSE.decode),
     restoreBucket: (bucket) =>
@@ -78,6 +89,40 @@ export function connectObjectBackup(world: World, options: ClientOptions): Objec
       void (await invoke(OBJECT_BACKUP_PATHS.noteBackup, true, NOTE_BACKUP_REQUEST.encode({ madeMs }), () => ok({}))),
     close: () => calls.invoker.close(),
   }
+}
+
+const savingPacks = (host: MaintenanceHost): MaintenanceHost => ({
+  ...host,
+  authorize: (done) =>
+    host.authorize((metadata) =>
+      done(metadata instanceof Map ? new Map([...metadata, [PACKS_METADATA, 'true']]) : metadata),
+    ),
+})
+
+const BATCH_MESSAGE_BYTES = 262_144
+
+function* messagesOf(objects: readonly BatchedObject[]): Generator<Uint8Array> {
+  let [from, sizeBytes] = [0, 0]
+  for (const [at, object] of objects.entries()) {
+    sizeBytes += batchedBytes(object)
+    if (sizeBytes < BATCH_MESSAGE_BYTES && at < objects.length - 1) continue
+    yield BATCHED_OBJECTS.encode({ objects: objects.slice(from, at + 1) })
+    from = at + 1
+    sizeBytes = 0
+  }
+}
+
+async function restoreBatch(
+  calls: Calls,
+  batch: RestoreBatch,
+  objects: readonly BatchedObject[],
+): Promise<readonly BatchResult[]> {
+  const path = OBJECT_BACKUP_PATHS.restoreBatch
+  const response = BATCH_RESULTS.decode(await upload(calls, path, RESTORE_BATCH.encode(batch), messagesOf(objects)))
+  if (!response.ok) throw new SkeinError(response.error)
+  const { results } = response.value
+  if (results.length === objects.length) return results
+  return refuse('outcome-unknown', `a server has answered for ${results.length} of ${objects.length} restored objects`)
 }
 
 /** Verifies a blob's CRC-32, so that corruption on a plaintext connection cannot enter a backup. */
@@ -91,15 +136,19 @@ const UPLOAD_TIMEOUT_MS = 86_400_000
 /** The flow-control window of a blob upload: the maximum unacknowledged bytes. */
 const MAX_UNACKED_BYTES = 1_048_576
 
-/** Streams a blob to one server. The caller handles retries, since they must re-read the content. */
-async function writeBlob(
+/**
+ * Streams a header and content to one server, and resolves with its last message. The caller handles retries, since they
+ * must re-read the content.
+ */
+async function upload(
   { world, connections, balancer, authorize }: Calls,
-  blob: ObjectBlob,
-  content: AsyncIterable<Uint8Array>,
+  path: string,
+  header: Uint8Array,
+  content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): Promise<Uint8Array> {
   const serverIndex = balancer.pick(new Set()) ?? 0
   const to = connections[serverIndex]
-  if (to === undefined) refuse('unreachable', 'cannot upload the blob: the client has no such endpoint')
+  if (to === undefined) refuse('unreachable', 'cannot upload content: the client has no such endpoint')
   const metadata = await new Promise<Metadata>((resolve, reject) =>
     authorize((result) => (result instanceof Map ? resolve(result) : reject(new SkeinError(result as never)))),
   )
@@ -119,7 +168,7 @@ async function writeBlob(
     if (problem !== undefined) throw problem
   }
   const cancel = to.stream(
-    { path: OBJECT_BACKUP_PATHS.writeBlob, metadata, deadlineMs: world.clock.monotonicMs() + UPLOAD_TIMEOUT_MS },
+    { path, metadata, deadlineMs: world.clock.monotonicMs() + UPLOAD_TIMEOUT_MS },
     (opened) => {
       stream = opened
       wake()
@@ -144,7 +193,7 @@ async function writeBlob(
   )
   try {
     await until(() => stream !== undefined)
-    stream?.send(OBJECT_BLOB.encode(blob))
+    stream?.send(header)
     for await (const bytes of content) {
       await until(() => waitingBytes < MAX_UNACKED_BYTES)
       if (bytes.length === 0) continue

@@ -5,7 +5,7 @@
 import type { ServerEvent, ServerOptions } from '../cluster/member/index.ts'
 import type { ClientOptions } from '../client/index.ts'
 import { LEVELS, type Failure, type MemberId } from '../platform/base/index.ts'
-import type { SpaceRecord } from '../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE, type SpaceRecord } from '../protocol/wire/index.ts'
 import type { Config } from '../raft/index.ts'
 import type { EngineKind } from '../storage/engine/index.ts'
 import { checkElections } from './checkers/index.ts'
@@ -15,6 +15,7 @@ import { createServingReplicas } from './invariants/serving-replicas.ts'
 import { createSpaceInvariants } from './invariants/space-groups.ts'
 import { createMetadataFeedInvariants, type MetadataFeedInvariants } from './invariants/metadata-feed.ts'
 import { createMarginInvariant } from './invariants/failure-margin.ts'
+import { createPackInvariant, type PackCounts } from './invariants/packs.ts'
 import { createIdentityDurability } from './invariants/identity-durability.ts'
 import { countTargets, trackHomeState } from './invariants/home-state.ts'
 import { allObservers } from './sim/run-observer.ts'
@@ -67,6 +68,8 @@ export interface SimCluster {
   catalogue(): readonly SpaceRecord[]
   /** @internal Ground truth about whether a placement group has a replica on the server. */
   hasBlobReplicas(server: MemberId): boolean
+  /** @internal What the packer and the sweep have committed so far. */
+  readonly packCounts: Readonly<PackCounts>
   /** Reports spaces whose Raft voters differ from the catalogue although no replica is moving. */
   misplacedCopies(): readonly string[]
   /** @internal Whether the catalogue lists a child shard whose group has not started yet. */
@@ -112,6 +115,7 @@ export function createSimCluster(
   const { engine = engineOf(simulation) } = options
   const margins = createMarginInvariant(report, trackLostFiles(servers))
   const home = trackHomeState(report, margins.onHomeState)
+  const packs = createPackInvariant(report, (space) => isObjectMetadata(home.current().spaces, space))
   const spaceInvariants = createSpaceInvariants(report, () => home.current().spaces)
   const [moments, homeMoments] = [createFaultTriggers(), createFaultTriggers()]
   const holders = createServingReplicas()
@@ -171,7 +175,12 @@ export function createSimCluster(
           simulation.onlooker?.observer(name),
         ]),
         witnessOf: (space, self) =>
-          allObservers([spaceInvariants.observer(name, space, self), margins.observer(space), moments.observer(name)]),
+          allObservers([
+            spaceInvariants.observer(name, space, self),
+            margins.observer(space),
+            packs.observer(space),
+            moments.observer(name),
+          ]),
         ...(witness && {
           metadataWitness(index, records, engine) {
             witness(index, records)
@@ -212,6 +221,7 @@ export function createSimCluster(
     strandedSpaces: () => spaceInvariants.stranded(home.current().removed, lost),
     catalogue: () => home.current().spaces,
     hasBlobReplicas: margins.hasBlobReplicas,
+    packCounts: packs.counts,
     ableServers: () => countTargets(home.current()),
     copyAt: (name, space) => holders.replicaAt(name, space),
     writesAt: (name, space) => holders.versionVectorAt(name, space),
@@ -261,3 +271,6 @@ function leaderOf(servers: readonly SimServer[]): SimServer | undefined {
   }
   return best?.server
 }
+
+const isObjectMetadata = (spaces: readonly SpaceRecord[], space: number): boolean =>
+  spaces.some(({ number, name }) => number === space && name === OBJECT_METADATA_SPACE)

@@ -2,9 +2,16 @@
 import { guardedStream } from '../api/etcd/index.ts'
 import { overrideStream, type StreamHandler } from '../api/listener/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
-import { OBJECT_METADATA_SPACE, FORMAT_METADATA, OBJECT_BACKUP_PATHS, SPACE_METADATA } from '../protocol/wire/index.ts'
+import {
+  OBJECT_METADATA_SPACE,
+  FORMAT_METADATA,
+  OBJECT_BACKUP_PATHS,
+  PACKS_METADATA,
+  SPACE_METADATA,
+} from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 import type { SpaceServices } from './space-lookup.ts'
+import { unpackedSnapshot, type UnpackContext } from './unpacked-snapshot.ts'
 
 const SNAPSHOT_PATH = '/etcdserverpb.Maintenance/Snapshot'
 
@@ -17,8 +24,9 @@ export function backupStreams(
   { requests, spaces }: Server,
   routes: Pick<SpaceServices, 'streaming'>,
   handlers: ReadonlyMap<string, StreamHandler>,
+  objects: Omit<UnpackContext, 'world'>,
 ): ReadonlyMap<string, StreamHandler> {
-  const snapshot: StreamHandler = (call) => {
+  const storedSnapshot: StreamHandler = (call) => {
     const metadata = new Map([
       [SPACE_METADATA, OBJECT_METADATA_SPACE],
       [FORMAT_METADATA, 'skein'],
@@ -27,6 +35,10 @@ export function backupStreams(
     const handler = routes.streaming.get(SNAPSHOT_PATH) as StreamHandler
     return handler(overrideStream(call, metadata))
   }
+  const snapshot: StreamHandler = (call) =>
+    call.metadata.has(PACKS_METADATA)
+      ? storedSnapshot(call)
+      : unpackedSnapshot({ world, ...objects }, call, storedSnapshot)
   return new Map(
     Array.from([...handlers, [OBJECT_BACKUP_PATHS.snapshot, snapshot] as const], ([path, handler]) => [
       path,

@@ -1,4 +1,4 @@
-/** Tests when small objects spill to blobs. */
+/** Tests when small objects are packed, and when they spill to blobs. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createObjectQuota } from './object-quota.ts'
@@ -8,14 +8,17 @@ const [INLINE, SPILLING] = [65_536, 512]
 function begin(quotaBytes: number = 1_000) {
   const state = { nowMs: 0, reportedBytes: 0 as number | undefined, appliedBytes: 0 as number | undefined, database: 0 }
   const readings = () => ({ ...state, databaseBytes: () => state.database })
-  const { inlineBytes } = createObjectQuota({ monotonicMs: () => state.nowMs }, { quotaBytes, readings })
+  const { inlineBytes } = createObjectQuota(
+    { monotonicMs: () => state.nowMs },
+    { quotaBytes, readings, hasPacks: () => false, packing: () => 'off' },
+  )
   return (change: Partial<typeof state>): number => {
     Object.assign(state, change)
     return inlineBytes()
   }
 }
 
-test('objects spill from a quarter of the quota, and no longer once the metadata has shrunk', () => {
+test('before an upgrade is finished, objects spill from a quarter of the quota, and no longer once the metadata has shrunk', () => {
   const after = begin()
   assert.deepEqual(
     [249, 250, 100].map((reportedBytes) => after({ reportedBytes })),
@@ -42,4 +45,21 @@ test('until a new leader has measured, a replica goes by its database, and anoth
 test('without a quota, objects spill as with the default one', () => {
   const after = begin(Infinity)
   assert.deepEqual([after({ reportedBytes: 2 ** 29 - 1 }), after({ reportedBytes: 2 ** 29 })], [INLINE, SPILLING])
+})
+
+test('packing starts at a quarter of the quota, and from then on only the leader decides on spilling', () => {
+  for (const [packing, hasPacks, reportedBytes, expected] of [
+    ['off', true, 249, [false, INLINE]],
+    ['off', true, 250, [true, INLINE]],
+    ['off', true, 375, [true, SPILLING]],
+    ['off', false, 250, [false, SPILLING]],
+    ['packing', true, 900, [true, INLINE]],
+    ['packing', true, 0, [true, INLINE]],
+    ['spilling', true, 0, [true, SPILLING]],
+  ] as const) {
+    const readings = () => ({ reportedBytes, appliedBytes: 0, databaseBytes: () => 0 })
+    const host = { quotaBytes: 1_000, readings, hasPacks: () => hasPacks, packing: () => packing }
+    const quota = createObjectQuota({ monotonicMs: () => 0 }, host)
+    assert.deepEqual([quota.wantsPacks(0), quota.inlineBytes()], expected, `${packing} at ${reportedBytes}`)
+  }
 })

@@ -11,13 +11,13 @@ import {
   readLastBackup,
   createRuleCache,
 } from '../objects/s3/index.ts'
-import { clientTlsOf, quotaOf, quotaOptionOf, type ServerOptions } from '../cluster/member/index.ts'
+import { clientTlsOf, type ServerOptions } from '../cluster/member/index.ts'
 import { createBlobStorage, type BlobStorage, type BlobMetrics } from '../objects/placement-groups/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import { OBJECT_METADATA_SPACE } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 import { measureObjectSpace } from './object-disk-space.ts'
-import { createObjectQuota } from './object-quota.ts'
+import { createObjectPacking } from './object-packing.ts'
 import { knownHosts } from './known-hosts.ts'
 import { manageMetadataReplicas, type MetadataReplicas } from './metadata-replicas.ts'
 import { createPool } from './connection-pool.ts'
@@ -91,26 +91,17 @@ export function startObjectStorage(
   const space = measureObjectSpace(world, server.tasks, options.dataDirectory, exists)
   const roomBytes = (): number => space().bytes
   const rules = createRuleCache(dayMs)
-  const blobStorage = createBlobStorage({
+  const { packing, quota } = createObjectPacking(world, options, server, { store, leads, blobs: () => blobStorage })
+  const blobStorage: BlobStorage = createBlobStorage({
     world,
-    tasks: server.tasks,
     store,
     calls,
     token,
-    self: memberId(server.memberId),
     borrow: pool.borrow,
-    places: spaces.servers,
-    expected: spaces.expected,
-    plan: spaces.planReplicas,
-    confirmMembers: (done) => confirmMembers(world, server, done),
-    closings: server.closings,
-    refresh: spaces.refresh,
-    isServer: spaces.isServer,
-    need: server.need,
+    ...membershipOf(world, server),
     exists,
     leads,
-    hasReplica: () => spaces.locate(OBJECT_METADATA_SPACE).type === 'here',
-    followers: [rules.follower],
+    followers: [rules.follower, packing.follower],
     ...(scrubMs !== undefined && { scrubMs }),
     pageRecords,
     roomBytes,
@@ -125,6 +116,8 @@ export function startObjectStorage(
     clockReadings: server.tokenClock.readings,
     store,
     blobs: blobStorage.blobs,
+    packBlobs: blobStorage.packBlobs,
+    quota,
     inspect: blobStorage.inspect,
     ...(dayMs !== undefined && { dayMs }),
     pageRecords,
@@ -132,11 +125,15 @@ export function startObjectStorage(
     ...clusterContextOf(world, options, server),
   })
   const replicas = manageMetadataReplicas(world, server, store, leads)
-  const background = [...startExpiration(s3, clusterClockWorld, { tasks: server.tasks, store, leads }), replicas]
+  const background = [
+    ...startExpiration(s3, clusterClockWorld, { tasks: server.tasks, store, leads }),
+    replicas,
+    packing,
+  ]
   return {
     ...s3,
     resize: replicas.resize,
-    streaming: backupStreams(world, server, routes, s3.streaming),
+    streaming: backupStreams(world, server, routes, s3.streaming, { store, blobs: blobStorage.blobs }),
     services: blobStorage.services,
     look: blobStorage.look,
     metrics: () => ({
@@ -154,6 +151,37 @@ export function startObjectStorage(
     },
   }
 }
+
+type MembershipField =
+  | 'tasks'
+  | 'self'
+  | 'places'
+  | 'expected'
+  | 'plan'
+  | 'confirmMembers'
+  | 'closings'
+  | 'refresh'
+  | 'isServer'
+  | 'need'
+  | 'hasReplica'
+
+/** The cluster state that the blob store needs. */
+const membershipOf = (
+  world: World,
+  server: Server,
+): Pick<Parameters<typeof createBlobStorage>[0], MembershipField> => ({
+  tasks: server.tasks,
+  self: memberId(server.memberId),
+  places: server.spaces.servers,
+  expected: server.spaces.expected,
+  plan: server.spaces.planReplicas,
+  confirmMembers: (done) => confirmMembers(world, server, done),
+  closings: server.closings,
+  refresh: server.spaces.refresh,
+  isServer: server.spaces.isServer,
+  need: server.need,
+  hasReplica: () => server.spaces.locate(OBJECT_METADATA_SPACE).type === 'here',
+})
 
 /** A data server may lead the object metadata space for long after it has lost its metadata feed. */
 function confirmMembers({ clock }: World, server: Server, done: Done<void>): void {
@@ -185,13 +213,7 @@ const clusterContextOf = (
   | 'confirmPins'
   | 'hosts'
   | 'hasTls'
-  | 'quota'
 > => ({
-  quota: createObjectQuota(world.clock, {
-    quotaBytes: quotaOf(quotaOptionOf(options, OBJECT_METADATA_SPACE)),
-    tuning: options.tuning?.files,
-    readings: () => server.spaces.sizeReadings(OBJECT_METADATA_SPACE),
-  }),
   nameCopies: () => server.spaces.caughtUpMembers(OBJECT_METADATA_SPACE),
   missingNameCopies: () => server.spaces.missingReplicas(OBJECT_METADATA_SPACE),
   refresh: server.spaces.refresh,

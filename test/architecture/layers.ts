@@ -127,6 +127,7 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
     'replication/transport',
     ...API,
     RPC,
+    'storage/mvcc',
     'storage/blobs',
     'objects/metadata',
     'objects/s3',

@@ -82,6 +82,8 @@ const NOT_SAVED_OF_OBJECTS: Readonly<Record<string, string>> = {
   'u/': 'incomplete uploads are not saved',
   't/fence': OF_OLD_CLIENTS,
   't/backup': 'is set to the time of the restored snapshot',
+  't/packing': 'returns with the first pack',
+  't/sweep': 'a sweep is due at once',
   't/replicas': 'returns with any replication factor but the default',
 }
 

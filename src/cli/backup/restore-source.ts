@@ -1,7 +1,7 @@
 /** Opens what `skein restore` reads: a backup file, a directory of them, or a snapshot of a backup target. */
 import { connectObjectBackup, type ObjectBackupCalls } from '../../client/index.ts'
 import { chooseSnapshot, type BackupContext, type ChosenSnapshot } from '../../ops/backup/index.ts'
-import { spacesInFiles, withScratchFile } from '../../ops/node/backup/index.ts'
+import { openTemporarySorter, spacesInFiles, withScratchFile } from '../../ops/node/backup/index.ts'
 import { spacesInSnapshot, type Restore, type SavedSpaces } from '../../ops/restore/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
@@ -33,7 +33,7 @@ export async function openSource(
 ): Promise<RestoreSource> {
   if (!isTarget(location)) return { place: location, saved: spacesInFiles(location, await cipherOf(parsed)) }
   const openTarget = await targetAt(location, parsed, output)
-  const context = { world, target: await openTarget(world) }
+  const context = { world, target: await openTarget(world), openSorter: openTemporarySorter }
   // Choose the snapshot only once: the old cluster may still be writing newer ones to the same target.
   const chosen = await chooseSnapshot(context, {
     at: parsed.text('at') ?? resumed,

@@ -249,8 +249,17 @@ export type Tuning = {
   readonly files: {
     /** The size up to which an object is stored with its metadata, until objects spill. */
     readonly inlineBytes?: number
-    /** The size of the object metadata from which small objects spill to blobs. Default: a quarter of its quota. */
+    /**
+     * The size of the object metadata from which small objects spill to blobs, until packing starts. Default: three
+     * eighths of its quota, or a quarter below the feature level `packs`.
+     */
     readonly spillBytes?: number
+    /** The size of the object metadata at which packing starts. Default: a quarter of its quota. */
+    readonly packFromBytes?: number
+    /** The size of a pack. Default and maximum: 8 MiB. */
+    readonly packBytes?: number
+    /** The longest time between two sweeps of packs. Default: a day. */
+    readonly sweepMs?: number
     /** The size of a blob's chunks. */
     readonly chunkBytes?: number
     /** The bytes covered by one checksum. */

@@ -121,6 +121,8 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
   vouchFor(user: string, name: string): string | undefined
   /** What this server knows of the space's size. */
   sizeReadings(name: string): SizeReadings
+  /** Whether the local replica of the space is sending a Raft snapshot. */
+  isSendingSnapshot(name: string): boolean
   /** Metrics of each space with a local replica. */
   metrics(): readonly Metric[]
   /** Brings the local catalogue up to date. Errors: those of a linearizable read. */
@@ -223,7 +225,7 @@ export function createSpaces(
   users: Pick<Users, 'callerOf' | 'refusalOfLogin'>,
 ): Spaces {
   const { member, home, served } = context
-  const { world, self, settings, directory, identity, clocks, options } = member
+  const { world, self, settings, directory, identity } = member
   const limit = (deadlineMs: number): number =>
     Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
   const checkSession = createSessionCheck(() => home.status().appliedIndex, home, identity.current.cluster)
@@ -285,14 +287,9 @@ export function createSpaces(
     expected: rebalancer.expected,
     minServers: () => minServersOf(home),
     announcePorts: served.announcePorts,
-    sizeReadings: (name) => sizeReadingsOf(context, spaceOf(name)),
+    ...localReadings(context),
     metrics: () => localMetrics(context, copies),
-    vouchFor(user, name) {
-      const space = spaceOf(name)
-      if (space === undefined && name !== 'default') return undefined
-      const generation = authGenerationOf(identity.current.cluster, space, home)
-      return issueToken(clocks.agreed, options.clusterKey, generation, { name: user, passwordRevision: undefined })
-    },
+    vouchFor: (user, name) => vouchFor(context, user, name),
     portOf: (id, name) => served.portOf(memberId(id), name),
     refresh: (deadlineMs, done) => home.linearizable(limit(deadlineMs), done),
     create(request, session, deadlineMs, done) {
@@ -430,6 +427,22 @@ const createReplicaPlanner =
       },
       spaces.length,
     )
+
+function vouchFor({ member, home }: SpacesContext, user: string, name: string): string | undefined {
+  const { identity, clocks, options } = member
+  const space = spaceNamed(home.spaces(), name)
+  if (space === undefined && name !== 'default') return undefined
+  const generation = authGenerationOf(identity.current.cluster, space, home)
+  return issueToken(clocks.agreed, options.clusterKey, generation, { name: user, passwordRevision: undefined })
+}
+
+const localReadings = (context: SpacesContext): Pick<Spaces, 'sizeReadings' | 'isSendingSnapshot'> => ({
+  sizeReadings: (name) => sizeReadingsOf(context, spaceNamed(context.home.spaces(), name)),
+  isSendingSnapshot(name) {
+    const space = spaceNamed(context.home.spaces(), name)
+    return space !== undefined && (context.member.groups.get(space.number)?.stats().snapshotsSent.open ?? 0) > 0
+  },
+})
 
 const sizeReadingsOf = ({ member, served }: SpacesContext, space: SpaceRecord | undefined): SizeReadings => ({
   reportedBytes: space && served.statsOf(space)?.sizeBytes,

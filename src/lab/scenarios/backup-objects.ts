@@ -30,8 +30,8 @@ export interface SavedBucket {
 const NAMES = 25
 const RETRY_MS = 500
 const MAX_PAUSE_MS = 20_000
-/** Object sizes: the first is stored inline in the metadata, the second in chunks. */
-const SIZES = [50, 20_000] as const
+/** Object sizes: the first stays in the metadata, the second may be packed, and the third has chunks. */
+const SIZES = [50, 800, 20_000] as const
 
 const digestOf = (body: Uint8Array): string => `${body.length} bytes with the checksum ${crc32(body)}`
 
@@ -66,7 +66,7 @@ export function savedBucket(name: string, { simulation, cluster, signer, draw }:
       await surely('application', id, { method: 'DELETE', path })
       return
     }
-    const size = SIZES[draw() < 0.5 ? 0 : 1]
+    const size = SIZES[Math.floor(draw() * SIZES.length)] ?? SIZES[0]
     const body = utf8(`${id} `.repeat(Math.ceil(size / id.length)).slice(0, size))
     last?.bodies.push(digestOf(body))
     await surely('application', id, { method: 'PUT', path, body })

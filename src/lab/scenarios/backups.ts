@@ -27,6 +27,8 @@ const TIMEOUT_MS = 30_000
 const MAX_COMMAND_MS = 60 * MINUTE_MS
 const MAX_EVENTS = 10_000_000
 const BUCKET = 'photos'
+/** For every other seed. Early sweeps free packs whose grace period expires within the run. */
+const PACKING = { packFromBytes: 0, packBytes: 1_600, sweepMs: MINUTE_MS } as const
 
 type State = {
   readonly simulation: Simulation
@@ -215,7 +217,7 @@ export const BACKUPS: Scenario = {
     const simulation = simulationOf({ seed, ...runOptions })
     const cluster = createSimCluster(simulation, workload.servers, {
       electionTimeoutMs: ELECTION_TIMEOUT_MS,
-      tuning: { files: { inlineBytes: 1_024, chunkBytes: 16_384, blockBytes: 1_024 } },
+      tuning: { files: { inlineBytes: 1_024, chunkBytes: 16_384, blockBytes: 1_024, ...(seed % 2 === 1 && PACKING) } },
     })
     const drawn = new Map<string, number>()
     const tally = { saved: 0, forgotten: 0, restored: 0, killed: 0, restarts: 0 }
@@ -240,7 +242,7 @@ export const BACKUPS: Scenario = {
       operations: ['machines:1'],
       faults: {},
       answered: tally.saved + tally.restored,
-      tally,
+      tally: { ...tally, packs: cluster.packCounts.written, freedPacks: cluster.packCounts.freed },
       engine: cluster.engine,
       elections: cluster.elections,
       events: simulation.events,

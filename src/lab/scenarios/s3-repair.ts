@@ -36,9 +36,12 @@ export async function checkBlobRepair(
   }
 }
 
+/** With two lost disks, a blob may have lost all its replicas. */
+export const mayHaveLostBlobs = (servers: readonly SimServer[]): boolean =>
+  servers.filter(({ process }) => process.disk.losses > 0).length > 1
+
 function underReplicated({ files, servers }: BucketCheck, all: readonly SimServer[]): readonly string[] {
-  // With two lost disks, a blob may have lost all its replicas.
-  const mayLose = all.filter(({ process }) => process.disk.losses > 0).length > 1
+  const mayLose = mayHaveLostBlobs(all)
   const lost = mayLose ? files.filter(({ lostBytes }) => lostBytes === 0) : files
   const late = servers.filter((one) => one.isAway || one.late + one.unchecked > 0)
   return [

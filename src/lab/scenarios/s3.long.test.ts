@@ -10,8 +10,14 @@ test('objects survive server faults', async () => {
     scenario: 'objects',
     count: 2,
     repeatEvery: 2,
-    shows: ({ answered }, seed) => assert.ok(answered > 50, `seed ${seed}: only ${answered} answers`),
+    shows: ({ answered }, seed) => assert.ok(answered > 40, `seed ${seed}: only ${answered} answers`),
   })
+})
+
+test('small objects are packed, moved and freed under faults', async () => {
+  const { problems, tally } = await runScenario(FILES, FILES.draw(5), { yieldMacrotask })
+  assert.deepEqual(problems, [])
+  for (const name of ['packs', 'freedPacks', 'movedPointers']) assert.ok((tally[name] ?? 0) > 0, `no ${name}`)
 })
 
 test('client.bucket keeps its guarantees under faults', async () => {

@@ -7,6 +7,7 @@
  * - immutable objects, which always survive the loss of any one server (`s3-durability.ts`);
  * - multipart uploads, which either complete or abort (`s3-multipart.ts`);
  * - in some runs, objects written through `client.bucket`, which has its own retries (`s3-bucket-client.ts`);
+ * - in some runs, small objects that are packed, and moved by sweeps (`s3-packs.ts`);
  * - uploads from forms, which anonymous clients can read exactly while they are public (`s3-public.ts`).
  *
  * In the end all blobs are fully replicated (`s3-repair.ts`). Some runs also toggle versioning, and check version
@@ -21,12 +22,13 @@ import { type Requester, type S3Context, sendOnce, sendWithRetries, BUCKET, name
 import { openBucket, type SimS3Response, type SimS3Request } from './s3-client.ts'
 import { createBucketClientCheck, type BucketClientCheck } from './s3-bucket-client.ts'
 import { watchClocks } from './s3-clock-accuracy.ts'
-import { checkBlobRepair } from './s3-repair.ts'
+import { checkBlobRepair, mayHaveLostBlobs } from './s3-repair.ts'
 import { createLifecycleCheck, DAY_MS, type LifecycleCheck } from './s3-lifecycle.ts'
 import { EPOCH_MS } from '../sim/clock.ts'
 import { createDurabilityCheck, type DurabilityCheck } from './s3-durability.ts'
 import { createVersionHistoryCheck, type VersionHistoryCheck } from './s3-version-history.ts'
 import { abortUploads, createMultipartCheck, type MultipartCheck } from './s3-multipart.ts'
+import { createPackedObjects, TINY_PACKS, type PackedObjects } from './s3-packs.ts'
 import { createPublicAccessCheck, type PublicAccessCheck } from './s3-public.ts'
 import { createRegisters, type FileRegisters } from './s3-register.ts'
 import { createVersions, type KeptVersions, setVersioning } from './s3-versions.ts'
@@ -55,6 +57,7 @@ type State = S3Context & {
   readonly multipart: MultipartCheck
   readonly anonymous: PublicAccessCheck
   readonly bucketClient: BucketClientCheck
+  readonly packed: PackedObjects
   readonly problems: string[]
 }
 
@@ -69,6 +72,9 @@ const spillingOf = (seed: number): { readonly spillBytes?: number } =>
 
 /** Three in eleven seeds, a period that is independent of versioning and of the cluster's size. */
 const usesBucketClient = ({ seed }: Pick<Stage, 'seed'>): boolean => seed % 11 >= 8
+
+/** One in three seeds, which is independent of the other periods. */
+export const usesPacks = ({ seed }: Pick<Stage, 'seed'>): boolean => seed % 3 === 2
 
 /** Sends an S3 request with retries, and records any object version that it creates. */
 const surely = async (state: State, asker: Requester, request: SimS3Request): Promise<SimS3Response> =>
@@ -136,7 +142,9 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'objects',
   summary:
     'clients store objects through the S3 API: reads are linearizable, one creator wins, and no old content reappears',
-  server: (seed) => ({ tuning: { files: { dayMs: DAY_MS, ...spillingOf(seed) } } }),
+  server: (seed) => ({
+    tuning: { files: { dayMs: DAY_MS, ...spillingOf(seed), ...(usesPacks({ seed }) && TINY_PACKS) } },
+  }),
   begin: (stage) => ({
     stage,
     registers: createRegisters(),
@@ -147,6 +155,7 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     multipart: createMultipartCheck('multipart/'),
     anonymous: createPublicAccessCheck(stage),
     bucketClient: createBucketClientCheck(),
+    packed: createPackedObjects(),
     problems: [],
     signer: { id: '', secret: '' },
     ...timed(watchClocks(stage)),
@@ -160,6 +169,8 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
   },
   async act(turn, state) {
     if (usesBucketClient(state.stage) && turn.fraction(30) < 0.4) return state.bucketClient.access(turn)
+    if (usesPacks(state.stage) && turn.fraction(29) < 0.3)
+      return state.packed.access(turn, async (request) => surely(state, turn, request))
     const which = turn.fraction(0)
     if (which < 0.15) return race(state, turn)
     if (which < 0.35) return replaceOwn(state, turn)
@@ -175,7 +186,7 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     const { stage, kept, past, ended, versions, multipart, problems } = state
     problems.push(...(await checkBlobRepair(client, servers, { seed: stage.seed, sleep })))
     kept.stop()
-    if (!usesVersioning(stage)) return
+    if (!usesVersioning(stage) && !usesPacks(stage)) return
     const ask = async (one: SimS3Request): Promise<SimS3Response> =>
       sendWithRetries(state, { id: 'settle-1', integer: () => 0, sleep }, one)
     const { simulation } = stage
@@ -183,6 +194,9 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     // Reset all wall clocks, because servers reject S3 requests with too much clock skew.
     for (const { clock } of [asker, ...servers.map(({ process }) => process)])
       clock.jumpWall(EPOCH_MS + simulation.nowMs - clock.wallMs(simulation.nowMs))
+    // Two lost disks may have taken all replicas of a pack.
+    if (!mayHaveLostBlobs(servers)) await state.packed.verifyAll(ask)
+    if (!usesVersioning(stage)) return
     await past.compareAll(ask)
     await abortUploads(ask)
     await ended.settle({ servers, asker, sleep, ask, versions })
@@ -190,8 +204,9 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     await past.compareAll(ask)
   },
   lines: ({ registers }) => registers.record.lines,
-  check: ({ registers, races, kept, versions, past, ended, multipart, anonymous, bucketClient, problems }) => [
+  check: ({ registers, races, kept, versions, past, ended, multipart, anonymous, bucketClient, packed, problems }) => [
     ...problems,
+    ...packed.problems,
     ...bucketClient.problems,
     ...multipart.problems,
     ...anonymous.problems,
@@ -203,13 +218,16 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     ...checkRaces(races),
     ...checkRecord('linearizable', registers.record, 'cas-register'),
   ],
-  tally: ({ races, kept, versions, multipart, anonymous, bucketClient }) => ({
+  tally: ({ stage, races, kept, versions, multipart, anonymous, bucketClient }) => ({
     races: races.size,
     kept: kept.count,
     versions: versions.count,
     multipart: multipart.completed(),
     public: anonymous.served(),
     bucketClient: bucketClient.verified(),
+    packs: stage.cluster.packCounts.written,
+    freedPacks: stage.cluster.packCounts.freed,
+    movedPointers: stage.cluster.packCounts.moved,
   }),
 }
 

@@ -91,6 +91,7 @@ export {
   deleteOp,
   deletePrefixOp,
   exists,
+  ifOp,
   isEmpty,
   isFirstVersion,
   notModifiedSince,
@@ -125,3 +126,19 @@ export {
   objectVersionsPrefix,
 } from './versions.ts'
 export type { CommitOptions, Frees } from './store.ts'
+export type { PackingState, PackPointer } from './packs.ts'
+export {
+  decodePackingState,
+  decodePointer,
+  encodePackingState,
+  encodePointer,
+  LAST_SWEEP_KEY,
+  MAX_PACK_BYTES,
+  MIN_PACKED_BYTES,
+  PACK_RECORD,
+  PACKING,
+  packKey,
+  PACKS,
+  POINTER_BYTES,
+  pointerIn,
+} from './packs.ts'

@@ -7,7 +7,7 @@ import { createLeaseStream, createWatchStreams, type LeaseStream, type StreamSer
 import type { InnerCalls, CallContext } from '../../api/etcd/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import { LEASE_GRANT_RESPONSE, LEASE_GRANT_REQUEST } from '../../protocol/etcd/index.ts'
-import { OBJECT_METADATA_SPACE, SPACE_METADATA } from '../../protocol/wire/index.ts'
+import { FREES_METADATA, OBJECT_METADATA_SPACE, SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { watchPrefix, type PrefixWatcher, type PrefixWatchContext } from './prefix-watch.ts'
 import { storeErrorOf, type MetadataStore, type StoreError } from './store.ts'
@@ -23,8 +23,8 @@ export type MetadataSpace = Pick<MetadataStore, 'read' | 'commit'> & {
   readonly range: PrefixWatchContext['read']
   /** Lists a prefix, then watches it. Returns a function that cancels the watch. */
   readonly follow: (follower: PrefixWatcher) => () => void
-  /** Calls back with the id of a new lease. */
-  readonly grantLease: (seconds: number, untilMs: number, done: Done<bigint, StoreError>) => void
+  /** Calls back with the id of a new lease. `frees` exempts it from the quota, as in `CommitOptions`. */
+  readonly grantLease: (seconds: number, untilMs: number, done: Done<bigint, StoreError>, frees?: 'later') => void
   readonly leases: Pick<LeaseStream, 'add' | 'remove'>
   readonly close: () => void
 }
@@ -60,9 +60,9 @@ export function createMetadataSpace(context: MetadataSpaceContext): MetadataSpac
     commit: store.commit,
     range,
     follow: (follower) => watchPrefix({ world, tasks, watches, exists, read: range }, follower),
-    grantLease: (seconds, untilMs, done) =>
+    grantLease: (seconds, untilMs, done, frees) =>
       calls.ask(
-        outer(untilMs),
+        { ...outer(untilMs), ...(frees && { metadata: new Map([...metadata(), [FREES_METADATA, frees]]) }) },
         '/etcdserverpb.Lease/LeaseGrant',
         LEASE_GRANT_REQUEST.encode({ id: 0n, ttl: BigInt(seconds) }),
         {

@@ -20,6 +20,8 @@ export type PrefixWatcher = {
   readonly prefix: string
   /** The maximum number of records passed to `onRead`. Default: unlimited. */
   readonly limit?: number
+  /** Leaves out `before`, which would double the bytes of a watch on content. */
+  readonly withoutPrevious?: boolean
   /** Called with the prefix's initial listing, and with a new one whenever watch events may have been missed. */
   readonly onRead: (stored: readonly KeyValue[]) => void
   readonly onChange: (change: WatchChange) => void
@@ -52,12 +54,13 @@ export function watchPrefix(
   const range = { key: fromLatin1(prefix), rangeEnd: fromLatin1(latin1PrefixEnd(prefix)) }
   let next = 0
   let stop: (() => void) | undefined
+  let isCancelled = false
 
   const watcher: Watcher = {
     create: () => ({
       ...range,
       startRevision: next,
-      prevKv: true,
+      prevKv: subscriber.withoutPrevious !== true,
       progressNotify: true,
       filters: [],
       watchId: 0,
@@ -83,6 +86,7 @@ export function watchPrefix(
   const step = (done: StepDone): void => {
     if (!exists()) return done()
     const onListed = (response: RangeResponse | undefined): void => {
+      if (isCancelled) return done()
       if (response === undefined) return done(err(failure('no-leader', 'object metadata (.files) could not be read')))
       next = (response.header?.revision ?? 0) + 1
       onRead(response.kvs)
@@ -95,6 +99,7 @@ export function watchPrefix(
   const reading = tasks.begin({ name: 'read-records-of-files', everyMs: BACKOFF.firstMs, backoff: BACKOFF, step })
   reading.wake()
   return () => {
+    isCancelled = true
     reading.end()
     stop?.()
   }

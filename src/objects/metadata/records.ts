@@ -9,6 +9,7 @@
  * - `o/BUCKET/KEY`: an object's head. Its content is inline in `d/BUCKET/KEY`, or in the blobs listed in
  *   `l/BUCKET/KEY`.
  *   Versioned buckets have more records (`versions.ts`).
+ * - `i/ID`: a pack, which holds the content of many small objects (`packs.ts`).
  * - `s/GROUP`: the replica set of a placement group.
  * - `c/GROUP/BLOB`: a blob that must exist. `g/BLOB`: the blobs of a deleted object, awaiting garbage collection.
  * - `r/BUCKET`: lifecycle rules. `q/BUCKET`: when they last ran. `n/BUCKET`: the bucket's usage then (`objects/s3/lifecycle/`).

@@ -38,6 +38,11 @@ export function deletePrefixOp(prefix: string): RequestOp {
   }
 }
 
+/** A nested transaction, so that one failed compare does not fail a whole batch. */
+export function ifOp(compare: Compare, success: readonly RequestOp[]): RequestOp {
+  return { type: 'txn', txn: { compare: [compare], success, failure: [] } }
+}
+
 export function exists(key: Uint8Array): Compare {
   const operand = { type: 'version', revision: 0 } as const
   return { result: COMPARE_RESULT.greater, key, rangeEnd: EMPTY, target: COMPARE_TARGET.version, operand }

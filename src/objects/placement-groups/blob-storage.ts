@@ -22,7 +22,7 @@ import { chunkServices, type ChunkServices } from './peer-handlers.ts'
 import { createCapacityTracker } from './capacity.ts'
 import { createPlacementMap, type PlacementMap } from './placement-map.ts'
 import { repairSources } from './read-sources.ts'
-import type { InspectBlobs, MetadataSpaceContext, PrefixWatcher } from '../metadata/index.ts'
+import type { InspectBlobs, MetadataSpace, MetadataSpaceContext, PrefixWatcher } from '../metadata/index.ts'
 import { createMetadataSpace, createBlobLeases } from '../metadata/index.ts'
 
 /** How often a server checks whether the object metadata space has been created. */
@@ -55,6 +55,9 @@ export type BlobStorageContext = MetadataSpaceContext &
 
 export type BlobStorage = {
   readonly blobs: Blobs
+  /** For packs, which free quota and so may exceed it. No client waits for one, so it goes to all replicas. */
+  readonly packBlobs: Blobs
+  readonly follow: MetadataSpace['follow']
   readonly services: ChunkServices
   readonly inspect: InspectBlobs
   readonly metrics: () => BlobMetrics
@@ -67,6 +70,12 @@ export type BlobStorage = {
   readonly look: () => void
   readonly close: () => void
 }
+
+const beyondQuota = (metadata: MetadataSpace): MetadataSpace => ({
+  ...metadata,
+  commit: (request, options, done) => metadata.commit(request, { ...options, frees: 'later' }, done),
+  grantLease: (seconds, untilMs, done) => metadata.grantLease(seconds, untilMs, done, 'later'),
+})
 
 export function createBlobStorage(options: BlobStorageContext): BlobStorage {
   const closableClock = createClosableClock(options.world.clock)
@@ -157,18 +166,15 @@ export function createBlobStorage(options: BlobStorageContext): BlobStorage {
   const emptiedTask = recordEmptiedServers({ ...context, metadata, isOn: map.isOn })
   emptiedTask.wake()
 
+  const blobsOver = (space: MetadataSpace, waitsForAll: boolean): Blobs => {
+    const leases = createBlobLeases(world, space)
+    return createBlobs({ world, self, metadata: space, map, leases, peers, places, open, onDamage, waitsForAll })
+  }
+
   return {
-    blobs: createBlobs({
-      world,
-      self,
-      metadata,
-      map,
-      leases: createBlobLeases(world, metadata),
-      peers,
-      places,
-      open,
-      onDamage,
-    }),
+    blobs: blobsOver(metadata, false),
+    packBlobs: blobsOver(beyondQuota(metadata), true),
+    follow: metadata.follow,
     services: chunkServices({ ...context, open, localStats, onDamage, onMissing }),
     inspect: createInspection({ ...survey, world, metadata, expected: context.expected }),
     metrics: () => collectMetrics(map, reconciler, context),

@@ -46,9 +46,13 @@ export interface ReplicatedUpload extends Omit<BlobWriter, 'finish'> {
   fail(reason: Failure): void
 }
 
+const idsOf = (some: readonly ReplicaWrite[]): readonly MemberId[] => some.map(({ target }) => target.id)
+
+/** With `waitsForAll`, a durable blob still waits for its other replicas, unless they stall. */
 export function createBlobUpload(
   { clock }: { readonly clock: Pick<Clock, 'setTimer'> },
   { onRoom, onFailure }: BlobEvents,
+  waitsForAll: boolean = false,
 ): ReplicatedUpload {
   let replicas: readonly ReplicaWrite[] | undefined
   let isEnough: IsDurable = () => false
@@ -59,9 +63,9 @@ export function createBlobUpload(
   let isFinished = false
   let finished: Parameters<ReplicatedUpload['finish']>[0] | undefined
   let stalled: Timer | undefined
+  let isPatient = waitsForAll
 
   const active = (): readonly ReplicaWrite[] => replicas?.filter(({ writer }) => writer !== undefined) ?? []
-  const idsOf = (some: readonly ReplicaWrite[]): readonly MemberId[] => some.map(({ target }) => target.id)
   /** Whether the given replicas alone can make the blob durable. */
   const areEnough = (some: readonly ReplicaWrite[]): boolean => isEnough(idsOf(some), idsOf(some))
 
@@ -83,7 +87,7 @@ export function createBlobUpload(
     if (isFinished || finished === undefined) return
     const ready = active().filter(({ isDone }) => isDone)
     const isSafe = isEnough(idsOf(ready), idsOf(active()))
-    if (!isSafe && ready.length < active().length) return
+    if ((!isSafe || isPatient) && ready.length < active().length) return
     stop()
     finished(idsOf(ready), isSafe)
   }
@@ -126,7 +130,14 @@ export function createBlobUpload(
   const finishAll = (): void => {
     pieces?.end()
     stalled?.cancel()
-    stalled = clock.setTimer(TIMEOUT_MS, () => fail(STALLED))
+    const failLater = (): void => void (stalled = clock.setTimer(TIMEOUT_MS, () => fail(STALLED)))
+    const stopWaiting = (): void => {
+      isPatient = false
+      failLater()
+      conclude()
+    }
+    if (isPatient) stalled = clock.setTimer(STALL_MS, stopWaiting)
+    else failLater()
     for (const replica of active())
       replica.writer?.finish(() => {
         replica.isDone = true

@@ -32,6 +32,8 @@ export type BlobsContext = {
   readonly open: (done: (chunks: ChunkStore | undefined) => void) => void
   /** Called when a read finds the local replica corrupt or incomplete. */
   readonly onDamage: (blob: BlobName) => void
+  /** Whether an upload waits for all reachable replicas, and not only for enough. */
+  readonly waitsForAll?: boolean
 }
 
 type ServerView = Pick<BlobsContext, 'self' | 'places'>
@@ -92,7 +94,7 @@ export function createBlobs(context: BlobsContext): Blobs {
       abandon()
       onFailure(reason)
     }
-    const upload = createBlobUpload(world, { onRoom, onFailure: fail })
+    const upload = createBlobUpload(world, { onRoom, onFailure: fail }, context.waitsForAll)
     open((localChunks) =>
       map.whenCreated((reserved) => {
         if (isFinished) return undefined

@@ -12,13 +12,18 @@ import { CHECK_OBJECTS_REQUEST, CHECK_OBJECTS_RESPONSE } from '../../protocol/wi
 import type { World } from '../../platform/world/index.ts'
 import { failureOf } from './admin-handlers.ts'
 import { s3Error, type S3Error } from './errors.ts'
-import type { BlobHealth, InspectBlobs } from '../metadata/index.ts'
+import type { BlobHealth, InspectBlobs, StoredBlob } from '../metadata/index.ts'
 import type { OperationContext } from './context.ts'
 import type { Store } from './store.ts'
 import {
   latin1PrefixEnd,
   decodeLostBlob,
   decodeBlobList,
+  decodePointer,
+  INLINE_CONTENT,
+  PACKS,
+  prefixRange,
+  VERSION_CONTENT,
   BLOB_LISTS,
   LOST_BLOBS,
   VERSION_BLOB_LISTS,
@@ -84,11 +89,15 @@ function checkObjects(
       if (!lost.ok) return done(lost)
       if (lost.value.size === 0 && endangered.size === 0)
         return done(ok({ files: [], next: EMPTY, servers, ...counts }))
-      return findAffectedObjects(
-        context,
-        { lost: lost.value, endangered, bucket, after: latin1(after), untilMs },
-        (found) => done(found.ok ? ok({ ...found.value, servers, ...counts }) : found),
-      )
+      return context.store.read([prefixRange(PACKS, 1)], untilMs, (packs) => {
+        if (!packs.ok) return done(packs)
+        const hasPacks = packs.value[0]?.kvs.length === 1
+        return findAffectedObjects(
+          context,
+          { lost: lost.value, endangered, hasPacks, bucket, after: latin1(after), untilMs },
+          (found) => done(found.ok ? ok({ ...found.value, servers, ...counts }) : found),
+        )
+      })
     })
   })
 }
@@ -131,6 +140,7 @@ function readLost(
 type Search = {
   readonly lost: ReadonlyMap<string, number>
   readonly endangered: ReadonlySet<number>
+  readonly hasPacks: boolean
   readonly bucket: string
   readonly after: string
   readonly untilMs: number
@@ -139,28 +149,47 @@ type Search = {
 /** The key prefixes of blob lists: for null versions, and for all other versions. */
 const ALL_LISTS = [BLOB_LISTS, VERSION_BLOB_LISTS] as const
 
-/** Scans the blob lists of all objects, because there is no index from blob to object. */
+/** The same for pointers into packs. */
+const ALL_POINTERS = [INLINE_CONTENT, VERSION_CONTENT] as const
+
+/** The blobs that a blob list or a pointer names, and the size of its object. */
+function storageOf(
+  key: string,
+  value: Uint8Array,
+): { readonly blobs: readonly StoredBlob[]; readonly sizeBytes: number } {
+  if (ALL_POINTERS.some((prefix) => key.startsWith(prefix))) {
+    const pointer = decodePointer(value)
+    return { blobs: pointer === undefined ? [] : [pointer.pack], sizeBytes: pointer?.length ?? 0 }
+  }
+  const list = decodeBlobList(value)
+  const blobs = list.ok ? list.value.blobs : []
+  return { blobs, sizeBytes: blobs.reduce((sum, blob) => sum + blob.sizeBytes, 0) }
+}
+
+/** Scans the blob lists and pointers of all objects, because there is no index from blob to object. */
 function findAffectedObjects(
   { world: { clock }, store, pageRecords = PAGE }: CheckObjectsContext,
-  { lost, endangered, bucket: within, after, untilMs }: Search,
+  { lost, endangered, hasPacks, bucket: within, after, untilMs }: Search,
   done: Done<Pick<CheckObjectsResponse, 'files' | 'next'>, S3Error>,
 ): void {
   const objects: LostObject[] = []
-  const prefixes = ALL_LISTS.map((lists) => (within === '' ? lists : `${lists}${within}/`))
+  const kinds = hasPacks ? [...ALL_LISTS, ...ALL_POINTERS] : ALL_LISTS
+  const prefixes = kinds.map((lists) => (within === '' ? lists : `${lists}${within}/`))
   const endMs = Math.min(untilMs, clock.monotonicMs() + MAX_SCAN_MS)
   const page = (prefix: string, at: string): void =>
     store.read([range(fromLatin1(at), fromLatin1(latin1PrefixEnd(prefix)), pageRecords)], untilMs, (responses) => {
       if (!responses.ok) return done(responses)
       const stored = responses.value[0]?.kvs ?? []
       for (const { key, value } of stored) {
-        const list = decodeBlobList(value)
-        const blobs = list.ok ? list.value.blobs : []
-        const lostBytes = blobs.reduce((sum, { id }) => sum + (lost.get(id) ?? 0), 0)
+        const { blobs, sizeBytes } = storageOf(prefix, value)
+        const lostBlobBytes = blobs.reduce((sum, { id }) => sum + (lost.get(id) ?? 0), 0)
+        // Which bytes of a pack are lost is not recorded, so all its objects count.
+        const lostBytes = Math.min(sizeBytes, lostBlobBytes)
         if (lostBytes === 0 && !blobs.some(({ group }) => endangered.has(group))) continue
         const listed = latin1(key).slice(BLOB_LISTS.length)
-        const { name: path, id } = prefix.startsWith(BLOB_LISTS) ? { name: listed, id: '' } : parseVersionKey(listed)
+        const isNull = prefix.startsWith(BLOB_LISTS) || prefix.startsWith(INLINE_CONTENT)
+        const { name: path, id } = isNull ? { name: listed, id: '' } : parseVersionKey(listed)
         const [, bucket = '', name = ''] = /^([^/]*)\/([^]*)$/.exec(path) ?? []
-        const sizeBytes = blobs.reduce((sum, blob) => sum + blob.sizeBytes, 0)
         objects.push({ bucket, key: fromLatin1(name), sizeBytes, lostBytes, version: id })
       }
       const last = stored.at(-1)
@@ -172,7 +201,7 @@ function findAffectedObjects(
         return done(ok({ files: objects, next: fromLatin1(next) }))
       return page(following, next)
     })
-  // The caller's pagination cursor is used only if it lies under a blob list prefix.
+  // The caller's pagination cursor is used only if it lies under one of these prefixes.
   const [first = BLOB_LISTS] = prefixes
   const begun = prefixes.find((prefix) => after.startsWith(prefix))
   page(begun ?? first, begun === undefined ? first : after)

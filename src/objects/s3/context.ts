@@ -20,6 +20,12 @@ export type ObjectQuota = {
   readonly sizeBytes: () => number | undefined
   /** The size up to which a new object is stored inline. It changes, so a request reads it once. */
   readonly inlineBytes: () => number
+  /** The same while nothing spills. Only objects up to this size are packed. */
+  readonly maxInlineBytes: number
+  /** Whether the cluster feature level allows packs. */
+  readonly hasPacks: () => boolean
+  /** Whether the cluster packs small objects, or would with this much more inline content. */
+  readonly wantsPacks: (addedBytes: number) => boolean
 }
 
 export type OperationContext = {

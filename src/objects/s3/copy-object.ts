@@ -8,7 +8,7 @@ import { checkReadPreconditions } from './preconditions.ts'
 import { parseCopySource, type CopySource } from './copy-source.ts'
 import type { Digests } from './digests.ts'
 import { contentOf, findObject, type FoundObject } from './find-object.ts'
-import { copyContent } from './object-reader.ts'
+import { copyContent, readAll, UNREADABLE } from './object-reader.ts'
 import { s3Error, type S3Error } from './errors.ts'
 import type { OperationContext, Operation } from './context.ts'
 import { isoDate } from '../../protocol/http/index.ts'
@@ -58,7 +58,7 @@ export const copySourceHeaders = ({ version }: Pick<Source, 'version'>): HeaderL
 export const copyObject: Operation = (context, req, reply) =>
   readSource(context, req, (source) => {
     if (!source.ok) return reply(source)
-    const { from, head: old, seen, bytes, version, isNamed } = source.value
+    const { from, head: old, seen, version, isNamed } = source.value
     const directive = req.fields.get('x-amz-metadata-directive')?.toUpperCase() || 'COPY'
     if (directive !== 'COPY' && directive !== 'REPLACE')
       return reply(
@@ -113,10 +113,13 @@ export const copyObject: Operation = (context, req, reply) =>
       )
     }
     if (keepsContent) return finish(ok({}))
-    if (seen.blobs.length === 0 && bytes.length <= context.quota.inlineBytes()) {
-      copying.update(bytes)
-      return finish(ok({ content: { bytes } }))
-    }
+    // A packed source is read too: a copy of its pointer could outlive the pack, which a sweep may have sealed.
+    if (seen.blobs.length === 0 && old.sizeBytes <= context.quota.inlineBytes())
+      return readAll(contentOf(context, source.value), (read) => {
+        if (!read.ok || read.value.length !== old.sizeBytes) return finish(UNREADABLE)
+        copying.update(read.value)
+        return finish(ok({ content: { bytes: read.value } }))
+      })
     return copyContent(
       context,
       contentOf(context, source.value),

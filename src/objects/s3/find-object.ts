@@ -1,9 +1,9 @@
 /**
- * Looks up an object and its content: the current version, or a given one. Only this file,
+ * Looks up an object and its content: the current version, or a given one. Only this file, `packs/`,
  * `objects/metadata/versions.ts` and `ops/backup/saved-objects.ts` know under which metadata keys content is stored.
  */
 import { EMPTY, fromLatin1, latin1, ok, type Done, type Result } from '../../platform/base/index.ts'
-import type { ContentKeys, ObjectHead } from '../metadata/index.ts'
+import type { ContentKeys, ObjectHead, PackPointer } from '../metadata/index.ts'
 import {
   contentKeys,
   headKey,
@@ -11,6 +11,7 @@ import {
   isVersionId,
   markerKey,
   noncurrentNullKey,
+  pointerIn,
   range,
   readAt,
   versionKey,
@@ -32,6 +33,8 @@ export type FoundObject = {
   readonly seen: ObjectState
   /** The object's content, if it is stored inline and was requested. */
   readonly bytes: Uint8Array
+  /** Where the requested content is instead, if it has been packed. */
+  readonly packed?: PackPointer
   /** The S3 version id. Undefined if versioning was never enabled. */
   readonly version: string | undefined
 }
@@ -154,14 +157,18 @@ function foundIn(
   if (!listed.ok) return listed
   const { blobs, checksums: partChecksums } = listed.value
   const seen = { head, modRevision, blobs, partChecksums, listRevision: list?.kvs[0]?.modRevision ?? 0 }
-  return ok({ head, seen, bytes: value?.kvs[0]?.value ?? EMPTY, version })
+  const bytes = value?.kvs[0]?.value ?? EMPTY
+  const packed = pointerIn(bytes, head.sizeBytes)
+  return ok(packed === undefined ? { head, seen, bytes, version } : { head, seen, bytes: EMPTY, packed, version })
 }
 
 /** Reads a byte range of the object's content. */
 export function contentOf(
   { blobs }: { readonly blobs: Pick<Blobs, 'read'> },
-  { head, seen, bytes }: FoundObject,
+  { head, seen, bytes, packed }: FoundObject,
   { from, to }: ByteRange = { from: 0, to: head.sizeBytes },
 ): BlobReader {
+  if (packed !== undefined)
+    return readBlobs(blobs, [packed.pack], { from: packed.offset + from, to: packed.offset + to })
   return seen.blobs.length === 0 ? readInline(bytes.subarray(from, to)) : readBlobs(blobs, seen.blobs, { from, to })
 }

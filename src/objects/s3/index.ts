@@ -32,6 +32,7 @@ import { publicAccessHandlers } from './public/admin-handlers.ts'
 import type { RequestCounts } from './request-metrics.ts'
 import type { BackupRpcContext } from './backup-restore/context.ts'
 import { backupHandlers } from './backup-restore/handlers.ts'
+import { restoreBatchHandler } from './backup-restore/batch-handler.ts'
 import { restoreBlobHandler } from './backup-restore/restore-blob.ts'
 import type { Store } from './store.ts'
 import type { FormsFeature } from './post-object/form-upload.ts'
@@ -42,6 +43,9 @@ export { readLastBackup } from './backup-restore/last-backup.ts'
 export { policyFor } from './public/policy-document.ts'
 export { RULES } from './lifecycle/keys.ts'
 export { createRuleCache } from './lifecycle/rule-cache.ts'
+export { createPacking, type Packing } from './packs/packing.ts'
+export { classifyValues, readPacked, type PointerEntry } from './packs/read-packed.ts'
+export type { PackContext } from './packs/write-pack.ts'
 export { expireUploads } from './multipart/cleanup.ts'
 export type { ObjectQuota } from './context.ts'
 export type { S3Users } from './authorization.ts'
@@ -58,6 +62,8 @@ export type S3Context = {
   readonly clockReadings?: () => readonly number[]
   readonly store: Store
   readonly blobs: Blobs
+  /** The blob store for packs. */
+  readonly packBlobs: Blobs
   readonly quota: ObjectQuota
   readonly secretOf: (accessKey: string) => string
   readonly acceptedKey?: AcceptedKey | undefined
@@ -134,7 +140,13 @@ export function createS3Api(context: S3Context): S3Api {
       [OBJECT_PATHS.quota, quotaHandler(context.quota)],
       [OBJECT_PATHS.check, checkHandler(context)],
     ]),
-    streaming: new Map([[OBJECT_BACKUP_PATHS.writeBlob, restoreBlobHandler(context)]]),
+    streaming: new Map([
+      [OBJECT_BACKUP_PATHS.writeBlob, restoreBlobHandler(context)],
+      [
+        OBJECT_BACKUP_PATHS.restoreBatch,
+        restoreBatchHandler({ clock, store, blobs: context.packBlobs, quota: context.quota, dayMs }),
+      ],
+    ]),
   }
 }
 export { failureOf } from './admin-handlers.ts'

@@ -1,5 +1,5 @@
 /** Reads and copies object content, whether inline or in blobs. */
-import { EMPTY, ok, type Result } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY, ok, type Done, type Result } from '../../platform/base/index.ts'
 import { copyBlob, type BlobReader, type Blobs, type WrittenBlob } from '../../storage/blobs/index.ts'
 import { blobWriteError, s3Error, type S3Error } from './errors.ts'
 import type { StoredBlob } from '../metadata/index.ts'
@@ -34,7 +34,7 @@ export function readBlobs(
   return { next, close: () => reading?.close() }
 }
 
-const UNREADABLE = s3Error('InternalError', 'The content of the object cannot be read.')
+export const UNREADABLE: Result<never, S3Error> = s3Error('InternalError', 'The content of the object cannot be read.')
 
 /** Wraps inline content in a reader. */
 export function readInline(bytes: Uint8Array): BlobReader {
@@ -47,6 +47,21 @@ export function readInline(bytes: Uint8Array): BlobReader {
     },
     close() {},
   }
+}
+
+/** Reads content that is small enough for memory. */
+export function readAll(reading: BlobReader, done: Done<Uint8Array>): void {
+  const parts: Uint8Array[] = []
+  const next = (): void =>
+    reading.next((read) => {
+      if (read.ok && read.value.length > 0) {
+        parts.push(read.value)
+        return next()
+      }
+      reading.close()
+      return done(read.ok ? ok(concatBytes(parts)) : read)
+    })
+  next()
 }
 
 /** Copies a reader's content into one new blob. `onBytes` is called with each buffer, for hashing. */

@@ -64,10 +64,11 @@ const withoutChecksums = (head: ObjectHead): ObjectHead => ({
 })
 
 function respondWithObject(context: OperationContext, req: S3Request, found: FoundObject, reply: Reply): void {
-  const { head, seen, bytes, version } = found
+  const { head, seen, bytes, packed, version } = found
   const { sizeBytes } = head
-  const isInBlobs = seen.blobs.length > 0
-  const storedBytes = isInBlobs ? seen.blobs.reduce((sum, blob) => sum + blob.sizeBytes, 0) : bytes.length
+  const isInBlobs = seen.blobs.length > 0 || packed !== undefined
+  const blobBytes = packed?.length ?? seen.blobs.reduce((sum, blob) => sum + blob.sizeBytes, 0)
+  const storedBytes = isInBlobs ? blobBytes : bytes.length
   if (req.method !== 'HEAD' && storedBytes !== sizeBytes)
     return reply(s3Error('InternalError', 'The length of the object’s content does not match its metadata.'))
   const requested = requestedPart(req, head, seen)

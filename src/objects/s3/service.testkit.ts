@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { concatBytes, EMPTY, ok, type Result, text, utf8, err } from '../../platform/base/index.ts'
-import { decodeBlobList, GARBAGE, BLOB_LISTS, VERSION_BLOB_LISTS } from '../metadata/index.ts'
+import { decodeBlobList, GARBAGE, BLOB_LISTS, PACKS, VERSION_BLOB_LISTS } from '../metadata/index.ts'
 import type { HttpExchange, HttpReply } from '../../protocol/http/index.ts'
 import type { Call, HttpOutput } from '../../api/listener/index.ts'
 import {
@@ -65,6 +65,8 @@ export class Service extends FakeEnvironment {
   readonly counts: RequestCounts
   /** The default access key for signing requests. */
   key = ''
+  inlineBytes: number = INLINE_BYTES
+  hasPacks = true
   readonly refusedUploads: string[] = []
 
   /** With `from`, the server starts with a clone of that server's records, or shares `space` if given. */
@@ -76,7 +78,15 @@ export class Service extends FakeEnvironment {
       world: this.world,
       store: this.store,
       blobs: this.blobs,
-      quota: { quotaBytes: Infinity, sizeBytes: () => undefined, inlineBytes: () => INLINE_BYTES },
+      packBlobs: this.blobs,
+      quota: {
+        quotaBytes: Infinity,
+        sizeBytes: () => undefined,
+        inlineBytes: () => this.inlineBytes,
+        maxInlineBytes: 65_536,
+        hasPacks: () => this.hasPacks,
+        wantsPacks: () => false,
+      },
       secretOf: (id) => `secret of ${id}`,
       counts: this.counts,
       onRefusedUpload: (code) => void this.refusedUploads.push(code),
@@ -217,9 +227,9 @@ export class Service extends FakeEnvironment {
       : valueOf(OBJECT_ADMIN_RESPONSE.decode(told)).entries
   }
 
-  /** Asserts that each blob is referenced exactly once: by a version, a multipart upload or a garbage entry. */
+  /** Asserts that each blob is referenced exactly once: by a version, a multipart upload, a pack or a garbage entry. */
   checkBlobs(): void {
-    const lists = [BLOB_LISTS, VERSION_BLOB_LISTS, GARBAGE].flatMap((prefix) => this.space.under(prefix))
+    const lists = [BLOB_LISTS, VERSION_BLOB_LISTS, PACKS, GARBAGE].flatMap((prefix) => this.space.under(prefix))
     const named = [
       ...lists.flatMap(([, value]) => valueOf(decodeBlobList(value)).blobs),
       ...this.space.under('p/').flatMap(([, value]) => valueOf(decodeUploadedPart(value)).content),

@@ -36,20 +36,22 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
   /**
    * Verification results by stored file name (undefined if intact), cached because snapshots share most of their data.
    */
-  const verdicts = new Map<string, string | undefined>()
+  const verdicts = new Map<string, Promise<string | undefined>>()
   const toRecord = new Set<string>()
   let chunks = 0
   const verify = async (name: string, read: () => Promise<unknown>): Promise<string | undefined> => {
-    if (verdicts.has(name)) return verdicts.get(name)
-    const reason = await read().then(
-      () => undefined,
-      (error: unknown) => {
-        if (isDamage(error)) toRecord.add(name)
-        return reasonOf(error)
-      },
-    )
-    verdicts.set(name, reason)
-    return reason
+    // The objects of one pack ask for it at the same time.
+    const verdict =
+      verdicts.get(name) ??
+      read().then(
+        () => undefined,
+        (error: unknown) => {
+          if (isDamage(error)) toRecord.add(name)
+          return reasonOf(error)
+        },
+      )
+    verdicts.set(name, verdict)
+    return verdict
   }
   const verifyChunk = async (chunk: SavedChunk): Promise<string | undefined> => {
     if (!verdicts.has(chunk.name)) chunks++
@@ -74,8 +76,9 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
         MAX_CONCURRENT,
         async ({ name, content }) => {
           if (content === undefined) damage.push({ moment: snapshot, what: shownName(name), reason: LOST_CONTENT })
-          if (content === undefined || !('list' in content)) return
-          for (const chunk of blobsOf(content.list).flatMap(chunksOf)) {
+          if (content === undefined || 'value' in content) return
+          const blobs = 'packed' in content ? [content.packed.pack] : blobsOf(content.list)
+          for (const chunk of blobs.flatMap(chunksOf)) {
             const reason = await verifyChunk(chunk)
             if (reason !== undefined) damage.push({ moment: snapshot, what: shownName(name), reason })
           }

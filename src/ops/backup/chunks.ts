@@ -2,11 +2,11 @@
  * Stores object content (blobs) in a backup, in the servers' chunk format with a checksum per block. Blobs are
  * immutable, so each chunk is uploaded once, unless `skein backup verify` finds it damaged.
  */
-import { failure, SkeinError, concatBytes } from '../../platform/base/index.ts'
+import { EMPTY, failure, SkeinError, concatBytes } from '../../platform/base/index.ts'
 import type { ChunkName } from '../../storage/blobs/index.ts'
 import { verifyBlocks, BLOCK_CHECKSUM_BYTES, directoryOf, SIZES, addBlockChecksums } from '../../storage/blobs/index.ts'
-import type { StoredBlob } from '../../objects/metadata/index.ts'
-import type { BackupContext } from './context.ts'
+import type { PackPointer, StoredBlob } from '../../objects/metadata/index.ts'
+import { isDamage, type BackupContext } from './context.ts'
 
 const CHUNKS = 'chunks'
 export type SavedChunk = {
@@ -59,4 +59,40 @@ export async function getChunk(context: BackupContext, { name, chunk, sizeBytes 
   const content = verifyBlocks(checksumOptions(context), chunk, 0, bytes.slice())
   if (!content.ok) throw broken('is damaged')
   return content.value
+}
+
+/** Returns an object's content from a pack, or the error if it is damaged. */
+export type SavedPack = (pointer: PackPointer) => Uint8Array | SkeinError
+
+/** Reads a pack. Each block is verified on its own, so that a damaged one costs only the objects in it. */
+export async function getPack(context: BackupContext, pack: StoredBlob): Promise<SavedPack> {
+  const { name, chunk } = chunksOf(pack)[0] as SavedChunk
+  const broken = (reason: string): SkeinError => new SkeinError(failure('backup-damaged', `${name} ${reason}`))
+  const stored = await context.target.get(name).catch((error: unknown) => {
+    if (isDamage(error)) return error
+    throw error
+  })
+  if (!(stored instanceof Uint8Array)) {
+    const error = stored ?? broken('is missing')
+    return () => error
+  }
+  const { blockBytes } = SIZES
+  const storedBlockBytes = BLOCK_CHECKSUM_BYTES + blockBytes
+  const blocks = Array.from({ length: Math.ceil(pack.sizeBytes / blockBytes) }, (_, number) => {
+    const block = stored.subarray(number * storedBlockBytes, (number + 1) * storedBlockBytes)
+    const content = verifyBlocks(checksumOptions(context), chunk, number, block)
+    return content.ok ? content.value : EMPTY
+  })
+  const damage = broken('is damaged')
+  return ({ offset, length }) => {
+    const parts: Uint8Array[] = []
+    for (let at = offset; at < offset + length;) {
+      const within = at % blockBytes
+      const part = blocks[Math.floor(at / blockBytes)]?.subarray(within, within + offset + length - at) ?? EMPTY
+      if (part.length === 0) return damage
+      parts.push(part)
+      at += part.length
+    }
+    return concatBytes(parts)
+  }
 }

@@ -1,13 +1,23 @@
 /** A simulated cluster for integration tests of object backup and restore. */
 import assert from 'node:assert/strict'
 import { connectClient, connectObjectBackup, type Client, type ObjectBackupCalls } from '../../client/index.ts'
-import { BackupStore, createSimCluster, createSimulation, WELL, type SimProcess } from '../../lab/index.ts'
+import {
+  BackupStore,
+  createSimCluster,
+  createSimulation,
+  WELL,
+  type SimCluster,
+  type SimProcess,
+  type Simulation,
+} from '../../lab/index.ts'
 import { askS3 } from '../../objects/placement-groups/sim-s3.testkit.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { BackupSource, BackupContext, RestoreReport, SaveReport } from './index.ts'
 import { restoreObjects, saveCluster } from './index.ts'
 
-type Stage = {
+export type Stage = {
+  readonly simulation: Simulation
+  readonly cluster: SimCluster
   readonly client: Client
   readonly calls: ObjectBackupCalls
   readonly context: BackupContext
@@ -23,11 +33,11 @@ type Stage = {
   ) => Promise<RestoreReport>
 }
 
-export function withCluster(use: (stage: Stage) => Promise<void>): () => Promise<void> {
+export function withCluster(use: (stage: Stage) => Promise<void>, tuning: object = {}): () => Promise<void> {
   return async () => {
     const simulation = createSimulation({ seed: 1, yieldMacrotask })
     const cluster = createSimCluster(simulation, 3, {
-      tuning: { files: { inlineBytes: 1024, chunkBytes: 16_384, blockBytes: 1024 } },
+      tuning: { files: { inlineBytes: 1024, chunkBytes: 16_384, blockBytes: 1024, ...tuning } },
     })
     await simulation.runAsync(async () => {
       while (cluster.leader() === undefined || cluster.servers.some(({ up }) => !up)) await simulation.sleep(100)
@@ -40,6 +50,8 @@ export function withCluster(use: (stage: Stage) => Promise<void>): () => Promise
       const store = new BackupStore(simulation)
       const context = { world: process.world, target: store.target(process.world, WELL, () => 1) }
       await use({
+        simulation,
+        cluster,
         client,
         calls,
         context,
@@ -78,5 +90,6 @@ export function withCluster(use: (stage: Stage) => Promise<void>): () => Promise
       client.close()
       calls.close()
     })
+    assert.deepEqual(cluster.problems, [])
   }
 }

@@ -1,13 +1,18 @@
 /** The context and helpers shared by backup, restore, check and prune. */
 import { SkeinError, toHex } from '../../platform/base/index.ts'
 import { beginSha256 } from '../../protocol/wire/index.ts'
+import type { PairSorter } from '../../storage/mvcc/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Target } from './target.ts'
 
 export type BackupContext = {
   readonly world: Pick<World, 'clock' | 'random' | 'checksum' | 'hasher'>
   readonly target: Target
+  /** Opens an external sort, for a restore of packed objects. Default: one in memory. */
+  readonly openSorter?: () => Sorter
 }
+
+export type Sorter = PairSorter & { close(): void }
 
 export const sleep = ({ clock }: Pick<World, 'clock'>, ms: number): Promise<void> =>
   new Promise((resolve) => void clock.setTimer(ms, resolve))

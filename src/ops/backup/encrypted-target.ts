@@ -4,7 +4,7 @@
  */
 import { failure, fromBase64, refuse, SkeinError, text, toBase64, utf8 } from '../../platform/base/index.ts'
 import { isContentName } from './inventory.ts'
-import { ENCRYPTED_FORMAT, foreignSnapshot, isManifestPath, MANIFESTS } from './manifest.ts'
+import { ENCRYPTED_FORMAT, foreignSnapshot, isManifestPath, MANIFESTS, PACKED_FORMAT } from './manifest.ts'
 import { OWNER_FILE } from './target-owner.ts'
 import type { Target } from './target.ts'
 
@@ -113,7 +113,8 @@ function encrypted(target: Target, cipher: Cipher): Target {
 
 function openManifest(cipher: Cipher, name: string, bytes: Uint8Array): Uint8Array {
   const { format, key, encrypted: base64 } = parsed(bytes) ?? {}
-  if (typeof format === 'number' && format < ENCRYPTED_FORMAT) throw foreignSnapshot(name, 'is not encrypted')
+  const isPlain = typeof format === 'number' && (format < ENCRYPTED_FORMAT || format === PACKED_FORMAT)
+  if (isPlain) throw foreignSnapshot(name, 'is not encrypted')
   if (typeof key === 'string' && key !== cipher.keyId) throw foreignSnapshot(name, 'is encrypted with another key')
   const sealed = typeof base64 === 'string' ? fromBase64(base64) : undefined
   if (sealed === undefined) throw new SkeinError(failure('backup-damaged', `${name} is damaged`))

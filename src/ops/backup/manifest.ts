@@ -4,10 +4,13 @@ import { isoDate } from '../../objects/s3/index.ts'
 import { isSpaceName } from '../../protocol/wire/index.ts'
 import { forEach, type BackupContext } from './context.ts'
 import type { Listing } from './listing.ts'
+import { hasPacks } from './saved-objects.ts'
 
 const FORMAT = 1
 /** The format of the envelope around an encrypted manifest. */
 export const ENCRYPTED_FORMAT = 2
+/** The format of a snapshot with packs. An older `prune` would delete them as unreferenced, and must refuse instead. */
+export const PACKED_FORMAT = 3
 export const MANIFESTS: string = 'moments/'
 const SUFFIX = '.json'
 
@@ -88,8 +91,10 @@ export const isManifestPath = (path: string): boolean => SNAPSHOT_NAME.test(path
 const pathOf = (name: string): string => `${MANIFESTS}${name}${SUFFIX}`
 
 /** Writes the manifest, and resolves with the snapshot's name. */
-export async function writeManifest({ target }: BackupContext, manifest: Omit<Manifest, 'format'>): Promise<string> {
-  const bytes = utf8(JSON.stringify({ format: FORMAT, ...manifest }))
+export async function writeManifest(context: BackupContext, manifest: Omit<Manifest, 'format'>): Promise<string> {
+  const { target } = context
+  const format = (await hasPacks(context, manifest.files?.listings ?? [])) ? PACKED_FORMAT : FORMAT
+  const bytes = utf8(JSON.stringify({ format, ...manifest }))
   // Snapshots are named by their start time in seconds. If that name is taken, try the next second.
   for (let ms = manifest.beganMs; ; ms += 1_000) {
     const name = snapshotName(ms)
@@ -157,14 +162,17 @@ export async function readManifest({ target }: BackupContext, name: string): Pro
   let manifest: Manifest
   try {
     manifest = JSON.parse(text(bytes)) as Manifest
-    if (manifest.format <= FORMAT && isWellFormed(manifest)) return manifest
+    if ((manifest.format <= FORMAT || manifest.format === PACKED_FORMAT) && isWellFormed(manifest)) return manifest
   } catch {
     throw damaged()
   }
   if (manifest.format === ENCRYPTED_FORMAT) throw foreignSnapshot(pathOf(name), 'is encrypted')
-  if (!(manifest.format > FORMAT)) throw damaged()
+  if (!(manifest.format > PACKED_FORMAT)) throw damaged()
   throw new SkeinError(
-    failure('data-newer', `the snapshot ${name} has format ${manifest.format}; this version knows ${FORMAT}`),
+    failure(
+      'data-newer',
+      `the snapshot ${name} has format ${manifest.format}; this version knows up to ${PACKED_FORMAT}`,
+    ),
   )
 }
 

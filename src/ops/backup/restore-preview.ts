@@ -1,7 +1,16 @@
 /** What a restore of objects (`restore.ts`) would do, from the backup's listing and without any write. */
 import type { ObjectBackupCalls } from '../../client/index.ts'
-import { decodeBucket, POLICIES, publicPrefixesIn, VERSIONING } from '../../objects/metadata/index.ts'
+import {
+  decodeBucket,
+  decodeObjectHead,
+  POINTER_BYTES,
+  MIN_PACKED_BYTES,
+  POLICIES,
+  publicPrefixesIn,
+  VERSIONING,
+} from '../../objects/metadata/index.ts'
 import { EMPTY, fromLatin1 } from '../../platform/base/index.ts'
+import { BATCH_LIMITS } from '../../protocol/wire/index.ts'
 import { forEach, type BackupContext } from './context.ts'
 import type { SavedObjects } from './manifest.ts'
 import { bucketOf, readPolicies } from './public-objects.ts'
@@ -74,11 +83,12 @@ const KEY_OVERHEAD_BYTES = 40
 /** The length of a blob record's key. */
 const BLOB_KEY_BYTES = 37
 
-/** A lower bound on the object metadata that the selected objects take once restored. Each keeps its form. */
+/** A lower bound on the object metadata that the selected objects take once restored. */
 export async function metadataBytesOf(
   context: BackupContext,
   { listings }: SavedObjects,
   { start, isExactName = false }: RestoreOptions,
+  hasPacks: boolean,
 ): Promise<number> {
   const storedBytes = (keyBytes: number, valueBytes: number): number => KEY_OVERHEAD_BYTES + 2 * keyBytes + valueBytes
   let totalBytes = 0
@@ -87,8 +97,13 @@ export async function metadataBytesOf(
     if (content === undefined) continue
     totalBytes += storedBytes(name.length, head.length)
     if (isMarker) continue
-    if ('value' in content) totalBytes += storedBytes(name.length, content.value.length)
-    else totalBytes += storedBytes(name.length, content.list.length) + storedBytes(BLOB_KEY_BYTES, 0)
+    const decoded = decodeObjectHead(head)
+    const sizeBytes = decoded.ok ? decoded.value.sizeBytes : 0
+    if (hasPacks && sizeBytes >= MIN_PACKED_BYTES && sizeBytes <= BATCH_LIMITS.objectBytes)
+      totalBytes += storedBytes(name.length, POINTER_BYTES)
+    else if ('list' in content)
+      totalBytes += storedBytes(name.length, content.list.length) + storedBytes(BLOB_KEY_BYTES, 0)
+    else totalBytes += storedBytes(name.length, sizeBytes)
   }
   return totalBytes
 }

@@ -9,15 +9,17 @@ import type { StoredBlob } from '../../objects/metadata/index.ts'
 import { decodeBlobList, decodeObjectHead, encodeBlobList } from '../../objects/metadata/index.ts'
 import { POLICIES, publicPrefixesIn } from '../../objects/metadata/index.ts'
 import { ownerOf, RULES } from '../../objects/s3/index.ts'
-import type { RestoreResponse } from '../../protocol/wire/index.ts'
+import { BATCH_OUTCOME, type RestoreResponse } from '../../protocol/wire/index.ts'
 import { chunksOf, getChunk, transferWeight } from './chunks.ts'
 import { ACCESS_KEYS, mergeBuckets, mergeObjects, LOST_CONTENT, GRANTS, type SavedObject } from './saved-objects.ts'
 import { randomId, forEach, sequentialByName, sleep, type BackupContext } from './context.ts'
-import { createBucketOpener } from './bucket-opener.ts'
+import { createBucketOpener, type BucketOpener } from './bucket-opener.ts'
 import { addExpiring, type Expiring } from './expiry-summary.ts'
 import { pinBlobs, type Pin } from './pin.ts'
-import { bucketOf, isUnder, readPolicies, type PublicPrefixes } from './public-objects.ts'
+import { bucketOf, isUnder, readPolicies, type PublicPrefixes, type SavedPolicies } from './public-objects.ts'
 import { readListing, type Listing, type OnDamage } from './listing.ts'
+import { createRestoreBatches } from './restore-batches.ts'
+import { restoreInOrder, type LoadedObject } from './restore-order.ts'
 import { withRestoreRetries } from './restore-retries.ts'
 import type { SavedObjects } from './manifest.ts'
 
@@ -122,26 +124,21 @@ export async function restoreObjects(
     }
   const accessKeys = options.withKeys === true ? await restoreAccessKeys(context, calls, saved, onDamage) : []
 
-  const report = { files: 0, bytes: 0, kept: [] as string[], damaged: [] as { name: string; reason: string }[] }
-  const lackingVersions = new Set<string>()
-  const expiring = new Map<string, Expiring>()
-  const lacksCurrent = new Set<string>()
-  const withheld = (object: SavedObject): ObjectOutcome | undefined => {
-    const prefixes = publicNow.get(options.to ?? bucketOf(object))
-    // The plan has seen an object of this name, or it would have refused. It may have been deleted since.
-    if (policies.wouldPublish(object, prefixes)) return { isNew: false, bytes: 0 }
-    // A noncurrent version would take the place of the damaged one.
-    const wouldSurface = lacksCurrent.has(object.name) && isUnder(object, prefixes)
-    return wouldSurface ? { isNew: false, isLeftOut: true, bytes: 0 } : undefined
+  const tally: Tally = {
+    files: 0,
+    bytes: 0,
+    kept: [],
+    damaged: [],
+    lackingVersions: new Set(),
+    expiring: new Map(),
+    wasDeleted: false,
   }
-  let wasDeleted = false
-  const finalReport = (): RestoreReport => ({
-    ...report,
-    damaged: [...report.damaged, ...Array.from(damagedObjects, ([name, reason]) => ({ name, reason }))],
+  const finalReport = ({ lackingVersions, expiring, damaged, ...counts }: Tally): RestoreReport => ({
+    ...counts,
+    damaged: [...damaged, ...Array.from(damagedObjects, ([name, reason]) => ({ name, reason }))],
     withoutRules,
     publicBuckets,
     expiring: Array.from(expiring.values()),
-    wasDeleted,
     lackOldVersions: Array.from(lackingVersions),
     buckets,
     staysClosed,
@@ -152,59 +149,111 @@ export async function restoreObjects(
   const pin = saved.listings.length === 0 ? undefined : await pinBlobs(context, calls)
   if (pin === undefined && options.to !== undefined)
     throw new SkeinError(failure('not-found', `there is no bucket ${options.to}`))
-  if (pin === undefined) return finalReport()
+  if (pin === undefined) return finalReport(tally)
   try {
     const opener = createBucketOpener(closed, async (bucket) => {
       await calls.restoreBucket({ bucket, record: EMPTY, readers: [], writers: [], opens: true })
     })
-    const selectedObjects = async function* (): AsyncGenerator<SavedObject> {
-      let previousName = ''
-      for await (const file of mergeObjects(context, saved.listings, options.start, onDamage))
-        if (options.isExactName !== true || file.name === options.start) {
-          wasDeleted ||= options.isExactName === true && file.isMarker && !file.isOld
-          // Its current version was in a damaged part of the listing.
-          if (file.isOld && file.name !== previousName) lacksCurrent.add(file.name)
-          previousName = file.name
-          await opener.begin(file)
-          yield file
-        }
-    }
-    // Restore an object's versions sequentially, newest first: the first one restored becomes current.
-    const restoreOne = sequentialByName<SavedObject>(async (object) => {
-      try {
-        const outcome = withheld(object) ?? (await restoreObject(context, pin, object, options))
-        if (outcome.isLeftOut === true && !object.isMarker) lackingVersions.add(shownName(object.name))
-        if (!outcome.isNew) {
-          if (!object.isOld && !object.isMarker) report.kept.push(shownName(object.name))
-        } else {
-          if (!object.isOld && !object.isMarker) report.files++
-          report.bytes += outcome.bytes
-          const { expiresMs: firstMs = 0, ruleId: rule = '' } = outcome
-          const slash = object.name.indexOf('/')
-          const [bucket, firstKey] = [
-            options.to ?? object.name.slice(0, slash),
-            shownName(object.name.slice(slash + 1)),
-          ]
-          if (firstMs > 0) addExpiring(expiring, { bucket, rule, isOld: object.isOld, firstKey, firstMs })
-        }
-      } catch (error) {
-        // A bucket is missing if its metadata was in a damaged part of the backup. Skip its objects, and restore the
-        // other buckets.
-        const isLeftOut = (code: string): boolean =>
-          code === 'backup-damaged' || (code === 'not-found' && options.to === undefined && damagedObjects.size > 0)
-        if (!(error instanceof SkeinError) || !isLeftOut(error.code)) throw error
-        if (!object.isOld) lacksCurrent.add(object.name)
-        report.damaged.push({ name: shownName(object.name), reason: error.message })
-      }
-      if (!object.isOld && !object.isMarker) options.onObject?.()
-      await opener.end(object)
-    })
-    await forEach(selectedObjects(), MAX_CONCURRENT, restoreOne, weightOf)
+    const objects = mergeObjects(context, saved.listings, options.start, onDamage)
+    const isListingDamaged = (): boolean => damagedObjects.size > 0
+    await restoreSelected({ context, pin, options, policies, publicNow, opener, tally, isListingDamaged }, objects)
     await opener.openAll()
   } finally {
     await pin.end()
   }
-  return finalReport()
+  return finalReport(tally)
+}
+
+/** The part of the report that concerns single objects. */
+type Tally = {
+  files: number
+  bytes: number
+  wasDeleted: boolean
+  readonly kept: string[]
+  readonly damaged: RestoreReport['damaged'][number][]
+  readonly lackingVersions: Set<string>
+  readonly expiring: Map<string, Expiring>
+}
+
+type ObjectRestore = {
+  readonly context: BackupContext
+  readonly pin: Pin
+  readonly options: RestoreOptions
+  readonly policies: SavedPolicies
+  readonly publicNow: PublicPrefixes
+  readonly opener: BucketOpener
+  readonly tally: Tally
+  readonly isListingDamaged: () => boolean
+}
+
+function count({ options, tally }: ObjectRestore, object: SavedObject, outcome: ObjectOutcome): void {
+  const isCurrent = !object.isOld && !object.isMarker
+  if (outcome.isLeftOut === true && !object.isMarker) tally.lackingVersions.add(shownName(object.name))
+  if (!outcome.isNew) {
+    if (isCurrent) tally.kept.push(shownName(object.name))
+    return
+  }
+  if (isCurrent) tally.files++
+  tally.bytes += outcome.bytes
+  const { expiresMs: firstMs = 0, ruleId: rule = '' } = outcome
+  if (firstMs === 0) return
+  const firstKey = shownName(object.name.slice(object.name.indexOf('/') + 1))
+  addExpiring(tally.expiring, { bucket: options.to ?? bucketOf(object), rule, isOld: object.isOld, firstKey, firstMs })
+}
+
+async function restoreSelected(restore: ObjectRestore, objects: AsyncIterable<SavedObject>): Promise<void> {
+  const { context, pin, options, policies, publicNow, opener, tally, isListingDamaged } = restore
+  const lacksCurrent = new Set<string>()
+  const publicPrefixesOf = (object: SavedObject) => publicNow.get(options.to ?? bucketOf(object))
+  const end = async (object: SavedObject, outcome: ObjectOutcome | undefined): Promise<void> => {
+    if (outcome !== undefined) count(restore, object, outcome)
+    if (!object.isOld && !object.isMarker) options.onObject?.()
+    await opener.end(object)
+  }
+  const selected = async function* (): AsyncGenerator<SavedObject> {
+    let previousName = ''
+    for await (const object of objects) {
+      if (options.isExactName === true && object.name !== options.start) continue
+      tally.wasDeleted ||= options.isExactName === true && object.isMarker && !object.isOld
+      // Its current version was in a damaged part of the listing.
+      if (object.isOld && object.name !== previousName) lacksCurrent.add(object.name)
+      previousName = object.name
+      await opener.begin(object)
+      // The plan has seen an object of this name, or it would have refused. It may have been deleted since.
+      if (policies.wouldPublish(object, publicPrefixesOf(object))) await end(object, { isNew: false, bytes: 0 })
+      else yield object
+    }
+  }
+  /** Resolves with undefined if the object is damaged. */
+  const outcomeOf = async (object: LoadedObject): Promise<ObjectOutcome | undefined> => {
+    // A noncurrent version would take the place of the damaged one.
+    const wouldSurface = lacksCurrent.has(object.name) && isUnder(object, publicPrefixesOf(object))
+    if (wouldSurface) return { isNew: false, isLeftOut: true, bytes: 0 }
+    try {
+      return await restoreObject(context, pin, object, options)
+    } catch (error) {
+      // A bucket is missing if its metadata was in a damaged part of the backup. Skip its objects, and restore the other
+      // buckets.
+      const isLeftOut = (code: string): boolean =>
+        code === 'backup-damaged' || (code === 'not-found' && options.to === undefined && isListingDamaged())
+      if (!(error instanceof SkeinError) || !isLeftOut(error.code)) throw error
+      if (!object.isOld) lacksCurrent.add(object.name)
+      tally.damaged.push({ name: shownName(object.name), reason: error.message })
+      return undefined
+    }
+  }
+  // Restore an object's versions sequentially, newest first: the first one restored becomes current.
+  const restoreOne = sequentialByName<LoadedObject>(async (object) => end(object, await outcomeOf(object)))
+  const afterBatches = createRestoreBatches(context, pin, {
+    ...options,
+    onResult: async (object, result, bytes) =>
+      end(object, { ...result, isNew: result.outcome === BATCH_OUTCOME.new, bytes }),
+  })
+  await restoreInOrder(context, selected(), {
+    restore: async (some, order) =>
+      forEach(afterBatches(some, order === 'by-name'), MAX_CONCURRENT, restoreOne, weightOf),
+    lacksCurrent: (name) => lacksCurrent.has(name),
+  })
 }
 
 function weightOf({ head }: SavedObject): number {
@@ -301,7 +350,7 @@ type ObjectOutcome = Pick<RestoreResponse, 'isNew' | 'isLeftOut' | 'expiresMs' |
 async function restoreObject(
   context: BackupContext,
   pin: Pin,
-  saved: SavedObject,
+  saved: LoadedObject,
   options: RestoreOptions,
 ): Promise<ObjectOutcome> {
   const { calls } = pin
@@ -329,6 +378,7 @@ async function restoreObject(
     const probe = await calls.restoreFile({ ...request, content: EMPTY, blobs: EMPTY, asks: true })
     if (!probe.isNew) return { isNew: false, isLeftOut: probe.isLeftOut === true, bytes: 0 }
   }
+  if ('packed' in content) throw saved.damage ?? new Error(`the pack of ${saved.name} was not read`)
   const list = decodeBlobList(content.list)
   if (!list.ok) throw new SkeinError(failure('backup-damaged', `the blobs of ${saved.name} cannot be read`))
   const blobs: StoredBlob[] = []

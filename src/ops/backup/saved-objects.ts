@@ -15,11 +15,13 @@ import {
   NO_VERSION,
   NONCURRENT_VERSIONS,
   INLINE_CONTENT,
+  PACKS,
   parseVersionKey,
+  pointerIn,
   POLICIES,
   versionSortKey,
 } from '../../objects/metadata/index.ts'
-import type { StoredBlob } from '../../objects/metadata/index.ts'
+import type { PackPointer, StoredBlob } from '../../objects/metadata/index.ts'
 import { RULES } from '../../objects/s3/index.ts'
 import type { BackupContext } from './context.ts'
 import { readListing, type Listing, type OnDamage, type SavedRecord } from './listing.ts'
@@ -49,6 +51,7 @@ const SAVED: readonly string[] = [
   BLOB_LISTS,
   VERSION_CONTENT,
   VERSION_BLOB_LISTS,
+  PACKS,
 ]
 
 export const isSaved = (name: string): boolean => SAVED.some((prefix) => name.startsWith(prefix))
@@ -60,14 +63,19 @@ export function sizeIn({ name, value }: SavedRecord): number | undefined {
   return head.ok ? head.value.sizeBytes : 0
 }
 
-/** Yields every blob (stored object content) that a backup's metadata listing references. */
+/** Yields every blob (stored object content, packs included) that a backup's metadata listing references. */
 export async function* blobsIn(
   context: BackupContext,
   listing: Listing,
   onDamage?: OnDamage,
 ): AsyncGenerator<StoredBlob> {
-  for (const lists of [BLOB_LISTS, VERSION_BLOB_LISTS])
+  for (const lists of [PACKS, BLOB_LISTS, VERSION_BLOB_LISTS])
     for await (const { value } of readListing(context, listing, lists, onDamage)) yield* blobsOf(value)
+}
+
+export async function hasPacks(context: BackupContext, listings: readonly Listing[]): Promise<boolean> {
+  for (const listing of listings) if ((await readListing(context, listing, PACKS).next()).done !== true) return true
+  return false
 }
 
 export function blobsOf(list: Uint8Array): readonly StoredBlob[] {
@@ -93,8 +101,12 @@ export type SavedObject = {
   readonly policiesFrom: readonly Listing[]
   /** The version's encoded metadata: size, ETag, date and HTTP headers. */
   readonly head: Uint8Array
-  /** Inline content or an encoded blob list. Undefined if it is missing from the backup. */
-  readonly content: { readonly value: Uint8Array } | { readonly list: Uint8Array } | undefined
+  /** Inline content, an encoded blob list or a pointer. Undefined if it is missing from the backup. */
+  readonly content:
+    | { readonly value: Uint8Array }
+    | { readonly list: Uint8Array }
+    | { readonly packed: PackPointer }
+    | undefined
 }
 
 /** The reason reported for an object whose metadata is in the backup but whose content is not. */
@@ -135,7 +147,8 @@ async function* objectsIn(
     // Ignore an empty blob list: an empty multipart upload leaves one behind, even after the object is overwritten
     // inline.
     const isListed = list !== undefined && hasBlobs(list)
-    const source = isListed ? { list } : value.length === sizeBytes ? { value } : undefined
+    const packed = pointerIn(value, sizeBytes)
+    const source = isListed ? { list } : value.length === sizeBytes ? { value } : packed && { packed }
     yield { sortKey, name, isOld, isMarker, isNull, head: item.head, content: source }
   }
 }

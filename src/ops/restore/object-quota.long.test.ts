@@ -1,4 +1,4 @@
-/** Tests the object quota from upload to restore: small objects spill, and a restore that cannot fit writes nothing. */
+/** Tests the object quota from upload to restore: small objects are packed, and a restore that cannot fit writes nothing. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
 import { clusterTest, type ClusterTest } from '../../cluster/member/scenario.testkit.ts'
@@ -43,14 +43,13 @@ clusterTest(
     const count = Math.ceil((10 * QUOTA_BYTES) / OBJECT_BYTES)
     for (let n = 0; n < count; n++)
       assert.equal((await s3({ method: 'PUT', path: `/photos/${n}`, body: contentOf(n) })).status, 200)
-    // The first object is inline.
     const fields = { 'x-amz-copy-source': '/photos/0' }
     for (let n = 0; n < 15; n++)
       assert.equal((await s3({ method: 'PUT', path: `/photos/copy${n}`, fields })).status, 200)
     await it.simulation.sleep(REPORTED_MS)
     const { sizeBytes = 0, ...quota } = await client.buckets.quota()
-    assert.deepEqual(quota, { quotaBytes: QUOTA_BYTES, inlineBytes: 512 })
-    assert.ok(sizeBytes > 2 * OBJECT_BYTES && sizeBytes < QUOTA_BYTES / 1.5, `${sizeBytes} bytes`)
+    assert.deepEqual(quota, { quotaBytes: QUOTA_BYTES, inlineBytes: 65_536, hasPacks: true })
+    assert.ok(sizeBytes > 0 && sizeBytes < QUOTA_BYTES, `${sizeBytes} bytes`)
 
     const { restore, objects } = await save()
     for (let n = 0; n < count; n++) await s3({ method: 'DELETE', path: `/photos/${n}` })
@@ -87,7 +86,7 @@ for (const [form, sizeBytes] of [
 ] as const)
   clusterTest(
     `a restore of ${form} objects into a smaller quota is refused before it writes`,
-    { servers: 1, server: { tuning: { files: { spillBytes: 0 } } } },
+    { servers: 1, server: { tuning: { files: { spillBytes: 0, packFromBytes: Infinity } } } },
     async (it) => {
       const { client, s3, save } = await connect(it)
       const put = async (n: number) => s3({ method: 'PUT', path: `/photos/${n}`, body: contentOf(n, sizeBytes) })
@@ -98,11 +97,11 @@ for (const [form, sizeBytes] of [
       await it.simulation.sleep(REPORTED_MS)
       const grownBytes = ((await client.buckets.quota()).sizeBytes ?? 0) - before
       const { restore, objects } = await save()
-      const boundBytes = await metadataBytesOf(objects.context, objects.saved, PHOTOS)
-      assert.ok(boundBytes < grownBytes && boundBytes > grownBytes / 3, `${boundBytes} of ${grownBytes} bytes`)
+      const boundBytes = await metadataBytesOf(objects.context, objects.saved, PHOTOS, true)
+      assert.ok(boundBytes < grownBytes && boundBytes > grownBytes / 4, `${boundBytes} of ${grownBytes} bytes`)
 
       await s3({ method: 'DELETE', path: '/photos/7' })
-      const quota = async () => Promise.resolve({ quotaBytes: boundBytes, inlineBytes: 512 })
+      const quota = async () => Promise.resolve({ quotaBytes: boundBytes, inlineBytes: 512, hasPacks: true })
       const smaller = { ...restore, client: { ...client, buckets: { ...client.buckets, quota } } }
       assert.equal((await previewObjects(smaller, objects, PHOTOS)).refusal?.code, 'quota-exceeded')
       await assert.rejects(restoreBucket(smaller, objects, PHOTOS), { code: 'quota-exceeded', message: /at least/ })

@@ -33,9 +33,9 @@ export async function checkObjectQuota(
   options: RestoreOptions,
 ): Promise<Failure | undefined> {
   if (saved.listings.length === 0) return undefined
-  const { quotaBytes } = (await objectQuotaOf(client)) ?? {}
+  const { quotaBytes, hasPacks = false } = (await objectQuotaOf(client)) ?? {}
   if (quotaBytes === undefined) return undefined
-  const neededBytes = await metadataBytesOf(context, saved, options)
+  const neededBytes = await metadataBytesOf(context, saved, options, hasPacks)
   const usableBytes = quotaBytes * USABLE_FRACTION
   if (neededBytes <= usableBytes) return undefined
   const message = `the objects need at least ${formatSize(neededBytes)} of object metadata, but the quota allows ${formatSize(usableBytes)}`

@@ -116,6 +116,11 @@ const FEATURES = {
   partitionLocks: 36,
   /** Auth tokens that name the cluster's identity. No call requires this level. */
   boundTokens: 37,
+  /**
+   * Packs of small objects: an older server would take a pointer for damaged content. No call raises the cluster to this
+   * level.
+   */
+  packs: 38,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES

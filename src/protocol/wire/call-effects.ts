@@ -126,6 +126,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     OBJECT_PATHS.deleteObjects,
     OBJECT_BACKUP_PATHS.hold,
     OBJECT_BACKUP_PATHS.writeBlob,
+    OBJECT_BACKUP_PATHS.restoreBatch,
     OBJECT_BACKUP_PATHS.restoreFile,
     OBJECT_BACKUP_PATHS.restoreBucket,
     OBJECT_BACKUP_PATHS.restoreKey,

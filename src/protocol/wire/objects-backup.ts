@@ -19,6 +19,11 @@ export const OBJECT_BACKUP_PATHS = {
   writeBlob: '/skein.v1.Files/WriteBlob',
   /** Restores one object from a backup: `RestoreObjectRequest` → `RestoreResponse`. */
   restoreFile: '/skein.v1.Files/RestoreFile',
+  /**
+   * Restores many small objects: a `RestoreBatch`, then any number of `BatchedObjects`, each acknowledged with an empty
+   * message. The last response is `BatchResults`. Servers before 0.8.0 answer `unimplemented`.
+   */
+  restoreBatch: '/skein.v1.Files/RestoreBatch',
   /** Restores a bucket from a backup: `RestoreBucketRequest` → `RestoreResponse`. */
   restoreBucket: '/skein.v1.Files/RestoreBucket',
   /** Restores an S3 access key from a backup: `RestoreKeyRequest` → `RestoreResponse`. */
@@ -26,6 +31,12 @@ export const OBJECT_BACKUP_PATHS = {
   /** Records that a full backup has completed. Takes a `NoteBackupRequest`; the response is empty. */
   noteBackup: '/skein.v1.Files/NoteBackup',
 } as const
+
+/**
+ * gRPC metadata by which a caller of `snapshot` says that it saves packs. Any other gets the content of packed objects in
+ * place of their pointers.
+ */
+export const PACKS_METADATA = 'skein-packs'
 
 /** A backup pin: while it lasts, the cluster keeps the blobs of objects deleted after it was taken. */
 export type PinRequest = {
@@ -93,6 +104,58 @@ export const RESTORE_OBJECT_REQUEST: MessageCodec<RestoreObjectRequest> = messag
   replaces: boolField(8),
   isOld: boolField(9),
   asks: boolField(10),
+})
+
+export const BATCH_LIMITS = {
+  objects: 4_096,
+  /** The content of one object. */
+  objectBytes: 65_536,
+  /** The names, heads and content of all. They fit one pack. */
+  bytes: 8_388_608,
+} as const
+
+export type RestoreBatch = Pick<RestoreObjectRequest, 'hold' | 'replaces'> & {
+  /**
+   * Whether content was outside the metadata in the backup, and so may not fit its quota. The server then writes a pack,
+   * or answers `unimplemented` below the feature level for that.
+   */
+  readonly needsPack: boolean
+}
+export const RESTORE_BATCH: MessageCodec<RestoreBatch> = message('RestoreBatch', {
+  hold: stringField(1),
+  replaces: boolField(2),
+  needsPack: boolField(3),
+})
+
+/** The current version of an object, which is no delete marker. */
+export type BatchedObject = Pick<RestoreObjectRequest, 'bucket' | 'key' | 'head' | 'content'>
+const BATCHED_OBJECT: MessageCodec<BatchedObject> = message('BatchedObject', {
+  bucket: stringField(1),
+  key: bytesField(2),
+  head: bytesField(3),
+  content: bytesField(4),
+})
+export const BATCHED_OBJECTS: MessageCodec<{ readonly objects: readonly BatchedObject[] }> = message('BatchedObjects', {
+  objects: repeatedField(1, BATCHED_OBJECT),
+})
+
+/** What an object counts towards `BATCH_LIMITS.bytes`. */
+export const batchedBytes = ({ bucket, key, head, content }: BatchedObject): number =>
+  bucket.length + key.length + head.length + content.length
+
+/** `declined`: the batch has not restored the object, and the caller must use `restoreFile`. */
+export const BATCH_OUTCOME = { declined: 0, new: 1, kept: 2 } as const
+
+/** The expiration is as in `RestoreResponse`. */
+export type BatchResult = { readonly outcome: number; readonly expiresMs: number; readonly ruleId: string }
+const BATCH_RESULT: MessageCodec<BatchResult> = message('BatchResult', {
+  outcome: uint64Field(1),
+  expiresMs: uint64Field(2),
+  ruleId: stringField(3),
+})
+/** One for each object, in order. */
+export const BATCH_RESULTS: MessageCodec<{ readonly results: readonly BatchResult[] }> = message('BatchResults', {
+  results: repeatedField(1, BATCH_RESULT),
 })
 
 export type RestoreBucketRequest = {

@@ -2,7 +2,15 @@
  * `skein.v1.Files`: administration of buckets and access keys, which needs no access key itself. Objects go through the
  * S3 API. Field numbers never change; fields may be added.
  */
-import { message, repeatedField, STRING, stringField, uint64Field, type MessageCodec } from '../etcd/index.ts'
+import {
+  boolField,
+  message,
+  repeatedField,
+  STRING,
+  stringField,
+  uint64Field,
+  type MessageCodec,
+} from '../etcd/index.ts'
 
 /**
  * RPCs for buckets and access keys: `FilesRequest` → `FilesResponse`, except `check` (`objects-check.ts`) and where
@@ -109,12 +117,18 @@ export const OBJECT_ADMIN_RESPONSE: MessageCodec<ObjectAdminResponse> = message(
 })
 
 /** `sizeBytes` is 0 until it is measured, and `quotaBytes` if there is no quota. */
-type ObjectQuotaResponse = { readonly sizeBytes: number; readonly quotaBytes: number; readonly inlineBytes: number }
+type ObjectQuotaResponse = {
+  readonly sizeBytes: number
+  readonly quotaBytes: number
+  readonly inlineBytes: number
+  readonly hasPacks: boolean
+}
 
 export const OBJECT_QUOTA_RESPONSE: MessageCodec<ObjectQuotaResponse> = message('QuotaResponse', {
   sizeBytes: uint64Field(1),
   quotaBytes: uint64Field(2),
   inlineBytes: uint64Field(3),
+  hasPacks: boolField(4),
 })
 
 /** The empty prefix is the whole bucket. */

@@ -2,11 +2,11 @@
  * Extracts the current state from a backup record: a live key-value pair or a lease. Skips old versions, tombstones and
  * indexes.
  */
-import { text } from '../../platform/base/index.ts'
+import { text, type SpaceId } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import { isNewestKey, leaseIdOf, recordKindOf } from './key-layout.ts'
+import { isNewestKey, leaseIdOf, newestKey, recordKindOf } from './key-layout.ts'
 import { decodeLease, type Lease } from './leases.ts'
-import { isTombstone, storedKeyValue } from './version-encoding.ts'
+import { encodeStored, isTombstone, storedKeyValue } from './version-encoding.ts'
 
 export type LiveRecord =
   | { readonly type: 'pair'; readonly pair: KeyValue }
@@ -17,6 +17,11 @@ export function liveRecordOf(key: Uint8Array, value: Uint8Array): LiveRecord | u
   if (kind === 'lease') return { type: 'lease', lease: decodeLease(leaseIdOf(key), value) }
   if (kind !== 'version' || !isNewestKey(key) || isTombstone(value)) return undefined
   return { type: 'pair', pair: storedKeyValue(value) }
+}
+
+/** The backup record from which `liveRecordOf` extracts this pair. */
+export function recordOfPair(space: SpaceId, pair: KeyValue): { readonly key: Uint8Array; readonly value: Uint8Array } {
+  return { key: newestKey(space, pair.key), value: encodeStored(pair, 0) }
 }
 
 export function leaseHolderOf(

@@ -41,7 +41,7 @@ export const CAPACITY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/s3/copy-object.ts',
-        text: ' && bytes.length <= context.quota.inlineBytes()',
+        text: ' && old.sizeBytes <= context.quota.inlineBytes()',
         replacement: '',
       },
     ],

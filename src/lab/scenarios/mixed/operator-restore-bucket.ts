@@ -8,6 +8,7 @@ import { previewObjects, restoreBucket, type ObjectsSource, type Restore } from 
 import { failure, LEVELS, refuse, SkeinError, text, utf8 } from '../../../platform/base/index.ts'
 import { openRestore } from '../backup-commands.ts'
 import { openBucket, sendS3Request, type SimS3Request, type SimS3Response } from '../s3-client.ts'
+import { TINY_PACKS } from '../s3-packs.ts'
 import { backupsOf, completeBackup, type OperatorBackups } from './backup-model.ts'
 import type { CommandProcess } from './command-process.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
@@ -16,14 +17,14 @@ import { type ClusterShape, levelOfMix } from './shape.ts'
 
 const SAVED_BUCKET = 'archive'
 const NAMES = ['a', 'b', 'c', 'd', 'e'] as const
-/** Every other object is too large to be stored inline. */
-const savedBody = (name: string): string => `saved ${name} `.repeat(name.charCodeAt(0) % 2 === 0 ? 1 : 2_500)
+/** Every other object is too large to be stored inline. The others fill a pack together. */
+const savedBody = (name: string): string => `saved ${name} `.repeat(name.charCodeAt(0) % 2 === 0 ? 100 : 2_500)
 const ALLOW_PUBLIC_CHANCE = 0.3
 const RESTORE_STEPS = 14
 
-export const SMALL_CHUNKS = {
-  tuning: { files: { inlineBytes: 1_024, chunkBytes: 16_384, blockBytes: 1_024 } },
-} as const
+export const SMALL_CHUNKS: NonNullable<MixedOperator['server']> = {
+  tuning: { files: { inlineBytes: 1_024, chunkBytes: 16_384, blockBytes: 1_024, ...TINY_PACKS, packBytes: 1_600 } },
+}
 
 /** Objects are backed up only from the feature level of pins. */
 export function withObjectBackups(drawn: ClusterShape): ClusterShape {

@@ -16,7 +16,7 @@ import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import type { RestoreResponse } from '../../../protocol/wire/index.ts'
 import { failureOf } from '../admin-handlers.ts'
 import { rulesKey } from '../lifecycle/keys.ts'
-import type { Expiry, LifecycleRule } from '../lifecycle/rules.ts'
+import type { Expiry, LifecycleRule, LifecycleTime } from '../lifecycle/rules.ts'
 import { expiryMs, expiryOf, hasNoncurrentExpired, storedRules } from '../lifecycle/rules.ts'
 import type { BackupRpcContext } from './context.ts'
 
@@ -35,6 +35,15 @@ const headsIn = (stored: readonly Pick<KeyValue, 'value'>[] = []): readonly Obje
     return head.ok && !head.value.isMarker ? [head.value] : []
   })
 
+/** When a version with this expiry is deleted, if it is restored at `nowMs`. */
+export const expirationOf = (end: Expiry | undefined, { nowMs, dayMs }: LifecycleTime): Expiration =>
+  end === undefined
+    ? {}
+    : {
+        expiresMs: Math.min(Math.max(end.atMs, expiryMs(nowMs, 0, dayMs)), Number.MAX_SAFE_INTEGER),
+        ruleId: end.rule.id,
+      }
+
 export function expirationFinder({
   world: { clock },
   store,
@@ -51,13 +60,7 @@ export function expirationFinder({
     if (cached.id !== id) cached = { id, rules: storedRules(value) }
     return cached.rules
   }
-  const expirationAt = (end: Expiry | undefined): Expiration =>
-    end === undefined
-      ? {}
-      : {
-          expiresMs: Math.min(Math.max(end.atMs, expiryMs(clock.wallMs(), 0, dayMs)), Number.MAX_SAFE_INTEGER),
-          ruleId: end.rule.id,
-        }
+  const expirationAt = (end: Expiry | undefined): Expiration => expirationOf(end, { nowMs: clock.wallMs(), dayMs })
 
   return ({ bucket, key, head: saved, isOld }, untilMs, done) => {
     const [head] = headsIn([{ value: saved }])

@@ -2,7 +2,7 @@
 import { closeSync, openSync, readSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import type { PairSorter } from '../../../storage/mvcc/index.ts'
-import { unwritable } from '../index.ts'
+import { temporaryDirectory, unwritable } from '../index.ts'
 
 /**
  * The header of each pair in a sorted run on disk: key length (u32) and value length (u32). The key and value follow.
@@ -16,6 +16,19 @@ const READ_BYTES = 16 * 1024 * 1024
 export type DiskSorter = PairSorter & { close(): void }
 
 type Run = { fileOffset: number; readonly end: number; bytes: Buffer; from: number }
+
+/** A sorter in the system's temporary directory. */
+export function openTemporarySorter(): DiskSorter {
+  const directory = temporaryDirectory('skein-sort-')
+  const sorter = createDiskSorter(directory.path)
+  return {
+    ...sorter,
+    close() {
+      sorter.close()
+      directory.remove()
+    },
+  }
+}
 
 export function createDiskSorter(directory: string, runBytes: number = RUN_BYTES): DiskSorter {
   const path = join(directory, 'sorted')

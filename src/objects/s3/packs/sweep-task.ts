@@ -1,0 +1,125 @@
+/** Runs sweeps (`sweep.ts`): daily, after many deletions, and again after one that has emptied packs. */
+import { ok, type AnyFailure, type Done } from '../../../platform/base/index.ts'
+import type { StepDone, Task, Tasks } from '../../../platform/tasks/index.ts'
+import type { World } from '../../../platform/world/index.ts'
+import { decodeCreation, encodeCreation, LAST_SWEEP_KEY, putOp, range } from '../../metadata/index.ts'
+import { classifyValues, readPacked, type PointerEntry } from './read-packed.ts'
+import { createSweep, type Sweep, type SweepAction, type SweepOutcome, type SweepResult } from './sweep.ts'
+import { deadlineOf, moveToPack, type Content, type PackContext } from './write-pack.ts'
+
+const POLL_MS = 60_000
+/** Leaves the server's thread to requests between the pages of a scan. */
+export const PAUSE_MS = 2
+/** With the wait for the next sweep, the one after it and the grace period, that stays within 30 days. */
+const MAX_AGE_SWEEPS = 28
+/** A sweep reads all pointers, so it waits for deletions in proportion to them. */
+const REMOVED_FRACTION = 1 / 10
+const MIN_REMOVALS = 1_000
+
+export type SweepContext = PackContext &
+  Pick<World, 'diagnostics'> & {
+    readonly tasks: Pick<Tasks, 'begin'>
+    readonly packBytes: number
+    readonly pageRecords: number
+    /** The longest time between two sweeps. */
+    readonly sweepMs: number
+    /** The content keys deleted or overwritten so far. */
+    readonly removals: () => number
+  }
+
+export function startSweeping(context: SweepContext): Task {
+  const { clock, store, diagnostics, tasks, packBytes, pageRecords, sweepMs, removals } = context
+  const everyMs = Math.min(POLL_MS, sweepMs / 2)
+  let sweep: Sweep | undefined
+  let removalsAtStart = 0
+  let last: SweepOutcome | undefined
+
+  const beginIfDue = (done: StepDone): void =>
+    store.read([range(LAST_SWEEP_KEY)], deadlineOf(context), (read) => {
+      if (!read.ok) return done(read)
+      const stored = read.value[0]?.kvs[0]
+      const record = stored && decodeCreation(stored.value)
+      const nowMs = clock.wallMs()
+      const isOverdue = record?.ok !== true || Math.abs(nowMs - record.value.createdMs) >= sweepMs
+      const manyRemovals = Math.max(MIN_REMOVALS, (last?.pointers ?? 0) * REMOVED_FRACTION)
+      if (!isOverdue && removals() - removalsAtStart < manyRemovals) return done()
+      removalsAtStart = removals()
+      sweep = createSweep({ packBytes, pageRecords, nowMs, maxAgeMs: MAX_AGE_SWEEPS * sweepMs })
+      return done(ok(), 0)
+    })
+
+  /** The time is stored, or a leader that changes daily would never sweep. Zero makes the next sweep due at once. */
+  const complete = (outcome: SweepOutcome, done: StepDone): void => {
+    const createdMs = outcome.movedObjects > 0 ? 0 : Math.max(0, Math.floor(clock.wallMs()))
+    const success = [putOp(LAST_SWEEP_KEY, encodeCreation({ createdMs }))]
+    store.commit({ compare: [], success, failure: [] }, { untilMs: deadlineOf(context), frees: true }, (response) => {
+      if (!response.ok) return done(response)
+      sweep = undefined
+      last = outcome
+      diagnostics.log('info', 'packs-swept', outcome)
+      return done()
+    })
+  }
+
+  const step = (done: StepDone): void => {
+    const running = sweep
+    if (running === undefined) return beginIfDue(done)
+    const action = running.next()
+    if (action.type === 'done') return complete(action.outcome, done)
+    return perform(context, action, (result) => {
+      if (result.ok) running.step(result.value)
+      done(result, PAUSE_MS)
+    })
+  }
+  return tasks.begin({ name: 'sweep-packs', everyMs, step })
+}
+
+export function perform(
+  context: PackContext,
+  action: Exclude<SweepAction, { type: 'done' }>,
+  done: Done<SweepResult, AnyFailure>,
+): void {
+  const { store } = context
+  const untilMs = deadlineOf(context)
+  switch (action.type) {
+    case 'read':
+      return store.read([action.page], untilMs, (read) =>
+        done(read.ok ? ok({ type: 'read', page: read.value[0]?.kvs ?? [] }) : read),
+      )
+    case 'commit':
+      return store.commit(
+        { compare: [], success: action.operations, failure: [] },
+        { untilMs, frees: true },
+        (response) => done(response.ok ? ok({ type: 'commit' }) : response),
+      )
+    case 'load':
+      return load(context, action.entries, (contents) =>
+        done(contents.ok ? ok({ type: 'load', contents: contents.value }) : contents),
+      )
+    case 'pack':
+      // Survivors that have not moved are left to the next sweep.
+      return moveToPack(context, action.contents, (moved) => done(moved.ok ? ok({ type: 'pack' }) : moved))
+    default:
+      action satisfies never
+  }
+}
+
+/** What cannot be read stays in its old pack, which may yet be repaired, and holds up no other object. */
+function load(
+  context: PackContext,
+  entries: readonly PointerEntry[],
+  done: Done<readonly Content[], AnyFailure>,
+): void {
+  classifyValues(context, entries, (kinds) => {
+    if (!kinds.ok) return done(kinds)
+    const confirmed = entries.filter((_, at) => kinds.value[at] === 'pointer')
+    const pointers = confirmed.map(({ pointer }) => pointer)
+    return readPacked(context, pointers, (read) => {
+      const contents = confirmed.flatMap(({ key, revision, pointer }): Content[] => {
+        const bytes = read.get(pointer)
+        return bytes instanceof Uint8Array && bytes.length === pointer.length ? [{ key, revision, bytes }] : []
+      })
+      done(ok(contents))
+    })
+  })
+}

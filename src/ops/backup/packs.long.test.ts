@@ -1,0 +1,199 @@
+/** Packed objects in a simulated cluster, from the packer to backup, verification, prune and restore. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { ObjectBackupCalls } from '../../client/index.ts'
+import { openSnapshot } from '../../client/maintenance.ts'
+import { createCalls } from '../../client/rpc/index.ts'
+import { maintenanceHost } from '../../client/server-calls.ts'
+import { encodePointer } from '../../objects/metadata/index.ts'
+import { contentOf } from '../../objects/placement-groups/sim-cluster.testkit.ts'
+import { utf8 } from '../../platform/base/index.ts'
+import { OBJECT_BACKUP_PATHS } from '../../protocol/wire/index.ts'
+import { withCluster, type Stage } from './cluster.testkit.ts'
+import { checkTarget, prune, readManifest, type SaveReport } from './index.ts'
+import { mergeObjects, type SavedObject } from './saved-objects.ts'
+
+const OBJECT_BYTES = 1_000
+const COUNT = 24
+const SWEEP_MS = 20_000
+const PACKING = { packFromBytes: 0, packBytes: 8 * OBJECT_BYTES, sweepMs: SWEEP_MS }
+/** Neighbours by name are in different packs. */
+const nameOf = (at: number): string => `k${at % 8}-${Math.floor(at / 8)}`
+const ALL = Array.from({ length: COUNT }, (_, at) => at)
+
+async function until({ simulation }: Stage, what: string, isReached: () => boolean): Promise<void> {
+  for (const endMs = simulation.nowMs + 5 * SWEEP_MS; !isReached(); await simulation.sleep(100))
+    assert.ok(simulation.nowMs < endMs, what)
+}
+
+async function fill(stage: Stage, salt: number = 0): Promise<void> {
+  const expected = stage.cluster.packCounts.pointers + COUNT
+  for (const at of ALL) await stage.s3('PUT', `/photos/${nameOf(at)}`, contentOf(OBJECT_BYTES, at + salt))
+  await until(stage, 'all are packed', () => stage.cluster.packCounts.pointers >= expected)
+}
+
+async function assertHas(
+  { s3 }: Stage,
+  bucket: string,
+  some: readonly number[] = ALL,
+  salt: number = 0,
+): Promise<void> {
+  for (const at of some)
+    assert.deepEqual(await s3('GET', `/${bucket}/${nameOf(at)}`), [200, contentOf(OBJECT_BYTES, at + salt)], nameOf(at))
+}
+
+async function objectsOf({ context }: Stage, { manifest }: SaveReport): Promise<readonly SavedObject[]> {
+  const objects: SavedObject[] = []
+  for await (const object of mergeObjects(context, manifest.files?.listings ?? [], '')) objects.push(object)
+  return objects
+}
+
+const chunksIn = ({ store }: Stage): readonly string[] =>
+  Array.from(store.files.keys()).filter((name) => name.startsWith('chunks/'))
+
+/** Asks for snapshots as commands before 0.8.0 do. */
+function olderCalls({ simulation, cluster, calls }: Stage): ObjectBackupCalls {
+  const host = maintenanceHost(createCalls(simulation.process('older').world, { endpoints: cluster.endpoints }))
+  const open = (server?: string) => openSnapshot(host, OBJECT_BACKUP_PATHS.snapshot, server, 'skein')
+  return { ...calls, snapshot: (server) => ({ [Symbol.asyncIterator]: () => open(server) }) }
+}
+
+/** Removes a pack from all servers, and resolves with the names of its objects. */
+async function losePack(stage: Stage, objects: readonly SavedObject[]): Promise<readonly string[]> {
+  const idOf = ({ content }: SavedObject): string => (content && 'packed' in content ? content.packed.pack.id : '')
+  const id = idOf(objects[0] ?? assert.fail())
+  for (const { process } of stage.cluster.servers)
+    for (const { path } of process.disk.files())
+      if (path.includes(id)) await stage.simulation.call((done) => process.world.disk.remove(path, done))
+  return objects.filter((object) => idOf(object) === id).map(({ name }) => name)
+}
+
+test(
+  'packs are saved once, kept by a prune, and each read once by a restore',
+  withCluster(async (stage) => {
+    const { client, context, save, restore, cluster } = stage
+    await fill(stage)
+    const first = await save()
+    const second = await save()
+    assert.deepEqual([first.sentChunks, second.sentChunks, second.chunks], [3, 0, 3])
+    assert.equal((await readManifest(context, second.name)).format, 3, 'an older prune refuses this format')
+    await prune(context, { snapshot: first.name, owner: 'test' })
+    assert.deepEqual((await checkTarget(context)).damage, [])
+    await client.buckets.create('again')
+    const get = context.target.get.bind(context.target)
+    const reads: string[] = []
+    context.target.get = async (name) => (reads.push(name), get(name))
+    const { files, bytes } = await restore(second, { start: 'photos/', to: 'again' })
+    const packReads = reads.filter((name) => name.startsWith('chunks/')).length
+    assert.deepEqual([files, bytes, packReads, cluster.packCounts.written], [COUNT, COUNT * OBJECT_BYTES, 3, 4])
+    await assertHas(stage, 'again')
+    assert.equal((await restore(second, { start: 'photos/', to: 'again' })).kept.length, COUNT)
+  }, PACKING),
+)
+
+test(
+  'a pack that a sweep frees during a backup is still saved',
+  withCluster(async (stage) => {
+    const { simulation, cluster, s3, save, restore } = stage
+    await fill(stage)
+    const saved = await save(async () => {
+      for (const at of ALL) await s3('DELETE', `/photos/${nameOf(at)}`)
+      await until(stage, 'all are freed', () => cluster.packCounts.freed === 3)
+      await simulation.sleep(15_000)
+    })
+    assert.equal(saved.lostChunks, 0)
+    assert.equal((await restore(saved)).files, COUNT)
+    await assertHas(stage, 'photos')
+  }, PACKING),
+)
+
+test(
+  'packed versions return in their order, also if the pack of the current one is damaged',
+  withCluster(async (stage) => {
+    const { client, context, store, s3, save, restore } = stage
+    const versioning = utf8('<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>')
+    await s3('PUT', '/photos?versioning', versioning)
+    for (const salt of [0, 50, 100]) await fill(stage, salt)
+    const saved = await save()
+    const versionsIn = async (bucket: string, at: number) =>
+      (await client.buckets.objectVersions(bucket, nameOf(at))).versions.map(({ version, etag }) => version + etag)
+    const restoreTo = async (to: string) => {
+      await client.buckets.create(to)
+      await s3('PUT', `/${to}?versioning`, versioning)
+      return restore(saved, { start: 'photos/', to })
+    }
+    assert.deepEqual((await restoreTo('whole')).lackOldVersions, [])
+    for (const at of ALL) assert.deepEqual(await versionsIn('whole', at), await versionsIn('photos', at))
+    await assertHas(stage, 'whole', ALL, 100)
+
+    const { content } = (await objectsOf(stage, saved))[0] ?? assert.fail()
+    const id = content && 'packed' in content ? content.packed.pack.id : assert.fail()
+    store.files.delete(chunksIn(stage).find((name) => name.includes(id)) ?? '')
+    assert.equal((await checkTarget(context)).damage.length, 8)
+    const { damaged, lackOldVersions } = await restoreTo('damaged')
+    assert.deepEqual([damaged.length, lackOldVersions], [8, []])
+    for (const at of ALL.slice(0, 8))
+      assert.deepEqual(await versionsIn('damaged', at), (await versionsIn('photos', at)).slice(1))
+  }, PACKING),
+)
+
+test(
+  'a damaged block of a saved pack costs only the objects in it',
+  withCluster(
+    async (stage) => {
+      const { client, cluster, store, s3, save, restore } = stage
+      for (const at of [0, 1, 2, 3]) await s3('PUT', `/photos/${at}`, contentOf(32_768, at))
+      await until(stage, 'all are packed', () => cluster.packCounts.pointers === 4)
+      const saved = await save()
+      const pack = store.files.get(chunksIn(stage)[0] ?? '') ?? assert.fail()
+      pack.set([~(pack[10] ?? 0)], 10)
+      await client.buckets.create('again')
+      const { files, damaged } = await restore(saved, { start: 'photos/', to: 'again' })
+      assert.deepEqual([files, damaged.map(({ name }) => name)], [2, ['photos/0', 'photos/1']])
+      assert.deepEqual(await s3('GET', '/again/3'), [200, contentOf(32_768, 3)])
+    },
+    { packFromBytes: 0, inlineBytes: 65_536, packBytes: 131_072 },
+  ),
+)
+
+test(
+  'an older backup command gets content in place of pointers, and learns of a lost pack',
+  withCluster(async (stage) => {
+    const { client, context, cluster, s3, save, restore } = stage
+    await fill(stage)
+    const packed = await objectsOf(stage, await save())
+    const { content } = packed[0] ?? assert.fail()
+    const lookalike = encodePointer(content && 'packed' in content ? content.packed : assert.fail())
+    // The lab's invariant would take it for a pointer.
+    const problems = cluster.problems as string[]
+    await s3('PUT', '/photos/lookalike', lookalike)
+    problems.length = 0
+    const saved = await save(undefined, olderCalls(stage))
+    assert.deepEqual([saved.chunks, (await readManifest(context, saved.name)).format], [0, 1])
+    await client.buckets.create('again')
+    assert.deepEqual((await restore(saved, { start: 'photos/k', to: 'again' })).damaged, [])
+    await assertHas(stage, 'again')
+    assert.deepEqual((await objectsOf(stage, saved)).at(-1)?.content, { value: lookalike })
+
+    const lost = await losePack(stage, packed)
+    stage.store.files.clear()
+    assert.equal((await save(undefined, olderCalls(stage))).lostChunks, 1)
+    assert.deepEqual((await checkTarget(context)).damage.map(({ what }) => what).toSorted(), lost)
+  }, PACKING),
+)
+
+test(
+  'a check of the cluster names each object of a lost pack',
+  withCluster(async (stage) => {
+    const { simulation, client, s3, save } = stage
+    await fill(stage)
+    const lost = await losePack(stage, await objectsOf(stage, await save()))
+    await s3('GET', `/${lost[0]}`)
+    await simulation.sleep(60_000)
+    const { files } = await client.buckets.check()
+    assert.deepEqual(
+      files.map(({ bucket, key, sizeBytes, lostBytes }) => [`${bucket}/${key}`, sizeBytes, lostBytes]),
+      lost.map((name) => [name, OBJECT_BYTES, OBJECT_BYTES]),
+    )
+  }, PACKING),
+)
