@@ -19,6 +19,7 @@ import { PUBLIC_ACCESS_MUTANTS } from './mutants/public-access.ts'
 import { MIXED_MUTANTS } from './mutants/mixed.ts'
 import { MANY_OBJECTS_MUTANTS } from './mutants/objects-many.ts'
 import { OBJECT_MUTANTS } from './mutants/objects.ts'
+import { PACK_MUTANTS } from './mutants/packs.ts'
 import { LOAD_MUTANTS } from './mutants/load.ts'
 import { LAB_MUTANTS } from './mutants/lab.ts'
 import { TRANSPORT_MUTANTS } from './mutants/transport.ts'
@@ -91,6 +92,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...USERS_MUTANTS,
   ...OBJECT_MUTANTS,
   ...MANY_OBJECTS_MUTANTS,
+  ...PACK_MUTANTS,
   ...OBJECT_VERSION_MUTANTS,
   ...PUBLIC_ACCESS_MUTANTS,
   ...BUCKET_CLIENT_MUTANTS,

@@ -1,0 +1,170 @@
+/** Mutants of packs: one for each invariant of the packer, the sweep and their backups. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const WRITE_PACK = 'src/objects/s3/packs/write-pack.ts'
+const SWEEP = 'src/objects/s3/packs/sweep.ts'
+const PACKS_TEST = 'src/objects/s3/packs/packs.test.ts'
+const BACKUP_TEST = 'src/ops/backup/packs.long.test.ts'
+
+export const PACK_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'packs-pointer-before-commit',
+    bug: 'pointers are written although the commit of their pack has failed',
+    edits: [
+      {
+        file: WRITE_PACK,
+        text: 'done(committed.ok ? ok(openPack(committed.value, contents)) : committed)',
+        replacement:
+          'done(ok({ ...openPack(written, contents), ...(committed.ok ? {} : { isOpen: unchanged(packKey(written), 0) }) }))',
+      },
+    ],
+    test: { file: PACKS_TEST, name: 'no pointer is written unless its pack is committed' },
+  },
+  {
+    name: 'packs-swap-ignores-revision',
+    bug: 'a pointer replaces content that was overwritten while it was packed',
+    edits: [
+      {
+        file: WRITE_PACK,
+        text: 'ifOp(unchanged(fromLatin1(key), revision), [putOp(fromLatin1(key), pointers[at] as Uint8Array)])',
+        replacement: 'putOp(fromLatin1(key), pointers[at] as Uint8Array)',
+      },
+    ],
+    test: { file: PACKS_TEST, name: 'a pointer replaces only the content that was packed' },
+  },
+  {
+    name: 'packs-pointer-to-sealed-pack',
+    bug: 'a deposed leader adds pointers to a pack that a sweep has sealed and freed',
+    edits: [{ file: WRITE_PACK, text: 'compare: [isOpen], success', replacement: 'compare: [], success' }],
+    test: { file: PACKS_TEST, name: 'a deposed leader adds no pointer to a pack that a sweep has sealed' },
+  },
+  {
+    name: 'packs-not-sealed',
+    bug: 'a sweep scans for pointers without sealing the packs first',
+    edits: [
+      {
+        file: SWEEP,
+        text: 'ifOp(isFirstVersion(key), [putOp(key, value)])',
+        replacement: 'ifOp(isFirstVersion(key), [])',
+      },
+    ],
+    test: { file: PACKS_TEST, name: 'a deposed leader adds no pointer to a pack that a sweep has sealed' },
+  },
+  {
+    name: 'packs-first-page-marked',
+    bug: 'a sweep frees packs after the first page of its scan',
+    edits: [{ file: SWEEP, text: "if (next !== undefined) return { type: 'marking', cursor: next }", replacement: '' }],
+    test: {
+      file: PACKS_TEST,
+      name: 'a pack stays for one pointer on the last page of the scan, and is then freed as garbage',
+    },
+  },
+  {
+    name: 'packs-versions-not-scanned',
+    bug: 'scans leave out the content of versioned objects',
+    edits: [
+      {
+        file: 'src/objects/s3/packs/content-scan.ts',
+        text: '= [INLINE_CONTENT, VERSION_CONTENT]',
+        replacement: '= [INLINE_CONTENT]',
+      },
+    ],
+    test: {
+      file: PACKS_TEST,
+      name: 'in random races every version keeps its content, and two sweeps leave no dead byte',
+    },
+  },
+  {
+    name: 'packs-freed-without-garbage-entry',
+    bug: 'a sweep drops a pack without a garbage entry, so that it stays on disk for ever',
+    edits: [
+      {
+        file: SWEEP,
+        text: '[deleteOp(packKey(pack)), ...freeBlobsOps([pack])]',
+        replacement: '[deleteOp(packKey(pack))]',
+      },
+    ],
+    test: {
+      file: PACKS_TEST,
+      name: 'a pack stays for one pointer on the last page of the scan, and is then freed as garbage',
+    },
+  },
+  {
+    name: 'packs-old-dead-bytes-kept',
+    bug: 'deleted content stays for ever in a pack that is mostly alive',
+    edits: [{ file: SWEEP, text: '(isOld(pack) ? 1 : SPARSE_FRACTION)', replacement: 'SPARSE_FRACTION' }],
+    test: {
+      file: PACKS_TEST,
+      name: 'a pack is rewritten if less than half is alive, or if it is old and has dead bytes',
+    },
+  },
+  {
+    name: 'packs-lookalike-moved',
+    bug: 'a sweep replaces an object of 30 bytes that looks like a pointer',
+    edits: [
+      {
+        file: 'src/objects/s3/packs/sweep-task.ts',
+        text: "kinds.value[at] === 'pointer'",
+        replacement: "kinds.value[at] !== 'changed'",
+      },
+    ],
+    test: { file: PACKS_TEST, name: 'an object whose content looks like a pointer is never moved' },
+  },
+  {
+    name: 'packs-pointer-copied',
+    bug: 'a copy of a packed object gets its pointer',
+    edits: [
+      {
+        file: 'src/objects/s3/copy-object.ts',
+        text: 'content: { bytes: read.value }',
+        replacement: 'content: { bytes: source.value.bytes }',
+      },
+    ],
+    test: {
+      file: PACKS_TEST,
+      name: 'a copy of a packed object has its own bytes, and a conditional write replaces the pointer',
+    },
+  },
+  {
+    name: 'packs-restored-into-sealed-pack',
+    bug: 'a restore adds pointers to a pack that a sweep has sealed',
+    edits: [
+      {
+        file: 'src/objects/s3/backup-restore/restore-batch.ts',
+        text: 'pointing, [pack.value.isOpen], done',
+        replacement: 'pointing, [], done',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/backup-restore/restore-batch.test.ts',
+      name: 'a transaction is declined after a concurrent write, a change of the bucket, or the sealing of its pack',
+    },
+  },
+  {
+    name: 'packs-not-saved',
+    bug: 'a backup has the pointers, but not their packs',
+    edits: [
+      {
+        file: 'src/ops/backup/saved-objects.ts',
+        text: '[PACKS, BLOB_LISTS, VERSION_BLOB_LISTS]',
+        replacement: '[BLOB_LISTS, VERSION_BLOB_LISTS]',
+      },
+    ],
+    test: { file: BACKUP_TEST, name: 'packs are saved once, kept by a prune, and each read once by a restore' },
+  },
+  {
+    name: 'packs-in-old-manifest-format',
+    bug: 'a snapshot with packs has a format that an older prune accepts',
+    edits: [{ file: 'src/ops/backup/manifest.ts', text: '? PACKED_FORMAT : FORMAT', replacement: '? FORMAT : FORMAT' }],
+    test: { file: BACKUP_TEST, name: 'packs are saved once, kept by a prune, and each read once by a restore' },
+  },
+  {
+    name: 'packs-pointers-to-older-command',
+    bug: 'an older backup command gets pointers, and saves them without their packs',
+    edits: [{ file: 'src/server/backup-streams.ts', text: 'call.metadata.has(PACKS_METADATA)', replacement: 'true' }],
+    test: {
+      file: BACKUP_TEST,
+      name: 'an older backup command gets content in place of pointers, and learns of a lost pack',
+    },
+  },
+]
