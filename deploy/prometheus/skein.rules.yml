@@ -194,7 +194,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The space {{ $labels.space }} of {{ $labels.job }} fills {{ $value | humanizePercentage }} of its quota.'
-          action: 'Delete data and run `skein reclaim --space NAME` (not needed for .files), or raise --quota-bytes (for .files, --object-quota-bytes). What happened: `skein status --since 15m`.'
+          action: 'Delete data and run `skein reclaim --space NAME` (not needed for .files or an available space), or raise --quota-bytes (for .files, --object-quota-bytes). What happened: `skein status --since 15m`.'
       - alert: SkeinLoopDelay
         expr: skein:loop_delay_seconds:p99 > 0.1
         for: 10m

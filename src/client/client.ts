@@ -150,7 +150,7 @@ export function createCore(world: World, options: ClientOptions): Core {
     ...(zone && { zone }),
     ...(normalizeStack && { normalizeStack }),
   }
-  const time = createClusterTime(clock, calls)
+  const time = createClusterTime(clock, calls, inOwnSpace.space)
   const client: CoreCalls = {
     ...leases.calls,
     ...createMemberCalls(call),

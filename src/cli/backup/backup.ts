@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { SkeinError } from '../../platform/base/index.ts'
 import { internalsOf, type Client, type ClientInternals } from '../../client/index.ts'
 import { allSpaceFilesIn, requireFile, SUFFIX } from '../../ops/node/backup-files/index.ts'
-import { printSummary, printEtcdSummary } from './print-summary.ts'
+import { printIfNoInstant, printSummary, printEtcdSummary } from './print-summary.ts'
 import { warnInsideDataDirectory } from './data-directory-warning.ts'
 import type { FileKey, VerifiedFile } from '../../ops/node/backup/index.ts'
 import { cipherOf } from './encryption-key.ts'
@@ -42,7 +42,7 @@ export async function createBackup(
 
 async function saveToFiles(path: string, parsed: Parsed, output: Output, withClients: WithClients): Promise<number> {
   const { rejectExisting, saveDirectory, saveFile } = await import('../../ops/node/backup/index.ts')
-  const { describeNoInstant, listSpaces, openInstant, PARTLY_RESTORED, sourcesOf, stateOf } =
+  const { describeNoInstant, listSpaces, openInstant, PARTLY_RESTORED, sourcesOf, spaceNamesOf, stateOf } =
     await import('../../ops/backup/index.ts')
   const readOptions = sourceOptions(parsed, output)
   const options = { replaces: parsed.flag('force'), isForEtcd: isForEtcd(parsed), cipher: await cipherOf(parsed) }
@@ -60,11 +60,10 @@ async function saveToFiles(path: string, parsed: Parsed, output: Output, withCli
       const sources = sourcesOf(client, await listSpaces(client, readOptions.serializable), readOptions)
       // Before any write is held.
       for (const name of sources.keys()) rejectExisting(join(path, `${name}${SUFFIX}`), options)
-      const instant = await openInstant(
-        (internalsOf(client) as ClientInternals).world,
-        sources,
-        readOptions.serializable,
-      )
+      const instant = await openInstant((internalsOf(client) as ClientInternals).world, sources, {
+        isSerializable: readOptions.serializable,
+        spaceNames: async () => spaceNamesOf(client),
+      })
       let code: number = EXIT.ok
       await saveDirectory(instant, path, options, (file, result) => {
         if (result instanceof SkeinError) output.progress(`${file} was not written: ${result.message}`)
@@ -106,6 +105,7 @@ export async function verifyBackup(location: string, parsed: Parsed, output: Out
   }
   const files = allSpaceFilesIn(location)
   if (files.length === 0) return verify(location, { cipher })
+  await printIfNoInstant(location, output)
   const keyOf = keysOfDirectory(location, cipher)
   let code: number = EXIT.ok
   for (const { name, file } of files)

@@ -2,6 +2,7 @@
 import type { BackupSummary } from '../../cluster/member/index.ts'
 import { toHex } from '../../platform/base/index.ts'
 import { isAvailableBackup, isShardedBackup } from '../../ops/backup/formats/index.ts'
+import { allSpaceFilesIn, readManifest } from '../../ops/node/backup-files/index.ts'
 import { EXIT } from '../exit.ts'
 import type { Output } from '../output.ts'
 import type { EtcdFileSummary } from '../../ops/restore/index.ts'
@@ -25,6 +26,14 @@ export function printSummary(output: Output, file: string, summary: BackupSummar
   output.print(`  of cluster ${clusterId.toString(16)}${position}`)
   output.print(`  sha256 ${toHex(sha256)}`)
   return EXIT.ok
+}
+
+/** Says so if the spaces in an `--all-spaces` directory were saved at different times. */
+export async function printIfNoInstant(directory: string, output: Output): Promise<void> {
+  const instant = allSpaceFilesIn(directory).length > 0 ? readManifest(directory)?.instant : undefined
+  if (instant?.isCommon !== false) return
+  const { describeNoInstant } = await import('../../ops/backup/index.ts')
+  output.progress(describeNoInstant(instant.reason ?? ''))
 }
 
 /** Prints the summary of an etcd snapshot or data directory. A restore passes its own, possibly bumped, revisions. */

@@ -10,6 +10,7 @@ import { commandLine } from '../command-name.ts'
 import { clusterOptions } from '../follow-up.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
+import { printIfNoInstant } from './print-summary.ts'
 import { cipherOf } from './encryption-key.ts'
 import { isTarget } from './known-target.ts'
 import { targetAt } from './targets.ts'
@@ -31,7 +32,11 @@ export async function openSource(
   output: Output,
   resumed?: string,
 ): Promise<RestoreSource> {
-  if (!isTarget(location)) return { place: location, saved: spacesInFiles(location, await cipherOf(parsed)) }
+  if (!isTarget(location)) {
+    const saved = spacesInFiles(location, await cipherOf(parsed))
+    if (parsed.text('space') === undefined) await printIfNoInstant(location, output)
+    return { place: location, saved }
+  }
   const openTarget = await targetAt(location, parsed, output)
   const context = { world, target: await openTarget(world), openSorter: openTemporarySorter }
   // Choose the snapshot only once: the old cluster may still be writing newer ones to the same target.

@@ -124,6 +124,10 @@ async function pruneSnapshots(context: BackupContext, parsed: Parsed, output: Ou
       `${count(forgotten.length, 'snapshot')} forgotten, ${kept.length} kept, ${formatSize(removedBytes)} freed`,
     )
   }
+  if (report.isCountedFromNewest === true)
+    output.progress(
+      'warning: --keep counted back from the newest snapshot, which expired over 30 days ago. Check this machine’s clock, and that backups run.',
+    )
   if (report.unreadable.length === 0) return EXIT.ok
   output.progress(
     `No content was deleted, because it is not known which content these damaged backups need: ${report.unreadable.join(', ')}. Prune each of them with --at.`,

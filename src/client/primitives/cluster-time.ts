@@ -6,7 +6,7 @@
  * endpoints agree with it. Otherwise, and on etcd, the client uses its own clock.
  */
 import { EMPTY, SkeinError } from '../../platform/base/index.ts'
-import { DESCRIBE_RESPONSE, DESCRIBE_PATH, type DescribeResponse } from '../../protocol/wire/index.ts'
+import { DESCRIBE_RESPONSE, DESCRIBE_PATH, SPACE_METADATA, type DescribeResponse } from '../../protocol/wire/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { Clock } from '../../platform/world/index.ts'
 import type { CallOptions, Calls, ServerConnection } from '../rpc/index.ts'
@@ -50,6 +50,7 @@ type Polled = Pick<ServerConnection, 'call'>
 export function createClusterTime(
   clock: Clock,
   { connections, call, onHandshake }: Pick<Calls, 'call' | 'onHandshake'> & { readonly connections: readonly Polled[] },
+  space: string = 'default',
 ): ClusterTime {
   const readings = new Readings(clock, connections.length)
   let polledMs = Number.NEGATIVE_INFINITY
@@ -60,7 +61,7 @@ export function createClusterTime(
     polledMs = clock.monotonicMs()
     const polls = connections.map(async (connection, endpoint) => {
       const beganMs = clock.monotonicMs()
-      const response = await describe(connection, beganMs + TIMEOUT_MS)
+      const response = await describe(connection, space, beganMs + TIMEOUT_MS)
       if (response !== 'failed') readings.record(response, beganMs, endpoint)
       // A server that is down must not hold up the caller.
       if (!readings.isRecent()) await Promise.reject(new Error('no time yet'))
@@ -107,12 +108,17 @@ export function createClusterTime(
 }
 
 /** Resolves with undefined for etcd, which does not implement `Describe`. */
-async function describe(connection: Polled, deadlineMs: number): Promise<DescribeResponse | undefined | 'failed'> {
+async function describe(
+  connection: Polled,
+  space: string,
+  deadlineMs: number,
+): Promise<DescribeResponse | undefined | 'failed'> {
   return new Promise((resolve) => {
     let isEtcd = false
     const metadata = (server: unknown): Map<string, string> | undefined => {
       isEtcd = server === undefined
-      return isEtcd ? undefined : new Map()
+      // Each space has its own cluster time.
+      return isEtcd ? undefined : new Map(space === 'default' ? [] : [[SPACE_METADATA, space]])
     }
     connection.call({ path: DESCRIBE_PATH, message: EMPTY, metadata, deadlineMs }, ({ status, message }) => {
       const response = status.code === GRPC_STATUS.ok ? DESCRIBE_RESPONSE.decode(message ?? EMPTY) : undefined

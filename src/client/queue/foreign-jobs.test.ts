@@ -9,7 +9,11 @@ async function complete(client: Client, push: Operation<unknown>): Promise<void>
   const carrier = client.queue('carrier')
   await carrier.push('job', { id: 'same' })
   const job = await carrier.take()
-  await job.complete(push).finally(async () => carrier.cancel('same'))
+  try {
+    await job.complete(push)
+  } finally {
+    await carrier.cancel('same')
+  }
 }
 
 const COMMITS: readonly ((client: Client, push: Operation<unknown>) => Promise<unknown>)[] = [

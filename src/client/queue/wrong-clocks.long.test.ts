@@ -134,3 +134,18 @@ clockTest('cluster time that is a month ahead keeps dead jobs, delays and ticks'
   const [finding] = examineClusterTime([parseMetrics(metrics ?? '')])
   assert.match(finding?.what ?? '', /^Cluster time is 30\.0 days ahead/)
 })
+
+clockTest('a space whose cluster time is right does not inherit the lead of default', 1, async (scene) => {
+  const { cluster, connect, sleep } = scene
+  const [client, clock] = [connect(), cluster.servers[0]?.process.clock]
+  clock?.jumpWall(30 * DAY_MS)
+  await client.queue('any').tryTake()
+  clock?.jumpWall(-30 * DAY_MS)
+  await client.spaces.create('mails')
+  const mails = client.space('mails').queue('mails')
+  for (let poll = 0; poll < 2; poll++) {
+    await mails.push('later', { delayMs: 1_000 })
+    await sleep(15_000)
+    await ((await mails.tryTake()) ?? assert.fail(`the job ${poll} is not due`)).complete()
+  }
+})

@@ -31,15 +31,20 @@ const PREPARE_MS = 4_000
 const ROUNDS_MS = 4_000
 /** Writers get time to catch up between two holds. */
 const BACKOFF_MS = 250
-const QUEUES_MS = 4_000
-const QUEUES_ATTEMPTS = 2
-const RANK = { queues: 0, unknown: 1, other: 2, available: 3 } as const
+const QUEUES_MS = 8_000
+const RANK = { queues: 0, unknown: 1, home: 2, other: 3, available: 4 } as const
 
-/** With `isSerializable` the spaces may have no quorum, so none is asked for an instant. */
+export type InstantOptions = {
+  /** The spaces may have no quorum, so none is asked for an instant. */
+  readonly isSerializable?: boolean
+  /** Lists the cluster's spaces as they are now. */
+  readonly spaceNames?: () => Promise<readonly string[]>
+}
+
 export async function openInstant(
   world: Pick<World, 'clock'>,
   sources: ReadonlyMap<string, SpaceSource>,
-  isSerializable: boolean,
+  { isSerializable = false, spaceNames }: InstantOptions,
 ): Promise<Instant> {
   const capturable = Array.from(sources).filter(([, { capture }]) => capture !== undefined)
   if (sources.size <= 1) return { sources, record: () => ({ isCommon: true }), close: async () => Promise.resolve() }
@@ -56,11 +61,14 @@ export async function openInstant(
     await close()
   }
   if (capturable.length <= 1)
-    return { sources: new Map(await queuesFirst(sources)), record: () => ({ isCommon: true }), close }
+    return { sources: new Map(await queuesFirst(world, sources)), record: () => ({ isCommon: true }), close }
   try {
     const obstacle = isSerializable ? '--serializable does not look for one' : await search(world, captures)
     if (obstacle !== undefined) await lose(obstacle)
-    const ordered = await queuesFirst(sources)
+    const names = reason === undefined ? await spaceNames?.().catch(ifSkeinError(undefined)) : undefined
+    const added = names?.find((name) => !sources.has(name))
+    if (added !== undefined) reason = `${added} was created during the backup, and is not in it`
+    const ordered = await queuesFirst(world, sources)
     return {
       sources: new Map(ordered.map(([name, source]) => [name, atInstant(name, source, captures, lose)])),
       record: () => (reason === undefined ? { isCommon: true } : { isCommon: false, reason }),
@@ -73,17 +81,24 @@ export async function openInstant(
 }
 
 /** Available spaces come last. They have no instant, and must not lack the writes of completed jobs. */
-async function queuesFirst(sources: ReadonlyMap<string, SpaceSource>): Promise<(readonly [string, SpaceSource])[]> {
-  const rankOf = async ({ capture, hasQueues }: SpaceSource): Promise<number> => {
+async function queuesFirst(
+  { clock }: Pick<World, 'clock'>,
+  sources: ReadonlyMap<string, SpaceSource>,
+): Promise<(readonly [string, SpaceSource])[]> {
+  // Older servers scan all keys for the answer.
+  const deadline = new AbortController()
+  const timer = clock.setTimer(QUEUES_MS, () => deadline.abort())
+  const rankOf = async ([name, { capture, hasQueues }]: readonly [string, SpaceSource]): Promise<number> => {
     if (capture === undefined) return RANK.available
     if (hasQueues === undefined) return RANK.other
-    for (let attempt = 0; attempt < QUEUES_ATTEMPTS; attempt++) {
-      const found = await hasQueues(QUEUES_MS).catch(ifSkeinError(undefined))
-      if (found !== undefined) return found ? RANK.queues : RANK.other
-    }
-    return RANK.unknown
+    const found = await hasQueues(deadline.signal).catch(ifSkeinError(undefined))
+    if (found === false) return RANK.other
+    // It is the likeliest place for the data of other spaces' handlers.
+    if (name === 'default') return RANK.home
+    return found === true ? RANK.queues : RANK.unknown
   }
-  const ranked = await Promise.all(Array.from(sources, async (entry) => ({ entry, rank: await rankOf(entry[1]) })))
+  const ranked = await Promise.all(Array.from(sources, async (entry) => ({ entry, rank: await rankOf(entry) })))
+  timer.cancel()
   return ranked.toSorted((a, b) => a.rank - b.rank).map(({ entry }) => entry)
 }
 
@@ -188,10 +203,10 @@ async function* capturedChunks(
   capture: SpaceCapture,
   lose: (why: string) => Promise<void>,
 ): AsyncGenerator<Uint8Array, boolean> {
-  let torn: SkeinError | undefined
+  let later: SkeinError | undefined
   let hasBegun = false
   try {
-    for await (const chunk of capture.chunks((cause) => (torn = cause))) {
+    for await (const chunk of capture.chunks((cause) => (later = cause))) {
       hasBegun = true
       yield chunk
     }
@@ -202,6 +217,6 @@ async function* capturedChunks(
   } finally {
     await capture.close()
   }
-  if (torn !== undefined) await lose(`${name}: ${torn.message}`)
+  if (later !== undefined) await lose(`${name}: ${later.message}`)
   return true
 }

@@ -236,3 +236,12 @@ test('a backup machine whose clock has jumped a year ahead expires only what is 
   const snapshots = [listed(20), listed(10), listed(1, YEAR_MS), listed(0, YEAR_MS)]
   assert.deepEqual(expired(snapshots, RETENTION.beforeMs + YEAR_MS, NOW_MS + YEAR_MS), [snapshots[0]])
 })
+
+test(
+  'a prune whose clock has jumped a year since the last backup counts back from that backup',
+  withTarget(async ({ context, add }) => {
+    const [old, ...recent] = [await add(385, 'a'), await add(375, 'a'), await add(365, 'a')]
+    const { forgotten, kept, isCountedFromNewest } = await prune(context, RETENTION)
+    assert.deepEqual([forgotten, kept, isCountedFromNewest], [[old], recent, true])
+  }),
+)

@@ -7,7 +7,7 @@ import { DAMAGED, takeInventory, type Inventory } from './inventory.ts'
 import { removeUnfinished, takeLock, type TargetLock } from './lock.ts'
 import { deleteManifest, noSuchSnapshot, readManifests, type ListedSnapshot } from './manifest.ts'
 import { pieceName } from './pieces.ts'
-import { damageFinder, expired, irreplaceable, mayDelete } from './retention.ts'
+import { damageFinder, expired, irreplaceable, mayDelete, plausibleCutoff } from './retention.ts'
 import { continues, readAdoption } from './target-owner.ts'
 import { sourcesOfUnfinished } from './unfinished-restores.ts'
 
@@ -17,6 +17,8 @@ export type PruneReport = {
   readonly removedBytes: number
   /** Retained snapshots too damaged to tell which data they reference. While there are any, no data is deleted. */
   readonly unreadable: readonly string[]
+  /** Retention counted back from the newest snapshot, because that is far older than this machine's time allows. */
+  readonly isCountedFromNewest?: true
 }
 
 export type PruneOptions = {
@@ -43,7 +45,9 @@ export async function prune(context: BackupContext, options: PruneOptions): Prom
     await removeUnfinished(context)
     const chunks = await takeInventory(context, 'chunks/')
     const pieces = await takeInventory(context, 'pieces/')
-    const forgotten = await choose(context, snapshots, options, chunks)
+    const beforeMs = plausibleCutoff(snapshots, options.beforeMs ?? 0, context.world.clock.wallMs())
+    const counting = beforeMs < (options.beforeMs ?? 0) && { isCountedFromNewest: true as const }
+    const forgotten = await choose(context, snapshots, { ...options, beforeMs }, chunks)
     const kept = snapshots.filter(({ name }) => !forgotten.has(name))
     const { needed, unreadable } = await neededBy(context, kept)
     for (const name of forgotten) {
@@ -55,7 +59,13 @@ export async function prune(context: BackupContext, options: PruneOptions): Prom
     // manifests.
     if (kept.length > 0 && unreadable.length === 0)
       for (const inventory of [pieces, chunks]) removedBytes += await deleteUnused(context, lock, inventory, needed)
-    return { forgotten: Array.from(forgotten), kept: kept.map(({ name }) => name), removedBytes, unreadable }
+    return {
+      forgotten: Array.from(forgotten),
+      kept: kept.map(({ name }) => name),
+      removedBytes,
+      unreadable,
+      ...counting,
+    }
   } finally {
     await lock.release()
   }

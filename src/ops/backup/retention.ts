@@ -33,6 +33,16 @@ export function expired(
   return earlier.slice(0, earlier.findLastIndex((snapshot) => isBefore(snapshot, beforeMs)) + 1)
 }
 
+/** If even the newest snapshot expired this long ago, backups have stopped or this machine's clock has jumped. */
+const MAX_EXPIRED_MS = 30 * 86_400_000
+
+/** Returns `beforeMs`, or in that case the time that lies as far before the newest snapshot as it does before now. */
+export function plausibleCutoff(snapshots: readonly ListedSnapshot[], beforeMs: number, nowMs: number): number {
+  const newestMs = snapshots.reduce((latest, { manifest }) => Math.max(latest, manifest?.beganMs ?? 0), 0)
+  if (newestMs === 0 || beforeMs - newestMs <= MAX_EXPIRED_MS) return beforeMs
+  return Math.min(beforeMs, newestMs - (nowMs - beforeMs))
+}
+
 /** Returns what cannot be restored from a snapshot: spaces, chunks, or its object listing. */
 export type FindDamage = (manifest: Manifest) => Promise<ReadonlySet<string>>
 

@@ -15,7 +15,7 @@ import { chunksOf, encodeChunk, transferWeight, type SavedChunk } from './chunks
 import { isSaved, blobsIn, mergeObjects, sizeIn } from './saved-objects.ts'
 import { forEach, sleep, type BackupContext } from './context.ts'
 import { pinBlobs, type Pin } from './pin.ts'
-import { openInstant, type Instant } from './instant.ts'
+import { openInstant, type Instant, type InstantOptions } from './instant.ts'
 import { takeInventory } from './inventory.ts'
 import { writeListing, type Listing, type SavedRecord } from './listing.ts'
 import { removeUnfinished, takeLock, type TargetLock } from './lock.ts'
@@ -34,22 +34,21 @@ import type { ClusterHistory } from './same-history.ts'
 import { claimTarget, requireSameData, type TargetOwner } from './target-owner.ts'
 import { intendedRestoreIn, partialBucketsIn, withIntended } from './unfinished-restores.ts'
 
-export type BackupSource = TargetOwner & {
-  /** Omitted if the cluster may have no quorum. */
-  readonly history?: ClusterHistory
-  /** Whether each space is read from one server, without a quorum. */
-  readonly isSerializable?: boolean
-  readonly spaces: ReadonlyMap<string, SpaceSource>
-  /** The time on which the servers agree, if they report one. */
-  readonly serversMs?: () => Promise<number | undefined>
-  /** The RPCs that read the cluster's S3 objects. Omitted if only spaces are backed up. */
-  readonly files?: ObjectBackupCalls
-  /** Who is making the backup (host and process), shown to other commands that find the backup target locked. */
-  readonly owner: string
-  readonly onWait?: () => void
-  /** `BUCKET/PREFIX` of the destination if it is on S3, in Latin-1. Used to detect a backup into the cluster itself. */
-  readonly s3Prefix?: string
-}
+export type BackupSource = TargetOwner &
+  InstantOptions & {
+    /** Omitted if the cluster may have no quorum. */
+    readonly history?: ClusterHistory
+    readonly spaces: ReadonlyMap<string, SpaceSource>
+    /** The time on which the servers agree, if they report one. */
+    readonly serversMs?: () => Promise<number | undefined>
+    /** The RPCs that read the cluster's S3 objects. Omitted if only spaces are backed up. */
+    readonly files?: ObjectBackupCalls
+    /** Who is making the backup (host and process), shown to other commands that find the backup target locked. */
+    readonly owner: string
+    readonly onWait?: () => void
+    /** `BUCKET/PREFIX` of the destination if it is on S3, in Latin-1. Used to detect a backup into the cluster itself. */
+    readonly s3Prefix?: string
+  }
 
 export type SaveReport = {
   readonly name: string
@@ -89,7 +88,7 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
     })
     const liveObjects = pin && objectMetadataOf(pin, input)
     const sources = new Map([...input.spaces, ...(liveObjects ? [[OBJECT_METADATA_SPACE, liveObjects] as const] : [])])
-    instant = await openInstant(context.world, sources, input.isSerializable === true)
+    instant = await openInstant(context.world, sources, input)
     const objectsAtInstant = instant.sources.get(OBJECT_METADATA_SPACE)
     const first = objectsAtInstant && (await saveListing(context, pieces, objectsAtInstant))
     const isInsideCluster = await holdsLock(context, first?.listing ?? [], input.s3Prefix, lock)

@@ -26,13 +26,16 @@ export const NO_QUORUM_HINT: string =
 export async function clusterSource(
   client: Client,
   options: SourceOptions,
-): Promise<Pick<BackupSource, keyof TargetOwner | 'history' | 'spaces' | 'serversMs' | 'isSerializable'>> {
+): Promise<
+  Pick<BackupSource, keyof TargetOwner | 'history' | 'spaces' | 'serversMs' | 'isSerializable' | 'spaceNames'>
+> {
   const { serializable } = options
   const found = await listSpaces(client, serializable)
   return {
     ...(await ownerOf(client, found, serializable)),
     ...(!serializable && { history: historyOf(client, found) }),
     isSerializable: serializable,
+    spaceNames: async () => spaceNamesOf(client),
     spaces: sourcesOf(client, found, options),
     async serversMs() {
       const time = internalsOf(client)?.time
@@ -54,6 +57,9 @@ export async function ownerOf(
   })
   return { cluster: (spaces.find(({ name }) => name === 'default')?.clusterId ?? 0n).toString(16), identity }
 }
+
+export const spaceNamesOf = async (client: Client): Promise<readonly string[]> =>
+  (await client.spaces.list()).map(({ name, part }) => part?.of ?? name)
 
 const noOtherServers: SpaceSource['servers'] = async () => Promise.resolve([])
 
@@ -94,7 +100,7 @@ export const stateOf = (client: Client, { serializable, format, servers }: Sourc
   },
   servers: async () => servers(client),
   capture: () => sessionCapture(client.maintenance.backupSession()),
-  hasQueues: async (timeoutMs) => (await client.queues({ timeoutMs })).length > 0,
+  hasQueues: async (signal) => (await client.queues({ signal })).length > 0,
 })
 
 const valuesOf = (client: Client, space: SpaceInfo, { checksums }: SourceOptions): SpaceSource => ({

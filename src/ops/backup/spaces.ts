@@ -15,8 +15,8 @@ export interface SpaceCapture {
   prepare(options: CallOptions): Promise<readonly InstantSource[] | undefined>
   /** The revision in the header of that backup file. */
   revision(): number
-  /** Streams the backup file as of the groups' latest reads. `onTorn` is called if it had to read later states. */
-  chunks(onTorn: (cause: SkeinError) => void): AsyncIterable<Uint8Array>
+  /** Streams the backup file as of the groups' latest reads. `onLater` is called if it had to read later states. */
+  chunks(onLater: (cause: SkeinError) => void): AsyncIterable<Uint8Array>
   /** Never rejects. */
   close(): Promise<void>
 }
@@ -38,7 +38,7 @@ export type SpaceSource = {
   readonly servers: () => Promise<readonly string[]>
   /** Omitted for an available space, which has no instant. */
   readonly capture?: () => SpaceCapture
-  readonly hasQueues?: (timeoutMs: number) => Promise<boolean>
+  readonly hasQueues?: (signal: AbortSignal) => Promise<boolean>
 }
 
 type DecodeHooks = { readonly onPairs?: (pairs: readonly BackupPair[], header: BackupHeader) => void }

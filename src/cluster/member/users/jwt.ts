@@ -27,7 +27,12 @@ type Claims = {
   readonly space?: string
   readonly cluster?: number
 }
-type VerifiedToken = { readonly holder: Holder; readonly fromMs: number; readonly untilMs: number }
+type VerifiedToken = {
+  readonly holder: Holder
+  readonly fromMs: number
+  readonly untilMs: number
+  readonly tag: unknown
+}
 
 const VERIFY_ONLY = err(
   failure(
@@ -67,13 +72,13 @@ export function createJwtTokens(
   const verified = new Map<string, VerifiedToken>()
   const verify = (token: string): VerifiedToken | undefined => {
     const claims = openToken(signer, token)
-    if (claims === undefined || claims['space'] !== space || isOtherIssuer(issuer, claims['cluster'])) return undefined
+    if (claims === undefined || claims['space'] !== space) return undefined
     const { username: name, revision, exp, iat, nbf } = claims
     if (typeof name !== 'string' || !isTime(revision)) return undefined
     const [until, ...since] = [exp ?? Number.POSITIVE_INFINITY, iat ?? 0, nbf ?? 0]
     if (typeof until !== 'number' || !since.every(isTime)) return undefined
     const holder = { name, passwordRevision: undefined, revision }
-    return { holder, fromMs: Math.max(...since) * 1_000, untilMs: until * 1_000 }
+    return { holder, fromMs: Math.max(...since) * 1_000, untilMs: until * 1_000, tag: claims['cluster'] }
   }
 
   return {
@@ -94,7 +99,7 @@ export function createJwtTokens(
     holderOf(token) {
       if (!token.includes('.')) return simpleTokens.holderOf(token)
       const entry = verified.get(token) ?? verify(token)
-      if (entry === undefined) return undefined
+      if (entry === undefined || isOtherIssuer(issuer, entry.tag)) return undefined
       const readings = clock.readings()
       // Like etcd's, the tokens of this cluster have no issue time.
       const issuedMs = entry.fromMs > 0 ? entry.fromMs : entry.untilMs - signer.ttlMs

@@ -79,7 +79,7 @@ export function createTokens(
   ttlMs: number,
   issuer: TokenIssuer,
 ): Tokens {
-  const lastUses = new Map<string, { readonly holder: Holder; readonly usedMs: number }>()
+  const lastUses = new Map<string, { readonly holder: Holder; readonly tag: number; readonly usedMs: number }>()
   return {
     issue: (holder) =>
       ok(issueToken({ clock }, keys.signing, generation, holder, issuer.isBinding() ? tagOf(issuer) : 0)),
@@ -87,16 +87,18 @@ export function createTokens(
       const nowMs = clock.monotonicMs()
       const cached = lastUses.get(token)
       lastUses.delete(token)
+      // The identity may have become known since the token was cached.
+      if (cached !== undefined && isOtherIssuer(issuer, cached.tag)) return undefined
       if (cached !== undefined && nowMs - cached.usedMs <= ttlMs) {
         // Reinsert the token, so that the Map's insertion order is LRU order.
-        lastUses.set(token, { holder: cached.holder, usedMs: nowMs })
+        lastUses.set(token, { ...cached, usedMs: nowMs })
         return cached.holder
       }
       const opened = openToken(keys, generation, token)
       if (opened === undefined || !isRecent(opened.issuedMs, ttlMs, clock)) return undefined
       if (isOtherIssuer(issuer, opened.tag)) return undefined
       if (lastUses.size >= MAX_CACHED) for (const oldest of lastUses.keys()) if (lastUses.delete(oldest)) break
-      lastUses.set(token, { holder: opened.holder, usedMs: nowMs })
+      lastUses.set(token, { holder: opened.holder, tag: opened.tag, usedMs: nowMs })
       return opened.holder
     },
   }

@@ -81,9 +81,11 @@ export const IMPERFECT_CLIENTS: ScenarioTemplate<State, readonly [stage: Stage]>
   },
   async settle(client, state) {
     const { stage, acknowledged, ran, problems } = state
-    const missing = (): readonly string[] => Array.from(acknowledged.keys()).filter((value) => !ran.has(value))
-    // Cluster time that ran ahead postpones nothing, but a date from a majority of wrong clocks may.
-    if (!(await eventually(stage, () => missing().length === 0)) && state.wrongClocks.size <= 1)
+    // A majority of wrong clocks may postpone a delayed job for long.
+    const isDue = (dueMs: number): boolean => dueMs === 0 || state.wrongClocks.size <= 1
+    const missing = (): readonly string[] =>
+      Array.from(acknowledged).flatMap(([value, dueMs]) => (isDue(dueMs) && !ran.has(value) ? [value] : []))
+    if (!(await eventually(stage, () => missing().length === 0)))
       problems.push(`job-lost: ${missing().join(', ')} never ran`)
     const { nextMs = 0 } = (await insist(stage, async () => client.queue(TICKS).schedules.get(TICKS))) ?? {}
     const aheadMs = nextMs - stage.simulation.process('settle').world.clock.wallMs()

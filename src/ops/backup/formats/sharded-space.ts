@@ -80,11 +80,23 @@ export function shardedCapture(
   warn: (message: string) => void,
 ): {
   prepare(options: CallOptions): Promise<readonly InstantSource[] | undefined>
-  chunks(onTorn: (cause: SkeinError) => void): AsyncIterable<Uint8Array>
+  chunks(onLater: (cause: SkeinError) => void): AsyncIterable<Uint8Array>
   close(): Promise<void>
 } {
   const pending = bytesOf(client, space.name).beginSnapshot()
-  const open = async (): Promise<ShardedSnapshot<Uint8Array>> => Promise.resolve(pending.open())
+  const open = async (onLater: (cause: SkeinError) => void): Promise<ShardedSnapshot<Uint8Array>> => {
+    const snapshot = pending.open()
+    try {
+      // A busy shard may have compacted the instant while the other spaces were saved.
+      for (const { part } of space.shards) await snapshot.get(part?.from ?? Uint8Array.of(0))
+      return snapshot
+    } catch (error) {
+      if (!(error instanceof SkeinError) || error.code !== 'compacted') throw error
+      await pending.close()
+      onLater(error)
+      return bytesOf(client, space.name).snapshot()
+    }
+  }
   return {
     async prepare(options) {
       const shards = await pending.prepare(() => options)
@@ -92,11 +104,17 @@ export function shardedCapture(
       await Promise.all((shards ?? []).map(async (shard) => shard.read(options)))
       return shards
     },
-    chunks: (onTorn) =>
-      save(checksums, client, space, open, (cause) => {
-        warn(withoutSnapshot(space.name, cause))
-        onTorn(cause)
-      }),
+    chunks: (onLater) =>
+      save(
+        checksums,
+        client,
+        space,
+        async () => open(onLater),
+        (cause) => {
+          warn(withoutSnapshot(space.name, cause))
+          onLater(cause)
+        },
+      ),
     close: async () => pending.close(),
   }
 }

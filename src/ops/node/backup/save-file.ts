@@ -112,13 +112,27 @@ export async function saveFile(source: SpaceSource, file: string, options: SaveF
         `a part of the space must not replace ${file}: ${PARTLY_RESTORED}`,
         'Complete the restore first, or choose another name.',
       )
-    if (saved.tear !== undefined && existsSync(path))
-      refuse('compacted', `the new backup must not replace ${file}: it ${TORN}: ${saved.tear}`, 'Choose another name.')
+    if (saved.tear !== undefined && (await isConsistentBackup(path, options)))
+      refuse(
+        'compacted',
+        `the new backup must not replace ${file}: it ${TORN}: ${saved.tear}`,
+        'Choose another name, or run it again. A snapshot needs permission to write the space.',
+      )
     onDisk(path, () => renameSync(unfinished, path))
     await syncDirectory(dirname(path)).catch((error: unknown) => unwritable(path, error))
     return saved
   } finally {
     remove()
+  }
+}
+
+async function isConsistentBackup(path: string, key: FileKey): Promise<boolean> {
+  if (!existsSync(path)) return false
+  try {
+    return (await verifyFile(path, key)).tear === undefined
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    return error.code !== 'backup-damaged'
   }
 }
 
