@@ -21,7 +21,7 @@ async function setUp(it: ClusterTest, spaces: readonly string[]) {
   const context = new BackupDirectory().open('operator', { world, step: (text) => onStep(text) })
   const save = async (step = (_text: string): void => undefined): Promise<SaveReport> => {
     onStep = step
-    const own = connectClient(world, options)
+    const own = connectClient(world, { ...options, onCall: ({ method }) => onStep(method) })
     return backUp({ world, client: own, options }, context).finally(() => own.close())
   }
   /** The number of keys of a saved space. */
@@ -161,17 +161,25 @@ clusterTest(
     await client.spaces.createSharded('shards')
     const shards = client.space('shards', { kind: 'sharded' })
     await shards.put('key', '1')
-    const consistent = await save()
-    await client.put('key', 'so that the next backup stores a piece of default')
-    await it.simulation.sleep(1_000)
     const shard = (await client.spaces.list()).find(({ part }) => part !== undefined)?.name ?? ''
     const compact = async (): Promise<void> => {
       const resume = it.simulation.process('operator').pause()
       await client.space(shard).compact((await shards.put('key', '2')).revision)
       resume()
     }
-    let compacted: Promise<void> | undefined
-    const torn = await save((text) => void (compacted ??= text.includes('pieces/') ? compact() : undefined))
+    /** Compacts the shard after this many of its reads: of the restore marker, and of the snapshot. */
+    const saveCompacted = async (reads: number): Promise<SaveReport> => {
+      await client.put('key', `so that the backup stores a piece of default ${reads}`)
+      let left: number | undefined
+      return save((text) => {
+        if (text.includes('pieces/')) left ??= reads
+        else if (left !== undefined && text === 'KV/Range' && --left === 0) void compact()
+      })
+    }
+    // Before its first page, the space can still get a later snapshot.
+    const consistent = await saveCompacted(1)
+    assert.deepEqual([consistent.manifest.instant?.isCommon, consistent.manifest.staleSpaces], [false, undefined])
+    const torn = await saveCompacted(2)
     assert.deepEqual(
       torn.manifest.staleSpaces?.map(({ name, isTorn }) => [name, isTorn]),
       [['shards', true]],
