@@ -97,12 +97,12 @@ export const IMPERFECT_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'mixed-backup-is-no-instant',
-    bug: 'a backup takes one round of revisions for an instant',
+    bug: 'a backup finds an instant, and then reads each space at a later one',
     edits: [
       {
-        file: 'src/client/instant.ts',
-        text: 'revision === previous[at]',
-        replacement: 'revision === (previous[at] ?? revision)',
+        file: 'src/ops/backup/instant.ts',
+        text: '  if (source.capture === undefined) return source\n',
+        replacement: "  if (source.capture === undefined || name !== '') return source\n",
       },
     ],
     scenario: 'mixed',
