@@ -20,7 +20,7 @@ import type { DeleteOptions, Operations, PutOptions, ViewRange } from './keys/op
 import type { ScanOptions } from './keys/scan.ts'
 import type { Barrier, DoubleBarrier } from './locks/barrier.ts'
 import type { Election } from './locks/election.ts'
-import type { PushOptions } from './queue/producer/push.ts'
+import type { PushOptions } from './queue/producer/push-options.ts'
 import type { JobQueue } from './queue/types.ts'
 import type { HoldOptions, WaitOptions } from './wait-scope.ts'
 import type { Counter } from './primitives/counter.ts'

@@ -2,7 +2,16 @@
  * Optimistic transactions, which stand in for BullMQ's server-side scripts. The body reads one revision and buffers its
  * writes. The commit is fenced on the keys that the body relied on, and a conflict runs the body again.
  */
-import { compareBytes, EMPTY, jitteredBackoffMs, refuse, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import {
+  invariant,
+  compareBytes,
+  EMPTY,
+  jitteredBackoffMs,
+  refuse,
+  SkeinError,
+  text,
+  utf8,
+} from '../../platform/base/index.ts'
 import type { Compare, KeyValue, RangeRequest, RangeResponse, RequestOp } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS, SORT_ORDER } from '../../protocol/etcd/index.ts'
 import { encodeWritableName, expected, isTransient, keyAfter, merged, prefixEnd } from '../index.ts'
@@ -77,6 +86,7 @@ export class Transaction {
   /** Whether the commit compared ranges, because it had too many keys. */
   hasRangeFence = false
   #hasAssumed: boolean
+  #isCommitted = false
   readonly #seen: Map<string, Stored | undefined>
   readonly #fenced = new Set<string>()
   readonly #compares = new Map<string, Compare>()
@@ -253,6 +263,8 @@ export class Transaction {
 
   /** Resolves with false after a conflict. */
   async commit(): Promise<boolean> {
+    // A second commit would repeat the events and the follow-ups.
+    invariant(!this.#isCommitted, 'transaction-commits-once')
     const changes = this.#changes()
     const events = this.#eventWrites()
     if (changes.length + events.length === 0) return !this.#hasAssumed
@@ -263,6 +275,7 @@ export class Transaction {
       return changes.length === 0 ? 0 : this.#send(changes)
     })
     if (revision === undefined) return false
+    this.#isCommitted = true
     await Promise.all(this.#followUps.map((followUp) => followUp(revision)))
     return true
   }

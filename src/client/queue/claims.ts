@@ -11,16 +11,8 @@ import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease-types.ts'
 import { expected, type Comparison, type Operation } from '../keys/transaction.ts'
 import { stillExists } from '../locks/wait-queue.ts'
-import {
-  attemptsOf,
-  freeStallsOf,
-  keyIn,
-  plainMetadata,
-  SETTINGS,
-  DEFAULT_METADATA,
-  type JobMetadata,
-  type Records,
-} from './key-layout.ts'
+import { attemptsOf, freeStallsOf, plainMetadata, DEFAULT_METADATA, type JobMetadata } from './job-metadata.ts'
+import { keyIn, SETTINGS, type Records } from './key-layout.ts'
 
 const DEFAULT_METADATA_BYTES = codecs.json<JobMetadata>().encode(DEFAULT_METADATA)
 

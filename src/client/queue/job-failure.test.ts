@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { clusterTest } from '../simulated.testkit.ts'
 import { describeThrown, failureIn } from './job-failure.ts'
-import { DEFAULT_METADATA } from './key-layout.ts'
+import { DEFAULT_METADATA } from './job-metadata.ts'
 import { numbers, queueOf } from './workers.testkit.ts'
 
 clusterTest(

@@ -1,6 +1,6 @@
 /** What is stored of a failed attempt, and how it is read back. A handler may throw any value. */
 import { isError, messageOf, stackOf } from '../../platform/base/index.ts'
-import type { JobMetadata } from './key-layout.ts'
+import type { JobMetadata } from './job-metadata.ts'
 
 /** A job's last failed attempt. A worker before 0.7.0 records only `error` and `failedMs`. */
 export type JobFailure = {

@@ -27,14 +27,8 @@ import { checkGroup, readFlowStatus } from './groups.ts'
 import { datedPush, inClusterTime, isDelayed } from './producer/due-time.ts'
 import { purgeJobs } from './producer/purge.ts'
 import { idleWorkers } from './worker/idle-workers.ts'
-import {
-  createPusher,
-  type ObservedRevision,
-  type Push,
-  type Pusher,
-  type PushOptions,
-  type SinglePushOptions,
-} from './producer/push.ts'
+import type { PushOptions, SinglePushOptions } from './producer/push-options.ts'
+import { createPusher, type ObservedRevision, type Push, type Pusher } from './producer/push.ts'
 import { keyIn, recordsOf, SETTINGS } from './key-layout.ts'
 import { awaitResult } from './results.ts'
 import { deleteRepeated, repeatJob } from './schedules/repeat.ts'

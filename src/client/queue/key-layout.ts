@@ -5,7 +5,7 @@
  *   claims/ID      a worker's claim on the job, attached to its lease
  *   later/ID       the value of a delayed job
  *   due/TIME-ID    index of `later/` by due time
- *   about/ID       job metadata (retry policy, attempts, last error), from `push` options or the first attempt
+ *   about/ID       job metadata (retry policy, attempts, last error), from `push` options or the first attempt (`job-metadata.ts`)
  *   dead/ID        the value of a dead-lettered job (`reused-ids.ts` if its id is used again)
  *   why/ID         the metadata of a dead-lettered job
  *   done/ID        a retained completed job (`completed-jobs.ts`)
@@ -23,82 +23,15 @@
  * 0.1.0 clients know only `jobs/` and `claims/`, and take the smallest unclaimed id. So a job must not be in `jobs/`
  * before it is due, and creating the claim must confer ownership in every version.
  */
-import {
-  DEFAULT_ATTEMPTS,
-  concatBytes,
-  EMPTY,
-  SkeinError,
-  text,
-  toHex,
-  utf8,
-  KEY_TOO_LONG,
-} from '../../platform/base/index.ts'
-import { MAX_NARROW_PRIORITY, type JobDefaults } from '../../protocol/wire/index.ts'
+import { concatBytes, EMPTY, SkeinError, text, toHex, utf8, KEY_TOO_LONG } from '../../platform/base/index.ts'
+import { MAX_NARROW_PRIORITY } from '../../protocol/wire/index.ts'
+import type { DeadJobMetadata, JobMetadata } from './job-metadata.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { codecs, type Codec } from '../codec.ts'
 import type { ClientEnvironment } from '../wait-scope.ts'
 import { spaceOfTransactions } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { View } from '../watches/view-types.ts'
-
-/** A job's metadata, stored under `about/ID`. */
-export type JobMetadata = {
-  readonly attempts: number
-  /** The retry backoff after the job's first failure, and its multiplier for each further one. */
-  readonly backoffMs: number
-  readonly backoffFactor: number
-  /** How many writes of the job's metadata key were not attempts. The attempt count is the key's version minus this. */
-  readonly writes: number
-  /** The cap on the backoff, and the fraction of it that may be drawn off. */
-  readonly maxBackoffMs?: number
-  readonly jitter?: number
-  readonly timeLimitMs?: number
-  /** The priority of a job whose id does not encode it. Servers order it by this and by `front`. */
-  readonly priority?: number
-  readonly front?: boolean
-  /** The push time, if the id does not have it. */
-  readonly pushedMs?: number
-  readonly group?: string
-  /** Whether the job has a slot of its group. Servers set it at the first claim. */
-  readonly slot?: boolean
-  /** The options that the push did not give. Servers replace them with the queue's defaults at the first claim. */
-  readonly fromDefaults?: readonly string[]
-  /** How long the job's result is kept, such as `1h`. */
-  readonly keepResult?: string
-  /** The job's earliest start time, if any. */
-  readonly atMs?: number
-  /** The last attempt's error, and its time by the worker's clock. */
-  readonly error?: string
-  readonly failedMs?: number
-  /** More about the failure at its own `failedMs` (`job-failure.ts`). */
-  readonly trace?: Partial<Record<'failedMs' | 'attempt' | 'worker' | 'stack' | 'cause', unknown>>
-  /** How often the job was requeued, without counting an attempt, because its worker stopped. */
-  readonly interruptions?: number
-  /** How many attempts that lose their worker do not count. With it, `failures` counts the attempts that failed. */
-  readonly maxStalls?: number
-  readonly failures?: number
-}
-
-/** The metadata of a job pushed without options. */
-export const DEFAULT_METADATA: JobMetadata = {
-  attempts: DEFAULT_ATTEMPTS,
-  backoffMs: 1_000,
-  backoffFactor: 2,
-  writes: 0,
-}
-
-/** The same in a queue with these default options. */
-export function plainMetadata(defaults: JobDefaults | undefined): JobMetadata {
-  return defaults === undefined ? DEFAULT_METADATA : ({ ...DEFAULT_METADATA, ...defaults } as JobMetadata)
-}
-
-/** The metadata of a job that waits until `atMs` after an attempt, and then joins the back. */
-export function delayedUntil({ front: _front, ...metadata }: JobMetadata, atMs: number): JobMetadata {
-  return { ...metadata, atMs }
-}
-
-/** A dead-lettered job's metadata, enough to retry it, plus its attempt count. */
-export type DeadJobMetadata = JobMetadata & { readonly tries: number }
 
 export type Records = {
   readonly space: string
@@ -231,13 +164,6 @@ export function pushedMs(id: string): number | undefined {
   return time === undefined ? undefined : Number.parseInt(time, 36)
 }
 
-/**
- * Whether a job's key was created by its push, so that its create revision dates the push. A delay or a retry creates it
- * again.
- */
-export const hasFirstKey = (metadata: JobMetadata | undefined): boolean =>
-  (metadata?.atMs ?? metadata?.error) === undefined
-
 export function orderOf(revision: number): string {
   return String(revision).padStart(REVISION_DIGITS, '0')
 }
@@ -280,17 +206,4 @@ export function dueKey(atMs: number, id: string): string {
 
 export function readDueKey(key: string): { readonly atMs: number; readonly id: string } {
   return { atMs: Number(key.slice(0, TIME_DIGITS)), id: key.slice(TIME_DIGITS + 1) }
-}
-
-/** The number of attempts so far. Each claim rewrites `about/ID`, so its version also counts crashed attempts. */
-export function attemptsOf(about: { readonly version: number; readonly value: JobMetadata }): number {
-  return about.version - about.value.writes
-}
-
-/**
- * How many attempts before this one lost their worker, and do not count. A lost worker writes nothing, so they are those
- * that did not fail.
- */
-export function freeStallsOf({ maxStalls = 0, failures = 0 }: JobMetadata, attempt: number): number {
-  return Math.max(0, Math.min(maxStalls, attempt - 1 - failures))
 }

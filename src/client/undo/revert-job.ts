@@ -10,7 +10,8 @@ import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { isGeneratedId } from '../../protocol/wire/index.ts'
 import { codecs } from '../codec.ts'
 import { when } from '../keys/transaction.ts'
-import { attemptsOf, dueKey, type JobMetadata } from '../queue/key-layout.ts'
+import { attemptsOf, withAttempts, type JobMetadata } from '../queue/job-metadata.ts'
+import { dueKey } from '../queue/key-layout.ts'
 import { keepsWaiting, SECTIONS, type JobAtRevisions, type Section } from './job-states.ts'
 import { differs, hasLease, type KeyName, type Side, type Snapshots } from './snapshots.ts'
 import type { KeyChange, UndoStep } from './step.ts'
@@ -97,9 +98,9 @@ function revertedMetadata({ own: { about }, claim }: JobAtRevisions): Uint8Array
   const running = hasLease(claim.old) ? 1 : 0
   const attempts = Math.max(0, attemptsOf({ version: about.old.version, value: old }) - running)
   const version = about.now?.version ?? 0
-  const encode = (writes: number): Uint8Array => utf8(JSON.stringify({ ...old, writes }))
-  const isReverted = about.now !== undefined && equalBytes(about.now.value, encode(version - attempts))
-  return isReverted ? about.now.value : encode(version + 1 - attempts)
+  const over = (before: number): Uint8Array => utf8(JSON.stringify(withAttempts(old, before, attempts)))
+  const isReverted = about.now !== undefined && equalBytes(about.now.value, over(version - 1))
+  return isReverted ? about.now.value : over(version)
 }
 
 /** Undefined if the key is missing, or has an application's value. */

@@ -295,9 +295,9 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     bug: 'a job gets one attempt more than its limit',
     edits: [
       {
-        file: 'src/client/queue/key-layout.ts',
-        text: 'return about.version - about.value.writes',
-        replacement: 'return about.version - about.value.writes - 1',
+        file: 'src/client/queue/job-metadata.ts',
+        text: '=> version - value.writes',
+        replacement: '=> version - value.writes - 1',
       },
     ],
     scenario: 'queue',

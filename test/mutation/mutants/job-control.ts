@@ -72,7 +72,13 @@ export const JOB_CONTROL_MUTANTS: readonly Mutant[] = [
   {
     name: 'promoted-job-delayed-again',
     bug: 'a promoted job keeps its start time, so the next take delays it again',
-    edits: [{ file: `${QUEUE}/producer/promote.ts`, text: '{ ...metadata, writes', replacement: '{ ...known, writes' }],
+    edits: [
+      {
+        file: 'src/client/queue/job-metadata.ts',
+        text: 'withAttempts(metadata, stored.version, attemptsOf(stored))',
+        replacement: 'withAttempts(stored.value, stored.version, attemptsOf(stored))',
+      },
+    ],
     test: { file: LIST_TESTS, name: 'a job from the front joins the back after a failure' },
   },
   {

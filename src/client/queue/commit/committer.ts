@@ -5,7 +5,7 @@
  * Guarantees: (1) the writes of one attempt commit in the order of the calls; (2) completions share a transaction only
  * if the result is that of committing them one after the other; (3) no job fails because of another's operations.
  */
-import { latin1, utf8 } from '../../../platform/base/index.ts'
+import { invariant, latin1, utf8 } from '../../../platform/base/index.ts'
 import { footprintOf, WriteSet, type Footprint } from '../../keys/footprint.ts'
 import { claimText, lost, type Claim, type ClaimRequest } from '../claims.ts'
 import { packedOperation } from '../packed.ts'
@@ -131,6 +131,11 @@ export async function commitInOrder<Claimed>(
   claimNext?: () => ClaimRequest<Promise<Claimed>> | undefined,
 ): Promise<Claimed | undefined> {
   const transactions = splitIntoTransactions(session, completions)
+  const planned = transactions.flatMap(({ pending }) => pending)
+  invariant(
+    planned.length === completions.length && planned.every((one, i) => one === completions[i]),
+    'completions-in-order',
+  )
   let claimed: Promise<Claimed> | undefined
   for (const transaction of transactions) {
     const { pending, jobs } = transaction
@@ -140,6 +145,7 @@ export async function commitInOrder<Claimed>(
       ? await writeCompletions(session, jobs, next?.operations).catch((error: unknown) => next?.giveUp(error))
       : undefined
     if (outcome?.succeeded === true) {
+      invariant(outcome.results.length > (next?.operations.length ?? 0), 'completion-has-results')
       claimed = next?.settle(outcome.results.slice(-next.operations.length), outcome.revision)
       for (const { onCommitted } of pending) onCommitted()
       continue

@@ -2,33 +2,32 @@
 import type { Operation } from '../../keys/transaction.ts'
 import { metadataOf, pushTimeField, type Claim } from '../claims.ts'
 import { delayOperations } from '../delayed-jobs.ts'
-import { delayedUntil, isKeyTooLong, type JobMetadata, type Records } from '../key-layout.ts'
+import { delayedUntil, requeued, type JobMetadata } from '../job-metadata.ts'
+import { isKeyTooLong, type Records } from '../key-layout.ts'
 import { commitFenced, hasCode, type Session } from '../session.ts'
 import type { Requeue } from '../worker/attempt.ts'
 
-/** Attempts are counted by the metadata key's version, which the claim and this write each bump. */
+/** Deletes a claim. `metadata` is what to write, so that the attempt does not count. */
 export function releaseClaim(
   { claims, about }: Records,
   id: string,
-  known: JobMetadata | undefined,
+  metadata: JobMetadata | undefined,
 ): readonly Operation<unknown>[] {
-  const uncounted = known && about.op.put(id, { ...known, writes: known.writes + 2 })
-  return [claims.op.delete(id), ...(uncounted === undefined ? [] : [uncounted])]
+  return [claims.op.delete(id), ...(metadata === undefined ? [] : [about.op.put(id, metadata)])]
 }
 
 /** Does nothing if the claim is lost. */
 export async function writeRequeue(session: Session, claim: Claim, { atMs, interruptions }: Requeue): Promise<void> {
   const { records, world } = session
   const { key: id, bytes } = claim.job
-  // If the job has no metadata key, its claim has bumped no version.
-  const known = claim.about?.value ?? { ...metadataOf(claim), writes: -1 }
+  const known = metadataOf(claim)
   const changed = {
     ...(atMs === undefined ? known : delayedUntil(known, atMs)),
     ...pushTimeField(claim),
     ...(interruptions !== undefined && { interruptions }),
   }
   const staysPlain = (claim.about ?? atMs ?? interruptions) === undefined
-  const release = releaseClaim(records, id, staysPlain ? undefined : changed)
+  const release = releaseClaim(records, id, staysPlain ? undefined : requeued(changed, claim.about))
   const operations =
     atMs === undefined
       ? release

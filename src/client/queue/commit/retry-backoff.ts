@@ -3,7 +3,8 @@ import type { Operation } from '../../keys/transaction.ts'
 import { attemptOf, lost, metadataOf, pushTimeField, type Claim } from '../claims.ts'
 import { delayOperations } from '../delayed-jobs.ts'
 import { describeThrown } from '../job-failure.ts'
-import { delayedUntil, freeStallsOf, isKeyTooLong, type JobMetadata } from '../key-layout.ts'
+import { delayedUntil, failed, freeStallsOf, type JobMetadata } from '../job-metadata.ts'
+import { isKeyTooLong } from '../key-layout.ts'
 import { renameDeadJob, withEarlierRecords } from '../reused-ids.ts'
 import { commitFenced, hasCode, type Session } from '../session.ts'
 import type { FailedEnding } from '../worker/attempt.ts'
@@ -37,8 +38,7 @@ export async function writeFailure(
   }
 
   const atMs = failedMs + (ending.delayMs ?? retryDelayMs(session, known, tries))
-  // Attempts are counted by the metadata key's version, so exclude this write of the retry time from the count.
-  const again = { ...delayedUntil(withError, atMs), writes: claim.about === undefined ? 0 : known.writes + 1 }
+  const again = failed(delayedUntil(withError, atMs), claim.about)
   const withoutDelay = async (rejection: unknown): Promise<boolean> => {
     if (isKeyTooLong(rejection))
       return commitFenced(session, claim, [claims.op.delete(id), about.op.put(id, { ...again, atMs: 0 })])

@@ -9,7 +9,8 @@ import { DEFAULT_NAMES, jsonObjectIn } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import type { Claim } from '../claims.ts'
 import { delayOperations } from '../delayed-jobs.ts'
-import { DEFAULT_METADATA, keyIn, type JobMetadata } from '../key-layout.ts'
+import { DEFAULT_METADATA, replaced, type JobMetadata } from '../job-metadata.ts'
+import { keyIn } from '../key-layout.ts'
 import type { Session } from '../session.ts'
 
 /** Returns the rewritten operations, or undefined if they push no successor. */
@@ -64,10 +65,8 @@ function successorIn(
   const metadata = given ?? { ...DEFAULT_METADATA, fromDefaults: DEFAULT_NAMES }
   const nowMs = Math.floor(world.clock.wallMs())
   const atMs = metadata.atMs ?? nowMs
-  // The key's version counts attempts, and none of its writes so far is one of the successor's.
-  const writes = (about?.version ?? 0) + 1
   const added = [
-    records.about.op.put(job.key, { pushedMs: nowMs, ...metadata, atMs, writes }),
+    records.about.op.put(job.key, replaced({ pushedMs: nowMs, ...metadata }, about?.version ?? 0, atMs)),
     ...delayOperations(records, job.key, pushed.value, atMs),
   ]
   const featureChecks = success.filter(({ type }) => type === 'packed')

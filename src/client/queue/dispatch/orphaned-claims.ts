@@ -8,6 +8,7 @@ import type { Lease } from '../../lease-types.ts'
 import { isTransient } from '../../wait-scope.ts'
 import { readClaim } from '../claims.ts'
 import { releaseClaim } from '../commit/requeue.ts'
+import { requeued } from '../job-metadata.ts'
 import { packedOperation } from '../packed.ts'
 import { backoffMs, commitFenced, pause, release, retain, type Session } from '../session.ts'
 
@@ -60,11 +61,8 @@ export class OrphanedClaims {
       if (claim.lease !== lease.id || !marks.has(readClaim(text(claim.bytes)).mark)) continue
       const fence = { held: records.claims.when(claim.key).createRevision.equals(claim.createRevision) }
       try {
-        await commitFenced(
-          session,
-          fence,
-          releaseClaim(records, claim.key, (await records.about.get(claim.key))?.value),
-        )
+        const known = await records.about.get(claim.key)
+        await commitFenced(session, fence, releaseClaim(records, claim.key, known && requeued(known.value, known)))
       } catch (error) {
         if (isTransient(error)) throw error
         // The store is full, or the job's metadata is damaged.

@@ -10,7 +10,8 @@ import type { CallOptions } from '../../rpc/index.ts'
 import type { View } from '../../watches/view-types.ts'
 import { readClaim } from '../claims.ts'
 import { failureIn, type JobFailure } from '../job-failure.ts'
-import { isTick, pushedMs, readDueKey, SETTINGS, type Records, type DeadJobMetadata } from '../key-layout.ts'
+import { revived } from '../job-metadata.ts'
+import { isTick, pushedMs, readDueKey, SETTINGS, type Records } from '../key-layout.ts'
 import { countPackedWith, firstPackedJobs, heldJobs } from './packed-listing.ts'
 import { revisionOf } from '../reused-ids.ts'
 import { settingsOf } from '../settings.ts'
@@ -246,33 +247,6 @@ export async function retryDeadJob(
   const { results } = await commitUnconditionally(client, [dead.op.get(id), why.op.get(id)], options)
   const [job, reason] = results
   if (job === undefined) throw missing(id)
-  const known: Omit<DeadJobMetadata, 'writes' | 'tries'> = metadataIn(reason) ?? {
-    attempts: 1,
-    backoffMs: 0,
-    backoffFactor: 1,
-  }
-  const {
-    attempts,
-    maxStalls,
-    backoffMs,
-    backoffFactor,
-    timeLimitMs,
-    keepResult,
-    priority,
-    group,
-    pushedMs: atMs,
-  } = known
-  const { maxBackoffMs, jitter } = known
-  const optional = {
-    ...(priority !== undefined && { priority }),
-    ...(group !== undefined && { group }),
-    ...(atMs !== undefined && { pushedMs: atMs }),
-    ...(maxStalls !== undefined && { maxStalls }),
-    ...(maxBackoffMs !== undefined && { maxBackoffMs }),
-    ...(jitter !== undefined && { jitter }),
-    ...(timeLimitMs !== undefined && { timeLimitMs }),
-    ...(keepResult !== undefined && { keepResult }),
-  }
   const outcome = await client
     .txn()
     .if(dead.when(id).unchangedSince(job), jobs.when(id).missing(), later.when(id).missing())
@@ -280,7 +254,7 @@ export async function retryDeadJob(
       dead.op.delete(id),
       why.op.delete(id),
       jobs.op.put(id, value ?? job.bytes),
-      about.op.put(id, { attempts, backoffMs, backoffFactor, ...optional, writes: 1 }),
+      about.op.put(id, revived(metadataIn(reason))),
     )
     .else(revisionOf(jobs, id), revisionOf(later, id))
     .commit(options)

@@ -1,7 +1,8 @@
 /** Dates a delayed push by cluster time, which the servers use to decide that it is due. */
 import type { Operation } from '../../keys/transaction.ts'
 import type { ClusterTime } from '../../primitives/cluster-time.ts'
-import type { Pusher, PushOptions, PushOutcome } from './push.ts'
+import type { PushOptions, PushOutcome } from './push-options.ts'
+import type { Pusher } from './push.ts'
 
 export const isDelayed = ({ delayMs, at }: PushOptions): boolean => (delayMs ?? at) !== undefined
 

@@ -3,7 +3,8 @@ import { failure, SkeinError } from '../../../platform/base/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
-import { dueKey, type JobMetadata, type Records } from '../key-layout.ts'
+import { promoted, type StoredMetadata } from '../job-metadata.ts'
+import { dueKey, type Records } from '../key-layout.ts'
 import { revisionOf } from '../reused-ids.ts'
 import type { Session } from '../session.ts'
 
@@ -23,7 +24,7 @@ export async function promoteJob(
     const outcome = await client
       .txn()
       .if(later.when(id).unchangedSince(delayed), about.when(id).unchangedSince(known), jobs.when(id).missing())
-      .do(...promotionOf(records, id, delayed.bytes, known?.value))
+      .do(...promotionOf(records, id, delayed.bytes, known))
       .else(...reads)
       .commit(options)
     if (outcome.succeeded) return true
@@ -37,12 +38,10 @@ export function promotionOf(
   { jobs, later, due, about }: Records,
   id: string,
   value: Uint8Array,
-  known: JobMetadata | undefined,
+  known: StoredMetadata | undefined,
 ): readonly Operation<unknown>[] {
   const move = [jobs.op.put(id, value), later.op.delete(id)]
-  if (known?.atMs === undefined) return move
-  // With its start time, the next claim would delay the job again.
-  const { atMs, ...metadata } = known
-  // Attempts are counted by the metadata key's version, so exclude this write from the count.
-  return [about.op.put(id, { ...metadata, writes: metadata.writes + 1 }), ...move, due.op.delete(dueKey(atMs, id))]
+  const atMs = known?.value.atMs
+  if (known === undefined || atMs === undefined) return move
+  return [about.op.put(id, promoted(known)), ...move, due.op.delete(dueKey(atMs, id))]
 }

@@ -1,107 +1,26 @@
 /** Pushes jobs to a queue: immediately, delayed, or as part of a transaction. */
 import { failure, refuse, SkeinError } from '../../../platform/base/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../../protocol/etcd/index.ts'
-import {
-  DEFAULT_NAMES,
-  isGeneratedId,
-  locateJob,
-  MAX_PACKED_JOB_BYTES,
-  MAX_PRIORITY,
-  MAX_SEGMENT_JOBS,
-  MAX_TIME_LIMIT_MS,
-} from '../../../protocol/wire/index.ts'
+import { isGeneratedId, locateJob, MAX_PACKED_JOB_BYTES, MAX_SEGMENT_JOBS } from '../../../protocol/wire/index.ts'
 import { createBatcher } from '../../keys/batcher.ts'
 import { merged } from '../../keys/coalescing.ts'
-import { checkTypes, type CallOptions } from '../../rpc/index.ts'
+import { type CallOptions } from '../../rpc/index.ts'
 import type { ClientEnvironment } from '../../wait-scope.ts'
 import type { Comparison, Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import { delayOperations } from '../delayed-jobs.ts'
 import { enqueueOperation, splitIntoSegments } from './enqueue.ts'
-import { checkGroup, checkGroupedId, explainRefusal } from '../groups.ts'
-import type { JobMetadata, Records } from '../key-layout.ts'
-import {
-  ascendingParts,
-  isUnclaimable,
-  isWidePlace,
-  keyIn,
-  makeId,
-  orderOf,
-  pushedMs,
-  DEFAULT_METADATA,
-  SETTINGS,
-} from '../key-layout.ts'
+import { checkGroupedId, explainRefusal } from '../groups.ts'
+import type { Records } from '../key-layout.ts'
+import { ascendingParts, isUnclaimable, isWidePlace, keyIn, makeId, orderOf, SETTINGS } from '../key-layout.ts'
 import { explainLackOfOrder, lacksBatches, packedOperation, type Batching } from '../packed.ts'
 import { isPacked } from '../inspection/packed-listing.ts'
+import type { PushOptions, PushOutcome, PushTimes, SinglePushOptions } from './push-options.ts'
+import { checkOptions, hasPlace, hasRetryOptions, metadataOfPush, needsMetadata, startOf } from './push-options.ts'
 import { pushInOrder, type PushedInOrder } from './push-many.ts'
 import { replaceJob, type NewJob } from './replace.ts'
-import { settingsOf, secondsOf, type KeepTime } from '../settings.ts'
-
-/** A job's id, start time, priority and retry policy. */
-export type PushOptions = {
-  /** A custom job id, for deduplication: while a job with this id exists, further pushes add nothing. */
-  readonly id?: string
-  /** Delays the job by at least this many milliseconds. */
-  readonly delayMs?: number
-  /** Delays the job until this date. */
-  readonly at?: Date
-  /** The job's priority, a whole number within ±4,194,304; higher runs first. Default: 0. etcd has only ±9, and none with `id`. */
-  readonly priority?: number
-  /** Puts the job before the waiting ones of its priority. After a failed attempt it joins the back. */
-  readonly front?: boolean
-  /**
-   * The job's group, such as a tenant or a customer, of up to 256 bytes. Groups take turns, and each has the limits of
-   * `configure({ groups })`.
-   */
-  readonly group?: string
-  /** The maximum number of attempts before the job is dead-lettered. Default: the queue's, or 10. */
-  readonly attempts?: number
-  /** How often the job may lose its worker without using an attempt, like BullMQ's `maxStalledCount`. Default: 0. */
-  readonly maxStalls?: number
-  /** The retry backoff after the job's first failure, in milliseconds. Default: the queue's, or 1,000. */
-  readonly backoffMs?: number
-  /** The backoff multiplier for each further failure; 1 keeps it constant. Default: the queue's, or 2. */
-  readonly backoffFactor?: number
-  /** The longest backoff, in milliseconds. Default: a day. */
-  readonly maxBackoffMs?: number
-  /** The fraction, from 0 to 1, by which each backoff is shortened at most, at random. Default: 0. */
-  readonly jitter?: number
-  /**
-   * The time limit per attempt. At the limit, `job.signal` aborts and the attempt fails. The worker takes its next job
-   * only once the handler returns.
-   */
-  readonly timeLimitMs?: number
-  /** Keeps the handler's result, up to 256 KiB of JSON, for this long after the job completes. See `queue.result`. */
-  readonly keepResult?: KeepTime
-}
-
-/** The options of `push`. */
-export type SinglePushOptions = CallOptions &
-  PushOptions & {
-    /**
-     * With an `id`: replaces that job if it is waiting or delayed, as if it were cancelled and pushed again. Rejects with
-     * `already-exists` if it is active.
-     */
-    readonly replace?: boolean
-  }
-
-/** The options of `pushMany`: those of `push` for all jobs, and `each` for those that differ. */
-export type PushManyOptions<T> = Omit<PushOptions, 'id'> & {
-  /** Returns the options of one job, such as its `id`. They override those for all jobs. */
-  readonly each?: (value: T, index: number) => PushOptions | undefined
-}
-
-/** The result of `push` with `withOutcome`. */
-export type PushOutcome = {
-  /** The job's id. */
-  readonly id: string
-  /** False if a job with this id already existed, so that nothing was added, or that job was replaced. */
-  readonly isNew: boolean
-}
-
-/** Push options plus `atMs`, an internal form of the `at` date in Unix milliseconds. */
-type PushTimes = PushOptions & { readonly atMs?: number }
+import { settingsOf } from '../settings.ts'
 
 type Host = { readonly client: StoreCalls; readonly records: Records; readonly clock: ClientEnvironment['clock'] }
 
@@ -117,7 +36,6 @@ export type ObservedRevision = { readonly revision: number; readonly atMs: numbe
 export type Push = { readonly value: Uint8Array; readonly options: PushOptions }
 type Pushed = PushOutcome | { readonly error: unknown }
 
-const MAX_DELAY_MS = 3_155_760_000_000
 /** Job ids embed a revision. One seen this recently probably includes the last push, so it is used without a read. */
 const FRESH_MS = 100
 /** After a conflict with another producer, read the current revision before each push for this long. */
@@ -399,14 +317,7 @@ function rejectPackedId({ id }: PushOptions): void {
 
 /** Whether a job can share a key with others: it is small, and has no options. */
 function isPackable({ value, options }: { readonly value: Uint8Array; readonly options: PushTimes }): boolean {
-  const { id, priority, delayMs, at, atMs, attempts, backoffMs, backoffFactor, timeLimitMs, keepResult } = options
-  const retries = attempts ?? backoffMs ?? backoffFactor ?? options.maxBackoffMs ?? options.jitter
-  const given = id ?? priority ?? delayMs ?? at ?? atMs ?? retries ?? timeLimitMs ?? keepResult
-  return (
-    (given ?? options.maxStalls ?? options.group) === undefined &&
-    options.front !== true &&
-    value.length <= MAX_PACKED_JOB_BYTES
-  )
+  return !hasPlace(options) && !hasRetryOptions(options) && value.length <= MAX_PACKED_JOB_BYTES
 }
 
 /** Pushes jobs in concurrent, independent batches. Sequential batches would time out one by one in an outage. */
@@ -450,47 +361,12 @@ function addition(host: Host, id: string, value: Uint8Array, options: PushTimes)
   return { ...nested, read: (response) => ({ id, isNew: read(response).succeeded }) }
 }
 
-/** A generated id encodes a narrow priority. The servers read any other from the metadata. */
-const storedPriority = (options: PushOptions): number | undefined =>
-  (options.id === undefined && !isWidePlace(options)) || options.priority === 0 ? undefined : options.priority
-
-function needsMetadata(options: PushTimes): boolean {
-  const { delayMs, at, atMs, attempts, maxStalls, backoffMs, backoffFactor, maxBackoffMs, jitter } = options
-  const given = [delayMs, at, atMs, attempts, maxStalls, backoffMs, backoffFactor, maxBackoffMs, jitter]
-  given.push(storedPriority(options), options.timeLimitMs)
-  return (
-    isWidePlace(options) ||
-    (options.keepResult ?? options.group) !== undefined ||
-    given.some((one) => one !== undefined)
-  )
-}
-
 function newJobOf(records: Records, id: string, options: PushTimes, nowMs: number): NewJob {
-  const { group, attempts, maxStalls, backoffMs, backoffFactor, maxBackoffMs, jitter, timeLimitMs, keepResult } =
-    options
+  const { group, keepResult } = options
   if (options.id !== undefined) checkClaimable(records, id)
   if (group !== undefined) checkGroupedId(records, id, group)
-  const atMs = startOf(options, nowMs)
-  const priority = storedPriority(options)
-  const fromDefaults = DEFAULT_NAMES.filter((name) => typeof options[name] !== 'number')
-  const metadata: JobMetadata = {
-    attempts: attempts ?? DEFAULT_METADATA.attempts,
-    backoffMs: backoffMs ?? DEFAULT_METADATA.backoffMs,
-    backoffFactor: backoffFactor ?? DEFAULT_METADATA.backoffFactor,
-    // Attempts are counted by the metadata key's version, so exclude this first write from the count.
-    writes: 1,
-    ...(typeof maxStalls === 'number' && { maxStalls }),
-    ...(typeof maxBackoffMs === 'number' && { maxBackoffMs }),
-    ...(typeof jitter === 'number' && { jitter }),
-    ...(typeof timeLimitMs === 'number' && { timeLimitMs }),
-    ...(priority !== undefined && { priority }),
-    ...(options.front === true && { front: true }),
-    ...(pushedMs(id) === undefined && { pushedMs: Math.round(nowMs) }),
-    ...(keepResult !== undefined && { keepResult }),
-    ...(atMs !== undefined && { atMs }),
-    ...(group !== undefined && { group }),
-    ...(fromDefaults.length > 0 && { fromDefaults }),
-  }
+  const metadata = metadataOfPush(id, options, nowMs)
+  const { priority } = metadata
   // Older servers would ignore the group or the priority. They reject this operation instead.
   const guard =
     (group ?? priority) === undefined ? [] : [packedOperation(records, group === undefined ? 'check' : 'control')]
@@ -507,58 +383,4 @@ function checkClaimable(records: Records, id: string): void {
     ...failure('invalid-request', message),
     hint: 'Use a shorter id, such as a hash of this one.',
   })
-}
-
-/** The job's earliest wall-clock start time, or undefined if it is not delayed. */
-function startOf({ delayMs, at, atMs }: PushTimes, nowMs: number): number | undefined {
-  if (atMs !== undefined) return atMs
-  if (at !== undefined) return at.getTime()
-  return delayMs === undefined ? undefined : nowMs + delayMs
-}
-
-export function checkDelay(delayMs: number | undefined): void {
-  if (delayMs === undefined || (delayMs >= 0 && delayMs <= MAX_DELAY_MS)) return
-  const message = `delayMs is from 0 to ${MAX_DELAY_MS} (a hundred years), not ${String(delayMs)}`
-  throw new SkeinError(failure('invalid-request', message))
-}
-
-export function checkBoolean(name: string, value: unknown): void {
-  if (typeof (value ?? false) !== 'boolean')
-    refuse('invalid-request', `${name} is true or false, not ${JSON.stringify(value)}`)
-}
-
-function checkOptions(options: SinglePushOptions, mayReplace = false): void {
-  checkTypes(options)
-  const { id, delayMs, at, priority, attempts, maxStalls, backoffMs, backoffFactor, timeLimitMs } = options
-  const bad = (message: string): never => {
-    throw new SkeinError(failure('invalid-request', message))
-  }
-  if (id !== undefined && typeof id !== 'string') bad(`the id of a job is a string, not ${String(id)}`)
-  if (id === '') bad('the id of a job must not be empty: leave it out, and the job is given one')
-  if (id !== undefined && (Boolean(priority) || options.front === true) && isGeneratedId(id))
-    bad(`the id ${id} has the form of a generated one, which sets its priority: choose another`)
-  if (delayMs !== undefined && at !== undefined) bad('a job has either a delay or a date: leave out one of them')
-  checkBoolean('front', options.front)
-  checkBoolean('replace', options.replace)
-  if (options.replace === true && !mayReplace) bad('only push has the option replace, because it reads the job first')
-  checkDelay(delayMs)
-  checkGroup(options.group)
-  if (at !== undefined && !(at.getTime() >= 0)) bad('the date `at` is not valid')
-  if (priority !== undefined && !(Number.isInteger(priority) && Math.abs(priority) <= MAX_PRIORITY))
-    bad(`a priority is a whole number from -${MAX_PRIORITY} to ${MAX_PRIORITY}, not ${String(priority)}`)
-  if (attempts !== undefined && !(Number.isSafeInteger(attempts) && attempts > 0))
-    bad(`a job has at least one attempt, not ${String(attempts)}`)
-  if (maxStalls !== undefined && !(Number.isSafeInteger(maxStalls) && maxStalls >= 0))
-    bad(`maxStalls is a whole number, 0 or more, not ${String(maxStalls)}`)
-  if (timeLimitMs !== undefined && !(timeLimitMs > 0 && timeLimitMs <= MAX_TIME_LIMIT_MS))
-    bad(`timeLimitMs is above 0 and up to ${MAX_TIME_LIMIT_MS} (a week), not ${String(timeLimitMs)}`)
-  if (options.keepResult !== undefined && secondsOf(options.keepResult) === undefined)
-    bad(`keepResult is a time such as 30m, 12h or 1d, up to ten years, not ${options.keepResult}`)
-  if (backoffMs !== undefined && !(backoffMs >= 0)) bad(`backoffMs is 0 or more, not ${String(backoffMs)}`)
-  const { maxBackoffMs, jitter } = options
-  if (maxBackoffMs !== undefined && !(maxBackoffMs >= 0 && maxBackoffMs <= MAX_DELAY_MS))
-    bad(`maxBackoffMs is from 0 to ${MAX_DELAY_MS} (a hundred years), not ${String(maxBackoffMs)}`)
-  if (jitter !== undefined && !(jitter >= 0 && jitter <= 1)) bad(`jitter is from 0 to 1, not ${String(jitter)}`)
-  if (backoffFactor !== undefined && !(backoffFactor >= 1))
-    bad(`backoffFactor is 1 or more, not ${String(backoffFactor)}`)
 }

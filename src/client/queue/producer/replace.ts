@@ -9,7 +9,8 @@ import type { CallOptions } from '../../rpc/index.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import type { ClientEnvironment } from '../../wait-scope.ts'
 import { delayOperations } from '../delayed-jobs.ts'
-import { dueKey, type JobMetadata, type Records } from '../key-layout.ts'
+import { replaced, type JobMetadata } from '../job-metadata.ts'
+import { dueKey, type Records } from '../key-layout.ts'
 import { revisionOf } from '../reused-ids.ts'
 import { promotionOf } from './promote.ts'
 
@@ -53,8 +54,8 @@ export async function replaceJob(
     }
     const nowMs = Math.floor(clock.wallMs())
     const atMs = metadata.atMs ?? nowMs
-    // The key's version counts attempts, and none of its writes so far is one of the new job's.
-    const written = { ...metadata, atMs, writes: (known?.version ?? 0) + 1 }
+    const version = known?.version ?? 0
+    const written = replaced(metadata, version, atMs)
     const oldDue = dueKey(known?.value.atMs ?? atMs, id)
     const removals = [jobs.op.delete(id), ...(oldDue === dueKey(atMs, id) ? [] : [due.op.delete(oldDue)])]
     const isUnchanged = [jobs.when(id).modRevision.equals(readyAt), later.when(id).modRevision.equals(delayedAt)]
@@ -69,7 +70,7 @@ export async function replaceJob(
     await client
       .txn()
       .if(later.when(id).modRevision.equals(revision), jobs.when(id).missing())
-      .do(...promotionOf(records, id, value, written))
+      .do(...promotionOf(records, id, value, { value: written, version: version + 1 }))
       .commit(options)
       .catch(() => undefined)
     return false

@@ -15,7 +15,8 @@ import type { StoreCalls } from '../../store-calls.ts'
 import type { ClientEnvironment } from '../../wait-scope.ts'
 import { encodeWritableName } from '../../well-formed-names.ts'
 import { dueKey, keyIn, type Records } from '../key-layout.ts'
-import { explainRejection, type Pusher, type PushOptions } from '../producer/push.ts'
+import type { PushOptions } from '../producer/push-options.ts'
+import { explainRejection, type Pusher } from '../producer/push.ts'
 import { LATE_MS, tickJobId, tickOf, type Schedule, type TickAfter } from './schedule.ts'
 
 /** The options of `Schedules.set`, which include those of each job. */

@@ -5,9 +5,20 @@
  * A state has two independent facts: what the store knows (`type`), and what the handler does (`handler`). A handler
  * cannot be killed, so it may run long after its attempt has ended.
  *
- *   held ⇄ requested → ended
- *   held → committing → (parked →) ended
+ *   event                 held          requested                 committing, parked          ended
+ *   settled, timed-out,   committing    keeps it as `fallback`    -                           -
+ *     declined
+ *   called                requested;    -                         -                           as `held` after a loss
+ *                         a requeue is
+ *                         committing
+ *   claim-lost            ended         the write decides         the write decides           -
+ *   committed             -             ended                     ended                       -
+ *   rejected              -             held, or commits the      ended if the claim is gone; -
+ *                                       fallback; ended if gone   else retried, or failed
+ *
+ * `started` and `grace-expired` change only `handler`. A failure or requeue that is being retried is `parked`.
  */
+import { invariant } from '../../../platform/base/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 
 export type Completion = {
@@ -88,6 +99,19 @@ export const isReleased = ({ type }: AttemptState): boolean => type === 'parked'
 export const isAbandoned = ({ handler }: AttemptState): boolean => handler === 'aborted' || handler === 'hung'
 
 export function transition(state: AttemptState, event: AttemptEvent): Transition {
+  const result = onEvent(state, event)
+  const [after] = result
+  // A second write under way could end the attempt twice, and one that is missing would leave its slot waiting for ever.
+  const isAnswer = event.type === 'committed' || event.type === 'rejected'
+  const started = result.filter((effect, i) => i > 0 && effect.type === 'write').length
+  const underWay = Number(isWriting(state) && !isAnswer) + started
+  invariant(underWay === Number(isWriting(after)), 'attempt-has-one-write', () => `${state.type}, ${event.type}`)
+  return result
+}
+
+const isWriting = ({ type }: AttemptState): boolean => type !== 'held' && type !== 'ended'
+
+function onEvent(state: AttemptState, event: AttemptEvent): Transition {
   const isUnstarted = state.type === 'held' && state.handler === 'none'
   switch (event.type) {
     case 'started':
