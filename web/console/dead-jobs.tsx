@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { failure, SkeinError, utf8 } from '../../src/platform/base/index.ts'
-import { codecs } from '../../src/client/index.ts'
+import { type CallOptions, codecs, type JobQueue } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { type Dead, DeadJobRow, JobCommand } from './dead-job.tsx'
 import { escapeText } from './escape.ts'
@@ -23,18 +23,28 @@ const CONCURRENCY = 8
 
 type Props = { readonly queue: string; readonly total: number; readonly onDone: () => void }
 
+/** Newest first, or in id order for a role that covers only the dead-letter queue. */
+async function readDeadJobs(
+  queue: Pick<JobQueue<Uint8Array>, 'list' | 'dead'>,
+  limit: number,
+  options: CallOptions,
+): Promise<readonly Dead[]> {
+  const found: Dead[] = []
+  try {
+    for await (const job of queue.list({ ...options, state: 'dead', limit }))
+      found.push({ ...job, error: job.error ?? '', failedMs: job.failure?.failedMs ?? 0 })
+  } catch (error) {
+    if (!(error instanceof SkeinError && error.code === 'permission-denied')) throw error
+    for await (const job of queue.dead.list(options)) if (found.push(job) === limit) break
+  }
+  return found
+}
+
 export function DeadJobs({ queue, total, onDone }: Props): JSX.Element {
   const [most, setMost] = useState(FIRST)
   const [ticked, setTicked] = useState<ReadonlySet<string>>(new Set())
   const dead = usePoll(
-    async (client, signal) => {
-      const found: Dead[] = []
-      for await (const job of client.queue(queue, codecs.bytes).dead.list({ timeoutMs: LIST_MS, signal })) {
-        found.push(job)
-        if (found.length === most) break
-      }
-      return found
-    },
+    async (client, signal) => readDeadJobs(client.queue(queue, codecs.bytes), most, { timeoutMs: LIST_MS, signal }),
     [queue, most],
     { everyMs: EVERY_MS },
   )

@@ -1,15 +1,7 @@
 /** Lists a queue's waiting, active, delayed or completed jobs with their data. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import {
-  type CallOptions,
-  type AdminClient,
-  codecs,
-  type JobLabels,
-  jobLabels,
-  jobValues,
-  waitingJobs,
-} from '../../src/client/index.ts'
+import { type CallOptions, codecs, type JobQueue, type JobStatus } from '../../src/client/index.ts'
 import { escapeText } from './escape.ts'
 import { JobColumns, JobRow, type JobSummary } from './job-row.tsx'
 import { PendingJobActions } from './pending-job.tsx'
@@ -22,113 +14,79 @@ const FIRST = 20
 const LIST_MS = 10_000
 const MAX_PROGRESS_LENGTH = 200
 
-type ListedJob = Partial<JobSummary> & Pick<JobSummary, 'id'>
-type JobSource = {
-  readonly columns: { readonly detail?: string; readonly time: string }
-  readonly list: (
-    client: AdminClient,
-    queue: string,
-    options: CallOptions & { readonly limit: number },
-  ) => Promise<readonly ListedJob[]>
+type Job = JobStatus<Uint8Array>
+type ListedJob = JobSummary & { readonly note: string }
+
+const TABS = {
+  waiting: { state: 'waiting', columns: { time: 'Waiting for' } },
+  active: { state: 'active', columns: { detail: 'Worker', time: 'Running for' } },
+  delayed: { state: 'delayed', columns: { detail: 'Last error', time: 'Due at' } },
+  completed: { state: 'done', columns: { detail: 'Attempts', time: 'Completed at' } },
+} as const
+
+async function readJobs(
+  queue: Pick<JobQueue<Uint8Array>, 'active' | 'list'>,
+  state: Job['state'],
+  { limit, ...options }: CallOptions & { readonly limit: number },
+): Promise<readonly ListedJob[]> {
+  const active = state === 'active' ? await queue.active(options) : []
+  const claimedMs = new Map(active.map(({ id, sinceMs }) => [id, sinceMs]))
+  const jobs: ListedJob[] = []
+  for await (const job of queue.list({ ...options, state, limit }))
+    jobs.push({ id: job.id, value: job.value, note: noteOf(job), ...cellsOf(job, claimedMs.get(job.id)) })
+  return jobs
 }
 
-const SOURCES = {
-  waiting: {
-    columns: { time: 'Waiting for' },
-    list: waitingJobs,
-  },
-  active: {
-    columns: { detail: 'Worker', time: 'Running for' },
-    list: async (client, queue, { limit, ...options }) =>
-      (await client.queue(queue, codecs.bytes).active(options)).slice(0, limit).map((job) => ({
-        id: job.id,
-        detail: (
-          <>
-            {nameOf(job)}
-            {job.progress !== undefined && (
-              <small>Progress: {escapeText(JSON.stringify(job.progress).slice(0, MAX_PROGRESS_LENGTH))}</small>
-            )}
-          </>
-        ),
-        time: ageOf(job.sinceMs),
-      })),
-  },
-  delayed: {
-    columns: { detail: 'Last error', time: 'Due at' },
-    list: async (client, queue, options) =>
-      (await client.queue(queue, codecs.bytes).delayed(options)).map(({ id, atMs, failure }) => ({
-        id,
-        failure,
-        detail: failure && (
-          <>
-            <bdi class="error">{escapeText(failure.error)}</bdi>
-            {failure.attempt !== undefined && <small>after {count(failure.attempt, 'attempt')}</small>}
-          </>
-        ),
-        time: formatTimestamp(atMs),
-      })),
-  },
-  completed: {
-    columns: { detail: 'Attempts', time: 'Completed at' },
-    async list(client, queue, options) {
-      const jobs: ListedJob[] = []
-      const done = client.queue(queue, codecs.bytes).list({ ...options, state: 'done' })
-      for await (const { id, value, attempts, doneMs } of done)
-        jobs.push({ id, value, detail: count(attempts, 'attempt'), time: formatTimestamp(doneMs) })
-      return jobs
-    },
-  },
-} as const satisfies Readonly<Record<string, JobSource>>
-
-function ageIn(labels: JobLabels | undefined): string {
-  return labels?.pushedMs === undefined ? '' : `${labels.isOlder === true ? 'over ' : ''}${ageOf(labels.pushedMs)}`
+function cellsOf(job: Job, claimedMs: number | undefined): Omit<JobSummary, 'id' | 'value'> {
+  if (job.state === 'done') return { detail: count(job.attempts, 'attempt'), time: formatTimestamp(job.doneMs) }
+  if (job.state === 'active') {
+    const progress = job.progress === undefined ? undefined : JSON.stringify(job.progress).slice(0, MAX_PROGRESS_LENGTH)
+    const detail = (
+      <>
+        {nameOf(job)}
+        {progress !== undefined && <small>Progress: {escapeText(progress)}</small>}
+      </>
+    )
+    return { detail, time: ageOf(claimedMs) }
+  }
+  if (job.state !== 'delayed') return { time: ageOf(job.pushedMs) }
+  const { failure, atMs } = job
+  const detail = failure && (
+    <>
+      <bdi class="error">{escapeText(failure.error)}</bdi>
+      {failure.attempt !== undefined && <small>after {count(failure.attempt, 'attempt')}</small>}
+    </>
+  )
+  return { failure, detail, time: atMs === undefined ? '' : formatTimestamp(atMs) }
 }
 
 /** A waiting job's age has its own column. */
-function noteOf(labels: JobLabels | undefined, state: string): string {
-  const { priority = 0, group, pushedMs } = labels ?? {}
+function noteOf(job: Job): string {
+  if (job.state === 'done') return ''
+  const { priority, group, pushedMs, state } = job
   return [
     priority !== 0 && `priority ${priority}`,
     group !== undefined && `group ${escapeText(group)}`,
-    pushedMs !== undefined && state !== 'waiting' && `pushed ${ageIn(labels)} ago`,
+    pushedMs !== undefined && state !== 'waiting' && `pushed ${ageOf(pushedMs)} ago`,
   ]
     .filter(Boolean)
     .join(' · ')
 }
 
-export function JobList({
-  queue,
-  state,
-}: {
-  readonly queue: string
-  readonly state: keyof typeof SOURCES
-}): JSX.Element {
+export function JobList({ queue, state }: { readonly queue: string; readonly state: keyof typeof TABS }): JSX.Element {
   const [limit, setLimit] = useState(FIRST)
-  const { columns, list }: JobSource = SOURCES[state]
+  const { columns, state: listed } = TABS[state]
   const jobs = usePoll(
     async (client, signal) => {
       const options = { timeoutMs: LIST_MS, signal }
-      const found = await list(client, queue, { ...options, limit: limit + 1 })
-      const shown = found.slice(0, limit)
-      const values = await jobValues(
-        client,
-        queue,
-        shown.flatMap((job) => ('value' in job ? [] : [job.id])),
-        options,
-      )
-      const pending = state === 'completed' ? [] : shown.map(({ id }) => id)
-      return {
-        shown,
-        labels: await jobLabels(client, queue, pending, options),
-        values,
-        hasMore: found.length > limit,
-      }
+      const found = await readJobs(client.queue(queue, codecs.bytes), listed, { ...options, limit: limit + 1 })
+      return { shown: found.slice(0, limit), hasMore: found.length > limit }
     },
     [queue, state, limit],
   )
   return (
     <PollResult of={jobs}>
-      {({ shown, values, labels, hasMore }) =>
+      {({ shown, hasMore }) =>
         shown.length === 0 ? (
           <p class="empty">There are no {state} jobs.</p>
         ) : (
@@ -138,9 +96,6 @@ export function JobList({
               {shown.map((job) => (
                 <JobRow
                   key={job.id}
-                  value={values.get(job.id)}
-                  time={ageIn(labels.get(job.id))}
-                  note={noteOf(labels.get(job.id), state)}
                   {...job}
                   actions={
                     (state === 'delayed' || state === 'waiting') && (

@@ -44,6 +44,13 @@ test('an operator lists, promotes, cancels and retries jobs', async (t) => {
   const { keepDead, keepDone, batched } = await mails.settings()
   assert.deepEqual([keepDead, keepDone, batched], [undefined, '30m', true])
 
+  const failing = client.queue('failing')
+  for (const error of [...Array.from({ length: 25 }, () => 'an old failure'), 'the newest failure']) {
+    await failing.push(1, { attempts: 1 })
+    await (await failing.take()).fail(new Error(error))
+  }
+  assert.match(await skein('queue show failing'), /failed in attempt 1.*\n +Error: the newest failure/)
+
   await client.queue('list').push(1)
   assert.match(await skein('queue list'), /^1 waiting/)
 

@@ -1,6 +1,15 @@
 /** `skein queue list` and `show`: the state of all queues, and of one. */
-import { text } from '../../platform/base/index.ts'
-import type { ActiveJob, Client, DeadJob, DelayedJob, IdleWorker, JobGroup, RepeatedJob } from '../../client/index.ts'
+import { SkeinError, text } from '../../platform/base/index.ts'
+import type {
+  ActiveJob,
+  Client,
+  DeadJob,
+  DelayedJob,
+  IdleWorker,
+  JobGroup,
+  JobQueue,
+  RepeatedJob,
+} from '../../client/index.ts'
 import { codecs, describeFlow, flowStatus, WAIT_REASONS, waitReason } from '../../client/index.ts'
 import { EXIT } from '../exit.ts'
 import type { Output } from '../output.ts'
@@ -133,7 +142,15 @@ export async function showQueue(client: Client, name: string, output: Output): P
   print(output, GROUPS, largest.map(rowOf))
   print(output, SCHEDULES, schedules.map(scheduleCells))
   printJobs(output, { active, idle, delayed, repeated, dead })
-  printLatestFailure(output, [...delayed, ...dead])
+  printLatestFailure(output, [...delayed, ...dead, ...(counts.dead > LISTED ? await newestDead(jobs) : [])])
+}
+
+/** `dead.list` begins with the oldest. A role that covers only a part of the queue gets no other order. */
+async function newestDead(jobs: JobQueue<Uint8Array>): Promise<readonly Pick<DeadJob<Uint8Array>, 'id' | 'failure'>[]> {
+  return firstOf(jobs.list({ state: 'dead', limit: 1 }), 1).catch((error: unknown) => {
+    if (error instanceof SkeinError && error.code === 'permission-denied') return []
+    throw error
+  })
 }
 
 const deadJson = (job: DeadJob<Uint8Array>): object => ({ ...job, value: text(job.value) })

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { codecs, type Client, type Job, type JobQueue } from '../index.ts'
 import { clusterTest, type Scene } from '../simulated.testkit.ts'
-import { findJob, jobValues, waitingJobs } from './inspection/find-job.ts'
+import { findJob } from './inspection/find-job.ts'
+import { waitingIds } from './workers.testkit.ts'
 import { queueOf, watched } from './workers.testkit.ts'
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `j${i}`)
@@ -72,7 +73,7 @@ batchedTest('a push in a transaction takes effect with it, or not at all', async
   const { results } = await push('first')
   assert.equal((await push('second')).succeeded, false)
   assert.deepEqual(await sections(ann), { segments: 1 })
-  assert.deepEqual(await waitingJobs(ann, 'q', { limit: 5 }).then((jobs) => jobs.map(({ id }) => id)), [results[1]])
+  assert.deepEqual(await waitingIds(queue, 5), [results[1]])
   assert.deepEqual(await drain(queue), ['first'])
 })
 
@@ -162,16 +163,9 @@ batchedTest('operators see packed jobs', async (scene) => {
     (await queue.active()).map(({ id, worker }) => [id, worker]),
     [[ids[1], 'eve']],
   )
-  const waiting = await waitingJobs(ann, 'q', { limit: 3 })
-  assert.deepEqual(
-    waiting.map(({ id }) => id),
-    ids.slice(2, 5),
-  )
-  const values = await jobValues(ann, 'q', ids.slice(1))
-  assert.deepEqual(
-    ids.slice(1).map((id) => codecs.text.decode(values.get(id) as Uint8Array)),
-    ['j1', 'j2', 'j3', 'ordinary', 'last'],
-  )
+  assert.deepEqual(await waitingIds(queue, 3), ids.slice(2, 5))
+  const values = await Promise.all(ids.slice(1).map(async (id) => (await queue.get(id))?.value))
+  assert.deepEqual(values, ['j1', 'j2', 'j3', 'ordinary', 'last'])
   assert.equal(typeof (await queue.waitingSince()), 'number')
   const found = await Promise.all(ids.map(async (id) => findJob(ann, 'q', id)))
   assert.deepEqual(

@@ -3,7 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, messageOf, SkeinError, utf8 } from '../../platform/base/index.ts'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
-import { codecs, findJob, waitingJobs } from '../index.ts'
+import { codecs, findJob } from '../index.ts'
+import { waitingIds } from './workers.testkit.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 import { DEFAULT_METADATA } from './job-metadata.ts'
 import { recordsOf } from './key-layout.ts'
@@ -238,10 +239,7 @@ clusterTest(
     const other = client.queue('r/s', codecs.text)
     const ids = [await other.push('a'), await other.push('b'), await other.push('c')]
     await other.take()
-    assert.deepEqual(
-      (await waitingJobs(client, 'r/s', { limit: 1 })).map(({ id }) => id),
-      [ids[1]],
-    )
+    assert.deepEqual(await waitingIds(other, 1), [ids[1]])
     const found = await Promise.all(['', 'r/', 'r/s', 'r/s/', 'p'].map(async (prefix) => client.queues({ prefix })))
     assert.deepEqual(found, [['a', 'q', 'r/s'], ['r/s'], ['r/s'], [], []])
   },
@@ -267,7 +265,7 @@ clusterTest(
     const errors: unknown[] = []
     eve.queue.repeat('often', schedule, 'a', { onError: (error) => errors.push(error) })
     await simulation.sleep(1_000)
-    const ids = (await waitingJobs(eve.client, 'q', { limit: 20 })).map(({ id }) => lastMs - Number(id.slice(6)))
+    const ids = (await waitingIds(eve.queue, 20)).map((id) => lastMs - Number(id.slice(6)))
     assert.deepEqual(
       [ids, await eve.queue.repeated()],
       [[40_000, 20_000, 0], [{ name: 'often', lastMs, nextMs: undefined }]],

@@ -86,3 +86,10 @@ export async function workOff(
 }
 
 export const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i))
+
+/** The ids of the first waiting jobs, in run order. */
+export async function waitingIds(queue: Pick<JobQueue<unknown>, 'list'>, limit: number): Promise<readonly string[]> {
+  const ids: string[] = []
+  for await (const { id } of queue.list({ state: 'waiting', limit })) ids.push(id)
+  return ids
+}

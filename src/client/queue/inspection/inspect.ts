@@ -104,9 +104,7 @@ async function countWithPacked(
   const [set, ...counts] = (await commitUnconditionally(client, [records.all.op.get(SETTINGS), ...reads], options))
     .results
   const packed =
-    settingsOf(set?.bytes).batched === undefined
-      ? undefined
-      : await countPackedWith(client, records, { reads }, options)
+    settingsOf(set?.bytes).batched === undefined ? undefined : await countPackedWith(client, records, reads, options)
   return packed ?? { counts, waiting: 0, held: 0 }
 }
 

@@ -4,7 +4,7 @@
  */
 import { EMPTY, refuse, text } from '../../../platform/base/index.ts'
 import { JOB_LIST, type JobPage } from '../../../protocol/etcd/index.ts'
-import type { Codec } from '../../codec.ts'
+import { codecs, type Codec } from '../../codec.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import { checkTypes, type CallOptions } from '../../rpc/index.ts'
 import type { View } from '../../watches/view-types.ts'
@@ -36,6 +36,9 @@ type Pages<Item> = AsyncGenerator<readonly Item[], void, void>
 type IndexedState = keyof typeof JOB_LIST
 
 const STATES: readonly JobState[] = ['active', 'waiting', 'delayed', 'dead', 'done']
+
+const IDS_PER_PAGE = 250
+const MAX_PLACE = 1_000
 
 export function listJobs<T>(
   host: JobReader,
@@ -134,6 +137,19 @@ async function* delayedPages<T>(listing: Listing<T>): Pages<JobStatus<T>> {
     }
     yield page
   }
+}
+
+/** How many waiting jobs `list` has before this one. Undefined if it is not among the first, or there is no index. */
+export async function placeOf(host: JobReader, id: string, options: CallOptions = {}): Promise<number | undefined> {
+  const listing = { ...host, codec: codecs.bytes, options, pageSize: IDS_PER_PAGE }
+  let page = await firstPage(listing, 'waiting')
+  for (let before = 0; page !== undefined; before += IDS_PER_PAGE) {
+    const index = page.ids.findIndex((other) => text(other) === id)
+    if (index >= 0) return before + index
+    const isLast = page.next.length === 0 || before + IDS_PER_PAGE >= MAX_PLACE
+    page = isLast ? undefined : await readPage(listing, 'waiting', page.next)
+  }
+  return undefined
 }
 
 /** The ids in the order of the servers' index, or else in their own. */

@@ -76,19 +76,6 @@ export async function isPacked(
   return waitingIn(...results).some(hasId) || (await heldJobs(records, options)).some(hasId)
 }
 
-/** Returns the values of those of `ids` that are packed, by id. */
-export async function packedValues(
-  records: Records,
-  ids: readonly string[],
-  options?: CallOptions,
-): Promise<Map<string, Uint8Array>> {
-  const names = new Set(ids.flatMap((id) => locateJob(id)?.segment ?? []))
-  const segments = await Promise.all([...names].map(async (name) => records.segments.get(name, options)))
-  const jobs = [...segments.flatMap((entry) => waitingIn(entry, undefined)), ...(await heldJobs(records, options))]
-  const wanted = new Set(ids)
-  return new Map(jobs.filter(({ id }) => wanted.has(id)).map(({ id, value }) => [id, value]))
-}
-
 /** Returns the first `limit` waiting packed jobs. */
 export async function firstPackedJobs(
   { all, segments }: Records,
@@ -105,16 +92,16 @@ export async function firstPackedJobs(
 }
 
 /**
- * Runs `reads` together with a count of the packed jobs, or of the waiting ones ahead of the job `before`. Resolves
+ * Runs `reads` together with a count of the packed jobs. Resolves
  * with undefined if the servers do not support batched queues.
  */
 export async function countPackedWith(
   client: StoreCalls,
   records: Records,
-  { reads = [], before }: { readonly reads?: readonly Operation<number>[]; readonly before?: string },
+  reads: readonly Operation<number>[],
   options?: CallOptions,
 ): Promise<(PackedResponse & { readonly counts: readonly number[] }) | undefined> {
-  const count = packedOperation(records, 'count', { ids: before === undefined ? [] : [before] })
+  const count = packedOperation(records, 'count')
   try {
     const [packed, ...counts] = (await commitUnconditionally(client, [count, ...reads], options)).results
     return { ...packed, counts }
