@@ -73,6 +73,9 @@ export function lastTick(tickAfter: TickAfter, fromMs: number, toMs: number): nu
 /** The id of the job for a tick. */
 export const tickJobId = (name: string, atMs: number): string => `${name}-${timeText(atMs)}`
 
+/** The name of the schedule for whose tick a job was pushed, going by its id. */
+export const scheduleOfJob = (id: string): string | undefined => /^(.*)-00[1-9]\d{12}$/s.exec(id)?.[1]
+
 function checked(atMs: unknown, afterMs: number): number | undefined {
   if (atMs === undefined || (typeof atMs === 'number' && atMs > afterMs)) return atMs
   const given = typeof atMs === 'number' ? String(atMs) : atMs === null ? 'null' : `another ${typeof atMs}`

@@ -1,10 +1,11 @@
 /**
  * Tracks a worker's handlers that run on after their attempt has failed, or lost its claim. Each keeps its slot, so the
- * worker must not spend more slots on the same job. Those that hang are published under `hung/`, for `skein doctor`.
+ * worker must not spend more slots on the same work. Those that hang are published under `hung/`, for `skein doctor`.
  */
 import { DEFAULT_TTL_SECONDS } from '../../../platform/base/index.ts'
 import { leaseName } from '../../../protocol/wire/index.ts'
 import type { Lease } from '../../lease-types.ts'
+import { scheduleOfJob } from '../schedules/schedule.ts'
 import { pause, type Session } from '../session.ts'
 import type { AttemptDriver } from './attempt-driver.ts'
 import { isAbandoned } from './attempt.ts'
@@ -39,11 +40,15 @@ export class HungHandlers {
     return undefined
   }
 
-  /** How long to put off a job whose earlier attempt, or whose ordered group, still runs here. It grows with that run. */
+  /** How long to put off a job whose earlier attempt, ordered group or schedule still runs here. It grows with that run. */
   delayMsFor({ claim, session }: AttemptDriver): number | undefined {
+    if (this.#abandoned.size === 0) return undefined
     const group = session.settings.groups?.concurrency === 1 ? claim.about?.value.group : undefined
+    const schedule = scheduleOfJob(claim.job.key)
     for (const [{ claim: other }, sinceMs] of this.#abandoned) {
-      const isRelated = other.job.key === claim.job.key || (group !== undefined && other.about?.value.group === group)
+      const isNextTick = schedule !== undefined && scheduleOfJob(other.job.key) === schedule
+      const isRelated =
+        isNextTick || other.job.key === claim.job.key || (group !== undefined && other.about?.value.group === group)
       if (isRelated) return Math.min(MAX_DELAY_MS, MIN_DELAY_MS + (session.world.clock.monotonicMs() - sinceMs) / 2)
     }
     return undefined

@@ -217,3 +217,24 @@ clusterTest('an empty queue with idle workers is listed, along with those worker
   assert.deepEqual([await ann.queues(), await mails.idle()], [[], []])
   shop.close()
 })
+
+clusterTest('a schedule whose run hangs takes one slot, whatever its attempts', async ({ clients, simulation }) => {
+  const queue = clients[0].queue('q', codecs.text)
+  const started: string[] = []
+  let release = (): void => undefined
+  const hang = new Promise<void>((resolve) => (release = resolve))
+  const handle = async ({ value }: Job<string>): Promise<void> => (
+    started.push(value),
+    value === 'sync' ? hang : undefined
+  )
+  const worker = queue.work(handle, { concurrency: 2, onError: () => undefined })
+  await queue.schedules.set('sync', { everyMs: 1_000 }, 'sync', { attempts: 1, timeLimitMs: 300 })
+  await simulation.sleep(6_000)
+  await queue.push('mail')
+  await simulation.sleep(500)
+  assert.deepEqual(started, ['sync', 'mail'])
+  release()
+  await simulation.sleep(6_000)
+  assert.ok(started.length > 3, 'the schedule resumes')
+  await worker.stop()
+})
