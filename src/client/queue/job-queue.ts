@@ -256,7 +256,8 @@ function adminCalls<T, R>(
   return {
     async push(value: T, options: SinglePushOptions & WithOutcome = {}) {
       const bytes = encode(value)
-      if (isDelayed(options)) await time.synced(options)
+      // Replacements all wait alike, or a later one could overtake.
+      if (!time.isSynced() && (isDelayed(options) || options.replace === true)) await time.synced(options)
       const pushed = await pusher.push(bytes, inClusterTime(time, options))
       return (options.withOutcome === true ? pushed : pushed.id) as never
     },

@@ -11,6 +11,7 @@ import {
   type FlowSettings,
 } from '../../protocol/wire/index.ts'
 import type { CallOptions } from '../rpc/index.ts'
+import { MAX_CONFLICTS } from './contention.ts'
 import { changedFlow } from './flow-settings.ts'
 import { SETTINGS, type Records } from './key-layout.ts'
 
@@ -85,6 +86,6 @@ export async function changeSettings(
       }
       return after === JSON.stringify(before) ? undefined : utf8(after)
     },
-    options,
+    { ...options, attempts: MAX_CONFLICTS },
   )
 }

@@ -1,16 +1,14 @@
 /** Cancels a waiting or delayed job. */
-import { failure, SkeinError } from '../../../platform/base/index.ts'
 import { locateJob } from '../../../protocol/wire/index.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { refuseIfBullmq } from '../bullmq-queues.ts'
+import { contended, MAX_CONFLICTS } from '../contention.ts'
 import { dueKey, type Records } from '../key-layout.ts'
 import { segmentOf } from '../inspection/packed-listing.ts'
 import { packedOperation } from '../packed.ts'
 import { dropEarlierRecords } from '../reused-ids.ts'
-
-const ATTEMPTS = 16
 
 /** Cancels a job. Resolves with false if a worker has claimed it, or it is neither waiting nor delayed. */
 export async function cancelJob(
@@ -28,7 +26,7 @@ export async function cancelJob(
     const packed = await commitUnconditionally(client, [packedOperation(records, 'cancel', { ids: [id] })], options)
     if (packed.results[0].isChanged) return true
   }
-  for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
+  for (let attempt = 1; attempt <= MAX_CONFLICTS; attempt++) {
     // A delayed job's due time, from its metadata, is needed to delete its key in the `due/` index.
     const atMs = known?.value.atMs
     const outcome = await client
@@ -53,5 +51,5 @@ export async function cancelJob(
     if (claim !== undefined) return false
     known = now
   }
-  throw new SkeinError(failure('contended', `the job ${id} changed before each of ${ATTEMPTS} attempts`))
+  throw contended(`the job ${id}`)
 }

@@ -1,14 +1,12 @@
 /** Makes a delayed job ready before its time. */
-import { failure, SkeinError } from '../../../platform/base/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { promoted, type StoredMetadata } from '../job-metadata.ts'
+import { contended, MAX_CONFLICTS } from '../contention.ts'
 import { dueKey, type Records } from '../key-layout.ts'
 import { revisionOf } from '../reused-ids.ts'
 import type { Session } from '../session.ts'
-
-const ATTEMPTS = 16
 
 /** Resolves with false if the job is not delayed. */
 export async function promoteJob(
@@ -19,7 +17,7 @@ export async function promoteJob(
   const { jobs, later, about } = records
   const reads = [later.op.get(id), about.op.get(id), revisionOf(jobs, id)] as const
   let [delayed, known, readyAt] = (await commitUnconditionally(client, reads, options)).results
-  for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
+  for (let attempt = 1; attempt <= MAX_CONFLICTS; attempt++) {
     if (delayed === undefined || readyAt > 0) return false
     const outcome = await client
       .txn()
@@ -30,7 +28,7 @@ export async function promoteJob(
     if (outcome.succeeded) return true
     ;[delayed, known, readyAt] = outcome.results
   }
-  throw new SkeinError(failure('contended', `the job ${id} changed before each of ${ATTEMPTS} attempts`))
+  throw contended(`the job ${id}`)
 }
 
 /** The operations that move a delayed job with this value and metadata. */

@@ -9,6 +9,7 @@ import type { ClientEnvironment } from '../../wait-scope.ts'
 import type { Comparison, Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../../store-calls.ts'
+import { createLatestWins, type LatestWins } from '../contention.ts'
 import { delayOperations } from '../delayed-jobs.ts'
 import { enqueueOperation, splitIntoSegments } from './enqueue.ts'
 import { checkGroupedId, explainRefusal } from '../groups.ts'
@@ -22,7 +23,7 @@ import { pushInOrder, type PushedInOrder } from './push-many.ts'
 import { replaceJob, type NewJob } from './replace.ts'
 import { settingsOf } from '../settings.ts'
 
-type Host = { readonly client: StoreCalls; readonly records: Records; readonly clock: ClientEnvironment['clock'] }
+type Host = Pick<ClientEnvironment, 'clock' | 'random'> & { readonly client: StoreCalls; readonly records: Records }
 
 export type Pusher = {
   push(value: Uint8Array, options: SinglePushOptions): Promise<PushOutcome>
@@ -60,7 +61,8 @@ export function createPusher(
   observed: () => ObservedRevision,
 ): Pusher {
   const { clock } = world
-  const host = { client, records, clock }
+  const host = { client, records, clock, random: world.random }
+  const replacements = createLatestWins<boolean>(world)
   let contendedUntilMs = 0
 
   /** Resolves with whether to use `enqueue`, and with the current revision if finding that out has read it. */
@@ -199,7 +201,7 @@ export function createPusher(
     pushMany: async (pushes, options) => pushMany(host, pushes, options, pushSequence),
     async push(value, options) {
       checkOptions(options, true)
-      const pushed = options.replace === true ? replace(host, value, options) : push(value, options)
+      const pushed = options.replace === true ? replace(host, replacements, value, options) : push(value, options)
       return pushed.catch(async (error: unknown) => Promise.reject(explainRejection(records, [options], error)))
     },
     operation(value, options) {
@@ -212,13 +214,19 @@ export function createPusher(
   }
 }
 
-async function replace(host: Host, value: Uint8Array, options: SinglePushOptions): Promise<PushOutcome> {
+async function replace(
+  host: Host,
+  replacements: LatestWins<boolean>,
+  value: Uint8Array,
+  options: SinglePushOptions,
+): Promise<PushOutcome> {
   const { id } = options
   if (id === undefined || isGeneratedId(id))
     refuse('invalid-request', 'replace needs an id of your own, which names the job to replace')
   const job = newJobOf(host.records, id, options, host.clock.wallMs())
-  const isNew = await replaceJob(host, { ...job, id, value, addition: addition(host, id, value, options) }, options)
-  return { id, isNew }
+  const replacement = { ...job, id, value, addition: addition(host, id, value, options) }
+  const { result: isNew, isFirst } = await replacements(id, async () => replaceJob(host, replacement, options), options)
+  return { id, isNew: isNew && isFirst }
 }
 
 /** Names the option for which the servers have rejected a push. Returns other errors as they are. */

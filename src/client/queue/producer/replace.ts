@@ -2,7 +2,8 @@
  * Replaces a waiting or delayed job. A transaction cannot delete and recreate a key, and a put would keep the old job's
  * place. So the new job is always written as a delayed one, and promoted at once if it has no delay.
  */
-import { failure, refuse, SkeinError } from '../../../platform/base/index.ts'
+import { refuse } from '../../../platform/base/index.ts'
+import { createConflictBackoff } from '../../conflict-backoff.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
@@ -10,6 +11,7 @@ import type { StoreCalls } from '../../store-calls.ts'
 import type { ClientEnvironment } from '../../wait-scope.ts'
 import { delayOperations } from '../delayed-jobs.ts'
 import { replaced, type JobMetadata } from '../job-metadata.ts'
+import { contended, MAX_CONFLICTS } from '../contention.ts'
 import { dueKey, type Records } from '../key-layout.ts'
 import { revisionOf } from '../reused-ids.ts'
 import { promotionOf } from './promote.ts'
@@ -28,10 +30,8 @@ type ReplaceHost = {
   readonly client: StoreCalls
   readonly records: Records
   readonly clock: ClientEnvironment['clock']
+  readonly random: ClientEnvironment['random']
 }
-
-/** In each round one of the producers that replace a job succeeds. */
-const ATTEMPTS = 100
 
 /** Resolves with true if there was no job to replace. */
 export async function replaceJob(
@@ -44,7 +44,7 @@ export async function replaceJob(
   const { id, value, metadata } = job
   const options = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
   const reads = [revisionOf(claims, id), revisionOf(jobs, id), revisionOf(later, id), about.op.get(id)] as const
-  for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
+  for (let attempt = 1; attempt <= MAX_CONFLICTS; attempt++) {
     const { results } = await commitUnconditionally(client, [job.addition, ...reads], options)
     const [{ isNew }, claimedAt, readyAt, delayedAt, known] = results
     if (isNew) return true
@@ -64,7 +64,10 @@ export async function replaceJob(
       .if(claims.when(id).missing(), about.when(id).unchangedSince(known), ...isUnchanged)
       .do(...job.before, ...removals, about.op.put(id, written), ...delayOperations(records, id, value, atMs))
       .commit(options)
-    if (!succeeded) continue
+    if (!succeeded) {
+      await createConflictBackoff(host)(attempt)
+      continue
+    }
     if (atMs > nowMs) return false
     // If this fails, the next take promotes the job.
     await client
@@ -75,5 +78,5 @@ export async function replaceJob(
       .catch(() => undefined)
     return false
   }
-  throw new SkeinError(failure('contended', `the job ${id} changed before each of ${ATTEMPTS} attempts`))
+  throw contended(`the job ${id}`)
 }

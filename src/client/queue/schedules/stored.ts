@@ -16,6 +16,8 @@ import type { ClientEnvironment } from '../../wait-scope.ts'
 import { encodeWritableName } from '../../well-formed-names.ts'
 import { dueKey, keyIn, type Records } from '../key-layout.ts'
 import type { PushOptions } from '../producer/push-options.ts'
+import { createConflictBackoff } from '../../conflict-backoff.ts'
+import { contended, MAX_CONFLICTS } from '../contention.ts'
 import { explainRejection, type Pusher } from '../producer/push.ts'
 import { LATE_MS, tickJobId, tickOf, type Schedule, type TickAfter } from './schedule.ts'
 
@@ -79,7 +81,6 @@ type Definition = Pick<ScheduleRecord, 'schedule' | 'options' | 'value'>
 
 /** A tick writes the value twice in one request: to the job, and to the record. */
 const MAX_VALUE_BYTES = 262_144
-const MAX_ATTEMPTS = 16
 const PAGE = 100
 const PER_JOB_OPTIONS = ['id', 'at', 'delayMs', 'replace'] as const
 
@@ -154,7 +155,7 @@ async function setSchedule(host: ScheduleHost, name: string, wanted: Definition,
     .do(pushOperation(host, name, { ...wanted, value: EMPTY }, 0))
     .nested()
   await time.synced(options)
-  for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
+  for (let attempt = 1; attempt <= MAX_CONFLICTS; attempt++) {
     const entry = await records.schedules.get(name, options)
     const before = entry && recordIn(records, entry)
     const nextMs = nextTickOf(wanted, tickAfter, before, time.wallMs())
@@ -167,8 +168,9 @@ async function setSchedule(host: ScheduleHost, name: string, wanted: Definition,
       .do(...writeOperations(records, name, record, before?.nextMs), trialPush)
       .commit(options)
     if (succeeded) return
+    await createConflictBackoff(world)(attempt)
   }
-  refuse('contended', `the schedule ${name} changed before each of ${MAX_ATTEMPTS} attempts`)
+  throw contended(`the schedule ${name}`)
 }
 
 /** A schedule with the same times keeps its next tick, even an overdue one. Any other starts now. */
@@ -198,7 +200,7 @@ async function deleteSchedule(
   options?: CallOptions,
 ): Promise<boolean> {
   const { schedules, timetable } = records
-  for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
+  for (let attempt = 1; attempt <= MAX_CONFLICTS; attempt++) {
     const entry = await schedules.get(name, options)
     if (entry === undefined) return false
     const { succeeded } = await client
@@ -208,7 +210,7 @@ async function deleteSchedule(
       .commit(options)
     if (succeeded) return true
   }
-  return refuse('contended', `the schedule ${name} changed before each of ${MAX_ATTEMPTS} attempts`)
+  throw contended(`the schedule ${name}`)
 }
 
 /** Throws if the key is an application's own, which must be neither overwritten nor deleted. */

@@ -1,0 +1,81 @@
+/** Lets contended changes of one job or schedule succeed, instead of giving up after a few conflicts. */
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import { isTxnRejection } from '../keys/coalescing.ts'
+import type { CallOptions } from '../rpc/index.ts'
+import { createScope, type ClientEnvironment } from '../wait-scope.ts'
+
+/** In each round of conflicts one client succeeds, so only a stream of other writes without end reaches this. */
+export const MAX_CONFLICTS = 1_000
+
+export function contended(what: string): SkeinError {
+  return new SkeinError(failure('contended', `${what} changed before each of ${MAX_CONFLICTS} attempts`))
+}
+
+/** Resolves with the result of `write`, or of a later call's that has made it unnecessary. */
+export type LatestWins<T> = (name: string, write: () => Promise<T>, options: CallOptions) => Promise<LatestOutcome<T>>
+
+/** `isFirst` is false if the call counts as following another, with which it shared the `result`. */
+type LatestOutcome<T> = { readonly result: T; readonly isFirst: boolean }
+
+type Overwrite<T> = {
+  readonly write: () => Promise<T>
+  readonly onStarted: () => void
+  readonly resolve: (outcome: LatestOutcome<T>) => void
+  readonly reject: (error: unknown) => void
+}
+
+/**
+ * Orders a client's writes that each overwrite the same thing. One is under way at a time, and of those that wait for it
+ * only the latest is sent. So a burst costs two writes, and its last call wins.
+ */
+export function createLatestWins<T>(world: ClientEnvironment): LatestWins<T> {
+  const waiting = new Map<string, Set<Overwrite<T>>>()
+
+  const drain = async (name: string, calls: Set<Overwrite<T>>): Promise<void> => {
+    while (calls.size > 0) {
+      const started = [...calls]
+      calls.clear()
+      for (const { onStarted } of started) onStarted()
+      await writeLatest(started)
+    }
+    waiting.delete(name)
+  }
+
+  return async (name, write, options) =>
+    new Promise((resolve, reject) => {
+      const calls = waiting.get(name)
+      if (calls === undefined) {
+        const first = new Set([{ write, onStarted: () => undefined, resolve, reject }])
+        waiting.set(name, first)
+        return void drain(name, first)
+      }
+      const scope = createScope(world, `waiting for an earlier change of ${name}`, options)
+      const giveUp = (): void => {
+        calls.delete(call)
+        call.onStarted()
+        reject(scope.signal.reason)
+      }
+      const unsubscribe = world.signals.on(scope.signal, giveUp)
+      const onStarted = (): void => {
+        unsubscribe()
+        scope.end()
+      }
+      const call: Overwrite<T> = { write, onStarted, resolve, reject }
+      calls.add(call)
+      return scope.signal.aborted ? giveUp() : undefined
+    })
+}
+
+/** A write that is rejected for its own value or options overwrites nothing, so the one before it is sent instead. */
+async function writeLatest<T>(calls: Overwrite<T>[]): Promise<void> {
+  for (let latest = calls.at(-1); latest !== undefined; latest = calls.at(-1)) {
+    try {
+      const result = await latest.write()
+      return calls.forEach(({ resolve }, i) => resolve({ result, isFirst: i === 0 }))
+    } catch (error) {
+      const isOwn = isTxnRejection(error) || (error instanceof SkeinError && error.code === 'cancelled')
+      for (const { reject } of calls.splice(isOwn ? -1 : 0)) reject(error)
+    }
+  }
+  return undefined
+}
