@@ -21,13 +21,15 @@ const MAX_BACKLOG = 2_000
 const ROUNDS = 3
 /** The JIT needs about 40,000 batched jobs. */
 const WARM_UP_MS = 7_500
+/** Lets the worker complete a lone job, and wait again. */
+const LONE_PAUSE_MS = 20
 const RETRIES = { attempts: 3, backoffMs: 500 } as const
 
 type Settings = FlowSettings & { readonly batched?: boolean }
 type Broker = {
   readonly push: (n: number) => Promise<unknown>
   /** Starts the workers, and resolves with the function that stops them. */
-  readonly work: (onJob: () => void) => Promise<() => Promise<void>>
+  readonly work: (onJob: () => Promise<void> | undefined) => Promise<() => Promise<void>>
 }
 type Backend = { readonly Queue: typeof Queue; readonly Worker: typeof Worker }
 
@@ -68,19 +70,45 @@ function bullmqBroker(backend: Backend, connection: object): Broker {
   }
 }
 
-type Load = { readonly round: (forMs: number) => Promise<number>; readonly stop: () => Promise<void> }
+/** How producers and handlers behave. A `lone` job is pushed only once the one before it has started. */
+type Pace = { readonly inFlight: number; readonly handlerMs?: number; readonly isLone?: boolean }
+const BUSY: Pace = { inFlight: PUSHES_IN_FLIGHT }
 
-/** A round pushes for a time, and lasts until all its jobs have started. It resolves with the jobs a second. */
+type Load = { readonly round: (forMs: number, pace?: Pace) => Promise<number>; readonly stop: () => Promise<void> }
+
+/**
+ * A round pushes for a time, and lasts until all its jobs have started. It
+ * resolves with the jobs a second, or for lone jobs with their median time from push to start.
+ */
 async function startLoad({ push, work }: Broker): Promise<Load> {
   const count = { pushed: 0, started: 0 }
-  const stop = await work(() => void count.started++)
+  let current = BUSY
+  let onStart = (): void => undefined
+  const stop = await work(() => {
+    count.started++
+    onStart()
+    return current.handlerMs === undefined ? undefined : pause(current.handlerMs)
+  })
   const produce = async (untilMs: number): Promise<void> => {
     while (performance.now() < untilMs)
       await (count.pushed - count.started < MAX_BACKLOG ? push(count.pushed++) : pause(5))
   }
-  const round = async (forMs: number): Promise<number> => {
+  const pushLone = async (untilMs: number): Promise<number> => {
+    const delaysMs: number[] = []
+    do {
+      const pushedMs = performance.now()
+      const started = new Promise<number>((resolve) => (onStart = () => resolve(performance.now())))
+      await push(count.pushed++)
+      delaysMs.push((await started) - pushedMs)
+      await pause(LONE_PAUSE_MS)
+    } while (performance.now() < untilMs)
+    return medianOf(delaysMs)
+  }
+  const round = async (forMs: number, pace = BUSY): Promise<number> => {
     const [pushedBefore, startMs] = [count.pushed, performance.now()]
-    await Promise.all(Array.from({ length: PUSHES_IN_FLIGHT }, async () => produce(startMs + forMs)))
+    current = pace
+    if (pace.isLone === true) return pushLone(startMs + forMs)
+    await Promise.all(Array.from({ length: pace.inFlight }, async () => produce(startMs + forMs)))
     while (count.started < count.pushed) await pause(5)
     return ((count.pushed - pushedBefore) * 1_000) / (performance.now() - startMs)
   }
@@ -100,6 +128,26 @@ async function measureRates(own: readonly Load[], peers: readonly Load[], isSmok
   return Array.from(rates.values(), (measured) => measured.slice(1))
 }
 
+/** The loads that most applications have, with `attempts: 3` on each push. */
+async function printEverydayLoads(
+  sides: readonly [oneServer: Load, threeServers: Load, redis: Load],
+  isSmoke: boolean,
+): Promise<void> {
+  const paces: Readonly<Record<string, Pace>> = {
+    'handlers that wait 5 ms, jobs a second': { ...BUSY, handlerMs: 5 },
+    'a producer that awaits each push, jobs a second': { inFlight: 1 },
+    'a lone job, median ms from push to start': { inFlight: 1, isLone: true },
+  }
+  console.log('\n| load | one server | three servers | BullMQ on Redis |\n| --- | --- | --- | --- |')
+  for (const [name, pace] of Object.entries(paces)) {
+    const results = sides.map((): number[] => [])
+    for (let round = 0; round < ROUNDS; round++)
+      for (const [i, side] of sides.entries())
+        results[i]?.push(await side.round(isSmoke ? WRITE_ROUND_MS / 50 : WRITE_ROUND_MS, pace))
+    console.log(`| ${name} | ${results.map((one) => shown(medianOf(one))).join(' | ')} |`)
+  }
+}
+
 export async function benchFlow(isSmoke: boolean): Promise<void> {
   const [skein, redis, postgres] = [await startSkein(3), await startRedis(), await startPostgres({ isDurable: true })]
   const single = await startSkein(1)
@@ -111,6 +159,8 @@ export async function benchFlow(isSmoke: boolean): Promise<void> {
       skeinBroker(skein, 'options', {}, () => RETRIES),
       skeinBroker(single, 'options', {}, () => RETRIES),
       bullmqBroker(withBackend(createSkeinBackend) as unknown as Backend, { endpoints: skein.endpoints }),
+      skeinBroker(skein, 'batched-options', { batched: true }, () => RETRIES),
+      skeinBroker(skein, 'default', {}),
     ]
     const peerBrokers = [
       bullmqBroker({ Queue, Worker }, { host: '127.0.0.1', port: redis.port, maxRetriesPerRequest: null }),
@@ -121,7 +171,7 @@ export async function benchFlow(isSmoke: boolean): Promise<void> {
     ]
     const [own, peers] = [await Promise.all(ownBrokers.map(startLoad)), await Promise.all(peerBrokers.map(startLoad))]
     const rates = await measureRates(own, peers, isSmoke)
-    for (const { stop } of [...own, ...peers]) await stop()
+    const [batched = [], unconfigured = []] = rates.slice(own.length - 2)
     const [plain = [], defaults = [], groups = [], options = [], onOneServer = [], adapted = []] = rates
     const [onRedis = [], onPostgres = []] = rates.slice(own.length)
     const rows = [
@@ -129,6 +179,8 @@ export async function benchFlow(isSmoke: boolean): Promise<void> {
       ['`attempts: 3` as a default', defaults, 'BullMQ on Redis', onRedis],
       ['`attempts: 3` on each push', options, 'BullMQ on Redis', onRedis],
       ['the same on one server', onOneServer, 'BullMQ on Redis, with equal guarantees', onRedis],
+      ['`attempts: 3` on each push, `batched: true`', batched, 'BullMQ on Redis', onRedis],
+      ['no options', unconfigured, 'BullMQ on Redis', onRedis],
       ['1,000 ordered groups', groups, 'BullMQ on PostgreSQL, without groups', onPostgres],
       ['BullMQ on Skein', adapted, 'BullMQ on PostgreSQL', onPostgres],
       ['BullMQ on Skein', adapted, 'BullMQ on Redis', onRedis],
@@ -138,6 +190,8 @@ export async function benchFlow(isSmoke: boolean): Promise<void> {
       console.log(
         `| ${work} | ${shown(medianOf(ours))} | ${peer} | ${shown(medianOf(theirs))} | ${ratioCell([ours, theirs])} |`,
       )
+    await printEverydayLoads([own[4], own[3], peers[0]] as [Load, Load, Load], isSmoke)
+    for (const { stop } of [...own, ...peers]) await stop()
   } finally {
     await Promise.all([skein.stop(), single.stop(), redis.stop(), postgres.close()])
   }

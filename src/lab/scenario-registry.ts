@@ -74,7 +74,11 @@ export const SCENARIOS: readonly Scenario[] = [
   scenarioFrom(ELECTION),
   scenarioFrom(QUEUE, (stage, hooks) =>
     hasWorkers(stage.seed)
-      ? withWorkers(stage, hooks, { kind: hooks.state.kind, hasJobOrder: hooks.state.kind !== 'ordinary' })
+      ? withWorkers(stage, hooks, {
+          kind: hooks.state.kind,
+          hasJobOrder: hooks.state.kind !== 'ordinary',
+          hasJobPacking: hooks.state.kind !== 'ordinary',
+        })
       : hooks,
   ),
   scenarioFrom(RATE_LIMIT),

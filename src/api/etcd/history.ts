@@ -1,5 +1,5 @@
 /** skein.v1.Store/History: past changes of keys, with timestamps and users. */
-import { concatBytes, ok } from '../../platform/base/index.ts'
+import { concatBytes, failure, ok, text } from '../../platform/base/index.ts'
 import { validateRange } from '../../storage/mvcc/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
@@ -11,7 +11,7 @@ export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
   const history: UnaryHandler = (bytes, call) => {
     const request = HISTORY_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
-    const { key, rangeEnd, addedBytes = 0, pinnedRevision = 0 } = request.value
+    const { key, rangeEnd, addedBytes = 0, pinnedRevision = 0, keepsJobOptions } = request.value
     const valid = validateRange({ ...RANGE_DEFAULTS, key, rangeEnd })
     if (!valid.ok) return rejectCall(call, valid.error)
     if (!requests.hasFeature('revisionTimes'))
@@ -31,6 +31,16 @@ export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
       (result) => {
         if (!result.ok || addedBytes === 0) return respondWith(requests, call, result)
         const { body, revision } = result.value
+        // Only an undo asks for a forecast, and does so before its first write.
+        const queue =
+          keepsJobOptions === true ? undefined : requests.queueWithPackedOptions({ key, rangeEnd }, pinnedRevision)
+        if (queue !== undefined) {
+          const cause = `this client would return the jobs of the queue ${text(queue)} without their retry options`
+          return rejectCall(
+            call,
+            failure('invalid-request', `nothing was reverted: ${cause}. Undo with Skein 0.8.0 or newer`),
+          )
+        }
         return requests.forecastQuota({ addedBytes, pinnedRevision }, (forecast) =>
           respondWith(requests, call, ok({ body: concatBytes([body, QUOTA_FORECAST.encode(forecast)]), revision })),
         )

@@ -22,6 +22,7 @@ import {
   usesBatches,
   usesFlowControl,
   usesJobOrder,
+  usesJobPacking,
   usesParkedClaims,
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH } from '../../protocol/wire/index.ts'
@@ -100,18 +101,21 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   const writeDoBatched = writing('doBatched', costOfTxn)
   const writeDoControlled = writing('doControlled', costOfTxn)
   const writeDoOrdered = writing('doOrdered', costOfTxn)
+  const writeDoPacked = writing('doPacked', costOfTxn)
   const doAll: Use<TxnRequest> = (request, bytes, call) => {
     const older = usesBatches(request) ? 'batches' : 'commands'
     const newer = usesFlowControl(request) ? 'flowControl' : older
     const needed = usesParkedClaims(request) ? 'parkedClaims' : newer
-    const feature = usesJobOrder(request) ? 'jobOrder' : needed
+    const ordered = usesJobOrder(request) ? 'jobOrder' : needed
+    const feature = usesJobPacking(request) ? 'jobPacking' : ordered
     if (!requests.hasFeature(feature)) withFeature(requests, feature, call, () => doAll(request, bytes, call))
     else if (!requests.hasFeature('batches')) writeDo(request, bytes, call)
     else if (isReadOnlyTxn(request))
       requests.read(readOf(call, request, false), (result) => respondWith(requests, call, result))
     else if (!requests.hasFeature('flowControl')) writeDoBatched(request, bytes, call)
     else if (!requests.hasFeature('jobOrder')) writeDoControlled(request, bytes, call)
-    else writeDoOrdered(request, bytes, call)
+    else if (!requests.hasFeature('jobPacking')) writeDoOrdered(request, bytes, call)
+    else writeDoPacked(request, bytes, call)
   }
 
   return new Map<string, UnaryHandler>([

@@ -2,7 +2,7 @@
  * Estimates a write's size for the storage quota. As in etcd: keys and values plus a per-pair overhead, and the
  * costlier branch of a transaction. Unlike in etcd, nested transactions count. Source: etcd 3.4 `etcdserver/quota.go`.
  */
-import type { PutRequest, RequestOp, TxnRequest } from '../../protocol/etcd/index.ts'
+import type { EnqueueRequest, PutRequest, RequestOp, TxnRequest } from '../../protocol/etcd/index.ts'
 
 const PAIR_OVERHEAD_BYTES = 256
 const PACKED_OVERHEAD_BYTES = 4
@@ -26,8 +26,12 @@ function costOfOps(ops: readonly RequestOp[]): number {
   for (const op of ops) {
     if (op.type === 'put') bytes += costOfPut(op.put)
     else if (op.type === 'txn') bytes += costOfTxn(op.txn)
-    else if (op.type === 'enqueue')
-      bytes += op.enqueue.jobs.reduce((sum, job) => sum + PACKED_OVERHEAD_BYTES + job.length, PAIR_OVERHEAD_BYTES)
+    else if (op.type === 'enqueue') bytes += costOfSegment(op.enqueue)
   }
   return bytes
+}
+
+function costOfSegment({ jobs, records }: EnqueueRequest): number {
+  const parts = [...jobs, ...(records?.table ?? [])]
+  return parts.reduce((sum, part) => sum + PACKED_OVERHEAD_BYTES + part.length, PAIR_OVERHEAD_BYTES)
 }

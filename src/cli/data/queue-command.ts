@@ -53,7 +53,7 @@ const pauseVerb = (name: 'pause' | 'resume', summary: string): Verb => ({
 
 const ALL_DEAD: OptionSpecs = { 'all-dead': flag('every job in the dead-letter queue') }
 const SETTINGS: OptionSpecs = {
-  batched: flag('let jobs without options share keys, for several times the throughput'),
+  batched: flag('let workers hold more jobs at once, for more throughput'),
   unbatched: flag('give every job its own keys again'),
   ...FLOW_OPTIONS,
   ...RETENTION_OPTIONS,

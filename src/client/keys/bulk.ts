@@ -82,7 +82,11 @@ function* batchesOf(operations: Iterable<Operation<unknown>>): Generator<readonl
 /** Estimates an operation's size from its keys and values. */
 function sizeOf(request: RequestOp): number {
   if (request.type === 'put') return request.put.key.length + request.put.value.length
-  if (request.type === 'enqueue') return request.enqueue.jobs.reduce((sum, job) => sum + job.length, 0)
+  if (request.type === 'enqueue')
+    return [...request.enqueue.jobs, ...(request.enqueue.records?.table ?? [])].reduce(
+      (sum, job) => sum + job.length,
+      0,
+    )
   if (request.type !== 'txn') return 0
   const { compare, success, failure: otherwise } = request.txn
   const compared = compare.reduce((sum, { key }) => sum + key.length, 0)

@@ -37,7 +37,8 @@ function collect(request: RequestOp, footprint: Footprint): void {
       for (const nested of [...request.txn.success, ...request.txn.failure]) collect(nested, footprint)
       return
     case 'enqueue':
-      for (const job of request.enqueue.jobs) footprint.sizeBytes += job.length
+      for (const part of [...request.enqueue.jobs, ...(request.enqueue.records?.table ?? [])])
+        footprint.sizeBytes += part.length
       return
     // The server chooses the keys of queue operations when it runs them, after the earlier writes.
     case 'take':

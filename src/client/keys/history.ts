@@ -110,7 +110,11 @@ export async function forecastQuota(
   options: HistoryOptions,
   request: Required<Pick<HistoryRequest, 'addedBytes' | 'pinnedRevision'>>,
 ): Promise<{ readonly neededBytes: number; readonly quotaBytes: number }> {
-  const page = await readPage(call, { ...firstRequest(options), ...request, boundsOnly: true }, options)
+  const page = await readPage(
+    call,
+    { ...firstRequest(options), ...request, boundsOnly: true, keepsJobOptions: true },
+    options,
+  )
   return { neededBytes: page.neededBytes ?? 0, quotaBytes: page.quotaBytes ?? 0 }
 }
 

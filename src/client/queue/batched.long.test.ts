@@ -201,7 +201,7 @@ batchedTest('switching off unpacks every job in bounded steps', async ({ ann, qu
   await pushAll(stale, names(600))
   const job = await queue.take()
   const calls = await callsOf(async () => queue.configure({ batched: false }))
-  assert.equal(calls.filter((call) => call.endsWith('Do')).length, 5, 'one batch, three times 256 jobs, and the end')
+  assert.equal(calls.filter((call) => call.endsWith('Do')).length, 4, 'one batch, two runs of segments, and the end')
   await stale.push('late')
   assert.deepEqual(await sections(ann), { jobs: 601, claims: 1 })
   await job.complete()
@@ -290,12 +290,16 @@ clusterTest('a producer whose role covers only jobs/ still pushes and counts', a
   await close()
 })
 
-batchedTest('the id of a packed job deduplicates while the job waits or is held', async ({ queue }) => {
+batchedTest('the id of a packed job deduplicates while the job waits or is held', async ({ ann, queue }) => {
   const [first = '', second = ''] = await pushAll(queue, ['a', 'b'])
   const job = (await queue.tryTake()) ?? assert.fail()
   const isNew = async (id: string): Promise<boolean> => (await queue.push('again', { id, withOutcome: true })).isNew
   assert.deepEqual([job.id, await isNew(first), await isNew(second)], [first, false, false])
-  assert.throws(() => queue.op.push('again', { id: second }), { code: 'invalid-request' })
+  const { results } = await ann
+    .txn()
+    .do(queue.op.push('again', { id: second, withOutcome: true }))
+    .commit()
+  assert.deepEqual(results, [{ id: second, isNew: false }])
   await job.complete()
   assert.equal(await isNew(first), true)
   assert.deepEqual(await drain(queue), ['b', 'again'])

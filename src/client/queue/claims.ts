@@ -13,6 +13,7 @@ import { expected, type Comparison, type Operation } from '../keys/transaction.t
 import { stillExists } from '../locks/wait-queue.ts'
 import { attemptsOf, freeStallsOf, plainMetadata, DEFAULT_METADATA, type JobMetadata } from './job-metadata.ts'
 import { keyIn, SETTINGS, type Records } from './key-layout.ts'
+import type { Batching } from './packed.ts'
 
 const DEFAULT_METADATA_BYTES = codecs.json<JobMetadata>().encode(DEFAULT_METADATA)
 
@@ -76,6 +77,11 @@ export const metadataOf = ({ about, defaults }: Claim): JobMetadata => about?.va
 
 /** The number of the claim's attempt, from 1. */
 export const attemptOf = ({ about }: Claim): number => (about === undefined ? 1 : attemptsOf(about))
+
+/** Whether a worker may hold such a job without running it. Losing the worker costs the job an attempt. */
+export function mayPrefetch({ isOn }: Batching, { about, batch }: Claim): boolean {
+  return about === undefined || (isOn && batch !== undefined && about.value.attempts > 1)
+}
 
 /** The attempt after which the job is dead-lettered, unless it loses more workers. */
 export function maxAttemptsOf(claim: Claim): number {

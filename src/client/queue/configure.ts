@@ -1,4 +1,4 @@
-/** Changes a queue's settings, and switches it between ordinary and batched. */
+/** Changes a queue's settings, and with them whether its jobs are packed. */
 import { failure, refuse, SkeinError, text } from '../../platform/base/index.ts'
 import { flowIn, locateJob, type FlowSettings } from '../../protocol/wire/index.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
@@ -9,7 +9,8 @@ import { checkFlowChange, FLOW_NAMES } from './flow-settings.ts'
 import { explainRefusal } from './groups.ts'
 import { CURSOR, SETTINGS, type Records } from './key-layout.ts'
 import { explainLackOfOrder, lacksBatches, packedOperation, type Batching } from './packed.ts'
-import { changeSettings, secondsOf, settingsOf, type QueueSettings } from './settings.ts'
+import { hasPackedKeys, unpackOnClient } from './unpack.ts'
+import { batchingIn, changeSettings, secondsOf, type QueueSettings } from './settings.ts'
 
 /** The settings that `JobQueue.configure` changes. */
 export type QueueConfiguration = Partial<Omit<QueueSettings, 'paused'>>
@@ -30,9 +31,12 @@ export async function configureQueue(
   const expiry = await prepareKeepDead(client, records, given, options)
   const change = { ...retention, ...expiry, ...(await prepareFlowChange(client, records, given, options)) }
   if (batched === undefined) return changeSettings(records, change, options)
-  // A queue that was never batched has nothing to unpack, so this also works on etcd.
-  if (!batched && settingsOf((await records.all.get(SETTINGS, options))?.bytes).batched === undefined)
-    return changeSettings(records, change, options)
+  // A queue that was never packed has nothing to unpack, so this also works on etcd.
+  if (!batched && batchingIn((await records.all.get(SETTINGS, options))?.bytes).stored === undefined) {
+    await changeSettings(records, { ...change, batched }, options)
+    // Unless a worker has started automatic packing meanwhile.
+    if (!(await hasPackedKeys(records, ['segments', 'held'], options))) return undefined
+  }
   if (batched) await checkCanBatch(client, records, options)
   await changeSettings(records, { ...change, batched }, options)
   batching.isOn = batched
@@ -41,9 +45,8 @@ export async function configureQueue(
   try {
     while ((await commitUnconditionally(client, [step], options)).results[0].isChanged);
   } catch (error) {
-    const isDone =
-      !batched && lacksBatches(error) && (await records.segments.scan({ ...options, limit: 1 }).all()).length === 0
-    if (!isDone) throw error
+    if (batched || !lacksBatches(error)) throw error
+    await unpackOnClient({ client, records }, options)
   }
 }
 

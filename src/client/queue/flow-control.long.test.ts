@@ -89,7 +89,7 @@ clusterTest(
     await queue.configure({ batched: true, defaults: { attempts: 2, backoffMs: 10, timeLimitMs: 100 } })
     const ids = [...(await queue.pushMany(['first', 'packed'])), await queue.push('late', { delayMs: 1 })]
     ids.push(await queue.push('own', { attempts: 3 }), await queue.push('grouped', { group: 'g' }))
-    assert.equal((await keysOf(ann, 'q/segments/')).length, 1)
+    assert.equal((await keysOf(ann, 'q/segments/')).length, 2)
     const packed: string[] = []
     const worker = queue.work(
       async (job) => {

@@ -154,7 +154,7 @@ function reading({ simulation, clients: [client] }: Scene): () => Promise<readon
     },
   })
   const { world } = simulation.process('ann')
-  const session = { client: { txn }, records: recordsOf(client, 'q'), world }
+  const session = { client: { txn }, records: recordsOf(client, 'q'), world, batching: {} }
   const list = createFreeList()
   return async () => (await readFreeJobs(session as never, list), froms.splice(0))
 }

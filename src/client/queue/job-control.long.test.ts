@@ -170,7 +170,8 @@ inEveryDispatchMode('a worker reports each attempt', async (scene) => {
   await queue.take({ lease })
   await lease.revoke()
   await queue.pushMany(['fine', 'final', 'evicted'])
-  await queue.push('flaky', { attempts: 2, backoffMs: 0 })
+  // With its own keys, it is not prefetched together with the evicted job.
+  await queue.push('flaky', { id: 'flaky', attempts: 2, backoffMs: 0 })
   const events: Record<string, string[]> = {}
   const onEvent = ({ type, job }: WorkerEvent<unknown>): void => void (events[job.value as string] ??= []).push(type)
   await workOff(
@@ -230,7 +231,8 @@ clusterTest('keepDead expires dead jobs beside an idle worker, and an undo reviv
   await clients[0].undo({ prefix: 'q/', revision })
   // A take may come at any moment of the undo, so the setting must be gone when the first dead job is back.
   const { createRevision } = (await clients[0].range({ prefix: 'q/dead/' })).kvs[0] ?? assert.fail()
-  assert.equal((await clients[0].range({ key: 'q/settings', revision: createRevision })).count, 0)
+  const [settings] = (await clients[0].range({ key: 'q/settings', revision: createRevision })).kvs
+  assert.doesNotMatch(text(settings?.value ?? assert.fail()), /keepDead/)
   await simulation.sleep(3_000)
   assert.deepEqual([(await queue.counts()).dead, (await queue.settings()).keepDead], [71, undefined])
   await worker.stop()

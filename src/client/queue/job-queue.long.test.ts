@@ -285,15 +285,18 @@ clusterTest('a poison job is dead-lettered after ten attempts', async ({ clients
   assert.deepEqual(dead, [[id, 10]])
 })
 
-clusterTest('a job can be requeued any number of times, and leaves no keys behind', async ({ clients: [ann, bob] }) => {
-  const queue = ann.queue('q', codecs.text)
-  await queue.push('later', { attempts: 2 })
-  await queue.push('usual')
-  for (let i = 0; i < 30; i++) await (await (i % 2 === 0 ? ann : bob).queue('q', codecs.text).take()).giveBack()
-  for (const value of ['later', 'usual']) {
-    const job = await queue.take()
-    assert.deepEqual([job.value, job.attempt], [value, 1])
-    await job.complete()
-  }
-  assert.equal((await ann.range({ prefix: 'q/', countOnly: true })).count, 0)
-})
+clusterTest(
+  'a job can be requeued any number of times, and leaves none of its keys behind',
+  async ({ clients: [ann, bob] }) => {
+    const queue = ann.queue('q', codecs.text)
+    await queue.push('later', { attempts: 2 })
+    await queue.push('usual')
+    for (let i = 0; i < 30; i++) await (await (i % 2 === 0 ? ann : bob).queue('q', codecs.text).take()).giveBack()
+    for (const value of ['later', 'usual']) {
+      const job = await queue.take()
+      assert.deepEqual([job.value, job.attempt], [value, 1])
+      await job.complete()
+    }
+    assert.equal((await ann.range({ key: 'q/', rangeEnd: 'q/settings', countOnly: true })).count, 0)
+  },
+)

@@ -28,8 +28,10 @@ import { datedPush, inClusterTime, isDelayed } from './producer/due-time.ts'
 import { purgeJobs } from './producer/purge.ts'
 import { idleWorkers } from './worker/idle-workers.ts'
 import type { PushOptions, SinglePushOptions } from './producer/push-options.ts'
-import { createPusher, type ObservedRevision, type Push, type Pusher } from './producer/push.ts'
+import type { Push } from './producer/push-plan.ts'
+import { createPusher, type ObservedRevision, type Pusher } from './producer/push.ts'
 import { keyIn, recordsOf, SETTINGS } from './key-layout.ts'
+import { unknownBatching } from './packed.ts'
 import { awaitResult } from './results.ts'
 import { deleteRepeated, repeatJob } from './schedules/repeat.ts'
 import { tickJobId } from './schedules/schedule.ts'
@@ -141,7 +143,7 @@ function knownOf(
   pacer: Pacer,
 ): KnownQueue {
   const records = recordsOf(client, name)
-  const batching = { isOn: false, recheckMs: 0 }
+  const batching = unknownBatching()
   const warning = (what: string): ErrorReporter =>
     createErrorReporter(world, `the queue ${records.name} ${what}`, undefined)
   const warnings = {
@@ -236,7 +238,7 @@ type AdminDependencies = Pick<QueueDependencies, 'world' | 'client' | 'time' | '
 
 export function openAdminQueue<T>(given: AdminDependencies, name: Bytes, codec: Codec<T>): AdminQueue<T> {
   const parts = { ...given, world: withClusterTime(given) }
-  const queue = { records: recordsOf(parts.client, name), batching: { isOn: false, recheckMs: 0 } }
+  const queue = { records: recordsOf(parts.client, name), batching: unknownBatching() }
   return adminCalls(
     parts,
     { ...queue, pusher: createPusher(parts.world, parts.client, queue, parts.lastObserved) },
@@ -286,12 +288,12 @@ function adminCalls<T, R>(
       return countReadyJobs(client, records, options)
     },
     counts: async (options) => countJobs(client, records, options),
-    waitingSince: async (options) => oldestWaiting(records, options),
+    waitingSince: async (options) => oldestWaiting({ client, records }, () => time.clusterMs(), options),
     repeated: async (options) => repeatedJobs(client, records, options),
     deleteRepeated: async (name, options) => deleteRepeated(client, records, name, options),
     schedules: schedulesOf({ ...parts, records, pusher }, codec),
-    active: async (options) => activeJobs(records, options),
-    idle: async (options) => idleWorkers(client, records, options),
+    active: async (options) => activeJobs({ client, records }, options),
+    idle: async (options) => idleWorkers({ client, records }, options),
     delayed: async (options) => delayedJobs(client, records, options),
     dead: {
       list: (options) => deadJobs(client, records, codec, options),

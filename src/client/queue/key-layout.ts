@@ -18,13 +18,13 @@
  *
  * Stored schedules have `schedules/` and `timetable/` (protocol/wire/schedule-record.ts).
  * A queue with groups or a rate also has `groups/`, which only servers write (protocol/wire/queue-flow.ts).
- * A batched queue also has `segments/`, `held/` and `cursor`, which only servers write (protocol/wire/packed-jobs.ts).
+ * Packed jobs are in `segments/`, `held/` and `cursor`, which only servers write (protocol/wire/packed-jobs.ts).
  *
  * 0.1.0 clients know only `jobs/` and `claims/`, and take the smallest unclaimed id. So a job must not be in `jobs/`
  * before it is due, and creating the claim must confer ownership in every version.
  */
 import { concatBytes, EMPTY, SkeinError, text, toHex, utf8, KEY_TOO_LONG } from '../../platform/base/index.ts'
-import { MAX_NARROW_PRIORITY } from '../../protocol/wire/index.ts'
+import { MAX_NARROW_PRIORITY, pushedMsIn } from '../../protocol/wire/index.ts'
 import type { DeadJobMetadata, JobMetadata } from './job-metadata.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { codecs, type Codec } from '../codec.ts'
@@ -158,11 +158,7 @@ export function ascendingParts({ random }: ClientEnvironment, count: number): re
   return Array.from({ length: count }, () => toHex(random.bytes(ID_BYTES))).sort()
 }
 
-/** Extracts the push time (producer's clock) from a job id, if it has one. */
-export function pushedMs(id: string): number | undefined {
-  const [, time] = /^\d{16}-[0-9a-f]{16}-([0-9a-z]{1,10})$/.exec(id) ?? []
-  return time === undefined ? undefined : Number.parseInt(time, 36)
-}
+export { pushedMsIn as pushedMs }
 
 export function orderOf(revision: number): string {
   return String(revision).padStart(REVISION_DIGITS, '0')

@@ -320,7 +320,14 @@ class Play {
       ({ state, options: { id, priority = 0 } }) => state === 'waiting' && (id ?? priority) === 0,
     )
     const sinceMs = await this.queue(0).waitingSince()
-    assert.ok(isNear(sinceMs, telling.sort(byId)[0]?.pushedMs), `${sinceMs}`)
+    const datedMs = telling.sort(byId)[0]?.pushedMs
+    // The servers' index also dates the other jobs, by the history and so to about a second.
+    const others = all.filter((job) => job.state === 'waiting' && !telling.includes(job))
+    const isOfOther =
+      sinceMs !== undefined &&
+      sinceMs <= (datedMs ?? Infinity) &&
+      others.some(({ pushedMs }) => pushedMs - 1_500 < sinceMs)
+    assert.ok(isNear(sinceMs, datedMs) || isOfOther, `${sinceMs}`)
     const delayed = all.filter(({ state }) => state === 'delayed').sort((a, b) => a.atMs - b.atMs)
     const told = await this.queue(0).delayed()
     assert.ok(told.length === delayed.length && told.every(({ atMs }, i) => isNear(atMs, delayed[i]?.atMs)))

@@ -1,19 +1,30 @@
-/** Operations on the packed jobs of a batched queue, which share keys (protocol/wire/packed-jobs.ts). */
+/** Operations on the packed jobs of a queue, which share keys (protocol/wire/packed-jobs.ts). */
 import { failure, SkeinError, PHRASE } from '../../platform/base/index.ts'
 import { PACKED_ACTION, type PackedRequest, type PackedResponse } from '../../protocol/etcd/index.ts'
 import { expected, type Operation } from '../keys/transaction.ts'
 import type { Records } from './key-layout.ts'
 
-/** What a client knows about whether a queue is batched. Its producer and its workers share this. */
+/** What a client knows about whether a queue is packed. Its producer and its workers share this. */
 export type Batching = {
-  /** Whether the servers' last response said so. Servers accept `enqueue` even if this is out of date. */
+  /** Whether a user has set `batched: true`, by the servers' last response. They accept `enqueue` even if this is stale. */
   isOn: boolean
-  /** The monotonic time from which a push reads the queue's settings again. */
-  recheckMs: number
+  /** The field `batched` as it is stored, also if the servers have set it. Without it, no job is packed. */
+  stored: boolean | undefined
+  /** Whether the servers have set that field. */
+  isAutomatic: boolean
+  /** Whether this client may use the feature level `jobPacking` on the queue. Undefined until a response tells. */
+  hasPacking: boolean | undefined
 }
 
+export const unknownBatching = (): Batching => ({
+  isOn: false,
+  stored: undefined,
+  isAutomatic: false,
+  hasPacking: undefined,
+})
+
 export function packedOperation(
-  { space, nameBytes: queue }: Records,
+  { space, nameBytes: queue }: Pick<Records, 'space' | 'nameBytes'>,
   action: keyof typeof PACKED_ACTION,
   { batch = '', ids = [], query }: Partial<Pick<PackedRequest, 'batch' | 'ids' | 'query'>> = {},
 ): Operation<PackedResponse> {

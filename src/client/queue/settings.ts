@@ -5,6 +5,7 @@
 import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
 import {
   flowIn,
+  isAutoBatched,
   jsonObjectIn,
   keepSecondsOf,
   MAX_SETTINGS_BYTES,
@@ -14,6 +15,7 @@ import type { CallOptions } from '../rpc/index.ts'
 import { MAX_CONFLICTS } from './contention.ts'
 import { changedFlow } from './flow-settings.ts'
 import { SETTINGS, type Records } from './key-layout.ts'
+import type { Batching } from './packed.ts'
 
 /** A whole number of seconds, minutes, hours or days. */
 export type KeepTime = `${number}${'s' | 'm' | 'h' | 'd'}`
@@ -26,7 +28,10 @@ export type QueueSettings = FlowSettings & {
   readonly keepDone: KeepTime | undefined
   /** How long dead jobs are retained after their last failure. Absent if they stay until they are deleted. */
   readonly keepDead?: KeepTime | undefined
-  /** Whether plain jobs share keys, which is several times faster. Absent if the queue was never batched. */
+  /**
+   * With true, workers hold more jobs at once, which is faster. With false, every job has keys of its own. Absent if
+   * neither was chosen.
+   */
   readonly batched?: boolean
 }
 
@@ -44,9 +49,16 @@ export function settingsOf(written: Uint8Array | undefined): QueueSettings {
     paused: paused === true,
     keepDone: keepSecondsOf(keepDone) === undefined ? undefined : (keepDone as KeepTime),
     ...(keepSecondsOf(keepDead) !== undefined && { keepDead: keepDead as KeepTime }),
-    ...(typeof batched === 'boolean' && { batched }),
+    ...(typeof batched === 'boolean' && !isAutoBatched(stored) && { batched }),
     ...flowIn(flow),
   }
+}
+
+/** What a queue's `settings` key says about packed jobs. */
+export function batchingIn(written: Uint8Array | undefined): Pick<Batching, 'stored' | 'isAutomatic'> {
+  const fields = written === undefined || written.length === 0 ? {} : (jsonObjectIn(written) ?? {})
+  const { batched } = fields
+  return { stored: typeof batched === 'boolean' ? batched : undefined, isAutomatic: isAutoBatched(fields) }
 }
 
 /** Whether only servers may hand out the queue's jobs, because it has defaults or limits. */
@@ -58,7 +70,10 @@ export async function changeSettings(
   {
     flow,
     ...change
-  }: Partial<Pick<QueueSettings, 'paused' | 'keepDone' | 'keepDead' | 'batched'>> & { readonly flow?: FlowSettings },
+  }: Partial<Pick<QueueSettings, 'paused' | 'keepDone' | 'keepDead'>> & {
+    readonly batched?: boolean | undefined
+    readonly flow?: FlowSettings
+  },
   options?: CallOptions,
 ): Promise<void> {
   if (change.keepDone !== undefined && keepSecondsOf(change.keepDone) === undefined) {
@@ -74,7 +89,12 @@ export async function changeSettings(
         throw new SkeinError({ ...failure('invalid-request', message), hint: 'Move that value to another key.' })
       }
       const merged = flow && { flow: changedFlow(before['flow'], flow) }
-      const after = JSON.stringify({ ...before, ...change, ...merged })
+      const after = JSON.stringify({
+        ...before,
+        ...change,
+        ...merged,
+        ...('batched' in change && { autoBatched: undefined }),
+      })
       const hasOwnFlow = before['flow'] !== undefined && flowIn(before['flow']) === undefined
       // Servers ignore larger settings, and with them the limits.
       if (

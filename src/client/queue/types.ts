@@ -136,8 +136,8 @@ export interface JobQueue<T, R = unknown> {
    * Changes the settings that all clients of the queue share. One that is not given stays, and `undefined` removes one;
    * only `{}` turns `keepDone` off. Writes only on a change, so every instance can call it at startup.
    *
-   * `batched: true` makes jobs without options share keys, for several times the throughput; `false` resolves once every
-   * job has its own key again. `batched`, `keepDead`, `defaults`, `concurrency`, `rate` and `groups` reject
+   * `batched: true` lets workers hold more jobs at once, for more throughput; `false` resolves once every job has keys of
+   * its own. `batched: true`, `keepDead`, `defaults`, `concurrency`, `rate` and `groups` reject
    * with `unimplemented` on etcd and before an upgrade is finished.
    *
    * ```ts
@@ -153,20 +153,20 @@ export interface JobQueue<T, R = unknown> {
   settings(options?: CallOptions): Promise<QueueSettings>
   /** Resolves with the number of waiting and active jobs. */
   size(options?: CallOptions): Promise<number>
-  /** Resolves with the number of jobs in each state. It counts their keys, which takes seconds for a million. */
+  /** Resolves with the number of jobs in each state. On etcd it counts their keys, which takes seconds for a million. */
   counts(options?: CallOptions): Promise<JobCounts>
   /** Lists the 100 groups with the most jobs, largest first, with what blocks each. */
   groups(options?: CallOptions): Promise<readonly JobGroup[]>
   /** Lists the jobs that workers have claimed. */
   active(options?: CallOptions): Promise<readonly ActiveJob[]>
   /**
-   * Lists the clients whose workers are all idle, except clients before 0.4.0 and, in an ordinary queue, workers
-   * on a caller's lease. An exited client is listed for a few seconds, until its lease expires.
+   * Lists the clients whose workers are all idle, except clients before 0.4.0 and, unless the queue is batched,
+   * workers on a caller's lease. An exited client is listed for a few seconds, until its lease expires.
    */
   idle(options?: CallOptions): Promise<readonly IdleWorker[]>
   /**
-   * Resolves with the push time of the oldest waiting job, in Unix milliseconds, or undefined if there is none. Jobs
-   * with an `id` or a `priority` have no known push time and are ignored.
+   * Resolves with the push time of the oldest waiting job, in Unix milliseconds, or undefined if there is none. On
+   * etcd and before an upgrade is finished, jobs with an `id` or a `priority` are ignored.
    */
   waitingSince(options?: CallOptions): Promise<number | undefined>
   /** Resolves with the last and the next scheduled time of each job that `repeat` adds. */

@@ -1,5 +1,5 @@
 /**
- * Finds a job's state at both revisions of an undo, from its own keys (queue/key-layout.ts) or, in a batched queue,
+ * Finds a job's state at both revisions of an undo, from its own keys (queue/key-layout.ts) or, if it is packed,
  * from its segment, the cursor and the batches. Nothing marks a prefix as a queue, so an application's keys may have the
  * same form. They then look like jobs with unknown metadata, and are reverted byte for byte.
  */
@@ -8,10 +8,10 @@ import type { KeyValue } from '../../protocol/etcd/index.ts'
 import {
   decodeBatch,
   decodeSegment,
-  firstWaiting,
   isGeneratedId,
   locateJob,
-  packedId,
+  waitingJobsOf,
+  type PackedJob,
 } from '../../protocol/wire/index.ts'
 import { prefixInterval } from '../bytes.ts'
 import { CURSOR } from '../queue/key-layout.ts'
@@ -24,14 +24,15 @@ export type Section = (typeof SECTIONS)[number]
 /** `queue` ends with a slash. */
 export type JobName = { readonly queue: KeyName; readonly id: KeyName }
 
-type JobInBatch = { readonly batch: KeyName; readonly value: Uint8Array }
+type PackedValue = Pick<PackedJob, 'value' | 'record'>
+type JobInBatch = PackedValue & { readonly batch: KeyName }
 
 export type JobAtRevisions = JobName & {
   /** Undefined for a key with a lease, which is no part of a job. */
   readonly own: Readonly<Record<Section, Versions | undefined>>
   readonly claim: Versions
-  /** The job's value while it waits in a segment. */
-  readonly waiting: Both<Uint8Array | undefined>
+  /** The job while it waits in a segment. */
+  readonly waiting: Both<PackedValue | undefined>
   readonly held: Both<JobInBatch | undefined>
 }
 
@@ -40,13 +41,13 @@ export interface JobStates {
   load(jobs: readonly JobName[]): Promise<void>
   of(job: JobName): Promise<JobAtRevisions>
   /** The jobs that wait in a segment, by id. */
-  waitingIn(queue: KeyName, segment: string): Promise<Both<ReadonlyMap<string, Uint8Array>>>
+  waitingIn(queue: KeyName, segment: string): Promise<Both<ReadonlyMap<string, PackedValue>>>
 }
 
 const JOB_KEY = /\/(?:(?:jobs|later|dead|about|why)\/|due\/\d{15}-)(?=.)/gs
 /** Bounds the reads for a key that has many such parts. */
 const MAX_READINGS = 4
-const NO_JOBS: ReadonlyMap<string, Uint8Array> = new Map()
+const NO_JOBS: ReadonlyMap<string, PackedValue> = new Map()
 
 /** The jobs that a key may belong to. There are several if a queue's name or an id contains `/jobs/`, say. */
 export function jobsNamedBy(key: KeyName): readonly JobName[] {
@@ -73,16 +74,17 @@ function keysOf({ queue, id }: JobName): readonly KeyName[] {
 export function createJobStates(snapshots: Snapshots): JobStates {
   /** The claimed packed jobs of the queue that was read last. Keys arrive in order, so one queue is enough. */
   let batches: { readonly queue: KeyName; readonly jobs: Both<ReadonlyMap<string, JobInBatch>> } | undefined
-  const decoded = new WeakMap<KeyValue, ReadonlyMap<string, Uint8Array>>()
+  const decoded = new WeakMap<KeyValue, ReadonlyMap<string, PackedValue>>()
 
   const heldIn = async (side: Side, queue: KeyName): Promise<ReadonlyMap<string, JobInBatch>> => {
     const jobs = new Map<string, JobInBatch>()
     for (const kv of await snapshots.scan(side, prefixInterval(fromLatin1(`${queue}held/`))))
-      for (const { id, value } of decodeBatch(kv.value)?.jobs ?? []) jobs.set(id, { batch: latin1(kv.key), value })
+      for (const { id, value, record } of decodeBatch(kv.value)?.jobs ?? [])
+        jobs.set(id, { batch: latin1(kv.key), value, record })
     return jobs
   }
 
-  const waitingAt = (side: Side, queue: KeyName, name: string): ReadonlyMap<string, Uint8Array> => {
+  const waitingAt = (side: Side, queue: KeyName, name: string): ReadonlyMap<string, PackedValue> => {
     const stored = snapshots.get(segmentKey(queue, name))[side]
     if (stored === undefined) return NO_JOBS
     const jobs = decoded.get(stored) ?? waitingJobs(name, stored, snapshots.get(queue + CURSOR)[side])
@@ -119,14 +121,12 @@ export function createJobStates(snapshots: Snapshots): JobStates {
   }
 }
 
-function waitingJobs(name: string, stored: KeyValue, cursor: KeyValue | undefined): ReadonlyMap<string, Uint8Array> {
+function waitingJobs(name: string, stored: KeyValue, cursor: KeyValue | undefined): ReadonlyMap<string, PackedValue> {
   const segment = decodeSegment(stored.value)
   if (segment === undefined) return NO_JOBS
-  const { positions, jobs, timeMs } = segment
-  const all = jobs.map((value, i) => [packedId(name, positions[i] as number, timeMs), value] as const)
-  return new Map(all.slice(firstWaiting(name, segment, cursor && latin1(cursor.value))))
+  return new Map(waitingJobsOf(name, segment, cursor && latin1(cursor.value)).map((job) => [job.id, job]))
 }
 
 /** Whether a job waits in its segment at both revisions. */
-export const keepsWaiting = (old: Uint8Array | undefined, now: Uint8Array | undefined): boolean =>
-  old !== undefined && now !== undefined && equalBytes(old, now)
+export const keepsWaiting = (old: PackedValue | undefined, now: PackedValue | undefined): boolean =>
+  old !== undefined && now !== undefined && equalBytes(old.value, now.value)

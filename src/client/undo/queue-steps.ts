@@ -5,10 +5,13 @@
 import { EMPTY, equalBytes, fromLatin1, latin1, text, utf8 } from '../../platform/base/index.ts'
 import { PUT_DEFAULTS, type Compare, type KeyValue, type RequestOp } from '../../protocol/etcd/index.ts'
 import {
+  areQueueSettings,
   decodeBatch,
   decodeGroupRecord,
   decodeSegment,
   encodeSegment,
+  filterSegment,
+  isAutoBatched,
   locateJob,
   packedId,
 } from '../../protocol/wire/index.ts'
@@ -22,7 +25,7 @@ import { enforces, hasOrderedGroups, queueRulesIn } from './queue-rules.ts'
 import { dueKeysOf, revertJob } from './revert-job.ts'
 import { isLatestTick, revertSchedule } from './schedule-steps.ts'
 import { differs, hasCode, type KeyName, type Snapshots, type Versions } from './snapshots.ts'
-import type { UndoStep, Write } from './step.ts'
+import type { KeyChange, UndoStep, Write } from './step.ts'
 
 export type QueueReader = { readonly snapshots: Snapshots; readonly jobs: JobStates }
 
@@ -188,10 +191,8 @@ async function segmentSteps(reader: QueueReader, cause: KeyName, queue: KeyName,
   const segment = versions.now && decodeSegment(versions.now.value)
   if (segment === undefined || [...now.keys()].every(stays)) return steps
 
-  const isKept = segment.positions.map((position) => Number(stays(packedId(name, position, segment.timeMs))))
-  const positions = segment.positions.filter((_, i) => isKept[i] === 1)
-  const jobs = segment.jobs.filter((_, i) => isKept[i] === 1)
-  const value = jobs.length === 0 ? undefined : encodeSegment({ ...segment, positions, jobs })
+  const kept = filterSegment(segment, (i) => stays(packedId(name, segment.positions[i] as number, segment.timeMs)))
+  const value = kept.jobs.length === 0 ? undefined : encodeSegment(kept)
   const removal: UndoStep = {
     type: 'write',
     changes: [{ ...versions, old: value && { value, lease: 0n } }],
@@ -211,19 +212,36 @@ function dropCursorIn(queue: KeyName, segment: string): RequestOp {
 }
 
 /** Settings that only loosen keep their place in key order, which is after all jobs that can run. */
-function settingsSteps(name: KeyName, difference: Versions): readonly UndoStep[] | undefined {
+function settingsSteps(name: KeyName, given: Versions): readonly UndoStep[] | undefined {
   if (!name.endsWith(`/${SETTINGS}`)) return undefined
-  const steps = unbatchSteps(name, difference)
+  const difference = withPresentPacking(given)
+  if (!differs(difference)) return []
+  const steps =
+    unbatchSteps(name, difference) ??
+    (difference === given ? undefined : [{ type: 'write', changes: [difference] } as const])
   if (enforces(difference.now?.value, difference.old?.value)) return steps
   const step: Write = steps?.[0] ?? { type: 'write', changes: [difference] }
   return [{ ...step, isRestriction: true }]
+}
+
+/** Automatic packing is no change of a user's, so what the servers have written about it stays as it is now. */
+function withPresentPacking(difference: Versions): KeyChange {
+  const [old, now] = [settingsIn(difference.old), settingsIn(difference.now)]
+  if (old === undefined || now === undefined || !isAutoBatched(now) || ('batched' in old && !isAutoBatched(old)))
+    return difference
+  const { batched: _batched, autoBatched: _autoBatched, ...chosen } = old
+  const { batched, autoBatched, ...present } = now
+  const isSame = JSON.stringify(chosen) === JSON.stringify(present)
+  const value =
+    isSame && difference.now ? difference.now.value : utf8(JSON.stringify({ ...chosen, batched, autoBatched }))
+  return { ...difference, old: { value, lease: 0n } }
 }
 
 /**
  * Clients look for packed jobs only if the settings mention `batched`. So while such jobs remain, settings from before
  * the queue was batched get `batched: false`.
  */
-function unbatchSteps(name: KeyName, difference: Versions): readonly Write[] | undefined {
+function unbatchSteps(name: KeyName, difference: KeyChange): readonly Write[] | undefined {
   const [old, now] = [settingsIn(difference.old), settingsIn(difference.now)]
   if (old === undefined || 'batched' in old || typeof now?.['batched'] !== 'boolean') return undefined
   const queue = name.slice(0, -SETTINGS.length)
@@ -242,14 +260,12 @@ function unbatchSteps(name: KeyName, difference: Versions): readonly Write[] | u
 }
 
 /** Undefined for an application's value. */
-function settingsIn(stored: KeyValue | undefined): Readonly<Record<string, unknown>> | undefined {
+function settingsIn(stored: Pick<KeyValue, 'value'> | undefined): Readonly<Record<string, unknown>> | undefined {
   if (stored === undefined) return {}
   try {
     const parsed: unknown = JSON.parse(text(stored.value))
     if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) return undefined
-    return Object.keys(parsed).every((name) => ['paused', 'keepDone', 'keepDead', 'batched', 'flow'].includes(name))
-      ? { ...parsed }
-      : undefined
+    return areQueueSettings({ ...parsed }) ? { ...parsed } : undefined
   } catch {
     return undefined
   }

@@ -20,7 +20,7 @@ import type { KeyChange, UndoStep } from './step.ts'
 export async function revertJob(snapshots: Snapshots, job: JobAtRevisions): Promise<UndoStep | undefined> {
   const { own, claim, waiting, held } = job
   if (keepsWaiting(waiting.old, waiting.now)) return undefined
-  const readyValue = own.jobs?.old?.value ?? held.old?.value ?? waiting.old
+  const readyValue = own.jobs?.old?.value ?? held.old?.value ?? waiting.old?.value
   const isClaimed = hasLease(claim.now)
   const activeValue = held.now?.value ?? (isClaimed ? own.jobs?.now?.value : undefined)
   if (activeValue !== undefined) return leaveToWorker(job, readyValue ?? own.later?.old?.value, activeValue)
@@ -92,11 +92,14 @@ export function dueKeysOf({ queue, id, own }: JobAtRevisions): readonly KeyName[
  * The value for `about/ID`. Attempts are counted by that key's version, which cannot be reverted, so `writes` makes up
  * for it. An attempt that was running at the target does not count, or a job on its last one would never run again.
  */
-function revertedMetadata({ own: { about }, claim }: JobAtRevisions): Uint8Array | undefined {
-  const old = metadataIn(about?.old)
-  if (about?.old === undefined || old === undefined) return about?.old?.value
+function revertedMetadata({ own: { about, jobs }, claim, held, waiting }: JobAtRevisions): Uint8Array | undefined {
+  // A packed job has not finished an attempt yet.
+  const record = jobs?.old === undefined ? (held.old ?? waiting.old)?.record : undefined
+  const old = metadataIn(about?.old ?? (record && { value: record }))
+  if (about === undefined || old === undefined) return about?.old?.value
   const running = hasLease(claim.old) ? 1 : 0
-  const attempts = Math.max(0, attemptsOf({ version: about.old.version, value: old }) - running)
+  const attempts =
+    about.old === undefined ? 0 : Math.max(0, attemptsOf({ version: about.old.version, value: old }) - running)
   const version = about.now?.version ?? 0
   const over = (before: number): Uint8Array => utf8(JSON.stringify(withAttempts(old, before, attempts)))
   const isReverted = about.now !== undefined && equalBytes(about.now.value, over(version - 1))
@@ -104,7 +107,7 @@ function revertedMetadata({ own: { about }, claim }: JobAtRevisions): Uint8Array
 }
 
 /** Undefined if the key is missing, or has an application's value. */
-function metadataIn(stored: KeyValue | undefined): JobMetadata | undefined {
+function metadataIn(stored: Pick<KeyValue, 'value'> | undefined): JobMetadata | undefined {
   if (stored === undefined) return undefined
   try {
     const parsed = JSON.parse(text(stored.value)) as Partial<JobMetadata> | null

@@ -88,6 +88,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
     clusterUsers: replica === home ? users : openUsers(member, home, identity.current.cluster),
     watch: (by, sink) => watchAs(users, replica, by, sink, keys.watch(sink)),
     leases,
+    queueWithPackedOptions: (keys, revision) => replica.store.queues.packing.queueWithOptions(keys, revision),
     awaitJob: (queue, wake, spare) => jobs.wait(queue, wake, spare),
     minLeaseTtl: minLeaseTtlSeconds(electionTimeoutMs, heartbeatIntervalMs),
     onLeaderless: (lost) => leaderless.on(lost),

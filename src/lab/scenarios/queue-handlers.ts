@@ -44,7 +44,8 @@ const BLOCK_MS = 200
 /** Longer than any leap of a clock, so that only `promote` ends it. */
 export const FOR_EVER_MS: number = 50 * 365 * 86_400_000
 
-export const tasksOf = (client: Client): JobQueue<Task> => client.queue<Task>('tasks')
+export const TASKS = 'tasks'
+export const tasksOf = (client: Client): JobQueue<Task> => client.queue<Task>(TASKS)
 
 /** Starts a worker in a process of its own. Returns the function that stops it and closes its client. */
 export function startTaskWorker(stage: Stage, processName: string, phase: WorkPhase): () => Promise<void> {

@@ -4,9 +4,18 @@
  */
 import { type Client, codecs, type PushOptions } from '../../client/index.ts'
 import { DEFAULT_ATTEMPTS } from '../../platform/base/index.ts'
+import { decodeSegment } from '../../protocol/wire/index.ts'
 import { checkQueueWork, type ExpectedJob } from './queue-work-checker.ts'
 import { type ScenarioHooks, several, type Stage } from '../run-case.ts'
-import { BEHAVIOURS, CONCURRENCY, DONE_PREFIX, startTaskWorker, tasksOf, WINNER_PREFIX } from './queue-handlers.ts'
+import {
+  BEHAVIOURS,
+  CONCURRENCY,
+  DONE_PREFIX,
+  startTaskWorker,
+  TASKS,
+  tasksOf,
+  WINNER_PREFIX,
+} from './queue-handlers.ts'
 import type { Task, WorkPhase } from './queue-handlers.ts'
 import { checkExpiry, checkPlaces, debounce, promoteSaved } from './queue-operations.ts'
 import { startTemplate, type OperationContext, type ScenarioTemplate } from './scenario-template.ts'
@@ -17,6 +26,8 @@ type WorkedQueue = {
   readonly isSmall?: boolean
   /** Whether the cluster has the feature level of wide priorities, `front` and `keepDead`. */
   readonly hasJobOrder: boolean
+  /** Whether it has that of automatic packing from the start. */
+  readonly hasJobPacking: boolean
 }
 
 type WorkRun = WorkedQueue & {
@@ -152,6 +163,7 @@ async function settle(client: Client, run: WorkRun): Promise<void> {
   await debounce(client, calm, 'debounced', false)
   await push(client, calm, { id: 'backlog', behaviour: 'compete', count: BACKLOG })
   await push(client, calm, { id: 'with-options', behaviour: 'compete', count: 2 * CONTESTANTS, options: RETRIES })
+  if (run.hasJobPacking && run.kind !== 'switched') stage.problems.push(...(await checkPacked(client)))
   for (const behaviour of BEHAVIOURS) await push(client, calm, { id: behaviour, behaviour, count: 1, options: RETRIES })
   await drain(client, run, calm)
   if (run.hasJobOrder) await expireDeadJobs(client, run, calm)
@@ -163,6 +175,23 @@ async function settle(client: Client, run: WorkRun): Promise<void> {
   await push(client, hung, { id: 'healthy', behaviour: 'return', count: CONCURRENCY, options: { delayMs: HANG_MS } })
   await drain(client, run, hung, 1)
   if (run.completed < BACKLOG) stage.problems.push(`worker-unreached: handlers completed only ${run.completed} jobs`)
+}
+
+/** With no worker running, the jobs that were just pushed must be packed, and the index must count what it lists. */
+async function checkPacked(client: Client): Promise<readonly string[]> {
+  const queue = tasksOf(client)
+  const segments = await client.scan({ prefix: `${TASKS}/segments/` }).all()
+  const listed: string[] = []
+  for await (const { id } of queue.list({ state: 'waiting' })) listed.push(id)
+  const { waiting } = await queue.counts()
+  return [
+    ...(segments.some(({ value }) => decodeSegment(value)?.records !== undefined)
+      ? []
+      : ['worker-unreached: no job with options was packed']),
+    ...(waiting === listed.length
+      ? []
+      : [`worker-miscounted: ${waiting} jobs are counted as waiting, but ${listed.length} are listed`]),
+  ]
 }
 
 async function expireDeadJobs(client: Client, { stage }: WorkRun, phase: WorkPhase): Promise<void> {

@@ -121,6 +121,11 @@ const FEATURES = {
    * level.
    */
   packs: 38,
+  /**
+   * Automatic packing of jobs, their options in segments, and counts from the queue index: `doPacked` commands. No call
+   * raises the cluster to this level.
+   */
+  jobPacking: 39,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES

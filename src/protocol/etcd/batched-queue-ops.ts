@@ -15,20 +15,36 @@ import {
   stringField,
 } from './protobuf-message.ts'
 
-/** Appends jobs with default options to a queue, as one segment. */
+/** The options of several jobs, each distinct record once. */
+export type JobRecords = {
+  /** Values of `about/ID`. */
+  readonly table: readonly Uint8Array[]
+  /** For each job, the number of its record from 1, or 0 if it has none. */
+  readonly numbers: Uint8Array
+}
+
+/** Appends jobs to a queue, as one segment. */
 export type EnqueueRequest = {
   /** The queue's name. */
   readonly queue: Uint8Array
   /** The jobs' values. */
   readonly jobs: readonly Uint8Array[]
+  /** The jobs' retry options. Absent if no job has any. @internal */
+  readonly records?: JobRecords
+  /** The producer's time, which dates the jobs while the servers know no cluster time. @internal */
+  readonly timeMs?: number
 }
 
 /** The response to an `EnqueueRequest`. */
 export type EnqueueResponse = {
   /** The first job's id. The others follow from it, which keeps the response small enough to cache for retries. */
   readonly firstId: string
-  /** False if the queue is not batched, in which case each job got its own key. */
+  /** Whether the jobs were packed because the queue is set to `batched`. */
   readonly isBatched: boolean
+  /** Whether they were packed automatically. If neither holds, each job got its own key. @internal */
+  readonly isAutomatic?: boolean
+  /** Whether automatic packing has stopped, and the action `index` has more of the backlog to unpack. @internal */
+  readonly isUnpacking?: boolean
 }
 
 export const PACKED_ACTION = {
@@ -56,16 +72,25 @@ export const PACKED_ACTION = {
   list: 10,
   /** Tells when revisions were written. Writes nothing. */
   times: 11,
+  /** Reads the number of jobs in each state, and the age of the oldest waiting one, from the index. Writes nothing. */
+  summary: 12,
+  /** Lists the indexed queues from the key `queue` up to the key `query.after`, as in a range. Writes nothing. */
+  queues: 13,
 } as const
 
-/** The jobs that the action `list` reads: waiting ones in run order, and finished ones newest first. */
-export const JOB_LIST = { waiting: 0, dead: 1, done: 2 } as const
+/**
+ * The jobs that the action `list` reads: waiting ones in run order, and finished ones newest first. The
+ * lists from `claims` on are the live keys of that section, in key order. With `ids`, `held` has only their batches.
+ */
+export const JOB_LIST = { waiting: 0, dead: 1, done: 2, claims: 3, held: 4, workers: 5, due: 6 } as const
 
 export const isReadOnlyAction = (action: number): boolean =>
   action === PACKED_ACTION.count ||
   action === PACKED_ACTION.groups ||
   action === PACKED_ACTION.list ||
-  action === PACKED_ACTION.times
+  action === PACKED_ACTION.times ||
+  action === PACKED_ACTION.summary ||
+  action === PACKED_ACTION.queues
 
 /** Acts on packed jobs: those in a segment, or in a worker's batch. */
 export type PackedRequest = {
@@ -103,6 +128,19 @@ export type JobPage = {
   readonly next: Uint8Array
   /** For the action `times`, the cluster time of each revision, or 0 if it is unknown. */
   readonly timesMs: readonly number[]
+  /** For the list of a section, its keys as encoded `KeyValue`s. */
+  readonly kvs: readonly Uint8Array[]
+  /** For the action `queues`. */
+  readonly queues: readonly IndexedName[]
+}
+
+/** A queue whose index is complete. An empty one has no jobs, schedules or workers. */
+export type IndexedName = { readonly name: Uint8Array; readonly isEmpty: boolean }
+
+/** The response to the action `summary`. */
+export type QueueSummary = Readonly<Record<'waiting' | 'active' | 'delayed' | 'dead' | 'done', number>> & {
+  /** When the oldest waiting job was pushed. 0 if there is none, or the servers have not dated its push yet. */
+  readonly oldestMs: number
 }
 
 /** A group's jobs by state. `slots` counts those that have started, and `readyWithSlot` those of them that are ready again. */
@@ -139,20 +177,35 @@ export type PackedResponse = {
   readonly nextStartMs?: number
   /** The response to a `query`. @internal */
   readonly page?: JobPage
+  /** For the action `summary`. Absent if the action `index` must run first. @internal */
+  readonly summary?: QueueSummary
 }
 
 // Replicas that skipped an unknown field would diverge from those that know it.
 const STRICT = { refusesUnknown: true } as const
 
+export const JOB_RECORDS: MessageCodec<JobRecords> = message(
+  'JobRecords',
+  { table: repeatedField(1, BYTES), numbers: bytesField(2) },
+  STRICT,
+)
+
 export const ENQUEUE_REQUEST: MessageCodec<EnqueueRequest> = message(
   'EnqueueRequest',
-  { queue: bytesField(1), jobs: repeatedField(2, BYTES) },
+  {
+    queue: bytesField(1),
+    jobs: repeatedField(2, BYTES),
+    records: messageField(3, JOB_RECORDS),
+    timeMs: optional(int64Field(4)),
+  },
   STRICT,
 )
 
 export const ENQUEUE_RESPONSE: MessageCodec<EnqueueResponse> = message('EnqueueResponse', {
   firstId: stringField(1),
   isBatched: boolField(2),
+  isAutomatic: optional(boolField(3)),
+  isUnpacking: optional(boolField(4)),
 })
 
 const JOB_QUERY: MessageCodec<JobQuery> = message(
@@ -161,11 +214,24 @@ const JOB_QUERY: MessageCodec<JobQuery> = message(
   STRICT,
 )
 
+const INDEXED_NAME: MessageCodec<IndexedName> = message('IndexedName', { name: bytesField(1), isEmpty: boolField(2) })
+
+const QUEUE_SUMMARY: MessageCodec<QueueSummary> = message('QueueSummary', {
+  waiting: int64Field(1),
+  active: int64Field(2),
+  delayed: int64Field(3),
+  dead: int64Field(4),
+  done: int64Field(5),
+  oldestMs: int64Field(6),
+})
+
 const JOB_PAGE: MessageCodec<JobPage> = message('JobPage', {
   isIndexed: boolField(1),
   ids: repeatedField(2, BYTES),
   next: bytesField(3),
   timesMs: repeatedField(4, INT64),
+  kvs: repeatedField(5, BYTES),
+  queues: repeatedField(6, INDEXED_NAME),
 })
 
 export const PACKED_REQUEST: MessageCodec<PackedRequest> = message(
@@ -198,4 +264,5 @@ export const PACKED_RESPONSE: MessageCodec<PackedResponse> = message('PackedResp
   groupCount: optional(int64Field(5)),
   nextStartMs: optional(int64Field(6)),
   page: messageField(7, JOB_PAGE),
+  summary: messageField(8, QUEUE_SUMMARY),
 })

@@ -159,6 +159,7 @@ const TAKE_REQUEST: MessageCodec<TakeRequest> = message(
     packs: optional(boolField(7)),
     appliesDefaults: optional(boolField(8)),
     parked: messageField(9, PARKED_CLAIMS),
+    autoPacks: optional(boolField(10)),
   },
   // Reject unknown fields of a `take`: replicas that skipped them would diverge from those that know them.
   { refusesUnknown: true },
@@ -267,6 +268,7 @@ export const TAKE_RESPONSE: MessageCodec<TakeResponse> = message('TakeResponse',
   settings: bytesField(6),
   isBatched: optional(boolField(7)),
   isControlled: optional(boolField(8)),
+  knowsPacking: optional(boolField(9)),
 })
 
 /** A ResponseOp without a response is read as an empty range. etcd never sends one. */

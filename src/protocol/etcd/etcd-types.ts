@@ -208,6 +208,11 @@ export type TakeRequest = {
   readonly ttl: number
   /** Whether the worker can handle packed jobs. Otherwise the jobs of a batched queue are unpacked for it. */
   readonly packs?: boolean
+  /**
+   * Whether the worker keeps to the ordinary limits with packed jobs, unless the queue is set to `batched`. Only such a
+   * worker starts automatic packing, gets automatically packed jobs as a batch, or prefetches jobs with options. @internal
+   */
+  readonly autoPacks?: boolean
   /** Whether the worker applies the queue's default options to plain jobs. Otherwise the server writes their records. */
   readonly appliesDefaults?: boolean
   /** Jobs that stay claimed under `lease` only because the store is full. They do not count for `concurrency`. */
@@ -243,10 +248,12 @@ export type TakeResponse = {
   readonly timeMs: number
   /** The settings of the queue, as clients have written them. Empty if there are none. */
   readonly settings: Uint8Array
-  /** Present if the queue is batched and the cluster supports that. */
+  /** Present if the queue is set to `batched`, and the cluster supports that. */
   readonly isBatched?: boolean
   /** Present if the servers apply the queue's flow control, and so accept `appliesDefaults`. */
   readonly isControlled?: boolean
+  /** Present if the servers accept `autoPacks`. @internal */
+  readonly knowsPacking?: boolean
 }
 
 /** etcd's request for a transaction. */

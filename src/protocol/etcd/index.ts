@@ -66,5 +66,13 @@ export type {
   PackedRequest,
   PackedResponse,
 } from './batched-queue-ops.ts'
-export { ENQUEUE_RESPONSE, isReadOnlyAction, JOB_LIST, PACKED_ACTION, PACKED_RESPONSE } from './batched-queue-ops.ts'
-export { usesBatches, usesFlowControl, usesJobOrder, usesParkedClaims } from './uses-batches.ts'
+export type { IndexedName, JobRecords, QueueSummary } from './batched-queue-ops.ts'
+export {
+  ENQUEUE_RESPONSE,
+  isReadOnlyAction,
+  JOB_LIST,
+  JOB_RECORDS,
+  PACKED_ACTION,
+  PACKED_RESPONSE,
+} from './batched-queue-ops.ts'
+export { usesBatches, usesFlowControl, usesJobOrder, usesJobPacking, usesParkedClaims } from './uses-batches.ts'

@@ -1,5 +1,5 @@
 /** Detects transactions that use batched queues or flow control, which need their own call and feature levels. */
-import { PACKED_ACTION } from './batched-queue-ops.ts'
+import { JOB_LIST, PACKED_ACTION } from './batched-queue-ops.ts'
 import type { RequestOp, TxnRequest } from './etcd-types.ts'
 
 export function usesBatches({ compare, success, failure }: TxnRequest): boolean {
@@ -36,4 +36,16 @@ export function usesParkedClaims({ success, failure }: TxnRequest): boolean {
 
 function hasParkedClaims(op: RequestOp): boolean {
   return op.type === 'txn' ? usesParkedClaims(op.txn) : op.type === 'take' && op.take.parked !== undefined
+}
+
+export function usesJobPacking({ success, failure }: TxnRequest): boolean {
+  return success.some(isPackingOp) || failure.some(isPackingOp)
+}
+
+function isPackingOp(op: RequestOp): boolean {
+  if (op.type === 'txn') return usesJobPacking(op.txn)
+  if (op.type === 'take') return op.take.autoPacks === true
+  if (op.type === 'enqueue') return (op.enqueue.records ?? op.enqueue.timeMs) !== undefined
+  if (op.type !== 'packed') return false
+  return op.packed.action >= PACKED_ACTION.summary || (op.packed.query?.list ?? 0) >= JOB_LIST.claims
 }

@@ -60,6 +60,8 @@ const KIND = {
   doControlled: 13,
   /** A `doControlled` that indexes wide priorities and finished jobs. Replayed older commands must not. */
   doOrdered: 14,
+  /** A `doOrdered` that counts jobs in the index, and packs them unasked. Replayed older commands must not. */
+  doPacked: 15,
   alarm: 16,
   member: 32,
   space: 33,
@@ -82,6 +84,7 @@ const TIMED: ReadonlySet<CommandKind | undefined> = new Set<CommandKind>([
   'doBatched',
   'doControlled',
   'doOrdered',
+  'doPacked',
   'clock',
   'follow',
 ])
@@ -99,6 +102,7 @@ export const COMMAND_LEVELS: Partial<Readonly<Record<CommandKind, number>>> = {
   doBatched: LEVELS.batches,
   doControlled: LEVELS.flowControl,
   doOrdered: LEVELS.jobOrder,
+  doPacked: LEVELS.jobPacking,
   autoCompact: LEVELS.historyPins,
   clock: LEVELS.revisionTimes,
   bounds: LEVELS.sharding,
@@ -179,7 +183,7 @@ export function encodeCommand(command: Command): Uint8Array {
 
 /** Whether this is the command of a `Do` call, whose kind depends on the cluster feature level. */
 export const isDoKind = (kind: CommandKind): boolean =>
-  kind === 'do' || kind === 'doBatched' || kind === 'doControlled' || kind === 'doOrdered'
+  kind === 'do' || kind === 'doBatched' || kind === 'doControlled' || kind === 'doOrdered' || kind === 'doPacked'
 
 /** Whether an encoded command changes the membership, and so may need a Raft configuration. */
 export function isMemberCommand(bytes: Uint8Array): boolean {

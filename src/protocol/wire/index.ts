@@ -271,6 +271,18 @@ export * from './objects-versioning.ts'
 export { alwaysWrites, CALL_EFFECTS } from './call-effects.ts'
 export type { Batch, PackedJob, Segment } from './packed-jobs.ts'
 export {
+  ANY_BATCH,
+  areQueueSettings,
+  filterSegment,
+  isAutoBatched,
+  MAX_JOB_RECORD_BYTES,
+  MAX_RECORDS,
+  pushedMsIn,
+  recordAt,
+  tableOf,
+  waitingJobsOf,
+} from './packed-jobs.ts'
+export {
   batchName,
   decodeBatch,
   decodeSegment,

@@ -37,6 +37,8 @@ export type HistoryRequest = {
   /** Asks for the space's size if this many bytes are written while `pinnedRevision` is pinned. Since 0.6.0. */
   readonly addedBytes?: number
   readonly pinnedRevision?: number
+  /** With `addedBytes`: whether the undo that asks keeps the options of packed jobs. Since 0.8.0. */
+  readonly keepsJobOptions?: boolean
 }
 
 export type HistoryChange = {
@@ -80,6 +82,7 @@ export const HISTORY_REQUEST: MessageCodec<HistoryRequest> = message('HistoryReq
   boundsOnly: boolField(8),
   addedBytes: optional(uint64Field(9)),
   pinnedRevision: optional(uint64Field(10)),
+  keepsJobOptions: optional(boolField(11)),
 })
 
 /** Returns a fresh empty KeyValue each time, because the protobuf decoder fills it in place. */

@@ -1,5 +1,5 @@
 /**
- * The keys of a batched queue, under `QUEUE/`. Servers write them, and clients read them to list jobs.
+ * The keys of packed jobs, under `QUEUE/`. Servers write them, and clients read them to list jobs.
  *
  *   segments/REVISION-SUB  the jobs of one `enqueue`, in order
  *   cursor                 the id of the next job, while a segment is partly taken
@@ -8,13 +8,28 @@
  * Any client can write these keys, so the decoders return undefined for a value that is not theirs.
  */
 import { latin1 } from '../../platform/base/index.ts'
-import type { MessageCodec } from '../etcd/index.ts'
-import { BYTES, bytesField, message, repeatedField, stringField, uint64Field } from '../etcd/index.ts'
+import type { JobRecords, MessageCodec } from '../etcd/index.ts'
+import {
+  BYTES,
+  bytesField,
+  JOB_RECORDS,
+  message,
+  messageField,
+  repeatedField,
+  stringField,
+  uint64Field,
+} from '../etcd/index.ts'
 
 /** The limits of a segment. A larger job gets its own key. */
 export const MAX_SEGMENT_JOBS: number = 256
 export const MAX_SEGMENT_BYTES: number = 262_144
 export const MAX_PACKED_JOB_BYTES: number = 4_096
+/** The limits of its jobs' distinct options. A record's number is one byte. */
+export const MAX_RECORDS: number = 255
+export const MAX_JOB_RECORD_BYTES: number = 512
+
+/** In a compare of `jobs/ID`, in place of a batch: the key also counts as existing if that job is packed. */
+export const ANY_BATCH = '*'
 
 /** The most jobs that a `take` claims as one batch. Completing them needs a compare for each, of 128 allowed. */
 export const MAX_BATCH_JOBS: number = 64
@@ -25,6 +40,8 @@ export type Segment = {
   /** Each job's position in its `enqueue`, ascending. A cancelled job leaves a gap. */
   readonly positions: Uint8Array
   readonly jobs: readonly Uint8Array[]
+  /** Releases before 0.8.0 skip this field, here and in a batch. */
+  readonly records?: JobRecords | undefined
 }
 
 export type PackedJob = {
@@ -32,6 +49,8 @@ export type PackedJob = {
   readonly value: Uint8Array
   /** The create revision of the job's segment, which is its place in the queue. */
   readonly revision: number
+  /** The value of `about/ID` if the job is unpacked. In a batch, it counts the running attempt. */
+  readonly record?: Uint8Array | undefined
 }
 
 export type Batch = { readonly sinceMs: number; readonly jobs: readonly PackedJob[] }
@@ -41,30 +60,61 @@ type Tagged<T> = T & { readonly format: string }
 const SEGMENT_FORMAT = 'segment1'
 const BATCH_FORMAT = 'batch1'
 
-const SEGMENT: MessageCodec<Tagged<Segment>> = message('Segment', {
+type StoredJob = Omit<PackedJob, 'record'>
+type StoredBatch = { readonly sinceMs: number; readonly jobs: readonly StoredJob[] }
+type WithRecords<T> = Tagged<T> & { readonly records?: JobRecords }
+type PlainSegment = Omit<Segment, 'records'>
+
+const SEGMENT_FIELDS = {
   format: stringField(1),
   timeMs: uint64Field(2),
   positions: bytesField(3),
   jobs: repeatedField(4, BYTES),
-})
+} as const
 
-const PACKED_JOB: MessageCodec<PackedJob> = message('PackedJob', {
+const PACKED_JOB: MessageCodec<StoredJob> = message('PackedJob', {
   id: stringField(1),
   value: bytesField(2),
   revision: uint64Field(3),
 })
 
-const BATCH: MessageCodec<Tagged<Batch>> = message('Batch', {
-  format: stringField(1),
-  sinceMs: uint64Field(2),
-  jobs: repeatedField(3, PACKED_JOB),
-})
+const BATCH_FIELDS = { format: stringField(1), sinceMs: uint64Field(2), jobs: repeatedField(3, PACKED_JOB) } as const
+const RECORDS = { records: messageField(5, JOB_RECORDS) } as const
 
-export const encodeSegment = (segment: Segment): Uint8Array => SEGMENT.encode({ ...segment, format: SEGMENT_FORMAT })
-export const encodeBatch = (batch: Batch): Uint8Array => BATCH.encode({ ...batch, format: BATCH_FORMAT })
+const SEGMENT: MessageCodec<WithRecords<PlainSegment>> = message('Segment', { ...SEGMENT_FIELDS, ...RECORDS })
+const BATCH: MessageCodec<WithRecords<StoredBatch>> = message('Batch', { ...BATCH_FIELDS, ...RECORDS })
+// Malformed records must not hide jobs that an older server sees, or the indexes of their replicas would differ.
+const PLAIN_SEGMENT: MessageCodec<Tagged<PlainSegment>> = message('Segment', SEGMENT_FIELDS)
+const PLAIN_BATCH: MessageCodec<Tagged<StoredBatch>> = message('Batch', BATCH_FIELDS)
+
+/** The table for jobs with these records. Equal ones must be the same object. Undefined if no job has one. */
+export function tableOf(records: readonly (Uint8Array | undefined)[]): JobRecords | undefined {
+  const table = [...new Set(records)].filter((record) => record !== undefined)
+  if (table.length === 0) return undefined
+  return {
+    table,
+    numbers: Uint8Array.from(records, (record) => (record === undefined ? 0 : table.indexOf(record) + 1)),
+  }
+}
+
+/** The record of the job at `index`, if it has one. */
+export function recordAt(records: JobRecords | undefined, index: number): Uint8Array | undefined {
+  const number = records?.numbers[index] ?? 0
+  return number === 0 ? undefined : records?.table[number - 1]
+}
+
+export function encodeSegment({ records, ...segment }: Segment): Uint8Array {
+  return SEGMENT.encode({ ...segment, ...(records && { records }), format: SEGMENT_FORMAT })
+}
+
+export function encodeBatch({ sinceMs, jobs }: Batch): Uint8Array {
+  const records = tableOf(jobs.map(({ record }) => record))
+  return BATCH.encode({ sinceMs, jobs, ...(records && { records }), format: BATCH_FORMAT })
+}
 
 export function decodeSegment(bytes: Uint8Array): Segment | undefined {
-  const decoded = SEGMENT.decode(bytes)
+  const whole = SEGMENT.decode(bytes)
+  const decoded = whole.ok ? whole : PLAIN_SEGMENT.decode(bytes)
   if (!decoded.ok) return undefined
   const { format, positions, jobs } = decoded.value
   const ascends = positions.every((position, i) => i === 0 || position > (positions[i - 1] as number))
@@ -74,11 +124,42 @@ export function decodeSegment(bytes: Uint8Array): Segment | undefined {
 }
 
 export function decodeBatch(bytes: Uint8Array): Batch | undefined {
-  const decoded = BATCH.decode(bytes)
+  const whole = BATCH.decode(bytes)
+  const decoded = whole.ok ? whole : PLAIN_BATCH.decode(bytes)
   if (!decoded.ok) return undefined
-  const { format, jobs } = decoded.value
+  const { format, sinceMs, jobs } = decoded.value
   const isValid = jobs.length > 0 && jobs.length <= MAX_BATCH_JOBS && jobs.every(({ id }) => PACKED_ID.test(id))
-  return format === BATCH_FORMAT && isValid ? decoded.value : undefined
+  if (format !== BATCH_FORMAT || !isValid) return undefined
+  const records = whole.ok ? whole.value.records : undefined
+  if (records === undefined) return decoded.value
+  return {
+    sinceMs,
+    jobs: jobs.map(({ id, value, revision }, i) => ({ id, value, revision, record: recordAt(records, i) })),
+  }
+}
+
+/** A segment with only the jobs whose index `isKept`. */
+export function filterSegment(segment: Segment, isKept: (index: number) => boolean): Segment {
+  const keeps = (_item: unknown, index: number): boolean => isKept(index)
+  const records = tableOf(segment.jobs.map((_job, i) => recordAt(segment.records, i)).filter(keeps))
+  return {
+    timeMs: segment.timeMs,
+    positions: segment.positions.filter(keeps),
+    jobs: segment.jobs.filter(keeps),
+    records,
+  }
+}
+
+/** The jobs of a segment that no worker has taken. `cursor` is the value of the cursor key. */
+export function waitingJobsOf(
+  name: string,
+  segment: Segment,
+  cursor: string | undefined,
+): readonly Omit<PackedJob, 'revision'>[] {
+  const { positions, jobs, timeMs, records } = segment
+  return jobs
+    .map((value, i) => ({ id: packedId(name, positions[i] as number, timeMs), value, record: recordAt(records, i) }))
+    .slice(firstWaiting(name, segment, cursor))
 }
 
 /** A packed job's id has the form of any generated id: its segment's name, its position, and the time of its push. */
@@ -141,3 +222,22 @@ export function parseBatchName(name: string): { readonly lease: bigint; readonly
 export function isGeneratedId(id: string): boolean {
   return /^(?:[!~]\d)?\d{16}-[0-9a-f]{16}/.test(id)
 }
+
+/** The push time in a generated id, if it has one. */
+export function pushedMsIn(id: string): number | undefined {
+  const [, time] = /^\d{16}-[0-9a-f]{16}-([0-9a-z]{1,10})$/.exec(id) ?? []
+  return time === undefined ? undefined : Number.parseInt(time, 36)
+}
+
+/**
+ * Whether the servers, and not a user, have set `batched` in these fields of `QUEUE/settings`. They write that field
+ * because older clients look for packed jobs only if it is there, and repeat its value in `autoBatched`.
+ */
+export const isAutoBatched = ({ batched, autoBatched }: Readonly<Record<string, unknown>>): boolean =>
+  typeof autoBatched === 'boolean' && autoBatched === batched
+
+const SETTING_NAMES: readonly string[] = ['paused', 'keepDone', 'keepDead', 'batched', 'autoBatched', 'flow']
+
+/** Whether these fields of `QUEUE/settings` are a queue's, and not an application's own. */
+export const areQueueSettings = (fields: Readonly<Record<string, unknown>>): boolean =>
+  Object.keys(fields).every((name) => SETTING_NAMES.includes(name))

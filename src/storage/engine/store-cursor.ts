@@ -50,7 +50,7 @@ class StoreCursor implements MapCursor<Uint8Array> {
     this.keysOnly = options.keysOnly === true
     this.headsOnly = options.headsOnly === true
     this.view = view
-    this.firstRun = this.keysOnly || this.headsOnly ? MAX_RUN : FIRST_RUN
+    this.firstRun = options.expected ?? (this.keysOnly || this.headsOnly ? MAX_RUN : FIRST_RUN)
     this.length = this.firstRun
   }
 

@@ -18,6 +18,8 @@ export interface EngineReader {
 }
 
 export type ScanOptions = {
+  /** How many pairs the caller expects to read, which is how many are prefetched at first. */
+  readonly expected?: number
   readonly reverse?: boolean
   /** Returns keys without values, which makes a scan of many keys faster. */
   readonly keysOnly?: boolean

@@ -19,7 +19,7 @@ import { applyMirroredRevision } from './etcd-mirror.ts'
 import { oldestPin } from './history-pins.ts'
 import type { LeaseChange, StoredLeases } from './leases.ts'
 import { MAX_PAIRS_PER_WRITE } from './limits.ts'
-import { writtenMs, type RevisionMetadata } from './revision-metadata.ts'
+import { beforeHistoryMs, writtenMs, type RevisionMetadata } from './revision-metadata.ts'
 import { revisionCompacted, revisionInFuture } from './revision-errors.ts'
 import { CHANGE_STEPS, type Slice, type Work } from './time-slice.ts'
 import type { IndexedQueue } from './queue/index.ts'
@@ -36,7 +36,8 @@ export type MvccOperation =
   /**
    * A transaction that may contain Skein's queue operations. `timeMs` is the cluster time, or 0 if not yet known.
    * Without `withBatches`, as in the logs of older releases, packed jobs are ordinary keys. Only with
-   * `withFlowControl` can it turn on a queue's flow control, and only with `withJobOrder` its wide ranks.
+   * `withFlowControl` can it turn on a queue's flow control, only with `withJobOrder` its wide ranks, and only
+   * with `withPacking` its counts and automatic packing.
    */
   | {
       readonly type: 'do'
@@ -45,6 +46,7 @@ export type MvccOperation =
       readonly withBatches?: boolean
       readonly withFlowControl?: boolean
       readonly withJobOrder?: boolean
+      readonly withPacking?: boolean
     }
   | { readonly type: 'compact'; readonly request: CompactionRequest; readonly isAutomatic?: boolean }
   | { readonly type: 'leaseGrant'; readonly request: LeaseGrantRequest }
@@ -76,6 +78,8 @@ export type StoreOptions = {
   readonly onManyWritten?: () => void
   /** Called inside `apply` whenever an indexed queue gains an unclaimed or delayed job. */
   readonly onJob?: () => void
+  /** Whether a user has permission for only some keys under a queue's prefix. It must be replicated state. */
+  readonly hasNarrowUser?: (prefix: Uint8Array) => boolean
   /** Replaces MAX_PAIRS_PER_WRITE in tests. It must be equal on all replicas, or their states differ. */
   readonly maxPairsPerWrite?: number
   /** Overrides `MAX_INDEXED` in tests. Must be equal on all replicas. */
@@ -116,6 +120,12 @@ export function applySlice(
 ): Result<ApplyResponse> | undefined {
   invariant(state.leftover === undefined, 'leftovers-taken-back')
   state.slice = slice
+  const result = advance(state, operation)
+  state.queues.counts.save(slice.writer)
+  return result
+}
+
+function advance(state: StoreState, operation: MvccOperation): Result<ApplyResponse> | undefined {
   if (state.running === undefined) {
     const started = start(state, operation)
     if ('ok' in started) return started
@@ -216,6 +226,7 @@ function* runQueueTxn(
     withBatches = false,
     withFlowControl = false,
     withJobOrder = false,
+    withPacking = false,
   }: Extract<MvccOperation, { type: 'do' }>,
 ): Work<Result<ApplyResponse>> {
   const { leases, queues } = state
@@ -228,10 +239,14 @@ function* runQueueTxn(
   // Before the transaction, so that a replay after a crash sees the same index as the first run did.
   if (withFlowControl) for (const queue of queuesToControl(request)) queues.control(sliceOf(state).writer, queue)
   const timeOf = (revision: number): number | undefined => writtenMs(state.notes, state, revision, timeMs)
-  const command = { timeMs, withBatches, withFlowControl, withJobOrder, timeOf }
+  const command = { timeMs, withBatches, withFlowControl, withJobOrder, withPacking, timeOf }
   const name = queueToIndex(request, timeMs)
-  if (name !== undefined) yield* queues.prepare(name, state.revision, () => sliceOf(state), command)
-  const ops = queueOps({ queues, ...command })
+  if (name !== undefined) yield* queues.prepare(name, state, () => sliceOf(state), command)
+  const ops = queueOps({
+    queues,
+    ...command,
+    beforeHistoryMs: (revision) => beforeHistoryMs(state.notes, state, revision),
+  })
   return yield* change(state, (write) => runTransaction(write, request, state, leases, ops))
 }
 

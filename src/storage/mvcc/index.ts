@@ -33,7 +33,14 @@ export type { ApplyResponse, MvccOperation, StoreOptions } from './apply.ts'
 export type { MvccStore, ReadRequest } from './store.ts'
 export { openStore, revisionsOf } from './store.ts'
 export type { WrittenChange } from './write.ts'
-export { countWorkers, type JobOutcomes, jobOutcomesIn, type QueueMetrics, readQueueMetrics } from './queue/index.ts'
+export {
+  countWorkers,
+  type JobOutcomes,
+  jobOutcomesIn,
+  type QueueMetrics,
+  readQueueMetrics,
+  stepAfterDeniedTake,
+} from './queue/index.ts'
 export type { SampledKey } from './sample.ts'
 export type { Slice } from './time-slice.ts'
 export type { WatchEvent } from './watch-event.ts'

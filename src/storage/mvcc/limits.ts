@@ -18,8 +18,11 @@ export const MAX_TOTAL_TXN_OPS: number = 2048
  */
 export const MAX_PAIRS_PER_WRITE: number = 1_000_000
 
-/** Maximum jobs with their own keys that one dequeue (`take`) claims, and maximum delayed jobs that it makes ready. */
+/** Maximum jobs with their own keys that one dequeue (`take`) claims, and delayed jobs of one lane that it makes ready. */
 export const MAX_TAKEN: number = 16
+
+/** Maximum delayed jobs that it makes ready in all, and lanes (pairs of a group and a priority) that it looks at. */
+export const MAX_PROMOTED: number = 256
 
 /**
  * Maximum total size of the jobs that one dequeue claims, and of the delayed jobs it makes ready. A single job may

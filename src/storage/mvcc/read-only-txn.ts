@@ -4,11 +4,11 @@
  */
 import { err, invariant, ok, type Result } from '../../platform/base/index.ts'
 import type { EngineWriter } from '../engine/index.ts'
-import { PACKED_ACTION, type RequestOp, type TxnRequest } from '../../protocol/etcd/index.ts'
+import { PACKED_ACTION, usesJobPacking, type RequestOp, type TxnRequest } from '../../protocol/etcd/index.ts'
 import { QueueIndex, queueOps } from './queue/index.ts'
 import { MAX_RESTARTS, type RangeCursor, type RevisionView } from './range-cursor.ts'
 import { revisionCompacted } from './revision-errors.ts'
-import { openRevisionMetadata, writtenMs, type RevisionMetadata } from './revision-metadata.ts'
+import { beforeHistoryMs, openRevisionMetadata, writtenMs, type RevisionMetadata } from './revision-metadata.ts'
 import type { StoreContext } from './rollback.ts'
 import { runTransaction } from './transaction.ts'
 import type { Work } from './time-slice.ts'
@@ -33,6 +33,7 @@ export function openReadOnly(
   { reader, space, creationIndexes }: StoreContext,
   store: RevisionView,
   request: TxnRequest,
+  isWhole: () => boolean,
 ): RangeCursor {
   const parts = { reader, space, creationIndexes, queues: new QueueIndex(reader, space) }
   const slice = { writer: READ_ONLY_WRITER, left: 0 }
@@ -42,9 +43,11 @@ export function openReadOnly(
   let work!: Work<Result<Uint8Array>>
   let body: Result<Uint8Array> | undefined
 
-  let notes: RevisionMetadata | undefined
-  const timeOf = (revision: number): number | undefined =>
-    writtenMs((notes ??= openRevisionMetadata(reader, space)), view, revision, 0)
+  let awaitsIndex = usesJobPacking(request)
+
+  let opened: RevisionMetadata | undefined
+  const notes = (): RevisionMetadata => (opened ??= openRevisionMetadata(reader, space))
+  const timeOf = (revision: number): number | undefined => writtenMs(notes(), view, revision, 0)
 
   const begin = (): void => {
     view = { revision: store.revision, compactedRevision: store.compactedRevision }
@@ -61,7 +64,9 @@ export function openReadOnly(
         withBatches: true,
         withFlowControl: true,
         withJobOrder: true,
+        withPacking: true,
         timeOf,
+        beforeHistoryMs: (revision) => beforeHistoryMs(notes(), view, revision),
       }),
     )
   }
@@ -76,6 +81,12 @@ export function openReadOnly(
     sizeBytes: () => write.heldBytes,
     step(maxRecords) {
       if (body !== undefined) return true
+      // The queue index has no revisions. It agrees with the keys only at the newest one, between two writes.
+      if (awaitsIndex) {
+        if (!isWhole()) return false
+        awaitsIndex = false
+        if (view.revision !== store.revision) begin()
+      }
       if (isOvertaken()) {
         if (restarts++ === MAX_RESTARTS) {
           body = err(revisionCompacted(view.revision, store.compactedRevision))

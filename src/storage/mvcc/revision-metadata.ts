@@ -148,6 +148,15 @@ export function writtenMs(
   return note.isKnown ? note.timeMs : undefined
 }
 
+/** For a revision that is compacted or older than the first timestamp, the time at which the history begins. */
+export function beforeHistoryMs(
+  notes: RevisionMetadata,
+  { compactedRevision }: { readonly compactedRevision: number },
+  revision: number,
+): number | undefined {
+  return notes.timeOf(Math.max(revision, compactedRevision))?.timeMs
+}
+
 /** Decodes an engine record, if it is a time note. */
 export function timeNoteIn({ key, value }: EngineRecord): TimeNote | undefined {
   const isNote = recordKindOf(key) === 'time' && key.length === NOTE_KEY_BYTES && value.length === TIME_NOTE_BYTES

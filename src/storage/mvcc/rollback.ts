@@ -60,6 +60,7 @@ export function rollBack(parts: StoreContext, main: number, slice: Slice): boole
     rollBackChange(parts, slice.writer, { key, main, sub: revisionSub(record) })
     slice.writer.remove(record)
   }
+  parts.queues.counts.save(slice.writer)
   slice.left -= changes.length * CHANGE_STEPS
   return changes.length < maxKeys
 }

@@ -122,7 +122,7 @@ export interface MvccStore {
   /** When revisions were made, and by whom. */
   readonly notes: Pick<RevisionMetadata, 'newest' | 'timeOf' | 'userOf' | 'firstAfter'>
   /** The index of unclaimed and delayed queue jobs. */
-  readonly queues: Pick<QueueIndex, 'find' | 'visit' | 'settings' | 'segments' | 'finished'>
+  readonly queues: Pick<QueueIndex, 'find' | 'visit' | 'settings' | 'segments' | 'finished' | 'packing'>
   /** What a `take` of `most` jobs would do now in a queue with flow control. */
   planTake(queue: IndexedQueue, timeMs: number, limit: number): TakePlan
   /** The encoded KeyValue that a key had at `revision`, which must be readable. Undefined if the key did not exist. */
@@ -165,6 +165,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
   // Always save an empty store's key count: a child shard without keys inherits its parent's revision, and would
   // otherwise look uncounted on reopening.
   let savedCount = newest === 1 ? undefined : state.keyCount
+  const isWhole = (): boolean => state.running === undefined && state.leftover === undefined
   const saveCount = (writer: EngineWriter): void => {
     const { keyCount } = state
     if (keyCount === savedCount || keyCount === undefined) return
@@ -199,7 +200,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
       return result
     },
     applySlice: (operation, slice) => applySlice(state, operation, slice),
-    isWhole: () => state.running === undefined && state.leftover === undefined,
+    isWhole,
     hasLeftovers: () => state.leftover !== undefined,
     takeBackLeftovers(slice) {
       if (state.leftover === undefined || !rollBack(state, state.leftover, slice)) return
@@ -215,7 +216,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     queues,
     planTake: (queue, timeMs, limit) => planTake({ queues, queue, timeMs }, queues.settings(queue).flow, limit),
     read(request) {
-      if ('compare' in request) return openReadOnly(state, state, request)
+      if ('compare' in request) return openReadOnly(state, state, request, isWhole)
       if ('nowMs' in request) return openHistory(engine, space, state, request)
       return openRange(state, state, request, counts)
     },

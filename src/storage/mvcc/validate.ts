@@ -25,13 +25,17 @@ import type {
   TakeRequest,
   TxnRequest,
 } from '../../protocol/etcd/index.ts'
-import { JOB_LIST, PACKED_ACTION, type JobQuery } from '../../protocol/etcd/index.ts'
+import { JOB_LIST, PACKED_ACTION, type JobQuery, type JobRecords } from '../../protocol/etcd/index.ts'
 import {
+  isJobMetadata,
   isPinLeaseId,
+  jsonObjectIn,
   locateJob,
   MAX_BATCH_JOBS,
   MAX_PACKED_JOB_BYTES,
   MAX_PARKED_JOBS,
+  MAX_JOB_RECORD_BYTES,
+  MAX_RECORDS,
   MAX_SEGMENT_BYTES,
   MAX_SEGMENT_JOBS,
   parseBatchName,
@@ -147,7 +151,29 @@ function checkTake({ queue, lease, mark, most, spare, ttl, packs, parked }: Take
 /** Room after a queue's name for the longest key that a packed job can get, which is that of its retry. */
 const JOB_KEY_ROOM = new Uint8Array(80).fill(1)
 
-function checkEnqueue({ queue, jobs }: EnqueueRequest): Failure | undefined {
+/** A later time would not fit a job's id. */
+const MAX_PUSH_TIME_MS = 10 ** 15
+/** Options that give a job a name or a place, or that clients look for under its own key. */
+const KEYED_OPTIONS: readonly string[] = ['priority', 'front', 'group', 'atMs', 'keepResult']
+
+function isPackableRecord(record: Uint8Array): boolean {
+  const fields = record.length <= MAX_JOB_RECORD_BYTES ? jsonObjectIn(record) : undefined
+  return isJobMetadata(fields) && fields['writes'] === 1 && !KEYED_OPTIONS.some((name) => name in fields)
+}
+
+function areValidRecords({ table, numbers }: JobRecords, jobCount: number): boolean {
+  const isNumbered = numbers.length === jobCount && numbers.every((number) => number <= table.length)
+  return isNumbered && table.length <= MAX_RECORDS && table.every(isPackableRecord)
+}
+
+function checkEnqueue({ queue, jobs, records, timeMs = 0 }: EnqueueRequest): Failure | undefined {
+  if (records !== undefined && !areValidRecords(records, jobs.length))
+    return failure(
+      'invalid-request',
+      `cannot enqueue: a segment has at most ${MAX_RECORDS} records of retry options, and a number for each job`,
+    )
+  if (!(timeMs >= 0 && timeMs < MAX_PUSH_TIME_MS))
+    return failure('invalid-request', `cannot enqueue at the time ${timeMs}`)
   const sizeBytes = jobs.reduce((sum, job) => sum + job.length, 0)
   const isTooLarge = sizeBytes > MAX_SEGMENT_BYTES || jobs.some((job) => job.length > MAX_PACKED_JOB_BYTES)
   if (jobs.length === 0 || jobs.length > MAX_SEGMENT_JOBS || isTooLarge) {
@@ -161,8 +187,8 @@ function checkEnqueue({ queue, jobs }: EnqueueRequest): Failure | undefined {
 }
 
 function checkPacked({ queue, action, batch, ids, query }: PackedRequest): Failure | undefined {
-  const { count, complete, unpack, release, cancel, times } = PACKED_ACTION
-  if (action < count || action > times)
+  const { count, complete, unpack, release, cancel, queues } = PACKED_ACTION
+  if (action < count || action > queues)
     return failure('invalid-request', `${PHRASE.unknownAction} ${action} on packed jobs`)
   if ((action === complete || action === unpack || action === release) && parseBatchName(batch) === undefined)
     return failure('invalid-request', `the name of a job batch must be LEASE/MARK, not ${excerpt(batch)}`)
@@ -179,7 +205,7 @@ function checkPacked({ queue, action, batch, ids, query }: PackedRequest): Failu
 }
 
 function isValidQuery({ list, after, limit, revisions }: JobQuery): boolean {
-  const isKnown = list >= JOB_LIST.waiting && list <= JOB_LIST.done
+  const isKnown = list >= JOB_LIST.waiting && list <= JOB_LIST.due
   const isBounded = limit >= 0 && limit <= MAX_LISTED && revisions.length <= MAX_LISTED
   return isKnown && isBounded && after.length <= MAX_POSITION_BYTES
 }

@@ -5,7 +5,7 @@
  */
 import type { Failure, Result, SpaceId } from '../../platform/base/index.ts'
 import { EMPTY, err, failure, invariant, labChecksEnabled, ok, PHRASE } from '../../platform/base/index.ts'
-import type { EngineReader } from '../engine/index.ts'
+import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import type { DeleteRangeRequest, KeyValue, PutRequest, RangeRequest } from '../../protocol/etcd/index.ts'
 import { encodeDeleteRangeBody, encodePrevKvs, encodePutBody } from '../../protocol/etcd/index.ts'
 import { collectCandidates, type Lookup } from './creation-index.ts'
@@ -83,6 +83,11 @@ export class Write {
   /** The revision that this write's next change gets. */
   get next(): { readonly main: number; readonly sub: number } {
     return { main: this.#before + 1, sub: this.#count }
+  }
+
+  /** The engine writer of the current time slice, for records that are not keys. */
+  get writer(): EngineWriter {
+    return this.#slice().writer
   }
 
   /** Net change in the number of live keys caused by this write. */

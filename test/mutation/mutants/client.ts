@@ -280,7 +280,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     bug: 'delayed jobs are delivered before they are due',
     edits: [
       {
-        file: 'src/storage/mvcc/queue/dequeue.ts',
+        file: 'src/storage/mvcc/queue/due-jobs.ts',
         text: 'if (atMs <= timeMs) items.push(item)',
         replacement: 'items.push(item)',
       },

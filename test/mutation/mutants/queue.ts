@@ -17,7 +17,85 @@ const PRIORITIES = {
   name: 'a custom id keeps its priority through a requeue, a retry and the dead-letter queue',
 }
 
+const PACKING_TESTS = 'src/client/queue/auto-packing.long.test.ts'
+const BACKLOG_TESTS = 'src/storage/mvcc/queue/backlog.test.ts'
+
 export const QUEUE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'packed-attempt-uncounted',
+    bug: 'the first attempt at a packed job with options does not count',
+    edits: [
+      {
+        file: 'src/storage/mvcc/queue/job-record.ts',
+        text: '{ ...bound, writes: 0 }',
+        replacement: '{ ...bound, writes: 1 }',
+      },
+    ],
+    test: { file: PACKING_TESTS, name: 'a packed job counts its attempts exactly' },
+  },
+  {
+    name: 'options-prefetched',
+    bug: 'a worker prefetches packed jobs on their only attempt',
+    edits: [
+      {
+        file: 'src/storage/mvcc/queue/dequeue.ts',
+        text: '!(sparesOptions && started.hasRetries)',
+        replacement: '!sparesOptions',
+      },
+    ],
+    test: { file: PACKING_TESTS, name: 'only a queue that is set to batched lets a worker hold more jobs' },
+  },
+  {
+    name: 'packed-under-narrow-role',
+    bug: 'a queue stays packed although a worker’s role forbids take',
+    edits: [
+      {
+        file: 'src/storage/mvcc/queue/auto-packing.ts',
+        text: 'queues.packing.hasNarrowUser(queue.prefix) ||',
+        replacement: '',
+      },
+    ],
+    test: { file: PACKING_TESTS, name: 'a worker with a narrow role gets the jobs that were packed before' },
+  },
+  {
+    name: 'undo-drops-packed-options',
+    bug: 'an undo returns a packed job with the default options',
+    edits: [
+      {
+        file: 'src/client/undo/revert-job.ts',
+        text: '(held.old ?? waiting.old)?.record',
+        replacement: 'held.old?.record',
+      },
+    ],
+    test: { file: PACKING_TESTS, name: 'an undo returns packed jobs with their options, and leaves the packing on' },
+  },
+  {
+    name: 'backfill-counts-twice',
+    bug: 'a key that changes ahead of the backfill is counted twice',
+    edits: [
+      {
+        file: 'src/storage/mvcc/queue/count-index.ts',
+        text: 'compareBytes(key, queue.countFrom) >= 0',
+        replacement: 'compareBytes(key, key) > 0',
+      },
+    ],
+    test: {
+      file: BACKLOG_TESTS,
+      name: 'the counts stay exact through a backfill beside writes, rollbacks and crashes',
+    },
+  },
+  {
+    name: 'due-jobs-in-one-lane',
+    bug: 'the due jobs of all groups are promoted in the order of their times',
+    edits: [
+      {
+        file: 'src/storage/mvcc/queue/count-index.ts',
+        text: 'crc32(groupIn(about)?.group ?? EMPTY)',
+        replacement: 'crc32(EMPTY)',
+      },
+    ],
+    test: { file: BACKLOG_TESTS, name: 'a due job with another group does not wait for the backlog of due jobs' },
+  },
   {
     name: 'cursor-not-stored',
     bug: 'the cursor of a batched queue is not stored',
@@ -193,8 +271,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/mvcc/queue/held-batches.ts',
-        text: 'for (const job of leaving) unpackJob(write, queue, job)',
-        replacement: 'void unpackJob',
+        text: 'unpackJob(write, queue, { ...job, record: job.record && releasedRecord(job.record) })',
+        replacement: 'void [job, releasedRecord]',
       },
     ],
     test: { ...BATCHED, name: 'a released batch returns all its jobs to their place, and costs no attempt' },

@@ -57,7 +57,12 @@ export async function writeCompletions(
       client
         .txn()
         .if(...jobs.map(({ claim }) => claim.held))
-        .do(...removalsOf(session, jobs, [...written, ...stale]), ...jobs.flatMap((job) => job.operations), ...claiming)
+        .do(
+          ...removalsOf(session, jobs, [...written, ...stale]),
+          ...jobs.flatMap((job) => job.operations),
+          ...batchRemovalsOf(session, jobs),
+          ...claiming,
+        )
         .commit(),
     )
   if (jobs.every(({ kept }) => kept.length === 0)) return commit([])
@@ -91,23 +96,33 @@ export async function completeAlone(session: Session, job: FinishedJob): Promise
   return (await writeCompletions(session, [{ ...job, kept: [] }])).succeeded
 }
 
-/** The operations that remove completed jobs, and write their `retained` records. */
+/** They follow the handlers' operations, so that the servers leave a successor's metadata alone. */
+function batchRemovalsOf({ records }: Session, jobs: readonly FinishedJob[]): readonly Operation<unknown>[] {
+  const batches = new Map<string, string[]>()
+  for (const {
+    claim: { job, batch },
+  } of jobs) {
+    if (batch === undefined) continue
+    if (batches.has(batch)) batches.get(batch)?.push(job.key)
+    else batches.set(batch, [job.key])
+  }
+  return Array.from(batches, ([batch, ids]) => packedOperation(records, 'complete', { batch, ids }))
+}
+
+/** The operations that remove completed jobs with keys of their own, and write their `retained` records. */
 function removalsOf(
   { client, records }: Session,
   jobs: readonly FinishedJob[],
   retained: readonly Operation<unknown>[],
 ): readonly Operation<unknown>[] {
   const removals: Operation<unknown>[] = []
-  const batches = new Map<string, string[]>()
   for (const { claim, hasSuccessor } of jobs) {
     const { job, about, batch } = claim
+    if (batch !== undefined) continue
     // The job goes before its claim, or the servers would index it as free in between.
-    if (batch === undefined) removals.push(records.jobs.op.delete(job.key), records.claims.op.delete(job.key))
-    else if (batches.has(batch)) batches.get(batch)?.push(job.key)
-    else batches.set(batch, [job.key])
+    removals.push(records.jobs.op.delete(job.key), records.claims.op.delete(job.key))
     if (about !== undefined && !hasSuccessor) removals.push(records.about.op.delete(job.key))
   }
-  for (const [batch, ids] of batches) removals.push(packedOperation(records, 'complete', { batch, ids }))
   // Nest the records, the first ones with a removal, to leave the transaction's limit to the application.
   const nested = retained.length === 0 ? [] : [...removals.splice(0, 1), ...retained]
   for (let at = 0; at < nested.length; at += OPERATIONS_PER_NESTED_TXN) {

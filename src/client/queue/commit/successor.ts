@@ -49,10 +49,10 @@ function rewriteTxn(session: Session, claim: Claim, txn: TxnRequest): TxnRequest
   return { ...txn, success: success ?? [...txn.success, removal], failure: failure ?? [...txn.failure, removal] }
 }
 
-/** Recognises the push by its keys (`addition` in producer/push.ts), so it may come from any client or queue handle. */
+/** Recognises the push by its keys (producer/addition.ts), so it may come from any client or queue handle. */
 function successorIn(
-  { records, world }: Session,
-  { job, about }: Claim,
+  { client, records, world }: Session,
+  { job, about, batch }: Claim,
   { compare: [first], success }: TxnRequest,
 ): readonly RequestOp[] | undefined {
   if (first === undefined || !equalBytes(first.key, job.keyBytes)) return undefined
@@ -65,10 +65,14 @@ function successorIn(
   const metadata = given ?? { ...DEFAULT_METADATA, fromDefaults: DEFAULT_NAMES }
   const nowMs = Math.floor(world.clock.wallMs())
   const atMs = metadata.atMs ?? nowMs
-  const added = [
-    records.about.op.put(job.key, replaced({ pushedMs: nowMs, ...metadata }, about?.version ?? 0, atMs)),
-    ...delayOperations(records, job.key, pushed.value, atMs),
-  ]
+  const over = (version: number): Operation<unknown> =>
+    records.about.op.put(job.key, replaced({ pushedMs: nowMs, ...metadata }, version, atMs))
+  // A packed job's metadata has a key only if the job was unpacked, which servers may do unasked.
+  const replacement =
+    batch === undefined || about === undefined
+      ? over(about?.version ?? 0)
+      : client.txn().if(records.about.when(job.key).missing()).do(over(0)).else(over(about.version)).nested()
+  const added = [replacement, ...delayOperations(records, job.key, pushed.value, atMs)]
   const featureChecks = success.filter(({ type }) => type === 'packed')
   return [...featureChecks, ...added.map(({ request }) => request)]
 }

@@ -63,6 +63,7 @@ export async function readFreeJobs(session: Session, list: FreeList): Promise<vo
   list.setAt = seen.setAt
   list.readMs = world.clock.monotonicMs()
   session.settings = seen.settings
+  Object.assign(session.batching, seen.batching)
 }
 
 /**

@@ -6,7 +6,7 @@ import { allowsPrefetch, MAX_BATCH_JOBS } from '../../../protocol/wire/index.ts'
 import { isTxnRejection } from '../../keys/coalescing.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import { createWaitScope, isTransient, type WaitOptions } from '../../wait-scope.ts'
-import { attemptOf, claimOf, type Claim, type ClaimRequest } from '../claims.ts'
+import { attemptOf, claimOf, mayPrefetch, type Claim, type ClaimRequest } from '../claims.ts'
 import { freeStallsOf } from '../job-metadata.ts'
 import { acquireSessionLease, backoffMs, hasCode, pause, release, releaseLeaseIfIdle, retain } from '../session.ts'
 import type { Session } from '../session.ts'
@@ -183,11 +183,13 @@ export class Dispatcher {
     }
     // Servers that have declined to dispatch have not read the queue.
     if (source === this.#servers && !this.#servers.isOn) return undefined
+    if (source === this.#servers && this.#servers.missesPackedJobs()) return this.#servers.unpack()
     for (const waiter of asking) waiter.wasQueueRead = true
     if (hasJobs && !source.isEmpty()) return undefined
     // Only servers hand out packed jobs, and apply defaults and limits.
-    if (!hasJobs && (session.settings.batched === true || hasFlowSettings(session.settings)))
+    if (!hasJobs && (session.batching.stored === true || hasFlowSettings(session.settings)))
       return this.#servers.insist()
+    if (!hasJobs && (await this.#servers.awaitsUnpacking())) return undefined
     const leaving = asking.filter((waiter) => !waiter.waits && this.#remove(waiter))
     if (leaving.length > 0) await releaseLeaseIfIdle(session)
     for (const { resolve } of leaving) resolve([])
@@ -235,7 +237,7 @@ export class Dispatcher {
       const takesAll =
         this.#waiters.size === 0 &&
         waiter.spare !== undefined &&
-        left.slice(1).every(({ claim }) => claim.about === undefined)
+        left.slice(1).every(({ claim }) => mayPrefetch(this.session.batching, claim))
       waiter.resolve(left.splice(0, takesAll ? left.length : 1))
     }
     for (const attempt of left) attempt.dispatch({ type: 'declined', ending: { type: 'requeue' } })

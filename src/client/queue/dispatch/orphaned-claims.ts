@@ -8,6 +8,7 @@ import type { Lease } from '../../lease-types.ts'
 import { isTransient } from '../../wait-scope.ts'
 import { readClaim } from '../claims.ts'
 import { releaseClaim } from '../commit/requeue.ts'
+import { liveEntries } from '../inspection/from-index.ts'
 import { requeued } from '../job-metadata.ts'
 import { packedOperation } from '../packed.ts'
 import { backoffMs, commitFenced, pause, release, retain, type Session } from '../session.ts'
@@ -57,7 +58,7 @@ export class OrphanedClaims {
     const session = this.#session
     const { client, records, world, batching } = session
     const beganMs = world.clock.monotonicMs()
-    for await (const claim of records.claims.scan()) {
+    for (const claim of await liveEntries(session, 'claims')) {
       if (claim.lease !== lease.id || !marks.has(readClaim(text(claim.bytes)).mark)) continue
       const fence = { held: records.claims.when(claim.key).createRevision.equals(claim.createRevision) }
       try {
@@ -71,10 +72,10 @@ export class OrphanedClaims {
       session.onJobFreed()
     }
     const prefix = `${leaseName(lease.id)}/`
-    // Once a queue has been batched, its settings say so even if it no longer is.
-    const mayBePacked = batching.isOn || session.settings.batched !== undefined
-    for (const { key: batch } of mayBePacked ? await records.held.scan({ prefix, keysOnly: true }).all() : [])
-      if (marks.has(batch.slice(prefix.length)))
+    // The lost request may itself have started automatic packing.
+    const mayBePacked = batching.hasPacking !== false || batching.isOn || batching.stored !== undefined
+    for (const { key: batch } of mayBePacked ? await liveEntries(session, 'held') : [])
+      if (batch.startsWith(prefix) && marks.has(batch.slice(prefix.length)))
         await client
           .txn()
           .do(packedOperation(records, 'release', { batch }))

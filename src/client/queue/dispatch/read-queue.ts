@@ -8,7 +8,7 @@ import { expected, type Operation } from '../../keys/transaction.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import type { View } from '../../watches/view-types.ts'
 import { isUnclaimable, keyIn, priorityOf, readDueKey, SETTINGS, type Records } from '../key-layout.ts'
-import { hasFlowSettings, settingsOf, type QueueSettings } from '../settings.ts'
+import { batchingIn, hasFlowSettings, settingsOf, type QueueSettings } from '../settings.ts'
 
 export type Due = { readonly atMs: number; readonly id: string }
 
@@ -27,6 +27,7 @@ export type QueueSnapshot = {
   readonly claims: readonly SeenClaim[]
   readonly due: readonly Due[]
   readonly settings: QueueSettings
+  readonly batching: ReturnType<typeof batchingIn>
   /** The mod revision of the queue's settings key, or 0 if it does not exist. */
   readonly setAt: number
 }
@@ -65,7 +66,13 @@ export async function readQueue(
     const { revision, results } = await commitUnconditionally(client, reads)
     const [claimed, dues, first, last, own, set] = results
     const settings = settingsOf(set?.bytes)
-    const known = { revision, claims: claimed.found, settings, setAt: set?.modRevision ?? 0 }
+    const known = {
+      revision,
+      claims: claimed.found,
+      settings,
+      batching: batchingIn(set?.bytes),
+      setAt: set?.modRevision ?? 0,
+    }
     // A client that claimed jobs itself would bypass the queue's defaults and limits.
     if (settings.paused || hasFlowSettings(settings)) return { ...known, first: first.found[0]?.id, free: [], due: [] }
     const pages = [first, last, own]

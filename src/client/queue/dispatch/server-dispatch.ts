@@ -4,7 +4,7 @@
  * etcd and clusters with an unfinished upgrade lack this. Clients then fall back to `client-dispatch.ts` and probe again
  * later.
  */
-import { failure, SkeinError, text } from '../../../platform/base/index.ts'
+import { equalBytes, failure, SkeinError, text } from '../../../platform/base/index.ts'
 import type { KeyValue, TakeResponse } from '../../../protocol/etcd/index.ts'
 import { batchName, MAX_PARKED_JOBS } from '../../../protocol/wire/index.ts'
 import { codecs, decodeValue } from '../../codec.ts'
@@ -14,7 +14,8 @@ import { hasFirstKey, type JobMetadata } from '../job-metadata.ts'
 import { keyIn } from '../key-layout.ts'
 import { lacksBatches } from '../packed.ts'
 import { hasCode, pause, type Session } from '../session.ts'
-import { hasFlowSettings, settingsOf } from '../settings.ts'
+import { batchingIn, changeSettings, hasFlowSettings, settingsOf, type QueueSettings } from '../settings.ts'
+import { hasPackedKeys, unpackOnClient } from '../unpack.ts'
 import { MAX_JOBS_PER_TAKE, type ClaimSource, type Demand } from './claim-source.ts'
 import { isNested, nestedIn } from './read-queue.ts'
 
@@ -33,6 +34,7 @@ export class ServerDispatch implements ClaimSource {
   backlog = 0
   readonly #session: Session
   #isEmpty = false
+  #missesPacked = false
   /** Whether the servers apply the queue's defaults and limits. */
   #isControlled = false
   /** The reason for the last fallback to client-side dispatch, and its end in monotonic time. */
@@ -40,6 +42,18 @@ export class ServerDispatch implements ClaimSource {
   #notBeforeMs = 0
   /** The same for doing without parked claims. */
   #parkedRefusal: { readonly error: unknown; readonly untilMs: number } | undefined
+  /** The error with which the servers have rejected `autoPacks`. */
+  #packingRefusal: unknown
+  /** Whether `insist` has had the servers asked once more. */
+  #hasAskedAgain = false
+  /** The queue's settings as the last response had them. */
+  #parsed:
+    | {
+        readonly written: Uint8Array
+        readonly settings: QueueSettings
+        readonly batching: ReturnType<typeof batchingIn>
+      }
+    | undefined
 
   constructor(session: Session) {
     this.#session = session
@@ -63,13 +77,25 @@ export class ServerDispatch implements ClaimSource {
   }
 
   request(demand: Demand): ClaimRequest<readonly Taken[]> {
-    const { records, batching, settings } = this.#session
+    const { records, batching, settings, options } = this.#session
     const { lease, mark, most } = demand
     const packs = batching.isOn
     const spare = packs ? demand.spare : Math.min(demand.spare, MAX_JOBS_PER_TAKE - most)
     // Servers without flow control reject this field.
     const appliesDefaults = this.#isControlled && settings.defaults !== undefined
-    const take = { queue: records.nameBytes, lease: lease.id, mark, most, spare, ttl: 0, packs, appliesDefaults }
+    // A batch would attach a key to the caller's own lease, and so show it as an idle worker.
+    const autoPacks = batching.hasPacking !== false && options.lease === undefined
+    const take = {
+      queue: records.nameBytes,
+      lease: lease.id,
+      mark,
+      most,
+      spare,
+      ttl: 0,
+      packs,
+      appliesDefaults,
+      autoPacks,
+    }
     const ids = this.#parkedIds()
     const operation: Operation<TakeResponse> = {
       space: records.space,
@@ -80,6 +106,11 @@ export class ServerDispatch implements ClaimSource {
       operations: [operation],
       settle: ([response]) => this.#settle(demand, response as TakeResponse),
       giveUp: (error) => {
+        if (autoPacks && lacksBatches(error)) {
+          batching.hasPacking = false
+          this.#packingRefusal = error
+          return
+        }
         if (ids.length > 0 && lacksBatches(error))
           this.#parkedRefusal = { error, untilMs: this.#nowMs() + RETRY_UNSUPPORTED_MS }
       },
@@ -98,7 +129,7 @@ export class ServerDispatch implements ClaimSource {
 
   /** Returns true if the error means that the servers lack a feature, which the next request will do without. */
   fallBackOn(error: unknown): boolean {
-    if (error === this.#parkedRefusal?.error) return true
+    if (error === this.#parkedRefusal?.error || error === this.#packingRefusal) return true
     if (!hasCode(error, 'unimplemented', 'permission-denied')) return false
     this.isOn = false
     this.#isControlled = false
@@ -109,9 +140,15 @@ export class ServerDispatch implements ClaimSource {
 
   /** For a queue that needs the servers: waits while they prepare, or rejects with their reason to refuse. */
   async insist(): Promise<void> {
-    const { world, records, settings, closed } = this.#session
+    const { world, records, settings, batching, closed } = this.#session
     if (this.#notBeforeMs - this.#nowMs() <= PREPARING_MS) return pause(world, PREPARING_MS, closed)
     this.#notBeforeMs = 0
+    if (batching.isAutomatic && !hasFlowSettings(settings)) {
+      // The refusal may be from before an upgrade, or before the servers have seen this user's role.
+      this.#hasAskedAgain = !this.#hasAskedAgain
+      if (this.#hasAskedAgain) return undefined
+      if (this.#refusal?.code === 'unimplemented') return this.unpack()
+    }
     const hintFor = (version: string): string =>
       `Workers need Skein ${version} on all servers, and permission to read and write ${records.name}/.`
     if (hasFlowSettings(settings)) {
@@ -123,6 +160,32 @@ export class ServerDispatch implements ClaimSource {
     throw new SkeinError({ ...failure('unimplemented', message), hint: hintFor('0.5.0') })
   }
 
+  /** Whether the servers hand out jobs, but cannot see those that a newer cluster has packed. */
+  missesPackedJobs(): boolean {
+    return this.isOn && this.#missesPacked
+  }
+
+  /** Unpacks a queue that was packed automatically, on servers that cannot. */
+  async unpack(): Promise<void> {
+    await unpackOnClient(this.#session)
+    await changeSettings(this.#session.records, { batched: undefined })
+    this.#missesPacked = false
+    this.#session.onJobFreed()
+  }
+
+  /** If a user may not take, each attempt makes the servers unpack more of the backlog. Resolves with whether any is left. */
+  async awaitsUnpacking(): Promise<boolean> {
+    const { batching, records } = this.#session
+    if (
+      !batching.isAutomatic ||
+      this.#refusal?.code !== 'permission-denied' ||
+      !(await hasPackedKeys(records, ['segments']))
+    )
+      return false
+    this.#notBeforeMs = 0
+    return true
+  }
+
   #settle({ lease, mark, most }: Demand, response: TakeResponse): readonly Taken[] {
     const session = this.#session
     const { jobs, isPreparing, waiting, settings, isBatched = false, isControlled = false } = response
@@ -131,20 +194,26 @@ export class ServerDispatch implements ClaimSource {
     this.#isControlled = isControlled
     this.#isEmpty = waiting === 0 && jobs.length < most
     if (isPreparing) this.#notBeforeMs = this.#nowMs() + PREPARING_MS
-    else {
-      session.settings = settingsOf(settings)
-      session.batching.isOn = isBatched
-      session.time.observe(response.timeMs)
-    }
+    else this.#learn(settings, isBatched, response.knowsPacking === true)
+    if (!isPreparing) session.time.observe(response.timeMs)
+    session.batching.hasPacking = response.knowsPacking === true
+    this.#hasAskedAgain = false
     const batch = batchName(lease.id, mark)
     const prefixBytes = keyIn(session.records.jobs, '').length
+    // The jobs of a batch tend to have equal options, which are then parsed once.
+    let last: { readonly kv: KeyValue; readonly metadata: About } | undefined
+    const parse = (kv: KeyValue): About => {
+      if (last?.kv.version !== kv.version || !equalBytes(last.kv.value, kv.value))
+        last = { kv, metadata: metadataIn(kv) }
+      return last.metadata
+    }
     return jobs.flatMap(({ job, about, isPacked, createdMs }) => {
       if (job === undefined) return []
       const id = text(job.key.subarray(prefixBytes))
       // The job belongs to another queue under this one's key prefix.
       if (isNested(id)) throw nestedIn(session.records, id)
       const stored = { key: id, keyBytes: job.key, bytes: job.value, modRevision: job.modRevision }
-      const metadata = about && metadataIn(about)
+      const metadata = about && parse(about)
       const isDated = hasFirstKey(metadata?.value)
       return {
         job: stored,
@@ -153,6 +222,16 @@ export class ServerDispatch implements ClaimSource {
         createdMs: isDated ? createdMs : undefined,
       }
     })
+  }
+
+  #learn(written: Uint8Array, isBatched: boolean, knowsPacking: boolean): void {
+    const session = this.#session
+    if (this.#parsed === undefined || !equalBytes(written, this.#parsed.written))
+      this.#parsed = { written: written.slice(), settings: settingsOf(written), batching: batchingIn(written) }
+    const { settings, batching } = this.#parsed
+    session.settings = settings
+    Object.assign(session.batching, batching, { isOn: isBatched && !batching.isAutomatic })
+    this.#missesPacked = batching.isAutomatic && batching.stored === true && !isBatched && !knowsPacking
   }
 
   /** The jobs that would stop a limited queue from draining a full store, although no slot runs them. */

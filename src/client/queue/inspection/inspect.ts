@@ -6,7 +6,7 @@ import { bullmqTraceIn, mayHaveBullmqTrace, refuseIfBullmq } from '../bullmq-que
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
 import type { StoreCalls } from '../../store-calls.ts'
-import type { CallOptions } from '../../rpc/index.ts'
+import { checkTypes, type CallOptions } from '../../rpc/index.ts'
 import type { View } from '../../watches/view-types.ts'
 import { readClaim } from '../claims.ts'
 import { failureIn, type JobFailure } from '../job-failure.ts'
@@ -14,7 +14,8 @@ import { revived } from '../job-metadata.ts'
 import { isTick, pushedMs, readDueKey, SETTINGS, type Records } from '../key-layout.ts'
 import { countPackedWith, firstPackedJobs, heldJobs } from './packed-listing.ts'
 import { revisionOf } from '../reused-ids.ts'
-import { settingsOf } from '../settings.ts'
+import { liveEntries, readSummary, type IndexReader } from './from-index.ts'
+import { batchingIn } from '../settings.ts'
 import { resumingPages } from '../resuming-scan.ts'
 
 /** Jobs per page. A page's failure reasons are read in one transaction. */
@@ -74,6 +75,9 @@ export type DeadJob<T> = {
 
 /** Counts a queue's jobs by state, without reading their values. */
 export async function countJobs(client: StoreCalls, records: Records, options?: CallOptions): Promise<JobCounts> {
+  const summary = await readSummary({ client, records }, options)
+  if (summary !== undefined)
+    return { waiting: summary.waiting, active: summary.active, delayed: summary.delayed, dead: summary.dead }
   const { jobs, claims, later, dead } = records
   const reads = [countOf(jobs), countOf(claims), countOf(later), countOf(dead)]
   const { counts, waiting, held } = await countWithPacked(client, records, reads, options)
@@ -83,6 +87,8 @@ export async function countJobs(client: StoreCalls, records: Records, options?: 
 
 /** Counts the waiting and the active jobs. */
 export async function countReadyJobs(client: StoreCalls, records: Records, options?: CallOptions): Promise<number> {
+  const summary = await readSummary({ client, records }, options)
+  if (summary !== undefined) return summary.waiting + summary.active
   const count = countOf(records.jobs)
   try {
     const { counts, waiting, held } = await countWithPacked(client, records, [count], options)
@@ -94,7 +100,7 @@ export async function countReadyJobs(client: StoreCalls, records: Records, optio
   }
 }
 
-/** Runs `reads` and, in a queue that was ever batched, counts the packed jobs at the same revision. */
+/** Runs `reads` and, in a queue that was ever packed, counts the packed jobs at the same revision. */
 async function countWithPacked(
   client: StoreCalls,
   records: Records,
@@ -104,7 +110,7 @@ async function countWithPacked(
   const [set, ...counts] = (await commitUnconditionally(client, [records.all.op.get(SETTINGS), ...reads], options))
     .results
   const packed =
-    settingsOf(set?.bytes).batched === undefined ? undefined : await countPackedWith(client, records, reads, options)
+    batchingIn(set?.bytes).stored === undefined ? undefined : await countPackedWith(client, records, reads, options)
   return packed ?? { counts, waiting: 0, held: 0 }
 }
 
@@ -117,12 +123,12 @@ function countOf<T>(view: View<T>): Operation<number> {
   }
 }
 
-export async function activeJobs(records: Records, options: CallOptions = {}): Promise<readonly ActiveJob[]> {
+export async function activeJobs(host: IndexReader, options: CallOptions = {}): Promise<readonly ActiveJob[]> {
   // By id, because a job may be unpacked between the two reads.
   const all = new Map<string, ActiveJob>()
-  for (const { id, lease, worker, sinceMs } of await heldJobs(records, options))
+  for (const { id, lease, worker, sinceMs } of await heldJobs(host, options))
     all.set(id, { id, lease, worker, sinceMs, progress: undefined })
-  for await (const { key, bytes, lease } of records.claims.scan(options)) {
+  for (const { key, bytes, lease } of await liveEntries(host, 'claims', options)) {
     const { worker, sinceMs, progress } = readClaim(text(bytes))
     all.set(key, { id: key, lease, worker, sinceMs, progress })
   }
@@ -132,11 +138,13 @@ export async function activeJobs(records: Records, options: CallOptions = {}): P
 /** Lists delayed jobs with their due times, earliest first. */
 export async function delayedJobs(
   client: StoreCalls,
-  { name, due, about, later }: Records,
+  records: Records,
   options: CallOptions & { readonly limit?: number } = {},
 ): Promise<readonly DelayedJob[]> {
   const { limit: _, ...callOptions } = options
-  const keys = await due.scan({ ...options, keysOnly: true }).all()
+  const { name, about, later } = records
+  checkTypes(options)
+  const keys = await liveEntries({ client, records }, 'due', options)
   const jobs: DelayedJob[] = []
   while (jobs.length < keys.length) {
     const page = keys.slice(jobs.length, jobs.length + PAGE).map(({ key }) => readDueKey(key))
@@ -189,10 +197,19 @@ export async function* deadJobs<T>(
 }
 
 /**
- * The push time (producer's clock) of the oldest waiting job. Ignores jobs with a custom id or a priority, whose ids
- * have no timestamp.
+ * The push time of the oldest waiting job. Without an index, it ignores jobs with a custom id or a priority, whose ids
+ * have no timestamp. `nowMs` is the cluster time.
  */
-export async function oldestWaiting(records: Records, options: CallOptions = {}): Promise<number | undefined> {
+export async function oldestWaiting(
+  host: IndexReader,
+  nowMs: () => number,
+  options: CallOptions = {},
+): Promise<number | undefined> {
+  const { records } = host
+  const summary = await readSummary(host, options)
+  if (summary?.waiting === 0) return undefined
+  // The servers date a revision within a second.
+  if (summary !== undefined) return summary.oldestMs > 0 ? summary.oldestMs : Math.round(nowMs())
   const [ownMs, [packed]] = await Promise.all([oldestUnpacked(records, options), firstPackedJobs(records, 1, options)])
   const times = [ownMs, packed && pushedMs(packed.id)].filter((atMs) => atMs !== undefined)
   return times.length === 0 ? undefined : Math.min(...times)

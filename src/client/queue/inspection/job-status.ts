@@ -1,6 +1,7 @@
 /** Reads the keys of jobs at one revision, and tells each job's state from them. `get` and `list` share this. */
 import { EMPTY } from '../../../platform/base/index.ts'
-import { locateJob } from '../../../protocol/wire/index.ts'
+import type { ResponseOp } from '../../../protocol/etcd/index.ts'
+import { isJobMetadata, jsonObjectIn, locateJob } from '../../../protocol/wire/index.ts'
 import { decodeValue, type Codec } from '../../codec.ts'
 import type { Entry } from '../../keys/entry.ts'
 import type { Operation } from '../../keys/transaction.ts'
@@ -17,9 +18,10 @@ import { priorityOf, pushedMs, SETTINGS } from '../key-layout.ts'
 import { lacksAction, packedOperation } from '../packed.ts'
 import { isSuperseded } from '../reused-ids.ts'
 import { hasCode, type Session } from '../session.ts'
-import { settingsOf } from '../settings.ts'
+import { lacksIndex, sectionOperation } from './from-index.ts'
+import { batchingIn, settingsOf } from '../settings.ts'
 import { metadataIn } from './inspect.ts'
-import { heldJobsIn, waitingIn, type HeldJob } from './packed-listing.ts'
+import { heldJobsIn, waitingIn, type HeldJob, type WaitingPackedJob } from './packed-listing.ts'
 
 /** What `JobQueue.get` reports about a job that has not completed. */
 export type JobDetails<T> = {
@@ -98,8 +100,8 @@ export type StoredJobKeys = OwnKeys & {
   readonly revision: number
   /** The metadata of a job without options. */
   readonly plain: JobMetadata
-  /** The job's value while it waits in a segment. */
-  readonly packed: Uint8Array | undefined
+  /** The job while it waits in a segment. */
+  readonly packed: WaitingPackedJob | undefined
   readonly held: HeldJob | undefined
   /** Whether the dead job is not the latest with its id. */
   readonly isSuperseded: boolean
@@ -117,14 +119,47 @@ export async function readJobs(
   batched: readonly HeldJob[] | undefined,
   options?: CallOptions,
 ): Promise<readonly StoredJobKeys[]> {
-  const { all, jobs, segments, held } = host.records
+  const given = batched ?? []
+  // Most jobs are found without the batches, in whose place this reads a key again.
+  const first = await readWith(host, ids, { ...host.records.all.op.get(CURSOR), read: () => given }, options)
+  const isMissing = ({ id, ready, delayed, packed }: StoredJobKeys): boolean =>
+    (ready ?? delayed ?? packed) === undefined && locateJob(id) !== undefined
+  if (batched !== undefined || !first.mayBePacked || !first.jobs.some(isMissing))
+    return withCreationTimes(host, first.jobs, options)
+  const packable = ids.filter((id) => locateJob(id) !== undefined)
+  const fromIndex = sectionOperation(host.records, 'held', { ids: packable })
+  const fromKeys = host.records.held.op.list()
+  let hasIndex = true
+  const indexed = await readWith(
+    host,
+    ids,
+    {
+      ...fromIndex,
+      read(response) {
+        const page = fromIndex.read(response)
+        hasIndex = page !== undefined
+        return heldJobsIn(page?.entries ?? [])
+      },
+    },
+    options,
+  ).catch((error: unknown) => (lacksIndex(error) ? undefined : Promise.reject(error)))
+  const scan = { ...fromKeys, read: (response: ResponseOp | undefined) => heldJobsIn(fromKeys.read(response).entries) }
+  const { jobs } = indexed !== undefined && hasIndex ? indexed : await readWith(host, ids, scan, options)
+  return withCreationTimes(host, jobs, options)
+}
+
+async function readWith(
+  host: JobReader,
+  ids: readonly string[],
+  heldJobs: Operation<readonly HeldJob[]>,
+  options?: CallOptions,
+): Promise<{ readonly jobs: readonly StoredJobKeys[]; readonly mayBePacked: boolean }> {
+  const { all, jobs, segments } = host.records
   const names = [...new Set(ids.flatMap((id) => locateJob(id)?.segment ?? []))]
-  // No batch has a name that begins with `-`.
-  const batchRange = batched === undefined && names.length > 0 ? {} : { prefix: '-' }
   const reads = [
+    heldJobs,
     all.op.get(SETTINGS),
     all.op.get(CURSOR),
-    held.op.list(batchRange),
     together(
       host,
       names.map((name) => segments.op.get(name)),
@@ -135,10 +170,9 @@ export async function readJobs(
     ),
   ] as const
   const { results, revision } = await commitUnconditionally(host.client, reads, options)
-  const [set, cursor, batches, found, own] = results
+  const [inBatches, set, cursor, found, own] = results
   const plain = plainMetadata(settingsOf(set?.bytes).defaults)
-  const waiting = new Map(found.flatMap((segment) => waitingIn(segment, cursor)).map(({ id, value }) => [id, value]))
-  const inBatches = batched ?? heldJobsIn(batches.entries)
+  const waiting = new Map(found.flatMap((segment) => waitingIn(segment, cursor)).map((job) => [job.id, job]))
   const stored = ids.map((id, i): StoredJobKeys => {
     const keys = own[i] as OwnKeys
     return {
@@ -153,7 +187,7 @@ export async function readJobs(
       isSuperseded: keys.reason !== undefined && isSuperseded(keys.failed?.modRevision ?? 0, keys.reason.modRevision),
     }
   })
-  return withCreationTimes(host, stored, options)
+  return { jobs: stored, mayBePacked: batchingIn(set?.bytes).stored !== undefined }
 }
 
 function together<T>({ client }: JobReader, reads: readonly Operation<T>[]): Operation<readonly T[]> {
@@ -205,9 +239,9 @@ async function withCreationTimes(
 /** Undefined unless the job is waiting, active or delayed. */
 export function unfinishedStatusOf<T>(codec: Codec<T>, job: StoredJobKeys): JobStatus<T> | undefined {
   const { ready, claim, delayed, known, plain, held } = job
-  const metadata = metadataIn(known)
+  const metadata = metadataIn(known) ?? (ready === undefined ? recordOf(held ?? job.packed) : undefined)
   const started = known === undefined || metadata === undefined ? 0 : Math.max(0, attemptsOf(known))
-  const isUnbound = started === 0 && metadata?.fromDefaults?.includes('attempts') === true
+  const isUnbound = started === 0 && held === undefined && metadata?.fromDefaults?.includes('attempts') === true
   const policy = { ...(metadata ?? plain), ...(isUnbound && { attempts: plain.attempts }) }
   if (held !== undefined) {
     const { worker, lease, value } = held
@@ -221,9 +255,14 @@ export function unfinishedStatusOf<T>(codec: Codec<T>, job: StoredJobKeys): JobS
     return withValue(codec, job, active, ready.bytes)
   }
   const details = detailsOf(job, policy, started)
-  const waiting = ready?.bytes ?? job.packed
+  const waiting = ready?.bytes ?? job.packed?.value
   if (waiting !== undefined) return withValue(codec, job, { state: 'waiting', ...details } as const, waiting)
   return delayed && withValue(codec, job, { state: 'delayed', ...details, atMs: policy.atMs } as const, delayed.bytes)
+}
+
+function recordOf(job: WaitingPackedJob | undefined): JobMetadata | undefined {
+  const fields = job?.record && jsonObjectIn(job.record)
+  return isJobMetadata(fields) ? (fields as JobMetadata) : undefined
 }
 
 /** Undefined if no dead job has this id. */

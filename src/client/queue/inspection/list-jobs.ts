@@ -14,6 +14,7 @@ import { lacksAction, packedOperation } from '../packed.ts'
 import { hasCode } from '../session.ts'
 import type { JobReader, JobStatus } from './job-status.ts'
 import { deadStatusOf, JOBS_PER_READ, readJobs, unfinishedStatusOf } from './job-status.ts'
+import { sectionPages } from './from-index.ts'
 import { heldJobs, waitingIn, type HeldJob } from './packed-listing.ts'
 
 /** The states of a job. */
@@ -33,7 +34,7 @@ type Listing<T> = JobReader & {
   readonly pageSize: number
 }
 type Pages<Item> = AsyncGenerator<readonly Item[], void, void>
-type IndexedState = keyof typeof JOB_LIST
+type IndexedState = 'waiting' | 'dead' | 'done'
 
 const STATES: readonly JobState[] = ['active', 'waiting', 'delayed', 'dead', 'done']
 
@@ -74,9 +75,9 @@ async function* pagesOf<T>(listing: Listing<T>, state: JobState): Pages<JobStatu
 }
 
 async function* activePages<T>(listing: Listing<T>): Pages<JobStatus<T>> {
-  const { records, options } = listing
+  const { options, pageSize } = listing
   const state = 'active'
-  const held = await heldJobs(records, options)
+  const held = await heldJobs(listing, options)
   for (const some of split(listing, held))
     yield await read(
       listing,
@@ -86,11 +87,11 @@ async function* activePages<T>(listing: Listing<T>): Pages<JobStatus<T>> {
     )
   // A job may have been unpacked since.
   const listed = new Set(held.map(({ id }) => id))
-  for await (const ids of keysOf(listing, records.claims))
+  for await (const claims of sectionPages(listing, 'claims', pageSize, options))
     yield await read(
       listing,
       state,
-      ids.filter((id) => !listed.has(id)),
+      claims.map(({ key }) => key).filter((id) => !listed.has(id)),
     )
 }
 
@@ -120,7 +121,8 @@ async function read<T>(
 
 async function* delayedPages<T>(listing: Listing<T>): Pages<JobStatus<T>> {
   const { records, options } = listing
-  for await (const keys of keysOf(listing, records.due)) {
+  for await (const entries of sectionPages(listing, 'due', listing.pageSize, options)) {
+    const keys = entries.map(({ key }) => key)
     const jobs = await read(
       listing,
       'delayed',

@@ -1,10 +1,18 @@
 /**
- * Lists the queues in a store by recognising their keys, which also works on etcd. Skips each of a queue's sub-prefixes
+ * Lists the queues in a store. The servers' index tells which of its queues are in use. The others are found among the
+ * remaining keys, which also works on etcd.
+ *
+ * That scan skips each of a queue's sub-prefixes
  * (`jobs/`, say) after its first key, and reads all other keys without their values. Sub-prefixes that prove no queue
  * (`about/`, say) are put off once they fill a large page, and read in the end only if they are not a queue's.
  */
-import { compareBytes, EMPTY, fromLatin1, latin1, text } from '../../../platform/base/index.ts'
+import { compareBytes, concatBytes, EMPTY, fromLatin1, latin1, text, utf8 } from '../../../platform/base/index.ts'
+import { RANGE_DEFAULTS, type IndexedName } from '../../../protocol/etcd/index.ts'
 import { keyAfter, prefixEnd, prefixInterval, toBytes, type Bytes, type Interval } from '../../bytes.ts'
+import { expected, spaceOfTransactions } from '../../keys/transaction.ts'
+import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
+import { packedOperation } from '../packed.ts'
+import { lacksIndex } from './from-index.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 
@@ -14,6 +22,27 @@ export type QueuesOptions = CallOptions & {
   readonly prefix?: Bytes
 }
 
+const QUEUES_PER_PAGE = 256
+const RANGES_PER_TXN = 120
+/** The sub-prefixes that grow with a queue's jobs, or with its past. */
+const OWN_SECTIONS = [
+  'about',
+  'bullmq',
+  'claims',
+  'dead',
+  'done',
+  'due',
+  'groups',
+  'held',
+  'jobs',
+  'later',
+  'results',
+  'schedules',
+  'segments',
+  'timetable',
+  'why',
+  'workers',
+] as const
 const FIRST_PAGE = 16
 const MAX_PAGE = 8_192
 /**
@@ -52,10 +81,69 @@ export async function listQueuesIn(
 ): Promise<readonly string[]> {
   const firstKeys = new Map<string, Uint8Array>()
   const deferred: DeferredRange[] = []
-  await findQueues(client, range, options, { firstKeys, deferred })
+  const indexed = await indexedQueues(client, range, options)
+  for (const { name, isEmpty } of indexed)
+    if (!isEmpty) firstKeys.set(latin1(name), concatBytes([name, utf8('/jobs/')]))
+  const rests = indexed.length === 0 ? [range] : await worthScanning(client, outside(range, indexed), options)
+  for (const rest of rests) await findQueues(client, rest, options, { firstKeys, deferred })
   for (const rest of deferred) if (!firstKeys.has(rest.owner)) await findQueues(client, rest, options, { firstKeys })
   const found = [...firstKeys].filter(([name]) => name.length >= minNameBytes)
   return found.toSorted(([, a], [, b]) => compareBytes(a, b)).map(([name]) => text(fromLatin1(name)))
+}
+
+async function indexedQueues(
+  client: StoreCalls,
+  { key, rangeEnd }: Interval,
+  options: CallOptions,
+): Promise<readonly IndexedName[]> {
+  const found: IndexedName[] = []
+  const query = { list: 0, after: rangeEnd, limit: QUEUES_PER_PAGE, revisions: [] }
+  try {
+    for (let from = key; from.length > 0;) {
+      const list = packedOperation({ space: spaceOfTransactions(client), nameBytes: from }, 'queues', { query })
+      const [{ page }] = (await commitUnconditionally(client, [list], options)).results
+      found.push(...(page?.queues ?? []))
+      from = page?.next ?? EMPTY
+    }
+  } catch (error) {
+    if (!lacksIndex(error)) throw error
+  }
+  return found
+}
+
+/** The parts of a range that are in no sub-prefix of these queues. Another queue's name may begin with one of theirs. */
+function outside({ key: start, rangeEnd }: Interval, queues: readonly IndexedName[]): readonly Interval[] {
+  const prefixes = queues.flatMap(({ name }) =>
+    OWN_SECTIONS.map((section) => concatBytes([name, utf8(`/${section}/`)])),
+  )
+  const parts: Interval[] = []
+  let key = start
+  for (const prefix of prefixes.toSorted(compareBytes)) {
+    if (compareBytes(prefix, key) < 0) continue
+    parts.push({ key, rangeEnd: prefix })
+    key = prefixEnd(prefix)
+  }
+  return [...parts, { key, rangeEnd }]
+}
+
+/** Leaves out the ranges that have only a few keys, and none of a queue. Nearly all are empty, so many share a request. */
+async function worthScanning(
+  client: StoreCalls,
+  ranges: readonly Interval[],
+  options: CallOptions,
+): Promise<readonly Interval[]> {
+  const worth: Interval[] = []
+  for (let at = 0; at < ranges.length; at += RANGES_PER_TXN) {
+    const some = ranges.slice(at, at + RANGES_PER_TXN)
+    const first = { ...RANGE_DEFAULTS, limit: FIRST_PAGE, keysOnly: true, withoutCount: true }
+    const success = some.map((range) => ({ type: 'range', range: { ...first, ...range } }) as const)
+    const { responses } = await client.txn({ compare: [], success, failure: [] }, options)
+    for (const [i, range] of some.entries()) {
+      const { kvs, more } = expected(responses[i], 'range').range
+      if (more || kvs.some(({ key }) => QUEUE_KEY.test(latin1(key)))) worth.push(range)
+    }
+  }
+  return worth
 }
 
 /** Adds each queue's Latin-1 name to `firstKeys`. Without `deferred`, it puts nothing off. */

@@ -1,14 +1,14 @@
-/** Reads the packed jobs of a batched queue, for operators. Every function finds nothing in an ordinary queue. */
+/** Reads a queue's packed jobs, for operators. */
 import { text } from '../../../platform/base/index.ts'
 import type { PackedResponse } from '../../../protocol/etcd/index.ts'
 import {
   decodeBatch,
   decodeSegment,
-  firstWaiting,
   isSegmentName,
   locateJob,
-  packedId,
   parseBatchName,
+  waitingJobsOf,
+  type PackedJob,
 } from '../../../protocol/wire/index.ts'
 import type { Entry } from '../../keys/entry.ts'
 import type { Operation } from '../../keys/transaction.ts'
@@ -17,9 +17,10 @@ import type { StoreCalls } from '../../store-calls.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { readClaim } from '../claims.ts'
 import { CURSOR, type Records } from '../key-layout.ts'
+import { liveEntries, type IndexReader } from './from-index.ts'
 import { lacksBatches, packedOperation } from '../packed.ts'
 
-export type WaitingPackedJob = { readonly id: string; readonly value: Uint8Array }
+export type WaitingPackedJob = Omit<PackedJob, 'revision'>
 
 export type HeldJob = WaitingPackedJob & {
   readonly lease: bigint
@@ -37,12 +38,19 @@ export function heldJobsIn(entries: readonly Entry<Uint8Array>[]): readonly Held
     const batch = owner && decodeBatch(bytes)
     if (owner === undefined || batch === undefined) return []
     const { worker } = readClaim(owner.mark)
-    return batch.jobs.map(({ id, value }) => ({ id, value, lease: owner.lease, worker, sinceMs: batch.sinceMs }))
+    return batch.jobs.map(({ id, value, record }) => ({
+      id,
+      value,
+      record,
+      lease: owner.lease,
+      worker,
+      sinceMs: batch.sinceMs,
+    }))
   })
 }
 
-export async function heldJobs({ held }: Records, options: CallOptions = {}): Promise<readonly HeldJob[]> {
-  return heldJobsIn(await held.scan(options).all())
+export async function heldJobs(host: IndexReader, options: CallOptions = {}): Promise<readonly HeldJob[]> {
+  return heldJobsIn(await liveEntries(host, 'held', options))
 }
 
 /** The jobs of a segment that no worker has taken. */
@@ -52,10 +60,7 @@ export function waitingIn(
 ): readonly WaitingPackedJob[] {
   const segment = entry !== undefined && isSegmentName(entry.key) ? decodeSegment(entry.bytes) : undefined
   if (entry === undefined || segment === undefined) return []
-  const { positions, jobs, timeMs } = segment
-  return jobs
-    .map((value, i) => ({ id: packedId(entry.key, positions[i] as number, timeMs), value }))
-    .slice(firstWaiting(entry.key, segment, cursor && text(cursor.bytes)))
+  return waitingJobsOf(entry.key, segment, cursor && text(cursor.bytes))
 }
 
 /** Reads the segment that a job would be in. For any other id it reads a key that is no segment. */
@@ -73,7 +78,7 @@ export async function isPacked(
   if (locateJob(id) === undefined) return false
   const hasId = (job: WaitingPackedJob): boolean => job.id === id
   const { results } = await commitUnconditionally(client, [segmentOf(records, id), records.all.op.get(CURSOR)], options)
-  return waitingIn(...results).some(hasId) || (await heldJobs(records, options)).some(hasId)
+  return waitingIn(...results).some(hasId) || (await heldJobs({ client, records }, options)).some(hasId)
 }
 
 /** Returns the first `limit` waiting packed jobs. */

@@ -1,43 +1,46 @@
-/** Pushes plain jobs to a batched queue. The server assigns their ids and their order, so producers never conflict. */
-import { MAX_SEGMENT_BYTES, MAX_SEGMENT_JOBS, siblingId } from '../../../protocol/wire/index.ts'
+/** Pushes jobs as a segment. The server assigns their ids and their order, so producers never conflict. */
+import { utf8 } from '../../../platform/base/index.ts'
+import type { EnqueueResponse } from '../../../protocol/etcd/index.ts'
+import { siblingId, tableOf } from '../../../protocol/wire/index.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
+import { pushed, RETRY_OPTIONS } from '../job-metadata.ts'
 import type { Records } from '../key-layout.ts'
-import type { Batching } from '../packed.ts'
+import { hasRetryOptions, type PushOutcome } from './push-options.ts'
+import type { Push } from './push-plan.ts'
 
-/** The operation that adds one segment. Its result is the ids of the jobs. */
+/** `timeMs` needs the feature level `jobPacking`, as retry options do. */
 export function enqueueOperation(
   { space, nameBytes: queue }: Records,
-  batching: Batching,
-  jobs: readonly Uint8Array[],
-): Operation<readonly string[]> {
+  pushes: readonly Push[],
+  timeMs: number | undefined,
+  onResponse: (response: EnqueueResponse) => void,
+): Operation<readonly PushOutcome[]> {
+  const records = tableOf(recordsOf(pushes))
+  const enqueue = {
+    queue,
+    jobs: pushes.map(({ value }) => value),
+    ...(records && { records }),
+    ...(timeMs !== undefined && { timeMs }),
+  }
   return {
     space,
-    request: { type: 'enqueue', enqueue: { queue, jobs } },
+    request: { type: 'enqueue', enqueue },
     read(response) {
-      const { firstId, isBatched } = expected(response, 'enqueue').enqueue
-      batching.isOn = isBatched
-      return jobs.map((_job, position) => siblingId(firstId, position))
+      const added = expected(response, 'enqueue').enqueue
+      onResponse(added)
+      return pushes.map((_push, position) => ({ id: siblingId(added.firstId, position), isNew: true }))
     },
   }
 }
 
-/** Splits pushes, in order, into segments. A push that is not `isPlain` stands alone. */
-export function splitIntoSegments<Push extends { readonly value: Uint8Array }>(
-  pushes: readonly Push[],
-  isPlain: (push: Push) => boolean,
-): readonly (readonly Push[])[] {
-  const runs: Push[][] = []
-  let open: Push[] | undefined
-  let sizeBytes = 0
-  for (const push of pushes) {
-    const joins = isPlain(push)
-    sizeBytes += push.value.length
-    if (open === undefined || !joins || open.length === MAX_SEGMENT_JOBS || sizeBytes > MAX_SEGMENT_BYTES) {
-      runs.push((open = []))
-      sizeBytes = push.value.length
-    }
-    open.push(push)
-    if (!joins) open = undefined
-  }
-  return runs
+/** Equal options get the same record. */
+function recordsOf(pushes: readonly Push[]): readonly (Uint8Array | undefined)[] {
+  const known = new Map<string, Uint8Array>()
+  return pushes.map(({ options }) => {
+    if (!hasRetryOptions(options)) return undefined
+    const name = RETRY_OPTIONS.map((option) => options[option]).join()
+    const record = known.get(name) ?? utf8(JSON.stringify(pushed(options, {})))
+    known.set(name, record)
+    return record
+  })
 }

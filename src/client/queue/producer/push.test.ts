@@ -95,7 +95,11 @@ clusterTest('a job can be cancelled until it is claimed', async ({ simulation, c
   await job.giveBack()
   assert.equal(await others.cancel('taken'), true)
   await simulation.sleep(2_000)
-  assert.deepEqual(await ann.with({ codec: codecs.bytes, prefix: 'q/' }).scan({ keysOnly: true }).all(), [])
+  const left = await ann.with({ codec: codecs.bytes, prefix: 'q/' }).scan({ keysOnly: true }).all()
+  assert.deepEqual(
+    left.map(({ key }) => key),
+    ['settings'],
+  )
 })
 
 clusterTest('push options are accepted up to their limits and rejected beyond', async ({ clients: [client] }) => {

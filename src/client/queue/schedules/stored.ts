@@ -18,7 +18,8 @@ import { dueKey, keyIn, type Records } from '../key-layout.ts'
 import type { PushOptions } from '../producer/push-options.ts'
 import { createConflictBackoff } from '../../conflict-backoff.ts'
 import { contended, MAX_CONFLICTS } from '../contention.ts'
-import { explainRejection, type Pusher } from '../producer/push.ts'
+import { explainRejection } from '../producer/addition.ts'
+import type { Pusher } from '../producer/push.ts'
 import { LATE_MS, tickJobId, tickOf, type Schedule, type TickAfter } from './schedule.ts'
 
 /** The options of `Schedules.set`, which include those of each job. */

@@ -165,10 +165,8 @@ clusterTest('a push takes one call, and keeps its order among another client’s
       }
     })
   const alone = await push(async () => undefined)
-  // After a conflict with another producer, the client reads the revision first.
   const among = await push(async () => ids.push(await queueOf(scene.clients[1]).push('b')))
-  await scene.simulation.sleep(1_100)
-  assert.deepEqual([alone, among, await push(async () => undefined)], [10, 21, 11])
+  assert.deepEqual([alone, among], [10, 10])
   assert.deepEqual(ids, ids.toSorted())
   await eve.close()
 })

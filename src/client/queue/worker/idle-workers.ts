@@ -2,13 +2,12 @@
  * Makes idle workers visible to operators, since an empty queue has no keys. A client with waiting workers writes a
  * `workers/` key under its session lease, so the key expires with them.
  */
+import { text } from '../../../platform/base/index.ts'
 import { leaseName } from '../../../protocol/wire/index.ts'
-import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import { createScope } from '../../wait-scope.ts'
-import type { StoreCalls } from '../../store-calls.ts'
 import type { CallOptions } from '../../rpc/index.ts'
-import type { Records } from '../key-layout.ts'
-import { heldJobsIn } from '../inspection/packed-listing.ts'
+import { liveEntries, type IndexReader } from '../inspection/from-index.ts'
+import { heldJobs } from '../inspection/packed-listing.ts'
 import { acquireSessionLease, type Session } from '../session.ts'
 
 /** A worker that is waiting for a job. */
@@ -43,18 +42,13 @@ export function registerIdleWorker(session: Session, isWaiting: () => boolean): 
     .finally(() => scope.end())
 }
 
-export async function idleWorkers(
-  client: StoreCalls,
-  { workers, claims, held }: Records,
-  options?: CallOptions,
-): Promise<readonly IdleWorker[]> {
-  const { results } = await commitUnconditionally(
-    client,
-    [workers.op.list(), claims.op.list(), held.op.list()],
-    options,
-  )
-  const busy = new Set([...results[1].entries, ...heldJobsIn(results[2].entries)].map(({ lease }) => lease))
-  return results[0].entries
+export async function idleWorkers(host: IndexReader, options?: CallOptions): Promise<readonly IdleWorker[]> {
+  const workers = await liveEntries(host, 'workers', options)
+  if (workers.length === 0) return []
+  // A job moves from a batch to a claim, and never back.
+  const holders = [...(await heldJobs(host, options)), ...(await liveEntries(host, 'claims', options))]
+  const busy = new Set(holders.map(({ lease }) => lease))
+  return workers
     .filter(({ lease }) => !busy.has(lease))
-    .map(({ value, lease }) => ({ worker: value === '' ? undefined : value, lease }))
+    .map(({ bytes, lease }) => ({ worker: bytes.length === 0 ? undefined : text(bytes), lease }))
 }

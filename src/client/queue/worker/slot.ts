@@ -5,7 +5,7 @@
 import { allowsPrefetch, MAX_BATCH_JOBS } from '../../../protocol/wire/index.ts'
 import type { ErrorReporter } from '../../background-errors.ts'
 import { isTransient } from '../../wait-scope.ts'
-import { attemptOf } from '../claims.ts'
+import { attemptOf, mayPrefetch } from '../claims.ts'
 import { commitInOrder, type PendingCompletion } from '../commit/committer.ts'
 import type { GroupCommit } from '../commit/group-commit.ts'
 import { MAX_JOBS_PER_TAKE } from '../dispatch/claim-source.ts'
@@ -119,8 +119,9 @@ async function runBatch(
   if (finished.length === 0) return []
 
   const operations = finished.reduce((sum, { completion }) => sum + completion.operations.length, 0)
-  const mayPrefetch = !mayReadWrites(work) && first.claim.about === undefined && allowsPrefetch(session.settings)
-  const most = mayPrefetch ? MAX_BATCH_OPERATIONS / (1 + operations / batch.length) : 0
+  const prefetches =
+    !mayReadWrites(work) && mayPrefetch(session.batching, first.claim) && allowsPrefetch(session.settings)
+  const most = prefetches ? MAX_BATCH_OPERATIONS / (1 + operations / batch.length) : 0
   const spare = prefetchCount(work, dispatcher, most, (clock.monotonicMs() - beganMs) / batch.length)
   const next = await work.groupCommit(dispatcher, finished, spare)
   // A rejected completion has become a failure, which a full store cannot record either.

@@ -97,6 +97,7 @@ const WITHOUT_KEYS = {
   minLeaseTtl: 0,
   timeOfChanges: () => NO_REPLICA,
   forecastQuota: failNotForwarded,
+  queueWithPackedOptions: failNotForwarded,
   watch: failNotForwarded,
   awaitJob: failNotForwarded,
   whenOldVersionsRemoved: failNotForwarded,

@@ -50,10 +50,13 @@ export function createJobWaiters(
 
   const wakeWorkers = (waitQueue: WaitQueue): void => {
     const nowMs = world.clock.monotonicMs()
+    const wanted = waitQueue.callers.size + waitQueue.woken.size
+    const spares = [...waitQueue.callers.values()].reduce((sum, spare) => sum + spare, 0)
     const { items, packed, nextInMs } = findReadyJobs(
       replica,
       waitQueue.queue,
-      Math.min(MAX_WOKEN, waitQueue.callers.size + waitQueue.woken.size),
+      Math.min(MAX_WOKEN, wanted),
+      Math.min(MAX_PACKED, wanted + spares),
     )
     const woken = new Map<string, number>()
     let prefetched = 0
@@ -107,10 +110,14 @@ function findReadyJobs(
   { store, timeMs }: Pick<Replica, 'store' | 'timeMs'>,
   name: Uint8Array,
   limit: number,
+  mostPacked: number,
 ): { readonly items: readonly string[]; readonly packed: readonly string[]; readonly nextInMs: number } {
   const queue = store.queues.find(name)
   // If the job queue's index is not fully built, wake one worker: its attempt to claim a job builds the index.
-  if (queue === undefined || (queue.restFrom ?? queue.packedFrom ?? queue.flowFrom ?? queue.orderFrom) !== undefined)
+  if (
+    queue === undefined ||
+    (queue.restFrom ?? queue.packedFrom ?? queue.flowFrom ?? queue.orderFrom ?? queue.countFrom) !== undefined
+  )
     return { items: ['index'], packed: [], nextInMs: Infinity }
   // A paused job queue has no claimable jobs. A later poll notices when it is resumed.
   const { isPaused, flow, keepDeadMs } = store.queues.settings(queue)
@@ -119,8 +126,8 @@ function findReadyJobs(
   store.queues.visit(queue, 'free', (item) => items.push(latin1(item)) < limit)
   let packed: string[] = []
   // Number a segment's jobs from its end, so that each keeps its name while the earlier ones are taken.
-  for (const { name: segment, count } of store.queues.segments(queue, MAX_PACKED))
-    for (let left = count; left > 0 && packed.length < MAX_PACKED; left--) packed.push(`${segment} ${left}`)
+  for (const { name: segment, count } of store.queues.segments(queue, mostPacked))
+    for (let left = count; left > 0 && packed.length < mostPacked; left--) packed.push(`${segment} ${left}`)
   const plan = queue.isControlled ? store.planTake(queue, timeMs(), limit) : undefined
   if (plan !== undefined && !(plan.isUnconstrained && allowsPrefetch(flow))) {
     const ungrouped = [...packed, ...items].slice(0, limit)

@@ -35,7 +35,10 @@ function growthOf(store: Store, operations: readonly RequestOp[]): number {
       const { key, value, ignoreValue } = operation.put
       return ignoreValue ? sum : sum + key.length + value.length - sizeOf(store, key)
     }
-    if (operation.type === 'enqueue') return operation.enqueue.jobs.reduce((total, job) => total + job.length + 1, sum)
+    if (operation.type === 'enqueue') {
+      const { jobs, records } = operation.enqueue
+      return [...jobs, ...(records?.table ?? [])].reduce((total, part) => total + part.length + 1, sum)
+    }
     const isOneKey = operation.type === 'deleteRange' && operation.deleteRange.rangeEnd.length === 0
     return isOneKey ? sum - sizeOf(store, operation.deleteRange.key) : sum
   }, 0)

@@ -352,6 +352,7 @@ function openReplicaStore(
     // A large write is too big for one batch of events, so watchers read it from history in time slices.
     onManyWritten: () => state().watches.replaced(state().store),
     onJob: () => state().handlers.onJob(),
+    hasNarrowUser: (prefix) => state().auth.hasNarrowUser(prefix),
   })
 }
 

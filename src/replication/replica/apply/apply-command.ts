@@ -5,6 +5,7 @@
 import { EMPTY, err, failure, invariant, ok, type LogIndex, type Result } from '../../../platform/base/index.ts'
 import type { EngineWriter } from '../../../storage/engine/index.ts'
 import type { MvccStore, Slice } from '../../../storage/mvcc/index.ts'
+import { stepAfterDeniedTake } from '../../../storage/mvcc/index.ts'
 import { decodeConfigEntry, type Config, type Entry } from '../../../raft/index.ts'
 import type {
   Command,
@@ -260,9 +261,14 @@ function applyOperation(
     (store.isWhole() ? checkUnlocked(state.locks, operation) : undefined) ??
     (store.isWhole() ? checkWriteWhileFollowing(state.follow, operation) : undefined) ??
     refusalWhileRestoring(state.restore, operation) ??
-    alarms.refusal(operation) ??
-    (needsAuthCheck ? authorizeWrite({ auth, leases: store.leases }, user, operation) : undefined)
+    alarms.refusal(operation)
   if (rejection !== undefined) return err(rejection)
+  const denial = needsAuthCheck ? authorizeWrite({ auth, leases: store.leases }, user, operation) : undefined
+  if (denial !== undefined) {
+    const request = operation.type === 'do' ? stepAfterDeniedTake(store.queues, operation.request) : undefined
+    if (operation.type === 'do' && request !== undefined) store.apply({ ...operation, request }, slice.writer)
+    return err(denial)
+  }
   if (operation.type === 'space') {
     const misplaced = checkPlacement(operation.request, catalogue, members)
     if (misplaced !== undefined) return err(misplaced)

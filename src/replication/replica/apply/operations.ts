@@ -56,11 +56,13 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
     case 'do':
     case 'doBatched':
     case 'doControlled':
-    case 'doOrdered': {
+    case 'doOrdered':
+    case 'doPacked': {
       const request = DO_REQUEST.decode(command.body)
-      const withJobOrder = command.kind === 'doOrdered'
+      const withPacking = command.kind === 'doPacked'
+      const withJobOrder = withPacking || command.kind === 'doOrdered'
       const withFlowControl = withJobOrder || command.kind === 'doControlled'
-      const features = { withBatches: command.kind !== 'do', withFlowControl, withJobOrder }
+      const features = { withBatches: command.kind !== 'do', withFlowControl, withJobOrder, withPacking }
       return request.ok ? ok({ type: 'do', request: request.value, timeMs: command.timeMs ?? 0, ...features }) : request
     }
     case 'clock': {

@@ -5,13 +5,21 @@
  *
  * Source: etcd 3.4 and 3.5 `auth/store.go`. The errors are the same.
  */
-import { EMPTY, invariant, type Result, type SpaceId } from '../../../platform/base/index.ts'
+import {
+  EMPTY,
+  fromLatin1,
+  invariant,
+  latin1,
+  memoizeRecent,
+  type Result,
+  type SpaceId,
+} from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { AuthChange, RoleRecord, UserRecord } from '../../../protocol/wire/index.ts'
 import { AUTH_RECORD, ROLE_RECORD, USER_RECORD } from '../../../protocol/wire/index.ts'
 import { recordEnd, recordKey } from '../metadata-records.ts'
-import { AUTH_CHANGES, byBytes, ROOT, type AuthState } from './auth-changes.ts'
-import { mergePermissions, type RangePermissions } from './permissions.ts'
+import { AUTH_CHANGES, byBytes, isRoot, ROOT, type AuthState } from './auth-changes.ts'
+import { coversPartly, mergePermissions, type RangePermissions } from './permissions.ts'
 
 export interface Auth {
   readonly isEnabled: boolean
@@ -25,6 +33,8 @@ export interface Auth {
   userNames(): readonly string[]
   roleNames(): readonly string[]
   permissionsOf(user: UserRecord): RangePermissions
+  /** Whether a user may read or write only some keys of a queue. `prefix` is its name and a slash. */
+  hasNarrowUser(prefix: Uint8Array): boolean
   /** The hash of root's password, which is empty if root has none. Undefined if authentication is not enabled. */
   rootPasswordHash(): string | undefined
   /** Applies a change of users or roles atomically, or rejects it. Call inside the engine's `applyBatch`. */
@@ -40,6 +50,22 @@ export function openAuth(engine: EngineReader, space: SpaceId): Auth {
   for (const user of users.values()) auth.sizeBytes += USER_RECORD.encode(user).length
   for (const role of roles.values()) auth.sizeBytes += ROLE_RECORD.encode(role).length
 
+  const permissionsOf = (user: UserRecord): RangePermissions => {
+    const cached = auth.permissions.get(user.name)
+    if (cached !== undefined) return cached
+    const found = mergePermissions(user.roles.flatMap((role) => roles.get(role)?.permissions ?? []))
+    auth.permissions.set(user.name, found)
+    return found
+  }
+  const findNarrowUser = (prefix: string): boolean => {
+    // '0' follows '/' in ASCII.
+    const keys = { start: fromLatin1(prefix), end: fromLatin1(`${prefix.slice(0, -1)}0`) }
+    const isNarrow = ({ read, write }: RangePermissions): boolean =>
+      coversPartly(read, keys) || coversPartly(write, keys)
+    return [...users.values()].some((user) => !isRoot(user) && isNarrow(permissionsOf(user)))
+  }
+  let hasNarrowUser = memoizeRecent(MAX_CACHED_QUEUES, findNarrowUser)
+
   return {
     get isEnabled() {
       return auth.isEnabled
@@ -54,18 +80,17 @@ export function openAuth(engine: EngineReader, space: SpaceId): Auth {
     role: (name) => roles.get(name),
     userNames: () => Array.from(users.keys()).sort(byBytes),
     roleNames: () => Array.from(roles.keys()).sort(byBytes),
-    permissionsOf(user) {
-      const cached = auth.permissions.get(user.name)
-      if (cached !== undefined) return cached
-      const found = mergePermissions(user.roles.flatMap((role) => roles.get(role)?.permissions ?? []))
-      auth.permissions.set(user.name, found)
-      return found
-    },
+    permissionsOf,
+    hasNarrowUser: (prefix) => users.size > 0 && hasNarrowUser(latin1(prefix)),
     rootPasswordHash: () => (auth.isEnabled ? (users.get(ROOT)?.passwordHash ?? '') : undefined),
-    apply: (change, writer) => AUTH_CHANGES[change.type](auth, change, writer),
+    apply(change, writer) {
+      hasNarrowUser = memoizeRecent(MAX_CACHED_QUEUES, findNarrowUser)
+      return AUTH_CHANGES[change.type](auth, change, writer)
+    },
   }
 }
 
+const MAX_CACHED_QUEUES = 10_000
 const INITIAL_AUTH = { isEnabled: false, revision: 1 } as const
 
 function load<T>(

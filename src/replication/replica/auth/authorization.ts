@@ -6,7 +6,7 @@
 import { concatBytes, err, failure, ok, text, utf8, type Failure, type Result } from '../../../platform/base/index.ts'
 import type { Leases } from '../../../storage/mvcc/index.ts'
 import { isPinLeaseId, type CommandUser, type UserRecord } from '../../../protocol/wire/index.ts'
-import { isReadOnlyAction } from '../../../protocol/etcd/index.ts'
+import { isReadOnlyAction, PACKED_ACTION } from '../../../protocol/etcd/index.ts'
 import type { PutRequest, RequestOp, TakeRequest, TxnRequest } from '../../../protocol/etcd/index.ts'
 import type { Auth } from './auth.ts'
 import { isRoot, NO_USER_NAMED } from './auth-changes.ts'
@@ -228,6 +228,11 @@ function authorizeOp(principal: Principal, op: RequestOp): Failure | undefined {
     case 'enqueue':
       return authorizeQueue(principal, 'write', op.enqueue.queue)
     case 'packed':
+      if (op.packed.action === PACKED_ACTION.queues)
+        return authorizeKeys(principal, 'read', {
+          key: op.packed.queue,
+          rangeEnd: op.packed.query?.after ?? NO_RANGE_END,
+        })
       return authorizeQueue(principal, isReadOnlyAction(op.packed.action) ? 'read' : 'write', op.packed.queue)
     case 'none':
       return undefined

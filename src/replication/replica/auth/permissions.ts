@@ -71,3 +71,11 @@ export function covers(ranges: KeyRanges, wanted: KeyRange): boolean {
   const range = rangeWith(ranges, wanted.start)
   return range !== undefined && !endsBefore(range, wanted)
 }
+
+/** Whether the permitted ranges have some keys of `wanted`, but not all. */
+export function coversPartly(ranges: KeyRanges, wanted: KeyRange): boolean {
+  const isBelow = (key: Uint8Array, end: Uint8Array | undefined): boolean =>
+    end === undefined || compareBytes(key, end) < 0
+  const overlaps = ({ start, end }: KeyRange): boolean => isBelow(start, wanted.end) && isBelow(wanted.start, end)
+  return !covers(ranges, wanted) && ranges.some(overlaps)
+}

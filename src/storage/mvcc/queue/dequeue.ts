@@ -3,20 +3,22 @@
  * their own transactions (client/queue). A paused queue is left untouched. Old log entries are replayed, so this
  * behaviour must never change.
  *
- * The jobs of a batched queue's segments are merged in by the same order (`segments.ts`). Groups and limits decide
+ * The jobs of segments are merged in by the same order (`segments.ts`). Groups and limits decide
  * whose jobs are claimed, and how many (`take-plan.ts`).
  *
  * Keys already changed by the same transaction are skipped, because a key changes once per revision. So a transaction
  * that requeues a job does not claim it again.
  */
 import type { Result } from '../../../platform/base/index.ts'
-import { concatBytes, EMPTY, invariant, labChecksEnabled, latin1, ok, utf8 } from '../../../platform/base/index.ts'
+import { EMPTY, invariant, labChecksEnabled, latin1, memoize, ok, utf8 } from '../../../platform/base/index.ts'
 import { encodeKeyValue, encodeTakeBody, PUT_DEFAULTS, type TakeRequest } from '../../../protocol/etcd/index.ts'
 import { allowsPrefetch, locateJob, type JobDefaults, type PackedJob } from '../../../protocol/wire/index.ts'
+import { adjustPacking } from './auto-packing.ts'
+import { findDueJobs, postpone, promoteDueJobs } from './due-jobs.ts'
 import { claimPacked, sweepLostBatches } from './held-batches.ts'
-import { claimedRecord, firstRecord, notBefore } from './job-record.ts'
+import { claimedRecord, firstRecord, notBefore, startedRecord } from './job-record.ts'
 import { keyFits } from '../key-layout.ts'
-import { MAX_EXPIRED, MAX_TAKEN, MAX_TAKEN_BYTES, MAX_WAITING_COUNTED } from '../limits.ts'
+import { MAX_EXPIRED, MAX_PACKED_COUNTED, MAX_TAKEN, MAX_TAKEN_BYTES, MAX_WAITING_COUNTED } from '../limits.ts'
 import { lacksRanks, type IndexedQueue } from './indexed-queue.ts'
 import type { QueueIndex } from './queue-index.ts'
 import type { EarlyJob, ReadyJob, TakeContext } from './queue-keys.ts'
@@ -28,11 +30,6 @@ import { canRecordStarts, chooseByTurn, recordTurns, type Turns } from './take-t
 import { encodedKeyValue, isTombstone, storedLayout, storedLease, storedValue } from '../version-encoding.ts'
 import type { Write } from '../write.ts'
 
-/** Number of zero-padded digits of the timestamp in a delayed job's key, `due/TIME-ID`. */
-const TIME_DIGITS = 15
-/** Retry delay for a delayed job whose id is in use by another job. */
-const ID_CONFLICT_DELAY_MS = 1_000
-
 const NOTHING = { isPreparing: false, waiting: 0, nextDueMs: 0, settings: EMPTY } as const
 
 /** What the log command of a `take` says. */
@@ -42,6 +39,7 @@ export type TakeCommand = {
   readonly withBatches: boolean
   readonly withFlowControl: boolean
   readonly withJobOrder: boolean
+  readonly withPacking: boolean
   /** When a revision was written, to about a second. Undefined if the history does not tell. */
   readonly timeOf: (revision: number) => number | undefined
 }
@@ -53,22 +51,31 @@ export function takeJobs(
   request: TakeRequest,
   command: TakeCommand,
 ): Result<Uint8Array> {
-  const { timeMs, withBatches, withFlowControl, withJobOrder } = command
+  const { timeMs, withBatches, withFlowControl, withJobOrder, withPacking } = command
   const queue = queues.find(request.queue)
+  const mayAdjust = queue?.isCounted === true && queue.packedFrom === undefined && timeMs > 0
+  const hasUnpacked = mayAdjust && adjustPacking({ write, queues, queue, timeMs }, request.autoPacks === true)
   const settings = queues.settings(queue ?? queueNamed(request.queue))
-  const { isPaused, isBatched, written } = settings
+  const { isPaused, written } = settings
   const isControlled = queue?.isControlled === true
   const needsControl = isControlled || (withFlowControl && settings.flow !== undefined)
-  const state = { timeMs, settings: written, isBatched: isBatched && queue?.seesPacked === true, isControlled }
+  const isBatched = queue?.seesPacked === true && packingOf(queue, settings) === 'chosen'
+  const state = { timeMs, settings: written, isBatched, isControlled, knowsPacking: withPacking }
   // Reporting a waiting job makes the worker ask again, and so continue the backfill. With `isPreparing` it would look
   // for jobs itself, and miss the packed ones or bypass the limits.
   const askAgain = { ...NOTHING, ...state, waiting: 1 }
   if (queue === undefined || queue.restFrom !== undefined || timeMs === 0)
-    return write.response(encodeTakeBody([], needsControl ? askAgain : { ...NOTHING, isPreparing: true, timeMs }))
+    return write.response(
+      encodeTakeBody(
+        [],
+        needsControl ? askAgain : { ...NOTHING, isPreparing: true, timeMs, knowsPacking: withPacking },
+      ),
+    )
   if (isPaused) return write.response(encodeTakeBody([], { ...NOTHING, ...state }))
   const isIndexed = queue.seesPacked && queue.packedFrom === undefined
   if ((withBatches || isControlled) && !isIndexed) return write.response(encodeTakeBody([], askAgain))
   if ((withJobOrder && !queue.isOrdered) || lacksRanks(queue)) return write.response(encodeTakeBody([], askAgain))
+  if ((withPacking && !queue.isCounted) || hasUnpacked) return write.response(encodeTakeBody([], askAgain))
   const taking = { write, queues, queue, timeMs }
   if (needsControl && (!isControlled || queue.flowFrom !== undefined || !canRecordStarts(taking)))
     return write.response(encodeTakeBody([], askAgain))
@@ -77,6 +84,25 @@ export function takeJobs(
   if (!claimed.ok) return claimed
   const { jobs, ...rest } = claimed.value
   return write.response(encodeTakeBody(jobs, { ...state, isPreparing: false, ...rest }))
+}
+
+/** `chosen` lets a worker hold more jobs. `automatic` changes only how they are stored. */
+function packingOf(
+  { isCounted }: IndexedQueue,
+  { isBatched, batchedBy }: QueueSettings,
+): 'chosen' | 'automatic' | 'off' {
+  if (!isBatched) return 'off'
+  return isCounted && batchedBy === 'servers' ? 'automatic' : 'chosen'
+}
+
+type Wanted = {
+  readonly most: number
+  /** With the prefetched jobs. */
+  readonly limit: number
+  /** How many more packed jobs to count. */
+  readonly counted: number
+  /** Whether packed jobs with options may be prefetched, unless a lost worker would use up their attempts. */
+  readonly sparesOptions: boolean
 }
 
 type TakenJob = {
@@ -104,45 +130,49 @@ function createdMsOf({ id, job }: ReadyJob, { withJobOrder, timeOf: dated }: Tak
 function claimJobs(
   taking: TakeContext,
   request: TakeRequest,
-  { isBatched, flow }: QueueSettings,
+  settings: QueueSettings,
   command: TakeCommand,
 ): Result<{ readonly jobs: readonly TakenJob[]; readonly waiting: number; readonly nextDueMs: number }> {
   const { write, queue, timeMs } = taking
   const swept = sweepLostBatches(taking)
-  let movedBytes = 0
-  const due = findDueJobs(taking)
-  for (const item of due.items) if (movedBytes < MAX_TAKEN_BYTES) movedBytes += makeReady(taking, item)
+  const { flow } = settings
+  const due = promoteDueJobs(taking)
+  const isBehind = due.mostClaims !== Infinity
   // A worker that does not know the queue's defaults gets them in a record for each job.
   const needsRecords = flow?.defaults !== undefined && request.appliesDefaults !== true
-  const packs = request.packs === true && isBatched && !needsRecords
-  const spare = allowsPrefetch(flow) && !needsRecords ? request.spare : 0
-  const limit = Math.min(request.most + spare, packs ? Infinity : MAX_TAKEN)
+  const packing = packingOf(queue, settings)
+  const isAble = request.autoPacks === true || (request.packs === true && packing === 'chosen')
+  const packs = isAble && packing !== 'off' && !needsRecords
+  const holdsMore = packs && packing === 'chosen'
+  const most = Math.min(request.most, due.mostClaims)
+  const spare = allowsPrefetch(flow) && !needsRecords && !isBehind ? request.spare : 0
+  const limit = Math.min(most + spare, holdsMore ? Infinity : MAX_TAKEN)
+  const counted = packing === 'automatic' ? MAX_WAITING_COUNTED : Infinity
+  const wanted = { most, limit, counted, sparesOptions: holdsMore && request.autoPacks === true }
   const parked = countParked(taking, request)
-  const plan = queue.isControlled ? planTake(taking, flow, Math.min(request.most, MAX_TAKEN), parked) : undefined
-  const { chosen, groups, early, waiting } = select(taking, { most: request.most, limit }, plan)
+  const plan = queue.isControlled ? planTake(taking, flow, Math.min(most, MAX_TAKEN), parked) : undefined
+  const { chosen, groups, early, waiting } = select(taking, wanted, plan)
   const packed = chosen.filter((one) => 'revision' in one)
   const isPacked = claimPacked(taking, { ...request, packs }, packed, timeMs)
   for (const { id, job, atMs } of early) postpone(taking, id, job, atMs)
   const value = utf8(`${request.mark} ${timeMs}`)
   const jobs: TakenJob[] = []
   for (const one of chosen) {
-    const known = 'revision' in one ? undefined : one.about
-    if (!('revision' in one)) {
-      const claimed = write.put({ ...PUT_DEFAULTS, key: keyOf(queue, 'claims', one.id), value, lease: request.lease })
-      if (!claimed.ok) return claimed
+    if ('revision' in one) {
+      const record = one.record === undefined && needsRecords ? count(taking, one.id, flow?.defaults) : undefined
+      const about = one.record === undefined ? record && encodedKeyValue(record) : asMetadata(one.record)
+      jobs.push({ job: asKeyValue(queue, one), about, isPacked })
+      continue
     }
-    const record = known !== undefined || needsRecords ? count(taking, one.id, flow?.defaults) : undefined
+    const claimed = write.put({ ...PUT_DEFAULTS, key: keyOf(queue, 'claims', one.id), value, lease: request.lease })
+    if (!claimed.ok) return claimed
+    const record = one.about !== undefined || needsRecords ? count(taking, one.id, flow?.defaults) : undefined
     const about = record && encodedKeyValue(record)
-    jobs.push(
-      'revision' in one
-        ? { job: asKeyValue(queue, one), about, isPacked }
-        : { job: encodedKeyValue(one.job), about, createdMs: createdMsOf(one, command) },
-    )
+    jobs.push({ job: encodedKeyValue(one.job), about, createdMs: createdMsOf(one, command) })
   }
   if (plan !== undefined) recordTurns(taking, flow, plan, groups)
-  const hasMoved = due.items.length + early.length > 0
-  const nextDueMs = hasMoved ? findDueJobs(taking).firstMs : due.firstMs
-  return ok({ jobs, waiting: waiting + swept + Number(plan?.hasBacklog === true), nextDueMs })
+  const nextDueMs = due.hasMoved || early.length > 0 ? findDueJobs(taking, 1).firstMs : due.firstMs
+  return ok({ jobs, waiting: waiting + swept + Number(plan?.hasBacklog === true || isBehind), nextDueMs })
 }
 
 /** A parked claim may have ended while the request was under way. */
@@ -155,17 +185,17 @@ function countParked({ write, queue }: TakeContext, { parked, lease }: TakeReque
 /** Selects the jobs to claim: in queue order, or by the turns of a plan. `waiting` counts those that could start next. */
 function select(
   taking: TakeContext,
-  wanted: { readonly most: number; readonly limit: number },
+  wanted: Wanted,
   plan: TakePlan | undefined,
 ): Omit<Turns<PackedJob>, 'deferred'> & { readonly waiting: number } {
   const isUnconstrained = plan === undefined || plan.isUnconstrained
   const share = plan?.turns.filter((group) => group === undefined).length ?? 0
   let ungrouped: ReturnType<typeof choose> = { chosen: [], early: [], waiting: 0 }
   if (isUnconstrained || share > 0) {
-    const segments = new SegmentReader(taking)
-    const found = choose(taking, isUnconstrained ? wanted : { most: share, limit: share }, segments)
+    const segments = new SegmentReader(taking, Math.min(MAX_PACKED_COUNTED, MAX_TAKEN + wanted.counted))
+    const found = choose(taking, isUnconstrained ? wanted : { ...wanted, most: share, limit: share }, segments)
     segments.commit()
-    ungrouped = { ...found, waiting: found.waiting + segments.waiting }
+    ungrouped = { ...found, waiting: Math.min(found.waiting + segments.waiting, wanted.counted) }
   }
   if (isUnconstrained) return { ...ungrouped, groups: [] }
   const { chosen, groups, early, deferred } = chooseByTurn(taking, plan, ungrouped.chosen)
@@ -179,51 +209,9 @@ function asKeyValue(queue: IndexedQueue, { id, value, revision }: PackedJob): Ui
   return encodeKeyValue({ key, value, createRevision: revision, modRevision: revision, version: 1, lease: 0n })
 }
 
-function timeOf(item: Uint8Array): number {
-  return Number(latin1(item, TIME_DIGITS))
-}
-
-function dueKey(queue: IndexedQueue, atMs: number, id: Uint8Array): Uint8Array {
-  return keyOf(queue, 'due', concatBytes([utf8(`${String(Math.ceil(atMs)).padStart(TIME_DIGITS, '0')}-`), id]))
-}
-
-/**
- * Returns the first delayed jobs whose time has come, as `TIME-ID`, and the time of the first delayed job, or 0 if
- * there is none.
- */
-function findDueJobs({ queues, queue, timeMs }: TakeContext): {
-  readonly items: readonly Uint8Array[]
-  readonly firstMs: number
-} {
-  const items: Uint8Array[] = []
-  let firstMs = 0
-  queues.visit(queue, 'due', (item) => {
-    const atMs = timeOf(item)
-    if (firstMs === 0) firstMs = atMs
-    if (atMs <= timeMs) items.push(item)
-    return atMs <= timeMs && items.length < MAX_TAKEN
-  })
-  return { items, firstMs }
-}
-
-/** Promotes a delayed job to ready and returns its stored size. */
-function makeReady({ write, queue, timeMs }: TakeContext, item: Uint8Array): number {
-  const id = item.subarray(TIME_DIGITS + 1)
-  const [due, later, jobs] = [keyOf(queue, 'due', item), keyOf(queue, 'later', id), keyOf(queue, 'jobs', id)]
-  if ([due, later, jobs].some((key) => !keyFits(key) || write.hasChanged(key))) return 0
-  const waiting = live(write, later)
-  if (waiting !== undefined && live(write, jobs) !== undefined) {
-    // A ready job already has the same id, so postpone the delayed one.
-    const again = dueKey(queue, timeMs + ID_CONFLICT_DELAY_MS, id)
-    if (write.hasChanged(again)) return 0
-    write.put({ ...PUT_DEFAULTS, key: again })
-  } else if (waiting !== undefined) {
-    write.put({ ...PUT_DEFAULTS, key: jobs, value: storedValue(waiting) })
-    write.deleteKeys([later])
-  }
-  write.deleteKeys([due])
-  return waiting?.length ?? 0
-}
+/** A packed job's record as unpacking would store it. Workers read only its value and its version. */
+const asMetadata = (value: Uint8Array): Uint8Array =>
+  encodeKeyValue({ key: EMPTY, value, createRevision: 0, modRevision: 0, version: 1, lease: 0n })
 
 /**
  * Selects the jobs to claim. `early` are jobs that a client with a skewed clock promoted too soon. `waiting` counts the
@@ -231,7 +219,7 @@ function makeReady({ write, queue, timeMs }: TakeContext, item: Uint8Array): num
  */
 function choose(
   { write, queues, queue, timeMs }: TakeContext,
-  { most, limit }: { readonly most: number; readonly limit: number },
+  { most, limit, sparesOptions }: Wanted,
   segments: SegmentReader,
 ): {
   chosen: readonly (ReadyJob | PackedJob)[]
@@ -244,11 +232,19 @@ function choose(
   let waiting = 0
   let isFull = limit === 0
   let unpacked = 0
+  // The jobs of a segment share their records, so each is rewritten once.
+  const start = memoize((record: Uint8Array) =>
+    startedRecord(record, queue.isControlled ? { defaults: queues.defaults(queue) } : undefined),
+  )
   const choosePacked = (before?: Uint8Array): void => {
     while (!isFull) {
-      const job = segments.next(before)
+      const job = segments.peek(before)
       if (job === undefined) return
-      isFull = chosen.push(job) === limit
+      const started = job.record && start(job.record)
+      isFull = chosen.length >= most && started !== undefined && !(sparesOptions && started.hasRetries)
+      if (isFull) return
+      segments.advance()
+      isFull = chosen.push(started === undefined ? job : { ...job, record: started.record }) === limit
     }
   }
   queues.visit(queue, 'free', (id, order) => {
@@ -282,15 +278,6 @@ function choose(
   })
   choosePacked()
   return { chosen, early, waiting }
-}
-
-/** Moves a job back to the delayed list, due at `atMs`. */
-function postpone({ write, queue }: TakeContext, id: Uint8Array, job: Uint8Array, atMs: number): void {
-  const [due, later, jobs] = [dueKey(queue, atMs, id), keyOf(queue, 'later', id), keyOf(queue, 'jobs', id)]
-  if ([due, later, jobs].some((key) => !keyFits(key) || write.hasChanged(key))) return
-  write.put({ ...PUT_DEFAULTS, key: later, value: storedValue(job) })
-  write.put({ ...PUT_DEFAULTS, key: due })
-  write.deleteKeys([jobs])
 }
 
 /**

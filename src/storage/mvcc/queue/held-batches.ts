@@ -1,5 +1,5 @@
 /**
- * The claimed jobs of a batched queue. The jobs of one `take` share a key, `held/LEASE/MARK`, whose create revision is
+ * Claimed packed jobs. The jobs of one `take` share a key, `held/LEASE/MARK`, whose create revision is
  * their fencing token. That key has no lease, because it is the only copy of the jobs. The leased key `workers/LEASE`
  * stands in for it: when that is gone, the jobs are unpacked and free again.
  */
@@ -7,16 +7,29 @@ import { EMPTY, err, latin1, ok, text, utf8, type Result } from '../../../platfo
 import type { Compare, PackedRequest, TakeRequest } from '../../../protocol/etcd/index.ts'
 import { PACKED_ACTION, PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
 import type { Batch, PackedJob } from '../../../protocol/wire/index.ts'
-import { batchName, decodeBatch, encodeBatch, leaseName, parseBatchName } from '../../../protocol/wire/index.ts'
+import { ANY_BATCH, batchName, encodeBatch, leaseName, parseBatchName } from '../../../protocol/wire/index.ts'
 import { holds } from '../compare.ts'
 import { keyFits } from '../key-layout.ts'
+import { releasedRecord } from './job-record.ts'
+import { isInSegment } from './segments.ts'
+import { storedBatch } from './stored-jobs.ts'
 import type { QueueIndex } from './queue-index.ts'
-import { changedTwice, keyOf, live, recordLostAttempt, unpackJob, type Queue, type QueueWrite } from './queue-keys.ts'
+import {
+  changedTwice,
+  keyOf,
+  live,
+  recordLostAttempt,
+  unpackJob,
+  type PackedWrite,
+  type Queue,
+  type QueueWrite,
+} from './queue-keys.ts'
 import type { Work } from '../time-slice.ts'
-import { storedKey, storedLayout, storedLease, storedValue } from '../version-encoding.ts'
+import { storedKey, storedLayout, storedLease } from '../version-encoding.ts'
 import type { Write } from '../write.ts'
 
 const CLAIMS = '/claims/'
+const JOBS = '/jobs/'
 /** Batches that are unpacked at once, which bounds a step to 256 jobs. */
 const BATCHES_PER_STEP = 4
 
@@ -56,11 +69,17 @@ function unpackClaimed(write: Write, queue: Queue, job: PackedJob, { lease, mark
     write.put({ ...PUT_DEFAULTS, key, value: utf8(`${mark} ${sinceMs}`), lease }, token)
 }
 
-function readBatch(name: string, key: Uint8Array, stored: Uint8Array | undefined): HeldBatch | undefined {
+function readBatch(
+  name: string,
+  key: Uint8Array,
+  stored: Uint8Array | undefined,
+  withRecords = true,
+): HeldBatch | undefined {
   const owner = parseBatchName(name)
-  const batch = stored && decodeBatch(storedValue(stored))
+  const batch = storedBatch(stored)
   if (stored === undefined || batch === undefined || owner === undefined) return undefined
-  const { sinceMs, jobs } = batch
+  const { sinceMs } = batch
+  const jobs = withRecords ? batch.jobs : batch.jobs.map(({ id, value, revision }) => ({ id, value, revision }))
   return { key, sinceMs, jobs, lease: owner.lease, mark: owner.mark, token: storedLayout(stored).createRevision }
 }
 
@@ -85,7 +104,7 @@ export function unpackBatchesOf({ write, queues, queue }: QueueWrite, lease: str
   for (const name of queues.batches(queue, lease, BATCHES_PER_STEP)) {
     const key = keyOf(queue, 'held', name)
     const stored = live(write, key)
-    const batch = write.hasMade(stored) ? undefined : readBatch(text(name), key, stored)
+    const batch = write.hasMade(stored) ? undefined : readBatch(text(name), key, stored, queue.isCounted)
     if (batch === undefined) continue
     write.deleteKeys([key])
     unpackHeld(write, queues, queue, batch, batch.jobs)
@@ -103,29 +122,55 @@ export function sweepLostBatches(context: QueueWrite): number {
 
 /** Completes, unpacks or releases jobs of one batch. Returns whether any of them was still in it. */
 export function changeBatch(
-  write: Write,
-  queues: QueueIndex,
-  queue: Queue,
+  { write, queues, queue, withRecords }: PackedWrite,
   { action, batch: name, ids }: PackedRequest,
 ): Result<boolean> {
   const key = keyOf(queue, 'held', name)
   const stored = live(write, key)
   if (write.hasMade(stored)) return err(changedTwice(key))
-  const batch = readBatch(name, key, stored)
+  const batch = readBatch(name, key, stored, withRecords)
   const missing = new Set(ids)
   const [leaving, staying]: [PackedJob[], PackedJob[]] = [[], []]
   for (const job of batch?.jobs ?? [])
     (missing.delete(job.id) || action === PACKED_ACTION.release ? leaving : staying).push(job)
   if (action === PACKED_ACTION.complete)
-    for (const id of missing)
-      for (const own of [keyOf(queue, 'jobs', id), keyOf(queue, 'claims', id)])
-        if (live(write, own) !== undefined) write.deleteKeys([own])
+    for (const id of missing) removeUnpacked({ write, queues, queue, withRecords }, id)
   if (batch === undefined || leaving.length === 0) return ok(false)
   if (staying.length === 0) write.deleteKeys([key])
   else write.put({ ...PUT_DEFAULTS, key, value: encodeBatch({ sinceMs: batch.sinceMs, jobs: staying }) })
   if (action === PACKED_ACTION.unpack) unpackHeld(write, queues, queue, batch, leaving)
-  if (action === PACKED_ACTION.release) for (const job of leaving) unpackJob(write, queue, job)
+  if (action === PACKED_ACTION.release)
+    for (const job of leaving) unpackJob(write, queue, { ...job, record: job.record && releasedRecord(job.record) })
   return ok(true)
+}
+
+function removeUnpacked({ write, queue, withRecords }: PackedWrite, id: string): void {
+  for (const own of [keyOf(queue, 'jobs', id), keyOf(queue, 'claims', id)])
+    if (live(write, own) !== undefined) write.deleteKeys([own])
+  const key = keyOf(queue, 'about', id)
+  const about = withRecords ? live(write, key) : undefined
+  // Metadata that this transaction has written is a successor's.
+  if (about !== undefined && !write.hasMade(about)) write.deleteKeys([key])
+}
+
+/** The stored batches that have any of these jobs. */
+export function batchesWith({ write, queues, queue }: QueueWrite, ids: readonly string[]): readonly Uint8Array[] {
+  const wanted = new Set(ids)
+  return queues.batches(queue, '', Infinity).flatMap((name) => {
+    const stored = live(write, keyOf(queue, 'held', name))
+    return stored !== undefined && storedBatch(stored)?.jobs.some(({ id }) => wanted.has(id)) === true ? [stored] : []
+  })
+}
+
+/** Evaluates a compare of `jobs/ID` that has `ANY_BATCH`. Undefined if the job is not packed: its own key then decides. */
+export function holdsForPacked(write: Write, queues: QueueIndex, compare: Compare): boolean | undefined {
+  const { key, rangeEnd, batch } = compare
+  const at = batch === ANY_BATCH && rangeEnd.length === 0 ? latin1(key).lastIndexOf(JOBS) : -1
+  const queue = at < 0 ? undefined : queues.find(key.subarray(0, at))
+  if (queue?.isCounted !== true) return undefined
+  const id = latin1(key.subarray(at + JOBS.length))
+  if (!isInSegment(write, queue, id) && batchesWith({ write, queues, queue }, [id]).length === 0) return undefined
+  return holds(compare, { key, value: EMPTY, createRevision: 1, modRevision: 1, version: 1, lease: 0n })
 }
 
 type Decoded = { readonly batch: HeldBatch | undefined; readonly ids: ReadonlySet<string> }

@@ -8,6 +8,9 @@ import type { EngineReader, EngineWriter } from '../../engine/index.ts'
 /** A miss only slows the next scan of that list. */
 const MAX_CACHED_FRONTS = 10_000
 
+/** A `take` reads its jobs, and counts a few more. */
+const FRONT = { keysOnly: true, expected: 40 } as const
+
 export function listEnd(list: Uint8Array): Uint8Array {
   const end = new Uint8Array(list)
   end[end.length - 1] = (list[list.length - 1] as number) + 1
@@ -28,7 +31,7 @@ export class IndexLists {
     const name = latin1(list)
     const front = this.#fronts.get(name) ?? list
     if (equalBytes(front, end)) return
-    const cursor = this.#reader.scan(front, end, { keysOnly: true })
+    const cursor = this.#reader.scan(front, end, FRONT)
     let more = cursor.next()
     if (this.#fronts.size >= MAX_CACHED_FRONTS) this.#fronts.clear()
     this.#fronts.set(name, more ? cursor.key : end)

@@ -3,7 +3,8 @@
  * The keys belong to clients (client/queue/key-layout.ts).
  *
  * Start with `queue-ops.ts` (the operations), then `dequeue.ts` (`take`) and `queue-index.ts` (the order of jobs).
- * `segments.ts` and `held-batches.ts` have the packed jobs, and `take-plan.ts` has groups and limits.
+ * `segments.ts` and `held-batches.ts` have the packed jobs, and `auto-packing.ts` decides when there are any.
+ * `take-plan.ts` has groups and limits.
  *
  * Guarantees: (1) the index is a function of the newest versions of the keys, so rollbacks, snapshots and backups need
  * nothing of their own; (2) the work of a `take` is bounded; (3) old log entries replay unchanged, because new behaviour
@@ -16,5 +17,5 @@ export type { IndexedQueue } from './indexed-queue.ts'
 export { type JobOutcomes, jobOutcomesIn } from './job-outcomes.ts'
 export { QueueIndex } from './queue-index.ts'
 export { countWorkers, type QueueMetrics, readQueueMetrics } from './queue-metrics.ts'
-export { queueOps, queueToIndex } from './queue-ops.ts'
+export { queueOps, queueToIndex, stepAfterDeniedTake } from './queue-ops.ts'
 export { planTake, type TakePlan } from './take-plan.ts'

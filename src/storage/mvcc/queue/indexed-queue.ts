@@ -1,5 +1,5 @@
 /** A queue as its index knows it, and the sections of its keys that the index follows. */
-import { startsWith, utf8 } from '../../../platform/base/index.ts'
+import { groupBy, startsWith, utf8 } from '../../../platform/base/index.ts'
 
 export type IndexedQueue = {
   readonly prefix: Uint8Array
@@ -22,11 +22,18 @@ export type IndexedQueue = {
   readonly isOrdered: boolean
   /** Key at which their backfill resumes. Undefined once it is complete. */
   readonly orderFrom: Uint8Array | undefined
+  /**
+   * Whether the index counts the jobs. Only a `doPacked` command turns this on. From then on, every command packs
+   * automatically, honours the records of packed jobs, and promotes due jobs by lane.
+   */
+  readonly isCounted: boolean
+  /** The first key that is not counted yet. Undefined once all are. */
+  readonly countFrom: Uint8Array | undefined
 }
 
 /** Whether a backfill has keys left. */
-export const isBackfilling = ({ restFrom, packedFrom, flowFrom, orderFrom }: IndexedQueue): boolean =>
-  (restFrom ?? packedFrom ?? flowFrom ?? orderFrom) !== undefined
+export const isBackfilling = ({ restFrom, packedFrom, flowFrom, orderFrom, countFrom }: IndexedQueue): boolean =>
+  (restFrom ?? packedFrom ?? flowFrom ?? orderFrom ?? countFrom) !== undefined
 
 /** Whether some wide ranks are not indexed yet. The backfill of finished jobs follows, and delays no `take`. */
 export const lacksRanks = ({ prefix, orderFrom }: IndexedQueue): boolean =>
@@ -44,6 +51,9 @@ export type Section =
   | 'groups'
   | 'done'
   | 'why'
+  | 'dead'
+  | 'ticks'
+  | 'timetable'
 
 export const SECTIONS: Readonly<Record<Section, Uint8Array>> = {
   jobs: utf8('/jobs/'),
@@ -57,15 +67,32 @@ export const SECTIONS: Readonly<Record<Section, Uint8Array>> = {
   groups: utf8('/groups/'),
   done: utf8('/done/'),
   why: utf8('/why/'),
+  dead: utf8('/dead/'),
+  ticks: utf8('/ticks/'),
+  timetable: utf8('/timetable/'),
 }
-const SECTION_NAMES = Object.keys(SECTIONS) as readonly Section[]
+const BY_FIRST_LETTER: ReadonlyMap<number | undefined, readonly Section[]> = groupBy(
+  Object.keys(SECTIONS) as Section[],
+  (name) => SECTIONS[name][1],
+)
 
 /** The section that begins at a slash of `key`, if any. */
 export function sectionAt(key: Uint8Array, slash: number): Section | undefined {
   // Hot path (every write): the first letter after the slash rules out most keys.
   const first = key[slash + 1]
-  return SECTION_NAMES.find((name) => {
+  for (const name of BY_FIRST_LETTER.get(first) ?? []) {
     const section = SECTIONS[name]
-    return section[1] === first && startsWith(key.subarray(slash, slash + section.length), section)
-  })
+    let at = 2
+    while (at < section.length && key[slash + at] === section[at]) at++
+    if (at === section.length) return name
+  }
+  return undefined
 }
+
+/** A key of an indexed queue. */
+export type QueueKey = { readonly queue: IndexedQueue; readonly section: Section; readonly id: Uint8Array }
+
+/** Matches `TIME-ID`. Other keys that clients put under `due/` are not jobs. */
+export const DUE_ITEM: RegExp = /^\d{15}-./s
+/** Number of zero-padded digits of the timestamp in a delayed job's key, `due/TIME-ID`. */
+export const TIME_DIGITS = 15

@@ -4,8 +4,8 @@
  * job is completed if it leaves its batch without getting its own key.
  */
 import { fromLatin1, latin1, text } from '../../../platform/base/index.ts'
-import { decodeBatch } from '../../../protocol/wire/index.ts'
-import { isTombstone, storedValue } from '../version-encoding.ts'
+import { isTombstone } from '../version-encoding.ts'
+import { storedBatch } from './stored-jobs.ts'
 import type { WrittenChange } from '../write.ts'
 
 export type JobOutcomes = { readonly queue: string; readonly done: number; readonly failed: number }
@@ -56,5 +56,5 @@ function mayBeBatch(key: Uint8Array): boolean {
 }
 
 function idsIn(stored: Uint8Array): readonly string[] {
-  return isTombstone(stored) ? [] : (decodeBatch(storedValue(stored))?.jobs.map(({ id }) => id) ?? [])
+  return isTombstone(stored) ? [] : (storedBatch(stored)?.jobs.map(({ id }) => id) ?? [])
 }

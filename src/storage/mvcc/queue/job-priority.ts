@@ -5,8 +5,8 @@
  * and pushes to the front came later, and must sort among those keys without changing them. They have a wide rank, and
  * the key `BAND 0 RANK REVISION SUB`: no job has revision 0, so it precedes all jobs of the narrow rank `BAND`.
  */
-import { concatBytes, documentText, latin1, readU53, writeU32 } from '../../../platform/base/index.ts'
-import { MAX_NARROW_PRIORITY, MAX_PRIORITY } from '../../../protocol/wire/index.ts'
+import { concatBytes, documentText, latin1, readU53, writeU32, writeU53 } from '../../../platform/base/index.ts'
+import { MAX_NARROW_PRIORITY, MAX_PRIORITY, originOf } from '../../../protocol/wire/index.ts'
 import { READY_BYTES } from '../key-layout.ts'
 import { storedValue } from '../version-encoding.ts'
 
@@ -85,3 +85,15 @@ export function turnIn(order: Uint8Array): Uint8Array {
 }
 
 const inverted = (bytes: Uint8Array): Uint8Array => Uint8Array.from(bytes, (byte) => 255 - byte)
+
+/** The sort key of a packed job, comparable with those of unclaimed jobs. `revision` created its segment. */
+export function packedOrder(id: Uint8Array, revision: number): Uint8Array {
+  const order = new Uint8Array(ORDER_BYTES + id.length)
+  const origin = originOf(id)
+  order[0] = NO_PRIORITY
+  writeU53(order, 1, revision)
+  // A restore by value creates many segments at one revision. Their names then give the order.
+  writeU32(order, 9, origin.revision === revision ? origin.sub : 0)
+  order.set(id, ORDER_BYTES)
+  return order
+}

@@ -44,12 +44,42 @@ export function groupIn(
 export function claimedRecord(about: Uint8Array, defaults: JobDefaults | undefined): Uint8Array | undefined {
   const fields = jsonObjectIn(storedValue(about))
   if (!isJobMetadata(fields) || !isWithinDepth(fields, MAX_REWRITTEN_DEPTH)) return undefined
-  const { fromDefaults, ...rest } = fields
-  const takesSlot = isGroupName(rest['group']) && rest['slot'] !== true
-  if (fromDefaults === undefined && !takesSlot) return undefined
-  const isFirstAttempt = storedLayout(about).version <= (rest['writes'] as number)
-  const listed: readonly unknown[] = isFirstAttempt && Array.isArray(fromDefaults) ? fromDefaults : []
+  const takesSlot = isGroupName(fields['group']) && fields['slot'] !== true
+  if (fields['fromDefaults'] === undefined && !takesSlot) return undefined
+  const isFirstAttempt = storedLayout(about).version <= (fields['writes'] as number)
+  return utf8(
+    JSON.stringify({
+      ...withDefaults(fields, isFirstAttempt ? defaults : undefined),
+      ...(takesSlot && { slot: true }),
+    }),
+  )
+}
+
+type Fields = Readonly<Record<string, unknown>>
+
+function withDefaults({ fromDefaults, ...rest }: Fields, defaults: JobDefaults | undefined): Fields {
+  const listed: readonly unknown[] = Array.isArray(fromDefaults) ? fromDefaults : []
   const bound = DEFAULT_NAMES.filter((name) => listed.includes(name) && defaults?.[name] !== undefined)
-  const options = Object.fromEntries(bound.map((name) => [name, defaults?.[name]]))
-  return utf8(JSON.stringify({ ...rest, ...options, ...(takesSlot && { slot: true }) }))
+  return { ...rest, ...Object.fromEntries(bound.map((name) => [name, defaults?.[name]])) }
+}
+
+/** A packed job's record during its first attempt, and whether the job would have another. */
+export type StartedRecord = { readonly record: Uint8Array; readonly hasRetries: boolean }
+
+/** Unpacking writes a record as version 1, so `writes: 0` counts the attempt. `flow` is absent without flow control. */
+export function startedRecord(
+  record: Uint8Array,
+  flow: { readonly defaults: JobDefaults | undefined } | undefined,
+): StartedRecord {
+  const fields = jsonObjectIn(record)
+  if (!isJobMetadata(fields) || !isWithinDepth(fields, MAX_REWRITTEN_DEPTH)) return { record, hasRetries: false }
+  const bound = flow === undefined ? fields : withDefaults(fields, flow.defaults)
+  return { record: utf8(JSON.stringify({ ...bound, writes: 0 })), hasRetries: (bound['attempts'] as number) > 1 }
+}
+
+/** Takes back the attempt of a `startedRecord`. */
+export function releasedRecord(record: Uint8Array): Uint8Array {
+  const fields = jsonObjectIn(record)
+  if (!isJobMetadata(fields) || !isWithinDepth(fields, MAX_REWRITTEN_DEPTH)) return record
+  return utf8(JSON.stringify({ ...fields, writes: 1 }))
 }

@@ -4,34 +4,69 @@
  * Waiting jobs come in run order. Groups take turns, so no order holds between them: their jobs follow the others, group
  * by group.
  */
-import { compareBytes, concatBytes, EMPTY, latin1, utf8 } from '../../../platform/base/index.ts'
-import { JOB_LIST, type JobPage, type JobQuery } from '../../../protocol/etcd/index.ts'
+import { compareBytes, concatBytes, EMPTY, invariant, latin1, utf8 } from '../../../platform/base/index.ts'
+import { JOB_LIST, type JobPage, type JobQuery, type PackedRequest } from '../../../protocol/etcd/index.ts'
 import { decodeSegment, firstWaiting, packedId, segmentName } from '../../../protocol/wire/index.ts'
+import { MAX_TAKEN_BYTES } from '../limits.ts'
+import { batchesWith } from './held-batches.ts'
 import { isBackfilling } from './indexed-queue.ts'
 import { idAfter, ORDER_BYTES } from './job-priority.ts'
-import { packedOrder, type QueueIndex } from './queue-index.ts'
+import { packedOrder } from './job-priority.ts'
+import type { QueueIndex } from './queue-index.ts'
 import { cursorKey, keyOf, live, type QueueWrite } from './queue-keys.ts'
-import { storedLayout, storedValue } from '../version-encoding.ts'
+import { encodedKeyValue, storedLayout, storedValue } from '../version-encoding.ts'
 import type { Write } from '../write.ts'
 
 type Listed = { readonly id: Uint8Array; readonly position: Uint8Array }
 
-export const NO_PAGE: JobPage = { isIndexed: false, ids: [], next: EMPTY, timesMs: [] }
+export const NO_PAGE: JobPage = { isIndexed: false, ids: [], next: EMPTY, timesMs: [], kvs: [], queues: [] }
+
+/** In the order of `JOB_LIST`. */
+const SECTION_LISTS = ['claims', 'held', 'workers', 'due'] as const
 
 /** Precedes a grouped job's position, and sorts after every rank. */
 const GROUPED = 255
 const SEGMENT_ORDER_BYTES = ORDER_BYTES + segmentName(0, 0, 0).length
 
-export function listJobs(write: Write, queues: QueueIndex, name: Uint8Array, query: JobQuery): JobPage {
+export function listJobs(
+  write: Write,
+  queues: QueueIndex,
+  { queue: name, ids }: PackedRequest,
+  query: JobQuery,
+): JobPage {
   const { list, after } = query
   const limit = Math.max(1, query.limit)
   const queue = queues.find(name)
   if (queue?.isOrdered !== true || isBackfilling(queue)) return NO_PAGE
+  if (list >= JOB_LIST.claims) return queue.isCounted ? listSection({ write, queues, queue }, ids, query) : NO_PAGE
   const jobs =
     list === JOB_LIST.waiting
       ? waitingAfter({ write, queues, queue }, after, limit)
       : queues.finished.newest(queue, list === JOB_LIST.dead ? 'why' : 'done', after, limit)
   return { ...NO_PAGE, isIndexed: true, ids: jobs.map(({ id }) => id), next: jobs[limit - 1]?.position ?? EMPTY }
+}
+
+/** The live keys of a section. A page ends early if their values are large. */
+function listSection(context: QueueWrite, ids: readonly string[], { list, after, limit }: JobQuery): JobPage {
+  const { write, queues, queue } = context
+  const page = { ...NO_PAGE, isIndexed: true }
+  const section = SECTION_LISTS[list - JOB_LIST.claims] ?? 'claims'
+  if (section === 'held' && ids.length > 0) return { ...page, kvs: batchesWith(context, ids).map(encodedKeyValue) }
+  const from = concatBytes([after, Uint8Array.of(0)])
+  const most = Math.max(1, limit)
+  const names: Uint8Array[] =
+    section === 'held' || section === 'due' ? [...queues.page(queue, section, from, most)] : []
+  if (section === 'claims' || section === 'workers')
+    queues.counts.visit(queue, section, from, (id) => names.push(id) < most)
+  const kvs: Uint8Array[] = []
+  let sizeBytes = 0
+  for (const name of names) {
+    const stored = live(write, keyOf(queue, section, name))
+    invariant(stored !== undefined, 'indexed-key-exists', () => latin1(name))
+    sizeBytes += stored.length
+    if (kvs.push(encodedKeyValue(stored)) === most || sizeBytes >= MAX_TAKEN_BYTES) return { ...page, kvs, next: name }
+  }
+  return { ...page, kvs }
 }
 
 function waitingAfter(context: QueueWrite, after: Uint8Array, limit: number): readonly Listed[] {

@@ -16,7 +16,8 @@
  * only on the newest versions of the two keys, so it survives a rollback. Unlike deleted keys, removed entries leave no
  * tombstones for reads to skip.
  *
- * Dead and retained jobs are indexed by finish time (`finished-index.ts`). In a queue with flow control, a job that has a group is filed under it instead (`group-index.ts`).
+ * In a queue with flow control, a job that has a group is filed under it instead (`group-index.ts`). Dead and retained
+ * jobs are indexed by finish time (`finished-index.ts`), and `count-index.ts` has the totals.
  *
  * Only registered queues are indexed. The first `take` registers a queue; each `take` backfills up to `MAX_INDEXED`
  * existing keys.
@@ -27,10 +28,11 @@ import {
   concatBytes,
   EMPTY,
   equalBytes,
+  fromLatin1,
   invariant,
   labChecksEnabled,
   latin1,
-  readU32,
+  memoizeRecent,
   readU53,
   startsWith,
   strictText,
@@ -41,35 +43,36 @@ import {
 import type { EngineReader, EngineWriter } from '../../engine/index.ts'
 import type { JobDefaults } from '../../../protocol/wire/index.ts'
 import {
-  decodeBatch,
-  decodeSegment,
   isGeneratedId,
   isSegmentName,
   leaseName,
   locateJob,
-  originOf,
+  MAX_SETTINGS_BYTES,
   parseBatchName,
 } from '../../../protocol/wire/index.ts'
+import { backfillRange, backfillSections, type Backfill } from './backfill.ts'
+import { COUNTED_SECTIONS, CountIndex, noTotals, tally, type Totals } from './count-index.ts'
+import { PackingNotes, type RetainedRevisions } from './packing-notes.ts'
+import { storedBatch, storedSegment } from './stored-jobs.ts'
 import { FinishedIndex } from './finished-index.ts'
 import { GroupIndex } from './group-index.ts'
-import { lacksRanks, sectionAt, SECTIONS, type IndexedQueue, type Section } from './indexed-queue.ts'
+import type { IndexedQueue, QueueKey, Section } from './indexed-queue.ts'
+import { DUE_ITEM, isBackfilling, lacksRanks, sectionAt, SECTIONS } from './indexed-queue.ts'
 import { IndexLists } from './index-lists.ts'
 import { bandOf, idAfter, isWide, NO_PRIORITY, ORDER_BYTES } from './job-priority.ts'
-import { rankInId, rankInMetadata, turnIn, withRank } from './job-priority.ts'
+import { packedOrder, rankInId, rankInMetadata, turnIn, withRank } from './job-priority.ts'
 import { groupIn } from './job-record.ts'
-import { keyFits, newestKey, queueKey, READY_BYTES, readyKey } from '../key-layout.ts'
-import { readQueue, writeQueue } from './queue-record.ts'
+import { keyFits, newestKey, READY_BYTES, readyKey } from '../key-layout.ts'
+import { numberQueue, readQueue, visitQueues, writeQueue } from './queue-record.ts'
 import { NO_SETTINGS, readSettings, type QueueSettings } from './queue-settings.ts'
-import { isTombstone, storedKey, storedLayout, storedLease, storedSub, storedValue } from '../version-encoding.ts'
-import { CHANGE_STEPS, type Slice, type Work } from '../time-slice.ts'
-import { versionInterval, visitLive } from '../versions.ts'
+import { isTombstone, storedLayout, storedLease, storedSub, storedValue } from '../version-encoding.ts'
+import type { Slice, Work } from '../time-slice.ts'
 
 /** Maximum number of existing keys that one command backfills into a newly registered queue's index. */
 export const MAX_INDEXED: number = 5_000
 
 const SLASH = 0x2f
-/** Matches `TIME-ID`. Other keys that clients put under `due/` are not jobs. */
-const DUE_ITEM = /^\d{15}-./s
+const MAX_CACHED_SETTINGS = 100
 const SETTINGS = utf8('settings')
 const CURSOR = utf8('cursor')
 const LEASE_DIGITS = 16
@@ -82,6 +85,8 @@ const LIST = { free: 0, due: 1, segments: 2, held: 3, lost: 4 } as const
 const PACKED_SECTIONS = ['about', 'held', 'segments'] as const
 const FLOW_SECTIONS = ['about', 'claims', 'groups', 'held'] as const
 const ORDER_SECTIONS = ['about', 'done', 'why'] as const
+/** The sections that no list of this file follows. */
+const UNLISTED: ReadonlySet<Section> = new Set(['later', 'groups', 'dead', 'ticks', 'timetable'])
 export type QueueList = keyof typeof LIST
 
 export type WaitingSegment = {
@@ -90,19 +95,19 @@ export type WaitingSegment = {
   readonly count: number
 }
 
-type Backfill = {
-  readonly revision: number
-  readonly slice: () => Slice
-  readonly onKey: (key: Uint8Array, stored: Uint8Array) => void
+type Features = Readonly<Record<'withBatches' | 'withFlowControl' | 'withJobOrder' | 'withPacking', boolean>>
+
+type IndexOptions = {
+  readonly maxIndexed?: number
+  readonly onJob?: () => void
+  readonly hasNarrowUser?: (prefix: Uint8Array) => boolean
 }
-
-type Features = Readonly<Record<'withBatches' | 'withFlowControl' | 'withJobOrder', boolean>>
-
-type QueueKey = { readonly queue: IndexedQueue; readonly section: Section; readonly id: Uint8Array }
 
 export class QueueIndex {
   readonly groups: GroupIndex
   readonly finished: FinishedIndex
+  readonly counts: CountIndex
+  readonly packing: PackingNotes
   readonly #reader: EngineReader
   readonly #space: SpaceId
   readonly #maxIndexed: number
@@ -110,12 +115,10 @@ export class QueueIndex {
   readonly #lists: IndexLists
   /** Cache of the last queue lookup: a transaction usually touches one queue. */
   #last: IndexedQueue | undefined
+  /** Every `take` reads its queue's settings. */
+  readonly #parseSettings = memoizeRecent(MAX_CACHED_SETTINGS, (value: string) => readSettings(fromLatin1(value)))
 
-  constructor(
-    reader: EngineReader,
-    space: SpaceId,
-    { maxIndexed, onJob }: { readonly maxIndexed?: number; readonly onJob?: () => void } = {},
-  ) {
+  constructor(reader: EngineReader, space: SpaceId, { maxIndexed, onJob, hasNarrowUser }: IndexOptions = {}) {
     this.#reader = reader
     this.#space = space
     this.#maxIndexed = maxIndexed ?? MAX_INDEXED
@@ -123,6 +126,8 @@ export class QueueIndex {
     this.#lists = new IndexLists(reader)
     this.groups = new GroupIndex(reader, space, onJob)
     this.finished = new FinishedIndex(reader, space)
+    this.counts = new CountIndex(reader, space)
+    this.packing = new PackingNotes(reader, space, hasNarrowUser)
   }
 
   find(name: Uint8Array): IndexedQueue | undefined {
@@ -131,7 +136,8 @@ export class QueueIndex {
 
   settings({ prefix }: Pick<IndexedQueue, 'prefix'>): QueueSettings {
     const stored = this.#live(concatBytes([prefix, SETTINGS]))
-    return stored === undefined ? NO_SETTINGS : readSettings(storedValue(stored))
+    const value = stored && storedValue(stored)
+    return value === undefined || value.length > MAX_SETTINGS_BYTES ? NO_SETTINGS : this.#parseSettings(latin1(value))
   }
 
   /** The default options that apply to a queue's jobs. */
@@ -144,14 +150,38 @@ export class QueueIndex {
    * undefined.
    */
   follow(writer: EngineWriter, key: Uint8Array, from: Uint8Array | undefined, to: Uint8Array | undefined): void {
+    this.#visitQueuesOf(key, (found) => {
+      this.#followIn(writer, found, liveOf(from), liveOf(to))
+      if (labChecksEnabled()) this.#checkJob(found, from)
+      if (!found.queue.isCounted) return
+      this.counts.count(key, found, liveOf(from), liveOf(to))
+      this.#followCounted(writer, found, liveOf(from), liveOf(to))
+    })
+  }
+
+  /** Visits a key as each registered queue reads it whose name prefixes it. */
+  #visitQueuesOf(key: Uint8Array, visit: (found: QueueKey) => void): void {
     for (let at = key.indexOf(SLASH); at >= 0; at = key.indexOf(SLASH, at + 1)) {
       const section = sectionAt(key, at)
       if (section === undefined) continue
       const queue = this.#findPrefix(key.subarray(0, at + 1))
       const id = key.subarray(at + SECTIONS[section].length)
-      if (queue !== undefined && id.length > 0) this.#followIn(writer, { queue, section, id }, liveOf(from), liveOf(to))
-      if (queue !== undefined && id.length > 0 && labChecksEnabled()) this.#checkJob({ queue, section, id }, from)
+      if (queue !== undefined && id.length > 0) visit({ queue, section, id })
     }
+  }
+
+  #followCounted(
+    writer: EngineWriter,
+    found: QueueKey,
+    from: Uint8Array | undefined,
+    to: Uint8Array | undefined,
+  ): void {
+    this.counts.follow(writer, found, from, to)
+    if (found.section === 'claims' && to !== undefined) this.packing.followClaim(writer, found.queue, to)
+  }
+
+  visitQueues(from: Uint8Array, visit: (queue: IndexedQueue) => boolean): void {
+    visitQueues(this.#reader, this.#space, from, visit)
   }
 
   /** Returns the jobs that this claim key refers to: at most one per registered queue whose name prefixes the key. */
@@ -239,14 +269,14 @@ export class QueueIndex {
   }
 
   /**
-   * Registers the queue if needed and backfills its next `MAX_INDEXED` keys at `revision`, the newest. Blocks other
+   * Registers the queue if needed and backfills its next `MAX_INDEXED` keys at the newest revision. Blocks other
    * commands until done. Replay after a crash gives the same result.
    */
   *prepare(
     name: Uint8Array,
-    revision: number,
+    history: RetainedRevisions,
     slice: () => Slice,
-    { withBatches, withFlowControl, withJobOrder }: Features,
+    { withBatches, withFlowControl, withJobOrder, withPacking }: Features,
   ): Work<void> {
     let queue = this.find(name) ?? this.#register(slice().writer, concatBytes([name, Uint8Array.of(SLASH)]))
     const { prefix } = queue
@@ -258,22 +288,31 @@ export class QueueIndex {
     // A restore or an undo brings settings and grouped jobs without the `control` operation of their clients.
     if (withFlowControl && !queue.isControlled && this.settings(queue).flow !== undefined)
       queue = this.control(slice().writer, name)
+    if (withPacking && !queue.isCounted) queue = this.#startCounting(slice().writer, queue, history)
     let { restFrom, packedFrom, flowFrom, orderFrom } = queue
     let hasGroups = false
-    const backfill: Backfill = {
-      revision,
-      slice,
-      onKey: (key, stored) => void (hasGroups ||= startsWith(key, aboutPrefix) && groupIn(stored) !== undefined),
-    }
     const aboutPrefix = concatBytes([prefix, SECTIONS.about.subarray(1)])
-    if ((restFrom ?? packedFrom ?? flowFrom ?? orderFrom) !== undefined) {
-      if (restFrom !== undefined)
-        restFrom = yield* this.#backfill(restFrom, concatBytes([prefix, AFTER_JOBS]), backfill)
-      packedFrom = yield* this.#backfillSections(prefix, PACKED_SECTIONS, packedFrom, backfill)
-      flowFrom = yield* this.#backfillSections(prefix, FLOW_SECTIONS, flowFrom, backfill)
-      orderFrom = yield* this.#backfillSections(prefix, ORDER_SECTIONS, orderFrom, backfill)
+    const source = {
+      reader: this.#reader,
+      space: this.#space,
+      maxKeys: this.#maxIndexed,
+      revision: history.revision,
+      slice,
+    }
+    const onKey = (key: Uint8Array, stored: Uint8Array): void => {
+      this.#visitQueuesOf(key, (found) => this.#followIn(slice().writer, found, undefined, stored))
+      hasGroups ||= startsWith(key, aboutPrefix) && groupIn(stored) !== undefined
+    }
+    const backfill: Backfill = { ...source, onKey }
+    if (isBackfilling(queue)) {
+      if (restFrom !== undefined) restFrom = yield* backfillRange(restFrom, concatBytes([prefix, AFTER_JOBS]), backfill)
+      packedFrom = yield* backfillSections(prefix, PACKED_SECTIONS, packedFrom, backfill)
+      flowFrom = yield* backfillSections(prefix, FLOW_SECTIONS, flowFrom, backfill)
+      orderFrom = yield* backfillSections(prefix, ORDER_SECTIONS, orderFrom, backfill)
+      const [totals, countFrom] = yield* this.#countSome(queue, source)
       // Progress is saved last, so that a replay after a crash covers the same keys.
-      this.#save(slice().writer, { ...queue, restFrom, packedFrom, flowFrom, orderFrom })
+      if (queue.isCounted) this.counts.add(queue, totals)
+      this.#save(slice().writer, { ...queue, restFrom, packedFrom, flowFrom, orderFrom, countFrom })
     }
     if (!withFlowControl || queue.isControlled) return
     this.visit(queue, 'free', (id) => ((hasGroups ||= groupIn(this.#newest(queue, 'about', id)) !== undefined), false))
@@ -304,62 +343,34 @@ export class QueueIndex {
     return ordered
   }
 
-  /** Continues a backfill of several sections at `from`. Returns the key to resume from, or undefined at its end. */
-  *#backfillSections(
-    prefix: Uint8Array,
-    sections: readonly Section[],
-    from: Uint8Array | undefined,
-    backfill: Backfill,
-  ): Work<Uint8Array | undefined> {
-    if (from === undefined) return undefined
-    for (const section of sections) {
-      const [start, end] = [concatBytes([prefix, utf8(`${section}/`)]), concatBytes([prefix, utf8(`${section}0`)])]
-      if (compareBytes(from, end) >= 0) continue
-      const rest = yield* this.#backfill(compareBytes(from, start) > 0 ? from : start, end, backfill)
-      if (rest !== undefined) return rest
-    }
-    return undefined
+  /** Turns on the counts. A worker that would miss packed jobs may have run before. */
+  #startCounting(writer: EngineWriter, queue: IndexedQueue, history: RetainedRevisions): IndexedQueue {
+    const counted = { ...queue, isCounted: true, countFrom: queue.prefix }
+    this.#save(writer, counted)
+    this.packing.followRecentClaims(writer, queue, history)
+    // Only a restore brings such settings, and with them a history of packed jobs.
+    if (this.settings(queue).batchedBy === 'servers') this.packing.noteOptions(writer, queue, 0)
+    return counted
   }
 
-  /** Indexes up to `MAX_INDEXED` keys of a range. Returns the key to resume from, or undefined at its end. */
-  *#backfill(from: Uint8Array, to: Uint8Array, { revision, slice, onKey }: Backfill): Work<Uint8Array | undefined> {
-    let { start, end } = versionInterval(this.#space, from, to)
-    let last: Uint8Array | undefined
-    let left = this.#maxIndexed
-    for (;;) {
-      const rest = visitLive(this.#reader, { start, end }, revision, slice(), (stored) => {
-        const key = storedKey(stored)
-        this.follow(slice().writer, key, undefined, stored)
-        onKey(key, stored)
-        slice().left -= CHANGE_STEPS
-        last = key
-        return --left > 0
-      })
-      if (rest === undefined || left === 0) break
-      start = rest
-      yield
+  /** Continues the backfill of the counts. Returns the totals of this step, and the key to resume from. */
+  *#countSome(queue: IndexedQueue, backfill: Omit<Backfill, 'onKey'>): Work<readonly [Totals, Uint8Array | undefined]> {
+    const totals = noTotals()
+    const slash = queue.prefix.length - 1
+    const onKey = (key: Uint8Array, stored: Uint8Array): void => {
+      const section = sectionAt(key, slash) as Section
+      const found = { queue, section, id: key.subarray(slash + SECTIONS[section].length) }
+      if (found.id.length === 0) return
+      tally(totals, found, stored, 1)
+      this.#followCounted(backfill.slice().writer, found, undefined, stored)
+      const hasOptions = section === 'segments' && storedSegment(stored)?.records !== undefined
+      if (hasOptions) this.packing.noteOptions(backfill.slice().writer, queue, 0)
     }
-    return left === 0 && last !== undefined ? concatBytes([last, new Uint8Array(1)]) : undefined
+    return [totals, yield* backfillSections(queue.prefix, COUNTED_SECTIONS, queue.countFrom, { ...backfill, onKey })]
   }
 
   #register(writer: EngineWriter, prefix: Uint8Array): IndexedQueue {
-    // The record with an empty queue name holds the last assigned queue number.
-    const last = this.#reader.get(queueKey(this.#space, EMPTY))
-    const number = (last === undefined ? 0 : readU32(last, 0)) + 1
-    const record = new Uint8Array(4)
-    writeU32(record, 0, number)
-    writer.put(queueKey(this.#space, EMPTY), record)
-    const queue = {
-      prefix,
-      number,
-      restFrom: concatBytes([prefix, SECTIONS.due.subarray(1)]),
-      seesPacked: false,
-      packedFrom: undefined,
-      isControlled: false,
-      flowFrom: undefined,
-      isOrdered: false,
-      orderFrom: undefined,
-    }
+    const queue = numberQueue(this.#reader, writer, this.#space, prefix)
     this.#save(writer, queue)
     return queue
   }
@@ -383,7 +394,7 @@ export class QueueIndex {
     to: Uint8Array | undefined,
   ): void {
     if (queue.isControlled && this.#followFlow(writer, { queue, section, id }, from, to)) return
-    if (section === 'later' || section === 'groups') return
+    if (UNLISTED.has(section)) return
     if (section === 'done' || section === 'why') {
       if (queue.isOrdered) this.finished.follow(writer, { queue, section, id }, from, to)
     } else if (section === 'segments' || section === 'held' || section === 'workers') {
@@ -438,7 +449,7 @@ export class QueueIndex {
     if (section === 'groups') groups.followGroupKey(writer, queue, id)
     if (section === 'claims') groups.followClaims(writer, queue, 'claims', id, to === undefined ? 0 : 1)
     if (section === 'held' && parseBatchName(strictText(id) ?? '') !== undefined)
-      groups.followClaims(writer, queue, 'batches', id, (to && decodeBatch(storedValue(to)))?.jobs.length ?? 0)
+      groups.followClaims(writer, queue, 'batches', id, storedBatch(to)?.jobs.length ?? 0)
     if (section === 'jobs' || section === 'claims' || section === 'later') return groups.followJob(writer, queue, id)
     if (section !== 'about') return false
     const { wasGrouped, isGrouped } = groups.followMetadata(writer, queue, id, to)
@@ -512,7 +523,7 @@ export class QueueIndex {
     if (section === 'held') {
       if (parseBatchName(strictText(id) ?? '') === undefined) return
       const key = this.#key(queue.number, 'held', id)
-      if (to !== undefined && decodeBatch(storedValue(to)) !== undefined) writer.put(key, EMPTY)
+      if (storedBatch(to) !== undefined) writer.put(key, EMPTY)
       else writer.remove(key)
       if (isAlive) return
     } else if (id.length !== LEASE_DIGITS || parseBatchName(`${latin1(id)}/-`) === undefined) return
@@ -542,7 +553,7 @@ export class QueueIndex {
 
   /** Ends with the number of jobs minus one, so that counting them reads no values. Undefined for a foreign key. */
   #segmentKey({ number }: IndexedQueue, name: Uint8Array, stored: Uint8Array): Uint8Array | undefined {
-    const segment = isSegmentName(latin1(name)) ? decodeSegment(storedValue(stored)) : undefined
+    const segment = isSegmentName(latin1(name)) ? storedSegment(stored) : undefined
     if (segment === undefined) return undefined
     const order = packedOrder(name, storedLayout(stored).createRevision)
     return this.#key(number, 'segments', concatBytes([order, Uint8Array.of(segment.jobs.length - 1)]))
@@ -563,18 +574,6 @@ export class QueueIndex {
     key.set(id, READY_BYTES + ORDER_BYTES)
     return key
   }
-}
-
-/** The sort key of a packed job, comparable with those of unclaimed jobs. `revision` created its segment. */
-export function packedOrder(id: Uint8Array, revision: number): Uint8Array {
-  const order = new Uint8Array(ORDER_BYTES + id.length)
-  const origin = originOf(id)
-  order[0] = NO_PRIORITY
-  writeU53(order, 1, revision)
-  // A restore by value creates many segments at one revision. Their names then give the order.
-  writeU32(order, 9, origin.revision === revision ? origin.sub : 0)
-  order.set(id, ORDER_BYTES)
-  return order
 }
 
 function readsPriority({ seesPacked }: IndexedQueue, id: Uint8Array): boolean {

@@ -20,6 +20,9 @@ export type ReadyJob = { readonly id: Uint8Array; readonly job: Uint8Array; read
 /** A job that a client with a skewed clock promoted before `atMs`. */
 export type EarlyJob = ReadyJob & { readonly atMs: number }
 
+/** A write on a queue that need not be indexed. Older servers skip the records of packed jobs, so older commands must too. */
+export type PackedWrite = Omit<QueueWrite, 'queue'> & { readonly queue: Queue; readonly withRecords: boolean }
+
 /** A queue that need not be indexed. `prefix` is its name and a slash. */
 export type Queue = Pick<IndexedQueue, 'prefix'>
 
@@ -44,6 +47,8 @@ export function keyOf({ prefix }: Queue, section: QueueSection, id: Uint8Array |
   return concatBytes(typeof id === 'string' ? [prefix, utf8(`${section}/${id}`)] : [prefix, utf8(`${section}/`), id])
 }
 
+export const settingsKey = ({ prefix }: Queue): Uint8Array => concatBytes([prefix, utf8('settings')])
+
 export const cursorKey = ({ prefix }: Queue): Uint8Array => concatBytes([prefix, CURSOR])
 
 /** A key's current version, including this transaction's changes. Undefined if the key does not exist. */
@@ -53,14 +58,20 @@ export function live(write: Write, key: Uint8Array): Uint8Array | undefined {
 }
 
 /**
- * Gives a packed job its own key, backdated so that it keeps its place. Returns false if a job with this id exists: a
+ * Gives a packed job its own keys, backdated so that it keeps its place. Returns false if a job with this id exists: a
  * producer pushed it with that id, which makes the two duplicates.
  */
-export function unpackJob(write: Write, queue: Queue, { id, value, revision }: PackedJob): boolean {
+export function unpackJob(write: Write, queue: Queue, { id, value, revision, record }: PackedJob): boolean {
   const key = keyOf(queue, 'jobs', id)
   // A batch may come from a backup of another cluster, whose revisions were higher.
   const createdAt = Math.max(1, Math.min(revision, write.next.main))
-  return live(write, key) === undefined && write.put({ ...PUT_DEFAULTS, key, value }, createdAt).ok
+  if (live(write, key) !== undefined) return false
+  if (record !== undefined) {
+    const about = keyOf(queue, 'about', id)
+    if (live(write, about) === undefined && !write.hasChanged(about))
+      write.put({ ...PUT_DEFAULTS, key: about, value: record })
+  }
+  return write.put({ ...PUT_DEFAULTS, key, value }, createdAt).ok
 }
 
 /** Counts the attempt of a lost worker, unless the job has an `about/ID` record, whose version already counted it. */

@@ -1,20 +1,21 @@
 /** Runs the queue operations of a transaction: `take` (`dequeue.ts`), `enqueue`, and the actions on packed jobs. */
 import { EMPTY, ok, type Result } from '../../../platform/base/index.ts'
 import type { JobQuery, PackedRequest, PackedResponse, TxnRequest } from '../../../protocol/etcd/index.ts'
-import { PACKED_ACTION, PACKED_RESPONSE } from '../../../protocol/etcd/index.ts'
-import { MAX_SEGMENT_JOBS } from '../../../protocol/wire/index.ts'
+import { ENQUEUE_RESPONSE, PACKED_ACTION, PACKED_RESPONSE } from '../../../protocol/etcd/index.ts'
+import { adjustPacking, adoptAsChoice, unpackSegments } from './auto-packing.ts'
 import { takeJobs, type TakeCommand } from './dequeue.ts'
 import { listJobs, NO_PAGE } from './list-jobs.ts'
 import { checkGroupKeys, listGroups, NOTHING } from './flow-ops.ts'
-import { changeBatch, countHeld, createHeldCompare, unpackBatchesOf } from './held-batches.ts'
+import { changeBatch, countHeld, createHeldCompare, holdsForPacked, unpackBatchesOf } from './held-batches.ts'
 import type { QueueIndex } from './queue-index.ts'
-import { queueNamed, unpackJob } from './queue-keys.ts'
-import { cancelPacked, countWaiting, enqueue, SegmentReader } from './segments.ts'
+import { queueNamed, type PackedWrite } from './queue-keys.ts'
+import { cancelPacked, countWaiting, enqueue } from './segments.ts'
+import { hasFullIndex, listQueues, summarize, type Dating } from './summary.ts'
 import type { Work } from '../time-slice.ts'
 import type { QueueOps } from '../transaction.ts'
 import type { Write } from '../write.ts'
 
-type Context = TakeCommand & { readonly queues: QueueIndex }
+type Context = TakeCommand & Dating & { readonly queues: QueueIndex }
 
 const NO_QUERY: JobQuery = { list: 0, after: EMPTY, limit: 0, revisions: [] }
 
@@ -34,24 +35,62 @@ export function queueToIndex({ compare, success, failure }: TxnRequest, timeMs: 
 
 export function queueOps(context: Context): QueueOps {
   const { queues, timeMs, withBatches } = context
+  const holdsForClaim = createHeldCompare()
   return {
-    holds: withBatches ? createHeldCompare() : () => undefined,
+    holds: (write, compare) =>
+      withBatches ? (holdsForPacked(write, queues, compare) ?? holdsForClaim(write, compare)) : undefined,
     *run(write, op) {
       if (op.type === 'take') return takeJobs(write, queues, op.take, context)
-      if (op.type === 'enqueue') return enqueue(write, queues, op.enqueue, timeMs)
+      if (op.type === 'enqueue') {
+        const isUnpacking = adjust(write, context, op.enqueue.queue)
+        const added = enqueue(packedWrite(write, context, op.enqueue.queue), op.enqueue, timeMs)
+        return added.ok ? write.response(ENQUEUE_RESPONSE.encode({ ...added.value, isUnpacking })) : added
+      }
       const response = yield* runPacked(write, context, op.packed)
       return response.ok ? write.response(PACKED_RESPONSE.encode(response.value)) : response
     },
   }
 }
 
+/** Stops a queue's automatic packing if it must, and unpacks some of its jobs. Returns whether there were any. */
+function adjust(write: Write, { queues, timeMs }: Context, name: Uint8Array): boolean {
+  const queue = queues.find(name)
+  return hasFullIndex(queue) && timeMs > 0 && adjustPacking({ write, queues, queue, timeMs }, false)
+}
+
+/**
+ * What to apply in place of a `take` that its user may not make. Such a worker claims only jobs with keys of their own,
+ * and may be the queue's only client. Undefined unless the queue is, or was, packed automatically.
+ */
+export function stepAfterDeniedTake(
+  queues: Pick<QueueIndex, 'find' | 'settings'>,
+  { success: [op] }: TxnRequest,
+): TxnRequest | undefined {
+  const name = op?.type === 'take' ? op.take.queue : undefined
+  const queue = name && queues.find(name)
+  if (name === undefined || !hasFullIndex(queue) || queues.settings(queue).batchedBy !== 'servers') return undefined
+  const packed = { queue: name, action: PACKED_ACTION.index, batch: '', ids: [] }
+  return { compare: [], success: [{ type: 'packed', packed }], failure: [] }
+}
+
+function packedWrite(write: Write, { queues, withPacking }: Context, name: Uint8Array): PackedWrite {
+  return { write, queues, queue: queueNamed(name), withRecords: withPacking || queues.find(name)?.isCounted === true }
+}
+
 function* runPacked(write: Write, context: Context, request: PackedRequest): Work<Result<PackedResponse>> {
   const { queues, timeOf } = context
   const { action, ids, query = NO_QUERY } = request
   const queue = queueNamed(request.queue)
+  if (action === PACKED_ACTION.queues) return ok({ ...NOTHING, page: listQueues(queues, request.queue, query) })
+  if (action === PACKED_ACTION.summary) {
+    const indexed = queues.find(request.queue)
+    return ok(
+      hasFullIndex(indexed) ? { ...NOTHING, summary: summarize({ write, queues, queue: indexed }, context) } : NOTHING,
+    )
+  }
   if (action === PACKED_ACTION.control) return yield* checkGroupKeys(write, queues, request.queue)
   if (action === PACKED_ACTION.groups) return ok(listGroups(queues, request.queue))
-  if (action === PACKED_ACTION.list) return ok({ ...NOTHING, page: listJobs(write, queues, request.queue, query) })
+  if (action === PACKED_ACTION.list) return ok({ ...NOTHING, page: listJobs(write, queues, request, query) })
   if (action === PACKED_ACTION.times)
     return ok({ ...NOTHING, page: { ...NO_PAGE, timesMs: query.revisions.map((revision) => timeOf(revision) ?? 0) } })
   if (action === PACKED_ACTION.count) {
@@ -62,24 +101,21 @@ function* runPacked(write: Write, context: Context, request: PackedRequest): Wor
   }
   let changed: Result<boolean>
   if (action === PACKED_ACTION.unbatch) changed = ok(unbatchSome(write, queues, request.queue))
-  else if (action === PACKED_ACTION.check || action === PACKED_ACTION.index) changed = ok(false)
-  else if (action === PACKED_ACTION.cancel) changed = cancelPacked(write, queue, ids[0] ?? '')
-  else changed = changeBatch(write, queues, queue, request)
+  else if (action === PACKED_ACTION.check) changed = ok(false)
+  else if (action === PACKED_ACTION.index) changed = ok(adjust(write, context, request.queue))
+  else if (action === PACKED_ACTION.cancel)
+    changed = cancelPacked(packedWrite(write, context, request.queue), ids[0] ?? '')
+  else changed = changeBatch(packedWrite(write, context, request.queue), request)
   return changed.ok ? ok({ isChanged: changed.value, waiting: 0, held: 0, groups: [] }) : changed
 }
 
 /** Unpacks a few hundred jobs. Returns false once none is left, or if the queue is batched again. */
 function unbatchSome(write: Write, queues: QueueIndex, name: Uint8Array): boolean {
   const queue = queues.find(name)
-  if (queue === undefined || !queue.seesPacked || queues.settings(queue).isBatched) return false
+  if (queue === undefined || !queue.seesPacked) return false
+  // Clients send this action after they have set `batched`, to either value.
+  if (queue.isCounted) adoptAsChoice({ write, queues, queue })
+  if (queues.settings(queue).isBatched) return false
   if (unpackBatchesOf({ write, queues, queue }, '') > 0) return true
-  const segments = new SegmentReader({ write, queues, queue }, MAX_SEGMENT_JOBS)
-  let count = 0
-  for (; count < MAX_SEGMENT_JOBS; count++) {
-    const job = segments.next()
-    if (job === undefined) break
-    unpackJob(write, queue, job)
-  }
-  segments.commit()
-  return count > 0 || queue.packedFrom !== undefined
+  return unpackSegments({ write, queues, queue }) > 0 || queue.packedFrom !== undefined
 }

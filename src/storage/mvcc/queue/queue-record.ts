@@ -1,8 +1,8 @@
 /** The engine records of an indexed queue: its number, which parts of the index are on, and their backfills' progress. */
-import { EMPTY, readU32, writeU32, type SpaceId } from '../../../platform/base/index.ts'
+import { concatBytes, EMPTY, readU32, writeU32, type SpaceId } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../engine/index.ts'
-import type { IndexedQueue } from './indexed-queue.ts'
-import { keyFits, queueKey, readyKey } from '../key-layout.ts'
+import { SECTIONS, type IndexedQueue } from './indexed-queue.ts'
+import { keyFits, queueKey, queuePrefix, queuesEnd, readyKey } from '../key-layout.ts'
 
 /** In place of a list: the record that holds `packedFrom`. */
 const PACKED_STATE = 5
@@ -10,9 +10,12 @@ const PACKED_STATE = 5
 const FLOW_STATE = 6
 /** The same for `orderFrom`. */
 const ORDER_STATE = 18
+/** The same for `countFrom`. */
+const COUNT_STATE = 21
 
 export function writeQueue(writer: EngineWriter, space: SpaceId, queue: IndexedQueue): void {
   const { prefix, number, restFrom = EMPTY, packedFrom = EMPTY, flowFrom = EMPTY, orderFrom = EMPTY } = queue
+  if (queue.isCounted) writer.put(readyKey(space, number, COUNT_STATE, 0), queue.countFrom ?? EMPTY)
   if (queue.isOrdered) writer.put(readyKey(space, number, ORDER_STATE, 0), orderFrom)
   if (queue.seesPacked) writer.put(readyKey(space, number, PACKED_STATE, 0), packedFrom)
   if (queue.isControlled) writer.put(readyKey(space, number, FLOW_STATE, 0), flowFrom)
@@ -29,6 +32,7 @@ export function readQueue(reader: EngineReader, space: SpaceId, prefix: Uint8Arr
   const packed = reader.get(readyKey(space, number, PACKED_STATE, 0))
   const flow = packed && reader.get(readyKey(space, number, FLOW_STATE, 0))
   const order = packed && reader.get(readyKey(space, number, ORDER_STATE, 0))
+  const count = order && reader.get(readyKey(space, number, COUNT_STATE, 0))
   return {
     // A copy, so that a cache of queues does not retain the request's buffer.
     prefix: prefix.slice(),
@@ -40,7 +44,53 @@ export function readQueue(reader: EngineReader, space: SpaceId, prefix: Uint8Arr
     flowFrom: unlessEmpty(flow),
     isOrdered: order !== undefined,
     orderFrom: unlessEmpty(order),
+    isCounted: count !== undefined,
+    countFrom: unlessEmpty(count),
   }
 }
 
 const unlessEmpty = (key: Uint8Array | undefined): Uint8Array | undefined => (key?.length === 0 ? undefined : key)
+
+/** Gives a new queue the next number. The caller writes its record. */
+export function numberQueue(
+  reader: EngineReader,
+  writer: EngineWriter,
+  space: SpaceId,
+  prefix: Uint8Array,
+): IndexedQueue {
+  // The record with an empty queue name holds the last assigned queue number.
+  const last = reader.get(queueKey(space, EMPTY))
+  const number = (last === undefined ? 0 : readU32(last, 0)) + 1
+  const record = new Uint8Array(4)
+  writeU32(record, 0, number)
+  writer.put(queueKey(space, EMPTY), record)
+  return {
+    prefix,
+    number,
+    restFrom: concatBytes([prefix, SECTIONS.due.subarray(1)]),
+    seesPacked: false,
+    packedFrom: undefined,
+    isControlled: false,
+    flowFrom: undefined,
+    isOrdered: false,
+    orderFrom: undefined,
+    isCounted: false,
+    countFrom: undefined,
+  }
+}
+
+/** Visits the queues whose prefix is `from` or follows it, until `visit` returns false. */
+export function visitQueues(
+  reader: EngineReader,
+  space: SpaceId,
+  from: Uint8Array,
+  visit: (queue: IndexedQueue) => boolean,
+): void {
+  const cursor = reader.scan(queueKey(space, from), queuesEnd(space))
+  while (cursor.next()) {
+    const prefix = queuePrefix(cursor.key)
+    const queue = prefix.length === 0 ? undefined : readQueue(reader, space, prefix)
+    if (queue !== undefined && !visit(queue)) break
+  }
+  cursor.close()
+}

@@ -4,11 +4,19 @@
  * be older application data.
  */
 import { documentText, EMPTY } from '../../../platform/base/index.ts'
-import { flowIn, keepSecondsOf, MAX_SETTINGS_BYTES, type FlowSettings } from '../../../protocol/wire/index.ts'
+import {
+  flowIn,
+  isAutoBatched,
+  keepSecondsOf,
+  MAX_SETTINGS_BYTES,
+  type FlowSettings,
+} from '../../../protocol/wire/index.ts'
 
 export type QueueSettings = {
   readonly isPaused: boolean
   readonly isBatched: boolean
+  /** Who has set `batched`, to either value. */
+  readonly batchedBy?: 'user' | 'servers'
   /** Default options and limits. They apply only to a queue that `isControlled`. */
   readonly flow: FlowSettings | undefined
   /** How long dead jobs are kept. It applies only to a queue that `isOrdered`. */
@@ -29,6 +37,8 @@ export function readSettings(written: Uint8Array): QueueSettings {
       ...(keepDeadSeconds !== undefined && { keepDeadMs: keepDeadSeconds * 1_000 }),
       isPaused: 'paused' in parsed && parsed.paused === true,
       isBatched: 'batched' in parsed && parsed.batched === true,
+      ...('batched' in parsed &&
+        typeof parsed.batched === 'boolean' && { batchedBy: isAutoBatched(parsed) ? 'servers' : 'user' }),
       flow: 'flow' in parsed ? flowIn(parsed.flow) : undefined,
       written,
     }

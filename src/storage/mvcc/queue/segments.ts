@@ -1,44 +1,74 @@
 /**
- * The waiting jobs of a batched queue. The jobs of one `enqueue` share a key, their segment. Taking some of them only
+ * Waiting packed jobs. The jobs of one `enqueue` share a key, their segment. Taking some of them only
  * moves the queue's cursor, and the segment is deleted with its last job (protocol/wire/packed-jobs.ts).
  */
-import { compareBytes, EMPTY, err, failure, latin1, ok, text, utf8, type Result } from '../../../platform/base/index.ts'
-import { ENQUEUE_RESPONSE, PUT_DEFAULTS, type EnqueueRequest } from '../../../protocol/etcd/index.ts'
+import {
+  compareBytes,
+  EMPTY,
+  err,
+  failure,
+  invariant,
+  latin1,
+  ok,
+  text,
+  utf8,
+  type Result,
+} from '../../../platform/base/index.ts'
+import { PUT_DEFAULTS, type EnqueueRequest, type EnqueueResponse } from '../../../protocol/etcd/index.ts'
 import type { PackedJob, Segment } from '../../../protocol/wire/index.ts'
 import {
-  decodeSegment,
   encodeSegment,
+  filterSegment,
   firstWaiting,
   isSegmentName,
   locateJob,
   packedId,
+  recordAt,
   segmentName,
 } from '../../../protocol/wire/index.ts'
 import { MAX_PACKED_COUNTED } from '../limits.ts'
-import { packedOrder, type QueueIndex, type WaitingSegment } from './queue-index.ts'
-import { changedTwice, cursorKey, keyOf, live, queueNamed, type Queue, type QueueWrite } from './queue-keys.ts'
+import { packedOrder } from './job-priority.ts'
+import type { WaitingSegment } from './queue-index.ts'
+import { changedTwice, cursorKey, keyOf, live, type PackedWrite, type Queue, type QueueWrite } from './queue-keys.ts'
+import { storedSegment } from './stored-jobs.ts'
 import type { Work } from '../time-slice.ts'
 import { storedKey, storedLayout, storedValue } from '../version-encoding.ts'
 import type { Write } from '../write.ts'
 
-/** Appends jobs to a queue. If it is not batched, as a producer may learn late, each job gets its own key. */
-export function enqueue(write: Write, queues: QueueIndex, request: EnqueueRequest, timeMs: number): Result<Uint8Array> {
-  const { jobs } = request
-  const queue = queueNamed(request.queue)
+/** Appends jobs to a queue. If it is not packed, as a producer may learn late, each job gets its own keys. */
+export function enqueue(
+  { write, queues, queue, withRecords }: PackedWrite,
+  request: EnqueueRequest,
+  clusterMs: number,
+): Result<EnqueueResponse> {
+  const { jobs, records } = request
+  const timeMs = clusterMs > 0 ? clusterMs : (request.timeMs ?? 0)
+  const indexed = queues.find(request.queue)
+  const settings = queues.settings(queue)
+  const isAutomatic = withRecords && settings.batchedBy === 'servers'
   // An index from before the feature level would miss the segment, and with it the idle workers.
-  const isBatched = queues.settings(queue).isBatched && queues.find(request.queue)?.seesPacked !== false
+  const isIndexed = isAutomatic || records !== undefined ? indexed?.isCounted === true : indexed?.seesPacked !== false
+  const isPacked = settings.isBatched && isIndexed
   const name = segmentName(write.next.main, write.next.sub, timeMs)
   const positions = Uint8Array.from(jobs, (_job, i) => i)
-  const pairs = isBatched
-    ? [{ key: keyOf(queue, 'segments', name), value: encodeSegment({ timeMs, positions, jobs }) }]
-    : jobs.map((value, i) => ({ key: keyOf(queue, 'jobs', packedId(name, i, timeMs)), value }))
+  const pairs = isPacked
+    ? [{ key: keyOf(queue, 'segments', name), value: encodeSegment({ timeMs, positions, jobs, records }) }]
+    : jobs.flatMap((value, i) => {
+        const [id, record] = [packedId(name, i, timeMs), recordAt(records, i)]
+        const job = { key: keyOf(queue, 'jobs', id), value }
+        return record === undefined ? [job] : [{ key: keyOf(queue, 'about', id), value: record }, job]
+      })
   for (const pair of pairs) {
     if (live(write, pair.key) !== undefined)
       return err(failure('already-exists', `cannot enqueue: the key ${text(pair.key)} exists`))
     const put = write.put({ ...PUT_DEFAULTS, ...pair })
     if (!put.ok) return put
   }
-  return write.response(ENQUEUE_RESPONSE.encode({ firstId: packedId(name, 0, timeMs), isBatched }))
+  if (isPacked && indexed !== undefined && records !== undefined)
+    queues.packing.noteOptions(write.writer, indexed, write.next.main)
+  // An older producer that hears of a batched queue refuses calls that an ordinary one allows.
+  const form = { isBatched: isPacked && !isAutomatic, isAutomatic: isPacked && isAutomatic }
+  return ok({ firstId: packedId(name, 0, timeMs), ...form })
 }
 
 /** A segment that is being read. `next` is an index into its jobs, which was `first` before this write. */
@@ -54,7 +84,7 @@ type OpenSegment = {
 /** Reads a queue's waiting packed jobs in order. `commit` then removes those that were read. */
 export class SegmentReader {
   readonly #write: Write
-  readonly #queue: Queue
+  readonly #queue: QueueWrite['queue']
   readonly #unread: WaitingSegment[]
   readonly #opened: OpenSegment[] = []
   readonly #cursor: string | undefined
@@ -77,13 +107,27 @@ export class SegmentReader {
     return this.#unread.reduce((sum, { count }) => sum + count, open ? open.segment.jobs.length - open.next : 0)
   }
 
-  /** Returns the next job, if there is one and it sorts before the index entry `before`. */
-  next(before?: Uint8Array): PackedJob | undefined {
+  /** Whether no segment is partly read, so that `commit` needs no cursor. */
+  get isBetweenSegments(): boolean {
+    const open = this.#opened.at(-1)
+    return open === undefined || open.next >= open.segment.jobs.length
+  }
+
+  /** Returns the next job without reading it, if there is one and it sorts before the index entry `before`. */
+  peek(before?: Uint8Array): PackedJob | undefined {
     const open = this.#current()
     if (open === undefined) return undefined
     const id = idAt(open, open.next)
     if (before !== undefined && compareBytes(packedOrder(utf8(id), open.revision), before) > 0) return undefined
-    return { id, value: open.segment.jobs[open.next++] as Uint8Array, revision: open.revision }
+    const record = this.#queue.isCounted ? recordAt(open.segment.records, open.next) : undefined
+    return { id, value: open.segment.jobs[open.next] as Uint8Array, revision: open.revision, record }
+  }
+
+  /** Reads the job that `peek` has returned. */
+  advance(): void {
+    const open = this.#opened.at(-1)
+    invariant(open !== undefined && open.next < open.segment.jobs.length, 'packed-job-peeked')
+    open.next++
   }
 
   commit(): void {
@@ -112,7 +156,7 @@ export class SegmentReader {
       this.#isBlocked = this.#write.hasMade(stored)
       if (this.#isBlocked) return undefined
       this.#unread.shift()
-      const segment = stored && decodeSegment(storedValue(stored))
+      const segment = storedSegment(stored)
       if (stored === undefined || segment === undefined) continue
       const first = firstWaiting(name, segment, this.#cursor)
       this.#opened.push({ name, key, segment, revision: storedLayout(stored).createRevision, first, next: first })
@@ -130,22 +174,48 @@ function cursorOf(stored: Uint8Array | undefined): string | undefined {
   return id !== undefined && locateJob(id) !== undefined ? id : undefined
 }
 
-/** Removes a waiting job from its segment. Returns false if it is not there. */
-export function cancelPacked(write: Write, queue: Queue, id: string): Result<boolean> {
+/** Finds a waiting job. `first` is the index of its segment's first waiting job. */
+function findWaiting(
+  write: Write,
+  queue: Queue,
+  id: string,
+): (Pick<OpenSegment, 'name' | 'key' | 'segment' | 'first'> & { readonly index: number }) | undefined {
   const { segment: name = '', position = 0 } = locateJob(id) ?? {}
   const key = keyOf(queue, 'segments', name)
-  const stored = live(write, key)
-  const segment = stored && decodeSegment(storedValue(stored))
-  if (segment === undefined) return ok(false)
-  const cursor = cursorOf(live(write, cursorKey(queue)))
-  const first = firstWaiting(name, segment, cursor)
+  const segment = storedSegment(live(write, key))
+  if (segment === undefined) return undefined
+  const first = firstWaiting(name, segment, cursorOf(live(write, cursorKey(queue))))
   const index = segment.positions.indexOf(position)
-  if (index < first || idAt({ name, segment }, index) !== id) return ok(false)
-  if (write.hasMade(stored) || write.hasChanged(cursorKey(queue))) return err(changedTwice(key))
+  return index < first || idAt({ name, segment }, index) !== id ? undefined : { name, key, segment, first, index }
+}
+
+export const isInSegment = (write: Write, queue: Queue, id: string): boolean =>
+  findWaiting(write, queue, id) !== undefined
+
+/** Whether an application has a value of its own in the cursor's key. */
+export function hasForeignCursor(write: Write, queue: Queue): boolean {
+  const stored = live(write, cursorKey(queue))
+  return stored !== undefined && cursorOf(stored) === undefined
+}
+
+/** How many jobs of the cursor's segment were taken. */
+export function takenFromSegment(write: Write, queue: Queue): number {
+  const cursor = cursorOf(live(write, cursorKey(queue)))
+  const name = cursor && locateJob(cursor)?.segment
+  const segment = name === undefined ? undefined : storedSegment(live(write, keyOf(queue, 'segments', name)))
+  return name === undefined || segment === undefined ? 0 : firstWaiting(name, segment, cursor)
+}
+
+/** Removes a waiting job from its segment. Returns false if it is not there. */
+export function cancelPacked({ write, queue, withRecords }: PackedWrite, id: string): Result<boolean> {
+  const found = findWaiting(write, queue, id)
+  if (found === undefined) return ok(false)
+  const { name, key, segment, first, index } = found
+  const cursor = cursorOf(live(write, cursorKey(queue)))
+  if (write.hasChanged(key) || write.hasChanged(cursorKey(queue))) return err(changedTwice(key))
   if (segment.jobs.length - first > 1) {
-    const isKept = (_item: unknown, i: number): boolean => i !== index
-    const [positions, jobs] = [segment.positions.filter(isKept), segment.jobs.filter(isKept)]
-    write.put({ ...PUT_DEFAULTS, key, value: encodeSegment({ ...segment, positions, jobs }) })
+    const rest = filterSegment(withRecords ? segment : { ...segment, records: undefined }, (i) => i !== index)
+    write.put({ ...PUT_DEFAULTS, key, value: encodeSegment(rest) })
     return ok(true)
   }
   write.deleteKeys([key])
@@ -161,7 +231,7 @@ export function* countWaiting(write: Write, queue: Queue, before: string | undef
   let count = 0
   const problem = yield* write.visitEarlier(from, keyOf(queue, 'segments', before ?? ':'), (stored) => {
     const name = latin1(storedKey(stored).subarray(from.length))
-    const segment = isSegmentName(name) ? decodeSegment(storedValue(stored)) : undefined
+    const segment = isSegmentName(name) ? storedSegment(stored) : undefined
     if (segment === undefined) return true
     const end = name === last?.segment ? firstWaiting(name, segment, before) : segment.jobs.length
     count += Math.max(0, end - firstWaiting(name, segment, cursor))
