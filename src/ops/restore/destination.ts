@@ -49,6 +49,7 @@ async function levelOf(cluster: Cluster, file: SpaceBackup): Promise<ClusterLeve
     ...level,
     ...(isLimited && { lacksFlowControl: await isBelow(cluster, LEVELS.flowControl, await anyStatus(cluster)) }),
     ...(file.orderedQueue !== undefined && { lacksJobOrder: await isBelow(cluster, LEVELS.jobOrder, status) }),
+    ...(file.packedQueue !== undefined && { lacksJobPacking: await isBelow(cluster, LEVELS.jobPacking, status) }),
   }
 }
 

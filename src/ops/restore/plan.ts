@@ -26,6 +26,8 @@ export type SpaceRequest = {
   readonly limitedQueue?: string | undefined
   /** A queue of the backup that has a wide priority, a job at the front, or `keepDead`. */
   readonly orderedQueue?: string | undefined
+  /** A queue of the backup that has packed jobs with options. */
+  readonly packedQueue?: string | undefined
   readonly bumpRevision: number
   /** With several spaces, `bumpRevision` applies to the strong ones and is no error for the others. */
   readonly isOneOfSeveral: boolean
@@ -41,6 +43,8 @@ export type ClusterLevel = {
   readonly lacksFlowControl?: boolean
   /** The same for `jobOrder`. */
   readonly lacksJobOrder?: boolean
+  /** The same for `jobPacking`. */
+  readonly lacksJobPacking?: boolean
 }
 
 /** The state of a space that accepts clients. */
@@ -110,10 +114,17 @@ export function refusalOfLimits(
     name,
     limitedQueue,
     orderedQueue,
+    packedQueue,
     commandLine,
-  }: Pick<SpaceRequest, 'name' | 'limitedQueue' | 'orderedQueue' | 'commandLine'>,
+  }: Pick<SpaceRequest, 'name' | 'limitedQueue' | 'orderedQueue' | 'packedQueue' | 'commandLine'>,
   level: ClusterLevel | undefined,
 ): Failure | undefined {
+  if (packedQueue !== undefined && level?.lacksJobPacking === true)
+    return refusal(
+      'unimplemented',
+      `the queue ${JSON.stringify(packedQueue)} of ${name} has packed jobs with retry options, which this cluster would drop`,
+      `Upgrade all servers to 0.8.0 or newer, and finish that: ${commandLine('upgrade finish')}`,
+    )
   if (orderedQueue !== undefined && level?.lacksJobOrder === true)
     return refusal(
       'unimplemented',

@@ -79,6 +79,26 @@ operatorTest('a cluster below the level jobOrder refuses each option that it wou
   await restoreOneSpace(restore, 'wide')
 })
 
+operatorTest('a cluster below the level jobPacking refuses packed jobs with options', async (operator) => {
+  const { it, client, save, open } = operator
+  for (const [name, options] of Object.entries({ plain: {}, retried: { attempts: 2 } })) {
+    await client.spaces.create(name)
+    const queue = client.space(name).queue('q')
+    await queue.configure({ batched: true })
+    await queue.pushMany([1, 2], options)
+  }
+  const saved = await open(await save())
+  const older = createSimCluster(it.simulation, 1, { beginsAsOlder: true }, [], 2)
+  await it.until('it has a leader', () => older.leader() !== undefined)
+  await it.completed<void>((done) => older.leader()?.running?.need('jobOrder', Number.MAX_SAFE_INTEGER, done))
+  const { endpoints } = older
+  const restore = { ...saved, addresses: endpoints, client: connectClient(saved.world, { endpoints }) }
+  await assert.rejects(restoreOneSpace(restore, 'retried'), { code: 'unimplemented', message: /"q" .* packed jobs/ })
+  await restoreOneSpace(restore, 'plain')
+  await restore.client.maintenance.finishUpgrade()
+  await restoreOneSpace(restore, 'retried')
+})
+
 for (const path of ['with revisions', 'by value'])
   operatorTest(`a restore ${path} keeps places, values, dead jobs and schedules`, async ({ client, save, open }) => {
     const name = path === 'by value' ? 'default' : 'app'

@@ -3,12 +3,19 @@ import { createGroupOrder, groupMemberOf, hasOrderedGroups, queueRulesIn } from 
 import type { GroupMember, QueueRules, ReorderedGroup } from '../../client/index.ts'
 import { fromLatin1, latin1, text } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import { decodeScheduleRecord, isJobMetadata, jsonObjectIn } from '../../protocol/wire/index.ts'
+import {
+  decodeBatch,
+  decodeScheduleRecord,
+  decodeSegment,
+  isJobMetadata,
+  jsonObjectIn,
+} from '../../protocol/wire/index.ts'
 import { keepSecondsOf, MAX_NARROW_PRIORITY } from '../../protocol/wire/index.ts'
 
 const SETTINGS = '/settings'
 const DUE_KEY = /\/(?:due|timetable)\/\d{15}-/
 const OPTIONS_KEY = /^(.*?)\/(?:(about|why|schedules)\/.|settings$)/s
+const PACKED_KEY = /^(.*?)\/(segments|held)\/./s
 const JOB_SECTION = /\/(?=(about|jobs|later)\/)/g
 
 /** A queue that is paused, or has limits or defaults. `name` is Latin-1 text. */
@@ -37,6 +44,17 @@ export function queueNeedingOrder({ key, value }: KeyValue): string | undefined 
   if (section !== 'schedules' && !isJobMetadata(fields)) return undefined
   const isWide = fields?.['front'] === true || Math.abs(Number(fields?.['priority'])) > MAX_NARROW_PRIORITY
   return isWide ? shownName({ name }) : undefined
+}
+
+/** The name of the key's queue, if the key packs jobs with options, which servers below `jobPacking` would drop. */
+export function queueNeedingPacking({ key, value }: KeyValue): string | undefined {
+  const [, name, section] = PACKED_KEY.exec(latin1(key)) ?? []
+  if (name === undefined) return undefined
+  const hasOptions =
+    section === 'segments'
+      ? decodeSegment(value)?.records !== undefined
+      : decodeBatch(value)?.jobs.some(({ record }) => record !== undefined)
+  return hasOptions === true ? shownName({ name }) : undefined
 }
 
 /** Whether a key indexes a delayed job or a schedule. A worker drops one that is due before its target is there. */

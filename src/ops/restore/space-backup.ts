@@ -26,7 +26,7 @@ import {
   settingsInSharded,
 } from '../backup/formats/index.ts'
 import { hasMarkerAfter } from '../backup/index.ts'
-import { queueNeedingOrder, restrictedQueueOf, type RestrictedQueue } from './queues.ts'
+import { queueNeedingOrder, queueNeedingPacking, restrictedQueueOf, type RestrictedQueue } from './queues.ts'
 
 /** The replication factor and leader zone of each space's shards, by space name. */
 export type Catalogue = ReadonlyMap<string, readonly SpaceSettings[]>
@@ -49,6 +49,8 @@ export type SpaceBackup = {
   readonly queues: readonly RestrictedQueue[]
   /** A queue that needs the feature level `jobOrder`. */
   readonly orderedQueue: string | undefined
+  /** A queue that needs the feature level `jobPacking`. */
+  readonly packedQueue: string | undefined
   /**
    * The space's replication factor and leader zone. Undefined for the space `default`, and in backups from before
    * 0.5.0.
@@ -73,6 +75,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
   let settings: SpaceBackup['settings']
   let shards: SavedShards | undefined
   let orderedQueue: string | undefined
+  let packedQueue: string | undefined
   let keys = 0
   let isPartial = false
   let tear: string | undefined
@@ -91,6 +94,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
       const queue = live?.type === 'pair' ? restrictedQueueOf(live.pair) : undefined
       if (queue !== undefined) queues.push(queue)
       if (live?.type === 'pair') orderedQueue ??= queueNeedingOrder(live.pair)
+      if (live?.type === 'pair') packedQueue ??= queueNeedingPacking(live.pair)
       size = withSizeIn(size, pair)
       const user = userOrRoleOf(pair.key, pair.value)
       if (user !== undefined) users.push(user)
@@ -111,6 +115,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
     users,
     queues,
     orderedQueue,
+    packedQueue,
     settings,
     catalogue,
     size,

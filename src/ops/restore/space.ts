@@ -58,6 +58,7 @@ export function requestOf({ source, file, bumpRevision, commandLine, isOneOfSeve
     hasAuth: hasAuthEnabled(file.users),
     limitedQueue: limitedQueueIn(file.queues),
     orderedQueue: file.orderedQueue,
+    packedQueue: file.packedQueue,
     bumpRevision,
     isOneOfSeveral: isOneOfSeveral === true,
     commandLine,
@@ -109,7 +110,7 @@ async function reserveDespiteLevel(
   const { client, source, file } = restore
   if (file.kind !== 'strong' || level.keepsRevisions || denial !== undefined) return false
   // The plan refuses this, and must find nothing written.
-  if (level.lacksFlowControl === true || level.lacksJobOrder === true) return false
+  if (level.lacksFlowControl === true || level.lacksJobOrder === true || level.lacksJobPacking === true) return false
   try {
     await client.spaces.reserve(source.name, creationOptions(restore)).catch(ignoreExisting)
     return true

@@ -115,11 +115,18 @@ async function planSteps(
     supported: undefined,
     lacksFlowControl: (status.knownLevel ?? 0) < LEVELS.flowControl,
     lacksJobOrder: (status.knownLevel ?? 0) < LEVELS.jobOrder,
+    lacksJobPacking: (status.knownLevel ?? 0) < LEVELS.jobPacking,
   }
   const refusal =
     refusalOfCluster({ ...whole, steps: steps.length, home: backup }, earlier) ??
     refusalOfLimits(
-      { ...whole, name: 'default', limitedQueue: limitedQueueIn(home.queues), orderedQueue: home.orderedQueue },
+      {
+        ...whole,
+        name: 'default',
+        limitedQueue: limitedQueueIn(home.queues),
+        orderedQueue: home.orderedQueue,
+        packedQueue: home.packedQueue,
+      },
       level,
     )
   if (refusal !== undefined) return { spaces: [], objects: undefined, refusal, lacksSpaces: false }
