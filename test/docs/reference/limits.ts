@@ -53,7 +53,7 @@ const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit:
     ['Lifetime of an offline client’s token', days(constant('api/etcd/', 'MAX_TTL_SECONDS') * 1000)],
   ],
   Queues: [
-    ['Delay of a job', days(constant('client/queue/producer/push.ts', 'MAX_DELAY_MS'))],
+    ['Delay of a job', days(constant('client/queue/producer/push-options.ts', 'MAX_DELAY_MS'))],
     ['`timeLimitMs` of a job', days(constant('protocol/wire/queue-flow.ts', 'MAX_TIME_LIMIT_MS'))],
     ['Bytes in the name of a group', count(constant('protocol/wire/queue-flow.ts', 'MAX_GROUP_BYTES'))],
     ['Window of a queue’s or a group’s rate', days(constant('protocol/wire/queue-flow.ts', 'MAX_WINDOW_MS'))],
