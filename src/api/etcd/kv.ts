@@ -107,7 +107,9 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
     const newer = usesFlowControl(request) ? 'flowControl' : older
     const needed = usesParkedClaims(request) ? 'parkedClaims' : newer
     const ordered = usesJobOrder(request) ? 'jobOrder' : needed
-    const feature = usesJobPacking(request) ? 'jobPacking' : ordered
+    // Clients can do without packing, so a new cluster refuses it at once, as it does `commands`.
+    const packing = requests.hasFeature('commands') ? 'jobPacking' : 'commands'
+    const feature = usesJobPacking(request) ? packing : ordered
     if (!requests.hasFeature(feature)) withFeature(requests, feature, call, () => doAll(request, bytes, call))
     else if (!requests.hasFeature('batches')) writeDo(request, bytes, call)
     else if (isReadOnlyTxn(request))

@@ -74,7 +74,7 @@ export const RETRY_OPTIONS = [
   'jitter',
   'timeLimitMs',
 ] as const
-export type RetryOptions = Partial<Pick<JobMetadata, (typeof RETRY_OPTIONS)[number]>>
+export type AttemptOptions = Partial<Pick<JobMetadata, (typeof RETRY_OPTIONS)[number]>>
 
 /** What a dead job keeps when it is retried. */
 const LASTING = [...RETRY_OPTIONS, 'priority', 'group', 'pushedMs', 'keepResult'] as const
@@ -103,7 +103,7 @@ export function withAttempts(metadata: JobMetadata, version: number, attempts: n
 }
 
 /** A new job's metadata. `place` has the fields beside its retry options. */
-export function pushed(options: RetryOptions, place: Partial<JobMetadata>): JobMetadata {
+export function pushed(options: AttemptOptions, place: Partial<JobMetadata>): JobMetadata {
   const given = RETRY_OPTIONS.filter((name) => typeof options[name] === 'number')
   const fromDefaults = DEFAULT_NAMES.filter((name) => !given.includes(name))
   const retries = Object.fromEntries(given.map((name) => [name, options[name]]))

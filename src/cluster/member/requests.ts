@@ -225,12 +225,12 @@ export interface Requests {
   timeOfChanges(): Result<{ readonly nowMs: number; readonly undatedMs: () => number }>
   /** The median of the voters' wall clocks, or undefined until a majority has reported. Of two that disagree, only the one that `clusterMs` confirms counts. */
   agreedMs(clusterMs: number | undefined): number | undefined
-  /** Predicts the space's size after writes that are made while its history is pinned. */
   /** A queue with keys in this range that may have had packed jobs with options at `revision`. */
   queueWithPackedOptions(
     keys: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array },
     revision: number,
   ): Uint8Array | undefined
+  /** Predicts the space's size after writes that are made while its history is pinned. */
   forecastQuota(query: QuotaQuery, done: (forecast: QuotaForecast) => void): void
   /**
    * Raises the cluster to this version's feature level, which excludes older servers. Errors: `unimplemented`, naming

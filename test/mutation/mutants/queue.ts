@@ -94,7 +94,10 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
         replacement: 'crc32(EMPTY)',
       },
     ],
-    test: { file: BACKLOG_TESTS, name: 'a due job with another group does not wait for the backlog of due jobs' },
+    test: {
+      file: BACKLOG_TESTS,
+      name: 'a due job with another priority or group does not wait for the backlog of due jobs',
+    },
   },
   {
     name: 'cursor-not-stored',

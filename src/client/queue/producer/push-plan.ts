@@ -8,7 +8,7 @@ export type Push = { readonly value: Uint8Array; readonly options: PushTimes }
 export type Form = { readonly enqueues: 'none' | 'plain' | 'all'; readonly packs: boolean }
 
 /** One operation: a segment, or jobs whose keys the client writes. */
-export type Step = { readonly type: 'segment' | 'keys'; readonly pushes: readonly Push[] }
+export type PushStep = { readonly type: 'segment' | 'keys'; readonly pushes: readonly Push[] }
 
 const MAX_KEYED_JOBS = 64
 
@@ -23,8 +23,8 @@ export function isEnqueued({ enqueues }: Form, push: Push): boolean {
  * Keeps the order. With `isAtomic`, each transaction has as many jobs as fit. Otherwise it has one step, and a job with
  * a place of its own is alone in it, because that place may be refused.
  */
-export function planPushes(pushes: readonly Push[], form: Form, isAtomic: boolean): readonly (readonly Step[])[] {
-  const transactions: { type: Step['type']; pushes: Push[] }[][] = []
+export function planPushes(pushes: readonly Push[], form: Form, isAtomic: boolean): readonly (readonly PushStep[])[] {
+  const transactions: { type: PushStep['type']; pushes: Push[] }[][] = []
   let open = { jobs: 0, sizeBytes: 0, isPacked: true, isShared: false }
   for (const push of pushes) {
     const type = isEnqueued(form, push) ? 'segment' : 'keys'

@@ -20,7 +20,7 @@ import { enqueueOperation } from './enqueue.ts'
 import { FormFinder, isDenied, KEYS_ONLY } from './form.ts'
 import type { PushOutcome, PushTimes, SinglePushOptions } from './push-options.ts'
 import { checkOptions, hasPlace, startOf } from './push-options.ts'
-import { isEnqueued, planPushes, type Form, type Push, type Step } from './push-plan.ts'
+import { isEnqueued, planPushes, type Form, type Push, type PushStep } from './push-plan.ts'
 import { replaceJob } from './replace.ts'
 
 export type Pusher = {
@@ -139,7 +139,7 @@ async function send(
 /** Commits one transaction of a plan, and has the only fallback. Never rejects. */
 async function commit(
   producer: Producer,
-  steps: readonly Step[],
+  steps: readonly PushStep[],
   revision: number,
   how: Sending,
 ): Promise<readonly Pushed[]> {

@@ -38,7 +38,8 @@ clusterTest('a queue works before and after the upgrade is finished', OLDER, asy
   for (const value of ['a', 'b', 'c', 'd']) await queue.push(value)
   assert.equal(await doNext(before.client), 'a')
   assert.equal(await doNext(before.client), 'b')
-  assert.deepEqual([before.calls.get('v1.Store/Do'), it.cluster.servers[0]?.running?.status().level], [1, 0])
+  // The first push and the first take each ask once.
+  assert.deepEqual([before.calls.get('v1.Store/Do'), it.cluster.servers[0]?.running?.status().level], [2, 0])
   await before.client.maintenance.finishUpgrade()
   await atLevel(it, MAX_SUPPORTED_LEVEL)
   const after = clientOf(it, 'after')

@@ -148,18 +148,19 @@ const BACKLOGS = {
   'a priority in its group': [() => ({ group: 'large' }), { group: 'large', priority: 1 }],
 } as const
 
-for (const [what, [bulk, urgent]] of Object.entries(BACKLOGS))
-  test(`a due job with ${what} does not wait for the backlog of due jobs`, () => {
+test('a due job with another priority or group does not wait for the backlog of due jobs', () => {
+  for (const [what, [bulk, urgent]] of Object.entries(BACKLOGS)) {
     const [few, many] = [50, 600].map((count) => {
       const { subject, readsOf } = counted()
       subject.run(CONTROL)
       subject.take(1)
       for (const i of range(count)) subject.run(...delayOps(`bulk${i}`, 1_000 + i, bulk()))
       subject.run(...delayOps('urgent', 8_000, urgent))
-      return readsOf(() => assert.ok(subject.take(2).includes('urgent')))
+      return readsOf(() => assert.ok(subject.take(2).includes('urgent'), what))
     })
-    assert.equal(many, few)
-  })
+    assert.equal(many, few, what)
+  }
+})
 
 test('with very many priorities, takes promote all due jobs in steps before they claim one', () => {
   const { subject } = counted()
