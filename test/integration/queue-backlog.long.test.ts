@@ -63,7 +63,7 @@ clusterTest(
       return readsOf(async () => assert.deepEqual(await client.queues(), ['q']))
     }
     const [small, large] = [await costAfterAdding('a'), await costAfterAdding('b')]
-    assert.ok(small > 1_024 && large < 1.2 * small, `${small} reads, then ${large}`)
+    assert.ok(small > 0 && small < 100 && large <= small, `${small} reads, then ${large}`)
   },
   { engine: 'memory' },
 )
