@@ -186,7 +186,8 @@ const MAX_NAME_LENGTH = 64
 
 /** Builds a worker's unique claim marker. It includes the worker's name and has no spaces. */
 export function markOf(name: string | undefined, random: string): string {
-  if (name === undefined) return random
+  // Servers take the bare number for a worker before 0.3.0, and do not pack its queue.
+  if (name === undefined) return `${random}x`
   // Truncating the name can split a surrogate pair, which UTF-8 turns into U+FFFD. Convert now, so the marker reads
   // back equal.
   const short = text(utf8(name.slice(0, MAX_NAME_LENGTH)))
