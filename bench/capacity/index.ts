@@ -11,8 +11,9 @@ import { tmpdir } from 'node:os'
 import { DEFAULT_QUOTA_BYTES } from '../../src/cluster/member/index.ts'
 import { formatSize } from '../../src/ops/health/index.ts'
 import { diskSpaceOf } from '../../src/platform/world/node/index.ts'
-import { checkAims, type LoadRun, type Step } from './aims.ts'
+import { checkAims, type LoadRun } from './aims.ts'
 import { LOADS, type Load } from './loads.ts'
+import { printHeading, printStep, printVerdicts } from './measure.ts'
 import { runLoad } from './steps.ts'
 
 /** Three replicas, a backup, and three restored replicas. */
@@ -22,7 +23,6 @@ const SPARE_BYTES = 4 * 2 ** 30
 const SPARE_INODES = 100_000
 /** Each tenth needs an item. */
 const MIN_COUNT = 10
-const MAX_SHOWN_ERRORS = 3
 
 function chooseLoads(words: readonly string[]): readonly Load[] {
   const matches = ({ name }: Load, word: string): boolean => name === word || name.startsWith(`${word}-`)
@@ -58,15 +58,6 @@ async function requireDisk({ name, diskBytes, inodes }: Load, fraction: number):
   throw new Error(`${needed}, but ${tmpdir()} has ${formatSize(freeBytes)} and ${freeInodes}: set TMPDIR`)
 }
 
-const printRow = (name: string, ...cells: readonly string[]): void =>
-  console.log(`  ${name.padEnd(12)}${cells.map((cell) => cell.padStart(12)).join('')}`)
-
-function printStep({ name, tookMs, cpuMs, probeMs, memoryMib, elections, errors }: Step): void {
-  const seconds = [tookMs, cpuMs].map((ms) => (ms / 1_000).toFixed(1))
-  printRow(name, ...seconds, ...[probeMs, memoryMib, elections, errors.length].map((value) => value.toFixed(0)))
-  for (const error of [...new Set(errors)].slice(0, MAX_SHOWN_ERRORS)) console.log(`    ${error}`)
-}
-
 export async function benchCapacity(words: readonly string[], options: readonly string[]): Promise<void> {
   const { fractions, scalesQuotas } = parseOptions(options)
   const loads = chooseLoads(words)
@@ -79,12 +70,9 @@ export async function benchCapacity(words: readonly string[], options: readonly 
       const flags =
         scalesQuotas && quotaFlag !== undefined ? [quotaFlag, `${Math.ceil(DEFAULT_QUOTA_BYTES * fraction)}`] : []
       console.log(`\n${load.name}: ${count.toLocaleString('en')}, with ${flags.join(' ') || 'default settings'}`)
-      printRow('step', 'time, s', 'CPU, s', 'probe, ms', 'memory, MiB', 'elections', 'errors')
+      printHeading()
       const run = await runLoad(load, { count, flags }, printStep)
-      for (const { aim, isMet, seen } of checkAims(run, smaller)) {
-        console.log(`  ${isMet ? 'met   ' : 'MISSED'} ${aim} (${seen})`)
-        if (!isMet) process.exitCode = 1
-      }
+      printVerdicts(checkAims(run, smaller))
       smaller = run
     }
   }

@@ -1,67 +1,22 @@
 /** Runs one load at one size through every maintenance step, and measures each step. */
 import { Skein } from '../../src/index.ts'
-import { childPids, makeDirectory, removeDirectory, run } from '../cleanup.ts'
-import { SKEIN } from '../cluster.ts'
-import { spentMs } from '../cpu-usage.ts'
+import { makeDirectory, removeDirectory } from '../cleanup.ts'
 import type { LoadRun, Step } from './aims.ts'
 import type { Load, OpenLoad, Target } from './loads.ts'
+import { measure, skein, type Meter } from './measure.ts'
 import { startProbe, type Probe } from './probe.ts'
 import { startServers, type Servers } from './servers.ts'
 
 const TENTHS = 10
 const ATTEMPTS = 5
-const MEMORY_POLL_MS = 500
 
-/** The CPU time of the benchmark and of everything that it has started, running or not. */
-function totalCpuMs(): number {
-  const ofProcess = (pid: number): number => {
-    try {
-      return spentMs(pid)
-    } catch {
-      // It has just been reaped, so its time is this process's.
-      return 0
-    }
+type Bench = Target &
+  Omit<Meter, 'clusters'> & {
+    readonly load: Load
+    readonly open: OpenLoad
+    readonly flags: readonly string[]
+    readonly clusters: [Servers, ...Servers[]]
   }
-  return [...childPids(), process.pid].reduce((sum, pid) => sum + ofProcess(pid), 0)
-}
-
-type Bench = Target & {
-  readonly load: Load
-  readonly open: OpenLoad
-  readonly flags: readonly string[]
-  /** The servers under test, and while a backup is restored, those that take it. */
-  readonly clusters: [Servers, ...Servers[]]
-  readonly probe: Probe
-  /** The errors of the current step. */
-  readonly errors: string[]
-  readonly onStep: (step: Step) => void
-}
-
-/** A step that stops a server may cause elections. */
-async function measure(bench: Bench, name: string, work: () => Promise<unknown>, stopsServer = false): Promise<Step> {
-  const { clusters, probe, errors } = bench
-  const [servers] = clusters
-  // One failed request must not waste a run of hours.
-  const countElections = async (): Promise<number> =>
-    stopsServer ? 0 : servers.elections().catch((error: unknown) => (errors.push(String(error)), Number.NaN))
-  const electionsBefore = await countElections()
-  const memoryNow = (): number => Math.max(...clusters.map((cluster) => cluster.memoryMib()))
-  let memoryMib = memoryNow()
-  const sampler = setInterval(() => (memoryMib = Math.max(memoryMib, memoryNow())), MEMORY_POLL_MS)
-  const [startMs, startCpuMs] = [performance.now(), totalCpuMs()]
-  await work().catch((error: unknown) => errors.push(String(error)))
-  const [tookMs, cpuMs] = [performance.now() - startMs, totalCpuMs() - startCpuMs]
-  clearInterval(sampler)
-  const probed = await probe.read()
-  const elections = Math.max(0, (await countElections()) - electionsBefore)
-  const measured = { name, tookMs, cpuMs, memoryMib, elections, probeMs: probed.longestMs }
-  const step = { ...measured, errors: [...errors.splice(0), ...probed.errors] }
-  bench.onStep(step)
-  return step
-}
-
-const skein = async (endpoints: readonly string[], ...words: readonly string[]): Promise<string> =>
-  run(process.execPath, [SKEIN, ...words, '--endpoints', endpoints.join()])
 
 async function restoreElsewhere(bench: Bench, backup: string): Promise<Step> {
   const restored = await startServers([...bench.flags, '--cluster-token', 'restored'])
