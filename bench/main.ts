@@ -37,8 +37,9 @@ flow
     Queues with default options and with ordered groups, against BullMQ on Redis and on PostgreSQL.
 backlog [JOBS]
     Job throughput and server memory with a million waiting jobs.
-capacity [LOAD...] [--fraction=F[,F...]] [--scale-quotas]
+capacity [LOAD...] [--fraction=F[,F...]] [--scale-quotas] [--older=DIRECTORY]
     Maintenance of millions of objects, keys or jobs, and thousands of clients, against its aims.
+    The load packs compares small objects with MinIO, and with the version built in DIRECTORY.
 large-cluster [SERVERS... | planner | real | load | growth] [--write]
     Large simulated clusters, their planner, 40 real processes, a hot shard, autoscaling.
 sites [latency | blackout | loss | load | snapshot]

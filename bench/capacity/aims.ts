@@ -60,9 +60,8 @@ function maintenanceGrowth(run: LoadRun, smaller: LoadRun): Verdict {
   }
 }
 
-/** `smaller` is the same load's run at a smaller size, if there was one. */
-export function checkAims(run: LoadRun, smaller: LoadRun | undefined): readonly Verdict[] {
-  const steps = [...run.tenths, ...run.maintenance]
+/** The aims that every step of every load has. */
+export function checkSteps(steps: readonly Step[]): readonly Verdict[] {
   const none = (aim: string, countOf: (step: Step) => number): Verdict => {
     const found = steps.filter((step) => countOf(step) > 0).map((step) => `${countOf(step)} in ${step.name}`)
     return { aim, isMet: found.length === 0, seen: found.join(', ') || 'none' }
@@ -77,12 +76,25 @@ export function checkAims(run: LoadRun, smaller: LoadRun | undefined): readonly 
       isMet: slowest.probeMs <= MAX_PROBE_MS,
       seen: `${Math.round(slowest.probeMs)} ms in ${slowest.name}`,
     },
-    loadRate(run),
     {
       aim: 'a server’s memory stays under 1 GiB',
       isMet: largest.memoryMib < MAX_MEMORY_MIB,
       seen: `${Math.round(largest.memoryMib)} MiB in ${largest.name}`,
     },
+  ]
+}
+
+/** `smaller` is the same load's run at a smaller size, if there was one. */
+export function checkAims(run: LoadRun, smaller: LoadRun | undefined): readonly Verdict[] {
+  return [
+    ...checkSteps([...run.tenths, ...run.maintenance]),
+    loadRate(run),
     ...(smaller === undefined ? [] : [maintenanceGrowth(run, smaller)]),
   ]
 }
+
+export const under = (aim: string, value: number, limit: number, unit: string): Verdict => ({
+  aim,
+  isMet: value < limit,
+  seen: `${Number(value.toPrecision(3))} ${unit}`,
+})

@@ -2,10 +2,12 @@
  * `npm run bench -- capacity [LOAD...] [--fraction=F[,F...]] [--scale-quotas]`: fills three real servers that have default
  * settings, takes them through every maintenance step under a steady probe, and exits with 1 if an aim is missed.
  *
- * - LOAD is `objects` (or `objects-4k`, `objects-64k`), `sharded`, `queue` or `clients`. Default: all.
+ * - LOAD is `objects` (or `objects-4k`, `objects-64k`), `sharded`, `queue` or `clients`. Default: all of these.
+ * - `packs` (or `packs-4k`, `packs-64k`, `packs-millions`) has its own steps and aims. `--older=DIRECTORY` compares it with
+ *   the version that is built there.
  * - `--fraction` is the share of each load's whole size. Default: 0.01. With several, such as `0.01,0.1`, the duration
  *   of maintenance is compared between them.
- * - `--scale-quotas` shrinks the quotas by the fraction, so that objects spill and shards split in a small run too.
+ * - `--scale-quotas` shrinks the quotas by the fraction, so that objects are packed and shards split in a small run too.
  */
 import { tmpdir } from 'node:os'
 import { DEFAULT_QUOTA_BYTES } from '../../src/cluster/member/index.ts'
@@ -14,6 +16,7 @@ import { diskSpaceOf } from '../../src/platform/world/node/index.ts'
 import { checkAims, type LoadRun } from './aims.ts'
 import { LOADS, type Load } from './loads.ts'
 import { printHeading, printStep, printVerdicts } from './measure.ts'
+import { PACK_LOADS, type PackLoad } from './pack-loads.ts'
 import { runLoad } from './steps.ts'
 
 /** Three replicas, a backup, and three restored replicas. */
@@ -24,31 +27,37 @@ const SPARE_INODES = 100_000
 /** Each tenth needs an item. */
 const MIN_COUNT = 10
 
-function chooseLoads(words: readonly string[]): readonly Load[] {
-  const matches = ({ name }: Load, word: string): boolean => name === word || name.startsWith(`${word}-`)
-  const unknown = words.find((word) => !LOADS.some((load) => matches(load, word)))
+type AnyLoad = Load | PackLoad
+
+function chooseLoads(words: readonly string[]): readonly AnyLoad[] {
+  const all = [...LOADS, ...PACK_LOADS]
+  const matches = ({ name }: AnyLoad, word: string): boolean => name === word || name.startsWith(`${word}-`)
+  const unknown = words.find((word) => !all.some((load) => matches(load, word)))
   if (unknown !== undefined)
-    throw new Error(`unknown load ${unknown}: choose from ${LOADS.map(({ name }) => name).join(', ')}`)
-  return LOADS.filter((load) => words.length === 0 || words.some((word) => matches(load, word)))
+    throw new Error(`unknown load ${unknown}: choose from ${all.map(({ name }) => name).join(', ')}`)
+  return words.length === 0 ? LOADS : all.filter((load) => words.some((word) => matches(load, word)))
 }
 
 function parseOptions(options: readonly string[]): {
   readonly fractions: readonly number[]
   readonly scalesQuotas: boolean
+  readonly older: string | undefined
 } {
+  let older: string | undefined
   let [list, scalesQuotas] = ['0.01', false]
   for (const option of options)
     if (option === '--scale-quotas') scalesQuotas = true
     else if (option === '--smoke') list = '0.0001'
     else if (option.startsWith('--fraction=')) list = option.slice('--fraction='.length)
-    else throw new Error(`unknown option ${option}: capacity takes --fraction=F[,F...] and --scale-quotas`)
+    else if (option.startsWith('--older=')) older = option.slice('--older='.length)
+    else throw new Error(`unknown option ${option}: capacity takes --fraction, --scale-quotas and --older`)
   const fractions = list.split(',').map(Number)
   if (!fractions.every((fraction) => fraction > 0 && Number.isFinite(fraction)))
     throw new Error(`--fraction must be positive numbers, such as 0.01,0.1, not ${JSON.stringify(list)}`)
-  return { fractions: fractions.toSorted((a, b) => a - b), scalesQuotas }
+  return { fractions: fractions.toSorted((a, b) => a - b), scalesQuotas, older }
 }
 
-async function requireDisk({ name, diskBytes, inodes }: Load, fraction: number): Promise<void> {
+async function requireDisk({ name, diskBytes, inodes }: AnyLoad, fraction: number): Promise<void> {
   const neededBytes = diskBytes * fraction * COPIES_ON_DISK + SPARE_BYTES
   const neededInodes = Math.ceil(inodes * fraction * COPIES_ON_DISK) + SPARE_INODES
   const space = await diskSpaceOf(tmpdir())
@@ -59,13 +68,18 @@ async function requireDisk({ name, diskBytes, inodes }: Load, fraction: number):
 }
 
 export async function benchCapacity(words: readonly string[], options: readonly string[]): Promise<void> {
-  const { fractions, scalesQuotas } = parseOptions(options)
+  const { fractions, scalesQuotas, older } = parseOptions(options)
   const loads = chooseLoads(words)
   for (const load of loads) await requireDisk(load, Math.max(...fractions))
   for (const load of loads) {
     let smaller: LoadRun | undefined
     for (const fraction of fractions) {
       const count = Math.max(MIN_COUNT, Math.round(load.count * fraction))
+      if ('run' in load) {
+        console.log(`\n${load.name}: ${count.toLocaleString('en')}`)
+        printVerdicts(await load.run({ count, fraction, older }))
+        continue
+      }
       const { quotaFlag } = load
       const flags =
         scalesQuotas && quotaFlag !== undefined ? [quotaFlag, `${Math.ceil(DEFAULT_QUOTA_BYTES * fraction)}`] : []

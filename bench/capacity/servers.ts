@@ -33,7 +33,7 @@ export type Servers = {
   stop(): Promise<void>
 }
 
-async function until(what: string, isDone: () => Promise<boolean>): Promise<void> {
+export async function until(what: string, isDone: () => Promise<boolean>): Promise<void> {
   const endMs = performance.now() + MAX_WAIT_MS
   while (!(await isDone().catch(() => false))) {
     if (performance.now() > endMs) throw new Error(`not within ${MAX_WAIT_MS / 60_000} minutes: ${what}`)
@@ -46,7 +46,7 @@ async function stopGracefully(pid: number): Promise<void> {
   await until('the server exits', async () => Promise.resolve(!existsSync(`/proc/${pid}`)))
 }
 
-async function hasAllBlobs(client: Client): Promise<boolean> {
+export async function hasAllBlobs(client: Client): Promise<boolean> {
   const { servers, missing } = await client.buckets.check()
   return missing === 0 && servers.every(({ isAway, late, unchecked }) => !isAway && late + unchecked === 0)
 }
@@ -76,7 +76,7 @@ async function historyOf(endpoint: string): Promise<EventHistoryResponse> {
   }
 }
 
-async function electionsAt(endpoint: string, directory: string, name: string): Promise<number> {
+export async function electionsAt(endpoint: string, directory: string, name: string): Promise<number> {
   const { events } = await historyOf(endpoint)
   const deposed = events.map((event) => (event.by === name && event.type === 'ends' ? countSpaces(event.spaces) : 0))
   const log = readFileSync(join(directory, name, 'server.log'), 'utf8')

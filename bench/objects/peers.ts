@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { existsSync, readdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { freePorts } from '../../src/platform/world/node/index.ts'
-import { makeDirectory, run, startProcess } from '../cleanup.ts'
+import { killProcess, makeDirectory, removeDirectory, run, startProcess } from '../cleanup.ts'
 import { spentMs } from '../cpu-usage.ts'
 import { untilSuccess } from '../operations/row.ts'
 import { REPLICAS, SERVERS, type ObjectStore } from './side.ts'
@@ -65,12 +65,12 @@ export async function startGarage(): Promise<Peer> {
 }
 
 /** One process with four drives (erasure coding 2+2), because MinIO rejects a cluster on loopback in a container. */
-export async function startMinio(): Promise<Peer> {
+export async function startMinio(): Promise<Peer & { stop(): Promise<void> }> {
   const [, version = ''] = /RELEASE\.([\d-]+)/.exec(await run('minio', ['--version'])) ?? []
   const directory = makeDirectory('minio-bench-')
   const [endpoint, signer] = [`127.0.0.1:${(await freePorts(1))[0]}`, newKey()]
   const drives = join(directory, `{1...${SERVERS}}`)
-  const { pid = 0 } = startProcess('minio', ['server', '--address', endpoint, drives], 'ignore', {
+  const child = startProcess('minio', ['server', '--address', endpoint, drives], 'ignore', {
     PATH: process.env['PATH'],
     HOME: directory,
     MINIO_ROOT_USER: signer.id,
@@ -84,5 +84,6 @@ export async function startMinio(): Promise<Peer> {
     const { ok, status } = await fetch(`http://${endpoint}/minio/health/cluster`)
     if (!ok) throw new Error(`MinIO's health check returned ${status}`)
   })
-  return { name: 'MinIO', version, endpoints: [endpoint], signer, cpuMs: () => spentMs(pid) }
+  const stop = async (): Promise<void> => killProcess(child).then(() => removeDirectory(directory))
+  return { name: 'MinIO', version, endpoints: [endpoint], signer, cpuMs: () => spentMs(child.pid ?? 0), stop }
 }
