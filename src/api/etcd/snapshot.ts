@@ -95,7 +95,7 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
     /** Sends the next chunk of the backup. Returns true if flow control blocks the stream or the backup is complete. */
     const sendPart = (): boolean => {
       const part = backup?.next()
-      // A backup in etcd's format yields empty chunks during its sizing pass.
+      // A backup yields empty chunks while it skips history, or in etcd's format during its sizing pass.
       if (part?.bytes.length === 0) return false
       if (part === undefined) {
         close()

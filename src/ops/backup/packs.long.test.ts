@@ -92,6 +92,17 @@ test(
 )
 
 test(
+  'the metadata is streamed without its history, which has the packed content',
+  withCluster(async (stage) => {
+    await fill(stage)
+    const parts: Uint8Array[] = []
+    for await (const { bytes } of stage.calls.snapshot()) parts.push(bytes)
+    const has = (bytes: Uint8Array): boolean => Buffer.concat(parts).includes(Buffer.from(bytes))
+    assert.deepEqual([has(utf8(nameOf(0))), has(contentOf(OBJECT_BYTES, 0))], [true, false])
+  }, PACKING),
+)
+
+test(
   'a pack that a sweep frees during a backup is still saved',
   withCluster(async (stage) => {
     const { simulation, cluster, s3, save, restore } = stage

@@ -12,10 +12,13 @@ export type LiveRecord =
   | { readonly type: 'pair'; readonly pair: KeyValue }
   | { readonly type: 'lease'; readonly lease: Lease }
 
+/** Whether a version's record is the current value of its key. */
+export const isLiveVersion = (key: Uint8Array, value: Uint8Array): boolean => isNewestKey(key) && !isTombstone(value)
+
 export function liveRecordOf(key: Uint8Array, value: Uint8Array): LiveRecord | undefined {
   const kind = recordKindOf(key)
   if (kind === 'lease') return { type: 'lease', lease: decodeLease(leaseIdOf(key), value) }
-  if (kind !== 'version' || !isNewestKey(key) || isTombstone(value)) return undefined
+  if (kind !== 'version' || !isLiveVersion(key, value)) return undefined
   return { type: 'pair', pair: storedKeyValue(value) }
 }
 

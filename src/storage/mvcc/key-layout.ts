@@ -43,6 +43,9 @@ const KIND = {
   user: 11,
   holder: 12,
 } as const
+const KIND_NAMES: ReadonlyMap<number | undefined, keyof typeof KIND> = new Map(
+  (Object.keys(KIND) as (keyof typeof KIND)[]).map((kind) => [KIND[kind], kind]),
+)
 const HEAD_BYTES = 4
 const TERMINATOR_BYTES = 2
 const REVISION_BYTES = 12
@@ -83,8 +86,7 @@ export function metaKey(space: SpaceId): Uint8Array {
 
 /** The kind of an engine record, or undefined if its kind byte is unknown. */
 export function recordKindOf(record: Uint8Array): keyof typeof KIND | undefined {
-  const number = record[HEAD_BYTES - 1]
-  return (Object.keys(KIND) as (keyof typeof KIND)[]).find((kind) => KIND[kind] === number)
+  return KIND_NAMES.get(record[HEAD_BYTES - 1])
 }
 
 /** Whether an engine key is that of a key's newest version, which has no revision suffix. */

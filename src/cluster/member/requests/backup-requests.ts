@@ -1,6 +1,12 @@
 /** Opens backups of a replica, and holds its space's writes for them. */
 import { err, failure, LEVELS, ok, type Result } from '../../../platform/base/index.ts'
-import { SHARD_STEP, STEP_RESPONSE, type BackupFormat, type ShardStep } from '../../../protocol/wire/index.ts'
+import {
+  OBJECT_METADATA_SPACE,
+  SHARD_STEP,
+  STEP_RESPONSE,
+  type BackupFormat,
+  type ShardStep,
+} from '../../../protocol/wire/index.ts'
 import {
   openBackup,
   openEtcdSnapshot,
@@ -18,7 +24,7 @@ const NO_HOLDS = failure('unimplemented', 'the cluster’s feature level has no 
 
 export function createBackupRequests(
   { world, settings, self, levels, metadata }: MemberState,
-  { clusterId, space: number, replica }: ServedSpace,
+  { name, clusterId, space: number, replica }: ServedSpace,
 ): Pick<Requests, 'backup' | 'captureBackup' | 'holdWrites'> {
   const deadlineMs = (): number => world.clock.monotonicMs() + settings.requestTimeoutMs
 
@@ -33,7 +39,8 @@ export function createBackupRequests(
     const listed = metadata()
       ?.spaces()
       .find((space) => space.number === replica.group)
-    const options = { group: replica.group, space: number, self }
+    // Objects are restored one by one, so their history, which has the content of packed ones, is of no use.
+    const options = { group: replica.group, space: number, self, isLiveOnly: name === OBJECT_METADATA_SPACE }
     return openBackup(world, whole, options, clusterId, listed && settingsOf(listed))
   }
 

@@ -16,7 +16,8 @@ export const SPACE_BYTES = 3
 export type BackupSection = Interval & { readonly isLater: boolean }
 
 /** The engine key ranges that a backup contains, in the order in which they must be written. */
-export function backupSections(space: SpaceId): readonly BackupSection[] {
+export function backupSections(space: SpaceId, isLiveOnly: boolean = false): readonly BackupSection[] {
+  if (isLiveOnly) return [{ ...kindInterval(space, 'version', 'version'), isLater: false }]
   return [
     { ...kindInterval(space, 'meta', 'replica'), isLater: false },
     { ...kindInterval(space, 'time', 'holder'), isLater: true },

@@ -4,7 +4,7 @@
  */
 import { EMPTY, err, LEVELS, ok, type Result, type SpaceId } from '../../../platform/base/index.ts'
 import type { EngineReader } from '../../../storage/engine/index.ts'
-import { revisionsOf } from '../../../storage/mvcc/index.ts'
+import { isLiveVersion, revisionsOf } from '../../../storage/mvcc/index.ts'
 import type { BackupPair, SpaceSettings } from '../../../protocol/wire/index.ts'
 import { createBackupEncoder, encodeSpaceSettings } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
@@ -17,27 +17,30 @@ const BLOCK_BYTES = 64 * 1024
 const BLOCK_PAIRS = 512
 
 export interface Backup {
-  /** Returns the backup's next chunk, or undefined after the last. */
+  /** Returns the backup's next chunk, which may be empty, or undefined after the last. */
   next(): { readonly bytes: Uint8Array; readonly isLast: boolean } | undefined
   /** Releases the engine snapshot. Must be called, even after the backup's last chunk. */
   close(): void
 }
 
-/** Opens a backup stream of a space. Fails with `too-many-requests` if too many engine snapshots are open. */
+/**
+ * Opens a backup stream of a space. Fails with `too-many-requests` if too many engine snapshots are open. With
+ * `isLiveOnly` it has the current keys without history or indexes: it can be listed, but not restored as a space.
+ */
 export function openBackup(
   world: World,
   whole: WholeState,
-  options: Pick<ReplicaOptions, 'group' | 'space' | 'self'>,
+  options: Pick<ReplicaOptions, 'group' | 'space' | 'self'> & { readonly isLiveOnly?: boolean },
   clusterId: bigint,
   settings?: SpaceSettings,
 ): Result<Backup> {
-  const { group, space, self } = options
+  const { group, space, self, isLiveOnly = false } = options
   const opened = whole.openSnapshot()
   if (!opened.ok) return err(opened.error)
   const snapshot = opened.value
   const { reader } = snapshot
   const encoder = createBackupEncoder(world)
-  const sections = backupSections(space).map(({ start, end, isLater }) => ({
+  const sections = backupSections(space, isLiveOnly).map(({ start, end, isLater }) => ({
     isLater,
     cursor: reader.scan(start, end),
   }))
@@ -83,13 +86,14 @@ export function openBackup(
       }
       const pairs: BackupPair[] = []
       let sizeBytes = 0
-      while (sizeBytes < BLOCK_BYTES && pairs.length < BLOCK_PAIRS) {
+      let readPairs = 0
+      for (; sizeBytes < BLOCK_BYTES && readPairs < BLOCK_PAIRS; readPairs++) {
         const pair = nextPair()
         if (pair === undefined) break
-        pairs.push(pair)
         sizeBytes += pair.key.length + pair.value.length
+        if (!isLiveOnly || isLiveVersion(pair.key, pair.value)) pairs.push(pair)
       }
-      if (pairs.length > 0) return { bytes: encoder.block(pairs), isLast: false }
+      if (readPairs > 0) return { bytes: pairs.length > 0 ? encoder.block(pairs) : EMPTY, isLast: false }
       isFinished = true
       return { bytes: encoder.end(), isLast: true }
     },
