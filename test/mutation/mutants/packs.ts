@@ -60,13 +60,13 @@ export const PACK_MUTANTS: readonly Mutant[] = [
     },
   },
   {
-    name: 'packs-versions-not-scanned',
-    bug: 'scans leave out the content of versioned objects',
+    name: 'packs-versions-not-marked',
+    bug: 'a sweep overlooks the pointers of versioned objects',
     edits: [
       {
-        file: 'src/objects/s3/packs/content-scan.ts',
-        text: '= [INLINE_CONTENT, VERSION_CONTENT]',
-        replacement: '= [INLINE_CONTENT]',
+        file: SWEEP,
+        text: "if (next !== undefined) return { type: 'marking'",
+        replacement: "if (next?.startsWith(SCAN_START)) return { type: 'marking'",
       },
     ],
     test: {
