@@ -77,6 +77,7 @@ export type {
   HistoryOptions,
   HoldOptions,
   IdleWorker,
+  IfNotExists,
   Job,
   JobCounts,
   JobDefaults,

@@ -236,9 +236,9 @@ const SHARDED_SPACE: Table<ShardedSpace> = {
   watch: [0, { ...RANGE, key: true, prevKv: true, noPut: true, noDelete: true, signal: true, after: true }],
 }
 
-const SHARDED = { ...CALL, replicas: true, copies: true, splits: true, cuts: true } as const
+const SHARDED = { ...CALL, replicas: true, copies: true, splits: true, cuts: true, ifNotExists: true } as const
 const SPACES: Table<Client['spaces']> = {
-  create: [1, { ...CALL, replicas: true, copies: true, kind: true }],
+  create: [1, { ...CALL, replicas: true, copies: true, kind: true, ifNotExists: true }],
   reserve: [1, { ...CALL, replicas: true, copies: true }],
   createSharded: [1, SHARDED],
   createWide: [1, SHARDED],
@@ -261,7 +261,7 @@ const USERS: Table<Client['users']> = {
   enable: [0, CALL],
   disable: [0, CALL],
   status: [0, CALL],
-  add: [2, CALL],
+  add: [2, { ...CALL, ifNotExists: true }],
   delete: [1, CALL],
   changePassword: [2, CALL],
   list: [0, CALL],
@@ -270,7 +270,7 @@ const USERS: Table<Client['users']> = {
   revoke: [2, CALL],
 }
 const ROLES: Table<Client['users']['roles']> = {
-  add: [1, CALL],
+  add: [1, { ...CALL, ifNotExists: true }],
   delete: [1, CALL],
   list: [0, CALL],
   get: [1, CALL],

@@ -142,7 +142,7 @@ export type { SchemaIssue, SchemaResult, StandardSchema } from './standard-schem
 export type { StoreCalls } from './store-calls.ts'
 export type { Keys, Watch, WatchBatch, WatchCalls, WatchEvent, WatchOptions, WriteResponse } from './types.ts'
 export type { UndoOptions, UndoResult, ReorderedGroup, UndoneKey } from './undo/types.ts'
-export type { PermissionType, RolePermission, UserCalls } from './users.ts'
+export type { IfNotExists, PermissionType, RolePermission, UserCalls } from './users.ts'
 export type { HoldOptions, WaitOptions } from './wait-scope.ts'
 export type {
   FollowOptions,

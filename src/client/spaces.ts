@@ -26,7 +26,7 @@ import {
 import type { Bytes } from './bytes.ts'
 import type { Call, CallOptions } from './rpc/index.ts'
 import { encodeWritableName } from './well-formed-names.ts'
-import type { PermissionType } from './users.ts'
+import type { IfNotExists, PermissionType } from './users.ts'
 
 /** A replica of a space. */
 export type ReplicaInfo = {
@@ -125,12 +125,13 @@ export type NewSpaceOptions = CallOptions & {
 }
 
 /** The options of a new sharded space. */
-export type NewShardedSpaceOptions = NewSpaceOptions & {
-  /** Ascending split points, none inside a partition key. Default: one shard. */
-  readonly splits?: readonly Bytes[]
-  /** @deprecated Use `splits`. */
-  readonly cuts?: readonly Bytes[]
-}
+export type NewShardedSpaceOptions = NewSpaceOptions &
+  IfNotExists & {
+    /** Ascending split points, none inside a partition key. Default: one shard. */
+    readonly splits?: readonly Bytes[]
+    /** @deprecated Use `splits`. */
+    readonly cuts?: readonly Bytes[]
+  }
 
 /** The client's administration of spaces. */
 export interface SpaceCalls {
@@ -138,9 +139,12 @@ export interface SpaceCalls {
   readonly spaces: {
     /**
      * Creates a space: strong by default, with replication factor `replicas` (default 3). Names have lower-case letters,
-     * digits and `-`. Rejects with `space-exists`.
+     * digits and `-`. Rejects with `space-exists`; with `ifNotExists`, only if that space is of another kind.
      */
-    create(name: string, options?: NewSpaceOptions & { readonly kind?: 'strong' | 'available' }): Promise<SpaceInfo>
+    create(
+      name: string,
+      options?: NewSpaceOptions & IfNotExists & { readonly kind?: 'strong' | 'available' },
+    ): Promise<SpaceInfo>
     /**
      * Creates a strong space for `skein restore`, which rejects clients with `restoring` until a backup has been restored
      * into it. Rejects with `unimplemented` while an upgrade from 0.4.0 or older is not finished.
@@ -226,10 +230,30 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
     const message = ALLOW_REQUEST.encode(invoke)
     await call({ path: SPACE_PATHS.allow, message, writes: true, decode: SPACE_USERS_RESPONSE.decode }, options)
   }
+  const list: SpaceCalls['spaces']['list'] = async (options) => {
+    const message = LIST_SPACES_REQUEST.encode({ serializable: options?.serializable ?? false, parts: true })
+    const rpc = { path: SPACE_PATHS.list, message, writes: false, decode: SPACES_RESPONSE.decode }
+    return infosOf(await call(rpc, options))
+  }
+  /** Resolves with the space or its shards if `error` says that it exists, and the options allow that. */
+  const existing = async (
+    error: unknown,
+    wanted: Pick<SpaceInfo, 'name' | 'kind'>,
+    options: (CallOptions & IfNotExists) | undefined,
+  ): Promise<readonly [SpaceInfo, ...SpaceInfo[]]> => {
+    if (options?.ifNotExists !== true || !(error instanceof SkeinError) || error.code !== 'space-exists') throw error
+    const [first, ...rest] = (await list(options)).filter(({ name, part }) => (part?.of ?? name) === wanted.name)
+    if (first === undefined) throw error
+    if (first.kind === wanted.kind) return [first, ...rest]
+    return refuse(
+      'space-exists',
+      `the space ${wanted.name} exists, and is ${first.kind === 'wide' ? 'sharded' : first.kind}`,
+    )
+  }
   const createSharded: SpaceCalls['spaces']['createSharded'] = async (name, options) => {
     const message = CREATE_SHARDED_REQUEST.encode({ name, copies: replicasOf(options), cuts: splitsOf(options) })
     const rpc = { path: SPACE_PATHS.createWide, message, writes: true, decode: SPACES_RESPONSE.decode }
-    return infosOf(await call(rpc, options))
+    return call(rpc, options).then(infosOf, async (error: unknown) => existing(error, { name, kind: 'wide' }, options))
   }
   const split: SpaceCalls['spaces']['split'] = async (name, at, options) =>
     change(SPACE_PATHS.cut, SPLIT_SPACE_REQUEST.encode({ name, at: encodeWritableName('a split point', at) }), options)
@@ -242,7 +266,7 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
         kind === 'available' ? SPACE_PATHS.createAvailable : SPACE_PATHS.create,
         CREATE_SPACE_REQUEST.encode({ name, copies: replicasOf(options) }),
         options,
-      )
+      ).catch(async (error: unknown) => (await existing(error, { name, kind }, options))[0])
     },
     reserve: async (name, options) =>
       change(SPACE_PATHS.reserve, CREATE_SPACE_REQUEST.encode({ name, copies: replicasOf(options) }), options),
@@ -286,11 +310,7 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
     async delete(name, options) {
       await change(SPACE_PATHS.delete, DELETE_SPACE_REQUEST.encode({ name }), options)
     },
-    async list(options) {
-      const message = LIST_SPACES_REQUEST.encode({ serializable: options?.serializable ?? false, parts: true })
-      const rpc = { path: SPACE_PATHS.list, message, writes: false, decode: SPACES_RESPONSE.decode }
-      return infosOf(await call(rpc, options))
-    },
+    list,
   }
 }
 

@@ -1,5 +1,5 @@
 /** User and role calls (etcd's Auth service). On a space's client they manage that space's users. */
-import { EMPTY, ok, toBase64, utf8, type Result } from '../platform/base/index.ts'
+import { EMPTY, ok, PHRASE, SkeinError, toBase64, utf8, type Result } from '../platform/base/index.ts'
 import {
   AUTHENTICATE_RESPONSE,
   AUTH_STATUS_RESPONSE,
@@ -16,6 +16,12 @@ import { keysOf } from './bytes.ts'
 import type { Call, CallOptions } from './rpc/index.ts'
 import type { Keys } from './types.ts'
 import { encodeWritableName } from './well-formed-names.ts'
+
+/** Makes a call repeatable, for a set-up that every instance runs at each start. */
+export type IfNotExists = {
+  /** Succeeds if it exists already, and then changes nothing. Default: false. */
+  readonly ifNotExists?: boolean
+}
 
 /** The kind of access that a role's permission grants on a key range. */
 export type PermissionType = 'read' | 'write' | 'readwrite'
@@ -54,9 +60,10 @@ export interface UserCalls {
   status(options?: CallOptions): Promise<{ readonly enabled: boolean; readonly revision: number }>
   /**
    * Adds a user. Without a password, the user can only authenticate with a certificate that has this common name.
-   * Instead of the password you can give its bcrypt hash, for example from another system.
+   * Instead of the password you can give its bcrypt hash, for example from another system. With `ifNotExists`, an existing
+   * user keeps their password.
    */
-  add(name: string, password?: string | { readonly hash: string }, options?: CallOptions): Promise<void>
+  add(name: string, password?: string | { readonly hash: string }, options?: CallOptions & IfNotExists): Promise<void>
   /** Deletes a user. */
   delete(name: string, options?: CallOptions): Promise<void>
   /** Changes a user's password and invalidates their auth tokens. */
@@ -72,7 +79,7 @@ export interface UserCalls {
   /** Manages roles and their permissions. */
   readonly roles: {
     /** Creates a role without permissions. */
-    add(name: string, options?: CallOptions): Promise<void>
+    add(name: string, options?: CallOptions & IfNotExists): Promise<void>
     /** Deletes a role, which all users lose. */
     delete(name: string, options?: CallOptions): Promise<void>
     /** Lists the roles' names. */
@@ -100,6 +107,12 @@ export function createUserCalls(call: Call): UserCalls {
   const change = async (method: string, message: Uint8Array, options: CallOptions | undefined): Promise<void> => {
     await call({ path: `${PATH}/${method}`, message, writes: true, decode: nothing }, options)
   }
+  const create = async (method: string, message: Uint8Array, options?: CallOptions & IfNotExists): Promise<void> =>
+    change(method, message, options).catch((error: unknown) => {
+      const exists =
+        error instanceof SkeinError && error.code === 'invalid-request' && error.message.includes(PHRASE.nameExists)
+      if (!exists || options?.ifNotExists !== true) throw error
+    })
   const names = (first: string, second = ''): Uint8Array => NAMES_REQUEST.encode({ first, second })
   const invoke = async <T>(
     method: string,
@@ -128,7 +141,7 @@ export function createUserCalls(call: Call): UserCalls {
           : { password: password ?? '' }
       encodeWritableName('the name', name)
       const request = { name, ...given, options: { noPassword: password === undefined } }
-      await change('UserAdd', USER_ADD_REQUEST.encode(request), options)
+      await create('UserAdd', USER_ADD_REQUEST.encode(request), options)
     },
     delete: async (name, options) => change('UserDelete', names(name), options),
     changePassword: async (name, password, options) => change('UserChangePassword', names(name, password), options),
@@ -139,7 +152,7 @@ export function createUserCalls(call: Call): UserCalls {
     roles: {
       async add(name, options) {
         encodeWritableName('the name', name)
-        await change('RoleAdd', names(name), options)
+        await create('RoleAdd', names(name), options)
       },
       delete: async (name, options) => change('RoleDelete', names(name), options),
       list: async (options) => namesOf('RoleList', '', options),

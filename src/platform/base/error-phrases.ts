@@ -6,6 +6,8 @@
 export const PHRASE = {
   unknownField: 'which this version does not know',
   unknownAction: 'there is no action',
+  newCluster: 'a new cluster uses',
+  nameExists: 'name already exists',
   keyTooLong: 'the key has',
   missingKey: 'the key does not exist',
   etcdMissingKey: 'key not found',
