@@ -419,7 +419,8 @@ export const RULES: readonly Rule[] = [
   {
     name: 'no test is skipped silently',
     fix: "run it, or say why not: { skip: 'reason' }",
-    check: (sources) => scan(sources, isTest, /\.(?:only|skip|todo)\s*\(|(?<![.\w])(?:only|skip|todo):\s*true\b/g),
+    check: (sources) =>
+      scan(sources, isTest, /(?<!\bworld)\.(?:only|skip|todo)\s*\(|(?<![.\w])(?:only|skip|todo):\s*true\b/g),
   },
   {
     name: 'a type name has one meaning in a module',

@@ -133,6 +133,7 @@ function withClusterTime({ world, time }: AdminDependencies): ClientEnvironment 
       monotonicMs: () => clock.monotonicMs(),
       wallMs: () => time.clusterMs(),
       setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
+      skips: clock.skips,
     },
   }
 }

@@ -12,7 +12,7 @@
 import { failure, type Failure, PHRASE } from '../../platform/base/index.ts'
 import type { LeaseKeepAliveResponse } from '../../protocol/etcd/index.ts'
 import { LEASE_KEEP_ALIVE_RESPONSE, LEASE_KEEP_ALIVE_REQUEST } from '../../protocol/etcd/index.ts'
-import type { Clock, Timer } from '../../platform/world/index.ts'
+import type { Clock, SkipParticipant, Timer } from '../../platform/world/index.ts'
 import { createFailoverStream, type FailoverStream, type StreamServers } from './failover-stream.ts'
 import { BLOCKED_AFTER_MS } from './keepalive-ping.ts'
 import { isOtherCluster, otherCluster } from './cluster-identity.ts'
@@ -106,6 +106,7 @@ export function createLeaseStream(servers: StreamServers): LeaseStream {
     grace: 'none',
     isClosed: false,
   }
+  const leaveSkips = clock.skips?.join(skipParticipantOf(leases))
 
   return {
     has: (id) => leases.has(id),
@@ -137,12 +138,25 @@ export function createLeaseStream(servers: StreamServers): LeaseStream {
     },
     close(cause) {
       state.isClosed = true
+      leaveSkips?.()
       unschedule(state)
       stream.close()
       for (const lease of Array.from(leases.values())) lose(leases, lease, cause)
     },
   }
 }
+
+/** Skipped time does not count against a lease that is kept alive, here or on the server. */
+const skipParticipantOf = (leases: KeepAliveState['leases']): SkipParticipant => ({
+  keepsAlive: (id) => leases.get(id)?.isKeptAlive === true,
+  onSkip(skippedMs) {
+    for (const lease of leases.values()) {
+      if (!lease.isKeptAlive) continue
+      lease.validUntilMs += skippedMs
+      if (lease.requestedMs !== undefined) lease.requestedMs += skippedMs
+    }
+  },
+})
 
 function isAnyKeptAlive(leases: KeepAliveState['leases']): boolean {
   for (const lease of leases.values()) if (lease.isKeptAlive) return true

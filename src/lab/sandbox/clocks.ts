@@ -27,7 +27,7 @@ export function replaceClocks(replacer: Replacer, inside: () => Guest | undefine
   replaceStamps(replacer)
   // Skein captures the original timers to survive fake timers. `platform/world/node/time` reads this override, so a sandboxed
   // client uses the simulated clock.
-  put(globalThis, 'skein.time', globalThis)
+  put(globalThis, 'skein.time', clientTime(inside))
 
   // Patch `performance.now` as an own property, which shadows the prototype's method.
   replace(performance, 'now', (guest) => guest.clock('performance.now()').monotonicMs())
@@ -55,6 +55,18 @@ export function replaceClocks(replacer: Replacer, inside: () => Guest | undefine
     const passed = nanoseconds(guest) - before
     return [Number(passed / NS_PER_S), Number(passed % NS_PER_S)]
   })
+}
+
+/** The patched globals, looked up at each use, except that `world.skip` can tell the client's timers from others. */
+function clientTime(inside: () => Guest | undefined): object {
+  const setClientTimeout = (callback: () => void, delayMs: number): unknown => {
+    const set = (): unknown => setTimeout(callback, delayMs)
+    return inside()?.inClient(set) ?? set()
+  }
+  return new Proxy(
+    {},
+    { get: (_, name): unknown => (name === 'setTimeout' ? setClientTimeout : Reflect.get(globalThis, name)) },
+  )
 }
 
 /** Patches APIs that default to the current time: `Intl.DateTimeFormat`, `File` and `Event.timeStamp`. */

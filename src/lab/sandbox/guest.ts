@@ -5,6 +5,7 @@
  */
 import { asViolation } from '../../platform/base/index.ts'
 import type { Clock, World } from '../../platform/world/index.ts'
+import type { Skipper } from './time-skips.ts'
 
 export interface Guest {
   /** The name that the scenario gave to its process. */
@@ -20,6 +21,10 @@ export interface Guest {
    * change.
    */
   clock(what: string): Clock
+  /** The `World` of a server that the process embeds. Undefined if `isStrict`. */
+  readonly serverWorld: World | undefined
+  /** Runs a call of Skein's client to `setTimeout`. */
+  inClient<T>(body: () => T): T
   /** Rejects a call of the Node.js API named `what`, which has no simulated counterpart. */
   reject(what: string): never
   /** Reports an uncaught exception. */
@@ -63,16 +68,20 @@ function refuser(onRefused: Refused): (what: string) => never {
 
 /** Creates the sandbox context for a process that runs user code. `events` returns the simulation's event count. */
 export function guestOf(
-  world: World,
+  serverWorld: World,
   process: Pick<Guest, 'name' | 'pid'>,
   events: () => number,
   onRefused: Refused,
+  skipper: Skipper,
 ): Guest {
+  const world = skipper.applicationWorld(serverWorld)
   let reads = 0
   let readAt = -1
   return {
     ...process,
     isStrict: false,
+    serverWorld,
+    inClient: (body) => skipper.inClient(body),
     worldFor: () => world,
     clock() {
       const now = events()
@@ -95,5 +104,6 @@ export function strictGuest(onRefused: Refused): Guest {
   const fail = (thrown: unknown): never => {
     throw thrown
   }
-  return { name: 'strict', pid: 1, isStrict: true, worldFor: refuse, clock: refuse, reject: refuse, fail }
+  const skein = { serverWorld: undefined, inClient: <T>(body: () => T): T => body() }
+  return { name: 'strict', pid: 1, isStrict: true, ...skein, worldFor: refuse, clock: refuse, reject: refuse, fail }
 }

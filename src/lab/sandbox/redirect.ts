@@ -10,6 +10,7 @@ import { replaceClocks } from './clocks.ts'
 import { replaceThreadPool } from './thread-pool.ts'
 import type { Guest } from './guest.ts'
 import { replaceMachine } from './machine.ts'
+import { hostEmbeddedServers } from './embedded-servers.ts'
 import { replaceDns } from './dns.ts'
 import { replaceWrites } from './stdio.ts'
 import { forbidRemainingApis } from './forbidden-apis.ts'
@@ -119,6 +120,7 @@ function install(isAlone: boolean): Installed {
   replaceWrites(replacer, leave)
   forbidRemainingApis(replacer, leave)
   catchUncaught(replacer)
+  hostEmbeddedServers(replacer, inside)
   replacer.publish()
   return {
     users: 0,

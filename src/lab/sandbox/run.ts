@@ -16,6 +16,7 @@ import { type Guest, guestOf, type RealWorldTouched } from './guest.ts'
 import { runCheck, runCheckSync, type CheckResult } from './check-results.ts'
 import type { Redirect } from './redirect.ts'
 import { createScene, SCENARIO, type Scene } from './scene.ts'
+import { Skipper } from './time-skips.ts'
 
 const LIMIT_MS = 3_600_000
 const LIMIT_EVENTS = 1_000_000
@@ -29,7 +30,7 @@ const TURNS_PER_CLOCK_READ = 100
 export type RunOptions<Result> = {
   /** Faults to inject between simulated seconds 1 and 10. Default: none. */
   readonly faults?: Faults
-  /** The simulated time after which a scenario that has not ended fails; an hour if left out. */
+  /** The simulated time after which a scenario that has not ended fails; an hour if left out. Skipped time is free. */
   readonly limitMs?: number
   /** The number of events after which a scenario that has not ended fails; a million if left out. */
   readonly limitEvents?: number
@@ -77,8 +78,10 @@ export async function runSeed<Result>(
     broken ??= problem
     giveUp()
   }
+  const skipper = new Skipper()
   const simulation = createSimulation({
     seed,
+    wrapClock: (clock, incarnation) => skipper.wrapClock(clock, incarnation),
     yieldMacrotask,
     ...(onEvent && { onEvent }),
     onFinding(finding) {
@@ -105,6 +108,7 @@ export async function runSeed<Result>(
         { name, pid: ++pids },
         () => simulation.events,
         (touched) => void refused.push(touched),
+        skipper,
       )
       guests.set(world, guest)
     }
@@ -115,6 +119,7 @@ export async function runSeed<Result>(
     simulation,
     seed,
     within,
+    skipper,
     mended: adversity.mended,
     always: (name, holds) => void conditions.set(name, holds),
     onMachines: adversity.expose,

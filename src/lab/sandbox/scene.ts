@@ -11,6 +11,7 @@ import {
 } from '../index.ts'
 import type { CheckResult } from './check-results.ts'
 import { rejectUnknownOptions } from './options.ts'
+import type { Skipper } from './time-skips.ts'
 
 /** A simulated process's `World`, for code that takes its clock, network and disk as arguments. */
 export interface ProcessWorld extends World {
@@ -35,7 +36,7 @@ export interface Process {
 /** The simulation in which `lab.simulate` runs an application. */
 export interface Scene extends ProcessWorld {
   readonly seed: number
-  /** Simulated milliseconds since the start of the simulation, unaffected by clock faults. */
+  /** Simulated milliseconds since the start of the simulation, skipped ones included, unaffected by clock faults. */
   readonly nowMs: number
   /** Resolves when all faults are healed, after 10 simulated seconds, or at once without the `faults` option. */
   readonly mended: Promise<void>
@@ -49,6 +50,11 @@ export interface Scene extends ProcessWorld {
    * `endpoints`. Further calls continue the numbering.
    */
   cluster(servers?: number): Promise<SimCluster>
+  /**
+   * Like `sleep`, but jumps over the time in which nothing is due, so that days pass in about a second. Timers, delayed
+   * jobs, schedules and TTLs come due in order, and a running client keeps its leases.
+   */
+  skip(ms: number): Promise<void>
   /** Blocks all traffic between two processes until `heal`. */
   partition(one: string, other: string, options?: PartitionOptions): void
   heal(one: string, other: string): void
@@ -62,6 +68,7 @@ export type SceneOptions = {
   readonly simulation: Simulation
   readonly seed: number
   readonly within: (process: string, world: World, turn: () => void) => void
+  readonly skipper: Skipper
   readonly always: Scene['always']
   readonly mended: Promise<void>
   /** Registers machines as fault targets, with their cluster if they have one. */
@@ -76,19 +83,25 @@ const PARTITION_OPTIONS: OptionNames<PartitionOptions> = { mode: true, oneWay: t
 export const SCENARIO = 'scenario'
 
 export function createScene(options: SceneOptions): Scene {
-  const { simulation, seed, within, always, mended, onMachines } = options
+  const { simulation, seed, within, skipper, always, mended, onMachines } = options
   const own = simulation.process(SCENARIO, { within: (world, turn) => within(SCENARIO, world, turn) })
   let first = 1
   return {
-    ...worldOf(SCENARIO, own.world),
+    ...worldOf(SCENARIO, skipper.applicationWorld(own.world)),
     seed,
     always,
     mended,
     get nowMs() {
-      return simulation.nowMs
+      return simulation.nowMs + skipper.skippedMs
     },
+    skip: (ms) =>
+      skipper.skip(
+        ms,
+        () => simulation.nowMs,
+        (sleepMs) => simulation.sleep(sleepMs),
+      ),
     process(name, main = () => {}) {
-      const machine = machineOf(simulation, name, main, within)
+      const machine = machineOf(options, name, main)
       onMachines([machine])
       return {
         name,
@@ -121,13 +134,13 @@ export function createScene(options: SceneOptions): Scene {
 
 /** Adapts a user process to `SimServer`, so that faults can target it. */
 function machineOf(
-  simulation: Simulation,
+  { simulation, within, skipper }: SceneOptions,
   name: string,
   main: (world: ProcessWorld) => unknown,
-  within: SceneOptions['within'],
 ): SimServer {
   const process = simulation.process(name, { within: (world, turn) => within(name, world, turn) })
-  const begin = (world: World): void => within(name, world, () => void run(main, worldOf(name, world)))
+  const begin = (world: World): void =>
+    within(name, world, () => void run(main, worldOf(name, skipper.applicationWorld(world))))
   begin(process.world)
   return {
     name,

@@ -1,6 +1,6 @@
 /** A simulated process: successive incarnations on one disk, each with its own `World`. */
 import { crc32, invariant, type InvariantViolation } from '../../platform/base/index.ts'
-import type { LogFields, LogLevel, ProbeName, World } from '../../platform/world/index.ts'
+import type { Clock, LogFields, LogLevel, ProbeName, World } from '../../platform/world/index.ts'
 import { createClockState, createSimClock, type SimClockState } from './clock.ts'
 import { createSimDisk, type DiskProfile, type SimDisk } from './disk.ts'
 import { drawsOf, type Seed } from './keyed-random.ts'
@@ -97,9 +97,13 @@ export type ProcessEnvironment = ProcessListeners & {
   readonly network: SimNetwork
   readonly findings: Finding[]
   readonly onlooker: RunObserver | undefined
+  readonly wrapClock?: WrapClock
   /** Adds an event to the simulation's trace, attributed to the scenario instead of a process. */
   readonly note: (kind: TraceKind, subject: number, amount: number) => void
 }
+
+/** Replaces the clock of a process's incarnation. */
+export type WrapClock = (clock: Clock, incarnation: { readonly alive: boolean }) => Clock
 
 const SILENT_ODDS = 5
 
@@ -150,8 +154,9 @@ export function createSimProcess(
     })
     const { endOfTurn, fail } = host
     const { onLog, onProbe } = around
+    const ownClock = createSimClock(core, host, clock)
     const incarnation: World = {
-      clock: createSimClock(core, host, clock),
+      clock: around.wrapClock?.(ownClock, host) ?? ownClock,
       network: network.join(host),
       disk: disk.join(host),
       random: {

@@ -17,6 +17,7 @@ import {
   type ProcessOptions,
   type ProcessEnvironment,
   type SimProcess,
+  type WrapClock,
 } from './process.ts'
 import { createScheduler } from './scheduler.ts'
 import { createTrace, type TraceEvent, type TraceKind } from './trace.ts'
@@ -37,6 +38,8 @@ export type SimulationOptions = ProcessListeners & {
   readonly yieldMacrotask?: () => Promise<void>
   /** Records the run for the viewer, without affecting its trace. */
   readonly onlooker?: RunObserver
+  /** Lets the sandbox skip time. */
+  readonly wrapClock?: WrapClock
   /** Whether the expensive assertions run, which do not affect the trace. Default: true. */
   readonly labChecks?: boolean
   /** Called with each event of the trace. */

@@ -21,4 +21,26 @@ export interface Clock {
    * allowed).
    */
   setTimer(delayMs: number, callback: () => void): Timer
+  /** Undefined outside `lab.simulate`. */
+  readonly skips?: TimeSkips | undefined
+}
+
+/**
+ * How a simulation skips idle time. Every wall clock jumps, and so does a client's monotonic clock. A server's does not,
+ * so that it holds no election. Components with a deadline or an offset between these clocks take part.
+ */
+export interface TimeSkips {
+  /** Returns the function that leaves. A process that exits leaves by itself. */
+  join(participant: SkipParticipant): () => void
+  /** Announces work after this time, until the returned function is called. */
+  expect(afterMs: number): () => void
+  /** Whether a running client renews this lease, as it would have during the skipped time. */
+  isKeptAlive(lease: bigint): boolean
+}
+
+export type SkipParticipant = {
+  /** The time until its next work, before which a skip ends. */
+  readonly dueInMs?: () => number
+  readonly onSkip?: (skippedMs: number) => void
+  readonly keepsAlive?: (lease: bigint) => boolean
 }

@@ -24,7 +24,7 @@ import type { Vitals } from './process-metrics.ts'
 import type { OffsetAt } from './time-zones.ts'
 
 export { addressOfUrl, addressProblem, formatAddress, isHostName, isLoopback, parseAddress } from './addresses.ts'
-export type { Clock, Timer } from './clock.ts'
+export type { Clock, SkipParticipant, Timer, TimeSkips } from './clock.ts'
 export type { Cpu, CpuSample, CpuWork } from './cpu.ts'
 export type { Diagnostics, LogFields, LogLevel } from './diagnostics.ts'
 export { LOST_AND_FOUND, SECTOR_BYTES, type DirectoryLock, type Disk, type DiskFile } from './disk.ts'
@@ -126,3 +126,4 @@ export interface World {
   fail(violation: InvariantViolation): void
 }
 export { replaceWithin } from './bounded-file.ts'
+export { GITIGNORE, keepOutOfGit } from './gitignore.ts'

@@ -284,6 +284,7 @@ function openLeases(
     extendMs: options.raft.electionTimeoutMs,
     retryAfterMs: options.raft.electionTimeoutMs / 2,
     now: nowMs,
+    skips: () => replica().world.clock.skips,
     store: () => applier.store,
     isExpirySuspended: () => isBeforeCutover(applier.follow) || isRestoring(applier.restoreRecord),
     transport,

@@ -21,6 +21,7 @@ export async function awaitQueueChange(session: Session, list: FreeList, signal:
   const unsubscribe = world.signals.on(signal, wake)
   const leftMs = nextDueMs === undefined ? MAX_WAIT_MS : nextDueMs - world.clock.wallMs()
   const timer = world.clock.setTimer(Math.min(MAX_WAIT_MS, Math.max(0, leftMs)), wake)
+  const leaveSkips = world.clock.skips?.expect(leftMs)
   const watch = records.all.watch({ startRevision: revision + 1, signal: controller.signal })
   try {
     for await (const { events } of watch) if (mayFreeJob(events)) break
@@ -32,6 +33,7 @@ export async function awaitQueueChange(session: Session, list: FreeList, signal:
   } finally {
     unsubscribe()
     timer.cancel()
+    leaveSkips?.()
     watch.close()
   }
 }

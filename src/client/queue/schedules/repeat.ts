@@ -15,7 +15,8 @@ import type { ErrorReporter } from '../../background-errors.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import { beginText, finalTickText, isFinalTick, timeText, type Records } from '../key-layout.ts'
-import { lastTick, LATE_MS, MAX_TIMER_MS, tickOf, type Schedule, type TickAfter } from './schedule.ts'
+import { lastTick, LATE_MS, tickOf, type Schedule, type TickAfter } from './schedule.ts'
+import { setTickTimer } from './tick-timer.ts'
 
 /** This client's part in pushing a repeated job. */
 export interface Repetition {
@@ -71,7 +72,7 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
   const sleep = async (ms: number): Promise<void> =>
     new Promise((resolve) => {
       wake = resolve
-      timer = clock.setTimer(ms, resolve)
+      timer = setTickTimer(clock, ms, resolve)
     })
   const persist = async (step: () => Promise<void>): Promise<void> => {
     while (!signal.aborted) {
@@ -107,7 +108,7 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
         noted = await announce(repeating, name, noted, { beganMs, atMs })
         // Sleep until the next run only if its stored time matches: another instance may have advanced the schedule.
         awaitedMs = noted.nextMs === Math.ceil(atMs) ? atMs : undefined
-        if (awaitedMs !== undefined) await sleep(Math.min(MAX_TIMER_MS, Math.max(0, atMs - time.wallMs())))
+        if (awaitedMs !== undefined) await sleep(Math.max(0, atMs - time.wallMs()))
         return undefined
       })
     }

@@ -9,7 +9,7 @@ import { isTransient } from '../../wait-scope.ts'
 import { readDueKey, timeText } from '../key-layout.ts'
 import { backoffMs, hasCode, pause } from '../session.ts'
 import { fire } from './fire.ts'
-import { MAX_TIMER_MS } from './schedule.ts'
+import { setTickTimer } from './tick-timer.ts'
 import type { ScheduleHost } from './stored.ts'
 
 /** Fires the schedules while it has a consumer: a worker, or the session of a client's `take` calls. */
@@ -144,7 +144,7 @@ class TimetableFollower {
     let timer: Timer | undefined
     await new Promise<void>((resolve) => {
       this.#wake = resolve
-      if (ms !== Infinity) timer = this.#host.world.clock.setTimer(Math.min(MAX_TIMER_MS, ms), resolve)
+      if (ms !== Infinity) timer = setTickTimer(this.#host.world.clock, ms, resolve)
     })
     timer?.cancel()
   }

@@ -104,6 +104,7 @@ export function createMemberClocks({
     ended()
   }
   tasks.begin({ name: 'tell-clocks', everyMs: POLL_MS, step })
+  clock.skips?.join({ onSkip: (skippedMs) => offsets.forEach((offsetMs, id) => offsets.set(id, offsetMs + skippedMs)) })
 
   const onPeerClock = (from: MemberId, peerWallMs: number): void => {
     const nowMs = clock.monotonicMs()

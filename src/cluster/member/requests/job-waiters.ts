@@ -80,6 +80,11 @@ export function createJobWaiters(
   }
 
   const stopListening = replica.onJobs(scheduleWake)
+  const dueInMs = ({ queue }: WaitQueue): number => {
+    const { items, packed, nextInMs } = findReadyJobs(replica, queue, 1, 1)
+    return items.length + packed.length > 0 ? 0 : nextInMs
+  }
+  const leaveSkips = world.clock.skips?.join({ dueInMs: () => Math.min(...Array.from(waitQueues.values(), dueInMs)) })
   return {
     wait(queue, wake, spare = 0) {
       const name = latin1(queue)
@@ -96,6 +101,7 @@ export function createJobWaiters(
     },
     close() {
       stopListening()
+      leaveSkips?.()
       for (const { timer } of waitQueues.values()) timer?.cancel()
       waitQueues.clear()
     },

@@ -3,6 +3,7 @@
  * millisecond early, and cannot wait longer than 2^31-1 ms. The timers here never fire early and can wait for any time.
  */
 import type { Clock } from '../index.ts'
+import { sandboxWorld } from './sandbox.ts'
 import { time } from './time.ts'
 import type { Turns } from './turns.ts'
 
@@ -12,6 +13,7 @@ export function createClock(turns: Turns): Clock {
   return {
     monotonicMs: () => time().performance.now(),
     wallMs: () => time().Date.now(),
+    skips: sandboxWorld()?.clock.skips,
     setTimer(delayMs, callback) {
       const dueMs = time().performance.now() + Math.max(0, delayMs)
       let timeout: NodeJS.Timeout | undefined

@@ -10,6 +10,7 @@
  * `etcdserver/v3_server.go`.
  */
 import type { Failure, MemberId, Result, Term } from '../../../platform/base/index.ts'
+import type { TimeSkips } from '../../../platform/world/index.ts'
 import type { LeaseChange, MvccStore } from '../../../storage/mvcc/index.ts'
 import type { CommandKind, LeaseAnswer, LeaseQuery, PeerFrame } from '../../../protocol/wire/index.ts'
 import { encodeLeaseCheckpoints, encodeLeaseExpiry } from '../../../protocol/wire/index.ts'
@@ -41,6 +42,7 @@ export type LeaseManagerEnvironment = {
   /** Time after which an unanswered lease request to the leader is resent. */
   readonly retryAfterMs: number
   readonly now: () => number
+  readonly skips?: () => TimeSkips | undefined
   readonly store: () => Pick<MvccStore, 'leases'>
   /** Whether lease expiry is suspended, because the cluster mirrors an etcd or the space is being restored. */
   readonly isExpirySuspended: () => boolean
@@ -84,6 +86,7 @@ export interface LeaseManager extends PendingRequests {
 type LeadingLeases = {
   readonly term: Term
   readonly lessor: Lessor
+  readonly leaveSkips: (() => void) | undefined
   /** The lease id after which a new leader continues loading stored leases. Undefined once all are loaded. */
   loadFrom: { readonly after: bigint | undefined } | undefined
   isExpiring: boolean
@@ -191,10 +194,21 @@ export function createLeaseManager(environment: LeaseManagerEnvironment): LeaseM
   }
 }
 
-function startLeading({ extendMs }: ManagerState, term: Term): LeadingLeases {
+function startLeading(manager: ManagerState, term: Term): LeadingLeases {
+  const { extendMs, now, wake } = manager
+  const skips = manager.skips?.()
+  const lessor = createLessor(extendMs)
+  const leaveSkips = skips?.join({
+    dueInMs: () => lessor.firstExpiry((id) => skips.isKeptAlive(id)) - now(),
+    onSkip(skippedMs) {
+      lessor.age(skippedMs, (id) => skips.isKeptAlive(id))
+      wake()
+    },
+  })
   return {
     term,
-    lessor: createLessor(extendMs),
+    lessor,
+    leaveSkips,
     loadFrom: { after: undefined },
     isExpiring: false,
     isCheckpointing: false,
@@ -208,7 +222,8 @@ function startLeading({ extendMs }: ManagerState, term: Term): LeadingLeases {
 /** Drops the leader's lease state and rejects all waiting renewals. */
 function resign(manager: ManagerState): void {
   if (manager.leading === undefined) return
-  const { clearing, awaitingRevocation } = manager.leading
+  const { clearing, awaitingRevocation, leaveSkips } = manager.leading
+  leaveSkips?.()
   manager.leading = undefined
   for (const waiting of [...clearing.values(), ...awaitingRevocation.values()])
     for (const respond of waiting) respond(REFUSED)

@@ -51,6 +51,10 @@ export interface Lessor {
    * `budget.scans` (one per lease examined) is used up.
    */
   takeExpired(nowMs: number, budget: { scans: number }): bigint | undefined
+  /** For a simulation that skips time: the earliest expiry of a lease that is not exempt. */
+  firstExpiry(isExempt: (id: bigint) => boolean): number
+  /** For the same: lets this much time pass for those leases. */
+  age(byMs: number, isExempt: (id: bigint) => boolean): void
   /** Offers the lease to `takeExpired` again after this time, because its revocation may have failed. */
   retry(id: bigint, atMs: number): void
   /**
@@ -133,6 +137,19 @@ export function createLessor(extendMs: number): Lessor {
         schedule(id, entry)
       }
       return undefined
+    },
+    firstExpiry: (isExempt) =>
+      [...entries].reduce(
+        (firstMs, [id, { expiryMs }]) => (isExempt(id) ? firstMs : Math.min(firstMs, expiryMs)),
+        Infinity,
+      ),
+    age(byMs, isExempt) {
+      for (const [id, entry] of entries) {
+        if (isExempt(id)) continue
+        entry.expiryMs -= byMs
+        entry.renewedMs -= byMs
+        schedule(id, entry)
+      }
     },
     retry(id, atMs) {
       const entry = entries.get(id)
