@@ -131,3 +131,4 @@ function withRequireLeader(requests: Requests, handler: UnaryHandler): UnaryHand
 }
 export { createAvailableExchanges } from './available-exchange.ts'
 export { exposition } from './prometheus.ts'
+export { whyNotReady } from './probes.ts'

@@ -28,6 +28,12 @@ const PROBES: ReadonlyMap<string, readonly CheckName[]> = new Map([
   ['readyz', ['data_corruption', 'serializable_read', 'linearizable_read', 'non_learner']],
 ])
 
+/** Why `/readyz` fails, or undefined if it passes. */
+export const whyNotReady = (requests: ProbedRequests): string | undefined =>
+  PROBES.get('readyz')
+    ?.map((name) => CHECKS[name](requests))
+    .find((reason) => reason !== undefined)
+
 export type Probes = {
   /** Answers an HTTP health probe, or returns undefined if the path is not a probe. */
   readonly answer: (path: string, query: string) => HttpResponse | undefined

@@ -8,7 +8,7 @@ import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 import { keyIn, SETTINGS, storedLength, type Records } from './key-layout.ts'
-import { lacksAction, packedOperation } from './packed.ts'
+import { hintUnlessNew, lacksAction, packedOperation } from './packed.ts'
 import { settingsOf } from './settings.ts'
 
 /** A group and its jobs, as `JobQueue.groups` lists it. */
@@ -58,7 +58,7 @@ export function explainRefusal({ name }: Records, error: unknown): unknown {
   if (!lacksAction(error)) return error
   const message = `the queue ${name} cannot have defaults, groups or limits: ${error.message}`
   const hint = 'They need Skein 0.6.0 or newer on every server, and a finished upgrade: skein upgrade finish.'
-  return new SkeinError({ ...failure('unimplemented', message), hint }, { cause: error })
+  return new SkeinError({ ...failure('unimplemented', message), hint: hintUnlessNew(error, hint) }, { cause: error })
 }
 
 /** Finds no groups on servers that do not know them. `nowMs` is the cluster time. */

@@ -47,10 +47,14 @@ export function lacksAction(error: unknown): error is SkeinError {
   return lacksBatches(error) || (error instanceof SkeinError && error.message.includes(PHRASE.unknownAction))
 }
 
+/** A new cluster needs its other servers, and no upgrade. */
+export const hintUnlessNew = (error: SkeinError, upgradeHint: string): string =>
+  error.message.includes(PHRASE.newCluster) ? error.hint : upgradeHint
+
 /** Explains a rejection of the action `index`, which guards `feature`. Returns other errors as they are. */
 export function explainLackOfOrder({ name }: Records, feature: string, error: unknown): unknown {
   if (!lacksAction(error)) return error
   const message = `the queue ${name} cannot have ${feature}: ${error.message}`
   const hint = 'That needs Skein 0.7.0 or newer on every server, and a finished upgrade: skein upgrade finish.'
-  return new SkeinError({ ...failure('unimplemented', message), hint }, { cause: error })
+  return new SkeinError({ ...failure('unimplemented', message), hint: hintUnlessNew(error, hint) }, { cause: error })
 }

@@ -4,7 +4,10 @@ import { KEY_TOO_LONG, PHRASE, type FailureCode } from '../../platform/base/inde
 export const FEWER_KEYS = 'Ask for fewer keys at once: `scan` reads page by page.'
 
 const AUTH_HINTS: readonly (readonly [said: RegExp, way: string])[] = [
-  [/user name is empty/, 'Name a user and its password: --user NAME, or the option `auth`.'],
+  [
+    /user name is empty/,
+    'Name a user and its password: --user NAME, or the option `auth`, which `Skein.start` takes in `client`.',
+  ],
   [/may not \w+ the space/, 'Use another user, or let root allow this one: skein space allow.'],
   [/permission denied/, 'Use another user, or let root give this one a role that allows it: skein user grant.'],
 ]
@@ -44,6 +47,8 @@ export function hintFor(code: FailureCode, message: string, writes: boolean): st
     return AUTH_HINTS.find(([pattern]) => pattern.test(message))?.[1]
   if (code === 'space-kind' && message.includes(PHRASE.hasOwnUsers))
     return 'Give its users roles: skein user and skein role, with --space.'
+  if (code === 'unimplemented' && message.includes(PHRASE.newCluster))
+    return 'Start the other servers. An embedding application waits for them with `server.ready({ featureLevel: true })`.'
   if (code !== 'invalid-request') return undefined
   return HINTS.find(([said]) => (typeof said === 'string' ? message.includes(said) : said.test(message)))?.[1]
 }

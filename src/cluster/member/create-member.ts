@@ -10,7 +10,7 @@ import { HOME_GROUP } from './groups/home-group.ts'
 import type { Identity } from './members/identity.ts'
 import { createIdentityStore } from './members/identity-store.ts'
 import { createLeaderless } from './groups/leaderless.ts'
-import { isFounder } from './members/initial-feature-level.ts'
+import { startInitialRaise } from './members/initial-feature-level.ts'
 import { createLevels, protocols } from './members/feature-levels.ts'
 import { createLevelAnnouncements } from './members/level-announcements.ts'
 import { LIMITS } from './limits.ts'
@@ -49,7 +49,7 @@ export function createMember(context: MemberContext, initialIdentity: Identity):
   const home = (): Metadata | undefined => metadataOf(member)
   const nowMs = (): number => world.clock.monotonicMs()
   const peers = { self, links, identity, directory, electionTimeoutMs }
-  const levels = createLevels({ ...peers, isFounder: isFounder({ options, identity }), home, requestTimeoutMs, nowMs })
+  const levels = createLevels({ ...peers, home, requestTimeoutMs, nowMs })
   const clocks = createMemberClocks({ world, tasks, self, home, directory, levels, transport })
   const histories = openHistory(context, initialIdentity, { tasks, transport, clocks, directory })
   const groups = createGroups(world, storage, transport, levels.ofGroup, {
@@ -88,6 +88,7 @@ export function createMember(context: MemberContext, initialIdentity: Identity):
       requestTimeoutMs,
       onAddressPublished: () => identity.change({ hasMoved: false }, () => undefined),
     }),
+    initialRaise: startInitialRaise({ world, levels, settings, tasks, metadata: home }),
     gracefulShutdown: createGracefulShutdown(
       world,
       transport,

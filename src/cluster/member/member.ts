@@ -78,6 +78,8 @@ export type MemberState = MemberContext & {
   readonly feedSource: FeedSource
   /** The task that publishes this server's name and addresses to the membership. */
   readonly publishing: Task
+  /** The task that raises a new cluster's feature level. */
+  readonly initialRaise: Task
   readonly gracefulShutdown: GracefulShutdown
   readonly leaderless: Leaderless
   /** Number of peer handshakes that this server or the peer rejected. */

@@ -4,7 +4,6 @@
  */
 import { err, failure, ok, type Result, equalBytes } from '../../platform/base/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
-import { raiseInitialLevel } from './members/initial-feature-level.ts'
 import { openIdentity, type BootstrapInfo, type Identity } from './members/identity.ts'
 import { openJwtSigner, type JwtSigner } from './users/jwt.ts'
 import { stopPermanently } from './members/removal.ts'
@@ -195,7 +194,8 @@ function loadIdentity(
     else join({ endpoints: settings.join, address, name, keys: createKeyring(options) }, begun)
   }
   const token = bootstrapInfo === undefined ? undefined : (options.clusterToken ?? '')
-  openIdentity(world, options.dataDirectory, { name, address, token }, begin, done)
+  const expected = { name, address, token, reservesIncarnations: options.isEmbedded === true }
+  openIdentity(world, options.dataDirectory, expected, begin, done)
 }
 
 type StartedMember<Listener extends MemberListener> = Pick<OpenedMember<Listener>, 'member' | 'home' | 'listener'>
@@ -222,7 +222,7 @@ function begin<Listener extends MemberListener>(
     onFirstMembership(member, home)
     removeLeftovers(member)
     // A single-member cluster elects its leader before it serves.
-    if (home.status().role === 'leader') raiseInitialLevel(member)
+    if (home.status().role === 'leader') world.endOfTurn(member.initialRaise.wake)
     return done(ok({ member, home, listener }))
   }
   const { dataServer } = member

@@ -4,6 +4,7 @@ import {
   DEFAULT_VOTERS,
   err,
   failure,
+  MAX_SUPPORTED_LEVEL,
   ok,
   SERVER_DEFAULTS,
   type Failure,
@@ -105,11 +106,17 @@ export function clientTlsOf({ tls, peerTls }: Pick<ServerOptions, 'tls' | 'peerT
   }
 }
 
-function bootstrapInfoOf({ cluster, clusterToken: token = '', name }: ServerOptions): BootstrapInfo | undefined {
+function bootstrapInfoOf(options: ServerOptions): BootstrapInfo | undefined {
+  const { cluster, clusterToken: token = '', name, beginsAsOlder } = options
   if (cluster === undefined) return undefined
   const id = clusterIdOf(token, cluster)
-  const members = cluster.map((member) => ({ ...member, id: memberIdOf(id, member.name) }))
-  return { cluster: id, member: memberIdOf(id, name), token, joined: false, members }
+  const members = cluster.map((member) => ({
+    name: member.name,
+    address: member.address,
+    id: memberIdOf(id, member.name),
+  }))
+  const foundedLevel = beginsAsOlder === true ? undefined : MAX_SUPPORTED_LEVEL
+  return { cluster: id, member: memberIdOf(id, name), token, joined: false, foundedLevel, members }
 }
 
 /** Validates the replication and placement options. */

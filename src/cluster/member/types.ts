@@ -128,6 +128,8 @@ export type ServerOptions = {
   readonly dialOverrides?: Readonly<Record<string, Address>>
   /** For tests: starts a new cluster without raising its feature level, as if upgraded from an older version. */
   readonly beginsAsOlder?: boolean
+  /** Stops on finding its disk lost instead of waiting for an operator, and reserves incarnations. @internal */
+  readonly isEmbedded?: boolean
   /** For simulation tests: observes this server's replica of the home group, to check invariants. @internal */
   readonly witness?: ReplicaObserver | undefined
   /** For simulation tests: supplies an observer for each space replica that the server `self` opens. @internal */
@@ -286,8 +288,8 @@ export type ServerEvent =
   /** A non-fatal warning for the operator. */
   | { readonly type: 'warning'; readonly message: string }
   /**
-   * The server stops and can never restart on this directory: it was removed (`member-removed`), or it bootstrapped
-   * alone and has since lost its disk (`wrong-instance`).
+   * The server stops and can never restart on this directory: it was removed (`member-removed`), or it has lost
+   * its disk (`wrong-instance`).
    */
   | { readonly type: 'removed'; readonly reason: Failure }
   | { readonly type: 'failed'; readonly violation: InvariantViolation }
@@ -300,8 +302,40 @@ export interface RunningServer {
   readonly need: Levels['need']
   /** This server's view of the cluster's event history. */
   readonly historyView: () => HistoryView
-  /** Stops gracefully: transfers leadership, completes or rejects pending requests, and flushes to disk. */
-  stop(done: () => void): void
+  /** Undefined once the server is stopping. */
+  readonly condition: () => ServerCondition | undefined
+  /**
+   * Stops gracefully: transfers leadership, completes or rejects pending requests, and flushes to disk. `onQuorumLoss` is
+   * called first if spaces lose their quorum with this server and those that stop at the same time.
+   */
+  stop(done: () => void, onQuorumLoss?: (spaces: readonly DependentSpace[]) => void): void
+}
+
+/** A space or shard that has a quorum, but none without this server. */
+export type DependentSpace = {
+  readonly space: string
+  /** Whether it could spare this server if all its other replicas were up. */
+  readonly isAvoidable: boolean
+}
+
+/** What an embedding application's waits depend on. Plain data, because it crosses threads. */
+export type ServerCondition = {
+  readonly status: ServerStatus
+  /** Why `/readyz` fails, if it does. */
+  readonly unready: string | undefined
+  /** True until a new server has asked the other founders once whether it has lost its disk. */
+  readonly isUnchecked: boolean
+  /** While a new cluster has yet to reach its feature level: the members that have not started. */
+  readonly levelAwaits: readonly string[] | undefined
+  /** The state of a restore of the whole cluster. */
+  readonly restore: 'none' | 'running' | 'finished'
+  /** Whether this server is connected to a quorum of the home group. */
+  readonly hasQuorum: boolean
+  readonly dependents: readonly DependentSpace[]
+  /** The addresses of the other home servers. */
+  readonly peers: readonly Address[]
+  /** Valid for some minutes. */
+  readonly rootToken: string
 }
 
 /** A server's state in the home group. */

@@ -6,6 +6,7 @@ import type { EventHistoryQuery } from '../../protocol/wire/index.ts'
 import {
   createClosings,
   createDefaultApi,
+  createFormerSelfCheck,
   hasPartialView,
   startIdentityGeneration,
   historyOf,
@@ -13,7 +14,9 @@ import {
   historyViewOf,
   type JoinCluster,
   type Closings,
+  type DependentSpace,
   type FetchKey,
+  type FormerSelfCheck,
   type DailyDowntime,
   type JobCounts,
   type HistoryView,
@@ -28,7 +31,9 @@ import {
   type Traffic,
   type Keyring,
 } from '../member/index.ts'
+import { dependentSpaces } from './failure-margins.ts'
 import { moveAvailableReplicas } from './available-moves.ts'
+import type { SpacesContext } from './context.ts'
 import { createReplicaReconciler } from './replica-reconciler.ts'
 import { createLaggingReplicas, type LaggingReplicas } from './lagging-replicas.ts'
 import { createReplicaRebalancer } from './replica-rebalancer.ts'
@@ -93,6 +98,11 @@ export interface Server {
   acceptPeer(connection: Connection, firstBytes: Uint8Array): ConnectionHandlers
   status(): ServerStatus
   readonly need: Levels['need']
+  readonly levels: Pick<Levels, 'awaitsInitialLevel' | 'staleLevelError' | 'unreported'>
+  readonly formerSelf: FormerSelfCheck
+  /** The addresses of the other home servers. */
+  homePeers(): readonly Address[]
+  dependentSpaces(): readonly DependentSpace[]
   /** Graceful shutdown, step 1: notifies peers and transfers leadership where possible. */
   handOver(done: () => void): void
   /**
@@ -115,6 +125,19 @@ export function openServer(
   openMember({ world, options, onEvent, ...remote, listen: createSpaceListener }, (opened) =>
     done(opened.ok ? ok(serverOf(opened.value)) : opened),
   )
+}
+
+function lifeCycleOf(
+  context: SpacesContext,
+): Pick<Server, 'need' | 'levels' | 'formerSelf' | 'homePeers' | 'dependentSpaces'> {
+  const { levels, directory } = context.member
+  return {
+    need: levels.need,
+    levels,
+    formerSelf: createFormerSelfCheck(context.member),
+    homePeers: () => directory.homeServers().flatMap((id) => directory.addressOf(id) ?? []),
+    dependentSpaces: () => dependentSpaces(context),
+  }
 }
 
 const NOT_STARTED: CallShard = (_request, done) => done(err(failure('unreachable', 'this server is starting')))
@@ -197,7 +220,7 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
     closings: createClosings(member, home),
     acceptPeer: member.acceptPeer,
     status: () => api.requests.status(),
-    need: member.levels.need,
+    ...lifeCycleOf(context),
     handOver: (then) => member.gracefulShutdown.handOver(then),
     handOverWrites: (then) => available.handOver(then),
     close(then) {

@@ -29,14 +29,7 @@ import {
 import type { Address } from '../../platform/world/index.ts'
 import type { AvailableReplica } from './available-replicas.ts'
 import type { ReplicaReconciler } from './replica-reconciler.ts'
-import {
-  createSessionCheck,
-  issueToken,
-  generationIdOf,
-  HOME_GROUP,
-  isNewCluster,
-  isConnected,
-} from '../member/index.ts'
+import { createSessionCheck, issueToken, generationIdOf, HOME_GROUP, isConnected } from '../member/index.ts'
 import type { ReplicaRebalancer } from './replica-rebalancer.ts'
 import { randomReplicaId, placeNew, planMoves } from '../placement/index.ts'
 import type { ChangeCatalogue, SpaceMoves } from './placement-requests.ts'
@@ -211,7 +204,7 @@ function needLevelFor(
 ): void {
   const { levels } = member
   if (!isReserved) return levels.need(kind ?? 'spaces', deadlineMs, done)
-  if (isNewCluster(member)) return levels.need('restores', deadlineMs, done)
+  if (levels.isClusterNew()) return levels.need('restores', deadlineMs, done)
   const untilMs = Math.min(deadlineMs, member.world.clock.monotonicMs() + member.settings.requestTimeoutMs)
   return home.linearizable(untilMs, (barrier) =>
     done(!barrier.ok || levels.current >= LEVELS.restores ? barrier : err(levels.missingFeatureError('restores'))),

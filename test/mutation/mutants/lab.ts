@@ -98,7 +98,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/members/removal.ts',
-        text: 'identity.change({ [why]: true }, ',
+        text: 'identity.change({ [why]: true, isBlank }, ',
         replacement: 'identity.change({}, ',
       },
     ],

@@ -16,6 +16,7 @@ const TRANSFER_TIMEOUT_FRACTION = 0.6
 export interface GracefulShutdown {
   onPeerStopping(peer: MemberId): void
   onPeerUp(peer: MemberId): void
+  isStopping(peer: MemberId): boolean
   handOver(done: () => void): void
 }
 
@@ -57,6 +58,7 @@ export function createGracefulShutdown(
   return {
     onPeerStopping: (peer) => stopping.add(peer),
     onPeerUp: (peer) => stopping.delete(peer),
+    isStopping: (peer) => stopping.has(peer),
     handOver(done) {
       transport.broadcast({ type: 'stopping' })
       world.clock.setTimer(NOTICE_MS, () => transferAll(done))

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { concatBytes, EMPTY, memberId, protocolOf, type Result, VERSION } from '../../../platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL, type SkeinError } from '../../../platform/base/index.ts'
 import { codecs, connectClient } from '../../../client/index.ts'
 import { createServerConnection, type CallResult } from '../../../client/rpc/index.ts'
 import { startServer } from '../../../server/index.ts'
@@ -168,7 +169,6 @@ test('a peer’s version is the last reported one, or else derived from its feat
   const levels = createLevels({
     directory: { perMember: (collection) => collection, isRemoved: () => false },
     self: memberId(1n),
-    isFounder: false,
     home: () => undefined,
     electionTimeoutMs: 1_000,
     requestTimeoutMs: 1,
@@ -321,5 +321,25 @@ anyClusterTest('a gated call waits for a new cluster to reach its level, but not
   await it.until('the last server is connected', () => it.count('peer-up', { peer: late.name }) > 0)
   assert.equal(first.running?.status().level, 0)
   await batch()
+  client.close()
+})
+
+anyClusterTest('a new cluster reaches its level after writes and restarts without its last server', {}, async (it) => {
+  const [first, second, late] = it.cluster.servers as [SimServer, SimServer, SimServer]
+  late.crash({ keepWrites: true, silent: false })
+  assert.equal(await it.put(await it.leader(), 'a', 'b'), 'ok')
+  for (const server of [first, second]) server.crash({ silent: false })
+  for (const server of [first, second]) server.start()
+  await it.leader()
+  const client = connectClient(it.simulation.process('app').world, { endpoints: [first.address], timeoutMs: 30_000 })
+  const configure = async () => client.queue('mail').configure({ defaults: { attempts: 3 } })
+  await assert.rejects(configure(), ({ message, hint }: SkeinError) => {
+    assert.match(message, /S3 has not/)
+    assert.doesNotMatch(`${message} ${hint}`, /upgrade/)
+    return true
+  })
+  late.start()
+  await it.until('the level has risen', () => first.running?.status().level === MAX_SUPPORTED_LEVEL)
+  await configure()
   client.close()
 })

@@ -12,6 +12,7 @@ import {
   LEVELS,
   needsUpgrade,
   ok,
+  PHRASE,
   protocolOf,
   versionAtLevel,
 } from '../../../platform/base/index.ts'
@@ -19,7 +20,7 @@ import type { Links, LinksOptions } from '../../../replication/transport/index.t
 import { HOME_GROUP } from '../groups/home-group.ts'
 import type { Directory } from './directory.ts'
 import type { IdentityStore } from './identity-store.ts'
-import { memberWithId, type GroupLevels, type Membership, type MemberView } from '../../../replication/replica/index.ts'
+import { memberWithId, type GroupLevels, type Membership } from '../../../replication/replica/index.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
 
@@ -50,6 +51,12 @@ export interface Levels {
   readonly staleLevelError: (name: GatedFeature) => Failure | undefined
   /** Whether any member has reported a level too low for this feature. */
   isAnyOlder(name: GatedFeature): boolean
+  /** Whether this server has bootstrapped a cluster that has yet to reach its initial level, which needs no operator. */
+  isClusterNew(): boolean
+  /** Like `isClusterNew`, but also on a server that has joined such a cluster. */
+  awaitsInitialLevel(): boolean
+  /** The names of the members that have never reported their level to this server. */
+  unreported(): readonly string[]
   /** Records a peer's handshake protocol, which implies its feature level. */
   onHandshake(member: MemberId, protocol: number): void
   onVersion(member: MemberId, version: string): void
@@ -60,8 +67,6 @@ export interface Levels {
 
 export type LevelsContext = {
   readonly self: MemberId
-  /** Whether this process has bootstrapped its member, so that the first leader raises the level unasked. */
-  readonly isFounder: boolean
   readonly links: Pick<Links, 'requireProtocol' | 'isUp'>
   readonly identity: Pick<IdentityStore, 'current' | 'change'>
   readonly home: () => Metadata | undefined
@@ -81,9 +86,30 @@ export function protocols(level: number): Pick<LinksOptions, 'lowestProtocol' | 
 
 const STOPPING = failure('stopping', 'cannot check the feature level: this server is shutting down')
 
-function notStarted(level: number, { id, name }: MemberView): Failure {
-  const text = `a new cluster uses ${describeLevel(level)} once every server has started, and ${name || id.toString(16)} has not`
-  return failure('unimplemented', text)
+function notStarted(level: number, absent: readonly string[]): Failure {
+  const who = `${absent.join(', ')} ${absent.length === 1 ? 'has' : 'have'} not`
+  return failure(
+    'unimplemented',
+    `${PHRASE.newCluster} ${describeLevel(level)} once every server has started, and ${who}`,
+  )
+}
+
+/**
+ * A call that arrives just before a new cluster's raise is retried. The wait is bounded, because a member may never
+ * start: `quietMs` is the time since this server started, or last met a new peer.
+ */
+function newClusterError(
+  context: LevelsContext,
+  name: GatedFeature,
+  absent: readonly string[],
+  quietMs: number,
+): Failure {
+  if (absent.length > 0 && (name === 'commands' || quietMs >= context.requestTimeoutMs))
+    return notStarted(LEVELS[name], absent)
+  // Clients have a slower fallback for `commands`, which they keep for a minute.
+  const isImminent = quietMs < 2 * context.electionTimeoutMs
+  const code = name === 'commands' && !isImminent ? 'unimplemented' : 'too-many-requests'
+  return failure(code, `${PHRASE.newCluster} ${describeLevel(LEVELS[name])} as soon as every server has started`)
 }
 
 /** A read barrier on the home group. It gives up after about one election, so that the client has time to fail over. */
@@ -102,7 +128,7 @@ function catchUp(
 }
 
 export function createLevels(context: LevelsContext): Levels {
-  const { self, isFounder, links, identity, home, directory, requestTimeoutMs, nowMs } = context
+  const { self, links, identity, home, directory, requestTimeoutMs, nowMs } = context
   /** When this server started, or last heard a peer for the first time. */
   let newestPeerMs = nowMs()
   /** The feature level that each peer has reported since this server started. */
@@ -144,6 +170,16 @@ export function createLevels(context: LevelsContext): Levels {
 
   const current = (): number => home()?.status().membership.level ?? identity.current.level
 
+  const isClusterNew = (): boolean => current() < (identity.current.foundedLevel ?? 0)
+  const unreported = (): readonly string[] =>
+    (home()?.status().membership.members ?? [])
+      .filter(({ id }) => id !== self && lastReportedLevel(id) === undefined)
+      .map(({ id, name }) => name || id.toString(16))
+
+  // A server that joined has no record of the founding, but sees a founder that has never started.
+  const awaitsInitialLevel = (): boolean =>
+    isClusterNew() || (current() === 0 && identity.current.joined && unreported().length > 0)
+
   const staleLevelError: Levels['staleLevelError'] = (name) => {
     if (current() >= LEVELS[name]) return undefined
     const isJoinUnapplied = identity.current.joined && recordOf(self) === undefined
@@ -157,6 +193,9 @@ export function createLevels(context: LevelsContext): Levels {
 
   const levels: Levels = {
     staleLevelError,
+    isClusterNew,
+    awaitsInitialLevel,
+    unreported,
     get current() {
       return current()
     },
@@ -214,16 +253,9 @@ export function createLevels(context: LevelsContext): Levels {
       const membership = home()?.status().membership
       const outdated = membership === undefined ? [] : outdatedMembers(membership, LEVELS[name])
       if (outdated.length > 0) return needsUpgrade(LEVELS[name], outdated)
-      const isNew = isFounder && current() === 0
-      // The wait is bounded, because a member may never start. Clients have a fallback for `commands`.
-      if (isNew && name !== 'commands' && nowMs() - newestPeerMs < requestTimeoutMs)
-        return failure('too-many-requests', `cannot use ${name}: the new cluster has not reached its feature level yet`)
       const stale = staleLevelError(name)
       if (stale !== undefined) return stale
-      const absent = isNew
-        ? membership?.members.find(({ id }) => id !== self && reportedLevel(id) === undefined)
-        : undefined
-      if (absent !== undefined) return notStarted(LEVELS[name], absent)
+      if (awaitsInitialLevel()) return newClusterError(context, name, unreported(), nowMs() - newestPeerMs)
       const text = `the cluster does not use ${describeLevel(LEVELS[name])} before its upgrade is finished: run \`skein upgrade finish\``
       return failure('unimplemented', text)
     },
@@ -233,6 +265,8 @@ export function createLevels(context: LevelsContext): Levels {
       handshakeLevels.set(member, level)
       // Forget the peer's version on each handshake: it may have been downgraded to a release that does not report one.
       versions.delete(member)
+      // The cluster now needs an upgrade, whose end is the operator's decision.
+      if (level < (identity.current.foundedLevel ?? 0)) identity.change({ foundedLevel: undefined }, () => undefined)
       if (identity.current.peerLevels.get(member) === level || recordOf(member)?.kind === 'data') return
       if (directory.isRemoved(member)) return
       // Persist the peer's feature level, best effort: if the save fails (logged), the peer must report it again after

@@ -63,6 +63,19 @@ test('the instance id is generated once, and the incarnation increases at each s
   assert.deepEqual([first.value.incarnation, second.value.incarnation], [1n, 2n])
 })
 
+test('a restart with reserved incarnations leaves the identity file alone, and none is used twice', () => {
+  const { open, read } = rig()
+  const incarnationOf = (reservesIncarnations: boolean): bigint => {
+    const opened = open({ ...EXPECTED, reservesIncarnations })
+    return opened.ok ? opened.value.incarnation : assert.fail(opened.error.message)
+  }
+  assert.equal(incarnationOf(true), 1n)
+  const file = read()
+  assert.deepEqual([incarnationOf(true), incarnationOf(true), read()], [2n, 3n, file])
+  // As after a rollback, and another upgrade.
+  assert.deepEqual([incarnationOf(false), incarnationOf(true), incarnationOf(true)], [1_002n, 1_003n, 1_004n])
+})
+
 test('a directory of another server or cluster is rejected', () => {
   const { open } = rig()
   open()

@@ -21,6 +21,7 @@ import {
 } from '../../../platform/base/index.ts'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { replaceWithin, type Address, type World } from '../../../platform/world/index.ts'
+import { nextReserved, recordIncarnation, RESERVED_INCARNATIONS } from './incarnations.ts'
 
 /** A member of a new cluster, as in `s1=127.0.0.1:7701`. */
 export type BootstrapMember = {
@@ -42,6 +43,11 @@ export type BootstrapInfo = {
   readonly joined: boolean
   /** True for a data server, until a replica of the home group has replaced its metadata feed. */
   readonly isData?: boolean
+  /**
+   * The feature level that the cluster reaches without an operator, if this server bootstrapped it. Undefined once it
+   * has met an older server, or an older version has run on this directory.
+   */
+  readonly foundedLevel?: number | undefined
   readonly members: readonly InitialMember[]
   /** The members' instance ids, as the cluster reported them to a joining server. */
   readonly peers?: ReadonlyMap<MemberId, Uint8Array>
@@ -52,6 +58,8 @@ export type Identity = Omit<BootstrapInfo, 'members' | 'peers'> & {
   /** The instance id: 16 random bytes that identify this data directory. */
   readonly instance: Uint8Array
   readonly incarnation: bigint
+  /** The end of the reserved incarnations (`incarnations.ts`), which is stored in the place of `incarnation`. */
+  readonly reservedUpTo?: bigint
   /** Whether the home group has ever been initialized in the WAL. */
   readonly founded: boolean
   /** Whether the list of hosted replicas has ever been stored, so that a missing one is detected as data loss. */
@@ -63,10 +71,12 @@ export type Identity = Omit<BootstrapInfo, 'members' | 'peers'> & {
   /** The server was removed from its cluster and never starts again. */
   readonly removed: boolean
   /**
-   * True if this server bootstrapped a cluster alone, lost its disk after others joined, and bootstrapped a second one.
-   * It is then never allowed to start again.
+   * True if this server started on an empty directory, and then found that its cluster knew it with another. It is
+   * never allowed to start on this one again.
    */
   readonly lostDisk: boolean
+  /** With `lostDisk`: no client has written to this directory, so a replacement may discard it. */
+  readonly isBlank?: boolean
   /**
    * The cluster feature level (platform/base/feature-levels.ts), including uncommitted raises. Older versions must reject this
    * directory, as they cannot read its WAL.
@@ -81,9 +91,14 @@ export type Identity = Omit<BootstrapInfo, 'members' | 'peers'> & {
   readonly peerLevels: ReadonlyMap<MemberId, number>
 }
 
-export type ExpectedIdentity = { readonly name: string; readonly address: Address; readonly token: string | undefined }
+export type ExpectedIdentity = {
+  readonly name: string
+  readonly address: Address
+  readonly token: string | undefined
+  readonly reservesIncarnations?: boolean
+}
 
-const FILE = 'identity.json'
+export const IDENTITY_FILE = 'identity.json'
 /** The identity file's content until a restore completes. */
 const RESTORING = 'an unfinished restore'
 const FORMAT = 2
@@ -126,7 +141,7 @@ export function readIdentity(
   directory: string,
   done: (result: Result<Identity | undefined>) => void,
 ): void {
-  const path = `${directory}/${FILE}`
+  const path = `${directory}/${IDENTITY_FILE}`
   world.disk.readWhole(path, MAX_FILE_BYTES, (read) => {
     if (read.ok) return done(parse(world, read.value, path))
     return done(read.error.code === 'not-found' ? ok(undefined) : read)
@@ -145,8 +160,14 @@ export function openIdentity(
   bootstrap: (done: (result: Result<BootstrapInfo>) => void) => void,
   done: (result: Result<Identity>) => void,
 ): void {
-  const save = (identity: Identity): void =>
-    saveIdentity(world, directory, identity, (saved) => done(saved.ok ? ok(identity) : saved))
+  const record = (identity: Identity & { readonly reservedUpTo: bigint }): void =>
+    recordIncarnation(world, directory, identity, (recorded) => done(recorded.ok ? ok(identity) : recorded))
+  const save = (identity: Identity): void => {
+    if (expected.reservesIncarnations !== true)
+      return saveIdentity(world, directory, identity, (saved) => done(saved.ok ? ok(identity) : saved))
+    const reserving = { ...identity, reservedUpTo: identity.incarnation + RESERVED_INCARNATIONS }
+    return saveIdentity(world, directory, reserving, (saved) => (saved.ok ? record(reserving) : done(saved)))
+  }
   readIdentity(world, directory, (read) => {
     if (!read.ok) return done(read)
     const stored = read.value
@@ -166,7 +187,12 @@ export function openIdentity(
     if (refused !== undefined) return done(err(refused))
     const { address } = expected
     const hasMoved = stored.hasMoved || (stored.address !== '' && stored.address !== address)
-    save({ ...stored, incarnation: stored.incarnation + 1n, address, hasMoved })
+    const saveNext = (): void => save({ ...stored, incarnation: stored.incarnation + 1n, address, hasMoved })
+    if (expected.reservesIncarnations !== true || address !== stored.address) return saveNext()
+    const reservation = { ...stored, reservedUpTo: stored.incarnation }
+    nextReserved(world, directory, reservation, (next) =>
+      next.ok && next.value !== undefined ? record({ ...reservation, incarnation: next.value }) : saveNext(),
+    )
   })
 }
 
@@ -200,18 +226,16 @@ export function removedFailure(identity: Identity, directory: string): ReturnTyp
   )
 }
 
-/** The error of a server that lost its disk and then bootstrapped a second cluster. */
+/** The error of a server that lost its disk and then started on an empty directory. */
 export function lostDiskFailure(identity: Identity, directory: string): ReturnType<typeof failure> {
-  const { name, member, address } = identity
-  const why = `${name} (member ${member.toString(16)}) has lost its disk: the cluster that it bootstrapped continues without it`
+  const { name, member, address, joined, bootstrap, isBlank = false } = identity
+  const why =
+    joined || bootstrap.length > 1
+      ? `its cluster has run with another data directory under this name, and accepts nothing from ${directory}`
+      : `the cluster that it bootstrapped continues without it, and the cluster that it has bootstrapped in ${directory} is a different one`
+  const message = `${name} (member ${member.toString(16)}) has lost its disk: ${why}; it stops`
   return {
-    ...failure(
-      'wrong-instance',
-      `${why}, and the cluster that it has bootstrapped in ${directory} is a different one; it stops`,
-      {
-        member,
-      },
-    ),
+    ...failure('wrong-instance', message, { member, isBlank }),
     hint: `Start it on its old directory where that still exists. Else ${replaceMemberHint(name, address)}`,
   }
 }
@@ -233,7 +257,7 @@ export function saveIdentity(
     member: identity.member.toString(16),
     name: identity.name,
     instance: toHex(identity.instance),
-    incarnation: identity.incarnation.toString(),
+    incarnation: (identity.reservedUpTo ?? identity.incarnation).toString(),
     founded: identity.founded,
     ...(identity.hasHostedReplicas === true && { hasHostedReplicas: true }),
     joined: identity.joined,
@@ -244,20 +268,22 @@ export function saveIdentity(
     ...(identity.hasMoved && { hasMoved: true }),
     removed: identity.removed,
     lostDisk: identity.lostDisk,
+    ...(identity.isBlank === true && { isBlank: true }),
     ...(identity.level > 0 && { level: identity.level }),
     ...(identity.appliedLevel !== undefined && { appliedLevel: identity.appliedLevel }),
+    ...(identity.foundedLevel !== undefined && { foundedLevel: identity.foundedLevel }),
     bootstrap: identity.bootstrap.map(({ id, name, address }) => ({ id: id.toString(16), name, address })),
     peers: Object.fromEntries([...identity.peers].map(([id, instance]) => [id.toString(16), toHex(instance)])),
     // Older Skein versions ignore `peerLevels`, and drop it when they rewrite the identity file.
     peerLevels: Object.fromEntries([...identity.peerLevels].map(([id, known]) => [id.toString(16), known])),
   }
   const json = JSON.stringify({ ...fields, checksum: checksumOf(world, fields) }, undefined, 2)
-  replaceWithin(world.disk, `${directory}/${FILE}`, [utf8(`${json}\n`)], MAX_FILE_BYTES, done)
+  replaceWithin(world.disk, `${directory}/${IDENTITY_FILE}`, [utf8(`${json}\n`)], MAX_FILE_BYTES, done)
 }
 
 /** Writes a placeholder identity file, so that no server starts in the directory before `saveIdentity`. */
 export function reserveIdentity(world: World, directory: string, done: (result: Result<void>) => void): void {
-  world.disk.replace(`${directory}/${FILE}`, [utf8(`${RESTORING}\n`)], done)
+  world.disk.replace(`${directory}/${IDENTITY_FILE}`, [utf8(`${RESTORING}\n`)], done)
 }
 
 /** Checksums the identity file's fields in their written order, to detect manual edits. */
@@ -349,10 +375,12 @@ function parse(world: World, bytes: Uint8Array, path: string): Result<Identity> 
 /** The fields that only some servers write, and that older versions ignore. */
 const optionalFields = (
   fields: ReadonlyMap<string, unknown>,
-): Pick<Identity, 'isData' | 'hasHostedReplicas' | 'appliedLevel'> => ({
+): Pick<Identity, 'isData' | 'hasHostedReplicas' | 'appliedLevel' | 'foundedLevel' | 'isBlank'> => ({
   ...(fields.get('isData') === true && { isData: true }),
+  ...(fields.get('isBlank') === true && { isBlank: true }),
   ...(fields.get('hasHostedReplicas') === true && { hasHostedReplicas: true }),
   ...(Number.isSafeInteger(fields.get('appliedLevel')) && { appliedLevel: Number(fields.get('appliedLevel')) }),
+  ...(Number.isSafeInteger(fields.get('foundedLevel')) && { foundedLevel: Number(fields.get('foundedLevel')) }),
 })
 
 function parsePeerLevels(value: unknown): ReadonlyMap<MemberId, number> | undefined {

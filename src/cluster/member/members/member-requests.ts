@@ -5,7 +5,6 @@ import { MEMBER_LIST_RESPONSE, type Member } from '../../../protocol/etcd/index.
 import { encodeMemberChange, encodeSpaceChange, type MemberChange } from '../../../protocol/wire/index.ts'
 import { spaceNumbered } from '../../../replication/replica/index.ts'
 import { drainMember } from './drain.ts'
-import { isNewCluster } from './initial-feature-level.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import { checkVoters } from '../options.ts'
 import { isConnected, type MemberState } from '../member.ts'
@@ -60,7 +59,7 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
         return done(err(failure('config-change-refused', text)))
       }
       // Servers that join a new cluster at once must not all become voters because they beat its first leader's raise.
-      if (request.type === 'add' && request.isJoin && isNewCluster(member))
+      if (request.type === 'add' && request.isJoin && member.levels.isClusterNew())
         return member.levels.need(NEWEST_FEATURE, deadlineMs, () => change(done))
       if (request.type !== 'remove') return change(done)
       const wasMember = home.status().membership.members.some(({ id }) => id === request.id)

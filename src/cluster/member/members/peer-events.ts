@@ -2,6 +2,7 @@
 import { LEVELS, protocolOf, VERSION, type Failure, type MemberId } from '../../../platform/base/index.ts'
 import type { LinksHandlers } from '../../../replication/transport/index.ts'
 import type { MemberState } from '../member.ts'
+import { stopIfBlank } from './lost-disk.ts'
 import { stopPermanently } from './removal.ts'
 
 /**
@@ -89,7 +90,10 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       identity.change({ peers }, (saved) => done(saved.ok))
     },
     onUnknownPeer: (id) => member().directory.admitGuest(id),
-    onRemoved: () => stopPermanently(member(), 'removed'),
+    onRemoved() {
+      // An empty founder has the member id of its former self, which was removed or replaced.
+      if (member().identity.current.joined || !stopIfBlank(member())) stopPermanently(member(), 'removed')
+    },
     onInstanceChanged(peer) {
       // A peer reports that this server's instance id has changed (lost disk). If it was bootstrapped alone, stop it,
       // or it would lead an empty cluster. One bootstrapped with others has no quorum alone, so the operator decides.
@@ -113,6 +117,7 @@ function onRefused(member: MemberState, peer: MemberId | undefined, reason: Fail
   // reporting its own removal.
   if (reason.details?.['reason'] === 'unknown-member' || member.isLeaving) return
   member.onEvent({ type: 'peer-refused', reason })
+  if (code === 'wrong-instance' && reason.details?.['isOneSided'] === true) stopIfBlank(member)
 }
 
 /**

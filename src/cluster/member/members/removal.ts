@@ -6,15 +6,18 @@ import type { MemberState } from '../member.ts'
 const SAVE_RETRY_MS = 1_000
 
 /** Permanently stops a server that was removed, or that lost its disk and bootstrapped again. */
-export function stopPermanently(member: MemberState, why: 'removed' | 'lostDisk'): void {
+export function stopPermanently(member: MemberState, why: 'removed' | 'lostDisk', isBlank = false): void {
   if (member.isLeaving) return
   member.isLeaving = true
   const { world, options, identity } = member
-  const reason = (why === 'removed' ? removedFailure : lostDiskFailure)(identity.current, options.dataDirectory)
+  const reason = (why === 'removed' ? removedFailure : lostDiskFailure)(
+    { ...identity.current, isBlank },
+    options.dataDirectory,
+  )
   world.diagnostics.log('error', why === 'removed' ? 'removed' : 'lost-disk', { message: reason.message })
   const save = (): void => {
     if (member.isClosed) return
-    identity.change({ [why]: true }, (saved) => {
+    identity.change({ [why]: true, isBlank }, (saved) => {
       // Unless the removal is persisted, members removed together could elect their own leader after a restart.
       if (!saved.ok && saved.error.code === 'disk-full') world.clock.setTimer(SAVE_RETRY_MS, save)
       else member.onEvent({ type: 'removed', reason })

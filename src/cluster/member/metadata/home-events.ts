@@ -6,7 +6,6 @@ import { HOME_GROUP, HOME_SPACE } from '../groups/home-group.ts'
 import { replicaOptions } from '../groups/replica-options.ts'
 import { recordOlderLeader } from '../history/older-leader.ts'
 import type { MemberState } from '../member.ts'
-import { raiseInitialLevel } from '../members/initial-feature-level.ts'
 import { stopPermanently } from '../members/removal.ts'
 import { forgetFormerPeers, pinPublishedInstances } from '../members/known-peers.ts'
 
@@ -20,7 +19,7 @@ export function homeEventsOf(member: MemberState): HomeEvents {
       leaderless.changed(leader, term)
       if (leader !== undefined && isServing()) publishing.wake()
       listener().onLeader()
-      if (role === 'leader') raiseInitialLevel(member)
+      if (role === 'leader') world.endOfTurn(member.initialRaise.wake)
       const name = leader === undefined ? undefined : directory.nameOf(leader)
       world.diagnostics.log('info', 'raft-change', { role, leader: name, term })
       recordOlderLeader(member, HOME_GROUP, leader, term)

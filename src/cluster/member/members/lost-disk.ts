@@ -1,0 +1,58 @@
+/**
+ * Stops an embedded server that finds that it has lost its disk. Servers with empty directories
+ * accept each other, so a majority of them would otherwise serve a new cluster beside the old one.
+ */
+import { equalBytes, memberId } from '../../../platform/base/index.ts'
+import type { Address } from '../../../platform/world/index.ts'
+import type { Member } from '../../../protocol/etcd/index.ts'
+import type { MemberState } from '../member.ts'
+import { stopPermanently } from './removal.ts'
+
+/** Whether no client has written anything. Users and spaces need a feature level above 0. */
+function isBlank({ identity, levels, homeReplica }: MemberState): boolean {
+  return identity.current.isData !== true && levels.current === 0 && homeReplica()?.status().revision === 1
+}
+
+/**
+ * Call when a peer rejects this server's instance id or member id. The peer may have pinned a wrong instance id, so a
+ * server with data keeps running. Returns whether the server stops.
+ */
+export function stopIfBlank(member: MemberState): boolean {
+  if (member.options.isEmbedded !== true || !isBlank(member)) return false
+  stopPermanently(member, 'lostDisk', true)
+  return true
+}
+
+/** Compares this server with what the other founders know, because peers with new member ids do not recognise it. */
+export interface FormerSelfCheck {
+  /** The founders to ask. Empty once the feature level has risen, for which they all have accepted this server. */
+  addresses(): readonly Address[]
+  /** Takes a founder's member list, with instance ids. */
+  onMembers(members: readonly Member[]): void
+}
+
+export function createFormerSelfCheck(member: MemberState): FormerSelfCheck {
+  const { options, identity, levels, self } = member
+  const isUnconfirmed = (): boolean =>
+    options.isEmbedded === true &&
+    !identity.current.joined &&
+    !member.isClosed &&
+    !member.isLeaving &&
+    ((levels.isClusterNew() && levels.current === 0) || isBlank(member))
+  return {
+    addresses: () =>
+      isUnconfirmed() ? identity.current.bootstrap.flatMap(({ id, address }) => (id === self ? [] : [address])) : [],
+    onMembers(members) {
+      if (!isUnconfirmed()) return
+      const listed = members.find(({ id }) => id === self)
+      const isOtherInstance = listed?.instance !== undefined && !equalBytes(listed.instance, identity.current.instance)
+      const isGone = listed === undefined && members.length > 0
+      // A founder with data that is not listed was removed, and is told so by its peers.
+      if (isOtherInstance || (isGone && (isBlank(member) || hasUnknownMember(member, members))))
+        stopPermanently(member, 'lostDisk', isBlank(member))
+    },
+  }
+}
+
+const hasUnknownMember = ({ directory }: MemberState, members: readonly Member[]): boolean =>
+  members.some(({ id }) => !directory.knows(memberId(id)))
