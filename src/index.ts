@@ -6,14 +6,14 @@
  * process, handles its signals or writes to its console.
  * Never: has logic of its own. It only wires client and server to the Node.js World.
  */
-import { callback, refuse } from './platform/base/index.ts'
-import type { ClientOptions } from './client/index.ts'
 import { connect } from './connect.ts'
-import type { EmbeddedServer, ServerHandle, SingleServerOptions, StartOptions } from './server/embedded/index.ts'
-import { startInProcess, startInThread } from './server/embedded/index.ts'
-import { peerTlsOf, type ServerEvent, type ServerOptions } from './cluster/member/index.ts'
-import { awaitQuorum, checkStartOptions, keyOf, serializable } from './server/embedded/index.ts'
-import { guardExitHandler, warn } from './platform/world/node/index.ts'
+import type { ServerEvent } from './cluster/member/index.ts'
+import {
+  startEmbedded,
+  type EmbeddedServer,
+  type SingleServerOptions,
+  type StartOptions,
+} from './server/embedded/index.ts'
 
 export type {
   AccessKeyInfo,
@@ -105,6 +105,7 @@ export type {
   HistoryOptions,
   HoldOptions,
   IdleWorker,
+  IfNotExists,
   Job,
   JobCounts,
   JobDefaults,
@@ -295,23 +296,15 @@ export type {
   Tuning,
 } from './cluster/member/index.ts'
 
-export type { EmbeddedServer, ServerHandle, SingleServerOptions, StartOptions } from './server/embedded/index.ts'
-
-const STANDALONE_ADDRESS = '127.0.0.1:7701'
-
-/** Fills in defaults. A single-node cluster needs only `dataDirectory`. */
-function withDefaults(options: StartOptions | SingleServerOptions): StartOptions {
-  const { name = 'S1', listen = STANDALONE_ADDRESS, cluster, join }: Partial<StartOptions> = options
-  if (cluster === undefined && join === undefined) {
-    const self = [{ name, address: options.advertise ?? listen }]
-    return { ...options, name, listen, cluster: self }
-  }
-  // `clusterKey` may be stored in the data directory, which can be read only after it is locked.
-  if (options.name !== undefined && options.listen !== undefined) return { ...options, name, listen }
-  const missing = (['name', 'listen', 'clusterKey'] as const).filter((option) => options[option] === undefined)
-  const message = `a server of a cluster with others needs the option ${missing.join(' and the option ')}`
-  return refuse('invalid-request', message)
-}
+export type {
+  EmbeddedServer,
+  Readiness,
+  ReadyOptions,
+  ServerHandle,
+  ServerStopOptions,
+  SingleServerOptions,
+  StartOptions,
+} from './server/embedded/index.ts'
 
 /**
  * Starts an embedded server, in a worker thread unless `thread` is false. It bootstraps a cluster (`cluster`) or joins
@@ -327,49 +320,11 @@ function withDefaults(options: StartOptions | SingleServerOptions): StartOptions
  * `removed`; one that fails stops and emits `failed`. Neither exits the process. An exception from `onEvent` becomes a
  * process warning, except for these two final events, where it is left uncaught so that the program can exit.
  */
-async function start(
+function start(
   options: StartOptions | SingleServerOptions,
-  onEvent: (event: ServerEvent) => void = () => {},
+  onEvent?: (event: ServerEvent) => void,
 ): Promise<EmbeddedServer> {
-  checkStartOptions(options, warn)
-  const { thread, ...server } = withDefaults(options)
-  if (server.clusterKey !== undefined) server.clusterKey = keyOf(server.clusterKey)
-  if (server.acceptClusterKey !== undefined) server.acceptClusterKey = keyOf(server.acceptClusterKey)
-  const [onRegularEvent, onFinalEvent] = [callback(warn, 'the function onEvent', onEvent), guardExitHandler(onEvent)]
-  let isStopped = false
-  const emit = (event: ServerEvent): void => {
-    if (event.type !== 'failed' && event.type !== 'removed') return onRegularEvent(serializable(event))
-    isStopped = true
-    onFinalEvent(serializable(event))
-  }
-  const here = (): Promise<ServerHandle> => startInProcess(server, emit)
-  const running = await (thread === false ? here() : startInThread(server, emit, thread ? undefined : here))
-  const client = connect(localClientOptions(server, running.address))
-  const stop = (): Promise<void> => {
-    isStopped = true
-    client.close()
-    return running.stop()
-  }
-  return {
-    ...running,
-    client,
-    status: () => serializable(running.status()),
-    ready: async (wait) => awaitQuorum(running, client, () => isStopped, wait),
-    stop,
-    [Symbol.asyncDispose]: stop,
-  }
-}
-
-/** Client options for the embedded server's process. The local server is listed first, as it is the fastest. */
-function localClientOptions(options: ServerOptions, address: string): ClientOptions {
-  const { name, advertise, cluster = [], join = [] } = options
-  const own = advertise ?? cluster.find((member) => member.name === name)?.address ?? address
-  // With port 0, only the listener knows the real one.
-  const known = [own, ...cluster.map((member) => member.address), ...join].map((one) =>
-    one.endsWith(':0') ? address : one,
-  )
-  const trust = peerTlsOf(options)
-  return { endpoints: [...new Set(known)], ...(trust !== undefined && { tls: trust }) }
+  return startEmbedded(options, onEvent, connect)
 }
 
 /** Starts servers and connects to clusters. */

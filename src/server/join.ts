@@ -266,7 +266,7 @@ function joinVia(
 }
 
 /** Whether this server and the one that sent the proofs accept each other's signing key. */
-function acceptEachOther(
+export function acceptEachOther(
   keys: Keyring,
   { proof, acceptedProof }: Readonly<Record<'proof' | 'acceptedProof', Uint8Array>>,
   prove: (key: Uint8Array) => Uint8Array,
@@ -309,6 +309,7 @@ function lostDisk({ id, name }: Member, address: Address, endpoint: Address): Fa
     ...failure(
       'wrong-instance',
       `member ${name} (${id.toString(16)}) at ${address} has run before, and this directory is empty: it has lost its disk`,
+      { member: id, isBlank: true },
     ),
     hint: `Give its place to a new one: skein member replace ${name} ${address} --endpoints ${endpoint} ; then start this server again as that command says.`,
   }
@@ -316,7 +317,10 @@ function lostDisk({ id, name }: Member, address: Address, endpoint: Address): Fa
 
 function nameTaken({ id, name }: Member, endpoint: Address): Failure {
   return {
-    ...failure('invalid-request', `the cluster has a member ${name} already (${id.toString(16)})`),
+    ...failure('invalid-request', `the cluster has a member ${name} already (${id.toString(16)})`, {
+      member: id,
+      isBlank: true,
+    }),
     hint: `Choose another name with --name, or replace that one: skein member replace ${name} HOST:PORT --endpoints ${endpoint}`,
   }
 }

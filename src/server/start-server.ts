@@ -12,13 +12,15 @@ import {
 } from '../api/etcd/index.ts'
 import type { Port, Services } from '../api/listener/index.ts'
 import type { Requests, RunningServer, ServerEvent, ServerOptions } from '../cluster/member/index.ts'
-import { advertisedBy, clientTlsOf, LIMITS } from '../cluster/member/index.ts'
+import { advertisedBy, clientTlsOf, LIMITS, peerTlsOf } from '../cluster/member/index.ts'
 import { createValueUsers, openServer, type Server, type ShardAuth } from '../cluster/spaces/index.ts'
 import { AUTHENTICATE_PATH } from '../protocol/etcd/index.ts'
 import { EVENT_HISTORY_PATH } from '../protocol/wire/index.ts'
 import type { Address, Vitals, World } from '../platform/world/index.ts'
 import { addInfo, addPort, addScaling, addStorage, addValidities, addVitals } from './metrics.ts'
 import { createAvailableServices } from './available-services.ts'
+import { conditionOf } from './condition.ts'
+import { watchForFormerSelf } from './former-self.ts'
 import type { PageFiles } from './console.ts'
 import { startObjectStorage } from './object-storage.ts'
 import { historyService } from './history.ts'
@@ -143,7 +145,7 @@ export function startServer(
           }
           const shutdown = { stop, close }
           objectStorage.look()
-          return started(ok(createRunningServer(world, server, shutdown, main.address, ports)))
+          return started(ok(createRunningServer({ world, options, server }, shutdown, main.address, ports)))
         },
       )
     const allServices: Services = {
@@ -249,21 +251,22 @@ type ServicesShutdown = {
 }
 
 function createRunningServer(
-  world: World,
-  server: Server,
+  { world, options, server }: { readonly world: World; readonly options: ServerOptions; readonly server: Server },
   services: ServicesShutdown,
   address: Address,
   ports: () => readonly Port[],
 ): RunningServer {
   let stopCallbacks: (() => void)[] | undefined
   let isStopped = false
+  const isChecked = watchForFormerSelf(world, server, peerTlsOf(options))
   return {
     memberId: server.memberId,
     address,
     status: () => server.status(),
     need: server.need,
     historyView: server.historyView,
-    stop(done) {
+    condition: () => (stopCallbacks === undefined ? conditionOf(server, isChecked()) : undefined),
+    stop(done, onQuorumLoss) {
       if (isStopped) return world.endOfTurn(done)
       if (stopCallbacks !== undefined) {
         stopCallbacks.push(done)
@@ -273,6 +276,9 @@ function createRunningServer(
       world.diagnostics.log('info', 'stopping')
       server.eventHistory.record({ type: 'stopping' })
       server.handOver(() => {
+        // By now, the peers that stop at the same time have said so.
+        const dependents = onQuorumLoss === undefined ? [] : server.dependentSpaces()
+        if (dependents.length > 0) onQuorumLoss?.(dependents)
         services.stop()
         drainAll(ports(), LIMITS.drainMs, () =>
           server.handOverWrites(() => {

@@ -134,7 +134,7 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
     'objects/placement-groups',
     ...PROTOCOL,
   ],
-  'server/embedded': ['server', 'cluster/member', 'client', NODE_WORLD],
+  'server/embedded': ['server', 'cluster/member', 'client', 'ops/members', NODE_WORLD],
   'lab/checkers': ['client', ...PROTOCOL],
   lab: 'any',
   'lab/real': ['lab', 'lab/checkers', 'client', NODE_WORLD, ...PROTOCOL],

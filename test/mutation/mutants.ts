@@ -5,6 +5,7 @@ import { APPLICATION_MUTANTS } from './mutants/application.ts'
 import { ASSERTION_MUTANTS } from './mutants/assertions.ts'
 import { CRDT_MUTANTS } from './mutants/crdt.ts'
 import { CLIENT_MUTANTS } from './mutants/client.ts'
+import { EMBEDDED_MUTANTS } from './mutants/embedded.ts'
 import { ENGINE_MUTANTS } from './mutants/engine.ts'
 import { FAILOVER_MUTANTS } from './mutants/failover.ts'
 import { FAILURE_MARGIN_MUTANTS } from './mutants/failure-margin.ts'
@@ -58,6 +59,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CAPACITY_MUTANTS,
   ...WAL_MUTANTS,
   ...ENGINE_MUTANTS,
+  ...EMBEDDED_MUTANTS,
   ...ASSERTION_MUTANTS,
   ...REGRESSION_MUTANTS,
   ...ADVICE_MUTANTS,

@@ -88,7 +88,7 @@ function missingLeader(cluster: ClusterState): Finding[] {
       fix:
         up < needed
           ? `Bring back ${needed - up} more${voters < probes.length ? ' of the voters' : ''}.`
-          : 'Check whether the servers reach each other at the addresses in --cluster, and what their server.log says about peers.',
+          : 'Check whether the servers reach each other at the addresses in --cluster or the option cluster, and what their logs or events say about peers.',
     },
   ]
 }
@@ -131,7 +131,7 @@ function partitionedServers({ probes, leader, isParticipating }: ClusterState): 
           ? 'it knows no leader'
           : `it follows ${status?.leader.toString(16)}, the others ${probes[leader]?.name}`,
       ],
-      fix: 'Look for peer-refused and peer-down in its server.log. The reason may be the network, another cluster key, or a lost disk.',
+      fix: 'Look for peer-refused and peer-down in its server.log, or the events of an embedded server. The reason may be the network, another cluster key, or a lost disk.',
     }))
 }
 
@@ -238,7 +238,7 @@ function brokenLinks({ cluster, scrapes }: LiveState): Finding[] {
         peer: labels['peer'],
         what: `${name} has no connection with ${labels['peer']}, though both answer.`,
         evidence: [`skein_link_up{peer="${labels['peer']}",lane="control"} 0`],
-        fix: 'Check whether the network lets them reach each other, and look for peer-refused in the server.log of both.',
+        fix: 'Check whether the network lets them reach each other, and look for peer-refused in the server.log or the events of both.',
       })),
   )
 }

@@ -160,5 +160,5 @@ function deadEndpoints({ foreignEndpoints }: Probes): Finding[] {
 function fixOfAbsent({ name, process }: ServerProbe, commands: Commands): string {
   if (process === 'paused') return `Resume it: ${commands.line(`resume ${name}`)}`
   if (process !== undefined) return `Start it again: ${commands.line(`restart ${name}`)}`
-  return 'If it has exited, find the reason in its server.log and start it again. If it runs, check whether the network lets you reach it.'
+  return 'If it has exited, find the reason in its log (server.log, or the events of an embedded server) and start it again. If it runs, check whether the network lets you reach it.'
 }

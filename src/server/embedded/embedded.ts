@@ -4,67 +4,28 @@
  * Guarantees: (1) a failing server emits `failed` and closes without exiting the process, and `stop` still resolves;
  * (2) in a worker thread it keeps sending heartbeats while the application blocks its event loop.
  */
-import { failure, FAILURES, InvariantViolation, SkeinError } from '../../platform/base/index.ts'
-import type { Failure, FailureCode, Result } from '../../platform/base/index.ts'
-import type { Client, WaitOptions } from '../../client/index.ts'
+import { failure, InvariantViolation, SkeinError } from '../../platform/base/index.ts'
+import type { Failure, Result } from '../../platform/base/index.ts'
 import { startServer } from '../index.ts'
+import type { DependentSpace, ServerCondition } from '../../cluster/member/index.ts'
 import type { RunningServer, ServerEvent, ServerOptions, ServerStatus } from '../../cluster/member/index.ts'
 import {
   loadTracing,
   openNodeWorld,
   readPageFiles,
+  sandboxWorld,
   startThread,
   type ThreadHandlers,
 } from '../../platform/world/node/index.ts'
+import { withLibraryHint } from './hints.ts'
+import type { ServerHandle } from './types.ts'
 
-/** The options of `Skein.start` for a member of a cluster. */
-export type StartOptions = Omit<ServerOptions, 'listeners'> & {
-  /**
-   * True runs the server in a worker thread, so that a blocked event loop cannot delay heartbeats and cause elections.
-   * False runs it in this thread, which saves a few megabytes. Default: a worker thread, unless Skein was bundled and
-   * the worker's file is missing.
-   *
-   * Only a server in this thread adds spans to the application's traces, since workers cannot reach its tracer
-   * provider.
-   */
-  readonly thread?: boolean
-}
-
-/**
- * Options for a single-node cluster. Defaults: name S1, address 127.0.0.1:7701. The cluster key, which servers need to
- * join later, is stored in the file `cluster-key` in the data directory.
- */
-export type SingleServerOptions = Pick<StartOptions, 'dataDirectory'> & Partial<Omit<StartOptions, 'cluster' | 'join'>>
-
-/** A server that runs inside this process. */
-export interface EmbeddedServer extends ServerHandle {
-  /**
-   * A client for the cluster that prefers this server and fails over to the other configured ones. It connects on first
-   * use, and `stop` closes it.
-   */
-  readonly client: Client
-  /**
-   * Resolves once a quorum is up and this server knows its leader. Until then, calls can fail at once with `no-leader`.
-   * Rejects with `timed-out`, `cancelled`, or `stopping` if the server stops first.
-   *
-   * ```ts
-   * const server = await Skein.start({ name: 'S1', dataDirectory: 'data' })
-   * await server.ready({ timeoutMs: 60_000 })
-   * ```
-   */
-  ready(options?: WaitOptions): Promise<void>
-}
-
-/** A running embedded server, without the `client` of `EmbeddedServer`. */
-export interface ServerHandle {
-  /** The address at which clients and members connect: `HOST:PORT`. */
-  readonly address: string
-  /** The server's status, up to 100 ms old if it runs in a worker thread. After it stops, the last known status. */
-  status(): ServerStatus
-  /** Transfers leadership, flushes to disk and stops. Resolves at once if the server has already failed. */
-  stop(): Promise<void>
-  /** The same as `stop`, for `await using`. */
-  [Symbol.asyncDispose](): Promise<void>
+/** A started server, in whichever thread. */
+export type Hosted = Pick<ServerHandle, 'address' | 'status'> & {
+  /** Undefined once the server is stopping, or has failed. */
+  condition(): Promise<ServerCondition | undefined>
+  /** Resolves with the spaces that have lost their quorum by it. */
+  stop(): Promise<readonly DependentSpace[]>
 }
 
 /** Messages from the worker thread. Errors are plain data, because structured cloning loses their class. */
@@ -74,57 +35,52 @@ export type FromThread =
   | { readonly type: 'status'; readonly status: ServerStatus }
   | { readonly type: 'event'; readonly event: Exclude<ServerEvent, { readonly type: 'failed' }> }
   | { readonly type: 'failed'; readonly invariant: string; readonly message: string }
-  | { readonly type: 'stopped' }
+  | { readonly type: 'condition'; readonly condition: ServerCondition | undefined }
+  | { readonly type: 'stopped'; readonly lost: readonly DependentSpace[] }
 
-export type ToThread = { readonly type: 'stop' }
+export type ToThread = { readonly type: 'stop' | 'condition' }
 
-type OnEvent = (event: ServerEvent) => void
+type Lost = readonly DependentSpace[]
+export type OnEvent = (event: ServerEvent) => void
 
-/** Error hints that name options of `Skein.start`. The default hints for these error codes name command-line flags. */
-const LIBRARY_HINTS: Partial<Readonly<Record<FailureCode, string>>> = {
-  'address-in-use': 'Stop it, or choose another port in the option `listen`.',
-  'insecure-address': 'Listen on loopback, give the option `tls`, or `insecure: true` if the network is trusted.',
-  'data-in-use':
-    'Stop that process, or choose another `dataDirectory`. Processes that share data start one server, and use `Skein.connect`.',
-  'data-mismatch': 'Give the `dataDirectory` of this server.',
-  'wrong-cluster': 'Check the addresses in the option `join`.',
-}
-
-function startError(error: Failure): SkeinError {
-  const libraryHint = error.hint === FAILURES[error.code].hint ? LIBRARY_HINTS[error.code] : undefined
-  return new SkeinError(libraryHint === undefined ? error : { ...error, hint: libraryHint })
-}
+const startError = (error: Failure): SkeinError => new SkeinError(withLibraryHint(error))
 
 /** Starts a server in this thread. Rejects with `SkeinError`. */
-export function startInProcess(options: ServerOptions, onEvent: OnEvent): Promise<ServerHandle> {
+export function startInProcess(options: ServerOptions, onEvent: OnEvent): Promise<Hosted> {
   return new Promise((resolve, reject) => {
     const stopped = createLatch()
-    const world = openNodeWorld({
-      tracing: loadTracing(),
-      onFail: (violation) => {
-        stopped.open()
-        onEvent({ type: 'failed', violation })
-        reject(new SkeinError(failure('internal', violation.message), { cause: violation }))
-      },
-    })
+    let hasFailed = false
+    const onFail = (violation: InvariantViolation): void => {
+      hasFailed = true
+      stopped.open([])
+      onEvent({ type: 'failed', violation })
+      reject(new SkeinError(failure('internal', violation.message), { cause: violation }))
+    }
+    const sandboxed = sandboxWorld()
+    const world = sandboxed ?? openNodeWorld({ tracing: loadTracing(), onFail })
     const started = (result: Result<RunningServer>): void => {
       if (!result.ok) {
         world.stop()
         return reject(startError(result.error))
       }
       const running = result.value
-      resolve(
-        createHandle(running.address, running.status, () => {
-          running.stop(() => {
-            world.stop()
-            stopped.open()
-          })
+      let lost: Lost = []
+      const onStopped = (): void => {
+        world.stop()
+        stopped.open(lost)
+      }
+      resolve({
+        address: running.address,
+        status: running.status,
+        condition: () => Promise.resolve(hasFailed ? undefined : running.condition()),
+        stop() {
+          running.stop(onStopped, (spaces) => void (lost = spaces))
           return stopped.opened
-        }),
-      )
+        },
+      })
     }
     // In a CommonJS bundle `import.meta.url` is undefined, so the console's static files cannot be located.
-    startServer(world, options, onEvent, started, readPageFiles(import.meta.url))
+    startServer(world, options, onEvent, started, sandboxed ? undefined : readPageFiles(import.meta.url))
   })
 }
 
@@ -132,8 +88,8 @@ export function startInProcess(options: ServerOptions, onEvent: OnEvent): Promis
 export function startInThread(
   options: ServerOptions,
   onEvent: OnEvent,
-  fallback: (why: string) => Promise<ServerHandle> = rejectWithoutThread,
-): Promise<ServerHandle> {
+  fallback: (why: string) => Promise<Hosted> = rejectWithoutThread,
+): Promise<Hosted> {
   // In a CommonJS bundle `import.meta.url` is undefined, so the worker's file cannot be located.
   const moduleUrl = import.meta.url as string | undefined
   if (moduleUrl === undefined) return fallback('the file of the worker thread cannot be located in a CommonJS bundle')
@@ -141,6 +97,9 @@ export function startInThread(
     const stopped = createLatch()
     let lastStatus: ServerStatus | undefined
     let isExitExpected = false
+    let lost: Lost = []
+    /** The callers that wait for the server's condition. The thread answers in order. */
+    const asking: ((condition: ServerCondition | undefined) => void)[] = []
     const fail = (violation: InvariantViolation): void => {
       if (isExitExpected) return
       isExitExpected = true
@@ -153,17 +112,22 @@ export function startInThread(
         switch (message.type) {
           case 'started':
             lastStatus = message.status
-            resolve(
-              createHandle(
-                message.address,
-                () => lastStatus ?? message.status,
-                () => {
-                  if (!isExitExpected) thread.send({ type: 'stop' } satisfies ToThread)
-                  return stopped.opened
-                },
-              ),
-            )
-            return
+            return resolve({
+              address: message.address,
+              status: () => lastStatus ?? message.status,
+              condition() {
+                if (isExitExpected) return Promise.resolve(undefined)
+                thread.send({ type: 'condition' } satisfies ToThread)
+                return new Promise((answer) => void asking.push(answer))
+              },
+              stop() {
+                if (!isExitExpected) thread.send({ type: 'stop' } satisfies ToThread)
+                return stopped.opened
+              },
+            })
+          case 'condition':
+            lastStatus = message.condition?.status ?? lastStatus
+            return asking.shift()?.(message.condition)
           case 'refused':
             isExitExpected = true
             reject(startError(message.error))
@@ -179,6 +143,7 @@ export function startInThread(
             void thread.end()
             return
           case 'stopped':
+            lost = message.lost
             isExitExpected = true
             void thread.end()
             return
@@ -189,7 +154,8 @@ export function startInThread(
       onEnd(why, hasStarted) {
         if (!hasStarted) return resolve(fallback(why.message))
         fail(new InvariantViolation('thread-runs', why.message))
-        stopped.open()
+        for (const answer of asking.splice(0)) answer(undefined)
+        stopped.open(lost)
       },
     }
     const thread = startThread(new URL('./server-thread.js', moduleUrl), options, handlers, { usesAddon: true })
@@ -206,15 +172,11 @@ function rejectWithoutThread(why: string): Promise<never> {
   return Promise.reject(new SkeinError({ ...failure('invalid-request', message), hint }))
 }
 
-function createHandle(address: string, status: () => ServerStatus, stop: () => Promise<void>): ServerHandle {
-  return { address, status, stop, [Symbol.asyncDispose]: stop }
-}
-
 /** A promise that can be resolved from outside. Only the first `open` counts. */
-function createLatch(): { readonly opened: Promise<void>; readonly open: () => void } {
-  let open = (): void => {}
-  const opened = new Promise<void>((resolve) => {
+function createLatch(): { readonly opened: Promise<Lost>; readonly open: (lost: Lost) => void } {
+  let open = (_lost: Lost): void => {}
+  const opened = new Promise<Lost>((resolve) => {
     open = resolve
   })
-  return { opened, open: () => open() }
+  return { opened, open: (lost) => open(lost) }
 }

@@ -1,48 +1,85 @@
 /** `server.ready()`: waits for a quorum, which other calls do not, so that they fail fast in an outage. */
-import { createSignals, createWaitScope, isTransient, type Client, type WaitOptions } from '../../client/index.ts'
-import { failure, refuse, SkeinError, unknownOption } from '../../platform/base/index.ts'
-import { openNodeWorld } from '../../platform/world/node/index.ts'
-import type { ServerHandle } from './embedded.ts'
+import { isTransient, type Client } from '../../client/index.ts'
+import type { ServerCondition } from '../../cluster/member/index.ts'
+import { refuse, SkeinError, unknownOption, type Failure } from '../../platform/base/index.ts'
+import type { ReadyOptions } from './types.ts'
+import { listOf, waitFor, type Obstacle } from './waiting.ts'
 
-const POLL_MS = 50
-const HINT =
-  'Start a majority of the servers in `cluster`, with the same `clusterKey`. The event `peer-refused` reports a mismatch.'
-const ADDRESS_HINT =
-  'The server knows a leader: check that this process reaches the addresses in `advertise` and `cluster`.'
+export type ReadyHost = {
+  readonly client: Client
+  readonly awaitsRestore: boolean
+  /** Undefined while the server replaces its former self, or is stopping. */
+  condition(): Promise<ServerCondition | undefined>
+  /** Why the server has stopped, if it has. */
+  stopError(): SkeinError | undefined
+  /** The last rejection between this server and a peer. */
+  lastRefusal(): Failure | undefined
+}
 
-export async function awaitQuorum(
-  server: ServerHandle,
-  client: Client,
-  isStopped: () => boolean,
-  options: WaitOptions = {},
-): Promise<void> {
-  const unknown = unknownOption('server.ready', options, ['timeoutMs', 'signal'])
+const NO_LEADER: Obstacle = {
+  why: 'this server knows no leader',
+  hint: 'Start a majority of the servers in `cluster`, with the same `clusterKey`. The event `peer-refused` reports a mismatch.',
+}
+const UNREACHED: Obstacle = {
+  why: 'the client gets no answer from a quorum',
+  hint: 'The server knows a leader: check that this process reaches the addresses in `advertise` and `cluster`.',
+}
+const UNCHECKED: Obstacle = { why: 'this new server is asking its peers whether they know it', hint: 'Wait longer.' }
+export const REPLACING: Obstacle = {
+  why: 'this server is replacing its former self',
+  hint: 'That needs a quorum of servers that have kept their disks.',
+}
+
+export async function awaitReady(host: ReadyHost, options: ReadyOptions = {}): Promise<void> {
+  const unknown = unknownOption('server.ready', options, ['timeoutMs', 'signal', 'featureLevel'])
   if (unknown !== undefined) refuse('invalid-request', unknown)
-  // Its timers only resolve promises, so it cannot fail. Fake timers do not affect them.
-  const world = openNodeWorld({ onFail: () => undefined })
-  const { clock, random } = world
-  const scope = createWaitScope({ clock, random, signals: createSignals() }, 'waiting for a quorum', options)
-  try {
-    while (!isStopped()) {
-      scope.signal.throwIfAborted()
-      if (server.status().leader !== undefined && (await confirmQuorum(client, scope.signal))) return
-      scope.beforeWaiting()
-      await new Promise<void>((resolve) => void clock.setTimer(POLL_MS, resolve))
-    }
-  } catch (error) {
-    const cause = scope.explain(error)
-    if (cause instanceof SkeinError && cause.code === 'timed-out')
-      throw new SkeinError({
-        ...failure(cause.code, cause.message),
-        retryable: true,
-        hint: server.status().leader === undefined ? HINT : ADDRESS_HINT,
-      })
-    if (!isStopped()) throw cause
-  } finally {
-    scope.end()
-    world.stop()
+  const { featureLevel = false, ...limits } = options
+  const obstacleNow = async (signal: AbortSignal): Promise<Obstacle | undefined> => {
+    const condition = await host.condition()
+    if (condition === undefined) return REPLACING
+    const local = obstacleIn(condition, host) ?? (featureLevel ? levelObstacle(condition) : undefined)
+    return local ?? ((await confirmQuorum(host.client, signal)) ? undefined : UNREACHED)
   }
-  refuse('stopping', 'the server has stopped')
+  const waiting = waitFor('waiting for the cluster', limits, async (wait) => {
+    while (host.stopError() === undefined) {
+      const obstacle = await obstacleNow(wait.signal)
+      if (obstacle === undefined) return
+      await wait.pause(obstacle)
+    }
+  })
+  // A stop closes the client, whose error would hide the cause.
+  await waiting.catch((error: unknown) => Promise.reject(host.stopError() ?? (error as Error)))
+  const stopError = host.stopError()
+  if (stopError !== undefined) throw stopError
+}
+
+function obstacleIn(condition: ServerCondition, host: ReadyHost): Obstacle | undefined {
+  const { status, isUnchecked, restore } = condition
+  if (status.leader === undefined) {
+    const refusal = host.lastRefusal()
+    return refusal === undefined ? NO_LEADER : { ...NO_LEADER, why: `${NO_LEADER.why}, and ${refusal.message}` }
+  }
+  if (isUnchecked) return UNCHECKED
+  if (!host.awaitsRestore || restore === 'finished') return undefined
+  if (restore === 'none' && status.revision > 1)
+    refuse(
+      'already-exists',
+      'cannot wait for a restore: the cluster has been written to, so it would refuse one',
+      'Leave out `awaitRestore` to use this cluster. To restore, start every instance with it, on an empty directory.',
+    )
+  return {
+    why: restore === 'none' ? 'no restore has begun' : 'the restore has not finished',
+    hint: 'Run `skein restore BACKUP --whole-cluster`, or leave out `awaitRestore`.',
+  }
+}
+
+function levelObstacle({ levelAwaits }: ServerCondition): Obstacle | undefined {
+  if (levelAwaits === undefined) return undefined
+  if (levelAwaits.length === 0) return { why: 'the feature level is about to rise', hint: 'Wait longer.' }
+  return {
+    why: `the new cluster's feature level waits for the first start of ${listOf(levelAwaits)}`,
+    hint: 'Start every server in `cluster`. Instances that start one after another must not wait for `featureLevel` before the next may start.',
+  }
 }
 
 async function confirmQuorum(client: Client, signal: AbortSignal): Promise<boolean> {
@@ -50,7 +87,7 @@ async function confirmQuorum(client: Client, signal: AbortSignal): Promise<boole
     await client.memberList({ linearizable: true, signal })
     return true
   } catch (error) {
-    // The server's client has no credentials. With authentication, it must suffice that a quorum elected the leader.
+    // The client may have no user, or one that is yet to be created. Then it must suffice that a quorum elected the leader.
     if (error instanceof SkeinError && ['authentication-failed', 'permission-denied'].includes(error.code)) return true
     if (isTransient(error)) return false
     throw error

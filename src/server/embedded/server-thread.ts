@@ -1,7 +1,7 @@
 /** The entry point of an embedded server's worker thread. `embedded.ts` is the host's side. */
 import type { FromThread, ToThread } from './embedded.ts'
 import { startServer } from '../index.ts'
-import type { ServerOptions, ServerStatus } from '../../cluster/member/index.ts'
+import type { DependentSpace, ServerOptions, ServerStatus } from '../../cluster/member/index.ts'
 import { insideThread, loadTracing, openNodeWorld, readPageFiles } from '../../platform/world/node/index.ts'
 
 /** How often status changes are sent to the host thread. */
@@ -54,14 +54,16 @@ function run(port: NonNullable<typeof host>): void {
       status = () => running.status()
       send({ type: 'started', address: running.address, status: status() })
       pollStatus()
+      let lost: readonly DependentSpace[] = []
+      const onStopped = (): void => {
+        sendStatus()
+        send({ type: 'stopped', lost })
+        world.stop()
+        port.close()
+      }
       port.onMessage((message) => {
-        if ((message as ToThread).type !== 'stop') return
-        running.stop(() => {
-          sendStatus()
-          send({ type: 'stopped' })
-          world.stop()
-          port.close()
-        })
+        if ((message as ToThread).type === 'stop') running.stop(onStopped, (spaces) => void (lost = spaces))
+        else send({ type: 'condition', condition: running.condition() })
       })
     },
     readPageFiles(import.meta.url),

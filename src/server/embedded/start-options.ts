@@ -1,7 +1,16 @@
 /** Checks and converts the options of `Skein.start`. */
-import { asBytes, hexKeyOfFile, unknownOption, utf8, type OptionNames, type Warn } from '../../platform/base/index.ts'
-import { checkTlsOptions } from '../../client/index.ts'
-import type { StartOptions } from './embedded.ts'
+import {
+  asBytes,
+  hexKeyOfFile,
+  refuse,
+  unknownOption,
+  utf8,
+  type OptionNames,
+  type Warn,
+} from '../../platform/base/index.ts'
+import { checkTlsOptions, type ClientOptions } from '../../client/index.ts'
+import { peerTlsOf, type ServerOptions } from '../../cluster/member/index.ts'
+import type { SingleServerOptions, StartOptions } from './types.ts'
 
 const START_OPTION_NAMES: OptionNames<StartOptions> = {
   name: true,
@@ -46,17 +55,69 @@ const START_OPTION_NAMES: OptionNames<StartOptions> = {
   metadataWitness: true,
   createLinks: true,
   thread: true,
+  client: true,
+  replaceLostDisk: true,
+  awaitRestore: true,
+}
+
+export type ResolvedOptions = {
+  readonly server: ServerOptions
+  readonly client: Partial<ClientOptions>
+  readonly thread: boolean | undefined
+  readonly replaceLostDisk: boolean
+  readonly awaitRestore: boolean
+}
+
+export function resolveStartOptions(given: StartOptions | SingleServerOptions, warn: Warn): ResolvedOptions {
+  checkStartOptions(given, warn)
+  const { thread, client = {}, replaceLostDisk = false, awaitRestore = false, ...server } = withDefaults(given)
+  // The string 'false' of an environment variable must not pass for either value.
+  for (const [name, value] of Object.entries<unknown>({ replaceLostDisk, awaitRestore }))
+    if (typeof value !== 'boolean') refuse('invalid-request', `the option ${name} must be true or false`)
+  if (typeof client !== 'object' || client === null)
+    refuse('invalid-request', 'the option client must be an object, such as { auth }')
+  if (server.clusterKey !== undefined) server.clusterKey = keyOf(server.clusterKey)
+  if (server.acceptClusterKey !== undefined) server.acceptClusterKey = keyOf(server.acceptClusterKey)
+  return { server: { ...server, isEmbedded: true }, client, thread, replaceLostDisk, awaitRestore }
+}
+
+const STANDALONE_ADDRESS = '127.0.0.1:7701'
+
+/** Fills in defaults. A single-node cluster needs only `dataDirectory`. */
+function withDefaults(options: StartOptions | SingleServerOptions): StartOptions {
+  const { name = 'S1', listen = STANDALONE_ADDRESS, cluster, join }: Partial<StartOptions> = options
+  if (cluster === undefined && join === undefined) {
+    const self = [{ name, address: options.advertise ?? listen }]
+    return { ...options, name, listen, cluster: self }
+  }
+  // `clusterKey` may be stored in the data directory, which can be read only after it is locked.
+  if (options.name !== undefined && options.listen !== undefined) return { ...options, name, listen }
+  const missing = (['name', 'listen', 'clusterKey'] as const).filter((option) => options[option] === undefined)
+  const message = `a server of a cluster with others needs the option ${missing.join(' and the option ')}`
+  return refuse('invalid-request', message)
+}
+
+/** The options of `server.client`. The local server is listed first, as it is the fastest. */
+export function clientOptionsOf({ server, client }: ResolvedOptions, address: string): ClientOptions {
+  const { name, advertise, cluster = [], join = [] } = server
+  const own = advertise ?? cluster.find((member) => member.name === name)?.address ?? address
+  // With port 0, only the listener knows the real one.
+  const known = [own, ...cluster.map((member) => member.address), ...join].map((one) =>
+    one.endsWith(':0') ? address : one,
+  )
+  const { endpoints = [...new Set(known)], tls = peerTlsOf(server), ...rest } = client
+  return { ...rest, endpoints, ...(tls !== undefined && { tls }) }
 }
 
 /** Warns about unknown options, such as a misspelt `quotaBytes`. Existing programs may pass them, so it is no error. */
-export function checkStartOptions(options: Partial<StartOptions>, warn: Warn): void {
+function checkStartOptions(options: Partial<StartOptions>, warn: Warn): void {
   const why = unknownOption('Skein.start', options, Object.keys(START_OPTION_NAMES))
   if (why !== undefined) warn('unknown-option', why)
   for (const tls of [options.tls, options.peerTls]) checkTlsOptions(tls, warn)
 }
 
 /** Decodes the content of a key file. Anything else is left to the server's validation. */
-export function keyOf(given: Uint8Array | string): Uint8Array {
+function keyOf(given: Uint8Array | string): Uint8Array {
   const bytes = typeof given === 'string' ? utf8(given) : asBytes(given)
   return (bytes && hexKeyOfFile(bytes)) ?? (given as Uint8Array)
 }

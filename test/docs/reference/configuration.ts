@@ -9,6 +9,7 @@ const INTERNAL = new Set([
   'access',
   'listeners',
   'beginsAsOlder',
+  'isEmbedded',
   'witness',
   'witnessOf',
   'metadataWitness',

@@ -9,7 +9,7 @@ import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:f
 import { join } from 'node:path'
 import type { Done, Result } from '../../../platform/base/index.ts'
 import { jsonOfFile, quote, refuse, SkeinError, toHex, utf8 } from '../../../platform/base/index.ts'
-import { LOST_AND_FOUND, type World } from '../../../platform/world/index.ts'
+import { GITIGNORE, keepOutOfGit, LOST_AND_FOUND, type World } from '../../../platform/world/index.ts'
 import { isLockFile } from '../../../platform/world/node/index.ts'
 
 export const DEFAULT_PORT = 7701
@@ -50,7 +50,7 @@ const FORMAT = 2
  * Files that may be in a directory where a new cluster is created: leftovers of an interrupted first start, and
  * `lost+found`.
  */
-const OWN_NAMES: readonly string[] = [KEY_FILE, 'control.sock', LOST_AND_FOUND]
+const OWN_NAMES: readonly string[] = [KEY_FILE, 'control.sock', GITIGNORE, LOST_AND_FOUND]
 
 export function serverName(index: number): string {
   return `S${index + 1}`
@@ -134,7 +134,9 @@ export async function openClusterDirectory(
     const cluster = before === undefined ? newCluster(requested) : { ...before, port: requested.port ?? before.port }
     const keyFile = join(directory, KEY_FILE)
     let madeKey = false
+    const hadGitignore = existsSync(join(directory, GITIGNORE))
     const save: ClusterDirectory['save'] = async () => {
+      await new Promise<void>((done) => keepOutOfGit(disk, directory, done))
       // `disk.replace` writes the cluster key durably, and with mode 0600.
       if (!existsSync(keyFile)) {
         await completed<void>((done) =>
@@ -150,6 +152,7 @@ export async function openClusterDirectory(
       // Delete `cluster.json` last, so that an interrupted cleanup still leaves a cluster that can be started.
       for (let i = 0; i < cluster.servers; i++) rmSync(join(directory, serverName(i)), { recursive: true, force: true })
       if (madeKey) rmSync(keyFile, { force: true })
+      if (!hadGitignore) rmSync(join(directory, GITIGNORE), { force: true })
       rmSync(join(directory, FILE), { force: true })
     }
     const release = (): void => {

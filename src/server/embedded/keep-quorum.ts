@@ -1,0 +1,65 @@
+/**
+ * `server.stop({ keepQuorum: true })`. Two servers that check at the same time would each count on the other, so a
+ * server holds a lease with a fixed id from its check until it has stopped. That is a lock which writes no key.
+ */
+import { isTransient, type Client, type Lease, type WaitOptions } from '../../client/index.ts'
+import type { ServerCondition } from '../../cluster/member/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
+import type { TlsOptions } from '../../platform/world/index.ts'
+import { asRoot, listOf, waitFor, type Obstacle } from './waiting.ts'
+
+/** `skstop` in ASCII. */
+const STOP_LEASE = 0x736b_7374_6f70n
+const TTL_SECONDS = 10
+const CALL_MS = 3_000
+const RETRY_MS = 200
+const OTHER_STOPS: Obstacle = { why: 'another server is stopping, or the cluster has no leader', hint: 'Wait longer.' }
+
+export type StopHost = {
+  readonly tls: TlsOptions | undefined
+  condition(): Promise<ServerCondition | undefined>
+  stopNow(): Promise<void>
+}
+
+export async function stopKeepingQuorum(host: StopHost, options: WaitOptions): Promise<void> {
+  const stopUnlessNeeded = async (): Promise<Obstacle | undefined> =>
+    obstacleIn(await host.condition()) ?? host.stopNow().then(() => undefined)
+  const stopWithLease = async (client: Client): Promise<Obstacle | undefined> => {
+    let lease: Lease | undefined
+    try {
+      lease = await client.grantLease(TTL_SECONDS, { id: STOP_LEASE, timeoutMs: CALL_MS })
+    } catch (error) {
+      if (!(error instanceof SkeinError)) throw error
+      if (error.code === 'lease-exists' || isTransient(error)) return OTHER_STOPS
+      // A full store grants no lease, and may need a deploy to get a larger quota.
+      if (error.code !== 'quota-exceeded') throw error
+    }
+    try {
+      return await stopUnlessNeeded()
+    } finally {
+      // If the revocation fails, the lease expires.
+      if (lease !== undefined) await client.revokeLease(STOP_LEASE, { timeoutMs: CALL_MS }).catch(() => undefined)
+    }
+  }
+  await waitFor('waiting to stop without the loss of a quorum', options, async (wait) => {
+    for (;;) {
+      const condition = await host.condition()
+      const needsLease = condition !== undefined && condition.hasQuorum && condition.peers.length > 0
+      const obstacle = needsLease
+        ? (obstacleIn(condition) ?? (await asRoot(wait.world, { ...condition, tls: host.tls }, stopWithLease)))
+        : await stopUnlessNeeded()
+      if (obstacle === undefined) return
+      await wait.pause(obstacle, RETRY_MS)
+    }
+  })
+}
+
+/** A space with fewer than three replicas can never spare one, so it is not waited for. */
+function obstacleIn(condition: ServerCondition | undefined): Obstacle | undefined {
+  const spaces = condition?.dependents.filter(({ isAvoidable }) => isAvoidable) ?? []
+  if (spaces.length === 0) return undefined
+  return {
+    why: `${listOf(spaces.map(({ space }) => space))} would have no quorum without this server`,
+    hint: 'The server still runs. Start those that are down, or call `stop` without `keepQuorum`.',
+  }
+}

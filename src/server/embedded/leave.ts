@@ -1,0 +1,94 @@
+/** `server.leave()`: removes this member through its peers, which drain it first. A failure undoes the drain. */
+import { isTransient, type Client, type SpaceInfo, type WaitOptions } from '../../client/index.ts'
+import type { ServerCondition } from '../../cluster/member/index.ts'
+import { removeMember } from '../../ops/members/index.ts'
+import { refuse, SkeinError } from '../../platform/base/index.ts'
+import type { TlsOptions } from '../../platform/world/index.ts'
+import { asRoot, listOf, waitFor, type Wait } from './waiting.ts'
+
+const STAYS = 'This server stays a member, and keeps running.'
+/** How long a removed server may take to learn of its removal, and to record it. */
+const NOTICE_MS = 5_000
+
+export type LeaveHost = {
+  readonly tls: TlsOptions | undefined
+  /** Undefined once the server is stopping, which it does by itself after its removal. */
+  condition(): Promise<ServerCondition | undefined>
+  isRemoved(): boolean
+}
+
+export async function leaveCluster(host: LeaveHost, options: WaitOptions): Promise<void> {
+  const first = (await host.condition()) ?? refuse('stopping', 'cannot leave: the server is not running')
+  const { memberId: id, name } = first.status
+  if (first.peers.length === 0)
+    refuse('not-enough-started', `${name} cannot leave: it is the last voter of its cluster`, STAYS)
+  let latest = first
+  const withRoot = async <T>({ world }: Wait, body: (client: Client) => Promise<T>): Promise<T> => {
+    latest = (await host.condition()) ?? latest
+    return asRoot(world, { ...latest, tls: host.tls }, body)
+  }
+  let mustUndrain = false
+  try {
+    await waitFor('leaving the cluster', options, async (wait) => {
+      const { spaces, drained } = await withRoot(wait, async (client) =>
+        client.spaces.drain(undefined, { signal: wait.signal }),
+      )
+      refuseWithoutQuorum(spaces, first)
+      mustUndrain = !drained.some(({ memberId }) => memberId === id)
+      const onRetry = ({ message }: SkeinError): void => wait.blockedBy({ why: message, hint: STAYS })
+      // Each round has a new token.
+      while (!(await withRoot(wait, async (client) => tryRemove(wait, client, id, onRetry)))) continue
+    })
+  } catch (error) {
+    const hasLeft = await waitFor('undoing the drain', {}, async (wait) =>
+      withRoot(wait, async (client) => settle(client, id, mustUndrain)),
+    ).catch(() => host.isRemoved())
+    if (!hasLeft) throw error
+  }
+  await waitFor('the notice of the removal', { timeoutMs: NOTICE_MS }, async (wait) => {
+    while (!host.isRemoved()) await wait.pause({ why: '', hint: '' })
+  }).catch(() => undefined)
+}
+
+/** Such a replica cannot move, so the drain would only move the others. */
+function refuseWithoutQuorum(spaces: readonly SpaceInfo[], { status }: ServerCondition): void {
+  const stuck = spaces.filter(({ kind, copies }) => {
+    const voters = copies.filter(({ state }) => state !== 'joining')
+    const reachable = voters.filter(({ isAway }) => isAway !== true)
+    const isHosted = copies.some(({ memberId }) => memberId === status.memberId)
+    return kind !== 'available' && isHosted && 2 * reachable.length <= voters.length
+  })
+  if (stuck.length === 0) return
+  const why = `${status.name} cannot leave: there is no quorum in ${listOf(stuck.map(({ name }) => name))}`
+  refuse('unhealthy-cluster', why, `${STAYS} Start the servers that are down.`)
+}
+
+/** Resolves with false if the replicas are still moving. */
+async function tryRemove(
+  wait: Wait,
+  client: Client,
+  id: bigint,
+  onRetry: (error: SkeinError) => void,
+): Promise<boolean> {
+  try {
+    await removeMember(wait.world, client, id, onRetry)
+    return true
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    // The leader may be another server that leaves.
+    const isRetried =
+      error.code === 'config-change-refused' || (isTransient(error) && error.code !== 'unhealthy-cluster')
+    if (!isRetried) throw error
+    await wait.pause({ why: error.message, hint: STAYS })
+    return false
+  }
+}
+
+/** After a failure, resolves with whether the member is removed after all. */
+async function settle(client: Client, id: bigint, mustUndrain: boolean): Promise<boolean> {
+  const { members } = await client.memberList({ linearizable: true })
+  if (members.every((member) => member.id !== id)) return true
+  const { drained } = await client.spaces.drain()
+  if (mustUndrain && drained.some(({ memberId }) => memberId === id)) await client.spaces.drain(id, { undo: true })
+  return false
+}

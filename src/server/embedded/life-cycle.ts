@@ -1,0 +1,220 @@
+/** An embedded server from its start to its stop. One that replaces its former self is restarted behind the same handle. */
+import type { Client, ClientOptions, WaitOptions } from '../../client/index.ts'
+import { peerTlsOf, type ServerCondition, type ServerEvent, type ServerOptions } from '../../cluster/member/index.ts'
+import {
+  callback,
+  failure,
+  messageOf,
+  refuse,
+  SkeinError,
+  unknownOption,
+  type Failure,
+} from '../../platform/base/index.ts'
+import { keepOutOfGit } from '../../platform/world/index.ts'
+import { currentSandbox, guardExitHandler, warn } from '../../platform/world/node/index.ts'
+import { startInProcess, startInThread, type Hosted, type OnEvent } from './embedded.ts'
+import { withLibraryWording } from './hints.ts'
+import { stopKeepingQuorum } from './keep-quorum.ts'
+import { leaveCluster } from './leave.ts'
+import { awaitReady, REPLACING } from './ready.ts'
+import { isReplaceable, prepareReplacement } from './replace-lost-disk.ts'
+import { serializable } from './serializable.ts'
+import { clientOptionsOf, resolveStartOptions, type ResolvedOptions } from './start-options.ts'
+import type { EmbeddedServer, Readiness, ServerStopOptions, SingleServerOptions, StartOptions } from './types.ts'
+import { listOf, waitFor } from './waiting.ts'
+
+type State =
+  | { readonly type: 'running' }
+  | { readonly type: 'replacing'; readonly finished: Promise<void>; readonly cancel: AbortController }
+  | { readonly type: 'leaving'; readonly finished: Promise<void> }
+  /** `hasLeft`: by `leave`. */
+  | { readonly type: 'stopped'; readonly error: SkeinError; readonly hasLeft: boolean }
+
+const stoppedError = (cause?: Error): SkeinError =>
+  new SkeinError(failure('stopping', `the server has stopped${cause ? `: ${cause.message}` : ''}`), cause && { cause })
+
+export async function startEmbedded(
+  given: StartOptions | SingleServerOptions,
+  onEvent: OnEvent | undefined,
+  connect: (options: ClientOptions) => Client,
+): Promise<EmbeddedServer> {
+  const options = resolveStartOptions(currentSandbox()?.adapt(given) ?? given, warn)
+  // Invalid options of the client must not leave a server running. It does not connect before its first call.
+  if (given.client !== undefined) connect({ endpoints: ['127.0.0.1:1'], ...options.client }).close()
+  const server = new LifeCycle(options, onEvent)
+  const started = await server.start(connect)
+  await waitFor(
+    'writing .gitignore',
+    {},
+    ({ world }) => new Promise<void>((done) => keepOutOfGit(world.disk, given.dataDirectory, done)),
+  )
+  return started
+}
+
+class LifeCycle {
+  readonly #options: ResolvedOptions
+  readonly #onEvent: OnEvent | undefined
+  #state: State = { type: 'running' }
+  /** Set by `start`, before any method can be called. */
+  #hosted!: Hosted
+  #client!: Client
+  #lastRefusal: Failure | undefined
+  #stopping: Promise<void> | undefined
+
+  constructor(options: ResolvedOptions, onEvent: OnEvent | undefined) {
+    this.#options = options
+    this.#onEvent = onEvent
+  }
+
+  async start(connect: (options: ClientOptions) => Client): Promise<EmbeddedServer> {
+    const { server, replaceLostDisk, awaitRestore } = this.#options
+    this.#hosted = await this.#launch(server).catch(async (error: unknown) => {
+      if (!replaceLostDisk || !(error instanceof SkeinError) || !isReplaceable(error)) throw error
+      return this.#launchReplacement()
+    })
+    const { address } = this.#hosted
+    const client = (this.#client = connect(clientOptionsOf(this.#options, address)))
+    const readyHost = {
+      client,
+      awaitsRestore: awaitRestore,
+      condition: () => this.#condition(),
+      stopError: () => (this.#state.type === 'stopped' ? this.#state.error : undefined),
+      lastRefusal: () => this.#lastRefusal,
+    }
+    return {
+      address,
+      client,
+      status: () => serializable(this.#hosted.status()),
+      ready: (options) => awaitReady(readyHost, options),
+      readiness: () => this.#readiness(),
+      stop: (options) => this.#stop(options),
+      leave: (options) => this.#leave(options),
+      [Symbol.asyncDispose]: () => this.#stopNow(),
+    }
+  }
+
+  #launch(server: ServerOptions): Promise<Hosted> {
+    const { thread } = this.#options
+    const onEvent: OnEvent = (event) => this.#onServerEvent(withLibraryWording(event))
+    const here = (): Promise<Hosted> => startInProcess(server, onEvent)
+    return thread === false ? here() : startInThread(server, onEvent, thread ? undefined : here)
+  }
+
+  async #launchReplacement(signal?: AbortSignal): Promise<Hosted> {
+    const { server } = this.#options
+    const joining = await prepareReplacement(server, signal)
+    this.#emit({
+      type: 'warning',
+      message: `${server.name} has an empty data directory, and joins as a new member in the place of its former self`,
+    })
+    return this.#launch(joining)
+  }
+
+  #onServerEvent(event: ServerEvent): void {
+    if (event.type === 'peer-refused') this.#lastRefusal = event.reason
+    if (event.type !== 'failed' && event.type !== 'removed') return this.#emit(event)
+    const { type } = this.#state
+    if (event.type === 'removed' && type === 'running' && this.#options.replaceLostDisk && isReplaceable(event.reason))
+      return this.#replace()
+    const hasLeft = event.type === 'removed' && (type === 'leaving' || this.#hasLeft())
+    const cause = event.type === 'failed' ? event.violation : new SkeinError(event.reason)
+    const isLostDisk = cause instanceof SkeinError && cause.code === 'wrong-instance'
+    this.#state = { type: 'stopped', error: isLostDisk ? cause : stoppedError(cause), hasLeft }
+    // The application has asked to leave, and must not take that for a failure.
+    if (!hasLeft) this.#emit(event)
+  }
+
+  #hasLeft(): boolean {
+    return this.#state.type === 'stopped' && this.#state.hasLeft
+  }
+
+  #emit(event: ServerEvent): void {
+    if (this.#onEvent === undefined) return
+    const isFinal = event.type === 'failed' || event.type === 'removed'
+    const guarded = isFinal ? guardExitHandler(this.#onEvent) : callback(warn, 'the function onEvent', this.#onEvent)
+    guarded(serializable(event))
+  }
+
+  #replace(): void {
+    const cancel = new AbortController()
+    const replace = async (): Promise<void> => {
+      try {
+        await this.#hosted.stop()
+        this.#hosted = await this.#launchReplacement(cancel.signal)
+        this.#lastRefusal = undefined
+        if (this.#state.type === 'replacing') this.#state = { type: 'running' }
+      } catch (thrown) {
+        if (this.#state.type !== 'replacing') return
+        const error = thrown instanceof SkeinError ? thrown : new SkeinError(failure('internal', messageOf(thrown)))
+        const { code, message, retryable, hint } = error
+        this.#state = { type: 'stopped', error, hasLeft: false }
+        this.#emit({ type: 'removed', reason: { code, message, retryable, hint } })
+      }
+    }
+    this.#state = { type: 'replacing', finished: replace(), cancel }
+  }
+
+  async #condition(): Promise<ServerCondition | undefined> {
+    const { type } = this.#state
+    return type === 'running' || type === 'leaving' ? this.#hosted.condition() : undefined
+  }
+
+  async #readiness(): Promise<Readiness> {
+    const condition = await this.#condition()
+    const notRunning = this.#state.type === 'replacing' ? REPLACING.why : 'stopping'
+    const awaitsRestore = this.#options.awaitRestore && condition?.restore !== 'finished'
+    const reason = condition ? (condition.unready ?? (awaitsRestore ? 'waiting for a restore' : undefined)) : notRunning
+    return reason === undefined ? { isReady: true } : { isReady: false, reason }
+  }
+
+  /** Programs pass `stop` as a listener, so its argument may be a signal's name or a test's context. */
+  #stop(options: ServerStopOptions | undefined): Promise<void> {
+    const isPlain =
+      typeof options === 'object' && options !== null && Object.getPrototypeOf(options) === Object.prototype
+    const unknown = isPlain ? unknownOption('server.stop', options, ['keepQuorum', 'timeoutMs', 'signal']) : undefined
+    if (unknown !== undefined) warn('unknown-option', unknown)
+    if (options?.keepQuorum !== true) return this.#stopNow()
+    const tls = peerTlsOf(this.#options.server)
+    return stopKeepingQuorum({ tls, condition: () => this.#condition(), stopNow: () => this.#stopNow() }, options)
+  }
+
+  #stopNow(hasLeft = false): Promise<void> {
+    const before = this.#state
+    if (before.type !== 'stopped') this.#state = { type: 'stopped', error: stoppedError(), hasLeft }
+    this.#client.close()
+    const stop = async (): Promise<void> => {
+      if (before.type === 'replacing') {
+        before.cancel.abort()
+        await before.finished
+      }
+      const lost = await this.#hosted.stop()
+      if (lost.length === 0 || hasLeft) return
+      const spaces = listOf(lost.map(({ space }) => space))
+      const message = `the stop of ${this.#options.server.name} leaves ${spaces} without a quorum. In a deploy, call stop({ keepQuorum: true }); to scale down, call leave()`
+      if (this.#onEvent === undefined) warn('quorum-lost', message)
+      else this.#emit({ type: 'warning', message })
+    }
+    return (this.#stopping ??= stop())
+  }
+
+  async #leave(options: WaitOptions = {}): Promise<void> {
+    const unknown = unknownOption('server.leave', options, ['timeoutMs', 'signal'])
+    if (unknown !== undefined) refuse('invalid-request', unknown)
+    if (this.#state.type === 'leaving') return this.#state.finished
+    if (this.#hasLeft()) return this.#stopNow(true)
+    if (this.#state.type !== 'running') refuse('stopping', 'cannot leave: the server is not running')
+    const tls = peerTlsOf(this.#options.server)
+    const leave = async (): Promise<void> => {
+      try {
+        await leaveCluster({ tls, condition: () => this.#condition(), isRemoved: () => this.#hasLeft() }, options)
+      } catch (error) {
+        if (this.#state.type === 'leaving') this.#state = { type: 'running' }
+        throw error
+      }
+      await this.#stopNow(true)
+    }
+    const finished = leave()
+    this.#state = { type: 'leaving', finished }
+    return finished
+  }
+}

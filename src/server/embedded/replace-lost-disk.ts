@@ -1,0 +1,86 @@
+/** The option `replaceLostDisk`: the steps of `skein member replace`, taken by the server that has lost its disk. */
+import { isTransient, type Client, type Member } from '../../client/index.ts'
+import {
+  advertisedBy,
+  discardBlankDirectory,
+  peerTlsOf,
+  rootToken,
+  type ServerOptions,
+} from '../../cluster/member/index.ts'
+import { replaceLostMember } from '../../ops/members/index.ts'
+import { failure, refuse, SkeinError, type Failure, type Result } from '../../platform/base/index.ts'
+import { asRoot, listOf, waitFor, type Wait } from './waiting.ts'
+
+/** Long enough for an election, and for the peers to notice that the former machine is gone. */
+const TIMEOUT_MS = 30_000
+const RETRY_MS = 500
+
+/** Whether the failure is that of a server whose directory holds nothing, and whose name the cluster knows. */
+export const isReplaceable = ({ details }: Pick<Failure, 'details'>): boolean => details?.['isBlank'] === true
+
+/** Announces the replacement and empties the directory. Resolves with the options by which the server then joins. */
+export async function prepareReplacement(options: ServerOptions, signal?: AbortSignal): Promise<ServerOptions> {
+  const { cluster = [], join = [], ...rest } = options
+  const { name, clusterKey, dataDirectory } = options
+  const address = advertisedBy(options) ?? options.listen
+  const peers = [...new Set([...cluster.map((member) => member.address), ...join])].filter((one) => one !== address)
+  if (clusterKey === undefined || peers.length === 0)
+    refuse('invalid-request', 'the option replaceLostDisk needs clusterKey, and other servers in cluster or join')
+  const tls = peerTlsOf(options)
+  const url = `${tls === undefined ? 'http' : 'https'}://${address}`
+  const announce = async (wait: Wait): Promise<void> => {
+    for (;;) {
+      const access = { peers, tls, rootToken: rootToken(wait.world, clusterKey) }
+      try {
+        return await asRoot(wait.world, access, async (client) => replaceNamesake(client, name, url))
+      } catch (error) {
+        if (!(error instanceof SkeinError) || !(isTransient(error) || error.code === 'config-change-refused'))
+          throw error
+        await wait.pause({ why: error.message, hint: '' }, RETRY_MS)
+      }
+    }
+  }
+  await waitFor('the replacement', { timeoutMs: TIMEOUT_MS, ...(signal && { signal }) }, async (wait) => {
+    await announce(wait)
+    const discarded = await new Promise<Result<void>>((done) => discardBlankDirectory(wait.world, dataDirectory, done))
+    if (!discarded.ok) throw new SkeinError(discarded.error)
+  }).catch((error: unknown) => {
+    if (!(error instanceof SkeinError) || error.code !== 'timed-out') throw error
+    const hint =
+      'Stop any other server of this name, and start those that have kept their disks. If they are no quorum, restore a backup.'
+    throw new SkeinError({ ...failure('wrong-instance', `${name} has lost its disk, and ${error.message}`), hint })
+  })
+  return { ...rest, advertise: address, join: peers }
+}
+
+/** Does nothing if there is no member of this name, so that the server joins as a new one. */
+async function replaceNamesake(client: Client, name: string, url: string): Promise<void> {
+  const { members } = await client.memberList({ linearizable: true })
+  const former = members.find((member) => member.name === name && member.leaves !== true)
+  if (former === undefined) return
+  const isAnnounced = members.some(({ replaces, peerUrls }) => replaces === former.id && peerUrls.includes(url))
+  const { spaces } = await client.spaces.drain()
+  const hosted = spaces.filter(({ copies }) => copies.some(({ memberId }) => memberId === former.id))
+  const stranded = hosted.filter(({ copies }) =>
+    copies.every(({ memberId, state }) => memberId === former.id || state === 'joining'),
+  )
+  // An empty directory may be a volume that failed to mount, so only an operator gives up data.
+  if (stranded.length > 0 && !isAnnounced)
+    refuse(
+      'wrong-instance',
+      `${name} has lost its disk, which had the only replica of ${listOf(stranded.map((space) => space.name))}`,
+      `Start it on its old directory. To give up that data: skein member replace ${name} HOST:PORT --disk-lost`,
+    )
+  await checkUnreachable(client, former)
+  const givesUpReplicas = stranded.length === 0 && hosted.some(({ kind }) => kind === 'available')
+  if (givesUpReplicas) await replaceLostMember(client, former.id, url, () => undefined)
+  else if (!isAnnounced) await client.memberAdd({ peerUrls: [url], replaces: former.id })
+}
+
+/** The peers may need a moment to notice that a machine is gone. */
+async function checkUnreachable(client: Client, { id }: Member): Promise<void> {
+  await client.spaces.checkDiskLost(id).catch((error: unknown) => {
+    if (!(error instanceof SkeinError) || error.code !== 'invalid-request') throw error
+    throw new SkeinError(failure('config-change-refused', error.message))
+  })
+}

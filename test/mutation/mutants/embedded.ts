@@ -1,0 +1,55 @@
+/** Mutants of an embedded server's life cycle. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const LIFE_CYCLE = 'test/integration/embedded-life-cycle.long.test.ts'
+
+export const EMBEDDED_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'founding-is-forgotten',
+    bug: 'a new cluster whose servers restart early stays at feature level 0',
+    edits: [
+      {
+        file: 'src/cluster/member/members/identity.ts',
+        text: 'identity.foundedLevel !== undefined &&',
+        replacement: 'identity.foundedLevel === 0 &&',
+      },
+    ],
+    test: { file: LIFE_CYCLE, name: 'ready can wait for the feature level, and says for whom' },
+  },
+  {
+    name: 'empty-majority-serves',
+    bug: 'empty servers form a new cluster beside a replacement that has the old data',
+    edits: [
+      {
+        file: 'src/server/former-self.ts',
+        text: 'formerSelf.onMembers(list.value.members)',
+        replacement: 'formerSelf.onMembers([])',
+      },
+    ],
+    test: { file: LIFE_CYCLE, name: 'two empty instances start no cluster beside a replacement' },
+  },
+  {
+    name: 'stops-count-on-each-other',
+    bug: 'two servers that stop at once each count on the other for the quorum',
+    edits: [
+      {
+        file: 'src/server/embedded/keep-quorum.ts',
+        text: 'condition.peers.length > 0',
+        replacement: 'condition.peers.length < 0',
+      },
+    ],
+    test: { file: LIFE_CYCLE, name: 'servers that keep the quorum stop one at a time, and others warn' },
+  },
+  {
+    name: 'replacement-gives-up-only-replica',
+    bug: 'a server whose volume failed to mount replaces the holder of a space’s only replica',
+    edits: [
+      {
+        file: 'src/server/embedded/replace-lost-disk.ts',
+        text: 'stranded.length > 0 && !isAnnounced',
+        replacement: 'stranded.length < 0 && !isAnnounced',
+      },
+    ],
+    test: { file: LIFE_CYCLE, name: 'a replacement takes neither a running member’s place nor an only replica' },
+  },
+]
