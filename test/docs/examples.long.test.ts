@@ -13,6 +13,7 @@ const LONGER: Readonly<Record<string, number>> = {
   'fan-out.ts': 175,
   'fleet.ts': 150,
   'follow-the-sun.ts': 120,
+  'invoicing.ts': 135,
   'lab-paxos.ts': 120,
   'moving-sessions.ts': 80,
   'outbox.ts': 90,

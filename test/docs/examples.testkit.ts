@@ -130,6 +130,7 @@ export const TESTED_ELSEWHERE = [
   'follow-the-sun',
   'from-bullmq',
   'from-redis',
+  'invoicing',
   'moving-sessions',
   'outbox',
   'to-postgresql',
