@@ -1,10 +1,10 @@
 /** An operator with a backup directory, for tests that back up and restore one simulated server. */
 import assert from 'node:assert/strict'
-import { connectClient, type Client } from '../../client/index.ts'
+import { connectClient, type BackupSession, type Client } from '../../client/index.ts'
 import { clusterTest, type ClusterTest } from '../../cluster/member/scenario.testkit.ts'
 import { backUp, BackupDirectory, openRestore } from '../../lab/index.ts'
 import { sendS3Request } from '../../lab/scenarios/s3-client.ts'
-import { LEVELS, NEWEST_FEATURE, utf8 } from '../../platform/base/index.ts'
+import { failure, LEVELS, NEWEST_FEATURE, SkeinError, utf8 } from '../../platform/base/index.ts'
 import type { BackupContext, SaveReport } from '../backup/index.ts'
 import type { ObjectsSource, Restore } from './index.ts'
 
@@ -46,10 +46,13 @@ export function operatorTest(name: string, use: (operator: Operator) => Promise<
           await meanwhile?.()
           yield* client.maintenance.snapshot(...given)
         }
-        return backUp(
-          { world, options, client: { ...client, maintenance: { ...client.maintenance, snapshot } } },
-          context,
-        )
+        // Without a backup session there is no instant, so the snapshot has what changes meanwhile too.
+        const backupSession = (): BackupSession =>
+          Object.assign(client.maintenance.backupSession(), {
+            read: async () => Promise.reject(new SkeinError(failure('unimplemented', 'a server is older'))),
+          })
+        const maintenance = { ...client.maintenance, ...(meanwhile && { snapshot, backupSession }) }
+        return backUp({ world, options, client: { ...client, maintenance } }, context)
       },
       async open(snapshot) {
         const restore = await openRestore({ world, options, client }, context, snapshot.name, (line) =>
