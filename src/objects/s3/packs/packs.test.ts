@@ -5,7 +5,16 @@ import { drawsOf } from '../../../lab/index.ts'
 import { equalBytes, utf8 } from '../../../platform/base/index.ts'
 import { decodePointer, encodePointer, GARBAGE, pointerIn } from '../../metadata/index.ts'
 import { versioningBody, type Service } from '../service.testkit.ts'
-import { bodyOf, Leader, MAX_AGE_MS, OBJECT_BYTES, openService, packIds, pointersIn } from './packs.testkit.ts'
+import {
+  bodyOf,
+  Leader,
+  MAX_AGE_MS,
+  OBJECT_BYTES,
+  openService,
+  openSweeper,
+  packIds,
+  pointersIn,
+} from './packs.testkit.ts'
 
 const FOUR = ['a', 'b', 'c', 'd'] as const
 
@@ -148,6 +157,30 @@ test('a sweep moves noncurrent versions, and leaves what it cannot read', () => 
   assert.equal(sweep(service)?.movedObjects, 1)
   assert.equal(sweep(service)?.freedPacks, 1)
   assert.equal(read(service, 'a?versionId=null'), bodyOf('a'))
+})
+
+test('a sweep that cannot write a pack completes, so that a later one frees space', () => {
+  const service = packed([...FOUR, 'e', 'f', 'g', 'h'])
+  for (const name of ['b', 'c', 'd']) service.must(`DELETE /photos/${name}`)
+  service.disks = 'full'
+  const sweeper = openSweeper(service)
+  assert.deepEqual(sweeper.sweep(), { packs: 2, pointers: 5, freedPacks: 0, movedObjects: 0 })
+  for (const name of ['e', 'f', 'g', 'h']) service.must(`DELETE /photos/${name}`)
+  sweeper.passDays(1)
+  assert.equal(sweeper.sweep().freedPacks, 1)
+  assert.equal(read(service, 'a'), bodyOf('a'))
+})
+
+test('the sweep that follows a rewrite does not rewrite old packs again', () => {
+  const service = packed([...FOUR, 'e', 'f', 'g', 'h'])
+  const sweeper = openSweeper(service)
+  sweeper.passDays(30)
+  service.must('DELETE /photos/a')
+  assert.equal(sweeper.sweep().movedObjects, 3)
+  service.must('DELETE /photos/e')
+  assert.deepEqual(sweeper.sweep(), { packs: 3, pointers: 6, freedPacks: 1, movedObjects: 0 })
+  sweeper.passDays(1)
+  assert.equal(sweeper.sweep().movedObjects, 3)
 })
 
 test('an object whose content looks like a pointer is never moved', () => {

@@ -1,18 +1,20 @@
 /** Runs packers and sweeps against an in-memory S3 server, one metadata request at a time. */
 import assert from 'node:assert/strict'
 import { err, failure, type AnyFailure, type Done } from '../../../platform/base/index.ts'
+import type { StepDone, Task } from '../../../platform/tasks/index.ts'
 import { decodePointer, PACKS, type PackPointer } from '../../metadata/index.ts'
 import { Service } from '../service.testkit.ts'
 import { CONTENT_PREFIXES } from './content-scan.ts'
 import { createPacker } from './packer.ts'
 import { createSweep, type SweepOptions, type SweepOutcome } from './sweep.ts'
-import { perform } from './sweep-task.ts'
+import { perform, startSweeping } from './sweep-task.ts'
 import { moveToPack, type PackContext } from './write-pack.ts'
 
 export const OBJECT_BYTES = 600
 export const PACK_BYTES: number = 4 * OBJECT_BYTES
 export const MAX_AGE_MS = 1_000_000
 const LIMITS = { packBytes: PACK_BYTES, maxBacklogBytes: 8 * PACK_BYTES, pageRecords: 3 }
+const DAY_MS = 86_400_000
 const LOST = err(failure('outcome-unknown', 'lost'))
 
 export const bodyOf = (name: string): string => `${name} `.repeat(OBJECT_BYTES).slice(0, OBJECT_BYTES)
@@ -33,6 +35,40 @@ export function pointersIn({ space }: Service): ReadonlyMap<string, PackPointer>
   return new Map(
     values.flatMap(([key, value]) => [decodePointer(value) ?? []].flat().map((pointer) => [key, pointer] as const)),
   )
+}
+
+/** The sweep task with a daily interval, stepped by the test. `sweep` returns the outcome of the sweep that is due. */
+export function openSweeper(service: Service): { sweep(): SweepOutcome; passDays(days: number): void } {
+  const { store, blobs, world } = service
+  const outcomes: unknown[] = []
+  let step: (done: StepDone) => void = () => assert.fail('the task has not begun')
+  let aheadMs = 0
+  startSweeping({
+    ...LIMITS,
+    store,
+    blobs,
+    clock: { ...world.clock, wallMs: () => world.clock.wallMs() + aheadMs },
+    diagnostics: { ...world.diagnostics, log: (_level, _event, outcome) => void outcomes.push(outcome) },
+    tasks: {
+      begin(spec) {
+        step = spec.step
+        return {} as Task
+      },
+    },
+    sweepMs: DAY_MS,
+    removals: () => 0,
+  })
+  return {
+    passDays: (days) => void (aheadMs += days * DAY_MS),
+    sweep() {
+      for (let steps = 0; outcomes.length === 0; steps++) {
+        assert.ok(steps < 1_000, 'no sweep completes')
+        step(() => {})
+        service.settle()
+      }
+      return outcomes.pop() as SweepOutcome
+    },
+  }
 }
 
 type Held = { readonly type: 'read' | 'commit'; readonly release: (isResponseLost: boolean) => void }

@@ -15,6 +15,8 @@ const MAX_AGE_SWEEPS = 28
 /** A sweep reads all pointers, so it waits for deletions in proportion to them. */
 const REMOVED_FRACTION = 1 / 10
 const MIN_REMOVALS = 1_000
+/** On full disks no pack can be written, and only a later sweep frees any. */
+const MAX_REWRITE_FAILURES = 3
 
 export type SweepContext = PackContext &
   Pick<World, 'diagnostics'> & {
@@ -33,6 +35,8 @@ export function startSweeping(context: SweepContext): Task {
   let sweep: Sweep | undefined
   let removalsAtStart = 0
   let last: SweepOutcome | undefined
+  let hasPostponedPacks = false
+  let failures = 0
 
   const beginIfDue = (done: StepDone): void =>
     store.read([range(LAST_SWEEP_KEY)], deadlineOf(context), (read) => {
@@ -44,7 +48,9 @@ export function startSweeping(context: SweepContext): Task {
       const manyRemovals = Math.max(MIN_REMOVALS, (last?.pointers ?? 0) * REMOVED_FRACTION)
       if (!isOverdue && removals() - removalsAtStart < manyRemovals) return done()
       removalsAtStart = removals()
-      sweep = createSweep({ packBytes, pageRecords, nowMs, maxAgeMs: MAX_AGE_SWEEPS * sweepMs })
+      // In an old store every deletion makes a pack due, so a sweep that only follows up would never be the last.
+      const isFollowUp = record?.ok === true && record.value.createdMs === 0 && !hasPostponedPacks
+      sweep = createSweep({ packBytes, pageRecords, nowMs, maxAgeMs: isFollowUp ? Infinity : MAX_AGE_SWEEPS * sweepMs })
       return done(ok(), 0)
     })
 
@@ -54,6 +60,7 @@ export function startSweeping(context: SweepContext): Task {
     const success = [putOp(LAST_SWEEP_KEY, encodeCreation({ createdMs }))]
     store.commit({ compare: [], success, failure: [] }, { untilMs: deadlineOf(context), frees: true }, (response) => {
       if (!response.ok) return done(response)
+      hasPostponedPacks = sweep?.hasPostponedPacks() === true
       sweep = undefined
       last = outcome
       diagnostics.log('info', 'packs-swept', outcome)
@@ -67,7 +74,9 @@ export function startSweeping(context: SweepContext): Task {
     const action = running.next()
     if (action.type === 'done') return complete(action.outcome, done)
     return perform(context, action, (result) => {
+      failures = result.ok ? 0 : failures + 1
       if (result.ok) running.step(result.value)
+      else if (failures >= MAX_REWRITE_FAILURES) running.abandonRewriting()
       done(result, PAUSE_MS)
     })
   }

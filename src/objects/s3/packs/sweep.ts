@@ -69,6 +69,10 @@ export interface Sweep {
   next(): SweepAction
   /** Takes the result of that action. */
   step(result: SweepResult): void
+  /** Ends the sweep if it is rewriting packs. The survivors that have not moved stay in their old packs. */
+  abandonRewriting(): void
+  /** Whether it has left packs that are due for rewriting to the next sweep. */
+  hasPostponedPacks(): boolean
 }
 
 type SealedPack = { readonly blob: StoredBlob; readonly createdMs: number; liveBytes: number }
@@ -103,6 +107,10 @@ export function createSweep(options: SweepOptions): Sweep {
     step(result) {
       phase = advance(state, phase, result)
     },
+    abandonRewriting() {
+      if (phase.type === 'loading' || phase.type === 'packing') phase = { type: 'done' }
+    },
+    hasPostponedPacks: () => state.rewritten.size === MAX_REWRITTEN_PACKS,
   }
 }
 
