@@ -129,7 +129,15 @@ export async function readManifests(context: BackupContext): Promise<readonly Li
   })
   const byName = snapshots.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   const ordered = byName.filter(({ manifest }) => manifest !== undefined)
-  ordered.sort((a, b) => (a.manifest?.sequence ?? 0) - (b.manifest?.sequence ?? 0))
+  // A command before 0.8.0 cannot read the manifests with packs, so its sequence numbers ignore theirs.
+  const sequences = new Map<string, number>()
+  let unseen = 0
+  for (const { name, manifest } of ordered) {
+    const { sequence = 0, format = FORMAT, instant } = manifest ?? {}
+    if (format > FORMAT) unseen = Math.max(unseen, sequence)
+    sequences.set(name, instant === undefined && format <= FORMAT ? Math.max(sequence, unseen) : sequence)
+  }
+  ordered.sort((a, b) => (sequences.get(a.name) ?? 0) - (sequences.get(b.name) ?? 0))
   // An unreadable manifest has no sequence number, so place it by name.
   for (const snapshot of byName)
     if (snapshot.manifest === undefined)

@@ -12,7 +12,7 @@ import { prune } from './prune.ts'
 import { takeInventory } from './inventory.ts'
 import { writeListing } from './listing.ts'
 import { takeLock } from './lock.ts'
-import { listSnapshots, nextSequence, readManifest, writeManifest, type Manifest } from './manifest.ts'
+import { listSnapshots, nextSequence, PACKED_FORMAT, readManifest, writeManifest, type Manifest } from './manifest.ts'
 import { expired } from './retention.ts'
 import { openPieces, pieceName } from './pieces.ts'
 
@@ -243,5 +243,23 @@ test(
     const [old, ...recent] = [await add(385, 'a'), await add(375, 'a'), await add(365, 'a')]
     const { forgotten, kept, isCountedFromNewest } = await prune(context, RETENTION)
     assert.deepEqual([forgotten, kept, isCountedFromNewest], [[old], recent, true])
+  }),
+)
+
+test(
+  'the snapshots of a command that cannot read those with packs are ordered after them by date',
+  withTarget(async ({ context, files, add }) => {
+    const rewrite = async (name: string, change: object): Promise<string> => {
+      files.set(`moments/${name}.json`, utf8(JSON.stringify({ ...(await readManifest(context, name)), ...change })))
+      return name
+    }
+    const packed = { format: PACKED_FORMAT, instant: { isCommon: true } }
+    const names = [
+      await add(4, 'a'),
+      await rewrite(await add(3, 'a'), packed),
+      await rewrite(await add(2, 'a'), packed),
+      await rewrite(await add(1, 'a'), { sequence: 2 }),
+    ]
+    assert.deepEqual(await listSnapshots(context), names)
   }),
 )
