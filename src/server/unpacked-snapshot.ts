@@ -15,7 +15,7 @@ import {
 } from '../objects/metadata/index.ts'
 import { isDataLoss } from '../objects/placement-groups/index.ts'
 import { classifyValues, readPacked, type PackContext, type PointerEntry } from '../objects/s3/index.ts'
-import { concatBytes, err, failure, fromLatin1, latin1, ok, spaceId } from '../platform/base/index.ts'
+import { concatBytes, EMPTY, err, failure, fromLatin1, latin1, ok, spaceId } from '../platform/base/index.ts'
 import type { AnyFailure, Done, Failure } from '../platform/base/index.ts'
 import type { World } from '../platform/world/index.ts'
 import { SNAPSHOT_RESPONSE, type KeyValue } from '../protocol/etcd/index.ts'
@@ -151,6 +151,8 @@ export function unpackedSnapshot(context: UnpackContext, call: StreamCall, sourc
         return abort(failure('no-leader', `packed objects could not be read: ${unpacked.error.message}`))
       state = 'ready'
       sendBlock(unpacked.value)
+      // One block of pointers can take the client longer to read than the source waits.
+      if (!isSourceComplete) handlers.onMessage(EMPTY)
       return proceed()
     })
   const proceed = (): void => {

@@ -131,7 +131,9 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
 
     return {
       onMessage(message) {
-        if (hasRequest || isClosed) return
+        if (isClosed) return
+        // A reader that transforms the backup shows by further messages that it has not stalled.
+        if (hasRequest) return backup === undefined ? undefined : wait()
         if (isStopped) return abort()
         const request = BACKUP_SESSION_REQUEST.decode(message)
         const step = request.ok ? request.value.step : BACKUP_STEP.none
