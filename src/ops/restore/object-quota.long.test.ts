@@ -49,7 +49,7 @@ clusterTest(
     await it.simulation.sleep(REPORTED_MS)
     const { sizeBytes = 0, ...quota } = await client.buckets.quota()
     assert.deepEqual(quota, { quotaBytes: QUOTA_BYTES, inlineBytes: 65_536, hasPacks: true })
-    assert.ok(sizeBytes > 0 && sizeBytes < QUOTA_BYTES, `${sizeBytes} bytes`)
+    assert.ok(sizeBytes > 0 && sizeBytes < 0.75 * QUOTA_BYTES, `${sizeBytes} bytes`)
 
     const { restore, objects } = await save()
     for (let n = 0; n < count; n++) await s3({ method: 'DELETE', path: `/photos/${n}` })
