@@ -60,6 +60,14 @@ export function checkAddition({ queue, id, record }: Addition): void {
     refuse('invalid-request', `a queue's name and a job's id have at most ${MAX_NAME_BYTES} bytes together`)
 }
 
+/** Corrects the timestamps, which BullMQ has read from this machine's clock. */
+export async function dated(session: Session, additions: readonly Addition[]): Promise<readonly Addition[]> {
+  await session.internals.time.synced()
+  const correctionMs = session.correctionMs()
+  if (correctionMs === 0) return additions
+  return additions.map((one) => ({ ...one, record: { ...one.record, timestamp: one.record.timestamp + correctionMs } }))
+}
+
 /** Resolves with each job's id, or with the reason why it was left out. */
 async function addJobs(tx: Transaction, additions: readonly Addition[]): Promise<readonly (string | JobError)[]> {
   const jobs = await withIds(tx, additions)
@@ -186,7 +194,7 @@ function createAdder(session: Session): (addition: Addition) => Promise<Added> {
       return added
     }
   }
-  return createBatcher(addBatch, MAX_BATCH)
+  return createBatcher(async (additions) => addBatch(await dated(session, additions)), MAX_BATCH)
 }
 
 export async function addJob(session: Session, addition: Addition): Promise<string> {
@@ -198,8 +206,9 @@ export async function addJob(session: Session, addition: Addition): Promise<stri
 }
 
 /** Resolves with each job's id, or BullMQ's code for the reason why it was left out. */
-export async function addFlow(session: Session, additions: readonly Addition[]): Promise<readonly (string | number)[]> {
-  additions.forEach(checkAddition)
+export async function addFlow(session: Session, given: readonly Addition[]): Promise<readonly (string | number)[]> {
+  given.forEach(checkAddition)
+  const additions = await dated(session, given)
   try {
     const results = await transact(session, async (tx) => addAll(tx, additions))
     return results.map((result) => (result instanceof Error ? result.code : result))

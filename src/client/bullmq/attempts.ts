@@ -168,7 +168,12 @@ export async function delayJob(
 ): Promise<void> {
   await endAttempt(attempt, 'moveToDelayed', async (tx, job) => {
     checkLock(tx, job, attempt.token, 'moveToDelayed')
-    await makeDelayed(tx, failure === undefined ? job : counted(job, failure), delayMs, fromMs)
+    await makeDelayed(
+      tx,
+      failure === undefined ? job : counted(job, failure),
+      delayMs,
+      fromMs + tx.session.correctionMs(),
+    )
   })
 }
 
@@ -206,7 +211,7 @@ export async function awaitChildren(
     const isPending = key === undefined ? await hasChild(tx, job, 'unprocessed') : (await tx.get(key)) !== undefined
     if (!isPending) return false
     checkLock(tx, job, attempt.token, command)
-    makeParentWait(tx, job, session.applicationMs())
+    makeParentWait(tx, job, session.nowMs())
     tx.emit(queue, { event: 'waiting-children', jobId, prev: 'active' })
     return true
   })

@@ -38,7 +38,7 @@ import {
   retryMany,
 } from './requeue.ts'
 import { retentionOf, type Retention } from './retention.ts'
-import { advanceScheduler, removeScheduler, upsertScheduler } from './schedulers.ts'
+import { advanceScheduler, removeScheduler, upsertScheduler, type Tick } from './schedulers.ts'
 import { changeMeta, setPaused } from './settings.ts'
 import { checkStalls, extendLock } from './stalls.ts'
 import { transact } from './transaction.ts'
@@ -103,7 +103,9 @@ class Backend extends BackendReads implements IQueueBackend {
     ...[id, nextMs, data, opts, repeat, jobOptions]: Arguments<'addJobScheduler'>
   ): Promise<[string, number]> {
     const template = { data: JSON.parse(data) as unknown, opts }
-    return this.call(async (bound) => upsertScheduler(bound, { id, nextMs, repeat, template, jobOptions }))
+    return this.call(async (bound) =>
+      upsertScheduler(bound, { ...this.#tick(id, nextMs, jobOptions), repeat, template }),
+    )
   }
 
   async updateJobSchedulerNextMillis(
@@ -113,7 +115,9 @@ class Backend extends BackendReads implements IQueueBackend {
     jobOptions: JobsOptions,
     producerId?: string,
   ): Promise<string | null> {
-    return this.call(async (bound) => advanceScheduler(bound, { id, nextMs, jobOptions }, producerId, this.#persists))
+    return this.call(async (bound) =>
+      advanceScheduler(bound, this.#tick(id, nextMs, jobOptions), producerId, this.#persists),
+    )
   }
 
   async removeJobScheduler(id: string): Promise<number> {
@@ -186,7 +190,7 @@ class Backend extends BackendReads implements IQueueBackend {
   async retryFinishedJobs(state: string = 'failed', _count?: number, timestamp?: number): Promise<number> {
     if (state !== 'failed' && state !== 'completed')
       refuse('invalid-request', `retryJobs takes failed or completed jobs, not ${state}`)
-    await this.call(async (bound) => retryMany(bound, state, timestamp ?? bound.session.applicationMs()))
+    await this.call(async (bound) => retryMany(bound, state, timestamp))
     return 0
   }
 
@@ -321,13 +325,17 @@ class Backend extends BackendReads implements IQueueBackend {
     this.#aftermath.close()
   }
 
+  #tick(id: string, nextMs: number, jobOptions: JobsOptions): Tick {
+    return { id, nextMs, jobOptions, strategy: this.setup.options.settings?.repeatStrategy }
+  }
+
   #attempt(id: string | undefined, token: string): Attempt {
     return { ...this.bound, id: id ?? '', token, persists: this.#persists }
   }
 
   async #finish(attempt: Attempt, outcome: Outcome, retention: Retention, fetchNext: boolean): Promise<FinishResult> {
-    const finishedOn = attempt.session.applicationMs()
     return this.call(async (): Promise<FinishResult> => {
+      const finishedOn = attempt.session.nowMs()
       await finishJob(attempt, outcome, { finishedOn, isKept: retention.count !== 0 })
       // The job has finished. BullMQ would take an error from here on for the job's failure.
       const recording = this.#aftermath.record({ state: outcome.state, finishedOn, retention }).catch(this.#report)

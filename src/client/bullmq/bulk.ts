@@ -4,7 +4,7 @@
  * worker's stall check completes a committed bulk, and deletes any other.
  */
 import { messageOf, refuse, text, toHex } from '../../platform/base/index.ts'
-import { addAll, checkAddition, parentError, type Addition } from './add.ts'
+import { addAll, checkAddition, dated, parentError, type Addition } from './add.ts'
 import type { JobError } from './errors.ts'
 import { nameOfParent } from './flows.ts'
 import { loadJob } from './job-store.ts'
@@ -23,8 +23,9 @@ const MAX_CHUNK_LENGTH = 300_000
 /** A bulk whose header is this old has lost its producer. */
 const ABANDONED_MS = 30_000
 
-export async function addBulk({ session, queue }: BoundQueue, additions: readonly Addition[]): Promise<string[]> {
-  additions.forEach(checkAddition)
+export async function addBulk({ session, queue }: BoundQueue, given: readonly Addition[]): Promise<string[]> {
+  given.forEach(checkAddition)
+  const additions = await dated(session, given)
   const chunks = split(additions.map(({ id, record }) => ({ id, record })))
   if (chunks.length <= 1) {
     try {

@@ -82,7 +82,7 @@ export class Fetcher {
     const over = new AbortController()
     const unsubscribe = world.signals.on(interrupted, () => over.abort())
     const untilMs = world.clock.monotonicMs() + timeoutMs
-    const isDue = (): boolean => (this.isPaused || session.skewMs() !== 0) && this.#dueOn <= session.applicationMs()
+    const isDue = (): boolean => (this.isPaused || session.skewMs() !== 0) && this.#dueOn <= session.nowMs()
     const watchClock = async (): Promise<boolean> => {
       for (let leftMs = timeoutMs; leftMs > 0 && !over.signal.aborted; leftMs = untilMs - world.clock.monotonicMs()) {
         if (isDue()) return true
@@ -150,7 +150,7 @@ export class Fetcher {
       const dueOn = claimed.nextDueMs === 0 ? 0 : claimed.nextDueMs - session.skewMs()
       if (this.isPaused) this.#dueOn = await promoteDue({ session, queue: this.#queue })
       else if (session.skewMs() === 0) this.#dueOn = dueOn || Infinity
-      return [null, 0, 0, this.#dueOn === Infinity ? 0 : this.#dueOn]
+      return [null, 0, 0, this.#dueOn === Infinity ? 0 : this.#dueOn - session.correctionMs()]
     }
     return [null, 0, 0, 0]
   }
@@ -158,7 +158,7 @@ export class Fetcher {
   /** Servers promote by the cluster's clock, and not in a paused queue. BullMQ promotes by the worker's clock. */
   async #promoteByOwnClock(): Promise<void> {
     const session = this.#session
-    if (session.skewMs() === 0 && this.#dueOn > session.applicationMs()) return
+    if (session.skewMs() === 0 && this.#dueOn > session.nowMs()) return
     const before = this.#dueOn
     const nextDueOn = await promoteDue({ session, queue: this.#queue })
     // This client may have delayed another job meanwhile.
@@ -226,7 +226,11 @@ export class Fetcher {
       }
       for (const { id, record } of started) session.unwrittenLocks.set(queue.native('jobs', id), record.lock as Lock)
     }
-    return started.map(({ id, record }) => [toJobJson(id, 'active', record), id, 0, 0])
+    return started.map(({ id, record }) => {
+      // BullMQ's worker compares this time with its own clock to decide when to renew the lock.
+      const processedOn = (record.processedOn ?? 0) - session.correctionMs()
+      return [toJobJson(id, 'active', { ...record, processedOn }), id, 0, 0]
+    })
   }
 
   async #lock(tx: Transaction, claimed: StoredJob, { token, workerName }: Wanted, claim: number): Promise<StoredJob> {
@@ -245,7 +249,7 @@ export class Fetcher {
     const job = updateJob(tx, claimed, {
       ...record,
       lock: { token, claim, untilMs: session.clusterMs() + lockDuration },
-      processedOn: session.applicationMs(),
+      processedOn: session.nowMs(),
       processedBy: workerName ?? record.processedBy,
       attemptsStarted: (record.attemptsStarted ?? 0) + 1,
     })

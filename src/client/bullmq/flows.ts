@@ -79,7 +79,7 @@ export async function unblockedParent(tx: Transaction, name: JobName): Promise<S
 
 async function releaseParent(tx: Transaction, parent: Job): Promise<void> {
   const { delay, priority } = parent.record
-  if (delay) return makeDelayed(tx, parent, delay, tx.session.applicationMs())
+  if (delay) return makeDelayed(tx, parent, delay, tx.session.nowMs())
   await makeWaiting(tx, parent, { priority, isFront: !priority })
   tx.emit(parent.queue, { event: 'waiting', jobId: parent.id, prev: 'waiting-children' })
 }

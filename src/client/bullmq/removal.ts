@@ -160,8 +160,10 @@ export async function drain(bound: BoundQueue, withDelayed: boolean): Promise<vo
   for (const state of states) await discardWhere(bound, await listIds(bound, state), state, () => true)
 }
 
-/** Looks at the first `limit` jobs of a state, and removes those whose last step was at `untilMs` or earlier. */
-export async function clean(bound: BoundQueue, state: JobState, untilMs: number, limit: number): Promise<string[]> {
+/** Looks at the first `limit` jobs of a state, and removes those whose last step was at `givenMs` or earlier. */
+export async function clean(bound: BoundQueue, state: JobState, givenMs: number, limit: number): Promise<string[]> {
+  await bound.session.internals.time.synced()
+  const untilMs = givenMs + bound.session.correctionMs()
   const isOld: Spared = (tx, job) => {
     const { finishedOn, processedOn, timestamp } = job.record
     if (state === 'completed' || state === 'failed') return (finishedOn ?? 0) <= untilMs

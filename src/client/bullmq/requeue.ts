@@ -40,7 +40,7 @@ export async function promoteDue(bound: BoundQueue): Promise<number> {
     // A job that Skein's own API has delayed has no value there.
     return { id, dueOn: Number(text(value)) || atMs - session.skewMs() }
   })
-  const nowMs = session.applicationMs()
+  const nowMs = session.nowMs()
   const due = delayed.filter(({ dueOn }) => dueOn <= nowMs).toSorted((a, b) => a.dueOn - b.dueOn)
   await changeEach(
     bound,
@@ -92,8 +92,10 @@ export async function retryFinished(
   })
 }
 
-/** Retries the jobs that finished until `untilMs`, oldest first. As on Redis, they lose their priority. */
-export async function retryMany(bound: BoundQueue, state: FinishedState, untilMs: number): Promise<void> {
+/** Retries the jobs that finished until `givenMs` or now, oldest first. As on Redis, they lose their priority. */
+export async function retryMany(bound: BoundQueue, state: FinishedState, givenMs: number | undefined): Promise<void> {
+  await bound.session.internals.time.synced()
+  const untilMs = givenMs ?? bound.session.nowMs()
   await changeEach(bound, await listIds(bound, state, { untilMs }), async (tx, job) => {
     const isChosen = job.state === state && (job.record.finishedOn ?? 0) <= untilMs
     if (isChosen) await requeueFinished(tx, job, {})
@@ -107,7 +109,7 @@ export async function changeDelay(bound: BoundQueue, jobId: string, delayMs: num
   await changeJob(bound, jobId, async (tx) => {
     const job = await requireJob(tx, bound.queue, jobId, command)
     if (job.state !== 'delayed') throw bound.session.wording.error('wrongState', { command, jobId, state: 'delayed' })
-    await makeDelayed(tx, job, Math.max(0, delayMs), bound.session.applicationMs())
+    await makeDelayed(tx, job, Math.max(0, delayMs), bound.session.nowMs())
   })
 }
 

@@ -2,12 +2,12 @@
  * Job schedulers. Each has one pending job, and the worker that starts it adds the next. BullMQ computes the ticks of
  * a cron pattern, and the back end those of `every`.
  */
-import type { JobsOptions, RepeatableOptions } from 'bullmq'
+import type { JobsOptions, RepeatableOptions, RepeatOptions, RepeatStrategy } from 'bullmq'
 import { text } from '../../platform/base/index.ts'
 import { checkAddition, insertJob } from './add.ts'
 import { deleteJob, loadJob, type Job } from './job-store.ts'
 import { idAfter, type QueueKeys } from './keys.ts'
-import type { BoundQueue } from './session.ts'
+import type { BoundQueue, Session } from './session.ts'
 import { transact, type Transaction } from './transaction.ts'
 
 type Scheduler = Omit<RepeatableOptions, 'offset'> & {
@@ -16,17 +16,20 @@ type Scheduler = Omit<RepeatableOptions, 'offset'> & {
   readonly iterations: number
   readonly template: { readonly data: unknown; readonly opts: JobsOptions }
 }
-export type Upsert = {
+export type Tick = {
   readonly id: string
   /** The next tick of a cron pattern. */
   readonly nextMs: number
-  readonly repeat: RepeatableOptions
-  readonly template: Scheduler['template']
-  readonly jobOptions: JobsOptions
+  readonly jobOptions: JobsOptions & { readonly repeat?: RepeatOptions }
+  /** The application's own way to compute the ticks of a pattern. */
+  readonly strategy: RepeatStrategy | undefined
 }
+type Upsert = Tick & { readonly repeat: RepeatableOptions; readonly template: Scheduler['template'] }
 
 /** How many ticks of `every` an upsert skips because their jobs exist. */
 const MAX_SKIPPED_TICKS = 32
+/** The resolution of a cron pattern. */
+const SECOND_MS = 1_000
 
 const jobIdOf = (id: string, tickMs: number): string => `repeat:${id}:${tickMs}`
 
@@ -54,6 +57,21 @@ function nextTick(
   return (offset ?? 0) > 0 ? upcomingMs : nowMs
 }
 
+/** The next tick of a pattern. If BullMQ has computed it from a wrong clock, it is computed again. */
+async function patternTick(session: Session, tick: Tick, name: string, lastMs: number | undefined): Promise<number> {
+  const { nextMs, jobOptions } = tick
+  const correctionMs = session.correctionMs()
+  if (correctionMs === 0) return nextMs
+  // BullMQ does not pass on the option `immediately`.
+  if (lastMs === undefined && nextMs <= (jobOptions.timestamp ?? 0)) return session.nowMs()
+  const fromMs = Math.max(session.nowMs(), lastMs ?? 0)
+  const bullmq = session.loadBullmq('') as { readonly defaultRepeatStrategy?: RepeatStrategy } | undefined
+  const strategy = tick.strategy ?? bullmq?.defaultRepeatStrategy
+  const computedMs = jobOptions.repeat && (await strategy?.(fromMs, jobOptions.repeat, name))
+  // Without BullMQ's code, one tick is off the pattern, but the schedule does not stand still.
+  return computedMs ?? Math.max(nextMs + Math.min(0, correctionMs), fromMs + SECOND_MS)
+}
+
 /** Stores the scheduler with its next job. Resolves with that job's id and delay. */
 async function schedule(
   tx: Transaction,
@@ -62,10 +80,11 @@ async function schedule(
   scheduler: Scheduler,
   options: JobsOptions,
 ): Promise<[string, number]> {
-  const timestamp = tx.session.applicationMs()
+  const timestamp = tx.session.nowMs()
   const [jobId, delay] = [jobIdOf(id, scheduler.nextMs), Math.max(0, scheduler.nextMs - timestamp)]
   const { name, template } = scheduler
-  const opts = { ...options, jobId, delay }
+  // BullMQ computes the following tick of a pattern from `prevMillis`.
+  const opts = { ...options, jobId, delay, ...(!scheduler.every && { prevMillis: scheduler.nextMs }) }
   const record = { name, data: template.data, opts, timestamp, delay, priority: opts.priority ?? 0, repeatJobKey: id }
   checkAddition({ queue, id: jobId, record })
   tx.put(queue.own('schedulers', id), scheduler)
@@ -81,7 +100,9 @@ export async function upsertScheduler({ session, queue }: BoundQueue, upsert: Up
     const pending = old && (await loadJob(tx, queue, jobIdOf(id, old.nextMs)))
     const isReplaced = pending !== undefined && ['delayed', 'waiting', 'prioritized'].includes(pending.state)
     const lastMs = old?.every === every ? old?.nextMs : undefined
-    let nextMs = every ? nextTick(every, repeat, lastMs, session.applicationMs()) : upsert.nextMs
+    let nextMs = every
+      ? nextTick(every, repeat, lastMs, session.nowMs())
+      : await patternTick(session, upsert, repeat.name, undefined)
     const phase = every ? Math.floor(nextMs % every) : 0
     const offset = repeat.offset || (isReplaced ? old?.offset : phase)
     if (isReplaced && every && lastMs !== undefined) nextMs = lastMs
@@ -106,14 +127,17 @@ export async function upsertScheduler({ session, queue }: BoundQueue, upsert: Up
 /** Adds the job after `producerId`, unless that is no longer the scheduler's. Resolves with its id. */
 export async function advanceScheduler(
   { session, queue }: BoundQueue,
-  { id, nextMs: cronTickMs, jobOptions }: Pick<Upsert, 'id' | 'nextMs' | 'jobOptions'>,
+  tick: Tick,
   producerId: string | undefined,
   persists: () => boolean,
 ): Promise<string | null> {
+  const { id, jobOptions } = tick
   const advance = async (tx: Transaction): Promise<string | null> => {
     const old = await readScheduler(tx, queue, id)
     if (old === undefined || producerId !== jobIdOf(id, old.nextMs)) return null
-    const nextMs = old.every ? nextTick(old.every, old, old.nextMs, session.applicationMs()) : cronTickMs
+    const nextMs = old.every
+      ? nextTick(old.every, old, old.nextMs, session.nowMs())
+      : await patternTick(session, tick, old.name, old.nextMs)
     if ((await loadJob(tx, queue, jobIdOf(id, nextMs))) !== undefined) {
       tx.emit(queue, { event: 'duplicated', jobId: jobIdOf(id, nextMs) })
       return null

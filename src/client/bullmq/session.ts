@@ -8,6 +8,8 @@ import type { Lock } from './record.ts'
 const SESSION: unique symbol = Symbol('bullmq')
 /** The application's clock counts as the cluster's while they differ by less. */
 const CLOCK_TOLERANCE_MS = 25
+/** A machine's clock counts as wrong if it differs from the servers' by this much. */
+const WRONG_CLOCK_MS = 1_000
 const GROUP_MS = 1
 const MAX_CACHED = 10_000
 
@@ -35,7 +37,7 @@ export class Cache<Value> extends Map<string, Value> {
 export class Session {
   readonly client: Client
   readonly internals: ClientInternals
-  readonly applicationMs: () => number
+  readonly loadBullmq: LoadBullmq
   readonly wording: Wording
   readonly warn: Warn
   /** The last known keys of the jobs that this client has started, which saves a read before each write. */
@@ -46,16 +48,19 @@ export class Session {
   readonly pageEnds: Cache<string> = new Cache()
   /** Called with a queue's name and the due time when this client has delayed a job. */
   readonly delayListeners: Set<(queue: string, dueOn: number) => void> = new Set()
+  readonly #applicationMs: () => number
   readonly #lastCalls = new Map<string, Promise<unknown>>()
   readonly #parts = new Map<unknown, unknown>()
   #group: Promise<unknown> | undefined
+  #correctionMs = 0
   #skewMs = 0
   #eventSlot = 0
 
   constructor(client: Client, internals: ClientInternals, { applicationMs, loadBullmq }: Host) {
     this.client = client
     this.internals = internals
-    this.applicationMs = applicationMs
+    this.#applicationMs = applicationMs
+    this.loadBullmq = loadBullmq
     this.wording = new Wording(loadBullmq)
     this.warn = throttleWarnings(internals.world.warn)
   }
@@ -64,9 +69,26 @@ export class Session {
     return Math.round(this.internals.time.wallMs())
   }
 
-  /** How far the cluster's clock is ahead of the application's. It ignores jitter, which would reorder delayed jobs. */
+  /**
+   * What to add to a time that BullMQ has read from a wrong clock. Only the machine's error counts: a test's fake timers
+   * do not move the World's clock, so they still decide what is due.
+   */
+  correctionMs(): number {
+    const { time, world } = this.internals
+    const measuredMs = Math.round(time.wallMs() - world.clock.wallMs())
+    if (Math.abs(measuredMs) < WRONG_CLOCK_MS) this.#correctionMs = 0
+    else if (Math.abs(measuredMs - this.#correctionMs) >= CLOCK_TOLERANCE_MS) this.#correctionMs = measuredMs
+    return this.#correctionMs
+  }
+
+  /** The application's time, corrected. All times in job records and schedulers are by this clock. */
+  nowMs(): number {
+    return this.#applicationMs() + this.correctionMs()
+  }
+
+  /** How far the cluster's clock is ahead of `nowMs`. It ignores jitter, which would reorder delayed jobs. */
   skewMs(): number {
-    const measuredMs = Math.round(this.internals.time.clusterMs()) - this.applicationMs()
+    const measuredMs = Math.round(this.internals.time.clusterMs()) - this.nowMs()
     if (Math.abs(measuredMs) < CLOCK_TOLERANCE_MS) this.#skewMs = 0
     else if (Math.abs(measuredMs - this.#skewMs) >= CLOCK_TOLERANCE_MS) this.#skewMs = measuredMs
     return this.#skewMs
