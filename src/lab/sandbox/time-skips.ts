@@ -6,6 +6,8 @@ import type { Clock, SkipParticipant, Timer, World } from '../../platform/world/
 
 /** A jump ends this long before the next work, so that servers notice it at their next poll. */
 const LEAD_MS = 1_500
+/** Servers date a write a moment after it, which must be before the jump. */
+const SETTLE_MS = 1_200
 /** A call that was in flight during a jump would time out, so none may have begun for this long. */
 const QUIET_MS = 100
 /** A timer of Skein's client that is at least this long may be a call's deadline. */
@@ -65,12 +67,13 @@ export class Skipper {
     const endMs = nowMs() + this.#skippedMs + ms
     const leftMs = (): number => endMs - nowMs() - this.#skippedMs
     this.#ends.add(leftMs)
+    let busyMs = nowMs()
     while (leftMs() > QUIET_MS) {
       const calls = this.#clientCalls
       // Work that comes due meanwhile has no deadline any more, but may not be done yet.
-      const wasIdle = this.#idleMs() >= LEAD_MS
+      if (this.#idleMs() < LEAD_MS) busyMs = nowMs()
       await sleep(QUIET_MS)
-      if (wasIdle && calls === this.#clientCalls) this.#jump(this.#idleMs())
+      if (nowMs() - busyMs >= SETTLE_MS && calls === this.#clientCalls) this.#jump(this.#idleMs())
     }
     await sleep(leftMs())
     this.#ends.delete(leftMs)
