@@ -270,6 +270,26 @@ tests:
             exp_annotations:
               summary: 'The repeatable job nightly of the queue mails is 10m 0s late.'
               action: 'Check that an instance that schedules it is running. If it is no longer needed: `skein del "mails/next/nightly" --space default`. What happened: `skein status --since 15m`.'
+  # The workers of mails have stopped. Those of reports were only restarted.
+  - interval: 1m
+    input_series:
+      - {
+          series: 'skein_queue_unattended_seconds{job="skein", instance="a", space="default", queue="mails"}',
+          values: '0+60x10',
+        }
+      - {
+          series: 'skein_queue_unattended_seconds{job="skein", instance="a", space="default", queue="reports"}',
+          values: '0x4 90 0x5',
+        }
+    alert_rule_test:
+      - { eval_time: 2m, alertname: SkeinQueueUnattended, exp_alerts: [] }
+      - eval_time: 5m
+        alertname: SkeinQueueUnattended
+        exp_alerts:
+          - exp_labels: { severity: warning, job: skein, space: default, queue: mails }
+            exp_annotations:
+              summary: 'The queue mails has no worker, and a job or schedule has been due for 5m 0s.'
+              action: 'Start its workers. If it is meant to wait: `skein queue pause "mails" --space default`. What happened: `skein status --since 15m`.'
   # One server has lost its disk, and another one has a bad sector. Uploads are refused while the disks are full.
   - interval: 1m
     input_series:

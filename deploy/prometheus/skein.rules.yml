@@ -72,6 +72,13 @@ groups:
         annotations:
           summary: 'The queue {{ $labels.queue }} is backing up: its next job has waited for {{ $value | humanizeDuration }}.'
           action: 'See `skein queue show "{{ $labels.queue }}" --space {{ $labels.space }}`: whether it is paused, and whether enough workers run. What happened: `skein status --since 15m`.'
+      - alert: SkeinQueueUnattended
+        expr: max by (namespace, job, space, queue) (skein_queue_unattended_seconds) > 60
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The queue {{ $labels.queue }} has no worker, and a job or schedule has been due for {{ $value | humanizeDuration }}.'
+          action: 'Start its workers. If it is meant to wait: `skein queue pause "{{ $labels.queue }}" --space {{ $labels.space }}`. What happened: `skein status --since 15m`.'
       - alert: SkeinTickMissed
         expr: max by (namespace, job, space, queue, tick) (skein_queue_tick_late_seconds) > 120
         for: 3m

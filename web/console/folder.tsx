@@ -42,10 +42,10 @@ export function Folder(): JSX.Element {
       </div>
       <Readable />
       <PollResult of={listing}>
-        {({ value: { entries, hasMore }, mayBeOld }) => (
+        {({ value: { entries, hasMore }, mayBeOld, isSlow }) => (
           <>
             {/* The panel of a selected key shows its own staleness warning. */}
-            {mayBeOld && item === undefined && <StaleWarning />}
+            {mayBeOld && item === undefined && <StaleWarning isSlow={isSlow} />}
             {entries.length === 0 && (
               <p class="empty">
                 {isLimited

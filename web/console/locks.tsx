@@ -39,7 +39,7 @@ export function Locks(): JSX.Element {
       </h1>
       <Search />
       {problem !== undefined && !needsLogin(problem) && (
-        <p class="late">While this space has no quorum, no lease expires, so no lock is lost.</p>
+        <p class="late">If this space has no quorum, no lease expires meanwhile, so no lock is lost.</p>
       )}
       <PollResult of={locks}>
         {({ lines, hidden, more }) => (

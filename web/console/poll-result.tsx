@@ -59,11 +59,11 @@ export function PollResult<T>({ of, space, children }: Props<T>): JSX.Element {
   )
 }
 
-export function StaleWarning(): JSX.Element {
+export function StaleWarning({ isSlow }: { readonly isSlow: boolean | undefined }): JSX.Element {
   return (
     <p class="late">
-      No quorum of this space has answered. What you see is what one server has, which may be old, and nothing can be
-      saved.
+      {isSlow === true ? 'The read has taken too long.' : 'No quorum of this space has answered.'} What you see is what
+      one server has, which may be old, and nothing can be saved.
     </p>
   )
 }

@@ -4,7 +4,8 @@ import { type PollInterval, BACKOFF_FACTOR } from './poll.ts'
 
 export const READ_MS = 2_000
 
-export type Read<T> = { readonly value: T; readonly mayBeOld: boolean }
+/** `isSlow`: the linearizable read has timed out, which a large one also does with a quorum. */
+export type Read<T> = { readonly value: T; readonly mayBeOld: boolean; readonly isSlow?: boolean }
 
 const WITHOUT_LEADER: readonly FailureCode[] = ['no-leader', 'timed-out', 'unreachable', 'connection-lost']
 
@@ -16,6 +17,6 @@ export async function readWithStaleFallback<T>(ask: (serializable: boolean) => P
     return { value: await ask(false), mayBeOld: false }
   } catch (error) {
     if (!(error instanceof SkeinError) || !WITHOUT_LEADER.includes(error.code)) throw error
-    return { value: await ask(true), mayBeOld: true }
+    return { value: await ask(true), mayBeOld: true, isSlow: error.code === 'timed-out' }
   }
 }

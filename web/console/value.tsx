@@ -32,9 +32,9 @@ export function Value({ name }: { readonly name: Uint8Array }): JSX.Element {
         <bdi>{escapeBytes(name)}</bdi>
       </h2>
       <PollResult of={found}>
-        {({ value: kv, mayBeOld }) => (
+        {({ value: kv, mayBeOld, isSlow }) => (
           <>
-            {mayBeOld && <StaleWarning />}
+            {mayBeOld && <StaleWarning isSlow={isSlow} />}
             {kv === undefined ? <p>There is no such key.</p> : <Facts kv={kv} />}
             {isEdited ? (
               <Editor

@@ -70,6 +70,11 @@ function addQueues(metrics: Metrics, labels: { readonly space: string }, { queue
     const help = 'How long the next job has been ready, or 0. Only the leader reports it.'
     metrics.gauge('skein_queue_waits_seconds', help, secondsSince(waitsSinceMs), { ...labels, queue: name })
   }
+  for (const { name: queue, unattendedSinceMs = nowMs } of figures) {
+    const help =
+      'How long a job or tick has been due without a worker, or 0, also if paused. Only the leader reports it.'
+    metrics.gauge('skein_queue_unattended_seconds', help, secondsSince(unattendedSinceMs), { ...labels, queue })
+  }
   for (const { name: queue, groups } of figures) {
     const help = 'Groups of a queue that have jobs or recent starts. Only the leader reports it.'
     metrics.gauge('skein_queue_groups', help, groups, { ...labels, queue })

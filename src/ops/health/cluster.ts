@@ -21,6 +21,7 @@ import { peerRejection } from './root-causes.ts'
 import { examineMetrics } from './server-metrics.ts'
 import { type Probes, examineReachability, isClusterUnreachable, unreachableFinding } from './server-reachability.ts'
 import { examineHungHandlers } from './hung-handlers.ts'
+import { examineUnattendedQueues } from './unattended-queues.ts'
 import { examineIntents } from './old-intents.ts'
 import { examineRestore } from './unfinished-restore.ts'
 import { canFinishUpgrade, commonLevelIn, levelIn, versionsIn } from './versions.ts'
@@ -59,6 +60,7 @@ export function examineCluster(live: LiveState, nowMs: number): readonly Finding
     ...examineIntents(scrapes),
     ...examineRestore(cluster, scrapes, live.commands.line),
     ...examineHungHandlers(scrapes),
+    ...examineUnattendedQueues(scrapes),
     ...examineUnfinishedMigration(cluster, live.commands.line),
     ...examineMigration(cluster, live.commands.line),
     ...examineClocks(

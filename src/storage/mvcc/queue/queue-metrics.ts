@@ -2,10 +2,11 @@
  * Queue metrics: how long the next job has waited, and when repeating jobs are due. Reads only the head of each queue
  * and the schedule keys, so the cost does not depend on the backlog.
  */
-import { concatBytes, text, utf8, type SpaceId } from '../../../platform/base/index.ts'
+import { concatBytes, latin1, text, utf8, type SpaceId } from '../../../platform/base/index.ts'
 import { decodeScheduleRecord, jsonObjectIn, leaseName } from '../../../protocol/wire/index.ts'
 import type { EngineReader } from '../../engine/index.ts'
 import { queueKey, queuePrefix, queuesEnd } from '../key-layout.ts'
+import { TIME_DIGITS, type IndexedQueue } from './indexed-queue.ts'
 import { QueueIndex } from './queue-index.ts'
 import type { RevisionMetadata } from '../revision-metadata.ts'
 import { storedKey, storedLease, storedValue } from '../version-encoding.ts'
@@ -19,6 +20,8 @@ export type QueueMetrics = {
   readonly groups: number
   /** The handlers that ignore their signal, and so occupy slots of their workers. */
   readonly hungHandlers: number
+  /** Since when a job or a tick is due although the queue has no worker and is not paused. Otherwise undefined. */
+  readonly unattendedSinceMs: number | undefined
   /** The next scheduled run of each repeating job. */
   readonly ticks: readonly { readonly name: string; readonly dueMs: number }[]
 }
@@ -76,8 +79,41 @@ export function readQueueMetrics(
     const queue = index.find(prefix.subarray(0, -1))
     const groups = queue?.isControlled === true ? index.groups.totals(queue).groups : 0
     const hungHandlers = countHungHandlers(reader, space, revision, prefix)
-    return { name: text(prefix.subarray(0, -1)), waitsSinceMs, groups, hungHandlers, ticks }
+    const firstMs = Math.min(waitsSinceMs ?? Infinity, firstDueMs(index, queue), ...ticks.map(({ dueMs }) => dueMs))
+    const isUnattended =
+      firstMs <= nowMs && !index.settings({ prefix }).isPaused && !hasWorker({ reader, space, revision }, index, queue)
+    const unattendedSinceMs = isUnattended ? firstMs : undefined
+    return { name: text(prefix.subarray(0, -1)), waitsSinceMs, groups, hungHandlers, unattendedSinceMs, ticks }
   })
+}
+
+/** Only a worker's `take` makes a due job ready. */
+function firstDueMs(index: QueueIndex, queue: IndexedQueue | undefined): number {
+  const [first] = queue === undefined ? [] : index.page(queue, 'due', new Uint8Array(0), 1)
+  return first === undefined ? Infinity : Number(latin1(first, TIME_DIGITS))
+}
+
+/** Whether a worker waits or has a job. True also if that would cost too much to find out. */
+function hasWorker(
+  { reader, space, revision }: { readonly reader: EngineReader; readonly space: SpaceId; readonly revision: number },
+  index: QueueIndex,
+  queue: IndexedQueue | undefined,
+): boolean {
+  if (queue === undefined) return true
+  let isFound = false
+  const onKey = (): boolean => !(isFound = true)
+  if (queue.isCounted && queue.countFrom === undefined) {
+    const { claims, held } = index.counts.totals(queue)
+    index.counts.visit(queue, 'workers', new Uint8Array(0), onKey)
+    return isFound || claims + held > 0
+  }
+  const budget = { left: MAX_SCAN_STEPS }
+  for (const section of ['workers', 'claims', 'held']) {
+    const [from, to] = [utf8(`${section}/`), utf8(`${section}0`)]
+    const interval = versionInterval(space, concatBytes([queue.prefix, from]), concatBytes([queue.prefix, to]))
+    visitLive(reader, interval, revision, budget, onKey)
+  }
+  return isFound || budget.left <= 0
 }
 
 /** Adds up what workers publish as `hung/LEASE` (client/queue/worker/hung-handlers.ts). */
