@@ -1,6 +1,6 @@
 /**
- * `npm run screenshot` takes the README's screenshot of the console. It takes three minutes, because it records three real
- * servers through an outage.
+ * `npm run screenshot` takes the README's screenshot of the console. It takes two minutes, because it records three real
+ * servers at work.
  */
 import { fileURLToPath } from 'node:url'
 import { codecs, connectClient } from '../../src/client/index.ts'
@@ -30,8 +30,7 @@ async function work(writer: number): Promise<void> {
   for (let i = 1; !closing.signal.aborted; i++) {
     const key = `2026/${writer}-${i % 500}`
     const calls = [orders.put(key, JSON.stringify({ book: i, state: 'paid' })), orders.get(key), client.get('theme')]
-    // Calls fail while two of three servers are down, which the screenshot shows.
-    await Promise.allSettled(calls)
+    await Promise.all([...calls, client.queue('invoices').push(key)])
     await pause(90 + 60 * Math.sin(performance.now() / 12_000))
   }
 }
@@ -48,17 +47,12 @@ try {
   await client.put('theme', 'dark')
   const working = Array.from({ length: WRITERS }, (_, writer) => work(writer))
 
-  // An open page keeps the last metrics of a server, which a kill loses.
+  client.queue('invoices').work(async () => pause(20), { concurrency: 8 })
+
   const page = await browser.newPage({ viewport: { width: WIDTH, height: 800 } })
   await page.goto(`http://${servers.endpoints[0]}/console/`)
-  await pause(MINUTE_MS)
-  await Promise.all([servers.kill(1), servers.kill(2)])
-  await pause(MINUTE_MS / 4)
-  for (const i of [1, 2]) servers.start(i)
-  for (const i of [1, 2]) await servers.healthy(i)
-  await pause(Math.max(0, beganMs + 3 * MINUTE_MS - performance.now()))
+  await pause(Math.max(0, beganMs + 2 * MINUTE_MS + 10_000 - performance.now()))
 
-  await page.getByText('nothing could be written').first().waitFor()
   await page.locator('.uptime').first().waitFor()
   await page.waitForLoadState('networkidle')
   await page.getByRole('link', { name: 'Objects' }).nth(1).waitFor()
