@@ -61,6 +61,7 @@ export type {
   DoneJob,
   DoubleBarrier,
   DrainInfo,
+  Duration,
   Election,
   Entry,
   FlowSettings,

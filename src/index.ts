@@ -83,6 +83,7 @@ export type {
   Dot,
   DoubleBarrier,
   DrainInfo,
+  Duration,
   Election,
   Entry,
   Expiration,

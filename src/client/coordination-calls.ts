@@ -179,7 +179,7 @@ export function createCoordination(
         encodeWritableName('the name', name)
         return created.op.push(...given)
       }
-      return { ...created, op: { push: push as typeof created.op.push } }
+      return { ...created, op: { ...created.op, push: push as typeof created.op.push } }
     },
     queues: async (options) => listQueues(clientOf(), options),
   }

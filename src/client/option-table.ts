@@ -71,10 +71,21 @@ const ATTEMPTS = {
   maxBackoffMs: true,
   jitter: true,
   timeLimitMs: true,
+  backoff: true,
+  maxBackoff: true,
+  timeLimit: true,
   keepResult: true,
   group: true,
 } as const
-const PUSH: OptionNames<PushOptions> = { ...ATTEMPTS, id: true, delayMs: true, at: true, priority: true, front: true }
+const PUSH: OptionNames<PushOptions> = {
+  ...ATTEMPTS,
+  id: true,
+  delayMs: true,
+  delay: true,
+  at: true,
+  priority: true,
+  front: true,
+}
 /** `withOutcome` is missing from the last overload of `push`, from which the table's type is derived. */
 const OUTCOME = { ...PUSH, withOutcome: true } as const
 
@@ -148,8 +159,11 @@ const OPERATIONS: Table<View<unknown>['op']> = {
   deleteRange: [1, PREVIOUS],
 }
 const QUEUE: Table<JobQueue<unknown>> = {
-  push: [1, { ...CALL, ...OUTCOME, replace: true }],
-  pushMany: [1, { ...CALL, ...ATTEMPTS, delayMs: true, at: true, priority: true, front: true, each: true }],
+  push: [1, { ...CALL, ...OUTCOME, replace: true, afterActive: true }],
+  pushMany: [
+    1,
+    { ...CALL, ...ATTEMPTS, delayMs: true, delay: true, at: true, priority: true, front: true, each: true },
+  ],
   get: [1, CALL],
   result: [1, CALL],
   list: [0, { ...CALL, state: true, limit: true }, 'throws'],
@@ -161,7 +175,7 @@ const QUEUE: Table<JobQueue<unknown>> = {
   take: [0, HOLD],
   tryTake: [0, HOLD],
   work: [1, { ttlSeconds: true, concurrency: true, signal: true, onError: true, onEvent: true }],
-  repeat: [3, { ...ATTEMPTS, onError: true, catchUpMs: true, makeUpMs: true }],
+  repeat: [3, { ...ATTEMPTS, onError: true, catchUpMs: true, catchUp: true, makeUpMs: true }],
   pause: [0, CALL],
   resume: [0, CALL],
   configure: [1, CALL],
@@ -334,7 +348,7 @@ const DEAD: Table<JobQueue<unknown>['dead']> = {
 }
 const DONE: Table<JobQueue<unknown>['done']> = { get: [1, CALL], list: [0, CALL] }
 const SCHEDULES: Table<JobQueue<unknown>['schedules']> = {
-  set: [3, { ...CALL, ...ATTEMPTS, priority: true, front: true, catchUpMs: true }, 'rejects'],
+  set: [3, { ...CALL, ...ATTEMPTS, priority: true, front: true, catchUpMs: true, catchUp: true }, 'rejects'],
   get: [1, CALL, 'rejects'],
   delete: [1, CALL, 'rejects'],
   list: [0, CALL, 'throws'],

@@ -59,6 +59,7 @@ export type {
   StoredObject,
 } from './objects/types.ts'
 export type { Bytes } from './bytes.ts'
+export type { Duration } from './durations.ts'
 export type { Codec } from './codec.ts'
 export type { CoordinationCalls } from './coordination-calls.ts'
 export type { Client } from './interface.ts'

@@ -3,6 +3,7 @@
  * warn, because existing programs may pass them. Newer calls refuse them. `option-table.ts` lists the valid options.
  */
 import { failure, SkeinError, unknownOption, type OptionNames, type Warn } from '../platform/base/index.ts'
+import { knownNames } from './durations.ts'
 
 type Function = (...args: never[]) => unknown
 type LastOf<Items extends readonly unknown[]> = Items extends readonly [...infer Before, infer Last]
@@ -42,7 +43,10 @@ export function createNameCheck(warn: Warn): CheckNames {
     for (const [name, [at, names, refusal]] of entries) {
       const method = (target as Readonly<Record<string, Function>>)[name] as Function
       const check = (...given: readonly unknown[]): unknown => {
-        const problem = given[at] === undefined ? undefined : unknownOption(`${owner}.${name}`, given[at], names)
+        const problem =
+          given[at] === undefined
+            ? undefined
+            : unknownOption(`${owner}.${name}`, given[at], knownNames(given[at], names))
         if (problem !== undefined && refusal !== undefined) {
           const error = new SkeinError(failure('invalid-request', problem))
           if (refusal === 'rejects') return Promise.reject(error)
@@ -65,7 +69,7 @@ export function warnUnknownOptions<Options extends object>(
   given: Options,
   names: OptionNames<Options>,
 ): void {
-  const problem = unknownOption(owner, given, Object.keys(names))
+  const problem = unknownOption(owner, given, knownNames(given, Object.keys(names)))
   if (problem !== undefined) warn?.('unknown-option', problem)
 }
 

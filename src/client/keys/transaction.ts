@@ -36,6 +36,8 @@ export type Operation<R> = {
   readonly queues?: readonly Uint8Array[]
   /** Completes `request` before it is sent, with what was not known when it was built. @internal */
   readonly prepare?: (options: CallOptions | undefined) => Promise<void>
+  /** What `prepare` has read. If these no longer hold, the commit prepares and tries again. @internal */
+  readonly guards?: () => readonly Compare[]
 }
 
 /** The tuple of the results of a tuple of operations. */
@@ -169,15 +171,19 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
         read: (response) => read(expected(response, 'txn').txn),
         space,
         ...(queues.length > 0 && { queues }),
-        ...(needsPreparation(steps) && { prepare: async (options) => prepareAll(steps, options) }),
+        ...(needsPreparation(steps) && {
+          prepare: async (options) => prepareAll(steps, options),
+          guards: () => guardsOf(steps),
+        }),
       }
     },
     async commit(options) {
       use()
       isCommitted = true
       if (space !== 'default') for (const queue of queuesIn(steps)) await checkQueue(host, queue, options)
-      if (needsPreparation(steps)) await prepareAll(steps, options)
-      const response = await call(request, options)
+      const response = await (needsPreparation(steps)
+        ? commitPrepared(call, steps, request, options)
+        : call(request, options))
       return { ...read(response), revision: response.header?.revision ?? 0 }
     },
     [IS_COMMITTED]: () => isCommitted,
@@ -214,6 +220,34 @@ const needsPreparation = ({ done, otherwise }: Steps): boolean =>
 
 async function prepareAll({ done, otherwise }: Steps, options: CallOptions | undefined): Promise<void> {
   for (const { prepare } of [...done, ...otherwise]) await prepare?.(options)
+}
+
+const guardsOf = ({ done, otherwise }: Steps): readonly Compare[] =>
+  [...done, ...otherwise].flatMap(({ guards }) => guards?.() ?? [])
+
+const MAX_PREPARATIONS = 100
+
+/** Neither branch runs unless the guards hold, so a stale preparation has no effect. */
+async function commitPrepared(
+  call: TxnCall,
+  steps: Steps,
+  request: TxnRequest,
+  options: CallOptions | undefined,
+): Promise<TxnResponse> {
+  for (let attempt = 1; attempt <= MAX_PREPARATIONS; attempt++) {
+    await prepareAll(steps, options)
+    const guards = guardsOf(steps)
+    if (guards.length === 0) return call(request, options)
+    const otherwise: RequestOp = { type: 'txn', txn: { compare: guards, success: request.failure, failure: [] } }
+    const response = await call(
+      { compare: [...request.compare, ...guards], success: request.success, failure: [otherwise] },
+      options,
+    )
+    if (response.succeeded) return response
+    const guarded = expected(response.responses[0], 'txn').txn
+    if (guarded.succeeded) return { ...response, responses: guarded.responses }
+  }
+  return refuse('contended', `a job changed during each of ${MAX_PREPARATIONS} attempts to commit the transaction`)
 }
 
 /** A job of `default` would be written into this space, where it is lost unless a queue has the same name. */

@@ -1,6 +1,7 @@
 /** Changes a queue's settings, and with them whether its jobs are packed. */
 import { failure, refuse, SkeinError, text } from '../../platform/base/index.ts'
 import { flowIn, locateJob, type FlowSettings } from '../../protocol/wire/index.ts'
+import { inMilliseconds, type Duration } from '../durations.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
@@ -10,10 +11,15 @@ import { explainRefusal } from './groups.ts'
 import { CURSOR, SETTINGS, type Records } from './key-layout.ts'
 import { explainLackOfOrder, lacksBatches, packedOperation, type Batching } from './packed.ts'
 import { hasPackedKeys, unpackOnClient } from './unpack.ts'
-import { batchingIn, changeSettings, secondsOf, type QueueSettings } from './settings.ts'
+import { batchingIn, changeSettings, isJitter, secondsOf, type QueueSettings } from './settings.ts'
 
 /** The settings that `JobQueue.configure` changes. */
-export type QueueConfiguration = Partial<Omit<QueueSettings, 'paused'>>
+export type QueueConfiguration = Partial<Omit<QueueSettings, 'paused' | 'defaults'>> & {
+  /** The options of each job whose push does not give them. `backoff` and `timeLimit` take a time such as `'5m'`. */
+  readonly defaults?:
+    | (QueueSettings['defaults'] & { readonly backoff?: Duration; readonly timeLimit?: Duration })
+    | undefined
+}
 
 export async function configureQueue(
   client: StoreCalls,
@@ -74,16 +80,32 @@ async function prepareFlowChange(
   records: Records,
   given: QueueConfiguration,
   options?: CallOptions,
-): Promise<{ readonly flow?: FlowSettings }> {
+): Promise<{ readonly flow?: FlowSettings; readonly jitter?: number | undefined }> {
   const names = FLOW_NAMES.filter((name) => name in given)
   if (names.length === 0) return {}
-  const flow: FlowSettings = Object.fromEntries(names.map((name) => [name, given[name]]))
+  const { defaults, ...jitter } = splitDefaults(given)
+  const flow: FlowSettings = Object.fromEntries(
+    names.map((name) => [name, name === 'defaults' ? defaults : given[name]]),
+  )
   checkFlowChange(flow)
   if (flowIn(flow) !== undefined)
     await commitUnconditionally(client, [packedOperation(records, 'control')], options).catch((error: unknown) => {
       throw explainRefusal(records, error)
     })
-  return { flow }
+  return { flow, ...jitter }
+}
+
+/** Separates the defaults that servers apply from `jitter`, which is present only if it changes. */
+function splitDefaults(
+  given: QueueConfiguration,
+): Pick<FlowSettings, 'defaults'> & { readonly jitter?: number | undefined } {
+  const defaults = inMilliseconds(given.defaults)
+  if (defaults === undefined) return 'defaults' in given ? { jitter: undefined } : {}
+  if (!('jitter' in Object(defaults))) return { defaults }
+  const { jitter, ...rest } = defaults
+  if (jitter !== undefined && !isJitter(jitter))
+    refuse('invalid-request', `defaults.jitter is from 0 to 1, not ${JSON.stringify(jitter)}`)
+  return { defaults: rest, jitter }
 }
 
 async function checkCanBatch(client: StoreCalls, records: Records, options?: CallOptions): Promise<void> {

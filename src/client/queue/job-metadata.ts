@@ -31,6 +31,8 @@ export type JobMetadata = {
   readonly fromDefaults?: readonly string[]
   /** How long the job's result is kept, such as `1h`. */
   readonly keepResult?: string
+  /** Whether a later value may wait behind this job (`commit/superseded.ts`). */
+  readonly afterActive?: boolean
   /** The job's earliest start time, if any. */
   readonly atMs?: number
   /** The last attempt's error, and its time by the worker's clock. */
@@ -138,6 +140,11 @@ export function promoted(stored: StoredMetadata): JobMetadata {
 /** Another job takes over the key, and waits until `atMs`. */
 export function replaced(metadata: JobMetadata, version: number, atMs: number): JobMetadata {
   return withAttempts({ ...metadata, atMs }, version, 0)
+}
+
+/** The value that has waited behind an active job takes over the key, with that job's options and no attempts. */
+export function inherited(metadata: JobMetadata, version: number, pushedMs: number): JobMetadata {
+  return withAttempts({ ...revived({ ...metadata, tries: 0 }), pushedMs, afterActive: true }, version, 0)
 }
 
 /** A dead job starts afresh. Without its record, it gets one attempt. */

@@ -17,12 +17,13 @@ import type { Names } from '../primitives/name-collisions.ts'
 import { warnUnknownOptions } from '../unknown-options.ts'
 import { checkTypes } from '../rpc/index.ts'
 import { doneJob, doneJobs } from './completed-jobs.ts'
-import { cancelJob } from './producer/cancel.ts'
+import { inMilliseconds } from '../durations.ts'
+import { cancelJob, cancelOperation } from './producer/cancel.ts'
 import { markOf } from './claims.ts'
 import { configureQueue } from './configure.ts'
 import { getJob } from './inspection/get-job.ts'
 import { listJobs } from './inspection/list-jobs.ts'
-import { promoteJob } from './producer/promote.ts'
+import { promoteJob, promoteOperation } from './producer/promote.ts'
 import { checkGroup, readFlowStatus } from './groups.ts'
 import { datedPush, inClusterTime, isDelayed } from './producer/due-time.ts'
 import { purgeJobs } from './producer/purge.ts'
@@ -214,7 +215,7 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
       checkTypes(given)
       encodeWritableName('the name of the repeated job', tick)
       checkGroup(given.group)
-      const { onError, makeUpMs, catchUpMs = makeUpMs, ...options } = given
+      const { onError, makeUpMs, catchUpMs = makeUpMs, ...options } = inMilliseconds(given)
       const { world, closed, time } = parts
       const trouble = createErrorReporter(
         world,
@@ -255,9 +256,9 @@ function adminCalls<T, R>(
   const { client, warnSparingly, time } = parts
   const { records, pusher } = known
   const encode = (value: T): Uint8Array => encodeValue(codec, keyIn(records.jobs, ''), value)
-  const ofDefault = records.space === 'default' ? { queues: [records.nameBytes] } : {}
   return {
-    async push(value: T, options: SinglePushOptions & WithOutcome = {}) {
+    async push(value: T, given: SinglePushOptions & WithOutcome = {}) {
+      const options = inMilliseconds(given)
       const bytes = encode(value)
       // Replacements all wait alike, or a later one could overtake.
       if (!time.isSynced() && (isDelayed(options) || options.replace === true)) await time.synced(options)
@@ -266,13 +267,13 @@ function adminCalls<T, R>(
     },
     async pushMany(values, given = {}) {
       checkTypes(given)
-      const { each, signal, timeoutMs, ...shared } = given
+      const { each, signal, timeoutMs, ...shared } = inMilliseconds(given)
       if (!Array.isArray(values)) refuse('invalid-request', 'pushMany takes an array of values')
       if ((shared as PushOptions).id !== undefined)
         refuse('invalid-request', 'the jobs of pushMany cannot share an id', 'Use each: (value) => ({ id: … }).')
       const pushes = Array.from<T, Push>(values, (value, i) => ({
         value: encode(value),
-        options: { ...shared, ...each?.(value, i) },
+        options: { ...shared, ...inMilliseconds(each?.(value, i)) },
       }))
       if (pushes.some(({ options }) => isDelayed(options))) await time.synced(given)
       const dated = pushes.map(({ value, options }) => ({ value, options: inClusterTime(time, options) }))
@@ -314,12 +315,23 @@ function adminCalls<T, R>(
     pause: async (options) => changeSettings(records, { paused: true }, options),
     resume: async (options) => changeSettings(records, { paused: false }, options),
     settings: async (options) => settingsOf((await records.all.get(SETTINGS, options))?.bytes),
-    op: {
-      push(value: T, options: PushOptions & WithOutcome = {}) {
-        const push = { ...datedPush(time, pusher, encode(value), options), ...ofDefault }
-        const withId: Operation<string> = { ...push, read: (response) => push.read(response).id }
-        return (options.withOutcome === true ? push : withId) as never
-      },
+    op: operationsOf(parts, known, encode),
+  }
+}
+
+function operationsOf<T>(
+  { client, time }: AdminDependencies,
+  { records, pusher }: Pick<KnownQueue, 'records' | 'pusher'>,
+  encode: (value: T) => Uint8Array,
+): JobQueue<T>['op'] {
+  const ofDefault = records.space === 'default' ? { queues: [records.nameBytes] } : {}
+  return {
+    push(value: T, options: PushOptions & WithOutcome = {}) {
+      const push = { ...datedPush(time, pusher, encode(value), inMilliseconds(options)), ...ofDefault }
+      const withId: Operation<string> = { ...push, read: (response) => push.read(response).id }
+      return (options.withOutcome === true ? push : withId) as never
     },
+    cancel: (id) => cancelOperation(client, records, id),
+    promote: (id) => promoteOperation(client, records, id),
   }
 }

@@ -10,6 +10,7 @@ import {
   keepSecondsOf,
   MAX_SETTINGS_BYTES,
   type FlowSettings,
+  type JobDefaults,
 } from '../../protocol/wire/index.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { MAX_CONFLICTS } from './contention.ts'
@@ -22,6 +23,8 @@ export type KeepTime = `${number}${'s' | 'm' | 'h' | 'd'}`
 
 /** A queue's settings, shared by all clients. */
 export type QueueSettings = FlowSettings & {
+  /** The options of each job whose push did not give them. */
+  readonly defaults?: (JobDefaults & { readonly jitter?: number | undefined }) | undefined
   /** Whether the queue is paused, so that no worker gets a job. */
   readonly paused: boolean
   /** How long completed jobs are retained; undefined if they are not. */
@@ -44,15 +47,20 @@ export { keepSecondsOf as secondsOf }
 export function settingsOf(written: Uint8Array | undefined): QueueSettings {
   // Fast path for missing or empty settings, the common case, on which `JSON.parse` would throw.
   const stored = written === undefined || written.length === 0 ? {} : (jsonObjectIn(written) ?? {})
-  const { paused, keepDone, keepDead, batched, flow } = stored
+  const { paused, keepDone, keepDead, batched, flow, jitter } = stored
+  const flowSettings = flowIn(flow)
   return {
     paused: paused === true,
     keepDone: keepSecondsOf(keepDone) === undefined ? undefined : (keepDone as KeepTime),
     ...(keepSecondsOf(keepDead) !== undefined && { keepDead: keepDead as KeepTime }),
     ...(typeof batched === 'boolean' && !isAutoBatched(stored) && { batched }),
-    ...flowIn(flow),
+    ...flowSettings,
+    // Workers apply it, so it is stored outside `flow`, which servers of every version must read alike.
+    ...(isJitter(jitter) && { defaults: { ...flowSettings?.defaults, jitter } }),
   }
 }
+
+export const isJitter = (value: unknown): value is number => typeof value === 'number' && value >= 0 && value <= 1
 
 /** What a queue's `settings` key says about packed jobs. */
 export function batchingIn(written: Uint8Array | undefined): Pick<Batching, 'stored' | 'isAutomatic'> {
@@ -73,6 +81,7 @@ export async function changeSettings(
   }: Partial<Pick<QueueSettings, 'paused' | 'keepDone' | 'keepDead'>> & {
     readonly batched?: boolean | undefined
     readonly flow?: FlowSettings
+    readonly jitter?: number | undefined
   },
   options?: CallOptions,
 ): Promise<void> {

@@ -1,5 +1,6 @@
 /** The public types of queues. */
 import type { HoldOptions, WaitOptions } from '../wait-scope.ts'
+import type { Duration } from '../durations.ts'
 import type { Operation } from '../keys/transaction.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import type { QueueConfiguration } from './configure.ts'
@@ -18,7 +19,7 @@ import type { HandlerResult, Job } from './worker/job-types.ts'
 import type { Worker, WorkOptions } from './worker/worker.ts'
 
 /** The options of `JobQueue.repeat`, which include those of each job that it pushes. */
-export type RepeatOptions = Omit<PushOptions, 'id' | 'at' | 'delayMs' | 'priority' | 'front'> & {
+export type RepeatOptions = Omit<PushOptions, 'id' | 'at' | 'delayMs' | 'delay' | 'priority' | 'front'> & {
   /**
    * Called if the repeated job could not be pushed; the push is retried. By default, a process warning is emitted if
    * the error is permanent or lasts a minute.
@@ -29,6 +30,8 @@ export type RepeatOptions = Omit<PushOptions, 'id' | 'at' | 'delayMs' | 'priorit
    * last missed run is pushed, or all those of the last minute.
    */
   readonly catchUpMs?: number
+  /** The same as a time, such as `'12h'`. */
+  readonly catchUp?: Duration
   /** @deprecated Use `catchUpMs`. */
   readonly makeUpMs?: number
 }
@@ -201,5 +204,16 @@ export interface JobQueue<T, R = unknown> {
     push(value: T, options: PushOptions & { readonly withOutcome: true }): Operation<PushOutcome>
     /** Returns a transaction operation that pushes a job. Its result is the job's id. */
     push(value: T, options?: PushOptions): Operation<string>
+    /** Returns a transaction operation that does what `cancel` does, with the same result. */
+    cancel(id: string): Operation<boolean>
+    /**
+     * Returns a transaction operation that does what `promote` does, with the same result.
+     *
+     * ```ts
+     * const orders = client.with({ prefix: 'orders/' })
+     * await client.txn().do(orders.op.put('7', 'paid'), client.queue('receipts').op.promote('7')).commit()
+     * ```
+     */
+    promote(id: string): Operation<boolean>
   }
 }

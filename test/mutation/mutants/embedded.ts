@@ -1,4 +1,4 @@
-/** Mutants of an embedded server's life cycle. */
+/** Mutants of an embedded server's life cycle, and of the waits of its application. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const LIFE_CYCLE = 'test/integration/embedded-life-cycle.long.test.ts'
@@ -51,5 +51,17 @@ export const EMBEDDED_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: { file: LIFE_CYCLE, name: 'a replacement takes neither a running member’s place nor an only replica' },
+  },
+  {
+    name: 'promotion-trusts-its-read',
+    bug: 'op.promote misses a job that is pushed between its read and the commit',
+    edits: [
+      {
+        file: 'src/client/keys/transaction.ts',
+        text: 'if (guards.length === 0)',
+        replacement: 'if (guards.length >= 0)',
+      },
+    ],
+    test: { file: 'test/docs/queue-waits.long.test.ts', name: 'one mail is sent whenever the webhook comes' },
   },
 ]

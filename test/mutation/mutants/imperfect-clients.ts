@@ -31,8 +31,8 @@ export const IMPERFECT_CLIENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/keys/transaction.ts',
-        text: 'if (needsPreparation(steps)) await',
-        replacement: 'if (!needsPreparation(steps)) await',
+        text: 'await (needsPreparation(steps)',
+        replacement: 'await (false',
       },
     ],
     scenario: 'mixed',

@@ -13,6 +13,7 @@ import { hasCode, type Session } from '../session.ts'
 import { secondsOf } from '../settings.ts'
 import type { Completion } from '../worker/attempt.ts'
 import { withSuccessor } from './successor.ts'
+import { removeMetadata } from './superseded.ts'
 
 /** A nested transaction may have only as many operations as its parent has left. */
 const OPERATIONS_PER_NESTED_TXN = 16
@@ -111,17 +112,18 @@ function batchRemovalsOf({ records }: Session, jobs: readonly FinishedJob[]): re
 
 /** The operations that remove completed jobs with keys of their own, and write their `retained` records. */
 function removalsOf(
-  { client, records }: Session,
+  session: Session,
   jobs: readonly FinishedJob[],
   retained: readonly Operation<unknown>[],
 ): readonly Operation<unknown>[] {
+  const { client, records } = session
   const removals: Operation<unknown>[] = []
   for (const { claim, hasSuccessor } of jobs) {
     const { job, about, batch } = claim
     if (batch !== undefined) continue
     // The job goes before its claim, or the servers would index it as free in between.
     removals.push(records.jobs.op.delete(job.key), records.claims.op.delete(job.key))
-    if (about !== undefined && !hasSuccessor) removals.push(records.about.op.delete(job.key))
+    if (about !== undefined && !hasSuccessor) removals.push(removeMetadata(session, claim))
   }
   // Nest the records, the first ones with a removal, to leave the transaction's limit to the application.
   const nested = retained.length === 0 ? [] : [...removals.splice(0, 1), ...retained]

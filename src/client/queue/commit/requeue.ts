@@ -1,11 +1,11 @@
 /** Returns a claimed job to its queue without counting an attempt. */
 import type { Operation } from '../../keys/transaction.ts'
 import { metadataOf, pushTimeField, type Claim } from '../claims.ts'
-import { delayOperations } from '../delayed-jobs.ts'
 import { delayedUntil, requeued, type JobMetadata } from '../job-metadata.ts'
 import { isKeyTooLong, type Records } from '../key-layout.ts'
 import { commitFenced, hasCode, type Session } from '../session.ts'
 import type { Requeue } from '../worker/attempt.ts'
+import { delayUnlessSuperseded } from './superseded.ts'
 
 /** Deletes a claim. `metadata` is what to write, so that the attempt does not count. */
 export function releaseClaim(
@@ -19,7 +19,7 @@ export function releaseClaim(
 /** Does nothing if the claim is lost. */
 export async function writeRequeue(session: Session, claim: Claim, { atMs, interruptions }: Requeue): Promise<void> {
   const { records, world } = session
-  const { key: id, bytes } = claim.job
+  const { key: id } = claim.job
   const known = metadataOf(claim)
   const changed = {
     ...(atMs === undefined ? known : delayedUntil(known, atMs)),
@@ -27,11 +27,15 @@ export async function writeRequeue(session: Session, claim: Claim, { atMs, inter
     ...(interruptions !== undefined && { interruptions }),
   }
   const staysPlain = (claim.about ?? atMs ?? interruptions) === undefined
-  const release = releaseClaim(records, id, staysPlain ? undefined : requeued(changed, claim.about))
+  const metadata = requeued(changed, claim.about)
   const operations =
     atMs === undefined
-      ? release
-      : [records.jobs.op.delete(id), ...release, ...delayOperations(records, id, bytes, atMs)]
+      ? releaseClaim(records, id, staysPlain ? undefined : metadata)
+      : [
+          records.jobs.op.delete(id),
+          records.claims.op.delete(id),
+          ...delayUnlessSuperseded(session, claim, metadata, atMs),
+        ]
   try {
     await commitFenced(session, claim, operations)
   } catch (error) {

@@ -1,13 +1,13 @@
 /** Handles a failed attempt at a job: a retry with exponential backoff, or the dead-letter queue after the last one. */
 import type { Operation } from '../../keys/transaction.ts'
 import { attemptOf, lost, metadataOf, pushTimeField, type Claim } from '../claims.ts'
-import { delayOperations } from '../delayed-jobs.ts'
 import { describeThrown } from '../job-failure.ts'
 import { delayedUntil, failed, freeStallsOf, type JobMetadata } from '../job-metadata.ts'
 import { isKeyTooLong } from '../key-layout.ts'
 import { renameDeadJob, withEarlierRecords } from '../reused-ids.ts'
 import { commitFenced, hasCode, type Session } from '../session.ts'
 import type { FailedEnding } from '../worker/attempt.ts'
+import { delayUnlessSuperseded, removeMetadata } from './superseded.ts'
 
 const MAX_BACKOFF_MS = 86_400_000
 
@@ -32,7 +32,12 @@ export async function writeFailure(
   const withError = { ...known, ...pushTimeField(claim), ...failures, error, failedMs, trace }
   const removal = [jobs.op.delete(id), claims.op.delete(id)]
   if (tries >= known.attempts || ending.isFinal === true) {
-    const move = [...removal, about.op.delete(id), dead.op.put(id, bytes), why.op.put(id, { ...withError, tries })]
+    const move = [
+      ...removal,
+      removeMetadata(session, claim),
+      dead.op.put(id, bytes),
+      why.op.put(id, { ...withError, tries }),
+    ]
     if (!(await deadLetter(session, claim, move))) throw lost(id)
     return true
   }
@@ -49,14 +54,14 @@ export async function writeFailure(
     if (!hasCode(rejection, 'quota-exceeded') || !mayRetry) throw rejection
     return commitFenced(session, claim, [claims.op.delete(id)])
   }
-  const retry = [...removal, about.op.put(id, again), ...delayOperations(records, id, bytes, atMs)]
+  const retry = [...removal, ...delayUnlessSuperseded(session, claim, again, atMs)]
   if (!(await commitFenced(session, claim, retry).catch(withoutDelay))) throw lost(id)
   return false
 }
 
 /** Jitter only shortens the backoff, and comes after the cap, so that jobs at the cap spread out too. */
-function retryDelayMs({ world }: Session, policy: JobMetadata, failures: number): number {
-  const { backoffMs, backoffFactor, maxBackoffMs = MAX_BACKOFF_MS, jitter } = policy
+function retryDelayMs({ world, settings }: Session, policy: JobMetadata, failures: number): number {
+  const { backoffMs, backoffFactor, maxBackoffMs = MAX_BACKOFF_MS, jitter = settings.defaults?.jitter } = policy
   // The power may overflow, and zero times infinity is not a number.
   const cappedMs = backoffMs === 0 ? 0 : Math.min(maxBackoffMs, backoffMs * backoffFactor ** (failures - 1))
   return jitter === undefined ? cappedMs : cappedMs * (1 - jitter * world.random.fraction())

@@ -1,5 +1,6 @@
 /** Cancels a waiting or delayed job. */
 import { locateJob } from '../../../protocol/wire/index.ts'
+import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import type { CallOptions } from '../../rpc/index.ts'
@@ -9,6 +10,7 @@ import { dueKey, type Records } from '../key-layout.ts'
 import { segmentOf } from '../inspection/packed-listing.ts'
 import { packedOperation } from '../packed.ts'
 import { dropEarlierRecords } from '../reused-ids.ts'
+import { readFirst } from './read-first.ts'
 
 /** Cancels a job. Resolves with false if a worker has claimed it, or it is neither waiting nor delayed. */
 export async function cancelJob(
@@ -52,4 +54,31 @@ export async function cancelJob(
     known = now
   }
   throw contended(`the job ${id}`)
+}
+
+/** `cancelJob` as a transaction operation. */
+export function cancelOperation(client: StoreCalls, records: Records, id: string): Operation<boolean> {
+  const { jobs, claims, later, due, about } = records
+  return readFirst(records, id, async (options) => {
+    await refuseIfBullmq(records, 'job.remove()', options)
+    const [known, segment] = (await commitUnconditionally(client, [about.op.get(id), segmentOf(records, id)], options))
+      .results
+    const atMs = known?.value.atMs
+    const mayBePacked = segment !== undefined && locateJob(id) !== undefined
+    const packed = mayBePacked ? [packedOperation(records, 'cancel', { ids: [id] })] : []
+    const index = atMs === undefined ? [] : [due.op.delete(dueKey(atMs, id))]
+    const { read, ...removal } = client
+      .txn()
+      .if(claims.when(id).missing())
+      .do(jobs.op.delete(id), later.op.delete(id), about.op.delete(id), ...packed, ...index)
+      .nested()
+    const isCancelled: Operation<boolean>['read'] = (response) => {
+      const outcome = read(response)
+      if (!outcome.succeeded) return false
+      const [waiting, delayed, , fromSegment] = outcome.results
+      const wasPacked = fromSegment !== undefined && 'isChanged' in fromSegment && fromSegment.isChanged
+      return waiting.deleted + delayed.deleted > 0 || wasPacked
+    }
+    return { guards: [about.when(id).unchangedSince(known)], operation: { ...removal, read: isCancelled } }
+  })
 }

@@ -7,6 +7,7 @@ import { contended, MAX_CONFLICTS } from '../contention.ts'
 import { dueKey, type Records } from '../key-layout.ts'
 import { revisionOf } from '../reused-ids.ts'
 import type { Session } from '../session.ts'
+import { readFirst } from './read-first.ts'
 
 /** Resolves with false if the job is not delayed. */
 export async function promoteJob(
@@ -29,6 +30,33 @@ export async function promoteJob(
     ;[delayed, known, readyAt] = outcome.results
   }
   throw contended(`the job ${id}`)
+}
+
+/** `promoteJob` as a transaction operation. */
+export function promoteOperation(client: Session['client'], records: Records, id: string): Operation<boolean> {
+  const { jobs, later, about } = records
+  return readFirst(records, id, async (options) => {
+    const reads = [later.op.get(id), about.op.get(id), revisionOf(jobs, id)] as const
+    const [delayed, known, readyAt] = (await commitUnconditionally(client, reads, options)).results
+    const isDelayed = delayed !== undefined && readyAt === 0
+    const guards = [
+      later.when(id).unchangedSince(delayed),
+      ...(delayed === undefined
+        ? []
+        : [about.when(id).unchangedSince(known), jobs.when(id).modRevision.equals(readyAt)]),
+    ]
+    const moves = isDelayed ? promotionOf(records, id, delayed.bytes, known) : []
+    return {
+      guards,
+      operation: {
+        ...client
+          .txn()
+          .do(...moves)
+          .nested(),
+        read: () => isDelayed,
+      },
+    }
+  })
 }
 
 /** The operations that move a delayed job with this value and metadata. */

@@ -1,6 +1,7 @@
 /** The options of a push: their types, their validation, and the metadata that they give a job. */
 import { failure, refuse, SkeinError } from '../../../platform/base/index.ts'
 import { isGeneratedId, MAX_PRIORITY, MAX_TIME_LIMIT_MS } from '../../../protocol/wire/index.ts'
+import type { Duration } from '../../durations.ts'
 import { checkTypes, type CallOptions } from '../../rpc/index.ts'
 import { checkGroup } from '../groups.ts'
 import { pushed, RETRY_OPTIONS, type JobMetadata } from '../job-metadata.ts'
@@ -13,6 +14,8 @@ export type PushOptions = {
   readonly id?: string
   /** Delays the job by at least this many milliseconds. */
   readonly delayMs?: number
+  /** The same as a time, such as `'3d'`. */
+  readonly delay?: Duration
   /** Delays the job until this date. */
   readonly at?: Date
   /** The job's priority, a whole number within ±4,194,304; higher runs first. Default: 0. etcd has only ±9, and none with `id`. */
@@ -30,17 +33,23 @@ export type PushOptions = {
   readonly maxStalls?: number
   /** The retry backoff after the job's first failure, in milliseconds. Default: the queue's, or 1,000. */
   readonly backoffMs?: number
+  /** The same as a time, such as `'30s'`. */
+  readonly backoff?: Duration
   /** The backoff multiplier for each further failure; 1 keeps it constant. Default: the queue's, or 2. */
   readonly backoffFactor?: number
   /** The longest backoff, in milliseconds. Default: a day. */
   readonly maxBackoffMs?: number
-  /** The fraction, from 0 to 1, by which each backoff is shortened at most, at random. Default: 0. */
+  /** The same as a time, such as `'1h'`. */
+  readonly maxBackoff?: Duration
+  /** The fraction, from 0 to 1, by which each backoff is shortened at most, at random. Default: the queue's, or 0. */
   readonly jitter?: number
   /**
    * The time limit per attempt. At the limit, `job.signal` aborts and the attempt fails. The worker takes its next job
    * only once the handler returns.
    */
   readonly timeLimitMs?: number
+  /** The same as a time, such as `'5m'`. */
+  readonly timeLimit?: Duration
   /** Keeps the handler's result, up to 256 KiB of JSON, for this long after the job completes. See `queue.result`. */
   readonly keepResult?: KeepTime
 }
@@ -53,6 +62,8 @@ export type SinglePushOptions = CallOptions &
      * `already-exists` if it is active.
      */
     readonly replace?: boolean
+    /** With `replace`: if the job is active, the latest value runs after it, with that job's retry options and place. */
+    readonly afterActive?: boolean
   }
 
 /** The options of `pushMany`: those of `push` for all jobs, and `each` for those that differ. */
@@ -70,7 +81,7 @@ export type PushOutcome = {
 }
 
 /** Push options plus `atMs`, an internal form of the `at` date in Unix milliseconds. */
-export type PushTimes = PushOptions & { readonly atMs?: number }
+export type PushTimes = PushOptions & { readonly atMs?: number; readonly afterActive?: boolean }
 
 const MAX_DELAY_MS = 3_155_760_000_000
 
@@ -87,6 +98,7 @@ const storedPriority = (options: PushOptions): number | undefined =>
   (options.id === undefined && !isWidePlace(options)) || options.priority === 0 ? undefined : options.priority
 
 export function needsMetadata(options: PushTimes): boolean {
+  if (options.afterActive === true) return true
   const { delayMs, at, atMs, keepResult, group } = options
   const given = delayMs ?? at ?? atMs ?? keepResult ?? group ?? storedPriority(options)
   return given !== undefined || isWidePlace(options) || hasRetryOptions(options)
@@ -102,6 +114,7 @@ export function metadataOfPush(id: string, options: PushTimes, nowMs: number): J
     ...(keepResult !== undefined && { keepResult }),
     ...(atMs !== undefined && { atMs }),
     ...(group !== undefined && { group }),
+    ...(options.afterActive === true && { afterActive: true }),
   })
 }
 
@@ -136,6 +149,8 @@ export function checkOptions(options: SinglePushOptions, mayReplace = false): vo
   if (delayMs !== undefined && at !== undefined) bad('a job has either a delay or a date: leave out one of them')
   checkBoolean('front', options.front)
   checkBoolean('replace', options.replace)
+  checkBoolean('afterActive', options.afterActive)
+  if (options.afterActive === true && options.replace !== true) bad('afterActive needs replace: true')
   if (options.replace === true && !mayReplace) bad('only push has the option replace, because it reads the job first')
   checkDelay(delayMs)
   checkGroup(options.group)

@@ -27,6 +27,8 @@ export type Pusher = {
   push(value: Uint8Array, options: SinglePushOptions): Promise<PushOutcome>
   pushMany(pushes: readonly Push[], options: CallOptions): Promise<readonly string[]>
   operation(value: Uint8Array, options: PushTimes): Operation<PushOutcome>
+  /** Lets the servers index the queue, as its first push does, so that they report its metrics. */
+  index(options: CallOptions): Promise<unknown>
 }
 
 /** A store revision, and the monotonic time at which this client saw it. */
@@ -82,6 +84,7 @@ export function createPusher(
   }
 
   return {
+    index: async (options) => producer.forms.find(false, options),
     pushMany: async (pushes, options) => pushMany(producer, pushes, options),
     async push(value, options) {
       checkOptions(options, true)

@@ -48,12 +48,15 @@ export async function replaceJob(
     const { results } = await commitUnconditionally(client, [job.addition, ...reads], options)
     const [{ isNew }, claimedAt, readyAt, delayedAt, known] = results
     if (isNew) return true
-    if (claimedAt > 0) {
-      const hint = 'Its handler has the old value. Push again once it has ended, or use another id.'
-      refuse('already-exists', `the job ${id} was not replaced, because it is active`, hint)
-    }
     const nowMs = Math.floor(clock.wallMs())
     const atMs = metadata.atMs ?? nowMs
+    if (claimedAt > 0) {
+      const hint = 'Its handler has the old value. With afterActive: true, the new one runs afterwards.'
+      if (metadata.afterActive !== true)
+        refuse('already-exists', `the job ${id} was not replaced, because it is active`, hint)
+      if (await queueBehindActive(host, job, atMs, options)) return false
+      continue
+    }
     const version = known?.version ?? 0
     const written = replaced(metadata, version, atMs)
     const oldDue = dueKey(known?.value.atMs ?? atMs, id)
@@ -79,4 +82,21 @@ export async function replaceJob(
     return false
   }
   throw contended(`the job ${id}`)
+}
+
+/** Stores the value where it waits for the active job (`commit/superseded.ts`). False if that job has just ended. */
+async function queueBehindActive(
+  { client, records }: ReplaceHost,
+  { id, value }: Replacement,
+  atMs: number,
+  options: CallOptions,
+): Promise<boolean> {
+  const { claims, later } = records
+  // A value that waits already has an entry in `due/`, which servers move while the job is active.
+  const store = client
+    .txn()
+    .if(later.when(id).exists())
+    .do(later.op.put(id, value))
+    .else(...delayOperations(records, id, value, atMs))
+  return (await client.txn().if(claims.when(id).exists()).do(store.nested()).commit(options)).succeeded
 }

@@ -8,6 +8,7 @@ import { EMPTY, equalBytes, refuse } from '../../../platform/base/index.ts'
 import { decodeScheduleRecord, encodeScheduleRecord, type ScheduleRecord } from '../../../protocol/wire/index.ts'
 import { decodeValue, encodeValue, type Codec } from '../../codec.ts'
 import type { Entry } from '../../keys/entry.ts'
+import { inMilliseconds, type Duration } from '../../durations.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import type { ClusterTime } from '../../primitives/cluster-time.ts'
 import { checkTypes, type CallOptions } from '../../rpc/index.ts'
@@ -23,9 +24,11 @@ import type { Pusher } from '../producer/push.ts'
 import { LATE_MS, tickJobId, tickOf, type Schedule, type TickAfter } from './schedule.ts'
 
 /** The options of `Schedules.set`, which include those of each job. */
-export type ScheduleOptions = Omit<PushOptions, 'id' | 'at' | 'delayMs' | 'replace'> & {
+export type ScheduleOptions = Omit<PushOptions, 'id' | 'at' | 'delayMs' | 'delay' | 'replace'> & {
   /** Drops a tick that no worker has fired within this time, and within a minute. Default: no limit. */
   readonly catchUpMs?: number
+  /** The same as a time, such as `'12h'`. */
+  readonly catchUp?: Duration
 }
 
 /** A schedule that `Schedules.set` has stored. */
@@ -91,7 +94,7 @@ export function schedulesOf<T>(host: ScheduleHost, codec: Codec<T>): Schedules<T
     async set(name, schedule, value, given) {
       checkName(name)
       checkTypes(given)
-      const { signal, timeoutMs, ...options } = given ?? {}
+      const { signal, timeoutMs, ...options } = inMilliseconds(given) ?? {}
       const definition = definitionOf(schedule, encodeValue(codec, keyIn(schedules, name), value), options)
       const callOptions = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
       await setSchedule(host, name, definition, callOptions).catch((error: unknown) => {
@@ -168,7 +171,8 @@ async function setSchedule(host: ScheduleHost, name: string, wanted: Definition,
       .if(records.schedules.when(name).unchangedSince(entry))
       .do(...writeOperations(records, name, record, before?.nextMs), trialPush)
       .commit(options)
-    if (succeeded) return
+    // The schedule is stored, whatever becomes of the index.
+    if (succeeded) return void (await host.pusher.index(options).catch(() => undefined))
     await createConflictBackoff(world)(attempt)
   }
   throw contended(`the schedule ${name}`)

@@ -1,4 +1,5 @@
 /** The public types of what a handler gets and returns. */
+import type { Duration } from '../../durations.ts'
 import type { Comparison, Operation } from '../../keys/transaction.ts'
 
 /** A job that a worker has claimed. `T` is the type of its value, and `R` that of its result. */
@@ -38,7 +39,7 @@ export interface Job<T, R = unknown> {
    * Requeues the job at its current position, without counting an attempt. With `delayMs` it waits that long and then
    * goes to the back of the queue.
    */
-  requeue(options?: { readonly delayMs?: number }): Promise<void>
+  requeue(options?: { readonly delayMs?: number; readonly delay?: Duration }): Promise<void>
   /** @deprecated Use `requeue`. */
   giveBack(options?: { readonly delayMs?: number }): Promise<void>
   /**
@@ -46,8 +47,14 @@ export interface Job<T, R = unknown> {
    * dead-lettered if this was its last attempt, or with `final`. `delayMs` replaces the backoff of this retry. Rejects
    * like `complete`. A handler of `work` may call it too, and then return.
    */
-  fail(error: unknown, options?: { readonly final?: boolean; readonly delayMs?: number }): Promise<void>
-  /** Replaces the job's value, for this attempt and all later ones. Rejects like `complete`. */
+  fail(
+    error: unknown,
+    options?: { readonly final?: boolean; readonly delayMs?: number; readonly delay?: Duration },
+  ): Promise<void>
+  /**
+   * Replaces the job's value, for this attempt and all later ones. Stored fields that the queue's schema does not know
+   * are kept. Rejects like `complete`.
+   */
   setValue(value: T): Promise<void>
   /** Reports progress, any JSON value, which `JobQueue.active` shows. */
   progress(progress: unknown): Promise<void>

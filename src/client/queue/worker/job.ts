@@ -1,6 +1,7 @@
 /** The `Job` that an application gets for an attempt. */
 import { text, type OptionNames } from '../../../platform/base/index.ts'
 import { checkedCodec, codecs, decodeValue, encodeValue, type Codec } from '../../codec.ts'
+import { inMilliseconds } from '../../durations.ts'
 import { checkOperations, type Operation } from '../../keys/transaction.ts'
 import { checkTypes } from '../../rpc/index.ts'
 import { warnUnknownOptions } from '../../unknown-options.ts'
@@ -11,13 +12,14 @@ import type { Job } from './job-types.ts'
 import type { AttemptDriver } from './attempt-driver.ts'
 import type { WorkerEvent } from './events.ts'
 import { misplacedOperationIn } from './handler-result.ts'
+import { keepUnknownFields } from './unknown-fields.ts'
 import type { Work } from './slot.ts'
 
 type RequeueOptions = NonNullable<Parameters<Job<unknown>['requeue']>[0]>
-const REQUEUE: OptionNames<RequeueOptions> = { delayMs: true }
+const REQUEUE: OptionNames<RequeueOptions> = { delayMs: true, delay: true }
 
 type FailOptions = NonNullable<Parameters<Job<unknown>['fail']>[1]>
-const FAIL: OptionNames<FailOptions> = { final: true, delayMs: true }
+const FAIL: OptionNames<FailOptions> = { final: true, delayMs: true, delay: true }
 
 /** What a worker calls for each attempt. The handler and the events get the same `Job`. */
 export function callbacksOf<T>(
@@ -56,7 +58,9 @@ export function jobOf<T>(attempt: AttemptDriver, codec: Codec<T>): Job<T> {
     giveBack: async (options = {}) => requeue(attempt, 'job.giveBack', options),
     fail: async (error, options) => fail(attempt, error, options ?? {}),
     async setValue(value) {
-      await attempt.setValue(encodeValue(codec, job.keyBytes, value))
+      await attempt.setValue(
+        keepUnknownFields(codec, job.bytes, encodeValue(codec, job.keyBytes, value), session.warnSparingly),
+      )
       decoded = undefined
     },
     async progress(progress) {
@@ -90,7 +94,7 @@ async function complete(
 async function fail(attempt: AttemptDriver, error: unknown, options: FailOptions): Promise<void> {
   checkTypes(options)
   warnUnknownOptions(attempt.session.warnSparingly, 'job.fail', options, FAIL)
-  const [isFinal, delayMs] = [options.final ?? false, options.delayMs ?? undefined]
+  const [isFinal, delayMs] = [options.final ?? false, inMilliseconds(options).delayMs ?? undefined]
   checkBoolean('final', isFinal)
   checkDelay(delayMs)
   await attempt.call({ type: 'fail', error, isFinal, ...(delayMs !== undefined && { delayMs }) })
@@ -98,7 +102,7 @@ async function fail(attempt: AttemptDriver, error: unknown, options: FailOptions
 
 async function requeue(attempt: AttemptDriver, method: string, options: RequeueOptions): Promise<void> {
   const { warnSparingly, world } = attempt.session
-  const { delayMs } = options
+  const { delayMs } = inMilliseconds(options)
   warnUnknownOptions(warnSparingly, method, options, REQUEUE)
   checkTypes({ delayMs })
   checkDelay(delayMs)
