@@ -80,9 +80,20 @@ export const PACKED_ACTION = {
 
 /**
  * The jobs that the action `list` reads: waiting ones in run order, and finished ones newest first. The
- * lists from `claims` on are the live keys of that section, in key order. With `ids`, `held` has only their batches.
+ * lists from `claims` to `due` are the live keys of that section, in key order. With `ids`, `held` has only their batches.
+ * `lastWaiting` and `oldestDead` start at the other end. The former omits packed and grouped jobs.
  */
-export const JOB_LIST = { waiting: 0, dead: 1, done: 2, claims: 3, held: 4, workers: 5, due: 6 } as const
+export const JOB_LIST = {
+  waiting: 0,
+  dead: 1,
+  done: 2,
+  claims: 3,
+  held: 4,
+  workers: 5,
+  due: 6,
+  lastWaiting: 7,
+  oldestDead: 8,
+} as const
 
 export const isReadOnlyAction = (action: number): boolean =>
   action === PACKED_ACTION.count ||

@@ -205,7 +205,7 @@ function checkPacked({ queue, action, batch, ids, query }: PackedRequest): Failu
 }
 
 function isValidQuery({ list, after, limit, revisions }: JobQuery): boolean {
-  const isKnown = list >= JOB_LIST.waiting && list <= JOB_LIST.due
+  const isKnown = list >= JOB_LIST.waiting && list <= JOB_LIST.oldestDead
   const isBounded = limit >= 0 && limit <= MAX_LISTED && revisions.length <= MAX_LISTED
   return isKnown && isBounded && after.length <= MAX_POSITION_BYTES
 }

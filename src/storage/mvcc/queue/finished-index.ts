@@ -5,7 +5,7 @@
 import { concatBytes, latin1, readU53, writeU53, type SpaceId } from '../../../platform/base/index.ts'
 import { isJobMetadata, jsonObjectIn } from '../../../protocol/wire/index.ts'
 import type { EngineReader, EngineWriter } from '../../engine/index.ts'
-import { IndexLists, listEnd } from './index-lists.ts'
+import { IndexLists } from './index-lists.ts'
 import type { IndexedQueue } from './indexed-queue.ts'
 import { READY_BYTES, readyKey } from '../key-layout.ts'
 import { storedValue } from '../version-encoding.ts'
@@ -21,13 +21,15 @@ const UNKNOWN_MS = Number.MAX_SAFE_INTEGER
 const DONE_TIME = /^\{"doneMs":(\d{1,15}),/
 const DONE_HEAD_BYTES = 26
 
+type FinishedJob = { readonly id: Uint8Array; readonly position: Uint8Array }
+
+const jobAt = (position: Uint8Array): FinishedJob => ({ id: position.subarray(TIME_BYTES), position })
+
 export class FinishedIndex {
-  readonly #reader: EngineReader
   readonly #space: SpaceId
   readonly #lists: IndexLists
 
   constructor(reader: EngineReader, space: SpaceId) {
-    this.#reader = reader
     this.#space = space
     this.#lists = new IndexLists(reader)
   }
@@ -61,19 +63,14 @@ export class FinishedIndex {
   }
 
   /** The `most` newest jobs before the position `before`, or of all if that is empty. */
-  newest(
-    queue: IndexedQueue,
-    section: FinishedSection,
-    before: Uint8Array,
-    most: number,
-  ): readonly { readonly id: Uint8Array; readonly position: Uint8Array }[] {
-    const list = this.#list(queue, section)
-    const end = before.length === 0 ? listEnd(list) : concatBytes([list, before])
-    const cursor = this.#reader.scan(list, end, { keysOnly: true, reverse: true })
-    const positions: Uint8Array[] = []
-    while (positions.length < most && cursor.next()) positions.push(cursor.key.subarray(READY_BYTES))
-    cursor.close()
-    return positions.map((position) => ({ id: position.subarray(TIME_BYTES), position }))
+  newest(queue: IndexedQueue, section: FinishedSection, before: Uint8Array, most: number): readonly FinishedJob[] {
+    return this.#lists.pageBefore(this.#list(queue, section), before, most).map(jobAt)
+  }
+
+  /** The `most` oldest dead jobs after the position `after`. */
+  oldestDead(queue: IndexedQueue, after: Uint8Array, most: number): readonly FinishedJob[] {
+    const from = after.length === 0 ? after : concatBytes([after, Uint8Array.of(0)])
+    return this.#lists.page(this.#list(queue, 'why'), from, most).map(jobAt)
   }
 
   #list({ number }: IndexedQueue, section: FinishedSection): Uint8Array {

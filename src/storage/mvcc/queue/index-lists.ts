@@ -53,6 +53,16 @@ export class IndexLists {
     return items
   }
 
+  /** The same for its last `most` keys before `list + before`, or of all if that is empty. The last comes first. */
+  pageBefore(list: Uint8Array, before: Uint8Array, most: number): readonly Uint8Array[] {
+    const end = before.length === 0 ? listEnd(list) : concatBytes([list, before])
+    const cursor = this.#reader.scan(list, end, { keysOnly: true, reverse: true })
+    const items: Uint8Array[] = []
+    while (items.length < most && cursor.next()) items.push(cursor.key.subarray(list.length))
+    cursor.close()
+    return items
+  }
+
   /** Adds a key to the list that its first `listBytes` name. */
   put(writer: EngineWriter, key: Uint8Array, listBytes: number): void {
     writer.put(key, EMPTY)

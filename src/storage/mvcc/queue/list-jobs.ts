@@ -38,12 +38,20 @@ export function listJobs(
   const limit = Math.max(1, query.limit)
   const queue = queues.find(name)
   if (queue?.isOrdered !== true || isBackfilling(queue)) return NO_PAGE
-  if (list >= JOB_LIST.claims) return queue.isCounted ? listSection({ write, queues, queue }, ids, query) : NO_PAGE
-  const jobs =
-    list === JOB_LIST.waiting
-      ? waitingAfter({ write, queues, queue }, after, limit)
-      : queues.finished.newest(queue, list === JOB_LIST.dead ? 'why' : 'done', after, limit)
+  const context = { write, queues, queue }
+  if (list >= JOB_LIST.claims && list <= JOB_LIST.due)
+    return queue.isCounted ? listSection(context, ids, query) : NO_PAGE
+  const jobs = jobsAfter(context, list, after, limit)
   return { ...NO_PAGE, isIndexed: true, ids: jobs.map(({ id }) => id), next: jobs[limit - 1]?.position ?? EMPTY }
+}
+
+function jobsAfter(context: QueueWrite, list: number, after: Uint8Array, limit: number): readonly Listed[] {
+  const { queues, queue } = context
+  if (list === JOB_LIST.waiting) return waitingAfter(context, after, limit)
+  if (list === JOB_LIST.oldestDead) return queues.finished.oldestDead(queue, after, limit)
+  if (list === JOB_LIST.lastWaiting)
+    return queues.pageBefore(queue, 'free', after, limit).map((position) => ({ id: idAfter(position), position }))
+  return queues.finished.newest(queue, list === JOB_LIST.dead ? 'why' : 'done', after, limit)
 }
 
 /** The live keys of a section. A page ends early if their values are large. */

@@ -268,6 +268,11 @@ export class QueueIndex {
     return this.#lists.page(readyKey(this.#space, number, LIST[list], 0), from, most)
   }
 
+  /** The same backwards, from `before` or the end. */
+  pageBefore({ number }: IndexedQueue, list: QueueList, before: Uint8Array, most: number): readonly Uint8Array[] {
+    return this.#lists.pageBefore(readyKey(this.#space, number, LIST[list], 0), before, most)
+  }
+
   /**
    * Registers the queue if needed and backfills its next `MAX_INDEXED` keys at the newest revision. Blocks other
    * commands until done. Replay after a crash gives the same result.
