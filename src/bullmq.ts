@@ -1,10 +1,13 @@
 /** The `skein/bullmq` entry point: a back end for BullMQ 6. It loads the client only. */
 import type { QueueBaseOptions } from 'bullmq'
-import { openBackend, type BackendRole, type SkeinBackend, type SkeinConnection } from './client/bullmq/index.ts'
+import { isSkeinConnection, openBackend, poolClients } from './client/bullmq/index.ts'
+import type { BackendRole, SkeinBackend, SkeinConnection } from './client/bullmq/index.ts'
 import { connect } from './connect.ts'
 import { applicationMs, requireBullmq } from './platform/world/node/index.ts'
 
 export type { SkeinBackend, SkeinConnection }
+
+const HOST = { applicationMs, loadBullmq: requireBullmq, borrow: poolClients(connect) } as const
 
 /**
  * Makes BullMQ keep its jobs in Skein. Experimental. `connection` has the options of `Skein.connect`, or a `client`.
@@ -19,5 +22,22 @@ export function createSkeinBackend(
   options: QueueBaseOptions<SkeinConnection>,
   role: BackendRole = {},
 ): SkeinBackend {
-  return openBackend({ applicationMs, loadBullmq: requireBullmq, connect }, name, options, role)
+  return openBackend(HOST, name, options, role)
+}
+
+/**
+ * Binds `createSkeinBackend` to a connection, for libraries that pass none, or one to Redis. Experimental. An object
+ * whose own `connection` is one to Skein keeps that.
+ *
+ * ```ts
+ * setDefaultBackendFactory(createSkeinBackendFactory({ endpoints: ['127.0.0.1:7701'] }))
+ * ```
+ */
+export function createSkeinBackendFactory(
+  connection: SkeinConnection,
+): (name: string, options: QueueBaseOptions<unknown>, role?: BackendRole) => SkeinBackend {
+  return (name, options, role) => {
+    const own = options.connection
+    return createSkeinBackend(name, { ...options, connection: isSkeinConnection(own) ? own : connection }, role)
+  }
 }

@@ -13,6 +13,7 @@ import {
   withCallReports,
   createStreamPool,
   createWatchStreams,
+  type Call,
   type Calls,
   type ClientOptions,
 } from './rpc/index.ts'
@@ -23,8 +24,9 @@ import { createCoordination, type CoordinationCalls } from './coordination-calls
 import { createJobWaits } from './queue/dispatch/await-job.ts'
 import { createHasQueue } from './queue/has-queue.ts'
 import type { ObservedRevision } from './queue/producer/push.ts'
-import { attachInternals } from './internals.ts'
+import { attachInternals, type Persist } from './internals.ts'
 import { createKeyCalls } from './keys/key-calls.ts'
+import type { KeyCalls } from './keys/key-types.ts'
 import { mergeCalls } from './keys/coalescing.ts'
 import { createLeases } from './leases/leases.ts'
 import { createMemberCalls } from './members.ts'
@@ -96,7 +98,16 @@ export function connectClient(world: World, options: ClientOptions): Client {
     },
   })
   const space = spaceOf(options.metadata)
-  attachInternals(client, { space, world: core.environment, closed, time: core.time, awaitJob, shared: new Map() })
+  attachInternals(client, {
+    space,
+    world: core.environment,
+    closed,
+    timeoutMs: options.timeoutMs,
+    keyCallsWith: core.keyCallsWith,
+    time: core.time,
+    awaitJob,
+    shared: new Map(),
+  })
   const publicClient = withNameChecks(client, warnThrottled)
   return publicClient
 }
@@ -115,6 +126,7 @@ type Core = {
   readonly environment: ClientEnvironment
   readonly ttlLeases: TtlLeases
   readonly time: ClusterTime
+  readonly keyCallsWith: (persist: Persist) => KeyCalls
   readonly warnThrottled: Warn
   readonly closed: AbortSignal
   readonly lastObserved: () => ObservedRevision
@@ -165,8 +177,25 @@ export function createCore(world: World, options: ClientOptions): Core {
     ...createBucketCalls(call),
   }
   mergeCalls(world, client, time)
+  const keyCallsWith: Core['keyCallsWith'] = (persist) => {
+    const persisting: Call = async (rpc, given) =>
+      persist(async (limits) => call(rpc, { ...limits, ...given }), !rpc.writes)
+    // A lease that is granted twice only expires unused.
+    const ownLeases = createTtlLeases(async (ttlSeconds, given) =>
+      persist(async (limits) => leases.calls.grantLease(ttlSeconds, { ...limits, ...given }), true),
+    )
+    const keyCalls: KeyCalls = createKeyCalls(
+      persisting,
+      { ttlLeases: ownLeases, foreignLeases },
+      views,
+      () => keyCalls,
+    )
+    mergeCalls(world, keyCalls, time)
+    return keyCalls
+  }
   return {
     client,
+    keyCallsWith,
     calls,
     environment,
     ttlLeases,

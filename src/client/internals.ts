@@ -1,12 +1,25 @@
 /** What adapters in this package need of a client beyond its public interface. */
+import type { CallOptions } from './rpc/index.ts'
 import type { ClientEnvironment } from './wait-scope.ts'
+
+/** Makes one RPC by calling `attempt`, perhaps repeatedly. */
+export type Persist = <T>(attempt: (limits: CallOptions) => Promise<T>, isIdempotent: boolean) => Promise<T>
 
 export type ClientInternals = {
   readonly world: ClientEnvironment
   readonly space: string
   readonly closed: AbortSignal
+  /** The option of that name, if the application has set it. */
+  readonly timeoutMs: number | undefined
+  /** Creates replacements for the client's key calls, whose RPCs all go through `persist`. */
+  readonly keyCallsWith: (persist: Persist) => object
   /** The cluster's time. */
-  readonly time: { wallMs(): number; clusterMs(): number; synced(): Promise<void> }
+  readonly time: {
+    wallMs(): number
+    clusterMs(): number
+    isSynced(): boolean
+    synced(limits?: CallOptions): Promise<void>
+  }
   /** Resolves when the queue may have a job, or the signal aborts. */
   readonly awaitJob: (queue: Uint8Array, signal: AbortSignal) => Promise<void>
   /** State that the adapters of one client share. */

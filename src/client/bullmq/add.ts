@@ -6,12 +6,12 @@ import { deduplicate } from './deduplication.ts'
 import type { JobError } from './errors.ts'
 import { addChild, childKey, nameOfParent, releaseIfUnblocked } from './flows.ts'
 import { nextIds } from './ids.ts'
-import { homesOf, loadJob, makeDelayed, makeParentWait, makeWaiting, updateJob } from './job-store.ts'
+import { homesOf, loadJob, makeDelayed, makeParentWait, makeWaiting, prefetchJobs, updateJob } from './job-store.ts'
 import type { Job, JobName, StoredJob } from './job-store.ts'
 import type { QueueKeys } from './keys.ts'
 import { jobKeyOf, parseRecord, type JobRecord } from './record.ts'
 import type { Session } from './session.ts'
-import { hasCode, transact, type Transaction } from './transaction.ts'
+import { transact, type Transaction } from './transaction.ts'
 
 export type Addition = {
   readonly queue: QueueKeys
@@ -21,6 +21,8 @@ export type Addition = {
   /** Whether the id is a UUID that BullMQ has just made up, which no job can have. */
   readonly isUnique?: boolean
   readonly waitsForChildren?: boolean
+  /** The staged flow that will release the job. */
+  readonly heldBy?: string
 }
 
 /** As many as need no read: each takes four compares. */
@@ -62,7 +64,7 @@ export function checkAddition({ queue, id, record }: Addition): void {
 
 /** Corrects the timestamps, which BullMQ has read from this machine's clock. */
 export async function dated(session: Session, additions: readonly Addition[]): Promise<readonly Addition[]> {
-  await session.internals.time.synced()
+  await session.synced()
   const correctionMs = session.correctionMs()
   if (correctionMs === 0) return additions
   return additions.map((one) => ({ ...one, record: { ...one.record, timestamp: one.record.timestamp + correctionMs } }))
@@ -116,7 +118,7 @@ async function addOne(tx: Transaction, given: Job, addition: Addition): Promise<
   const standIn = record.opts.deduplication && (await deduplicate(tx, job, record.opts.deduplication))
   if (standIn !== undefined) return standIn
   if (parent !== undefined) addChild(tx, parent, job)
-  await insertJob(tx, job, addition.waitsForChildren)
+  await insertJob(tx, job, addition)
   return job.id
 }
 
@@ -130,19 +132,38 @@ async function loadParent(tx: Transaction, { queue, id }: JobName): Promise<Stor
 }
 
 /** Stores a job whose id is free, in the state that its options call for. */
-export async function insertJob(tx: Transaction, job: Job, waitsForChildren = false): Promise<void> {
+export async function insertJob(
+  tx: Transaction,
+  job: Job,
+  { waitsForChildren, heldBy }: Pick<Addition, 'waitsForChildren' | 'heldBy'> = {},
+): Promise<void> {
   const { queue, id: jobId, record } = job
-  const { name, delay = 0, priority, timestamp, opts } = record
+  const { name, timestamp } = record
   // Skein's own calls recognise the queue by its counter, so jobs with custom ids need one too.
   await tx.ensure(queue.single('last-id'), 0)
   tx.emit(queue, { event: 'added', jobId, name })
   if (waitsForChildren) {
-    makeParentWait(tx, { ...job, record: { ...record, hasChildren: true } }, timestamp)
+    makeParentWait(tx, { ...job, record: { ...record, hasChildren: true } }, timestamp, heldBy)
     tx.emit(queue, { event: 'waiting-children', jobId })
-  } else if (delay > 0) await makeDelayed(tx, job, delay, timestamp)
-  else {
-    await makeWaiting(tx, job, { priority, isFront: opts.lifo === true && !priority })
-    tx.emit(queue, { event: 'waiting', jobId })
+  } else if (heldBy === undefined) await enqueue(tx, job)
+  else makeParentWait(tx, job, timestamp, heldBy)
+}
+
+async function enqueue(tx: Transaction, job: Job): Promise<void> {
+  const { delay = 0, priority, timestamp, opts } = job.record
+  if (delay > 0) return makeDelayed(tx, job, delay, timestamp)
+  await makeWaiting(tx, job, { priority, isFront: opts.lifo === true && !priority })
+  tx.emit(job.queue, { event: 'waiting', jobId: job.id })
+}
+
+/** Lets the jobs run that the staged flow `heldBy` has added. */
+export async function releaseHeld(tx: Transaction, names: readonly JobName[], heldBy: string): Promise<void> {
+  await prefetchJobs(tx, names)
+  for (const { queue, id } of names) {
+    const job = await loadJob(tx, queue, id)
+    if (job?.record.heldBy !== heldBy) continue
+    if (job.record.hasChildren) await releaseIfUnblocked(tx, updateJob(tx, job, { heldBy: undefined }))
+    else await enqueue(tx, job)
   }
 }
 
@@ -169,13 +190,29 @@ async function addDuplicate(tx: Transaction, job: Job, parent: StoredJob | undef
   return id
 }
 
-/** Adds jobs in one transaction. A parent whose children have all completed before is released at its end. */
-export async function addAll(tx: Transaction, additions: readonly Addition[]): Promise<readonly (string | JobError)[]> {
+/**
+ * Adds jobs in one transaction. A parent is released at its end if its children have all completed before, or in a
+ * whole flow if none is pending. As on Redis, one that was refused a child keeps waiting.
+ */
+export async function addAll(
+  tx: Transaction,
+  additions: readonly Addition[],
+  isWholeFlow: boolean = false,
+): Promise<readonly (string | JobError)[]> {
   const results = await addJobs(tx, additions)
+  const [refused, settled] = [new Map<string, JobName>(), new Map<string, JobName>()]
   for (const [i, { queue, id, record }] of additions.entries()) {
-    if (record.parent === undefined || id === undefined || results[i] instanceof Error) continue
-    const parent = nameOfParent(record.parent)
-    if (tx.peek(childKey(parent, 'processed', { queue, id })) !== undefined) await releaseIfUnblocked(tx, parent)
+    if (record.parent === undefined || id === undefined) continue
+    const [key, parent] = [jobKeyOf(record.parent), nameOfParent(record.parent)]
+    if (results[i] instanceof Error) refused.set(key, parent)
+    else if (isWholeFlow || tx.peek(childKey(parent, 'processed', { queue, id })) !== undefined)
+      settled.set(key, parent)
+  }
+  for (const [key, parent] of settled) if (!refused.has(key)) await releaseIfUnblocked(tx, parent)
+  for (const name of refused.values()) {
+    const parent = await loadParent(tx, name)
+    // The end of its staged flow then passes it over.
+    if (parent?.record.heldBy !== undefined) updateJob(tx, parent, { heldBy: undefined })
   }
   return results
 }
@@ -203,21 +240,4 @@ export async function addJob(session: Session, addition: Addition): Promise<stri
   if ('error' in added) throw added.error
   if (added.result instanceof Error) throw added.result
   return added.result
-}
-
-/** Resolves with each job's id, or BullMQ's code for the reason why it was left out. */
-export async function addFlow(session: Session, given: readonly Addition[]): Promise<readonly (string | number)[]> {
-  given.forEach(checkAddition)
-  const additions = await dated(session, given)
-  try {
-    const results = await transact(session, async (tx) => addAll(tx, additions))
-    return results.map((result) => (result instanceof Error ? result.code : result))
-  } catch (error) {
-    if (!hasCode(error, 'request-too-large')) throw error
-    return refuse(
-      'request-too-large',
-      `a flow of these ${additions.length} jobs does not fit one transaction, so none was added`,
-      'Add about 600 jobs and 1 MiB at once. A running parent can add more children with addBulk.',
-    )
-  }
 }

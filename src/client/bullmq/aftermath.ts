@@ -3,6 +3,7 @@
  * finish together share them. If the worker dies first, the next job's trim catches up, but the metrics miss the job.
  */
 import { createBatcher } from '../index.ts'
+import { readTotals } from './from-index.ts'
 import { skipIfFull } from './full-store.ts'
 import { countFinished } from './metrics.ts'
 import { Trimmer, type Retention } from './retention.ts'
@@ -12,7 +13,7 @@ import { rangeOf, transact } from './transaction.ts'
 type Finished = { readonly state: 'completed' | 'failed'; readonly finishedOn: number; readonly retention: Retention }
 
 const MAX_BATCH = 1_000
-/** A look for jobs passes the tombstones of all recent ones. After a slower one, the next waits ten times as long. */
+/** Without an index, a look for jobs passes the tombstones of all recent ones. After a slower one, the next waits ten times as long. */
 const SLOW_LOOK_MS = 100
 
 export class Aftermath {
@@ -49,7 +50,7 @@ export class Aftermath {
   async #recordAll(jobs: readonly Finished[]): Promise<void> {
     const lastOfEach = new Map(jobs.map((job) => [JSON.stringify([job.state, job.retention]), job]))
     for (const { state, retention, finishedOn } of lastOfEach.values())
-      if (retention.count !== 0) await this.#trimmer.trim(state, retention, finishedOn)
+      if (retention.count !== 0) await this.#trimmer.trim(state, retention, finishedOn, jobs.length)
     for (const state of ['completed', 'failed'] as const) {
       const timesMs = jobs.filter((job) => job.state === state).map(({ finishedOn }) => finishedOn)
       if (this.#maxDataPoints && timesMs.length > 0)
@@ -63,7 +64,10 @@ export class Aftermath {
     const { session, queue } = this.#bound
     if (this.#nextLookMs > session.clusterMs())
       await session.pause(this.#nextLookMs - session.clusterMs(), this.#closed.signal)
+    const totals = await readTotals(this.#bound)
     await transact(session, async (tx) => {
+      if (totals !== undefined)
+        return totals.waiting + totals.active === 0 ? tx.emit(queue, { event: 'drained' }) : undefined
       const fromMs = session.clusterMs()
       const [found] = await tx.ranges([rangeOf(queue.native('jobs'), { keysOnly: true, withoutCount: true, limit: 1 })])
       const tookMs = session.clusterMs() - fromMs

@@ -6,6 +6,7 @@ import { unsupported } from './errors.ts'
 import { EventReader } from './events.ts'
 import { Fetcher } from './fetcher.ts'
 import { QueueKeys } from './keys.ts'
+import { numeric } from './numbers.ts'
 import type { BoundQueue } from './session.ts'
 import { transact, type QueueEvent } from './transaction.ts'
 
@@ -49,7 +50,11 @@ export class BackendCore {
 
   async waitUntilReady(): Promise<void> {
     if (this.#isReady) return
-    await this.setup.connection.ready(this.bound.queue)
+    const { connection, name, role } = this.setup
+    const ready = async (): Promise<void> => connection.ready(name === '' ? undefined : this.bound.queue)
+    // `waitUntilFinished` does not catch a rejection of its `QueueEvents`, which would end the process.
+    if (role.blocking) await this.insist(ready).catch((error: unknown) => this.closing ?? Promise.reject(error))
+    else await ready()
     await this.#announcing
     if (this.#isReady) return
     this.#isReady = true
@@ -60,7 +65,7 @@ export class BackendCore {
     const { connection, role } = this.setup
     if (role.isSibling) return
     this.stopWaiting()
-    connection.closing ??= connection.close(force).then(() => this.emit('close'))
+    connection.closing ??= connection.close(this.bound.queue, force).then(() => this.emit('close'))
     return connection.closing
   }
 
@@ -122,7 +127,7 @@ export class BackendCore {
   async readEvents(id: string, blockTimeout: number): Promise<StreamReadRaw> {
     // After `disconnect`, BullMQ asks again until it is closed, and pauses only after an error.
     if (this.closing !== undefined) refuse('cancelled', `the events of ${this.qualifiedName} are disconnected`)
-    const entries = await this.#events.read(id, blockTimeout)
+    const entries = await this.#events.read(id, numeric('blockingTimeout', blockTimeout))
     return entries.length === 0 ? null : [[this.toKey('events'), entries]]
   }
 
@@ -151,6 +156,31 @@ export class BackendCore {
   /** Runs a call that `close` waits for. */
   protected async call<T>(run: (bound: BoundQueue) => Promise<T>): Promise<T> {
     return this.setup.connection.track(async () => run(this.bound))
+  }
+
+  /** Runs a call after the earlier ones with any of these keys. */
+  protected async callOn<T>(keys: readonly string[], run: (bound: BoundQueue) => Promise<T>): Promise<T> {
+    return this.call(async (bound) => this.setup.connection.order.onKeys(keys, async () => run(bound)))
+  }
+
+  protected async onJob<T>(id: string | undefined, run: (bound: BoundQueue) => Promise<T>): Promise<T> {
+    return this.callOn([this.bound.queue.native('jobs', id)], run)
+  }
+
+  protected async onScheduler<T>(id: string, run: (bound: BoundQueue) => Promise<T>): Promise<T> {
+    return this.callOn([this.bound.queue.own('schedulers', id)], run)
+  }
+
+  protected async onSettings<T>(run: (bound: BoundQueue) => Promise<T>): Promise<T> {
+    return this.callOn([this.bound.queue.settings()], run)
+  }
+
+  protected async readQueue<T>(run: (bound: BoundQueue) => Promise<T>): Promise<T> {
+    return this.call(async (bound) => this.setup.connection.order.readQueue(async () => run(bound)))
+  }
+
+  protected async insist<T>(read: () => Promise<T>): Promise<T> {
+    return this.bound.session.outages.insist(read, () => this.closing !== undefined)
   }
 
   protected fetcher(): Fetcher {

@@ -1,15 +1,16 @@
 /** The part of a back end that only reads. */
 import type { DependenciesOpts, IQueueBackend, JobJson, JobState, JobType } from 'bullmq'
-import { refuse } from '../../platform/base/index.ts'
+import { messageOf, refuse } from '../../platform/base/index.ts'
 import { BackendCore } from './backend-core.ts'
 import { holderOf } from './deduplication.ts'
 import { countDependencies, pageOfChildren, readDependencies, valuesOf } from './dependencies.ts'
 import { readChildren } from './flows.ts'
-import { readJob } from './job-store.ts'
+import { readJob, type StoredJob } from './job-store.ts'
 import { rateLimitTtlMs } from './limiter.ts'
 import { between, countDelayedBefore, countJobs, rangeOfIds } from './listing.ts'
 import { readLogs } from './logs.ts'
 import { readMetrics } from './metrics.ts'
+import { numeric, withNumbers } from './numbers.ts'
 import { toJobJson } from './record.ts'
 import { describeScheduler, listSchedulers } from './schedulers.ts'
 import { readMeta } from './settings.ts'
@@ -36,7 +37,7 @@ export function stateNamed(name: string): JobState | undefined {
 
 export class BackendReads extends BackendCore {
   async getState(jobId: string): Promise<JobState | 'unknown'> {
-    return (await this.call(async (bound) => readJob(bound, jobId)))?.state ?? 'unknown'
+    return (await this.onJob(jobId, async (bound) => readJob(bound, jobId)))?.state ?? 'unknown'
   }
 
   async isJobInState(state: string, jobId: string): Promise<boolean> {
@@ -44,14 +45,21 @@ export class BackendReads extends BackendCore {
   }
 
   async getJobData(jobId: string): Promise<JobJson | undefined> {
-    const job = await this.call(async (bound) => readJob(bound, jobId))
+    const job = await this.onJob(jobId, async (bound) => readJob(bound, jobId))
     return job && toJobJson(job.id, job.state, job.record)
   }
 
   async isFinished(jobId: string, withResult?: boolean): Promise<number | [number, string]> {
-    const job = await this.call(async (bound) => readJob(bound, jobId))
     const answer = (status: keyof typeof FINISHED_CODES, result: string): number | [number, string] =>
       withResult ? [FINISHED_CODES[status], result] : FINISHED_CODES[status]
+    let job: StoredJob | undefined
+    try {
+      job = await this.insist(async () => this.onJob(jobId, async (bound) => readJob(bound, jobId)))
+    } catch (error) {
+      if (!withResult) throw error
+      // `waitUntilFinished` would leave a rejection unhandled. This way it rejects itself.
+      return answer('missing', `the state of the job ${jobId} cannot be read: ${messageOf(error)}`)
+    }
     if (job === undefined) {
       const details = { command: 'isFinished', jobId: this.toKey(jobId) }
       return answer('missing', this.bound.session.wording.error('noJob', details).message)
@@ -66,8 +74,9 @@ export class BackendReads extends BackendCore {
   }
 
   async getDeduplicationJobId(deduplicationId: string): Promise<string | null> {
-    const holder = await this.call(async ({ session, queue }) =>
-      transact(session, async (tx) => holderOf(tx, queue, deduplicationId)),
+    const holder = await this.callOn(
+      [this.bound.queue.own('deduplication', deduplicationId)],
+      async ({ session, queue }) => transact(session, async (tx) => holderOf(tx, queue, deduplicationId)),
     )
     return holder?.jobId ?? null
   }
@@ -78,37 +87,45 @@ export class BackendReads extends BackendCore {
     end: number,
     asc: boolean,
   ): Promise<{ logs: string[]; count: number }> {
-    return this.call(async (bound) => readLogs(bound, jobId, { start, end, isAscending: asc }))
+    return this.onJob(jobId, async (bound) =>
+      readLogs(bound, jobId, withNumbers({ start, end, isAscending: asc }, ['start', 'end'])),
+    )
   }
 
   async getRateLimitTtl(maxJobs?: number): Promise<number> {
-    return this.call(async (bound) => rateLimitTtlMs(bound, maxJobs))
+    return this.onSettings(async (bound) => rateLimitTtlMs(bound, numeric('maxJobs', maxJobs)))
   }
 
   async getCounts(types: JobType[], delayedTimestamp?: number): Promise<number[]> {
     const states = types.map((type) => (type === 'repeat' ? type : stateNamed(type)))
-    return this.call(async (bound) => {
+    return this.readQueue(async (bound) => {
       const counts = {
         ...(await countJobs(
           bound,
           states.filter((state) => state !== undefined),
         )),
       }
-      if (delayedTimestamp !== undefined) counts.delayed = await countDelayedBefore(bound, delayedTimestamp)
+      if (delayedTimestamp !== undefined)
+        counts.delayed = await countDelayedBefore(bound, numeric('the timestamp', delayedTimestamp))
       return states.map((state) => (state === undefined ? 0 : counts[state]))
     })
   }
 
   async getCountsPerPriority(priorities: number[]): Promise<number[]> {
-    const { waiting, byPriority } = await this.call(async (bound) => countJobs(bound, ['waiting']))
-    return priorities.map((priority) => (priority === 0 ? waiting : (byPriority.get(priority) ?? 0)))
+    const { waiting, byPriority } = await this.readQueue(async (bound) => countJobs(bound, ['waiting']))
+    return priorities.map(Number).map((priority) => (priority === 0 ? waiting : (byPriority.get(priority) ?? 0)))
   }
 
   async getRanges(types: JobType[], start: number = 0, end: number = 1, asc: boolean = false): Promise<[string][]> {
     const idsOf = async (type: JobType): Promise<string[]> => {
       if (type === 'repeat') return (await this.getJobSchedulersRange(start, end, asc)).filter((_, i) => i % 2 === 0)
       const state = stateNamed(type)
-      const ids = state === undefined ? [] : await this.call(async (bound) => rangeOfIds(bound, state, start, end, asc))
+      const ids =
+        state === undefined
+          ? []
+          : await this.readQueue(async (bound) =>
+              rangeOfIds(bound, state, numeric('start', start), numeric('end', end), asc),
+            )
       // BullMQ reverses these two, which are lists in Redis.
       return asc && (state === 'waiting' || state === 'active') ? ids.toReversed() : ids
     }
@@ -116,15 +133,15 @@ export class BackendReads extends BackendCore {
   }
 
   async getDependencyCounts(jobId: string, types: string[]): Promise<number[]> {
-    return this.call(async (bound) => countDependencies(bound, jobId, types))
+    return this.onJob(jobId, async (bound) => countDependencies(bound, jobId, types))
   }
 
   async getDependencies(jobId: string, opts: DependenciesOpts = {}): ReturnType<IQueueBackend['getDependencies']> {
-    return this.call(async (bound) => readDependencies(bound, jobId, opts))
+    return this.onJob(jobId, async (bound) => readDependencies(bound, jobId, opts))
   }
 
   async getProcessedChildrenValues(id: string): Promise<Record<string, string>> {
-    const children = await this.call(async ({ session, queue }) =>
+    const children = await this.onJob(id, async ({ session, queue }) =>
       readChildren(session, { queue, id }, { kind: 'processed' }),
     )
     return Object.fromEntries(children.map(({ key, value }) => [key, value]))
@@ -132,12 +149,12 @@ export class BackendReads extends BackendCore {
 
   async getIgnoredChildrenFailures(id: string): Promise<Record<string, string>> {
     return valuesOf(
-      await this.call(async ({ session, queue }) => readChildren(session, { queue, id }, { kind: 'ignored' })),
+      await this.onJob(id, async ({ session, queue }) => readChildren(session, { queue, id }, { kind: 'ignored' })),
     )
   }
 
   async paginate(...[key, opts]: Parameters<IQueueBackend['paginate']>): ReturnType<IQueueBackend['paginate']> {
-    return this.call(async (bound) => pageOfChildren(bound, key, opts))
+    return this.readQueue(async (bound) => pageOfChildren(bound, key, withNumbers(opts, ['start', 'end'])))
   }
 
   async getMetrics(
@@ -145,11 +162,11 @@ export class BackendReads extends BackendCore {
     start: number = 0,
     end: number = -1,
   ): Promise<[string[], string[], number]> {
-    return this.call(async (bound) => readMetrics(bound, type, start, end))
+    return this.call(async (bound) => readMetrics(bound, type, numeric('start', start), numeric('end', end)))
   }
 
   async getQueueMeta(): Promise<Record<string, string>> {
-    return this.call(readMeta)
+    return this.onSettings(readMeta)
   }
 
   async getQueueMetaFields(fields: string[]): Promise<(string | null)[]> {
@@ -166,7 +183,7 @@ export class BackendReads extends BackendCore {
   }
 
   async getJobScheduler(id: string): Promise<[string[] | null, string | null]> {
-    const scheduler = await this.call(async (bound) => describeScheduler(bound, id))
+    const scheduler = await this.onScheduler(id, async (bound) => describeScheduler(bound, id))
     return scheduler === undefined ? [null, null] : [Object.entries(scheduler.fields).flat(), String(scheduler.nextMs)]
   }
 
@@ -175,17 +192,17 @@ export class BackendReads extends BackendCore {
   }
 
   async getJobSchedulerData(id: string): Promise<Record<string, string>> {
-    return (await this.call(async (bound) => describeScheduler(bound, id)))?.fields ?? {}
+    return (await this.onScheduler(id, async (bound) => describeScheduler(bound, id)))?.fields ?? {}
   }
 
   async getJobSchedulersRange(start: number, end: number, asc: boolean): Promise<string[]> {
-    const all = await this.call(listSchedulers)
-    return between(asc ? all : all.toReversed(), start, end)
+    const all = await this.readQueue(listSchedulers)
+    return between(asc ? all : all.toReversed(), numeric('start', start), numeric('end', end))
       .flat()
       .map(String)
   }
 
   async getJobSchedulersCount(): Promise<number> {
-    return (await this.call(async (bound) => countJobs(bound, ['repeat']))).repeat
+    return (await this.readQueue(async (bound) => countJobs(bound, ['repeat']))).repeat
   }
 }

@@ -14,7 +14,11 @@ const FULL = { memberId: 1n, alarm: ALARM_TYPE.nospace }
 const nowOf = ({ cluster }: Scene): number => Math.floor(cluster.servers[0]?.process.world.clock.wallMs() ?? 0)
 
 function open(scene: Scene, client: Client, options: BackendOptions = {}): SkeinBackend {
-  const host = { applicationMs: () => nowOf(scene), loadBullmq: () => undefined, connect: () => client }
+  const host = {
+    applicationMs: () => nowOf(scene),
+    loadBullmq: () => undefined,
+    borrow: () => ({ client, release() {} }),
+  }
   const all = { connection: { client }, lockDuration: LOCK_MS, stalledInterval: LOCK_MS, ...options }
   return openBackend(host, 'q', all, { withBlockingConnection: true })
 }

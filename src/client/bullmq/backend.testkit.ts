@@ -33,7 +33,7 @@ export function backendTest(name: string, run: (scene: MachineScene) => Promise<
       const client = connectClient({ ...world, warn() {} }, { endpoints: scene.cluster.endpoints, ...given })
       clients.push(client)
       const nowMs = (): number => Math.floor(world.clock.wallMs())
-      const host = { applicationMs: nowMs, loadBullmq: requireBullmq, connect: () => client }
+      const host = { applicationMs: nowMs, loadBullmq: requireBullmq, borrow: () => ({ client, release() {} }) }
       return {
         client,
         nowMs,

@@ -2,22 +2,22 @@
 import type { IQueueBackend, JobJson, JobProgress, JobsOptions, KeepJobs, MoveToDelayedOpts } from 'bullmq'
 import type { MoveToWaitingChildrenOpts, RetryJobOpts, RetryOptions } from 'bullmq'
 import { refuse } from '../../platform/base/index.ts'
-import { addFlow, addJob, checkDelay, checkSize, type Addition } from './add.ts'
+import { addJob, checkDelay, checkSize, type Addition } from './add.ts'
 import { Aftermath } from './aftermath.ts'
 import { ANY_TOKEN, awaitChildren, delayJob, finishJob, requeueActive, retryAtOnce } from './attempts.ts'
 import type { Attempt, FailureFields, Outcome } from './attempts.ts'
 import { EVENTS_HINT } from './backend-core.ts'
 import { BackendReads, stateNamed } from './backend-reads.ts'
-import { addBulk } from './bulk.ts'
+import { addBulk, addFlow } from './bulk.ts'
 import { Connection, type BackendOptions, type BackendRole, type ConnectingHost } from './connection.ts'
 import { removeHolder } from './deduplication.ts'
-import { unsupported } from './errors.ts'
 import type { Fetched } from './fetcher.ts'
 import { skipIfFull } from './full-store.ts'
 import { changeJob, requireJob, updateJob } from './job-store.ts'
 import { QueueKeys } from './keys.ts'
 import { blockFor, removeWindow, windowTtlMs } from './limiter.ts'
 import { addLog, clearLogs } from './logs.ts'
+import { numeric, withNumbers } from './numbers.ts'
 import { newRecord } from './record.ts'
 import {
   clean,
@@ -39,6 +39,7 @@ import {
 } from './requeue.ts'
 import { retentionOf, type Retention } from './retention.ts'
 import { advanceScheduler, removeScheduler, upsertScheduler, type Tick } from './schedulers.ts'
+import type { BoundQueue } from './session.ts'
 import { changeMeta, setPaused } from './settings.ts'
 import { checkStalls, extendLock } from './stalls.ts'
 import { transact } from './transaction.ts'
@@ -56,11 +57,24 @@ type FinishResult = { result: Fetched | []; finishedOn: number }
 export function openBackend(
   host: ConnectingHost,
   name: string,
-  options: BackendOptions,
+  given: BackendOptions,
   role: BackendRole,
 ): SkeinBackend {
-  if (options.streams?.events?.maxLen !== undefined) unsupported('the option streams.events.maxLen', EVENTS_HINT)
-  return new Backend({ connection: new Connection(host, options), name, options, role })
+  const options = {
+    ...withNumbers(given, ['lockDuration']),
+    ...(given.limiter && { limiter: withNumbers(given.limiter, ['max', 'duration']) }),
+    ...(given.metrics && { metrics: withNumbers(given.metrics, ['maxDataPoints']) }),
+  }
+  const connection = new Connection(host, options)
+  if (options.streams?.events?.maxLen !== undefined)
+    connection.session.warn('unimplemented', `BullMQ's option streams.events.maxLen has no effect. ${EVENTS_HINT}`)
+  return new Backend({ connection, name, options, role })
+}
+
+/** The keys by which an addition is ordered among other calls. */
+function orderKeysOf({ queue, id, isUnique, record: { deduplicationId } }: Addition): readonly string[] {
+  const keys = id === undefined || isUnique ? [] : [queue.native('jobs', id)]
+  return deduplicationId === undefined ? keys : [...keys, queue.own('deduplication', deduplicationId)]
 }
 
 const additionOf = (queue: QueueKeys, job: JobJson, jobId: string | number | undefined): Addition => ({
@@ -80,12 +94,19 @@ class Backend extends BackendReads implements IQueueBackend {
   }
 
   async addJob(job: JobJson, jobId: string): Promise<string> {
-    return this.call(async ({ session, queue }) => addJob(session, additionOf(queue, job, jobId)))
+    const addition = additionOf(this.bound.queue, job, jobId)
+    const { order } = this.setup.connection
+    return this.call(async ({ session }) => order.add(orderKeysOf(addition), async () => addJob(session, addition)))
   }
 
-  async addJobs(entries: { job: JobJson; jobId: string }[]): Promise<string[]> {
+  async addJobs(
+    entries: { job: JobJson; jobId: string }[],
+    onJobAdded?: (index: number, id: string) => void,
+  ): Promise<string[]> {
     const additions = entries.map(({ job, jobId }) => additionOf(this.bound.queue, job, jobId))
-    return this.call(async (bound) => addBulk(bound, additions))
+    const ids = await this.callOn(additions.flatMap(orderKeysOf), async (bound) => addBulk(bound, additions))
+    for (const [index, id] of ids.entries()) onJobAdded?.(index, id)
+    return ids
   }
 
   async addFlow(...[entries]: Arguments<'addFlow'>): Promise<[Error | null, string | number][]> {
@@ -96,14 +117,16 @@ class Backend extends BackendReads implements IQueueBackend {
       isUnique: jobData.opts.jobId !== jobId,
       waitsForChildren: parentKeyOpts.addToWaitingChildren === true,
     }))
-    return (await this.call(async ({ session }) => addFlow(session, additions))).map((result) => [null, result])
+    return (await this.callOn(additions.flatMap(orderKeysOf), async ({ session }) => addFlow(session, additions))).map(
+      (result) => [null, result],
+    )
   }
 
   async addJobScheduler(
     ...[id, nextMs, data, opts, repeat, jobOptions]: Arguments<'addJobScheduler'>
   ): Promise<[string, number]> {
     const template = { data: JSON.parse(data) as unknown, opts }
-    return this.call(async (bound) =>
+    return this.onScheduler(id, async (bound) =>
       upsertScheduler(bound, { ...this.#tick(id, nextMs, jobOptions), repeat, template }),
     )
   }
@@ -115,13 +138,13 @@ class Backend extends BackendReads implements IQueueBackend {
     jobOptions: JobsOptions,
     producerId?: string,
   ): Promise<string | null> {
-    return this.call(async (bound) =>
+    return this.onScheduler(id, async (bound) =>
       advanceScheduler(bound, this.#tick(id, nextMs, jobOptions), producerId, this.#persists),
     )
   }
 
   async removeJobScheduler(id: string): Promise<number> {
-    return (await this.call(async (bound) => removeScheduler(bound, id))) ? 0 : 1
+    return (await this.onScheduler(id, async (bound) => removeScheduler(bound, id))) ? 0 : 1
   }
 
   async moveToActive(token: string, name?: string): Promise<Fetched> {
@@ -150,13 +173,14 @@ class Backend extends BackendReads implements IQueueBackend {
   async moveToDelayed(
     id: string,
     fromMs: number,
-    delay: number,
+    givenDelay: number,
     token: string = ANY_TOKEN,
     opts: MoveToDelayedOpts = {},
   ): Promise<Fetched | []> {
+    const delay = numeric('the delay', givenDelay)
     checkDelay(delay)
     const failure = opts.skipAttempt ? undefined : (opts.fieldsToUpdate ?? {})
-    return this.call(async () => {
+    return this.onJob(id, async () => {
       await delayJob(this.#attempt(id, token), Math.max(0, delay), fromMs, failure)
       const next: Fetched | [] = opts.fetchNext ? await this.#fetchNext(token) : []
       return next[0] ? next : []
@@ -164,18 +188,18 @@ class Backend extends BackendReads implements IQueueBackend {
   }
 
   async moveToWaitingChildren(id: string, token: string, opts: MoveToWaitingChildrenOpts = {}): Promise<boolean> {
-    return this.call(async () => awaitChildren(this.#attempt(id, token), opts.child))
+    return this.onJob(id, async () => awaitChildren(this.#attempt(id, token), opts.child))
   }
 
   async moveJobFromActiveToWait(id: string, token: string = ANY_TOKEN): Promise<number> {
-    return this.call(async (bound) => {
+    return this.onJob(id, async (bound) => {
       await requeueActive(this.#attempt(id, token))
       return Math.max(0, (await windowTtlMs(bound).catch(this.#report)) ?? 0)
     })
   }
 
   async retryJob(id: string, lifo: boolean, token: string = ANY_TOKEN, opts: RetryJobOpts = {}): Promise<void> {
-    return this.call(async (bound) => {
+    return this.onJob(id, async (bound) => {
       // Delayed jobs that are due already come before the retry.
       await promoteDue(bound).catch(this.#report)
       await retryAtOnce(this.#attempt(id, token), lifo, opts.fieldsToUpdate ?? {})
@@ -183,23 +207,27 @@ class Backend extends BackendReads implements IQueueBackend {
   }
 
   async retryFinishedJob({ id = '' }: Named, state: 'failed' | 'completed', opts: RetryOptions = {}): Promise<void> {
-    return this.call(async (bound) => retryFinished(bound, id, state, opts))
+    return this.onJob(id, async (bound) => retryFinished(bound, id, state, opts))
   }
 
   /** One call retries all, so it needs no `count` per step. */
   async retryFinishedJobs(state: string = 'failed', _count?: number, timestamp?: number): Promise<number> {
     if (state !== 'failed' && state !== 'completed')
       refuse('invalid-request', `retryJobs takes failed or completed jobs, not ${state}`)
-    await this.call(async (bound) => retryMany(bound, state, timestamp))
+    await this.#changeQueue('existing jobs', async (bound) =>
+      retryMany(bound, state, numeric('the timestamp', timestamp)),
+    )
     return 0
   }
 
   async promote(id: string): Promise<void> {
-    return this.call(async (bound) => promoteJob(bound, id))
+    return this.onJob(id, async (bound) => promoteJob(bound, id))
   }
 
   async promoteJobs(count: number = 1_000): Promise<number> {
-    return Number(await this.call(async (bound) => promoteMany(bound, Math.max(1, count))))
+    return Number(
+      await this.#changeQueue('all jobs', async (bound) => promoteMany(bound, Math.max(1, numeric('count', count)))),
+    )
   }
 
   async moveStalledJobsToWait(): Promise<string[]> {
@@ -213,7 +241,9 @@ class Backend extends BackendReads implements IQueueBackend {
   }
 
   async extendLock(id: string, token: string, duration: number): Promise<number> {
-    return Number(await this.call(async (bound) => extendLock(bound, id, token, duration)))
+    return Number(
+      await this.onJob(id, async (bound) => extendLock(bound, id, token, numeric('the duration', duration))),
+    )
   }
 
   async extendLocks(ids: string[], tokens: string[], duration: number): Promise<string[]> {
@@ -224,7 +254,7 @@ class Backend extends BackendReads implements IQueueBackend {
   async updateData({ id = '' }: Named, data: unknown): Promise<void> {
     checkSize(data)
     const copy: unknown = JSON.parse(JSON.stringify(data) ?? '{}')
-    await this.call(async (bound) =>
+    await this.onJob(id, async (bound) =>
       changeJob(bound, id, async (tx) =>
         updateJob(tx, await requireJob(tx, bound.queue, id, 'updateData'), { data: copy }),
       ),
@@ -233,7 +263,7 @@ class Backend extends BackendReads implements IQueueBackend {
 
   async updateProgress(jobId: string, progress: JobProgress): Promise<void> {
     const data = JSON.stringify(progress) ?? '0'
-    await this.call(async (bound) =>
+    await this.onJob(jobId, async (bound) =>
       changeJob(bound, jobId, async (tx) => {
         updateJob(tx, await requireJob(tx, bound.queue, jobId, 'updateProgress'), {
           progress: JSON.parse(data) as JobProgress,
@@ -244,36 +274,36 @@ class Backend extends BackendReads implements IQueueBackend {
   }
 
   async addLog(id: string, row: string, keepLogs?: number): Promise<number> {
-    const adding = this.call(async (bound) => addLog(bound, id, row, keepLogs))
+    const adding = this.onJob(id, async (bound) => addLog(bound, id, row, keepLogs))
     return (await adding.catch(skipIfFull(this.bound.session, 'drops the log rows of jobs'))) ?? 0
   }
 
   async clearLogs(id: string, keepLogs?: number): Promise<void> {
-    return this.call(async (bound) => clearLogs(bound, id, keepLogs))
+    return this.onJob(id, async (bound) => clearLogs(bound, id, keepLogs))
   }
 
   async changeDelay(id: string, delay: number): Promise<void> {
-    return this.call(async (bound) => changeDelay(bound, id, delay))
+    return this.onJob(id, async (bound) => changeDelay(bound, id, numeric('the delay', delay)))
   }
 
   async changePriority(id: string, priority: number = 0, lifo: boolean = false): Promise<void> {
-    return this.call(async (bound) => changePriority(bound, id, priority, lifo))
+    return this.onJob(id, async (bound) => changePriority(bound, id, numeric('the priority', priority), lifo))
   }
 
   async remove(id: string, removeChildren: boolean): Promise<number> {
-    return Number(await this.call(async (bound) => removeJob(bound, id, removeChildren)))
+    return Number(await this.onJob(id, async (bound) => removeJob(bound, id, removeChildren)))
   }
 
   async removeUnprocessedChildren(id: string): Promise<void> {
-    return this.call(async (bound) => removePendingChildren(bound, id))
+    return this.onJob(id, async (bound) => removePendingChildren(bound, id))
   }
 
   async removeChildDependency(id: string, parentKey: string): Promise<boolean> {
-    return this.call(async (bound) => removeDependency(bound, id, parentKey))
+    return this.onJob(id, async (bound) => removeDependency(bound, id, parentKey))
   }
 
   async removeDeduplicationKey(deduplicationId: string, jobId?: string): Promise<number> {
-    return this.call(async ({ session, queue }) =>
+    return this.callOn([this.bound.queue.own('deduplication', deduplicationId)], async ({ session, queue }) =>
       transact(session, async (tx) => removeHolder(tx, queue, deduplicationId, jobId)),
     )
   }
@@ -283,46 +313,55 @@ class Backend extends BackendReads implements IQueueBackend {
   }
 
   async pause(isPaused: boolean): Promise<void> {
-    return this.call(async (bound) => setPaused(bound, isPaused))
+    return this.onSettings(async (bound) => setPaused(bound, isPaused))
   }
 
   async drain(delayed: boolean): Promise<void> {
-    return this.call(async (bound) => drain(bound, delayed))
+    return this.#changeQueue('all jobs', async (bound) => drain(bound, delayed))
   }
 
   async cleanJobsByState(name: string, timestamp: number, limit: number = 0): Promise<string[]> {
     const state = stateNamed(name)
-    return state === undefined ? [] : this.call(async (bound) => clean(bound, state, timestamp, limit))
+    const affects = state === 'completed' || state === 'failed' ? 'existing jobs' : 'all jobs'
+    return state === undefined
+      ? []
+      : this.#changeQueue(affects, async (bound) => clean(bound, state, timestamp, numeric('the limit', limit)))
   }
 
   async obliterate({ force }: { force: boolean }): Promise<number> {
-    await this.call(async (bound) => obliterate(bound, force))
+    await this.#changeQueue('all jobs', async (bound) => obliterate(bound, force))
     return 0
   }
 
   async removeOrphanedJobs(_count?: number, limit: number = 0): Promise<number> {
-    return this.call(async (bound) => removeOrphans(bound, limit))
+    return this.call(async (bound) => removeOrphans(bound, numeric('the limit', limit)))
   }
 
   async setQueueMeta(values: Record<string, string | number>): Promise<number> {
-    return this.call(async (bound) => changeMeta(bound, values))
+    return this.onSettings(async (bound) => changeMeta(bound, values))
   }
 
   async removeQueueMetaFields(fields: string[]): Promise<number> {
-    return this.call(async (bound) => changeMeta(bound, Object.fromEntries(fields.map((field) => [field, undefined]))))
+    return this.onSettings(async (bound) =>
+      changeMeta(bound, Object.fromEntries(fields.map((field) => [field, undefined]))),
+    )
   }
 
   async setRateLimit(expireTimeMs: number): Promise<void> {
-    return this.call(async (bound) => blockFor(bound, expireTimeMs))
+    return this.onSettings(async (bound) => blockFor(bound, numeric('the duration', expireTimeMs)))
   }
 
   async removeRateLimitKey(): Promise<number> {
-    return this.call(removeWindow)
+    return this.onSettings(removeWindow)
   }
 
   protected override stopWaiting(): void {
     super.stopWaiting()
     this.#aftermath.close()
+  }
+
+  async #changeQueue<T>(affects: 'all jobs' | 'existing jobs', run: (bound: BoundQueue) => Promise<T>): Promise<T> {
+    return this.call(async (bound) => this.setup.connection.order.changeQueue(affects, async () => run(bound)))
   }
 
   #tick(id: string, nextMs: number, jobOptions: JobsOptions): Tick {
@@ -334,7 +373,8 @@ class Backend extends BackendReads implements IQueueBackend {
   }
 
   async #finish(attempt: Attempt, outcome: Outcome, retention: Retention, fetchNext: boolean): Promise<FinishResult> {
-    return this.call(async (): Promise<FinishResult> => {
+    return this.onJob(attempt.id, async (): Promise<FinishResult> => {
+      await attempt.session.synced()
       const finishedOn = attempt.session.nowMs()
       await finishJob(attempt, outcome, { finishedOn, isKept: retention.count !== 0 })
       // The job has finished. BullMQ would take an error from here on for the job's failure.

@@ -1,23 +1,31 @@
 /**
- * `addBulk`, which adds all of its jobs or none. One that exceeds a transaction is staged in chunks, and committed by one
- * write to its header. Each chunk is then consumed in the transaction that adds its jobs. If the producer dies, a
- * worker's stall check completes a committed bulk, and deletes any other.
+ * `addBulk` and flows, which add all of their jobs or none. One that exceeds a transaction is staged in chunks, and
+ * committed by one write to its header. Each chunk is then consumed in the transaction that adds its jobs. Those of a flow
+ * are held back, and further chunks release them. If the producer dies, a worker's stall check completes what is
+ * committed, and deletes the rest.
  */
-import { messageOf, refuse, text, toHex } from '../../platform/base/index.ts'
-import { addAll, checkAddition, dated, parentError, type Addition } from './add.ts'
+import { EMPTY, messageOf, refuse, text, toHex, utf8 } from '../../platform/base/index.ts'
+import { addAll, checkAddition, dated, parentError, releaseHeld, type Addition } from './add.ts'
 import type { JobError } from './errors.ts'
 import { nameOfParent } from './flows.ts'
 import { loadJob } from './job-store.ts'
-import { idAfter, sortable } from './keys.ts'
+import { idAfter, QueueKeys, sortable } from './keys.ts'
 import { jobKeyOf } from './record.ts'
 import type { BoundQueue, Session } from './session.ts'
 import { hasCode, transact, type Transaction } from './transaction.ts'
 
 type Header = { readonly isCommitted: boolean; readonly chunks: number; readonly touchedMs: number }
-type Staged = Pick<Addition, 'id' | 'record'>
-type Bulk = BoundQueue & { readonly id: string }
+/** `queue` is a qualified name. Only the jobs of a flow have one. */
+type StagedJob = Omit<Addition, 'queue'> & { readonly queue?: string }
+type Release = { readonly queue: string; readonly id: string }
+type Staged = StagedJob | Release
+/** Flows have their own section, because workers of 0.7.0 would complete them as bulks. */
+type Bulk = BoundQueue & { readonly id: string; readonly section: 'bulks' | 'flows' }
 
 const MAX_CHUNK_JOBS = 500
+/** For jobs that are each fenced, which a transaction can do for 96 keys. */
+const MAX_FENCED_JOBS = 80
+const MAX_UNSTAGED_FLOW = 600
 /** In UTF-16 units, of up to three bytes. A request has at most 1.5 MiB. */
 const MAX_CHUNK_LENGTH = 300_000
 /** A bulk whose header is this old has lost its producer. */
@@ -26,7 +34,10 @@ const ABANDONED_MS = 30_000
 export async function addBulk({ session, queue }: BoundQueue, given: readonly Addition[]): Promise<string[]> {
   given.forEach(checkAddition)
   const additions = await dated(session, given)
-  const chunks = split(additions.map(({ id, record }) => ({ id, record })))
+  const chunks = split(
+    additions.map(({ id, record }) => ({ id, record })),
+    MAX_CHUNK_JOBS,
+  )
   if (chunks.length <= 1) {
     try {
       return await transact(session, async (tx) => idsOf(await addAll(tx, additions)), { maySplit: true })
@@ -35,18 +46,64 @@ export async function addBulk({ session, queue }: BoundQueue, given: readonly Ad
     }
   }
   await checkParents(session, additions)
-  const bulk = { session, queue, id: toHex(session.internals.world.random.bytes(8)) }
-  await stage(bulk, chunks)
-  const results = await consume(bulk, chunks.length).catch((error: unknown) =>
-    refuse(
-      'outcome-unknown',
-      `this addBulk is committed, but was interrupted: ${messageOf(error)}`,
-      "Do not repeat it. A worker's stall check adds the remaining jobs.",
-    ),
-  )
+  const results = await commitStaged(newBulk({ session, queue }, 'bulks'), chunks)
   if (results.length < additions.length)
     refuse('outcome-unknown', 'the jobs were added, but their ids are unknown: a worker completed this slow addBulk')
   return idsOf(results)
+}
+
+/** Resolves with each job's id, or BullMQ's code for the reason why it was left out. */
+export async function addFlow(session: Session, given: readonly Addition[]): Promise<readonly (string | number)[]> {
+  given.forEach(checkAddition)
+  const additions = await dated(session, given)
+  const results = await addWholeFlow(session, additions)
+  return results.map((result) => (result instanceof Error ? result.code : result))
+}
+
+async function addWholeFlow(session: Session, additions: readonly Addition[]): Promise<readonly (string | JobError)[]> {
+  if (additions.length <= MAX_UNSTAGED_FLOW) {
+    try {
+      return await transact(session, async (tx) => addAll(tx, additions, true), { maySplit: true })
+    } catch (error) {
+      if (!hasCode(error, 'request-too-large')) throw error
+    }
+  }
+  await checkRights(session, additions)
+  const bulk = newBulk({ session, queue: (additions[0] as Addition).queue }, 'flows')
+  const jobs = additions.map((job) => ({ ...job, queue: job.queue.name, heldBy: bulk.id }))
+  // BullMQ has given each job of a flow its id.
+  const releases = jobs.map(({ queue, id }) => ({ queue, id: id as string }))
+  const most = jobs.filter(({ isUnique }) => !isUnique).length > MAX_FENCED_JOBS ? MAX_FENCED_JOBS : MAX_CHUNK_JOBS
+  const results = await commitStaged(bulk, [...split(jobs, most), ...split(releases, MAX_FENCED_JOBS)])
+  // Otherwise a worker has added some of the jobs.
+  return results.length === jobs.length ? results : releases.map(({ id }) => id)
+}
+
+/** A committed flow must not stop at a queue that the user may not write. Servers check both branches of a transaction. */
+async function checkRights(session: Session, additions: readonly Addition[]): Promise<void> {
+  const names = new Set(additions.flatMap(({ queue, record }) => [queue.name, record.parent?.queueKey ?? queue.name]))
+  for (const name of names) {
+    const deleteRange = { key: utf8(new QueueKeys(name).own('flows')), rangeEnd: EMPTY, prevKv: true }
+    await session.client.txn({ compare: [], success: [], failure: [{ type: 'deleteRange', deleteRange }] })
+  }
+}
+
+function newBulk(bound: BoundQueue, section: Bulk['section']): Bulk {
+  return { ...bound, section, id: toHex(bound.session.internals.world.random.bytes(8)) }
+}
+
+async function commitStaged(
+  bulk: Bulk,
+  chunks: readonly (readonly Staged[])[],
+): Promise<readonly (string | JobError)[]> {
+  await stage(bulk, chunks)
+  return consume(bulk, chunks.length).catch((error: unknown) =>
+    refuse(
+      'outcome-unknown',
+      `this ${bulk.section === 'flows' ? 'flow' : 'addBulk'} is committed, but was interrupted: ${messageOf(error)}`,
+      `Do not repeat it. The stall check of a worker of ${bulk.queue.name} adds the remaining jobs.`,
+    ),
+  )
 }
 
 function idsOf(results: readonly (string | JobError)[]): string[] {
@@ -56,13 +113,13 @@ function idsOf(results: readonly (string | JobError)[]): string[] {
   })
 }
 
-function split(jobs: readonly Staged[]): readonly (readonly Staged[])[] {
+function split(jobs: readonly Staged[], most: number): readonly (readonly Staged[])[] {
   const chunks: Staged[][] = []
   let length = 0
   for (const job of jobs) {
     const json = JSON.stringify(job)
     const last = chunks.at(-1)
-    const fits = last !== undefined && last.length < MAX_CHUNK_JOBS && length + json.length <= MAX_CHUNK_LENGTH
+    const fits = last !== undefined && last.length < most && length + json.length <= MAX_CHUNK_LENGTH
     length = (fits ? length : 0) + json.length
     if (fits) last.push(job)
     else chunks.push([job])
@@ -81,15 +138,15 @@ async function checkParents(session: Session, additions: readonly Addition[]): P
 
 const chunkKey = ({ queue, id }: Bulk, index: number): string => queue.under('chunks', id) + sortable(index)
 
-function touch(tx: Transaction, { session, queue, id }: Bulk, header: Omit<Header, 'touchedMs'>): void {
-  tx.put(queue.own('bulks', id), { ...header, touchedMs: session.clusterMs() })
+function touch(tx: Transaction, { session, queue, id, section }: Bulk, header: Omit<Header, 'touchedMs'>): void {
+  tx.put(queue.own(section, id), { ...header, touchedMs: session.clusterMs() })
 }
 
 async function stage(bulk: Bulk, chunks: readonly (readonly Staged[])[]): Promise<void> {
   for (const [index, chunk] of chunks.entries())
     await transact(bulk.session, async (tx) => {
-      if (index > 0 && (await tx.get(bulk.queue.own('bulks', bulk.id))) === undefined)
-        refuse('cancelled', 'no job was added: this addBulk was taken for abandoned, or its queue was obliterated')
+      if (index > 0 && (await tx.get(bulk.queue.own(bulk.section, bulk.id))) === undefined)
+        refuse('cancelled', 'no job was added: this call was taken for abandoned, or its queue was obliterated')
       tx.put(chunkKey(bulk, index), chunk)
       touch(tx, bulk, { isCommitted: index === chunks.length - 1, chunks: chunks.length })
     })
@@ -97,40 +154,59 @@ async function stage(bulk: Bulk, chunks: readonly (readonly Staged[])[]): Promis
 
 /** Resolves with the results of the jobs that this call has added. */
 async function consume(bulk: Bulk, chunks: number): Promise<readonly (string | JobError)[]> {
-  const { session, queue, id } = bulk
+  const { session, queue, id, section } = bulk
   const results: (string | JobError)[] = []
-  for (let index = 0, most = MAX_CHUNK_JOBS; index < chunks;) {
+  const limits = { adding: MAX_CHUNK_JOBS, releasing: MAX_CHUNK_JOBS }
+  for (let index = 0; index < chunks;) {
     const key = chunkKey(bulk, index)
+    const tried: { phase: keyof typeof limits; jobs: number } = { phase: 'adding', jobs: 1 }
     try {
       const step = await transact(
         session,
         async (tx) => {
           const staged = (await tx.get<readonly Staged[]>(key)) ?? []
           if (staged.length === 0) return { added: [], isDone: true }
-          const additions = staged.slice(0, most).map((job) => ({ queue, id: job.id, record: job.record }))
+          tried.phase = staged.every(isRelease) ? 'releasing' : 'adding'
+          const most = (tried.jobs = Math.min(limits[tried.phase], staged.length))
           const isDone = staged.length <= most
           if (isDone) tx.delete(key)
           else tx.put(key, staged.slice(most))
-          if (isDone && index === chunks - 1) tx.delete(queue.own('bulks', id))
+          if (isDone && index === chunks - 1) tx.delete(queue.own(section, id))
           else touch(tx, bulk, { isCommitted: true, chunks })
-          return { added: await addAll(tx, additions), isDone }
+          return { added: await apply(tx, bulk, staged.slice(0, most)), isDone }
         },
-        { maySplit: most > 1 },
+        { maySplit: limits.adding > 1 && limits.releasing > 1 },
       )
       results.push(...step.added)
       if (step.isDone) index++
     } catch (error) {
-      if (!hasCode(error, 'request-too-large') || most === 1) throw error
-      most >>= 1
+      if (!hasCode(error, 'request-too-large') || tried.jobs === 1) throw error
+      limits[tried.phase] = tried.jobs >> 1
     }
   }
   return results
 }
 
-export async function recoverBulks({ session, queue }: BoundQueue): Promise<void> {
-  const prefix = queue.own('bulks')
+const isRelease = (staged: Staged): staged is Release => !('record' in staged)
+
+/** A chunk has only jobs, or only releases. */
+async function apply(tx: Transaction, bulk: Bulk, staged: readonly Staged[]): Promise<readonly (string | JobError)[]> {
+  const located = <Item extends Staged>(item: Item): Omit<Item, 'queue'> & { readonly queue: QueueKeys } => ({
+    ...item,
+    queue: item.queue === undefined ? bulk.queue : new QueueKeys(item.queue),
+  })
+  await releaseHeld(tx, staged.filter(isRelease).map(located), bulk.id)
+  return addAll(tx, staged.filter((item): item is StagedJob => !isRelease(item)).map(located))
+}
+
+export async function recoverBulks(bound: BoundQueue): Promise<void> {
+  for (const section of ['bulks', 'flows'] as const) await recoverSection(bound, section)
+}
+
+async function recoverSection({ session, queue }: BoundQueue, section: Bulk['section']): Promise<void> {
+  const prefix = queue.own(section)
   for (const { key } of await session.client.scan({ prefix, keysOnly: true }).all()) {
-    const bulk = { session, queue, id: idAfter(prefix, key) }
+    const bulk = { session, queue, section, id: idAfter(prefix, key) }
     const committed = await transact(session, async (tx) => {
       const header = await tx.get<Header>(text(key))
       if (header === undefined || header.touchedMs + ABANDONED_MS > session.clusterMs()) return undefined

@@ -2,6 +2,8 @@
 import type { WorkerOptions } from 'bullmq'
 import { refuse, text, toHex } from '../../platform/base/index.ts'
 import type { Client, ClientOptions, Lease } from '../index.ts'
+import { CallOrder } from './call-order.ts'
+import type { BorrowedClient } from './client-pool.ts'
 import { isStoreFull, skipIfFull } from './full-store.ts'
 import type { QueueKeys } from './keys.ts'
 import { sessionOf, type BoundQueue, type Host, type Session } from './session.ts'
@@ -10,7 +12,7 @@ import { sessionOf, type BoundQueue, type Host, type Session } from './session.t
 export type SkeinConnection = ClientOptions | { readonly client: Client }
 /** What BullMQ uses a back end for: `blocking` for `QueueEvents`, `withBlockingConnection` for a `Worker`. */
 export type BackendRole = { readonly blocking?: boolean; readonly withBlockingConnection?: boolean }
-export type ConnectingHost = Host & { readonly connect: (options: ClientOptions) => Client }
+export type ConnectingHost = Host & { readonly borrow: (options: ClientOptions) => BorrowedClient }
 export type BackendOptions = Partial<Omit<WorkerOptions, 'connection'>> & {
   readonly connection?: SkeinConnection
   readonly streams?: { readonly events?: { readonly maxLen?: number } }
@@ -20,26 +22,30 @@ export type BackendOptions = Partial<Omit<WorkerOptions, 'connection'>> & {
 const LEASE_SLACK_MS = 10_000
 const MAX_LEASE_SECONDS = 86_400 * 365
 
-function clientOf({ connect }: ConnectingHost, connection: unknown): { client: Client; isOwn: boolean } {
-  const given = typeof connection === 'object' && connection !== null ? connection : {}
-  if ('client' in given) {
-    const other = Object.keys(given).find((name) => name !== 'client')
-    if (other !== undefined) refuse('invalid-request', `connection.${other} has no effect beside connection.client`)
-    return { client: given.client as Client, isOwn: false }
-  }
-  if (!('endpoints' in given))
+/** An instance of ioredis has a method `client`. */
+export function isSkeinConnection(connection: unknown): connection is SkeinConnection {
+  if (typeof connection !== 'object' || connection === null) return false
+  return 'endpoints' in connection || ('client' in connection && typeof connection.client !== 'function')
+}
+
+function clientOf({ borrow }: ConnectingHost, connection: unknown): BorrowedClient {
+  if (!isSkeinConnection(connection))
     refuse(
       'invalid-request',
       'a connection to Skein needs endpoints or a client',
-      "Write connection: { endpoints: ['127.0.0.1:7701'] } instead of Redis's host and port.",
+      "Write connection: { endpoints: ['127.0.0.1:7701'] } instead of Redis's options or client, or use createSkeinBackendFactory.",
     )
-  return { client: connect(given as ClientOptions), isOwn: true }
+  if (!('client' in connection)) return borrow(connection)
+  const other = Object.keys(connection).find((name) => name !== 'client')
+  if (other !== undefined) refuse('invalid-request', `connection.${other} has no effect beside connection.client`)
+  return { client: connection.client, release() {} }
 }
 
 export class Connection {
   readonly session: Session
+  readonly order: CallOrder = new CallOrder()
   closing: Promise<void> | undefined
-  readonly #isOwn: boolean
+  readonly #releases: readonly (() => void)[]
   readonly #leaseSeconds: number
   readonly #calls = new Set<Promise<unknown>>()
   #ready: Promise<void> | undefined
@@ -47,21 +53,21 @@ export class Connection {
   #presence: { readonly key: string; readonly name: string } | undefined
 
   constructor(host: ConnectingHost, { connection, lockDuration = 0, stalledInterval = 0 }: BackendOptions) {
-    const { client, isOwn } = clientOf(host, connection)
+    const { client, release } = clientOf(host, connection)
     this.session = sessionOf(client, host)
-    this.#isOwn = isOwn
+    this.#releases = [this.session.outages.join(), release]
     this.#leaseSeconds = Math.min(
       Math.ceil((lockDuration + 2 * stalledInterval + LEASE_SLACK_MS) / 1_000),
       MAX_LEASE_SECONDS,
     )
   }
 
-  /** Resolves once the cluster has answered a read. After a failure, the next call tries again. */
-  async ready(queue: QueueKeys): Promise<void> {
-    const { client, internals } = this.session
+  /** Resolves once the cluster has answered. After a failure, the next call tries again. A `FlowProducer` has no queue. */
+  async ready(queue: QueueKeys | undefined): Promise<void> {
+    const { session } = this
     this.#ready ??= this.track(async () => {
-      await client.get(queue.settings())
-      await internals.time.synced()
+      if (queue !== undefined) await session.client.get(queue.settings())
+      await session.synced()
     }).catch((error: unknown) => {
       this.#ready = undefined
       throw error
@@ -101,16 +107,16 @@ export class Connection {
     return this.lease(queue)
   }
 
-  async close(isForced: boolean): Promise<void> {
-    const { client } = this.session
-    if (!isForced) await Promise.allSettled(this.#calls)
+  /** Waits for the calls under way, unless it is forced or the cluster is down. */
+  async close(queue: QueueKeys, isForced: boolean): Promise<void> {
+    const { session } = this
     const left = new AbortController()
-    const leaving = this.#leave()
+    const leaving = Promise.allSettled(isForced ? [] : this.#calls)
+      .then(async () => this.#leave())
       .catch(() => undefined)
       .then(() => left.abort())
-    // A forced close must not wait for a cluster that is down.
-    await (isForced ? this.session.pause(1_000, left.signal) : leaving)
-    if (this.#isOwn) client.close()
+    await (isForced ? session.pause(1_000, left.signal) : session.outages.unlessDown(queue.settings(), leaving))
+    for (const release of this.#releases) release()
   }
 
   /** The lease is left to expire: another process may still finish a job with its token. */
@@ -125,13 +131,14 @@ export class Connection {
   }
 
   async #grant(queue: QueueKeys): Promise<Lease> {
-    const { client } = this.session
-    const lease = await client.grantLease(this.#leaseSeconds).catch(async (error: unknown) => {
+    const { client, outages } = this.session
+    const granting = outages.persist(async () => client.grantLease(this.#leaseSeconds), true)
+    const lease = await granting.catch(async (error: unknown) => {
       if (!isStoreFull(error)) throw error
       return this.#grantByTake(queue)
     })
     try {
-      if (this.#presence !== undefined)
+      if (this.#presence !== undefined && this.closing === undefined)
         await client
           .put(this.#presence.key, this.#presence.name, { lease })
           .catch(skipIfFull(this.session, 'omits this client from getWorkers'))

@@ -2,6 +2,7 @@
 import type { DeduplicationOptions } from 'bullmq'
 import { deleteJob, loadJob, makeDelayed, type Job, type StoredJob } from './job-store.ts'
 import type { QueueKeys } from './keys.ts'
+import { withNumbers } from './numbers.ts'
 import type { JobRecord } from './record.ts'
 import type { Transaction } from './transaction.ts'
 
@@ -39,7 +40,7 @@ export async function deduplicate(
   options: DeduplicationOptions,
 ): Promise<string | undefined> {
   const { queue, record } = job
-  const { id, ttl, extend, replace, reschedule, keepLastIfActive } = options
+  const { id, ttl, extend, replace, reschedule, keepLastIfActive } = withNumbers(options, ['ttl'])
   const untilMs = ttl && ttl > 0 && !keepLastIfActive ? tx.session.clusterMs() + ttl : undefined
   const holder = await holderOf(tx, queue, id)
   if (holder === undefined) {

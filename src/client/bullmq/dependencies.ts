@@ -4,6 +4,7 @@ import { refuse } from '../../platform/base/index.ts'
 import { CHILD_KINDS, childKey, childrenPrefix, readChildren, type Child, type ChildKind } from './flows.ts'
 import { readJob } from './job-store.ts'
 import { between } from './listing.ts'
+import { withNumbers } from './numbers.ts'
 import { toJobJson } from './record.ts'
 import type { BoundQueue } from './session.ts'
 import { rangeOf, transact } from './transaction.ts'
@@ -41,7 +42,7 @@ export async function readDependencies(
       )
   }
   for (const kind of CHILD_KINDS.filter((one) => options[one])) {
-    const { cursor = 0, count = DEFAULT_PAGE_SIZE } = options[kind] ?? {}
+    const { cursor = 0, count = DEFAULT_PAGE_SIZE } = withNumbers(options[kind] ?? {}, ['cursor', 'count'])
     const { children, next } = await readPage({ session, queue }, id, kind, { cursor, count })
     dependencies[kind] = shaped(kind, children)
     dependencies[CURSOR_NAMES[kind]] = next

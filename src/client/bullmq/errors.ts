@@ -26,7 +26,9 @@ type Details = {
   readonly state?: string
 }
 type Exports = {
-  readonly RedisQueueBackend: { readonly prototype: { finishedErrors(details: Details & { code: number }): unknown } }
+  readonly RedisQueueBackend: {
+    readonly prototype: { finishedErrors(details: Details & { code: number }): unknown; readonly obliterate?: unknown }
+  }
 }
 type Scripts = Readonly<Record<string, { readonly content?: unknown } | undefined>>
 
@@ -64,7 +66,14 @@ export class Wording {
     return before === undefined ? `its child ${childKey} has failed` : `${before}${childKey}${after}`
   }
 
-  /** BullMQ has the reasons above only as literals in its Redis scripts. Only a whole assignment counts. */
+  /** Dashboards recognise the first of these, and offer to force. */
+  cannotObliterate(cause: 'active' | 'paused'): string | undefined {
+    const { RedisQueueBackend: backend } = (this.#load('') ?? {}) as Partial<Exports>
+    const messages = [...String(backend?.prototype.obliterate).matchAll(/new Error\(['"]([\w -]+)['"]\)/g)]
+    return messages.map(([, message]) => message).find((message) => message?.includes(cause))
+  }
+
+  /** BullMQ has the reasons of failed jobs only as literals in its Redis scripts. Only a whole assignment counts. */
   #script(name: string): string {
     const content = (this.#load('/dist/cjs/scripts') as Scripts | undefined)?.[name]?.content
     return typeof content === 'string' ? content : ''

@@ -2,8 +2,9 @@
  * The event stream, as a watch on the keys that carry each transaction's events. An event's id is its revision and its
  * position in that revision. The stream is as long as the store's history.
  */
-import { refuse, text, type SkeinError } from '../../platform/base/index.ts'
-import type { Watch, WatchBatch } from '../index.ts'
+import { EMPTY, refuse, text, type SkeinError } from '../../platform/base/index.ts'
+import { PACKED_ACTION } from '../../protocol/etcd/index.ts'
+import { expected, type Watch, type WatchBatch } from '../index.ts'
 import type { BoundQueue } from './session.ts'
 import { hasCode, type QueueEvent } from './transaction.ts'
 
@@ -23,6 +24,8 @@ export class EventReader {
   #tail: Tail | undefined
   /** The last event that was read. */
   #position: Position | undefined
+  /** The cluster time when it was read, or when this reader began. */
+  #receivedMs = 0
 
   constructor(bound: BoundQueue) {
     this.#bound = bound
@@ -46,6 +49,7 @@ export class EventReader {
     const { session, queue } = this.#bound
     const position = (this.#position ??= await this.#positionOf(id))
     if (this.#closed.signal.aborted) return []
+    this.#receivedMs ||= session.internals.time.clusterMs()
     if (this.#tail === undefined) {
       const watch = session.client.watch({
         prefix: queue.own('events'),
@@ -68,6 +72,10 @@ export class EventReader {
     } catch (error) {
       this.#tail = undefined
       if (this.#closed.signal.aborted) return []
+      if (hasCode(error, 'wrong-cluster')) {
+        this.#position = { revision: await this.#firstUnseenRevision(), index: -1 }
+        return []
+      }
       if (!hasCode(error, 'compacted')) throw error
       // As with a trimmed stream, the reader continues with the oldest event that is left.
       this.#position = { revision: Number((error as SkeinError).details?.['compactRevision']), index: -1 }
@@ -80,6 +88,28 @@ export class EventReader {
   close(): void {
     this.#closed.abort()
     this.#tail?.watch.close()
+  }
+
+  /** A restored cluster has a part of the old history, and may reuse the later revisions. Only their times tell. */
+  async #firstUnseenRevision(): Promise<number> {
+    const { session, queue } = this.#bound
+    const { oldestRevision, newestRevision } = await session.client.historyBounds()
+    let [from, to] = [oldestRevision, newestRevision + 1]
+    while (from < to) {
+      const middle = Math.floor((from + to) / 2)
+      const query = { list: 0, after: EMPTY, limit: 0, revisions: [middle] }
+      const packed = { queue: queue.nameBytes(), action: PACKED_ACTION.times, batch: '', ids: [], query }
+      const { responses } = await session.client.txn({
+        compare: [],
+        success: [{ type: 'packed', packed }],
+        failure: [],
+      })
+      // The newest revisions are not dated yet.
+      const writtenMs = expected(responses[0], 'packed').packed.page?.timesMs[0] || Infinity
+      if (writtenMs > this.#receivedMs) to = middle
+      else from = middle + 1
+    }
+    return from
   }
 
   async #positionOf(id: string): Promise<Position> {
@@ -97,6 +127,7 @@ export class EventReader {
 
   #entriesOf({ events: changes }: WatchBatch, after: Position): StreamEntry[] {
     const entries: StreamEntry[] = []
+    this.#receivedMs = this.#bound.session.internals.time.clusterMs()
     let position: Position = { revision: 0, index: 0 }
     for (const { kv } of changes)
       for (const event of JSON.parse(text(kv.value)) as readonly QueueEvent[]) {

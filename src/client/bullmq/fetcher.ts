@@ -8,6 +8,7 @@ import type { TakenJob, TakeResponse } from '../../protocol/etcd/index.ts'
 import { jsonObjectIn } from '../../protocol/wire/index.ts'
 import { createBatcher, expected } from '../index.ts'
 import type { BackendOptions, Connection } from './connection.ts'
+import { readTotals } from './from-index.ts'
 import { isStoreFull } from './full-store.ts'
 import { keysOf, loadJob, prefetchJobs, rememberIfActive, updateJob, type StoredJob } from './job-store.ts'
 import { idAfter, type QueueKeys } from './keys.ts'
@@ -15,13 +16,13 @@ import { allowance, countStart, rateOf } from './limiter.ts'
 import { toJobJson, type Lock } from './record.ts'
 import { promoteDue } from './requeue.ts'
 import type { Session, Snapshot, Stored } from './session.ts'
-import type { Settings } from './settings.ts'
+import { readSettings, type Settings } from './settings.ts'
 import { countStall } from './stalls.ts'
 import { storedOf, transact, type Transaction } from './transaction.ts'
 
 /** BullMQ's tuple: a job and its id, or else how long the limiter blocks and when the next delayed job is due. */
 export type Fetched = [job: JobJson | null, id: string | 0, limitedMs: number, dueOn: number]
-type Wanted = { readonly token: string; readonly workerName: string | undefined }
+type Wanted = { readonly token: string; readonly workerName: string | undefined; isAbandoned?: boolean }
 type FetchResult = Fetched | { readonly error: unknown }
 type Claimed = TakeResponse & { readonly revision: number }
 
@@ -47,6 +48,8 @@ export class Fetcher {
   #interruption = new AbortController()
   /** When the first delayed job that this worker knows of is due, by the application's clock. */
   #dueOn = Infinity
+  /** Whether the last wait has timed out, and BullMQ has not asked for a job since. */
+  #hasWaitedInVain = false
 
   constructor(connection: Connection, queue: QueueKeys, options: BackendOptions) {
     this.#connection = connection
@@ -57,10 +60,20 @@ export class Fetcher {
     this.#session.delayListeners.add(this.#onDelayed)
   }
 
+  /** A worker that pauses or closes waits for this, so it then gives up if the cluster is down. */
   async fetch(token: string, workerName: string | undefined): Promise<Fetched> {
-    const outcome = await this.#fetch({ token, workerName })
-    if ('error' in outcome) throw outcome.error
-    return outcome
+    const { outages, internals } = this.#session
+    const wanted: Wanted = { token, workerName }
+    const fetching = this.#fetch(wanted)
+    const { signal } = this.#interruption
+    const outcome = await new Promise<FetchResult | undefined>((resolve, reject) => {
+      const onInterrupted = (): void => void outages.unlessDown(this.#queue.settings(), fetching).then(resolve, reject)
+      if (signal.aborted) onInterrupted()
+      fetching.finally(internals.world.signals.on(signal, onInterrupted)).then(resolve, reject)
+    })
+    wanted.isAbandoned = outcome === undefined
+    if (outcome !== undefined && 'error' in outcome) throw outcome.error
+    return outcome ?? [null, 0, 0, 0]
   }
 
   async fetchOrBackOff(token: string, workerName: string | undefined): Promise<Fetched> {
@@ -98,6 +111,7 @@ export class Fetcher {
         watchClock(),
       ])
       if (interrupted.aborted) return { member: '0', score: Infinity }
+      this.#hasWaitedInVain = !mayHaveJob
       return mayHaveJob ? { member: '0', score: 0 } : null
     } finally {
       unsubscribe()
@@ -132,8 +146,12 @@ export class Fetcher {
   /** Appends started jobs to `fetched`, and resolves with the response for the callers that get none. */
   async #fill(fetched: Fetched[], wanted: readonly Wanted[]): Promise<Fetched> {
     const session = this.#session
-    await session.internals.time.synced()
-    while (this.#connection.closing === undefined) {
+    await session.synced()
+    if (this.#hasWaitedInVain) {
+      this.#hasWaitedInVain = false
+      if (await this.#isIdle()) return this.#noJob()
+    }
+    while (this.#connection.closing === undefined && !wanted.some(({ isAbandoned }) => isAbandoned)) {
       await this.#promoteByOwnClock()
       const allowed = rateOf(this.#settings, this.#options.limiter) && (await this.#allowance())
       if (allowed?.jobs === 0) {
@@ -150,17 +168,38 @@ export class Fetcher {
       const dueOn = claimed.nextDueMs === 0 ? 0 : claimed.nextDueMs - session.skewMs()
       if (this.isPaused) this.#dueOn = await promoteDue({ session, queue: this.#queue })
       else if (session.skewMs() === 0) this.#dueOn = dueOn || Infinity
-      return [null, 0, 0, this.#dueOn === Infinity ? 0 : this.#dueOn - session.correctionMs()]
+      return this.#noJob()
     }
     return [null, 0, 0, 0]
+  }
+
+  #noJob(): Fetched {
+    return [null, 0, 0, this.#dueOn === Infinity ? 0 : this.#dueOn - this.#session.correctionMs()]
+  }
+
+  /** Finds out by reading that a `take`, which is a log entry, would get nothing. */
+  async #isIdle(): Promise<boolean> {
+    const bound = { session: this.#session, queue: this.#queue }
+    let totals = await readTotals(bound)
+    if (totals === undefined) return false
+    if (totals.delayed > 0 || this.#dueOn !== Infinity) {
+      await this.#promoteDue()
+      totals = await readTotals(bound)
+    }
+    const settings = await transact(bound.session, async (tx) => readSettings(tx, bound.queue))
+    this.isPaused = settings.paused === true
+    return this.isPaused || totals?.waiting === 0
   }
 
   /** Servers promote by the cluster's clock, and not in a paused queue. BullMQ promotes by the worker's clock. */
   async #promoteByOwnClock(): Promise<void> {
     const session = this.#session
-    if (session.skewMs() === 0 && this.#dueOn > session.nowMs()) return
+    if (session.skewMs() !== 0 || this.#dueOn <= session.nowMs()) await this.#promoteDue()
+  }
+
+  async #promoteDue(): Promise<void> {
     const before = this.#dueOn
-    const nextDueOn = await promoteDue({ session, queue: this.#queue })
+    const nextDueOn = await promoteDue({ session: this.#session, queue: this.#queue })
     // This client may have delayed another job meanwhile.
     this.#dueOn = this.#dueOn === before ? nextDueOn : Math.min(this.#dueOn, nextDueOn)
   }
@@ -178,7 +217,8 @@ export class Fetcher {
 
   /** Alone in its transaction, because only such a `take` builds the queue's index. */
   async #take(most: number): Promise<Claimed> {
-    const { client, internals } = this.#session
+    // A take that waited out an outage could claim jobs for a worker that has closed meanwhile.
+    const { givenClient: client, internals } = this.#session
     const { id: lease } = await this.#connection.lease(this.#queue)
     const mark = toHex(internals.world.random.bytes(6))
     const take = { queue: this.#queue.nameBytes(), lease, mark, most, spare: 0, ttl: 0 }

@@ -74,7 +74,7 @@ export async function takeChild(
 export async function unblockedParent(tx: Transaction, name: JobName): Promise<StoredJob | undefined> {
   if (await tx.hasAny(childrenPrefix(name, 'unprocessed'))) return undefined
   const parent = await loadJob(tx, name.queue, name.id)
-  return parent?.state === 'waiting-children' ? parent : undefined
+  return parent?.state === 'waiting-children' && parent.record.heldBy === undefined ? parent : undefined
 }
 
 async function releaseParent(tx: Transaction, parent: Job): Promise<void> {

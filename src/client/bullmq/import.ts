@@ -38,7 +38,7 @@ export class ImportTarget {
     const [session, queue] = [this.#session, this.#queue]
     const record = { ...given.record, opts: given.record.opts as JobsOptions }
     checkAddition({ queue, id: given.id, record })
-    await session.internals.time.synced()
+    await session.synced()
     const tx = new Transaction(session, false, undefined)
     const counterKey = queue.single('last-id')
     await tx.read([counterKey])

@@ -129,7 +129,14 @@ export function deleteJob(tx: Transaction, job: Job): void {
 function leaveState(tx: Transaction, job: Job): JobRecord {
   unlinkJob(tx, job)
   const isPromoted = job.record.dueOn !== undefined
-  return { ...job.record, ...(isPromoted && { delay: 0 }), lock: undefined, dueOn: undefined, waitingSince: undefined }
+  return {
+    ...job.record,
+    ...(isPromoted && { delay: 0 }),
+    lock: undefined,
+    dueOn: undefined,
+    waitingSince: undefined,
+    heldBy: undefined,
+  }
 }
 
 /** Native metadata with BullMQ's numbers, for Skein's tools. Only native workers enforce its limit of attempts. */
@@ -206,9 +213,9 @@ function breakTie(session: Session, { queue, id }: Job, dueOn: number): number {
   return atMs
 }
 
-export function makeParentWait(tx: Transaction, job: Job, sinceMs: number): void {
+export function makeParentWait(tx: Transaction, job: Job, sinceMs: number, heldBy?: string): void {
   const { queue, id } = job
-  tx.put(queue.own('records', id), { ...leaveState(tx, job), waitingSince: sinceMs })
+  tx.put(queue.own('records', id), { ...leaveState(tx, job), waitingSince: sinceMs, heldBy })
   tx.putText(queue.indexed('waiting-children', sinceMs, id), '')
 }
 

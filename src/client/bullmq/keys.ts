@@ -10,6 +10,7 @@
  *   deduplication/ID            the job that holds a deduplication id
  *   schedulers/ID               a job scheduler
  *   bulks/ID, chunks/ID%/NUMBER a staged `addBulk`
+ *   flows/ID                    a staged flow whose first job is in this queue; it has chunks too
  *   events/SLOT                 the events of one transaction; the stream is the history of these keys
  *   clients/ID                  the name of a connected worker or event listener
  *   metrics/STATE/…             finished jobs per minute
@@ -25,6 +26,7 @@ const OWN_SECTIONS = [
   'deduplication',
   'schedulers',
   'bulks',
+  'flows',
   'events',
   'clients',
   'metrics',

@@ -10,10 +10,10 @@ type RateWindow = { readonly count: number; readonly untilMs: number }
 /** What BullMQ expects as the TTL when no window is open. */
 const NO_WINDOW = -2
 
-/** The queue's maximum overrides the worker's, but the worker's duration overrides the queue's, as on Redis. */
+/** The queue's limit overrides the worker's. */
 export function rateOf({ bullmq }: Settings, own: Rate | undefined): Rate | undefined {
   const max = bullmq?.max ?? own?.max
-  return max === undefined ? undefined : { max, duration: own?.duration ?? bullmq?.duration ?? 0 }
+  return max === undefined ? undefined : { max, duration: bullmq?.duration ?? own?.duration ?? 0 }
 }
 
 async function openWindow(tx: Transaction, queue: QueueKeys): Promise<RateWindow | undefined> {

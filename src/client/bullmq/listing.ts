@@ -1,12 +1,14 @@
 /** Lists and counts a queue's jobs by BullMQ's states. A list of several pages is not of one revision. */
 import type { JobState } from 'bullmq'
 import { EMPTY, text, utf8 } from '../../platform/base/index.ts'
-import { JOB_LIST, PACKED_ACTION, type JobPage, type PackedRequest } from '../../protocol/etcd/index.ts'
+import type { KeyValue, RequestOp, ResponseOp } from '../../protocol/etcd/index.ts'
+import { jsonObjectIn } from '../../protocol/wire/index.ts'
 import { expected } from '../index.ts'
+import { ask, extendIndex, indexAction, listAction, liveKeys, MAX_PAGE, pageIn, summaryIn } from './from-index.ts'
 import { IN_TRANSIT_MS, parseMetadata } from './job-store.ts'
 import { idAfter, readTimed, sortable, unescapeName } from './keys.ts'
 import type { BoundQueue } from './session.ts'
-import { rangeOf, transact } from './transaction.ts'
+import { hasCode, rangeOf, transact } from './transaction.ts'
 
 export type ListOptions = {
   readonly limit?: number
@@ -15,7 +17,12 @@ export type ListOptions = {
   readonly untilMs?: number
 }
 
-const PAGE_SIZE = 256
+type IndexedState = 'waiting' | 'failed'
+
+/** The servers' lists of a state: the one in its order, and the reverse. */
+const LISTS = { waiting: ['waiting', 'lastWaiting'], failed: ['oldestDead', 'dead'] } as const
+/** Counting this many keys costs more than it does to keep an index. */
+const MIN_INDEXED_JOBS = 1_000
 
 /** Ids in run order, or oldest first. */
 export async function listIds(bound: BoundQueue, state: JobState, options: ListOptions = {}): Promise<string[]> {
@@ -23,14 +30,12 @@ export async function listIds(bound: BoundQueue, state: JobState, options: ListO
   if (limit <= 0) return []
   if (state === 'delayed' || state === 'completed' || state === 'waiting-children')
     return timedIds(bound, state, options)
-  // The servers' index of dead jobs starts with the newest, and no index can be read backwards.
-  const isBackwards = isReversed !== (state === 'failed')
   const ids: string[] = []
-  for await (const page of pagesOf(bound, state)) {
-    ids.push(...page)
-    if (!isBackwards && ids.length >= limit) break
+  for await (const page of pagesOf(bound, state, isReversed, limit)) {
+    for (const id of page) ids.push(id)
+    if (ids.length >= limit) break
   }
-  return (isBackwards ? ids.toReversed() : ids).slice(0, limit)
+  return ids.slice(0, limit)
 }
 
 async function timedIds(
@@ -43,33 +48,33 @@ async function timedIds(
   const rangeEnd = prefix + (untilMs === undefined || state === 'delayed' ? ':' : sortable(Math.floor(untilMs) + 1))
   if (key >= rangeEnd) return []
   const options = { keysOnly: true, reverse: isReversed, ...(limit !== Infinity && { limit }) }
-  const found = await session.client.scan({ key, rangeEnd, ...options }).all()
+  const found = await (state === 'delayed' && !isReversed
+    ? liveKeys({ session, queue }, 'due', { after: sortable(IN_TRANSIT_MS + 1), limit })
+    : session.client.scan({ key, rangeEnd, ...options }).all())
   return found.map((entry) => readTimed(text(entry.key).slice(prefix.length)).id)
 }
 
 async function* pagesOf(
   bound: BoundQueue,
   state: 'waiting' | 'prioritized' | 'active' | 'failed',
+  isReversed: boolean,
+  limit: number,
 ): AsyncGenerator<readonly string[], void, void> {
   const { session, queue } = bound
-  if (state === 'failed') {
-    yield* indexPages(bound, 'dead')
-    return
-  }
+  if (state === 'failed') return yield* indexPages(bound, state, isReversed, limit)
   if (state === 'active') {
-    const prefix = queue.native('claims')
-    const claims = await session.client.scan({ prefix, keysOnly: true }).all()
-    const ordered = claims.toSorted((a, b) => a.createRevision - b.createRevision)
-    for (const { key } of ordered) yield [idAfter(prefix, key)]
-    return
+    const claims = (await liveKeys(bound, 'claims')).toSorted((a, b) => a.createRevision - b.createRevision)
+    return yield (isReversed ? claims.toReversed() : claims).map(({ key }) => idAfter(queue.native('claims'), key))
   }
   const usesPriorities = (await session.client.get(queue.single('uses-priorities'))) !== undefined
-  if (!usesPriorities && state === 'prioritized') return
-  for await (const ids of indexPages(bound, 'waiting')) {
-    const plain = usesPriorities ? await withoutPriority(bound, ids) : new Set(ids)
-    yield ids.filter((id) => plain.has(id) === (state === 'waiting'))
-    // Jobs without a priority come first.
-    if (state === 'waiting' && plain.size < ids.length) return
+  if (!usesPriorities) return state === 'waiting' ? yield* indexPages(bound, state, isReversed, limit) : undefined
+  // Jobs without a priority come first.
+  const comesFirst = (state === 'waiting') !== isReversed
+  for await (const ids of indexPages(bound, 'waiting', isReversed, comesFirst ? limit : MAX_PAGE)) {
+    const plain = await withoutPriority(bound, ids)
+    const chosen = ids.filter((id) => plain.has(id) === (state === 'waiting'))
+    yield chosen
+    if (comesFirst && chosen.length < ids.length) return
   }
 }
 
@@ -80,28 +85,69 @@ async function withoutPriority({ session, queue }: BoundQueue, ids: readonly str
   })
 }
 
-async function* indexPages(bound: BoundQueue, list: 'waiting' | 'dead'): AsyncGenerator<readonly string[], void, void> {
+async function* indexPages(
+  bound: BoundQueue,
+  state: IndexedState,
+  isReversed: boolean,
+  pageSize: number,
+): AsyncGenerator<readonly string[], void, void> {
   const { session, queue } = bound
-  const run = async (action: number, more: Partial<PackedRequest> = {}): Promise<JobPage | undefined> => {
-    const packed = { queue: queue.nameBytes(), action, batch: '', ids: [], ...more }
-    const { responses } = await session.client.txn({ compare: [], success: [{ type: 'packed', packed }], failure: [] })
-    return expected(responses[0], 'packed').packed.page
-  }
+  const list = LISTS[state][isReversed ? 1 : 0]
   for (let after: Uint8Array = EMPTY; ;) {
-    const page = await run(PACKED_ACTION.list, {
-      query: { list: JOB_LIST[list], after, limit: PAGE_SIZE, revisions: [] },
-    })
-    if (page?.isIndexed === true) {
+    const answer = await ask(bound, [listAction(queue, list, pageSize, after)])
+    const page = pageIn(answer)
+    if (page !== undefined) {
       yield page.ids.map((id) => unescapeName(text(id)))
       if (page.next.length === 0) return
       after = page.next
-      continue
+    } else if (answer === undefined && (list === 'lastWaiting' || list === 'oldestDead')) {
+      // Servers of 0.7.0 read each list from one end only.
+      const pages: (readonly string[])[] = []
+      for await (const ids of indexPages(bound, state, !isReversed, MAX_PAGE)) pages.push(ids)
+      return yield pages.flat().toReversed()
+    } else {
+      // No worker has built the index yet, and an empty queue needs none.
+      const prefix = queue.native(state === 'failed' ? 'dead' : 'jobs')
+      if ((await session.client.scan({ prefix, keysOnly: true, limit: 1 }).all()).length === 0) return
+      if (answer !== undefined && (await extendIndex(bound))) continue
+      const ids = await (state === 'failed' ? sortFailed(bound) : sortWaiting(bound))
+      return yield isReversed ? ids.toReversed() : ids
     }
-    // No worker has built the index yet, and an empty queue needs none.
-    const prefix = queue.native(list === 'dead' ? 'dead' : 'jobs')
-    if ((await session.client.scan({ prefix, keysOnly: true, limit: 1 }).all()).length === 0) return
-    await run(PACKED_ACTION.index)
   }
+}
+
+async function readSection(
+  { session, queue }: BoundQueue,
+  section: 'jobs' | 'claims' | 'about' | 'why',
+): Promise<Map<string, KeyValue>> {
+  const prefix = queue.native(section)
+  const found = await session.client.scan({ prefix, keysOnly: section === 'jobs' }).all()
+  return new Map(found.map((kv) => [idAfter(prefix, kv.key), kv]))
+}
+
+/** For a user who may only read, and so cannot build the index. Jobs that were added together sort by id. */
+async function sortWaiting(bound: BoundQueue): Promise<readonly string[]> {
+  const [jobs, claims, about] = await Promise.all([
+    readSection(bound, 'jobs'),
+    readSection(bound, 'claims'),
+    readSection(bound, 'about'),
+  ])
+  const places = Array.from(jobs, ([id, { createRevision }]) => {
+    const { priority = 0, front } = parseMetadata(text(about.get(id)?.value ?? EMPTY))
+    return { id, priority, turn: front ? -createRevision : createRevision }
+  })
+  return places
+    .filter(({ id }) => !claims.has(id))
+    .toSorted((a, b) => b.priority - a.priority || a.turn - b.turn || a.id.length - b.id.length)
+    .map(({ id }) => id)
+}
+
+async function sortFailed(bound: BoundQueue): Promise<readonly string[]> {
+  const failures = Array.from(await readSection(bound, 'why'), ([id, { value }]) => ({
+    id,
+    failedMs: Number(jsonObjectIn(value)?.['failedMs']),
+  }))
+  return failures.toSorted((a, b) => a.failedMs - b.failedMs).map(({ id }) => id)
 }
 
 export type Counts = Readonly<Record<JobState | 'repeat', number>> & {
@@ -111,7 +157,7 @@ export type Counts = Readonly<Record<JobState | 'repeat', number>> & {
 
 /** Counts at one revision. The counts of states that are not `wanted` are void. */
 export async function countJobs(bound: BoundQueue, wanted: readonly (keyof Counts)[]): Promise<Counts> {
-  const { session, queue } = bound
+  const { queue } = bound
   const isReady = wanted.includes('waiting') || wanted.includes('prioritized')
   const prefixes = {
     ready: isReady && queue.native('jobs'),
@@ -125,26 +171,64 @@ export async function countJobs(bound: BoundQueue, wanted: readonly (keyof Count
     repeat: wanted.includes('repeat') && queue.own('schedulers'),
   }
   const asked = Object.entries(prefixes).flatMap(([name, prefix]) => (prefix === false ? [] : [{ name, prefix }]))
-  return transact(session, async (tx) => {
-    const responses =
-      asked.length === 0 ? [] : await tx.ranges(asked.map(({ prefix }) => rangeOf(prefix, { countOnly: true })))
-    const count = (name: keyof typeof prefixes): number =>
-      responses[asked.findIndex((one) => one.name === name)]?.count ?? 0
-    const byPriority =
-      count('usesPriorities') > 0 ? await countPriorities(bound, tx.revision) : new Map<number, number>()
-    const prioritized = [...byPriority.values()].reduce((sum, one) => sum + one, 0)
-    return {
-      waiting: count('ready') + count('inTransit') - count('active') - prioritized,
-      prioritized,
-      byPriority,
-      active: count('active'),
-      delayed: count('later') - count('inTransit'),
-      failed: count('failed'),
-      completed: count('completed'),
-      'waiting-children': count('parents'),
-      repeat: count('repeat'),
-    }
+  const { counts, revision } = await countKeys(bound, asked)
+  const count = (name: keyof typeof prefixes): number => counts.get(name) ?? 0
+  const byPriority =
+    count('usesPriorities') > 0 && count('ready') + count('inTransit') > count('active')
+      ? await countPriorities(bound, revision).catch(ifCompacted)
+      : new Map<number, number>()
+  if (byPriority === undefined) return countJobs(bound, wanted)
+  const prioritized = [...byPriority.values()].reduce((sum, one) => sum + one, 0)
+  return {
+    waiting: count('ready') + count('inTransit') - count('active') - prioritized,
+    prioritized,
+    byPriority,
+    active: count('active'),
+    delayed: count('later') - count('inTransit'),
+    failed: count('failed'),
+    completed: count('completed'),
+    'waiting-children': count('parents'),
+    repeat: count('repeat'),
+  }
+}
+
+function ifCompacted(error: unknown): undefined {
+  if (!hasCode(error, 'compacted')) throw error
+}
+
+type Section = { readonly name: string; readonly prefix: string }
+
+/** The sections whose keys the servers' index counts. */
+const IN_INDEX: readonly string[] = ['ready', 'active', 'later', 'failed']
+
+async function countKeys(
+  bound: BoundQueue,
+  sections: readonly Section[],
+): Promise<{ readonly counts: ReadonlyMap<string, number>; readonly revision: number }> {
+  const counting = ({ prefix }: Section): RequestOp => ({ type: 'range', range: rangeOf(prefix, { countOnly: true }) })
+  const named = (scanned: readonly Section[], responses: readonly ResponseOp[]): (readonly [string, number])[] =>
+    scanned.map(({ name }, i) => [name, expected(responses[i], 'range').range.count])
+  const others = sections.filter(({ name }) => !IN_INDEX.includes(name))
+  const answer =
+    others.length < sections.length
+      ? await ask(bound, [indexAction(bound.queue, 'summary'), ...others.map(counting)])
+      : undefined
+  const summary = summaryIn(answer)
+  if (answer !== undefined && summary !== undefined) {
+    const { waiting, active, delayed, dead } = summary
+    const totals = Object.entries({ ready: waiting + active, active, later: delayed, failed: dead })
+    return { counts: new Map([...totals, ...named(others, answer.responses.slice(1))]), revision: answer.revision }
+  }
+  const { responses, revision } = await bound.session.client.txn({
+    compare: [],
+    success: sections.map(counting),
+    failure: [],
   })
+  const counts = new Map(named(sections, responses))
+  // Each count builds a part of the index of a large queue that has no worker.
+  if (answer !== undefined && IN_INDEX.some((name) => (counts.get(name) ?? 0) >= MIN_INDEXED_JOBS))
+    await extendIndex(bound)
+  return { counts, revision }
 }
 
 /** No index counts by priority, so this reads the metadata of all unfinished jobs. */
@@ -186,6 +270,8 @@ export async function rangeOfIds(
   end: number,
   isAscending: boolean,
 ): Promise<string[]> {
+  if (start < 0 && end < 0)
+    return between((await listIds(bound, state, { limit: -start, isReversed: isAscending })).toReversed(), start, end)
   const limit = start < 0 || end < 0 ? Infinity : end + 1
   return between(await listIds(bound, state, { limit, isReversed: !isAscending }), start, end)
 }

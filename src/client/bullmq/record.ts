@@ -1,5 +1,6 @@
 /** The value of a job: BullMQ's fields as JSON, with name and data first, so that operators can read it. */
 import type { JobJson, JobProgress, JobState, JobsOptions, ParentKeys } from 'bullmq'
+import { numeric, withNumbers } from './numbers.ts'
 
 type Optional<Fields> = { readonly [Name in keyof Fields]?: Fields[Name] | undefined }
 
@@ -33,6 +34,8 @@ export type JobRecord = {
   dueOn: number
   /** Since when a parent waits for its children. */
   waitingSince: number
+  /** The staged flow that holds the job back until all of its jobs are stored. */
+  heldBy: string
   lock: Lock
   /** Whether there may be keys under `children/`. Most jobs are spared those reads. */
   hasChildren: true
@@ -42,8 +45,9 @@ export type JobRecord = {
 export const jobKeyOf = ({ queueKey, id }: ParentKeys): string => `${queueKey}:${id}`
 
 export function newRecord(json: JobJson): JobRecord {
-  const { name, opts, timestamp, parent, repeatJobKey, deduplicationId } = json
-  const { delay = 0, priority = 0 } = opts
+  const { name, opts, parent, repeatJobKey, deduplicationId } = json
+  const { delay = 0, priority = 0 } = withNumbers(opts, ['delay', 'priority'])
+  const timestamp = numeric('timestamp', json.timestamp)
   const data: unknown = JSON.parse(json.data || '{}')
   return { name, data, opts, timestamp, delay, priority, parent, repeatJobKey, deduplicationId }
 }

@@ -162,7 +162,7 @@ export async function drain(bound: BoundQueue, withDelayed: boolean): Promise<vo
 
 /** Looks at the first `limit` jobs of a state, and removes those whose last step was at `givenMs` or earlier. */
 export async function clean(bound: BoundQueue, state: JobState, givenMs: number, limit: number): Promise<string[]> {
-  await bound.session.internals.time.synced()
+  await bound.session.synced()
   const untilMs = givenMs + bound.session.correctionMs()
   const isOld: Spared = (tx, job) => {
     const { finishedOn, processedOn, timestamp } = job.record
@@ -186,9 +186,16 @@ export async function obliterate(bound: BoundQueue, isForced: boolean): Promise<
   const { session, queue } = bound
   const check = async (tx: Transaction): Promise<void> => {
     if (!isForced && (await tx.hasAny(queue.native('claims'))))
-      refuse('invalid-request', `the queue ${queue.name} has active jobs`, 'Wait for them, or pass force: true.')
+      refuse(
+        'invalid-request',
+        session.wording.cannotObliterate('active') ?? `the queue ${queue.name} has active jobs`,
+        'Wait for them, or pass force: true.',
+      )
     if ((await readSettings(tx, queue)).paused !== true)
-      refuse('invalid-request', `the queue ${queue.name} is not paused, so it is not obliterated`)
+      refuse(
+        'invalid-request',
+        session.wording.cannotObliterate('paused') ?? `the queue ${queue.name} is not paused, so it is not obliterated`,
+      )
   }
   await transact(session, check)
   let scanned = 0

@@ -3,6 +3,7 @@ import type { RetryOptions } from 'bullmq'
 import { text } from '../../platform/base/index.ts'
 import { checkDelay, checkPriority } from './add.ts'
 import { reportRetry } from './flows.ts'
+import { liveKeys } from './from-index.ts'
 import { skipIfFull } from './full-store.ts'
 import { changeEach, changeJob, IN_TRANSIT_MS, loadJob, makeDelayed, makeWaiting, requireJob } from './job-store.ts'
 import { rankDelayed, updateJob, type Place, type StoredJob } from './job-store.ts'
@@ -34,8 +35,8 @@ export async function promoteJob(bound: BoundQueue, jobId: string): Promise<void
 export async function promoteDue(bound: BoundQueue): Promise<number> {
   const { session, queue } = bound
   const prefix = queue.native('due')
-  const range = { key: prefix + sortable(IN_TRANSIT_MS + 1), rangeEnd: `${prefix}:`, limit: MAX_PROMOTED }
-  const delayed = (await session.client.scan({ ...range, pageSize: MAX_PROMOTED }).all()).map(({ key, value }) => {
+  const entries = await liveKeys(bound, 'due', { after: sortable(IN_TRANSIT_MS + 1), limit: MAX_PROMOTED })
+  const delayed = entries.map(({ key, value }) => {
     const { id, atMs } = readTimed(text(key).slice(prefix.length))
     // A job that Skein's own API has delayed has no value there.
     return { id, dueOn: Number(text(value)) || atMs - session.skewMs() }
@@ -94,7 +95,7 @@ export async function retryFinished(
 
 /** Retries the jobs that finished until `givenMs` or now, oldest first. As on Redis, they lose their priority. */
 export async function retryMany(bound: BoundQueue, state: FinishedState, givenMs: number | undefined): Promise<void> {
-  await bound.session.internals.time.synced()
+  await bound.session.synced()
   const untilMs = givenMs ?? bound.session.nowMs()
   await changeEach(bound, await listIds(bound, state, { untilMs }), async (tx, job) => {
     const isChosen = job.state === state && (job.record.finishedOn ?? 0) <= untilMs

@@ -1,9 +1,11 @@
 /** `removeOnComplete` and `removeOnFail`: trims the finished jobs after a job has joined them. */
 import type { KeepJobs } from 'bullmq'
 import { text, utf8 } from '../../platform/base/index.ts'
-import { changeEach, deleteJob, loadJob } from './job-store.ts'
-import { readTimed, sortable } from './keys.ts'
+import { ask, indexAction, listAction, MAX_PAGE, pageIn, summaryIn } from './from-index.ts'
+import { changeEach, deleteJob, loadJob, visitJobs } from './job-store.ts'
+import { readTimed, sortable, unescapeName } from './keys.ts'
 import { listIds } from './listing.ts'
+import { withNumbers } from './numbers.ts'
 import { detachFromParent } from './removal.ts'
 import type { BoundQueue } from './session.ts'
 import { rangeOf, transact } from './transaction.ts'
@@ -15,14 +17,19 @@ type TrimmedState = 'completed' | 'failed'
 const DEFAULT_LIMIT = 1_000
 /** How often a trim starts at the first key again, for jobs of workers whose clocks lag. */
 const FULL_SCAN_MS = 60_000
-/** A trim by age lists all failed jobs. Beyond this many, each further one delays the next trim by a millisecond. */
+/** Beyond this many, completed jobs are counted only after a hundredth of their limit has finished. */
+const MAX_EXACT_COUNT = 1_000
+const COUNTED_FRACTION = 0.01
+/** With servers of 0.7.0, a trim by age lists all failed jobs. Beyond this many, each further one delays the next trim by a millisecond. */
 const CHEAP_LISTING = 256
 
 /** The job's option overrides the worker's. */
 export function retentionOf(own: boolean | number | KeepJobs | undefined, workers: Retention | undefined): Retention {
-  if (own === undefined) return workers ?? {}
-  if (typeof own === 'object') return own ?? {}
-  return own === false ? {} : { count: own === true ? 0 : own }
+  if (own === undefined || typeof own === 'object')
+    return withNumbers<Retention>((own === undefined ? workers : own) ?? {}, ['count', 'age', 'limit'])
+  if (typeof own === 'number') return { count: own }
+  // As on Redis, text counts as true.
+  return own ? { count: 0 } : {}
 }
 
 export class Trimmer {
@@ -30,24 +37,61 @@ export class Trimmer {
   /** Removed index entries remain as tombstones until compaction, and a scan from here skips them. */
   #floor = { key: '', untilMs: 0 }
   #nextListingMs = 0
+  /** The jobs that have finished since the completed ones were last counted. */
+  #uncounted = Infinity
 
   constructor(bound: BoundQueue) {
     this.#bound = bound
   }
 
-  async trim(state: TrimmedState, { count = -1, age, limit = DEFAULT_LIMIT }: Retention, nowMs: number): Promise<void> {
+  /** `finished` is the number of jobs that have finished since the last call. */
+  async trim(state: TrimmedState, retention: Retention, nowMs: number, finished: number): Promise<void> {
+    const { count = -1, age, limit = DEFAULT_LIMIT } = retention
     const untilMs = age === undefined ? undefined : nowMs - age * 1_000
-    if (count <= 0 && untilMs === undefined) return
-    const most = count > 0 ? count : Infinity
-    const ids = await (state === 'completed'
-      ? this.#completed(most, untilMs, limit)
-      : this.#failed(most, untilMs, limit))
+    let most = count > 0 ? count : Infinity
+    if (state === 'completed' && most > MAX_EXACT_COUNT && most !== Infinity) {
+      this.#uncounted += finished
+      if (this.#uncounted < most * COUNTED_FRACTION) most = Infinity
+      else this.#uncounted = 0
+    }
+    if (most === Infinity && untilMs === undefined) return
+    if (state === 'failed') await this.#trimFailed(most, untilMs, limit)
+    else await this.#remove(state, await this.#completed(most, untilMs, limit))
+  }
+
+  async #remove(state: TrimmedState, ids: readonly string[]): Promise<void> {
     await changeEach(this.#bound, ids, async (tx, job) => {
       if (job.state !== state) return false
       await detachFromParent(tx, job, 'release')
       deleteJob(tx, job)
       return true
     })
+  }
+
+  /** Reads the oldest failed jobs in growing pages, until one of them is to be kept. */
+  async #trimFailed(most: number, untilMs: number | undefined, limit: number): Promise<void> {
+    const { session, queue } = this.#bound
+    const left = { excess: DEFAULT_LIMIT, expired: limit }
+    for (let size = 4; ; size = Math.min(4 * size, MAX_PAGE)) {
+      // In one request, or a concurrent trim could make this one remove too many.
+      const answer = await ask(this.#bound, [listAction(queue, 'oldestDead', size), indexAction(queue, 'summary')])
+      const [page, summary] = [pageIn(answer), summaryIn(answer, 1)]
+      if (page === undefined || summary === undefined)
+        return this.#remove('failed', await this.#failed(most, untilMs, limit))
+      const ids = page.ids.map((id) => unescapeName(text(id)))
+      const excess = ids.slice(0, Math.max(0, Math.min(summary.dead - most, left.excess)))
+      const others = untilMs === undefined ? [] : ids.slice(excess.length, excess.length + left.expired)
+      const expired = await visitJobs(
+        session,
+        others.map((id) => ({ queue, id })),
+        (_, { id, state, record }) =>
+          state === 'failed' && (record.finishedOn ?? 0) <= (untilMs ?? 0) ? id : undefined,
+      )
+      await this.#remove('failed', [...excess, ...expired])
+      if (excess.length + expired.length < size) return
+      left.excess -= excess.length
+      left.expired -= expired.length
+    }
   }
 
   async #completed(most: number, untilMs: number | undefined, limit: number): Promise<readonly string[]> {
@@ -62,6 +106,7 @@ export class Trimmer {
       if (oldest === undefined) return []
       this.#floor.key = prefix + sortable(readTimed(text(oldest).slice(prefix.length)).atMs - FULL_SCAN_MS / 60)
       const excess = Math.min((first?.count ?? 0) - most, DEFAULT_LIMIT)
+      if (excess === DEFAULT_LIMIT) this.#uncounted = Infinity
       const rest = { ...live, key: oldest, withoutCount: true }
       const expiredEnd = prefix + sortable(Math.floor(untilMs ?? -1) + 1)
       const ranges = [

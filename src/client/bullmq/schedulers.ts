@@ -7,12 +7,15 @@ import { text } from '../../platform/base/index.ts'
 import { checkAddition, insertJob } from './add.ts'
 import { deleteJob, loadJob, type Job } from './job-store.ts'
 import { idAfter, type QueueKeys } from './keys.ts'
+import { numeric, withNumbers } from './numbers.ts'
 import type { BoundQueue, Session } from './session.ts'
 import { transact, type Transaction } from './transaction.ts'
 
 type Scheduler = Omit<RepeatableOptions, 'offset'> & {
   readonly offset?: number | undefined
+  /** The number in the pending job's id. It is the job's tick, unless an earlier job has that id. */
   readonly nextMs: number
+  readonly tickMs?: number | undefined
   readonly iterations: number
   readonly template: { readonly data: unknown; readonly opts: JobsOptions }
 }
@@ -33,8 +36,16 @@ const SECOND_MS = 1_000
 
 const jobIdOf = (id: string, tickMs: number): string => `repeat:${id}:${tickMs}`
 
-const readScheduler = async (tx: Transaction, queue: QueueKeys, id: string): Promise<Scheduler | undefined> =>
-  tx.get<Scheduler>(queue.own('schedulers', id))
+/** Workers of 0.7.0 advance `nextMs`, and leave `tickMs` behind. */
+const tickOf = ({ nextMs, tickMs = nextMs }: Scheduler): number => (nextMs - tickMs < SECOND_MS / 2 ? tickMs : nextMs)
+
+const withNumericTimes = <Repeat extends Pick<Scheduler, 'every' | 'offset'>>(repeat: Repeat): Repeat =>
+  withNumbers(repeat, ['every', 'offset'])
+
+async function readScheduler(tx: Transaction, queue: QueueKeys, id: string): Promise<Scheduler | undefined> {
+  const scheduler = await tx.get<Scheduler>(queue.own('schedulers', id))
+  return scheduler && withNumericTimes(scheduler)
+}
 
 /** Whether a scheduler depends on this job to continue. */
 export async function isScheduled(tx: Transaction, { queue, id, record: { repeatJobKey } }: Job): Promise<boolean> {
@@ -81,11 +92,12 @@ async function schedule(
   options: JobsOptions,
 ): Promise<[string, number]> {
   const timestamp = tx.session.nowMs()
-  const [jobId, delay] = [jobIdOf(id, scheduler.nextMs), Math.max(0, scheduler.nextMs - timestamp)]
+  const [jobId, delay] = [jobIdOf(id, scheduler.nextMs), Math.max(0, tickOf(scheduler) - timestamp)]
   const { name, template } = scheduler
   // BullMQ computes the following tick of a pattern from `prevMillis`.
-  const opts = { ...options, jobId, delay, ...(!scheduler.every && { prevMillis: scheduler.nextMs }) }
-  const record = { name, data: template.data, opts, timestamp, delay, priority: opts.priority ?? 0, repeatJobKey: id }
+  const opts = { ...options, jobId, delay, ...(!scheduler.every && { prevMillis: tickOf(scheduler) }) }
+  const priority = numeric('priority', opts.priority ?? 0)
+  const record = { name, data: template.data, opts, timestamp, delay, priority, repeatJobKey: id }
   checkAddition({ queue, id: jobId, record })
   tx.put(queue.own('schedulers', id), scheduler)
   await insertJob(tx, { queue, id: jobId, record, state: undefined })
@@ -93,7 +105,8 @@ async function schedule(
 }
 
 export async function upsertScheduler({ session, queue }: BoundQueue, upsert: Upsert): Promise<[string, number]> {
-  const { id, repeat, template, jobOptions } = upsert
+  const { id, template, jobOptions } = upsert
+  const repeat = withNumericTimes(upsert.repeat)
   const { every } = repeat
   const upsertIn = async (tx: Transaction): Promise<[string, number]> => {
     const old = await readScheduler(tx, queue, id)
@@ -107,17 +120,19 @@ export async function upsertScheduler({ session, queue }: BoundQueue, upsert: Up
     const offset = repeat.offset || (isReplaced ? old?.offset : phase)
     if (isReplaced && every && lastMs !== undefined) nextMs = lastMs
     if (isReplaced) deleteJob(tx, pending)
+    const tickMs = nextMs
     for (let skipped = 0; (await loadJob(tx, queue, jobIdOf(id, nextMs))) !== undefined; skipped++) {
       const details = { command: 'addJobScheduler', jobId: jobIdOf(id, nextMs) }
-      if (!every || skipped === MAX_SKIPPED_TICKS)
+      if (every ? skipped === MAX_SKIPPED_TICKS : !isReplaced || skipped === SECOND_MS / 2 - 1)
         throw session.wording.error(every ? 'ticksTaken' : 'tickTaken', details)
-      nextMs += every
+      // The job of this tick was promoted. Redis overwrites it, even while it runs. Here the new one gets the next id.
+      nextMs += every || 1
     }
     return schedule(
       tx,
       queue,
       id,
-      { ...repeat, offset, nextMs, iterations: old?.iterations ?? 1, template },
+      { ...repeat, offset, nextMs, tickMs: every ? undefined : tickMs, iterations: old?.iterations ?? 1, template },
       jobOptions,
     )
   }
@@ -142,7 +157,9 @@ export async function advanceScheduler(
       tx.emit(queue, { event: 'duplicated', jobId: jobIdOf(id, nextMs) })
       return null
     }
-    return (await schedule(tx, queue, id, { ...old, nextMs, iterations: old.iterations + 1 }, jobOptions))[0]
+    return (
+      await schedule(tx, queue, id, { ...old, nextMs, tickMs: undefined, iterations: old.iterations + 1 }, jobOptions)
+    )[0]
   }
   return transact(session, advance, { persists })
 }
@@ -168,14 +185,17 @@ export async function describeScheduler(
 ): Promise<{ readonly fields: Record<string, string>; readonly nextMs: number } | undefined> {
   const scheduler = await transact(session, async (tx) => readScheduler(tx, queue, id))
   if (scheduler === undefined) return undefined
-  const { nextMs, iterations, template, ...repeat } = scheduler
+  const { nextMs: _, tickMs: __, iterations, template, ...repeat } = scheduler
   const [data, opts] = [template.data, template.opts]
     .map((value) => JSON.stringify(value))
     .map((json) => (json === '{}' ? undefined : json))
   const entries = Object.entries({ ...repeat, ic: iterations, data, opts }).filter(
     ([, value]) => (value ?? undefined) !== undefined,
   )
-  return { fields: Object.fromEntries(entries.map(([name, value]) => [name, String(value)])), nextMs }
+  return {
+    fields: Object.fromEntries(entries.map(([name, value]) => [name, String(value)])),
+    nextMs: tickOf(scheduler),
+  }
 }
 
 /** Each scheduler's id and next tick, soonest first. */
@@ -183,6 +203,6 @@ export async function listSchedulers({ session, queue }: BoundQueue): Promise<re
   const prefix = queue.own('schedulers')
   const found = await session.client.scan({ prefix }).all()
   return found
-    .map(({ key, value }) => [idAfter(prefix, key), (JSON.parse(text(value)) as Scheduler).nextMs] as const)
+    .map(({ key, value }) => [idAfter(prefix, key), tickOf(JSON.parse(text(value)) as Scheduler)] as const)
     .toSorted(([, a], [, b]) => a - b)
 }

@@ -3,6 +3,7 @@ import { refuse, throttleWarnings, type Warn } from '../../platform/base/index.t
 import { internalsOf, type Client, type ClientInternals } from '../index.ts'
 import { Wording, type LoadBullmq } from './errors.ts'
 import type { QueueKeys } from './keys.ts'
+import { Outages } from './outages.ts'
 import type { Lock } from './record.ts'
 
 const SESSION: unique symbol = Symbol('bullmq')
@@ -35,7 +36,11 @@ export class Cache<Value> extends Map<string, Value> {
 }
 
 export class Session {
+  /** Its key calls wait out an outage, unless the application has set a `timeoutMs`. */
   readonly client: Client
+  /** The application's own client, whose calls time out. */
+  readonly givenClient: Client
+  readonly outages: Outages
   readonly internals: ClientInternals
   readonly loadBullmq: LoadBullmq
   readonly wording: Wording
@@ -46,6 +51,8 @@ export class Session {
   readonly unwrittenLocks: Cache<Lock> = new Cache()
   /** The last key of each page of children whose cursor is still open. */
   readonly pageEnds: Cache<string> = new Cache()
+  /** By prefix, the last live key that `Transaction.hasAny` has found. */
+  readonly witnesses: Cache<Uint8Array> = new Cache()
   /** Called with a queue's name and the due time when this client has delayed a job. */
   readonly delayListeners: Set<(queue: string, dueOn: number) => void> = new Set()
   readonly #applicationMs: () => number
@@ -57,12 +64,21 @@ export class Session {
   #eventSlot = 0
 
   constructor(client: Client, internals: ClientInternals, { applicationMs, loadBullmq }: Host) {
-    this.client = client
+    this.givenClient = client
+    this.outages = new Outages(this, client)
+    this.client =
+      internals.timeoutMs === undefined ? { ...client, ...internals.keyCallsWith(this.outages.persist) } : client
     this.internals = internals
     this.#applicationMs = applicationMs
     this.loadBullmq = loadBullmq
     this.wording = new Wording(loadBullmq)
     this.warn = throttleWarnings(internals.world.warn)
+  }
+
+  /** Resolves once the servers' time is known. */
+  async synced(): Promise<void> {
+    const { time } = this.internals
+    if (!time.isSynced()) await this.outages.persist(async (limits) => time.synced(limits), true)
   }
 
   clusterMs(): number {

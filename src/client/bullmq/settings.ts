@@ -68,7 +68,8 @@ async function writeFields(bound: BoundQueue, change: Change): Promise<number> {
   if (changed.length === 0) return 0
   if ('concurrency' in change) {
     const limit = concurrency === undefined ? undefined : Number(concurrency)
-    await session.client.queue(queue.nativeName).configure({ concurrency: limit })
+    const native = session.client.queue(queue.nativeName)
+    await session.outages.persist(async (limits) => native.configure({ concurrency: limit }, limits), true)
   }
   if ('paused' in change) await setPaused(bound, paused !== undefined)
   await transact(session, async (tx) => {

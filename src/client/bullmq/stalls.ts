@@ -1,6 +1,7 @@
 /** Locks of active jobs, and the stall check, which requeues the jobs whose lock has expired. */
 import { recoverBulks } from './bulk.ts'
 import type { BackendOptions } from './connection.ts'
+import { liveKeys } from './from-index.ts'
 import { isStoreFull, skipIfFull } from './full-store.ts'
 import { changeJob, loadJob, lockOf, makeWaiting, prefetchJobs, updateJob, type StoredJob } from './job-store.ts'
 import { idAfter } from './keys.ts'
@@ -47,6 +48,12 @@ export async function countStall(
 
 /** Appends the ids of stalled jobs to `stalled`. A job is spared until the second check after its claim. */
 export async function checkStalls(bound: BoundQueue, options: BackendOptions, stalled: string[]): Promise<void> {
+  // A check is a write, which an idle queue is spared.
+  if ((await liveKeys(bound, 'claims', { limit: 1 })).length > 0) await checkClaims(bound, options, stalled)
+  await recoverBulks(bound).catch(skipIfFull(bound.session, 'leaves an interrupted addBulk or flow unfinished'))
+}
+
+async function checkClaims(bound: BoundQueue, options: BackendOptions, stalled: string[]): Promise<void> {
   const { session, queue } = bound
   const lastCheck = await transact(session, async (tx) => {
     const key = queue.single('stall-check')
@@ -61,7 +68,7 @@ export async function checkStalls(bound: BoundQueue, options: BackendOptions, st
   }).catch(skipIfFull(session, "frees a crashed worker's jobs only when its lease expires"))
   if (lastCheck === undefined) return
   const prefix = queue.native('claims')
-  const claims = await session.client.scan({ prefix, keysOnly: true }).all()
+  const claims = await liveKeys(bound, 'claims')
   const suspects = claims
     .filter(({ modRevision }) => modRevision < lastCheck)
     .map(({ key, modRevision: claim }) => ({ queue, id: idAfter(prefix, key), claim }))
@@ -83,7 +90,6 @@ export async function checkStalls(bound: BoundQueue, options: BackendOptions, st
     }
     return []
   })
-  await recoverBulks(bound)
 }
 
 function isLocked(tx: Transaction, value: string | undefined, claim: number): boolean {

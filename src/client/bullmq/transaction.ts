@@ -184,13 +184,19 @@ export class Transaction {
     if (this.#isInDeletedPrefix(prefix)) return false
     const options = { keysOnly: true, withoutCount: true, limit: written.length + 1, sortOrder: SORT_ORDER.descend }
     const range = rangeOf(prefix, options)
-    const [found] = await this.ranges([range])
-    const witness = found?.kvs.find(({ key }) => !this.#writes.has(text(key)))
+    const lastIn = async (searched: RangeRequest): Promise<Uint8Array | undefined> =>
+      (await this.ranges([searched]))[0]?.kvs.find(({ key }) => !this.#writes.has(text(key)))?.key
+    const { witnesses } = this.session
+    // Starting at the previous witness skips the tombstones behind it.
+    const previous = witnesses.get(prefix)
+    const witness = (previous && (await lastIn({ ...range, rangeEnd: keyAfter(previous) }))) ?? (await lastIn(range))
+    if (witness === undefined) witnesses.delete(prefix)
+    else witnesses.set(prefix, witness)
     this.#compares.set(
       prefix,
       witness === undefined
         ? compareOf(range.key, range.rangeEnd, 'create', COMPARE_RESULT.less, this.#revision + 1)
-        : compareOf(witness.key, EMPTY, 'create', COMPARE_RESULT.greater, 0),
+        : compareOf(witness, EMPTY, 'create', COMPARE_RESULT.greater, 0),
     )
     return witness !== undefined
   }
@@ -364,14 +370,14 @@ export async function transact<T>(
   body: (tx: Transaction) => Promise<T> | T,
   { known, persists, maySplit = false }: TransactOptions = {},
 ): Promise<T> {
-  const { world, closed, time } = session.internals
+  const { world, closed } = session.internals
   let mayHaveCommitted = false
   for (let run = 0, conflicts = 0; ; run++) {
     const tx = new Transaction(session, run === 0, run === 0 ? known : undefined)
     tx.mayHaveCommitted = mayHaveCommitted
     let hasRun = false
     try {
-      await time.synced()
+      await session.synced()
       const result = await body(tx)
       hasRun = true
       if (await tx.commit()) return result
@@ -381,7 +387,8 @@ export async function transact<T>(
       const isUnfounded = !hasRun && tx.isSpeculative() && !isTransient(error)
       const isOutage = isTransient(error) && !closed.aborted && persists?.() === true
       mayHaveCommitted ||= hasRun && isOutage
-      const mayRunAgain = isUnfounded || isOutage || hasCode(error, 'compacted')
+      // The run's revision may have been compacted, or lost in a restore.
+      const mayRunAgain = isUnfounded || isOutage || hasCode(error, 'compacted') || hasCode(error, 'future-revision')
       if (!mayRunAgain || conflicts === MAX_CONFLICTS) throw error
     }
     if (run > 0) await session.pause(jitteredBackoffMs(BACKOFF, run - 1, world.random.fraction()))

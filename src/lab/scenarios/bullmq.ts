@@ -40,7 +40,11 @@ const SETTLE_POLL_MS = 1_000
 const SETTLE_POLLS = 90
 
 function openWorker(client: Client, wallMs: () => number, lockDuration: number): Worker {
-  const host = { applicationMs: () => Math.floor(wallMs()), loadBullmq: () => undefined, connect: () => client }
+  const host = {
+    applicationMs: () => Math.floor(wallMs()),
+    loadBullmq: () => undefined,
+    borrow: () => ({ client, release() {} }),
+  }
   const options = { connection: { client }, lockDuration, stalledInterval: 200, maxStalledCount: Infinity }
   return { backend: openBackend(host, QUEUE, options, {}), attempts: [] }
 }

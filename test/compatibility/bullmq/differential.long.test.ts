@@ -1,12 +1,13 @@
 /** Makes the same random BullMQ calls on Redis and on Skein, and compares results, jobs, order and events. */
 import assert from 'node:assert/strict'
-import { after, before, describe, test } from 'node:test'
+import { after, before, describe, test, type TestContext } from 'node:test'
 import * as bullmq from 'bullmq'
 import type { FlowProducer, Job, JobsOptions, JobState, Queue, QueueEvents, Worker } from 'bullmq'
 import fc from 'fast-check'
 import { startRedis, type RedisServer } from '../../../bench/redis.ts'
 import { createSkeinBackend } from '../../../src/bullmq.ts'
 import { startCluster, until, type TestCluster } from '../../support/cluster.testkit.ts'
+import { pause, serverProcesses } from '../../support/processes.testkit.ts'
 import { missing } from '../etcd/etcd.testkit.ts'
 
 type Side = {
@@ -24,10 +25,14 @@ const FIRST_SEED = Number(process.env['SKEIN_SEED'] ?? 1)
 const SEEDS = Number(process.env['SKEIN_SEEDS'] ?? 2)
 const STEPS_PER_SEED = 80
 const HOUR_MS = 3_600_000
+/** Longer than the client's default timeout. */
+const OUTAGE_MS = 11_000
 const TOKEN = 'token'
 const ORDERED_STATES: readonly JobState[] = ['waiting', 'prioritized', 'active', 'delayed']
 /** These are sorted by a time, which differs between the sides. */
 const TIMED_STATES: readonly JobState[] = ['completed', 'failed', 'waiting-children']
+/** As from an environment variable. */
+const asText = (number: number): number => String(number) as unknown as number
 const EVENTS = [
   'added',
   'waiting',
@@ -54,6 +59,8 @@ const OPTIONS: readonly JobsOptions[] = [
   { attempts: 2, backoff: HOUR_MS },
   { removeOnComplete: true, removeOnFail: true },
   { deduplication: { id: 'once' } },
+  { delay: asText(HOUR_MS) },
+  { attempts: asText(2), backoff: { type: 'fixed', delay: asText(HOUR_MS) } },
 ]
 
 const onJob =
@@ -93,13 +100,23 @@ const STEPS = {
   retry: onJob(async (job, number) => job.retry(number % 2 === 0 ? 'failed' : 'completed')),
   promote: onJob(async (job) => job.promote()),
   remove: async ({ queue }: Side, { id }: Step) => queue.remove(id),
+  async withoutAwait({ queue }: Side, { id, number }: Step) {
+    const calls = [
+      async () => queue.remove(id),
+      async () => (await queue.add('job', { number }, { jobId: id })).id,
+      async () => queue.getJobState(id),
+      async () => queue.updateJobProgress(id, number),
+    ]
+    const chosen = [0, 2, 4, 6].map((shift) => calls[(number >> shift) % calls.length])
+    return Promise.all(chosen.map(async (call) => call?.().catch(String)))
+  },
   changePriority: onJob(async (job, number) => job.changePriority({ priority: (number % 3) * 50 })),
   progress: onJob(async (job, number) => job.updateProgress(number)),
   log: onJob(async (job, number) => job.log(`row ${number}`)),
   pause: async ({ queue }: Side, { number }: Step) => (number % 4 === 0 ? queue.pause() : queue.resume()),
 } as const
 
-const FREQUENT = ['add', 'add', 'add', 'start', 'start', 'start', 'complete', 'fail'] as const
+const FREQUENT = ['add', 'add', 'add', 'start', 'start', 'start', 'complete', 'fail', 'withoutAwait'] as const
 const step: fc.Arbitrary<Step> = fc.record({
   kind: fc.constantFrom(...(Object.keys(STEPS) as Step['kind'][]), ...FREQUENT),
   id: fc.constantFrom('a', 'b', 'c', 'd', 'e', 'f', 'g/h', 'i%'),
@@ -165,13 +182,71 @@ describe('BullMQ on Redis and on Skein', { skip: missing('redis-server') }, () =
   before(async () => void ([cluster, redis] = await Promise.all([startCluster(1), startRedis()])))
   after(async () => Promise.all([cluster.close(), redis.stop()]))
 
+  const skeinClasses = bullmq.withBackend(createSkeinBackend) as unknown as typeof bullmq
+
+  /** Opens a queue on Redis and on Skein. */
+  async function openBoth(context: TestContext, name: string, endpoints = cluster.endpoints): Promise<[Side, Side]> {
+    const theirs = await open(bullmq, name, { host: '127.0.0.1', port: redis.port })
+    const ours = await open(skeinClasses, name, { endpoints })
+    const parts = [theirs, ours].flatMap(({ queue, worker, flows, listener }) => [queue, worker, flows, listener])
+    context.after(async () => Promise.all(parts.map(async (one) => one.close())))
+    return [theirs, ours]
+  }
+
+  test('agree on schedulers after a promotion and with text, and on a refused obliterate', async (context) => {
+    const play = async ({ queue, worker }: Side): Promise<unknown> => {
+      const upsert = async (): Promise<Job> => queue.upsertJobScheduler('yearly', { pattern: '0 0 1 7 *' })
+      await (await upsert()).promote()
+      await (await worker.getNextJob(TOKEN)).moveToCompleted(1, TOKEN, false)
+      await upsert()
+      await upsert()
+      const yearly = [await queue.getJobSchedulers(), await queue.getDelayedCount()]
+      const firstMs = Number((await queue.upsertJobScheduler('poll', { every: asText(HOUR_MS) })).id?.split(':')[2])
+      await worker.getNextJob(TOKEN)
+      const intervalMs = ((await queue.getJobScheduler('poll'))?.next ?? 0) - firstMs
+      return [yearly, intervalMs, await queue.obliterate().catch(({ message }: Error) => message)]
+    }
+    const [theirs, ours] = await Promise.all((await openBoth(context, 'schedulers')).map(play))
+    assert.deepEqual(ours, theirs)
+  })
+
+  test('agree after an outage that is longer than every timeout', async (context) => {
+    const servers = await serverProcesses(1)
+    await servers.startAll()
+    const sides = await openBoth(context, 'outage', servers.endpoints).finally(() =>
+      context.after(async () => servers.close()),
+    )
+    for (const side of sides) {
+      await side.queue.add('job', {}, { jobId: 'running' })
+      await STEPS.start(side)
+    }
+    const play = async (side: Side): Promise<unknown> => {
+      const {
+        queue,
+        listener,
+        active: [job = assert.fail()],
+      } = side
+      const results = await Promise.all([
+        job.waitUntilFinished(listener),
+        job.updateProgress(50),
+        job.log('row'),
+        job.moveToCompleted('done', TOKEN, false).then(() => undefined),
+        queue.add('job', {}, { jobId: 'added' }).then(({ id }) => id),
+      ])
+      return [results, await stateOf(side)]
+    }
+    const signal = (name: 'SIGSTOP' | 'SIGCONT'): void => {
+      servers.signal(0, name)
+      process.kill(redis.pid, name)
+    }
+    signal('SIGSTOP')
+    const [theirs, ours] = await Promise.all([...sides.map(play), pause(OUTAGE_MS).then(() => signal('SIGCONT'))])
+    assert.deepEqual(ours, theirs)
+  })
+
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++)
     test(`agree with SKEIN_SEED=${seed} SKEIN_SEEDS=1`, async (context) => {
-      const skeinClasses = bullmq.withBackend(createSkeinBackend) as unknown as typeof bullmq
-      const theirs = await open(bullmq, `seed-${seed}`, { host: '127.0.0.1', port: redis.port })
-      const ours = await open(skeinClasses, `seed-${seed}`, { endpoints: cluster.endpoints })
-      const parts = [theirs, ours].flatMap(({ queue, worker, flows, listener }) => [queue, worker, flows, listener])
-      context.after(async () => Promise.all(parts.map(async (one) => one.close())))
+      const [theirs, ours] = await openBoth(context, `seed-${seed}`)
       for (const [i, one] of fc.sample(fc.noBias(step), { seed, numRuns: STEPS_PER_SEED }).entries()) {
         const where = `step ${i}: ${JSON.stringify(one)}`
         assert.deepEqual([where, await apply(ours, one)], [where, await apply(theirs, one)])

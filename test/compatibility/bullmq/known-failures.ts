@@ -15,14 +15,9 @@ const CAUSES: readonly Cause[] = [
     },
   },
   {
-    reason: 'Redis lets an upsert make the active job of a cron tick delayed as well. Skein rejects the upsert.',
-    lines: { job_scheduler: [418] },
-  },
-  {
     reason: 'In a paused queue, Redis leaves a scheduler’s waiting job beside the new one. Skein replaces it.',
     lines: { job_scheduler: [776] },
   },
-  { reason: 'Skein refuses in its own words, and the test compares the message.', lines: { obliterate: [51] } },
   {
     reason: 'Servers promote no job in a paused queue, and an idle worker may notice only after its drainDelay.',
     lines: { pause: [47] },
