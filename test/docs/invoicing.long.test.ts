@@ -64,7 +64,7 @@ async function deployment(t: TestContext) {
     wipe: (number: number) => rmSync(join(cwd, `data/S${number}`), { recursive: true }),
     ready: async (...numbers: readonly number[]) =>
       Promise.all(numbers.map(async (one) => until(one, '/ready', /^200/))),
-    start(number: number, more: Readonly<Record<string, string>> = {}): void {
+    start(this: void, number: number, more: Readonly<Record<string, string>> = {}): void {
       const own = { NAME: `S${number}`, PORT: String(ports[number - 1]), LISTEN: addressOf(number) }
       const shared = { SKEIN_CLUSTER: endpoints.join(), ROOT_PASSWORD: ROOT.password, APP_PASSWORD: 'app secret' }
       const child = spawn(process.execPath, [PROGRAM], { cwd, env: { ...process.env, ...own, ...shared, ...more } })
@@ -72,7 +72,7 @@ async function deployment(t: TestContext) {
       for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (started.output += text))
       instances.set(number, started)
     },
-    async run(words: Words = assert.fail('the runbook lacks a step')): Promise<void> {
+    async run(this: void, words: Words = assert.fail('the runbook lacks a step')): Promise<void> {
       const env = { SKEIN_ENDPOINTS: endpoints.join(), SKEIN_TLS_CA: testCa.ca, SKEIN_USER: `root:${ROOT.password}` }
       const { code, stdout, stderr } = await skein(
         words.map((word) => (word === '/mnt/backup' ? 'backup' : word)),

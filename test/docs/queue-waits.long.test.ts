@@ -157,5 +157,9 @@ simulated('overdue work without a worker is reported, unless the queue is paused
     maxBytes: 1_000_000,
   })
   const findings = examineUnattendedQueues([parseMetrics(metrics ?? '')])
-  assert.deepEqual(findings.map(({ what }) => /"(\w+)"/.exec(what)?.[1]).toSorted(), ['delayed', 'ready', 'scheduled'])
+  assert.deepEqual(findings.map(({ what }) => /"(\w+)"/.exec(what)?.[1] ?? '').toSorted(), [
+    'delayed',
+    'ready',
+    'scheduled',
+  ])
 })

@@ -62,8 +62,9 @@ simulated('every instance runs the same set-up at once, and again', 3, async ({ 
   const auth = { username: 'root', password: 'secret' }
   const ifNotExists = true
   const servers = await Promise.all([1, 2, 3].map(async (number) => start(number, { client: { auth } })))
-  const setUp = async ({ client, ready }: EmbeddedServer): Promise<void> => {
-    await ready({ featureLevel: true })
+  const setUp = async (server: EmbeddedServer): Promise<void> => {
+    const { client } = server
+    await server.ready({ featureLevel: true })
     await client.users.add('root', auth.password, { ifNotExists })
     await client.users.grant('root', 'root')
     await client.users.enable()
