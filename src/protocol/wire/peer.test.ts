@@ -256,7 +256,7 @@ test('invalid versions, kinds, flags, numbers, ids, order and codes are rejected
   refused(decodePeerFrame(change(GOLDEN_FRAMES.proposalRefused, 42, 'ff')), /malformed text/)
   refused(decodePeerFrame(change(GOLDEN_MESSAGES.append, 35, 'feffffffffff1f00')), /beyond the highest index/)
   refused(decodeCommand(change(GOLDEN_COMMANDS.without, 0, '02')), /version 2 is not 1/)
-  refused(decodeCommand(change(GOLDEN_COMMANDS.without, 1, '0f')), /unknown kind/)
+  refused(decodeCommand(change(GOLDEN_COMMANDS.without, 1, 'ff')), /unknown kind/)
   refused(decodeCommand(change(GOLDEN_COMMANDS.without, 4, '04')), /flags 4/)
   refused(decodeCommand(change(GOLDEN_COMMANDS.without, 29, '12')), /completedBelow above sequence/)
   refused(decodeCommand(change(GOLDEN_COMMANDS.withSession, 37, '00')), /session id of 0 bytes/)
