@@ -182,6 +182,7 @@ function sliceOf({ slice }: StoreState): Slice {
 /** Publishes a completed write: advances the revision and notifies listeners. */
 function finish(state: StoreState, write: Write): void {
   write.finish()
+  state.queues.packing.saveClaims(sliceOf(state).writer)
   if (write.revision === state.revision) return
   invariant(
     write.revision === state.revision + 1,

@@ -61,6 +61,7 @@ export function rollBack(parts: StoreContext, main: number, slice: Slice): boole
     slice.writer.remove(record)
   }
   parts.queues.counts.save(slice.writer)
+  parts.queues.packing.discardClaims()
   slice.left -= changes.length * CHANGE_STEPS
   return changes.length < maxKeys
 }

@@ -7,6 +7,7 @@ import { EMPTY, spaceId, text, utf8, type Result } from '../../../platform/base/
 import {
   JOB_LIST,
   PACKED_ACTION,
+  PUT_DEFAULTS,
   TXN_RESPONSE,
   type PackedResponse,
   type RequestOp,
@@ -139,6 +140,32 @@ test('the counts stay exact through a backfill beside writes, rollbacks and cras
   const { oldestMs: _, ...counts } = subject.ask(packed('summary')).summary ?? assert.fail()
   assert.ok(steps > 15 && active === 23)
   assert.deepEqual(counts, { waiting: 20 + 4 * steps, active: 0, delayed: 20, dead: Math.max(0, 20 - steps), done: 0 })
+})
+
+/** Two replicas, of which one crashes in long writes. They must have the same records after each. */
+function replicated(): Subject {
+  const [steady, crashing] = [new Replica(Infinity, 100), new Replica(3, 100)]
+  return new Subject((operation) => {
+    const result = steady.apply(operation)
+    assert.deepEqual(crashing.apply(operation), result)
+    assert.deepEqual(crashing.records(), steady.records())
+    return result
+  })
+}
+
+test('a rollback leaves no trace of the claims of 0.2.0 that it has removed or restored', () => {
+  const subject = replicated()
+  const claim = (id: number, lease: bigint): RequestOp => ({
+    type: 'put',
+    put: { ...PUT_DEFAULTS, key: utf8(`q/claims/${id}`), value: utf8('0123456789abcdef 1'), lease },
+  })
+  subject.take(1)
+  for (const i of range(9)) subject.run(putOp(`other/${i}`, ''))
+  subject.run(enqueueOp(1), claim(0, 1n), deleteOp('other/', 'other0'))
+  subject.apply({ type: 'leaseGrant', request: { id: 2n, ttl: 60n } })
+  subject.run(...range(9).map((i) => claim(i, 2n)))
+  subject.take(1)
+  subject.apply({ type: 'leaseRevoke', request: { id: 2n } })
 })
 
 const BACKLOGS = {

@@ -79,7 +79,9 @@ export function takeJobs(
   const taking = { write, queues, queue, timeMs }
   if (needsControl && (!isControlled || queue.flowFrom !== undefined || !canRecordStarts(taking)))
     return write.response(encodeTakeBody([], askAgain))
-  if (queue.isOrdered && settings.keepDeadMs !== undefined) expireDeadJobs(taking, settings.keepDeadMs)
+  // A rollback indexes the dead jobs that it restores, so until the backfill ends, a replay could find more of them.
+  const mayExpire = queue.isOrdered && !(queue.isCounted && queue.orderFrom !== undefined)
+  if (mayExpire && settings.keepDeadMs !== undefined) expireDeadJobs(taking, settings.keepDeadMs)
   const claimed = claimJobs(taking, request, isControlled ? settings : { ...settings, flow: undefined }, command)
   if (!claimed.ok) return claimed
   const { jobs, ...rest } = claimed.value

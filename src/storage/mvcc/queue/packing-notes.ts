@@ -1,6 +1,7 @@
 /**
  * What the servers remember about a queue for its automatic packing. Unlike the index, these notes outlast the keys that
- * have caused them. Writing one again changes nothing, so replicas agree after a rollback or a replay.
+ * have caused them, so a rollback cannot derive them from the keys. A note is therefore stored only when its write
+ * completes, or is such that a replay which finds it does the same as the first run.
  */
 import {
   compareBytes,
@@ -38,6 +39,8 @@ export type RetainedRevisions = { readonly revision: number; readonly compactedR
 export class PackingNotes {
   readonly #reader: EngineReader
   readonly #space: SpaceId
+  /** The numbers of the queues in which the running write has made a claim of 0.2.0. */
+  readonly #unsavedClaims = new Set<number>()
   /** Whether a user has permission for only some of the keys under this prefix. */
   readonly hasNarrowUser: (prefix: Uint8Array) => boolean
 
@@ -47,10 +50,26 @@ export class PackingNotes {
     this.hasNarrowUser = hasNarrowUser
   }
 
-  /** A plain transaction has no time, so the note is empty until `hasLegacyWorker` dates it. */
-  followClaim(writer: EngineWriter, queue: IndexedQueue, claim: Uint8Array): void {
-    const head = latin1(storedValue(claim).subarray(0, CLAIM_HEAD_BYTES))
-    if (LEGACY_CLAIM.test(head)) writer.put(this.#legacyKey(queue), EMPTY)
+  /** Follows a claim of the running write. It counts from `saveClaims` on. */
+  followClaim({ number }: IndexedQueue, claim: Uint8Array): void {
+    if (isLegacyClaim(claim)) this.#unsavedClaims.add(number)
+  }
+
+  /** Call it when a write completes. */
+  saveClaims(writer: EngineWriter): void {
+    if (this.#unsavedClaims.size === 0) return
+    for (const number of this.#unsavedClaims) writer.put(this.#legacyKey({ number }), EMPTY)
+    this.#unsavedClaims.clear()
+  }
+
+  /** Call it after a rollback, which has followed the claims that it restored like new ones. */
+  discardClaims(): void {
+    this.#unsavedClaims.clear()
+  }
+
+  /** Notes a committed claim. A plain transaction has no time, so the note is empty until `hasLegacyWorker` dates it. */
+  noteClaim(writer: EngineWriter, queue: IndexedQueue, claim: Uint8Array): void {
+    if (isLegacyClaim(claim)) writer.put(this.#legacyKey(queue), EMPTY)
   }
 
   /** Follows the claims among the latest changes. Compacted ones are left out, because not all replicas have them. */
@@ -70,7 +89,7 @@ export class PackingNotes {
       if (stored !== undefined && !isTombstone(stored)) found.push(stored)
     }
     cursor.close()
-    for (const claim of found) this.followClaim(writer, queue, claim)
+    for (const claim of found) this.noteClaim(writer, queue, claim)
   }
 
   hasLegacyWorker(writer: EngineWriter, queue: IndexedQueue, timeMs: number): boolean {
@@ -110,13 +129,17 @@ export class PackingNotes {
     return name
   }
 
-  #legacyKey({ number }: IndexedQueue): Uint8Array {
+  #legacyKey({ number }: Pick<IndexedQueue, 'number'>): Uint8Array {
     return readyKey(this.#space, number, LIST.legacy, 0)
   }
 
   #optionsKey(prefix: Uint8Array): Uint8Array {
     return concatBytes([readyKey(this.#space, ALL_QUEUES, LIST.options, 0), prefix])
   }
+}
+
+function isLegacyClaim(claim: Uint8Array): boolean {
+  return LEGACY_CLAIM.test(latin1(storedValue(claim).subarray(0, CLAIM_HEAD_BYTES)))
 }
 
 function u53(value: number): Uint8Array {

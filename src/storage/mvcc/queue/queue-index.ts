@@ -151,11 +151,13 @@ export class QueueIndex {
    */
   follow(writer: EngineWriter, key: Uint8Array, from: Uint8Array | undefined, to: Uint8Array | undefined): void {
     this.#visitQueuesOf(key, (found) => {
-      this.#followIn(writer, found, liveOf(from), liveOf(to))
+      const [before, now] = [liveOf(from), liveOf(to)]
+      this.#followIn(writer, found, before, now)
       if (labChecksEnabled()) this.#checkJob(found, from)
       if (!found.queue.isCounted) return
-      this.counts.count(key, found, liveOf(from), liveOf(to))
-      this.#followCounted(writer, found, liveOf(from), liveOf(to))
+      this.counts.count(key, found, before, now)
+      this.counts.follow(writer, found, before, now)
+      if (found.section === 'claims' && now !== undefined) this.packing.followClaim(found.queue, now)
     })
   }
 
@@ -168,16 +170,6 @@ export class QueueIndex {
       const id = key.subarray(at + SECTIONS[section].length)
       if (queue !== undefined && id.length > 0) visit({ queue, section, id })
     }
-  }
-
-  #followCounted(
-    writer: EngineWriter,
-    found: QueueKey,
-    from: Uint8Array | undefined,
-    to: Uint8Array | undefined,
-  ): void {
-    this.counts.follow(writer, found, from, to)
-    if (found.section === 'claims' && to !== undefined) this.packing.followClaim(writer, found.queue, to)
   }
 
   visitQueues(from: Uint8Array, visit: (queue: IndexedQueue) => boolean): void {
@@ -367,7 +359,8 @@ export class QueueIndex {
       const found = { queue, section, id: key.subarray(slash + SECTIONS[section].length) }
       if (found.id.length === 0) return
       tally(totals, found, stored, 1)
-      this.#followCounted(backfill.slice().writer, found, undefined, stored)
+      this.counts.follow(backfill.slice().writer, found, undefined, stored)
+      if (section === 'claims') this.packing.noteClaim(backfill.slice().writer, queue, stored)
       const hasOptions = section === 'segments' && storedSegment(stored)?.records !== undefined
       if (hasOptions) this.packing.noteOptions(backfill.slice().writer, queue, 0)
     }

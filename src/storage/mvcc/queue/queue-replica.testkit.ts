@@ -1,6 +1,6 @@
 /** A store for tests of queues. With a small budget it applies in time slices, and crashes in every third. */
 import { createSortedEngine } from '../../../../test/support/sorted-engine.ts'
-import { crc32, spaceId, type Result } from '../../../platform/base/index.ts'
+import { crc32, spaceId, toHex, type Result } from '../../../platform/base/index.ts'
 import type { ApplyResponse, MvccOperation } from '../apply.ts'
 import type { KeysHash } from '../hash.ts'
 import { openStore, type MvccStore } from '../store.ts'
@@ -23,6 +23,10 @@ export class Replica {
     const cursor = this.#store.hash(0, crc32)
     while (!cursor.step(1_000));
     return cursor.result()
+  }
+  /** Every engine record, including those of the index. */
+  records(): readonly string[] {
+    return this.#engine.pairs.map(({ key, value }) => `${toHex(key)} ${toHex(value)}`)
   }
   apply(operation: MvccOperation): Result<ApplyResponse> {
     const slice = { writer: this.#engine.writer, left: this.#left }
