@@ -63,6 +63,24 @@ clusterTest('a packed job can push its successor, whether or not it was unpacked
   assert.deepEqual(await drain(queue), ['after packed 1/2', 'after unpacked 1/2'])
 })
 
+clusterTest('a new client’s op.push is deduplicated against a packed job', async ({ clients: [ann, bob] }) => {
+  const queue = await packedQueue(ann)
+  const ids = await queue.pushMany(['held', 'waiting'])
+  const held = await queue.take()
+  const pushAgain = async (): Promise<readonly boolean[]> => {
+    const pushes = ids.map((id) => queueOf(bob).op.push('again', { id, withOutcome: true }))
+    const outcome = await bob
+      .txn()
+      .do(...pushes)
+      .commit()
+    return outcome.succeeded ? outcome.results.map(({ isNew }) => isNew) : []
+  }
+  assert.deepEqual(await pushAgain(), [false, false])
+  await held.complete()
+  assert.deepEqual(await pushAgain(), [true, false])
+  assert.deepEqual(await drain(queue), ['waiting 1/10', 'again 1/10'])
+})
+
 /** The most jobs that a worker with one slot claims at once. */
 async function mostHeld(scene: Scene, options: PushOptions): Promise<number> {
   await (await packedQueue(scene.clients[0])).pushMany(numbers(120), options)

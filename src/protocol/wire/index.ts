@@ -271,7 +271,6 @@ export * from './objects-versioning.ts'
 export { alwaysWrites, CALL_EFFECTS } from './call-effects.ts'
 export type { Batch, PackedJob, Segment } from './packed-jobs.ts'
 export {
-  ANY_BATCH,
   areQueueSettings,
   filterSegment,
   isAutoBatched,

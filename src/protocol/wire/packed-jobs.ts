@@ -28,9 +28,6 @@ export const MAX_PACKED_JOB_BYTES: number = 4_096
 export const MAX_RECORDS: number = 255
 export const MAX_JOB_RECORD_BYTES: number = 512
 
-/** In a compare of `jobs/ID`, in place of a batch: the key also counts as existing if that job is packed. */
-export const ANY_BATCH = '*'
-
 /** The most jobs that a `take` claims as one batch. Completing them needs a compare for each, of 128 allowed. */
 export const MAX_BATCH_JOBS: number = 64
 

@@ -23,7 +23,14 @@ import { beforeHistoryMs, writtenMs, type RevisionMetadata } from './revision-me
 import { revisionCompacted, revisionInFuture } from './revision-errors.ts'
 import { CHANGE_STEPS, type Slice, type Work } from './time-slice.ts'
 import type { IndexedQueue } from './queue/index.ts'
-import { countLostAttempt, queueOps, queuesToControl, queueToIndex, unpackBatchesOf } from './queue/index.ts'
+import {
+  countLostAttempt,
+  etcdQueueOps,
+  queueOps,
+  queuesToControl,
+  queueToIndex,
+  unpackBatchesOf,
+} from './queue/index.ts'
 import { checkLease, runTransaction } from './transaction.ts'
 import type { StoreContext } from './rollback.ts'
 import { Write, type WrittenChange } from './write.ts'
@@ -147,7 +154,9 @@ function start(state: StoreState, operation: MvccOperation): Result<ApplyRespons
     case 'deleteRange':
       return change(state, (write) => write.deleteRange(operation.request))
     case 'txn':
-      return change(state, (write) => runTransaction(write, operation.request, state, state.leases))
+      return change(state, (write) =>
+        runTransaction(write, operation.request, state, state.leases, etcdQueueOps(state.queues)),
+      )
     case 'do':
       return runQueueTxn(state, operation)
     case 'compact':

@@ -34,8 +34,8 @@ export type QueueOp = Extract<RequestOp, { readonly type: 'take' | 'enqueue' | '
 
 /** Skein's extensions for queues. */
 export type QueueOps = {
-  run(write: Write, op: QueueOp): Work<Result<Uint8Array>>
-  /** Evaluates a compare on a packed job's claim. Undefined if the job is not in the compare's batch. */
+  run?(write: Write, op: QueueOp): Work<Result<Uint8Array>>
+  /** Evaluates a compare on a packed job or its claim. Undefined if the key itself decides. */
   holds(write: Write, compare: Compare): boolean | undefined
 }
 
@@ -60,7 +60,7 @@ export function* runTransaction(
 function* decide(write: Write, request: TxnRequest, queues: QueueOps | undefined): Work<Result<Decided>> {
   let succeeded = true
   for (const compare of request.compare) {
-    const packed = compare.batch === undefined ? undefined : queues?.holds(write, compare)
+    const packed = queues?.holds(write, compare)
     const held = packed === undefined ? yield* compareHolds(write, compare) : ok(packed)
     if (!held.ok) return held
     succeeded = held.value
@@ -156,7 +156,7 @@ function* runOp(
     case 'enqueue':
     case 'packed':
       // An etcd transaction never contains these: its decoder skips their fields.
-      return queues === undefined
+      return queues?.run === undefined
         ? err(failure('internal', 'a plain transaction has no queues'))
         : yield* queues.run(write, op)
     case 'none':

@@ -80,6 +80,11 @@ export class Write {
     return this.#count === 0 ? this.#before : this.#before + 1
   }
 
+  /** False for a read-only transaction, whose result need not be equal on all replicas. */
+  get isLogged(): boolean {
+    return this.#isLogged
+  }
+
   /** The revision that this write's next change gets. */
   get next(): { readonly main: number; readonly sub: number } {
     return { main: this.#before + 1, sub: this.#count }

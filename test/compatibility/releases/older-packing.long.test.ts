@@ -25,8 +25,11 @@ const CASES: Readonly<Record<string, (sides: Sides) => Promise<void>>> = {
     await older.push('d')
     assert.equal((await client.range({ prefix: `${prefix}jobs/`, countOnly: true })).count, 0)
     assert.deepEqual([await older.size(), await older.cancel(ids[1] ?? '')], [4, true])
-    // It would throw in a batched queue.
-    older.op.push('again', { id: ids[0] ?? '' })
+    await client
+      .txn()
+      .do(older.op.push('again', { id: ids[0] ?? '' }))
+      .commit()
+    assert.equal(await older.size(), 3, 'a push with the id of a packed job is a duplicate')
     const runs: string[] = []
     for (let job = await older.tryTake(); job !== undefined; job = await older.tryTake()) {
       runs.push(`${job.value} ${job.attempt}/${job.maxAttempts}`)

@@ -1,6 +1,5 @@
 /** Adds a job with keys of its own. */
 import { failure, SkeinError } from '../../../platform/base/index.ts'
-import { ANY_BATCH, locateJob } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import type { ClientEnvironment } from '../../wait-scope.ts'
@@ -26,7 +25,7 @@ export type PushHost = Pick<ClientEnvironment, 'clock' | 'random'> & {
 
 /** The operation that adds a job. It is a no-op if a caller-chosen id is in use. */
 export function addition(host: PushHost, id: string, value: Uint8Array, options: PushTimes): Operation<PushOutcome> {
-  const { client, records, clock, batching } = host
+  const { client, records, clock } = host
   const { jobs, later, about } = records
   const nowMs = clock.wallMs()
   const atMs = startOf(options, nowMs)
@@ -35,11 +34,8 @@ export function addition(host: PushHost, id: string, value: Uint8Array, options:
   const { metadata, before } = newJobOf(records, id, options, nowMs)
   const added =
     atMs !== undefined && atMs > nowMs ? delayOperations(records, id, value, atMs) : [jobs.op.put(id, value)]
+  // Servers with automatic packing do not count a packed job as missing.
   const isNew = options.id === undefined ? [] : [jobs.when(id).missing(), later.when(id).missing()]
-  if (options.id !== undefined && batching.hasPacking === true && locateJob(id) !== undefined) {
-    const { space, compare } = jobs.when(id).missing()
-    isNew.push({ space, compare: { ...compare, batch: ANY_BATCH } })
-  }
   const { read, ...nested } = client
     .txn()
     .if(...isNew)

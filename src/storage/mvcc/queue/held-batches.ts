@@ -5,9 +5,9 @@
  */
 import { EMPTY, err, latin1, ok, text, utf8, type Result } from '../../../platform/base/index.ts'
 import type { Compare, PackedRequest, TakeRequest } from '../../../protocol/etcd/index.ts'
-import { PACKED_ACTION, PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET, PACKED_ACTION, PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
 import type { Batch, PackedJob } from '../../../protocol/wire/index.ts'
-import { ANY_BATCH, batchName, encodeBatch, leaseName, parseBatchName } from '../../../protocol/wire/index.ts'
+import { batchName, encodeBatch, leaseName, locateJob, parseBatchName } from '../../../protocol/wire/index.ts'
 import { holds } from '../compare.ts'
 import { keyFits } from '../key-layout.ts'
 import { releasedRecord } from './job-record.ts'
@@ -162,15 +162,22 @@ export function batchesWith({ write, queues, queue }: QueueWrite, ids: readonly 
   })
 }
 
-/** Evaluates a compare of `jobs/ID` that has `ANY_BATCH`. Undefined if the job is not packed: its own key then decides. */
+/**
+ * Evaluates the compare by which producers of all releases deduplicate, that `jobs/ID` is missing. Undefined for any
+ * other, or if the job is not packed: its own key then decides.
+ */
 export function holdsForPacked(write: Write, queues: QueueIndex, compare: Compare): boolean | undefined {
-  const { key, rangeEnd, batch } = compare
-  const at = batch === ANY_BATCH && rangeEnd.length === 0 ? latin1(key).lastIndexOf(JOBS) : -1
-  const queue = at < 0 ? undefined : queues.find(key.subarray(0, at))
+  const { key, rangeEnd, target, result, operand } = compare
+  const isOfVersion = target === COMPARE_TARGET.version && result === COMPARE_RESULT.equal && rangeEnd.length === 0
+  // A read-only transaction may be at an older revision than the index.
+  if (!isOfVersion || (operand?.type === 'version' && operand.revision !== 0) || !write.isLogged) return undefined
+  const name = latin1(key)
+  const at = name.lastIndexOf(JOBS)
+  const id = name.slice(at + JOBS.length)
+  const queue = at < 0 || locateJob(id) === undefined ? undefined : queues.find(key.subarray(0, at))
   if (queue?.isCounted !== true) return undefined
-  const id = latin1(key.subarray(at + JOBS.length))
   if (!isInSegment(write, queue, id) && batchesWith({ write, queues, queue }, [id]).length === 0) return undefined
-  return holds(compare, { key, value: EMPTY, createRevision: 1, modRevision: 1, version: 1, lease: 0n })
+  return false
 }
 
 type Decoded = { readonly batch: HeldBatch | undefined; readonly ids: ReadonlySet<string> }

@@ -33,12 +33,19 @@ export function queueToIndex({ compare, success, failure }: TxnRequest, timeMs: 
   return op?.type === 'take' && timeMs > 0 ? op.take.queue : undefined
 }
 
+/** An etcd transaction has no queue operations, but may push a job. */
+export function etcdQueueOps(queues: QueueIndex): QueueOps {
+  return { holds: (write, compare) => holdsForPacked(write, queues, compare) }
+}
+
 export function queueOps(context: Context): QueueOps {
   const { queues, timeMs, withBatches } = context
   const holdsForClaim = createHeldCompare()
   return {
-    holds: (write, compare) =>
-      withBatches ? (holdsForPacked(write, queues, compare) ?? holdsForClaim(write, compare)) : undefined,
+    holds(write, compare) {
+      if (compare.batch === undefined) return holdsForPacked(write, queues, compare)
+      return withBatches ? holdsForClaim(write, compare) : undefined
+    },
     *run(write, op) {
       if (op.type === 'take') return takeJobs(write, queues, op.take, context)
       if (op.type === 'enqueue') {
