@@ -185,11 +185,11 @@ clusterTest(
     }
     await ann.put(`q/segments/${segmentName(2, 0, 1)}`, encodeSegment(segment))
     await ann.put('q/settings', '{"batched":true,"autoBatched":true}')
-    assert.deepEqual(
-      await drain(queueOf(ann)),
-      numbers(60).map((value) => `${value} 1/2`),
-    )
-    assert.equal(await countOf(ann, 'segments'), 0)
+    await queueOf(ann).push('keyed')
+    const first = await queueOf(ann).take()
+    assert.equal(await countOf(ann, 'segments'), 0, 'a job with keys of its own does not put the unpacking off')
+    await first.requeue()
+    assert.deepEqual(await drain(queueOf(ann)), ['keyed 1/10', ...numbers(60).map((value) => `${value} 1/2`)])
   },
   { beginsAsOlder: true },
 )

@@ -8,6 +8,7 @@ import { KEY_VALUE } from '../../protocol/etcd/index.ts'
 import { ETCD_LEASE, encodeRevision, type BackupPair } from '../../protocol/wire/index.ts'
 import { leaseIdOf, leaseKey, leasesEnd, revisionKey, revisionMain, revisionSub } from './key-layout.ts'
 import { decodeLease } from './leases.ts'
+import { unpackingChanges } from './queue/index.ts'
 import { encodedKeyValue, isTombstone } from './version-encoding.ts'
 import { versionAt } from './versions.ts'
 
@@ -27,6 +28,16 @@ export function* exportedChanges(reader: EngineReader, space: SpaceId): Generato
     }
   } finally {
     cursor.close()
+  }
+}
+
+/** Yields the revision after the store's newest, which unpacks the packed jobs. It is empty if no queue is packed. */
+export function* exportedUnpacking(reader: EngineReader, space: SpaceId, revision: number): Generator<BackupPair> {
+  const main = revision + 1
+  let sub = 0
+  for (const { key, put } of unpackingChanges(reader, space, revision)) {
+    const kv = put === undefined ? { ...DELETED, key } : { ...put, key, modRevision: main, lease: 0n }
+    yield { key: encodeRevision({ main, sub: sub++, isDeletion: put === undefined }), value: KEY_VALUE.encode(kv) }
   }
 }
 

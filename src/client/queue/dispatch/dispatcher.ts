@@ -177,6 +177,8 @@ export class Dispatcher {
     const source = this.#servers.isWorthAsking() ? this.#servers : this.#fallback
     if (source.isEmpty() && asking.every(({ waits }) => waits)) return this.#awaitJob(source)
     const hasJobs = await source.findJobs()
+    // Jobs with keys of their own would starve the packed ones.
+    if (source === this.#fallback && this.#servers.mustUnpack()) return this.#servers.insist()
     if (hasJobs) {
       this.#claiming = this.#claim(source)
       await this.#claiming.finally(() => (this.#claiming = undefined))

@@ -165,6 +165,12 @@ export class ServerDispatch implements ClaimSource {
     return this.isOn && this.#missesPacked
   }
 
+  /** The same for servers that hand out no jobs, such as etcd. */
+  mustUnpack(): boolean {
+    const { isAutomatic, stored } = this.#session.batching
+    return isAutomatic && stored === true && this.#refusal?.code === 'unimplemented'
+  }
+
   /** Unpacks a queue that was packed automatically, on servers that cannot. */
   async unpack(): Promise<void> {
     await unpackOnClient(this.#session)

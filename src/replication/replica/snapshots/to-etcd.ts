@@ -7,7 +7,7 @@
 import type { MemberId, Result, SpaceId } from '../../../platform/base/index.ts'
 import { EMPTY, err, ok, utf8, writeU53 } from '../../../platform/base/index.ts'
 import type { EngineReader } from '../../../storage/engine/index.ts'
-import { exportedChanges, exportedLeases, revisionsOf } from '../../../storage/mvcc/index.ts'
+import { exportedChanges, exportedLeases, exportedUnpacking, revisionsOf } from '../../../storage/mvcc/index.ts'
 import type { BackupPair, EtcdBucket } from '../../../protocol/wire/index.ts'
 import {
   AUTH_RECORD,
@@ -31,13 +31,17 @@ export function openEtcdSnapshot(world: World, whole: WholeState, space: SpaceId
   if (!opened.ok) return err(opened.error)
   const snapshot = opened.value
   const { reader } = snapshot
+  const { revision } = whole.store
   const pairs: Readonly<Record<EtcdBucket, () => Iterable<BackupPair>>> = {
     alarm: () => [],
     auth: () => authOf(reader, space),
     authRoles: () => recordsByName(reader, space, 'authRole', (record) => record),
     authUsers: () => recordsByName(reader, space, 'authUser', userOf),
     cluster: () => [],
-    key: () => exportedChanges(reader, space),
+    *key() {
+      yield* exportedChanges(reader, space)
+      yield* exportedUnpacking(reader, space, revision)
+    },
     lease: () => exportedLeases(reader, space),
     members: () => [],
     members_removed: () => [],
