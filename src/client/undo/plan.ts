@@ -3,6 +3,7 @@ import { fromLatin1, latin1, text } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { isWaiterKey, leaseName, waitQueueRange } from '../../protocol/wire/index.ts'
 import { BULLMQ_MARKER, refuseBullmqChange } from '../queue/bullmq-queues.ts'
+import { JobOrder } from './job-order.ts'
 import { createJobStates, jobsNamedBy } from './job-states.ts'
 import { queueSteps, type QueueReader } from './queue-steps.ts'
 import { hasCode, hasLease, type Snapshots, type Versions } from './snapshots.ts'
@@ -22,15 +23,17 @@ const BULLMQ_KEY = /^([^:]*:[^/]*)\/(?:jobs|later|due|about|dead|why|bullmq)\//
 
 export async function* plan(snapshots: Snapshots, includeLeased: boolean): AsyncGenerator<UndoStep> {
   const reader = { snapshots, jobs: createJobStates(snapshots) }
+  const order = new JobOrder(snapshots, async (difference) => stepsOf(reader, difference, includeLeased))
   for await (const differences of inGroups(snapshots.differences())) {
     snapshots.clearCache()
     const unleased = differences.filter(({ old, now }) => !hasLease(old) && !hasLease(now))
     await reader.jobs.load(unleased.flatMap(({ key }) => jobsNamedBy(latin1(key)))).catch(unlessDenied)
     for (const difference of differences) {
       if (includeLeased || unleased.includes(difference)) await refuseIfOfBullmq(snapshots, difference)
-      yield* await stepsOf(reader, difference, includeLeased)
+      yield* order.add(difference)
     }
   }
+  yield* order.finish()
 }
 
 /** An undo runs the whole plan before its first write, so this refuses all of it. */

@@ -126,7 +126,8 @@ async function stepsOfJob(reader: QueueReader, cause: KeyName, job: JobAtRevisio
   const willRun = (own.jobs?.old ?? own.later?.old ?? held.old ?? waiting.old) !== undefined
   if (step.type === 'skip' || !willRun) return [withinRange(reader, step, queue)]
   const { old, now } = (await settingsOf(reader, queue)) ?? {}
-  const revival = { ...step, queue: { prefix: queue, isOrdered: hasOrderedGroups(queueRulesIn(old?.value)) } }
+  const isOrdered = hasOrderedGroups(queueRulesIn(old?.value))
+  const revival = { ...step, queue: { prefix: queue, isOrdered, isPacked: settingsIn(old)?.['batched'] !== undefined } }
   return [withinRange(reader, revival, queue, enforces(now?.value, old?.value) ? [] : [queue + SETTINGS])]
 }
 

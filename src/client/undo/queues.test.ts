@@ -220,3 +220,22 @@ clusterTest('under busy workers, an undo that is interrupted and repeated loses 
   assert.ok(missing.length <= active && missing.every((value) => before.has(value)), missing.join())
   assert.equal((await queue.counts()).dead, 0)
 })
+
+clusterTest('undo returns packed and keyed jobs in the order of their ids', async ({ clients: [client] }) => {
+  const queue = await open(client, false)
+  await queue.tryTake()
+  const pushKeyed = async (value: string): Promise<unknown> => client.txn().do(queue.op.push(value)).commit()
+  await pushKeyed('a')
+  await queue.pushMany(['b', 'c', 'd'])
+  await pushKeyed('e')
+  await queue.push('f')
+  await pushKeyed('g')
+  await queue.push('h')
+  const active = [await queue.take(), await queue.take(), await queue.take()]
+  await active[2]?.progress(1)
+  const revision = await now(client)
+  for (const job of active) await job.complete()
+  await queue.purge()
+  const { failed, conflicts } = await client.undo({ prefix: 'q/', revision })
+  assert.deepEqual([failed, conflicts, (await drain(queue)).join('')], [[], [], 'abcdefgh'])
+})

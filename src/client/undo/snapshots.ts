@@ -9,7 +9,7 @@ import {
   SkeinError,
 } from '../../platform/base/index.ts'
 import { RANGE_DEFAULTS, type KeyValue, type RequestOp } from '../../protocol/etcd/index.ts'
-import type { Interval } from '../bytes.ts'
+import { prefixInterval, type Interval } from '../bytes.ts'
 import type { KeyCalls } from '../keys/key-types.ts'
 import { expected } from '../keys/transaction.ts'
 import type { CallOptions } from '../rpc/index.ts'
@@ -24,8 +24,11 @@ export type Versions = Both<KeyValue | undefined> & { readonly key: Uint8Array }
 export type KeyName = string
 
 export interface Snapshots {
-  /** Yields the keys in the undo's range whose value or lease differs, reading a page at a time. */
-  differences(): AsyncIterable<Versions>
+  /**
+   * Yields the keys in the undo's range whose value or lease differs, reading a page at a time. A `prefix` must not
+   * precede that range.
+   */
+  differences(prefix?: Uint8Array): AsyncIterable<Versions>
   isInRange(key: Uint8Array): boolean
   scan(side: Side, keys: Interval, limit?: number): Promise<readonly KeyValue[]>
   pages(side: Side, keys: Interval): AsyncIterable<readonly KeyValue[]>
@@ -102,14 +105,23 @@ export function createSnapshots(
     return version
   }
 
+  const isInRange = (key: Uint8Array): boolean => {
+    if (range.rangeEnd.length === 0) return equalBytes(key, range.key)
+    const isUnbounded = range.rangeEnd.length === 1 && range.rangeEnd[0] === 0
+    return compareBytes(key, range.key) >= 0 && (isUnbounded || compareBytes(key, range.rangeEnd) < 0)
+  }
+
+  async function* differencesUnder(prefix: Uint8Array): AsyncGenerator<Versions> {
+    if (!isInRange(prefix)) return
+    const { rangeEnd } = prefixInterval(prefix)
+    const keys = { key: prefix, rangeEnd: isInRange(rangeEnd) ? rangeEnd : range.rangeEnd }
+    yield* merge(scanAt('old', keys), scanAt('now', keys))
+  }
+
   return {
     beforeDeletion,
-    differences: () => merge(scanAt('old', range), scanAt('now', range)),
-    isInRange(key) {
-      if (range.rangeEnd.length === 0) return equalBytes(key, range.key)
-      const isUnbounded = range.rangeEnd.length === 1 && range.rangeEnd[0] === 0
-      return compareBytes(key, range.key) >= 0 && (isUnbounded || compareBytes(key, range.rangeEnd) < 0)
-    },
+    differences: (prefix) => (prefix ? differencesUnder(prefix) : merge(scanAt('old', range), scanAt('now', range))),
+    isInRange,
     scan: async (side, keys, limit) => scanAt(side, keys, limit).all(),
     pages: (side, keys) => scanAt(side, keys).pages(),
     async load(names) {

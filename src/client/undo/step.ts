@@ -14,8 +14,11 @@ export type Write = {
   readonly changes: readonly KeyChange[]
   /** It restricts a queue, and so is applied before all other steps. */
   readonly isRestriction?: boolean
-  /** For a step that lets a job run: its queue's prefix as Latin-1 text, and whether it had strictly ordered groups. */
-  readonly queue?: { readonly prefix: string; readonly isOrdered: boolean }
+  /**
+   * For a step that lets a job run: its queue's prefix as Latin-1 text, whether it had strictly ordered groups, and
+   * whether it may have had packed jobs.
+   */
+  readonly queue?: { readonly prefix: string; readonly isOrdered: boolean; readonly isPacked: boolean }
   /** Conditions on other keys. */
   readonly guards?: readonly Compare[]
   /** Amends the operations that make the changes. */
