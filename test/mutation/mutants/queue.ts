@@ -89,7 +89,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     bug: 'the due jobs of all groups are promoted in the order of their times',
     edits: [
       {
-        file: 'src/storage/mvcc/queue/count-index.ts',
+        file: 'src/storage/mvcc/queue/lane-index.ts',
         text: 'crc32(groupIn(about)?.group ?? EMPTY)',
         replacement: 'crc32(EMPTY)',
       },

@@ -194,3 +194,34 @@ test('with very many priorities, takes promote all due jobs in steps before they
   for (const i of range(600)) subject.run(...delayOps(`job${i}`, 1_000 + i, { priority: i }))
   assert.deepEqual([subject.take(1), subject.take(1), subject.take(1)], [[], [], ['job599']])
 })
+
+test('lanes with nothing due cost no read, and delay no claim', () => {
+  const [few, many] = [50, 300].map((tenants) => {
+    const { subject, readsOf } = counted()
+    for (const i of range(tenants)) subject.run(...delayOps(`reminder${i}`, 1e9, { group: `tenant${i}` }))
+    for (const i of range(600)) subject.run(...delayOps(`bulk${i}`, 1_000 + i, {}))
+    subject.run(...delayOps('urgent', 8_000, { priority: 9 }))
+    return readsOf(() => assert.deepEqual(subject.take(2), ['urgent', 'bulk0']))
+  })
+  assert.equal(many, few)
+})
+
+test('of too many lanes with due jobs, a long one does not delay the first claim', () => {
+  const { subject } = counted()
+  for (const i of range(1_200)) subject.run(...delayOps(`bulk${i}`, 1_000 + i, {}))
+  for (const i of range(300)) subject.run(...delayOps(`job${i}`, 8_000, { priority: i + 1 }))
+  assert.deepEqual([subject.take(1), subject.take(1)], [[], ['job299']])
+})
+
+test('a job changes its lane with its metadata, also through rollbacks', () => {
+  const subject = replicated()
+  subject.take(1)
+  for (const i of range(40)) subject.run(...delayOps(`job${i}`, 1_000 + i, { priority: -1 - (i % 2) }))
+  subject.run(...delayOps('job39', 1_039, { priority: 5 }), ...delayOps('job38', 1_038, {}))
+  assert.equal(
+    subject.attempt([deleteOp('q/about/', 'q/about0'), deleteOp('q/due/', 'q/due0'), { type: 'none' }]).ok,
+    false,
+  )
+  assert.deepEqual(subject.take(3), ['job39', 'job38', 'job0'])
+  subject.run(deleteOp('q/about/', 'q/about0'), deleteOp('q/due/', 'q/due0'))
+})

@@ -3,15 +3,15 @@
  *
  * After an outage, more may be due than one step promotes. In the order of their times, an urgent job or another group's
  * would then wait behind them all. So a step takes from each lane, which is a pair of a priority and a group, and the
- * `take` claims no more jobs than every lane has had promoted. With too many lanes, it claims none until no job is due.
+ * `take` claims no more jobs than every lane has had promoted. While too many lanes have due jobs, it claims none.
  */
 import { latin1 } from '../../../platform/base/index.ts'
 import { PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
 import { keyFits } from '../key-layout.ts'
 import { MAX_PROMOTED, MAX_TAKEN, MAX_TAKEN_BYTES } from '../limits.ts'
 import { storedValue } from '../version-encoding.ts'
-import { dueItem } from './count-index.ts'
 import { TIME_DIGITS, type IndexedQueue } from './indexed-queue.ts'
+import { dueItem } from './lane-index.ts'
 import { keyOf, live, type TakeContext } from './queue-keys.ts'
 
 /** Retry delay for a delayed job whose id is in use by another job. */
@@ -33,17 +33,32 @@ export function promoteDueJobs(taking: TakeContext): Promotion {
     const isComplete = promoteRounds(taking, [items]) === 1
     return { ...result, mostClaims: isComplete || !isCounted ? Infinity : 0 }
   }
-  const rounds = roundsByLane(taking)
-  const completed = promoteRounds(taking, rounds ?? [findDueJobs(taking, MAX_PROMOTED).items])
-  if (findDueJobs(taking, 1).items.length === 0) return { ...result, mostClaims: Infinity }
-  return { ...result, mostClaims: rounds === undefined ? 0 : completed }
+  const { mostClaims, mayBeDone } = promoteBacklog(taking, items)
+  return { ...result, mostClaims: mayBeDone && findDueJobs(taking, 1).items.length === 0 ? Infinity : mostClaims }
 }
 
-/** Each round has the next due job of every lane. Undefined if not all lanes are known. */
-function roundsByLane({ queues, queue, timeMs }: TakeContext): readonly (readonly Uint8Array[])[] | undefined {
-  if (queue.countFrom !== undefined) return undefined
-  const lanes = queues.counts.dueByLane(queue, timeMs, { most: MAX_TAKEN, maxLanes: MAX_PROMOTED })
-  if (lanes === undefined) return undefined
+/** `first` are the first due jobs by time, of which there are more than a `take` claims. */
+function promoteBacklog(
+  taking: TakeContext,
+  first: readonly Uint8Array[],
+): { readonly mostClaims: number; readonly mayBeDone: boolean } {
+  const { queues, queue, timeMs } = taking
+  if (queue.countFrom !== undefined) {
+    promoteRounds(taking, [findDueJobs(taking, MAX_PROMOTED).items])
+    return { mostClaims: 0, mayBeDone: true }
+  }
+  const lanes = queues.lanes.dueLanes(queue, timeMs, MAX_PROMOTED + 1)
+  if (lanes.length <= 1) return { mostClaims: promoteRounds(taking, roundsOf([first])), mayBeDone: false }
+  // Of too many lanes, the short ones run dry first, so that no long one delays the claims.
+  const isEveryLane = lanes.length <= MAX_PROMOTED
+  const most = isEveryLane ? MAX_TAKEN : 1
+  const jobs = lanes.slice(0, MAX_PROMOTED).map((lane) => queues.lanes.dueJobs(queue, lane, timeMs, most))
+  const completed = promoteRounds(taking, roundsOf(jobs))
+  return { mostClaims: isEveryLane ? completed : 0, mayBeDone: true }
+}
+
+/** Each round has the next due job of every lane. */
+function roundsOf(lanes: readonly (readonly Uint8Array[])[]): readonly (readonly Uint8Array[])[] {
   const rounds: (readonly Uint8Array[])[] = []
   for (let count = 0; rounds.length < MAX_TAKEN;) {
     const round = lanes.flatMap((lane) => lane.slice(rounds.length, rounds.length + 1))

@@ -9,7 +9,7 @@ import type { EngineReader, EngineWriter } from '../../engine/index.ts'
 const MAX_CACHED_FRONTS = 10_000
 
 /** A `take` reads its jobs, and counts a few more. */
-const FRONT = { keysOnly: true, expected: 40 } as const
+const EXPECTED_KEYS = 40
 
 export function listEnd(list: Uint8Array): Uint8Array {
   const end = new Uint8Array(list)
@@ -26,12 +26,12 @@ export class IndexLists {
   }
 
   /** Visits a list's keys in order, until `visit` returns false. */
-  visit(list: Uint8Array, visit: (key: Uint8Array) => boolean): void {
+  visit(list: Uint8Array, visit: (key: Uint8Array) => boolean, expected: number = EXPECTED_KEYS): void {
     const end = listEnd(list)
     const name = latin1(list)
     const front = this.#fronts.get(name) ?? list
     if (equalBytes(front, end)) return
-    const cursor = this.#reader.scan(front, end, FRONT)
+    const cursor = this.#reader.scan(front, end, { keysOnly: true, expected })
     let more = cursor.next()
     if (this.#fronts.size >= MAX_CACHED_FRONTS) this.#fronts.clear()
     this.#fronts.set(name, more ? cursor.key : end)

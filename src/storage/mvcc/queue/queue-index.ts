@@ -17,7 +17,8 @@
  * tombstones for reads to skip.
  *
  * In a queue with flow control, a job that has a group is filed under it instead (`group-index.ts`). Dead and retained
- * jobs are indexed by finish time (`finished-index.ts`), and `count-index.ts` has the totals.
+ * jobs are indexed by finish time (`finished-index.ts`), delayed ones also by lane (`lane-index.ts`), and
+ * `count-index.ts` has the totals.
  *
  * Only registered queues are indexed. The first `take` registers a queue; each `take` backfills up to `MAX_INDEXED`
  * existing keys.
@@ -58,6 +59,7 @@ import { FinishedIndex } from './finished-index.ts'
 import { GroupIndex } from './group-index.ts'
 import type { IndexedQueue, QueueKey, Section } from './indexed-queue.ts'
 import { DUE_ITEM, isBackfilling, lacksRanks, sectionAt, SECTIONS } from './indexed-queue.ts'
+import { LaneIndex } from './lane-index.ts'
 import { IndexLists } from './index-lists.ts'
 import { bandOf, idAfter, isWide, NO_PRIORITY, ORDER_BYTES } from './job-priority.ts'
 import { packedOrder, rankInId, rankInMetadata, turnIn, withRank } from './job-priority.ts'
@@ -107,6 +109,7 @@ export class QueueIndex {
   readonly groups: GroupIndex
   readonly finished: FinishedIndex
   readonly counts: CountIndex
+  readonly lanes: LaneIndex
   readonly packing: PackingNotes
   readonly #reader: EngineReader
   readonly #space: SpaceId
@@ -127,6 +130,7 @@ export class QueueIndex {
     this.groups = new GroupIndex(reader, space, onJob)
     this.finished = new FinishedIndex(reader, space)
     this.counts = new CountIndex(reader, space)
+    this.lanes = new LaneIndex(reader, space)
     this.packing = new PackingNotes(reader, space, hasNarrowUser)
   }
 
@@ -157,6 +161,7 @@ export class QueueIndex {
       if (!found.queue.isCounted) return
       this.counts.count(key, found, before, now)
       this.counts.follow(writer, found, before, now)
+      this.lanes.follow(writer, found, before, now)
       if (found.section === 'claims' && now !== undefined) this.packing.followClaim(found.queue, now)
     })
   }
@@ -360,6 +365,7 @@ export class QueueIndex {
       if (found.id.length === 0) return
       tally(totals, found, stored, 1)
       this.counts.follow(backfill.slice().writer, found, undefined, stored)
+      this.lanes.follow(backfill.slice().writer, found, undefined, stored)
       if (section === 'claims') this.packing.noteClaim(backfill.slice().writer, queue, stored)
       const hasOptions = section === 'segments' && storedSegment(stored)?.records !== undefined
       if (hasOptions) this.packing.noteOptions(backfill.slice().writer, queue, 0)
