@@ -130,33 +130,46 @@ clusterTest('a claim of 0.2.0 keeps a queue from being packed, or unpacks it', a
   assert.equal(await ann.get('r/settings'), undefined)
 })
 
-clusterTest(
-  'a worker with a narrow role gets the jobs that were packed before',
-  async ({ clients, simulation, cluster }) => {
-    const [ann] = clients
-    await (await packedQueue(ann)).pushMany(numbers(600), { attempts: 2 })
-    const { users } = ann
-    for (const name of ['root', 'eve']) await users.add(name, 'password')
-    await users.grant('root', 'root')
-    await users.roles.add('narrow')
-    await users.roles.allow('narrow', 'read', { prefix: 'q/' })
-    for (const section of ['jobs', 'claims', 'about'])
-      await users.roles.allow('narrow', 'readwrite', { prefix: `q/${section}/` })
-    await users.grant('eve', 'narrow')
-    await users.enable()
-    const auth = { username: 'eve', password: 'password' }
-    const eve = connectClient(simulation.process('eve').world, { endpoints: cluster.endpoints, auth })
-    const done: string[] = []
-    const worker = queueOf(eve).work(async (job) => void done.push(`${job.value} ${job.maxAttempts}`), {
-      concurrency: 16,
-      onError: assert.ifError,
-    })
-    for (let polls = 0; done.length < 600 && polls < 100; polls++) await simulation.sleep(100)
-    await worker.stop()
-    assert.deepEqual(new Set(done), new Set(numbers(600).map((value) => `${value} 2`)))
-    eve.close()
-  },
-)
+/** Turns on authentication, and connects a user who may write only some of the queue's keys. */
+async function narrowUser({ clients: [{ users }], simulation, cluster }: Scene): Promise<Client> {
+  for (const name of ['root', 'eve']) await users.add(name, 'password')
+  await users.grant('root', 'root')
+  await users.roles.add('narrow')
+  await users.roles.allow('narrow', 'read', { prefix: 'q/' })
+  for (const section of ['jobs', 'claims', 'about'])
+    await users.roles.allow('narrow', 'readwrite', { prefix: `q/${section}/` })
+  await users.grant('eve', 'narrow')
+  await users.enable()
+  const auth = { username: 'eve', password: 'password' }
+  return connectClient(simulation.process('eve').world, { endpoints: cluster.endpoints, auth })
+}
+
+clusterTest('a worker with a narrow role gets the jobs that were packed before', async (scene) => {
+  await (await packedQueue(scene.clients[0])).pushMany(numbers(600), { attempts: 2 })
+  const eve = await narrowUser(scene)
+  const done: string[] = []
+  const worker = queueOf(eve).work(async (job) => void done.push(`${job.value} ${job.maxAttempts}`), {
+    onError: assert.ifError,
+  })
+  for (let polls = 0; done.length < 600 && polls < 300; polls++) await scene.simulation.sleep(100)
+  await worker.stop()
+  assert.deepEqual(
+    done,
+    numbers(600).map((value) => `${value} 2`),
+  )
+  eve.close()
+})
+
+clusterTest('after one denied take, the leader unpacks the whole backlog', async (scene) => {
+  await (await packedQueue(scene.clients[0])).pushMany(numbers(1_000))
+  const eve = await narrowUser(scene)
+  const take = { queue: codecs.text.encode('q'), lease: 1n, mark: 'older', most: 1, spare: 0, ttl: 0 }
+  const denied = eve.txn({ compare: [], success: [{ type: 'take', take }], failure: [] })
+  await assert.rejects(denied, { code: 'permission-denied' })
+  await scene.simulation.sleep(2_000)
+  assert.deepEqual([await countOf(eve, 'segments'), await countOf(eve, 'jobs')], [0, 1_000])
+  eve.close()
+})
 
 clusterTest('an undo returns packed jobs with their options, and leaves the packing on', async ({ clients: [ann] }) => {
   const beforePacking = (await ann.put('q/other', '')).revision

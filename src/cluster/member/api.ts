@@ -15,6 +15,7 @@ import { startCompactor, type AutoCompaction, type CompactorHost } from './stora
 import { createQuotaCompactor, type QuotaCompactor } from './storage/quota-compactor.ts'
 import { HOME_SPACE } from './groups/home-group.ts'
 import { createJwtTokens } from './users/jwt.ts'
+import { startJobUnpacker } from './requests/job-unpacker.ts'
 import { createKeyRequests } from './requests/key-requests.ts'
 import { createJobWaiters } from './requests/job-waiters.ts'
 import { createLeaseRequests } from './requests/lease-requests.ts'
@@ -59,6 +60,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const keys = createKeyRequests(world, requestTimeoutMs, replica, users, traffic)
   const leases = createLeaseRequests(world, requestTimeoutMs, replica, users)
   const jobs = createJobWaiters(world, replica)
+  const unpacker = startJobUnpacker(member, replica)
   const stored = trackStoredBytes(member, copy)
   const ownSize = (): SpaceSize | undefined => (home.spaces().length === 0 ? undefined : stored)
   const autoCompaction = startAutoCompaction(member, copy, ownSize)
@@ -111,7 +113,10 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   }
   return {
     requests,
-    onLeader: () => readiness.recheck(),
+    onLeader() {
+      readiness.recheck()
+      unpacker.onLeader()
+    },
     close() {
       member.traffic.groups.delete(replica.group)
       autoCompaction.stop()
@@ -120,6 +125,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
       keys.close()
       leases.close()
       jobs.close()
+      unpacker.close()
     },
   }
 }

@@ -43,8 +43,6 @@ export type EnqueueResponse = {
   readonly isBatched: boolean
   /** Whether they were packed automatically. If neither holds, each job got its own key. @internal */
   readonly isAutomatic?: boolean
-  /** Whether automatic packing has stopped, and the action `index` has more of the backlog to unpack. @internal */
-  readonly isUnpacking?: boolean
 }
 
 export const PACKED_ACTION = {
@@ -216,7 +214,6 @@ export const ENQUEUE_RESPONSE: MessageCodec<EnqueueResponse> = message('EnqueueR
   firstId: stringField(1),
   isBatched: boolField(2),
   isAutomatic: optional(boolField(3)),
-  isUnpacking: optional(boolField(4)),
 })
 
 const JOB_QUERY: MessageCodec<JobQuery> = message(

@@ -63,6 +63,8 @@ const KIND = {
   /** A `doOrdered` that counts jobs in the index, and packs them unasked. Replayed older commands must not. */
   doPacked: 15,
   alarm: 16,
+  /** A step by which the leader unpacks a queue's backlog. The body is the queue's name. */
+  doUnpack: 17,
   member: 32,
   space: 33,
   bounds: 34,
@@ -85,6 +87,7 @@ const TIMED: ReadonlySet<CommandKind | undefined> = new Set<CommandKind>([
   'doControlled',
   'doOrdered',
   'doPacked',
+  'doUnpack',
   'clock',
   'follow',
 ])
@@ -103,6 +106,7 @@ export const COMMAND_LEVELS: Partial<Readonly<Record<CommandKind, number>>> = {
   doControlled: LEVELS.flowControl,
   doOrdered: LEVELS.jobOrder,
   doPacked: LEVELS.jobPacking,
+  doUnpack: LEVELS.jobPacking,
   autoCompact: LEVELS.historyPins,
   clock: LEVELS.revisionTimes,
   bounds: LEVELS.sharding,

@@ -54,6 +54,8 @@ export type MvccOperation =
       readonly withFlowControl?: boolean
       readonly withJobOrder?: boolean
       readonly withPacking?: boolean
+      /** Whether the leader has proposed it by itself, so that it has no user. */
+      readonly isAutomatic?: boolean
     }
   | { readonly type: 'compact'; readonly request: CompactionRequest; readonly isAutomatic?: boolean }
   | { readonly type: 'leaseGrant'; readonly request: LeaseGrantRequest }

@@ -40,6 +40,7 @@ export {
   type QueueMetrics,
   readQueueMetrics,
   stepAfterDeniedTake,
+  unpackingStep,
 } from './queue/index.ts'
 export type { SampledKey } from './sample.ts'
 export type { Slice } from './time-slice.ts'

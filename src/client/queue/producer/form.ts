@@ -24,7 +24,6 @@ export class FormFinder {
   /** The monotonic times from which to ask again. */
   #probeMs = 0
   #settingsMs = 0
-  #isUnpacking = false
 
   constructor(host: PushHost) {
     this.#host = host
@@ -61,12 +60,11 @@ export class FormFinder {
     return true
   }
 
-  onEnqueued({ isBatched, isAutomatic = false, isUnpacking }: EnqueueResponse): void {
+  onEnqueued({ isBatched, isAutomatic = false }: EnqueueResponse): void {
     const { batching } = this.#host
     batching.isOn = isBatched
     if (isAutomatic) Object.assign(batching, { isAutomatic, stored: true })
     else if (batching.isAutomatic) batching.stored = false
-    if (isUnpacking === true && !this.#isUnpacking) void this.#unpackBacklog()
   }
 
   /** A queue that is indexed from its first push never needs a scan to be counted. */
@@ -83,15 +81,5 @@ export class FormFinder {
       batching.hasPacking = false
       this.#probeMs = clock.monotonicMs() + REFUSED_RECHECK_MS
     }
-  }
-
-  /** The workers for whose sake automatic packing has stopped cannot do this. After an error, the next push resumes. */
-  async #unpackBacklog(): Promise<void> {
-    const { client, records } = this.#host
-    this.#isUnpacking = true
-    const step = async (): Promise<boolean> =>
-      (await commitUnconditionally(client, [packedOperation(records, 'index')])).results[0].isChanged
-    while (await step().catch(() => false));
-    this.#isUnpacking = false
   }
 }

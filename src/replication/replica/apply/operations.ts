@@ -1,6 +1,6 @@
 /** Decodes a command's body into the operation that the store, or the replica itself, carries out. */
 import { err, failure, ok, type Result, type Term } from '../../../platform/base/index.ts'
-import type { MvccOperation } from '../../../storage/mvcc/index.ts'
+import { unpackingStep, type MvccOperation } from '../../../storage/mvcc/index.ts'
 import type { AlarmRequest } from '../../../protocol/etcd/index.ts'
 import {
   ALARM_TYPE,
@@ -64,6 +64,11 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
       const withFlowControl = withJobOrder || command.kind === 'doControlled'
       const features = { withBatches: command.kind !== 'do', withFlowControl, withJobOrder, withPacking }
       return request.ok ? ok({ type: 'do', request: request.value, timeMs: command.timeMs ?? 0, ...features }) : request
+    }
+    case 'doUnpack': {
+      const features = { withBatches: true, withFlowControl: true, withJobOrder: true, withPacking: true }
+      const request = unpackingStep(command.body)
+      return ok({ type: 'do', request, timeMs: command.timeMs ?? 0, ...features, isAutomatic: true })
     }
     case 'clock': {
       const request = decodeClockNote(command.body)

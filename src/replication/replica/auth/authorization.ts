@@ -27,7 +27,7 @@ export function authorizeWrite(
   user: CommandUser | undefined,
   operation: Operation,
 ): Failure | undefined {
-  if (!state.auth.isEnabled) return undefined
+  if (!state.auth.isEnabled || (operation.type === 'do' && operation.isAutomatic === true)) return undefined
   switch (operation.type) {
     case 'put':
       return withPrincipal(state, user, (principal) => authorizePut(principal, operation.request))

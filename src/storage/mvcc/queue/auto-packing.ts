@@ -2,7 +2,8 @@
  * Switches a queue to packed jobs and back, unless its users have chosen with `batched`.
  *
  * Only the `take` of a worker that knows automatic packing starts it. A queue is packed only while no client would miss
- * its packed jobs: see `hasObstacle`. If an obstacle appears later, the following takes and pushes unpack the backlog.
+ * its packed jobs: see `hasObstacle`. If an obstacle appears later, the next take or push begins to unpack the
+ * backlog, and the leader continues (cluster/member/requests/job-unpacker.ts).
  */
 import { utf8 } from '../../../platform/base/index.ts'
 import { PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
@@ -27,7 +28,9 @@ export function adjustPacking(context: TakeContext, mayStart: boolean): boolean 
   }
   if (batchedBy !== 'servers') return false
   // One step for each transaction, however many operations it has.
-  return write.next.sub <= 1 ? unpackSegments(context) > 0 : queues.segments(queue, 0).length > 0
+  const isUnpacking = write.next.sub <= 1 ? unpackSegments(context) > 0 : queues.segments(queue, 0).length > 0
+  if (isUnpacking) queues.packing.noteUnpacking(write.writer, queue, true)
+  return isUnpacking
 }
 
 function hasObstacle({ write, queues, queue, timeMs }: TakeContext): boolean {

@@ -20,8 +20,8 @@ import { versionAt } from '../versions.ts'
 import { listEnd } from './index-lists.ts'
 import { SECTIONS, type IndexedQueue } from './indexed-queue.ts'
 
-/** The numbers are stored in engine keys. `options` is one list for all queues, by prefix. */
-const LIST = { legacy: 28, options: 29 } as const
+/** The numbers are stored in engine keys. `options` and `unpacking` are lists of all queues, by prefix. */
+const LIST = { legacy: 28, options: 29, unpacking: 31 } as const
 /** No queue has this number. */
 const ALL_QUEUES = 0
 const SLASH = 0x2f
@@ -41,10 +41,19 @@ export class PackingNotes {
   readonly #space: SpaceId
   /** The numbers of the queues in which the running write has made a claim of 0.2.0. */
   readonly #unsavedClaims = new Set<number>()
+  readonly #onUnpacking: (() => void) | undefined
+  /** False while the list `unpacking` is known to be empty. */
+  #mayBeUnpacking = true
   /** Whether a user has permission for only some of the keys under this prefix. */
   readonly hasNarrowUser: (prefix: Uint8Array) => boolean
 
-  constructor(reader: EngineReader, space: SpaceId, hasNarrowUser: PackingNotes['hasNarrowUser'] = () => false) {
+  constructor(
+    reader: EngineReader,
+    space: SpaceId,
+    hasNarrowUser: PackingNotes['hasNarrowUser'] = () => false,
+    onUnpacking?: () => void,
+  ) {
+    this.#onUnpacking = onUnpacking
     this.#reader = reader
     this.#space = space
     this.hasNarrowUser = hasNarrowUser
@@ -101,6 +110,27 @@ export class PackingNotes {
     return true
   }
 
+  /** Notes whether automatic packing has stopped with a backlog, which the leader then unpacks. */
+  noteUnpacking(writer: EngineWriter, { prefix }: IndexedQueue, isUnpacking: boolean): void {
+    const key = concatBytes([this.#unpackingList(), prefix])
+    if (isUnpacking === (this.#reader.get(key) !== undefined)) return
+    if (!isUnpacking) return writer.remove(key)
+    writer.put(key, EMPTY)
+    this.#mayBeUnpacking = true
+    this.#onUnpacking?.()
+  }
+
+  /** The name of a queue with such a backlog. While there is none, it reads nothing. */
+  firstUnpacking(): Uint8Array | undefined {
+    if (!this.#mayBeUnpacking) return undefined
+    const list = this.#unpackingList()
+    const cursor = this.#reader.scan(list, listEnd(list))
+    const name = cursor.next() ? cursor.key.subarray(READY_BYTES, -1) : undefined
+    cursor.close()
+    this.#mayBeUnpacking = name !== undefined
+    return name
+  }
+
   /** Notes that the queue has packed jobs with options from `revision` on. */
   noteOptions(writer: EngineWriter, { prefix }: IndexedQueue, revision: number): void {
     const key = this.#optionsKey(prefix)
@@ -131,6 +161,10 @@ export class PackingNotes {
 
   #legacyKey({ number }: Pick<IndexedQueue, 'number'>): Uint8Array {
     return readyKey(this.#space, number, LIST.legacy, 0)
+  }
+
+  #unpackingList(): Uint8Array {
+    return readyKey(this.#space, ALL_QUEUES, LIST.unpacking, 0)
   }
 
   #optionsKey(prefix: Uint8Array): Uint8Array {

@@ -131,7 +131,7 @@ export class QueueIndex {
     this.finished = new FinishedIndex(reader, space)
     this.counts = new CountIndex(reader, space)
     this.lanes = new LaneIndex(reader, space)
-    this.packing = new PackingNotes(reader, space, hasNarrowUser)
+    this.packing = new PackingNotes(reader, space, hasNarrowUser, onJob)
   }
 
   find(name: Uint8Array): IndexedQueue | undefined {

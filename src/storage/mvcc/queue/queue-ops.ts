@@ -49,9 +49,9 @@ export function queueOps(context: Context): QueueOps {
     *run(write, op) {
       if (op.type === 'take') return takeJobs(write, queues, op.take, context)
       if (op.type === 'enqueue') {
-        const isUnpacking = adjust(write, context, op.enqueue.queue)
+        adjust(write, context, op.enqueue.queue)
         const added = enqueue(packedWrite(write, context, op.enqueue.queue), op.enqueue, timeMs)
-        return added.ok ? write.response(ENQUEUE_RESPONSE.encode({ ...added.value, isUnpacking })) : added
+        return added.ok ? write.response(ENQUEUE_RESPONSE.encode(added.value)) : added
       }
       const response = yield* runPacked(write, context, op.packed)
       return response.ok ? write.response(PACKED_RESPONSE.encode(response.value)) : response
@@ -65,6 +65,20 @@ function adjust(write: Write, { queues, timeMs }: Context, name: Uint8Array): bo
   return hasFullIndex(queue) && timeMs > 0 && adjustPacking({ write, queues, queue, timeMs }, false)
 }
 
+/** The same as a step of its own, of which the leader proposes more until one finds nothing. */
+function unpackSome(write: Write, context: Context, name: Uint8Array): boolean {
+  const isUnpacking = adjust(write, context, name)
+  const queue = context.queues.find(name)
+  if (!isUnpacking && hasFullIndex(queue)) context.queues.packing.noteUnpacking(write.writer, queue, false)
+  return isUnpacking
+}
+
+/** The transaction that continues a queue's backfill, or the unpacking of its backlog. */
+export function unpackingStep(queue: Uint8Array): TxnRequest {
+  const packed = { queue, action: PACKED_ACTION.index, batch: '', ids: [] }
+  return { compare: [], success: [{ type: 'packed', packed }], failure: [] }
+}
+
 /**
  * What to apply in place of a `take` that its user may not make. Such a worker claims only jobs with keys of their own,
  * and may be the queue's only client. Undefined unless the queue is, or was, packed automatically.
@@ -76,8 +90,7 @@ export function stepAfterDeniedTake(
   const name = op?.type === 'take' ? op.take.queue : undefined
   const queue = name && queues.find(name)
   if (name === undefined || !hasFullIndex(queue) || queues.settings(queue).batchedBy !== 'servers') return undefined
-  const packed = { queue: name, action: PACKED_ACTION.index, batch: '', ids: [] }
-  return { compare: [], success: [{ type: 'packed', packed }], failure: [] }
+  return unpackingStep(name)
 }
 
 function packedWrite(write: Write, { queues, withPacking }: Context, name: Uint8Array): PackedWrite {
@@ -109,7 +122,7 @@ function* runPacked(write: Write, context: Context, request: PackedRequest): Wor
   let changed: Result<boolean>
   if (action === PACKED_ACTION.unbatch) changed = ok(unbatchSome(write, queues, request.queue))
   else if (action === PACKED_ACTION.check) changed = ok(false)
-  else if (action === PACKED_ACTION.index) changed = ok(adjust(write, context, request.queue))
+  else if (action === PACKED_ACTION.index) changed = ok(unpackSome(write, context, request.queue))
   else if (action === PACKED_ACTION.cancel)
     changed = cancelPacked(packedWrite(write, context, request.queue), ids[0] ?? '')
   else changed = changeBatch(packedWrite(write, context, request.queue), request)
