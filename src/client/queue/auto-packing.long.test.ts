@@ -227,3 +227,21 @@ clusterTest('the oldest waiting job may have an id, a priority or a group', asyn
   await simulation.sleep(2_000)
   assert.deepEqual(await ann.queues(), ['aged-0/foreign', 'aged-0', 'aged-0/nested', 'aged-1', 'aged-2', 'aged-3'])
 })
+
+clusterTest(
+  'queues that have finished add no call to the list of queues',
+  async ({ clients: [ann], callsOf, simulation }) => {
+    const callsAfter = async (names: readonly string[]): Promise<number> => {
+      for (const queue of names.map((name) => ann.queue(`tenant-${name}`))) {
+        await queue.push(1, { id: 'own' })
+        await (await queue.take()).complete()
+      }
+      await simulation.sleep(2_000)
+      return (await callsOf(async () => ann.queues())).length
+    }
+    assert.equal(await callsAfter(['a', 'b']), await callsAfter(numbers(130)))
+    const unindexed = ['tenant-1/nested', 'tenant-2.between', 'tenant-3/settings', 'tenant-4/zone']
+    for (const name of unindexed) await ann.put(`${name}/jobs/1`, '')
+    assert.deepEqual(await ann.queues(), unindexed)
+  },
+)

@@ -144,7 +144,14 @@ export type JobPage = {
 }
 
 /** A queue whose index is complete. An empty one has no jobs, schedules or workers. */
-export type IndexedName = { readonly name: Uint8Array; readonly isEmpty: boolean }
+export type IndexedName = {
+  readonly name: Uint8Array
+  readonly isEmpty: boolean
+  /** True only if no key under its prefix can be another queue's, except in its own sections. */
+  readonly isAlone: boolean
+  /** True only if no key lies between the prefixes of the previous queue of the page and this one. */
+  readonly isAdjacent: boolean
+}
 
 /** The response to the action `summary`. */
 export type QueueSummary = Readonly<Record<'waiting' | 'active' | 'delayed' | 'dead' | 'done', number>> & {
@@ -222,7 +229,12 @@ const JOB_QUERY: MessageCodec<JobQuery> = message(
   STRICT,
 )
 
-const INDEXED_NAME: MessageCodec<IndexedName> = message('IndexedName', { name: bytesField(1), isEmpty: boolField(2) })
+const INDEXED_NAME: MessageCodec<IndexedName> = message('IndexedName', {
+  name: bytesField(1),
+  isEmpty: boolField(2),
+  isAlone: boolField(3),
+  isAdjacent: boolField(4),
+})
 
 const QUEUE_SUMMARY: MessageCodec<QueueSummary> = message('QueueSummary', {
   waiting: int64Field(1),

@@ -288,6 +288,7 @@ export {
   encodeBatch,
   encodeSegment,
   firstWaiting,
+  GROWING_SECTIONS,
   isGeneratedId,
   isSegmentName,
   leaseName,

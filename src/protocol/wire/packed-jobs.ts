@@ -238,3 +238,23 @@ const SETTING_NAMES: readonly string[] = ['paused', 'keepDone', 'keepDead', 'bat
 /** Whether these fields of `QUEUE/settings` are a queue's, and not an application's own. */
 export const areQueueSettings = (fields: Readonly<Record<string, unknown>>): boolean =>
   Object.keys(fields).every((name) => SETTING_NAMES.includes(name))
+
+/** The sub-prefixes that grow with a queue's jobs, or with its past. */
+export const GROWING_SECTIONS: readonly string[] = [
+  'about',
+  'bullmq',
+  'claims',
+  'dead',
+  'done',
+  'due',
+  'groups',
+  'held',
+  'jobs',
+  'later',
+  'results',
+  'schedules',
+  'segments',
+  'timetable',
+  'why',
+  'workers',
+]

@@ -8,6 +8,7 @@
  */
 import { compareBytes, concatBytes, EMPTY, fromLatin1, latin1, text, utf8 } from '../../../platform/base/index.ts'
 import { RANGE_DEFAULTS, type IndexedName } from '../../../protocol/etcd/index.ts'
+import { GROWING_SECTIONS } from '../../../protocol/wire/index.ts'
 import { keyAfter, prefixEnd, prefixInterval, toBytes, type Bytes, type Interval } from '../../bytes.ts'
 import { expected, spaceOfTransactions } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
@@ -24,25 +25,6 @@ export type QueuesOptions = CallOptions & {
 
 const QUEUES_PER_PAGE = 256
 const RANGES_PER_TXN = 120
-/** The sub-prefixes that grow with a queue's jobs, or with its past. */
-const OWN_SECTIONS = [
-  'about',
-  'bullmq',
-  'claims',
-  'dead',
-  'done',
-  'due',
-  'groups',
-  'held',
-  'jobs',
-  'later',
-  'results',
-  'schedules',
-  'segments',
-  'timetable',
-  'why',
-  'workers',
-] as const
 const FIRST_PAGE = 16
 const MAX_PAGE = 8_192
 /**
@@ -111,17 +93,20 @@ async function indexedQueues(
   return found
 }
 
-/** The parts of a range that are in no sub-prefix of these queues. Another queue's name may begin with one of theirs. */
+/** The parts of a range that may have other queues. Another queue's name may begin with that of one of these. */
 function outside({ key: start, rangeEnd }: Interval, queues: readonly IndexedName[]): readonly Interval[] {
-  const prefixes = queues.flatMap(({ name }) =>
-    OWN_SECTIONS.map((section) => concatBytes([name, utf8(`/${section}/`)])),
-  )
+  const under = (name: Uint8Array, rest: string): Interval => prefixInterval(concatBytes([name, utf8(rest)]))
+  const known = queues.flatMap(({ name, isAlone, isAdjacent }, i) => {
+    const previous = queues[i - 1]
+    const gap =
+      isAdjacent && previous ? [{ key: under(previous.name, '/').rangeEnd, rangeEnd: under(name, '/').key }] : []
+    return [...gap, ...(isAlone ? [under(name, '/')] : GROWING_SECTIONS.map((section) => under(name, `/${section}/`)))]
+  })
   const parts: Interval[] = []
   let key = start
-  for (const prefix of prefixes.toSorted(compareBytes)) {
-    if (compareBytes(prefix, key) < 0) continue
-    parts.push({ key, rangeEnd: prefix })
-    key = prefixEnd(prefix)
+  for (const skipped of known.toSorted((a, b) => compareBytes(a.key, b.key))) {
+    if (compareBytes(key, skipped.key) < 0) parts.push({ key, rangeEnd: skipped.key })
+    if (compareBytes(key, skipped.rangeEnd) < 0) key = skipped.rangeEnd
   }
   return [...parts, { key, rangeEnd }]
 }

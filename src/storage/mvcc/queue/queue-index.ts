@@ -60,6 +60,7 @@ import { GroupIndex } from './group-index.ts'
 import type { IndexedQueue, QueueKey, Section } from './indexed-queue.ts'
 import { DUE_ITEM, isBackfilling, lacksRanks, sectionAt, SECTIONS } from './indexed-queue.ts'
 import { LaneIndex } from './lane-index.ts'
+import { Neighbours } from './neighbours.ts'
 import { IndexLists } from './index-lists.ts'
 import { bandOf, idAfter, isWide, NO_PRIORITY, ORDER_BYTES } from './job-priority.ts'
 import { packedOrder, rankInId, rankInMetadata, turnIn, withRank } from './job-priority.ts'
@@ -110,6 +111,7 @@ export class QueueIndex {
   readonly finished: FinishedIndex
   readonly counts: CountIndex
   readonly lanes: LaneIndex
+  readonly neighbours: Neighbours
   readonly packing: PackingNotes
   readonly #reader: EngineReader
   readonly #space: SpaceId
@@ -131,6 +133,7 @@ export class QueueIndex {
     this.finished = new FinishedIndex(reader, space)
     this.counts = new CountIndex(reader, space)
     this.lanes = new LaneIndex(reader, space)
+    this.neighbours = new Neighbours(reader, space)
     this.packing = new PackingNotes(reader, space, hasNarrowUser, onJob)
   }
 

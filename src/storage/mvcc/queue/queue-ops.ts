@@ -101,7 +101,7 @@ function* runPacked(write: Write, context: Context, request: PackedRequest): Wor
   const { queues, timeOf } = context
   const { action, ids, query = NO_QUERY } = request
   const queue = queueNamed(request.queue)
-  if (action === PACKED_ACTION.queues) return ok({ ...NOTHING, page: listQueues(queues, request.queue, query) })
+  if (action === PACKED_ACTION.queues) return ok({ ...NOTHING, page: listQueues(write, queues, request.queue, query) })
   if (action === PACKED_ACTION.summary) {
     const indexed = queues.find(request.queue)
     return ok(

@@ -3,6 +3,7 @@ import { compareBytes, concatBytes, EMPTY, latin1 } from '../../../platform/base
 import type { IndexedName, JobPage, JobQuery, QueueSummary } from '../../../protocol/etcd/index.ts'
 import { jsonObjectIn, pushedMsIn } from '../../../protocol/wire/index.ts'
 import { storedLayout, storedValue } from '../version-encoding.ts'
+import type { Write } from '../write.ts'
 import { isBackfilling, type IndexedQueue } from './indexed-queue.ts'
 import { NO_PAGE } from './list-jobs.ts'
 import type { QueueIndex } from './queue-index.ts'
@@ -63,10 +64,16 @@ function firstUnclaimed({ write, queues, queue }: QueueWrite, list: 'dated' | 'u
 }
 
 /** Lists the queues that have a full index, and all their keys in the range from `start` to `query.after`. */
-export function listQueues(queues: QueueIndex, start: Uint8Array, { after: end, limit }: JobQuery): JobPage {
+export function listQueues(
+  { isLogged }: Write,
+  queues: QueueIndex,
+  start: Uint8Array,
+  { after: end, limit }: JobQuery,
+): JobPage {
   const isUnbounded = end.length === 1 && end[0] === 0
   const found: IndexedName[] = []
   let [left, next] = [Math.max(1, limit), EMPTY]
+  let previous: IndexedQueue | undefined
   queues.visitQueues(start, (queue) => {
     const name = queue.prefix.subarray(0, -1)
     if (!isUnbounded && compareBytes(queue.prefix, end) >= 0) return false
@@ -74,7 +81,10 @@ export function listQueues(queues: QueueIndex, start: Uint8Array, { after: end, 
     const isInside = isUnbounded || compareBytes(concatBytes([name, Uint8Array.of(0x30)]), end) <= 0
     if (!isInside || !hasFullIndex(queue)) return true
     const { jobs, done, segments, held, others } = queues.counts.totals(queue)
-    found.push({ name, isEmpty: jobs + done + segments + held + others === 0 })
+    const isAlone = !isLogged && queues.neighbours.isAlone(queue)
+    const isAdjacent = !isLogged && previous !== undefined && queues.neighbours.isAdjacent(previous, queue)
+    found.push({ name, isEmpty: jobs + done + segments + held + others === 0, isAlone, isAdjacent })
+    previous = queue
     return true
   })
   return { ...NO_PAGE, isIndexed: true, queues: found, next }
