@@ -1,6 +1,7 @@
 /**
  * Tracks a worker's handlers that run on after their attempt has failed, or lost its claim. Each keeps its slot, so the
- * worker must not spend more slots on the same work. Those that hang are published under `hung/`, for `skein doctor`.
+ * worker must not spend more slots on the same work. Nor on the next tick of a schedule that still runs: without a time
+ * limit, nothing shows that its handler hangs. Those that hang are published under `hung/`, for `skein doctor`.
  */
 import { DEFAULT_TTL_SECONDS } from '../../../platform/base/index.ts'
 import { leaseName } from '../../../protocol/wire/index.ts'
@@ -18,6 +19,8 @@ const MAX_PUBLISHED_IDS = 10
 export class HungHandlers {
   /** Each attempt, with the monotonic time at which its signal aborted. */
   readonly #abandoned = new Map<AttemptDriver, number>()
+  /** The running handler of each schedule, with the monotonic time of its start. */
+  readonly #ticks = new Map<string, { readonly attempt: AttemptDriver; readonly sinceMs: number }>()
   readonly #concurrency: number
   readonly #stopping: AbortSignal
   #isPublishing = false
@@ -31,6 +34,7 @@ export class HungHandlers {
 
   update(attempt: AttemptDriver): void {
     const { state, session, claim } = attempt
+    this.#followTick(attempt)
     if (!isAbandoned(state)) return void this.#abandoned.delete(attempt)
     if (!this.#abandoned.has(attempt)) this.#abandoned.set(attempt, session.world.clock.monotonicMs())
     if (state.handler !== 'hung' || session.closed.aborted || this.#stopping.aborted) return undefined
@@ -42,16 +46,27 @@ export class HungHandlers {
 
   /** How long to put off a job whose earlier attempt, ordered group or schedule still runs here. It grows with that run. */
   delayMsFor({ claim, session }: AttemptDriver): number | undefined {
-    if (this.#abandoned.size === 0) return undefined
+    if (this.#abandoned.size + this.#ticks.size === 0) return undefined
+    const delayMs = (sinceMs: number): number =>
+      Math.min(MAX_DELAY_MS, MIN_DELAY_MS + (session.world.clock.monotonicMs() - sinceMs) / 2)
     const group = session.settings.groups?.concurrency === 1 ? claim.about?.value.group : undefined
     const schedule = scheduleOfJob(claim.job.key)
     for (const [{ claim: other }, sinceMs] of this.#abandoned) {
       const isNextTick = schedule !== undefined && scheduleOfJob(other.job.key) === schedule
       const isRelated =
         isNextTick || other.job.key === claim.job.key || (group !== undefined && other.about?.value.group === group)
-      if (isRelated) return Math.min(MAX_DELAY_MS, MIN_DELAY_MS + (session.world.clock.monotonicMs() - sinceMs) / 2)
+      if (isRelated) return delayMs(sinceMs)
     }
-    return undefined
+    const tick = schedule === undefined ? undefined : this.#ticks.get(schedule)
+    return tick && delayMs(tick.sinceMs)
+  }
+
+  #followTick(attempt: AttemptDriver): void {
+    const { state, session, claim } = attempt
+    const schedule = scheduleOfJob(claim.job.key)
+    if (schedule === undefined) return
+    if (state.handler === 'running') this.#ticks.set(schedule, { attempt, sinceMs: session.world.clock.monotonicMs() })
+    else if (this.#ticks.get(schedule)?.attempt === attempt) this.#ticks.delete(schedule)
   }
 
   #hungIds(): readonly string[] {

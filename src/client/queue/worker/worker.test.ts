@@ -238,3 +238,28 @@ clusterTest('a schedule whose run hangs takes one slot, whatever its attempts', 
   assert.ok(started.length > 3, 'the schedule resumes')
   await worker.stop()
 })
+
+clusterTest('a repeated job that hangs without a time limit takes one slot', async ({ clients, simulation }) => {
+  const queue = clients[0].queue('q', codecs.text)
+  const started: string[] = []
+  let release = (): void => undefined
+  const hang = new Promise<void>((resolve) => (release = resolve))
+  const handle = async ({ value }: Job<string>): Promise<void> => {
+    started.push(value)
+    if (value === 'sync') await hang
+  }
+  const worker = queue.work(handle, { concurrency: 2, onError: assert.ifError })
+  const repetition = queue.repeat('sync', { everyMs: 1_000 }, 'sync', { attempts: 1 })
+  await simulation.sleep(6_000)
+  repetition.stop()
+  await queue.push('mail')
+  await simulation.sleep(500)
+  assert.deepEqual(started, ['sync', 'mail'])
+  const { waiting, active, delayed } = await queue.counts()
+  assert.ok(delayed >= 3, `${delayed} ticks are put off`)
+  release()
+  await simulation.sleep(6_000)
+  assert.equal(started.length, 1 + waiting + active + delayed, 'every tick runs')
+  await assertAllDone(queue)
+  await worker.stop()
+})
