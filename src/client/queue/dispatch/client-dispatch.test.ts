@@ -41,6 +41,18 @@ choosing(
   },
 )
 
+choosing('an urgent due job does not wait for the backlog of due jobs', async ({ simulation, clients: [ann, bob] }) => {
+  await queueOf(ann).pushMany(
+    Array.from({ length: 100 }, () => 'bulk'),
+    { delayMs: 1_000 },
+  )
+  await queueOf(ann).push('urgent', { delayMs: 1_500, priority: 9 })
+  await queueOf(ann).push('not due', { delayMs: 60_000, priority: 9 })
+  await simulation.sleep(2_000)
+  assert.equal((await queueOf(bob).take()).value, 'urgent')
+  assert.deepEqual(await queueOf(ann).counts(), { waiting: 100, active: 1, delayed: 1, dead: 0 })
+})
+
 choosing('large delayed jobs become free in several steps', async ({ simulation, clients: [ann, bob] }) => {
   const value = 'x'.repeat(200_000)
   for (let i = 0; i < 10; i++) await queueOf(ann).push(value, { delayMs: 1_000 })

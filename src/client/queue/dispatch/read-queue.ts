@@ -7,10 +7,9 @@ import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import type { View } from '../../watches/view-types.ts'
+import { DUE_PER_PAGE, type Due } from '../delayed-jobs.ts'
 import { isUnclaimable, keyIn, priorityOf, readDueKey, SETTINGS, type Records } from '../key-layout.ts'
 import { batchingIn, hasFlowSettings, settingsOf, type QueueSettings } from '../settings.ts'
-
-export type Due = { readonly atMs: number; readonly id: string }
 
 type SeenClaim = {
   readonly id: string
@@ -35,7 +34,6 @@ export type QueueSnapshot = {
 /** Matches a job of another queue whose name lies under this queue's `jobs/` prefix. */
 const NESTED = /(^|\/)jobs\/([!~]\d)?\d{16}-[0-9a-f]{16}(-[0-9a-z]{1,10})?$/
 
-const MAX_DUE_PER_READ = 16
 const BY_CREATION = { sortOrder: SORT_ORDER.ascend, sortTarget: SORT_TARGET.create } as const
 
 /**
@@ -55,7 +53,7 @@ export async function readQueue(
   for (let limit = want; ; limit *= 4) {
     const reads = [
       listing(claims, { from }, {}, claimOf),
-      listing(due, {}, { limit: MAX_DUE_PER_READ, keysOnly: true }, (id) => readDueKey(id)),
+      listing(due, {}, { limit: DUE_PER_PAGE, keysOnly: true }, (id) => readDueKey(id)),
       // Generated ids start with `!`, `0` or `~`, and sort roughly in processing order.
       listing(jobs, { from, to: '1' }, { limit, keysOnly: true }, jobOf),
       listing(jobs, { from: '~' }, { limit, keysOnly: true }, jobOf),
