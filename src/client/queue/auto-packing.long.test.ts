@@ -81,6 +81,18 @@ clusterTest('a new client’s op.push is deduplicated against a packed job', asy
   assert.deepEqual(await drain(queue), ['waiting 1/10', 'again 1/10'])
 })
 
+clusterTest('the holder of a packed job is idle only once it waits', async ({ clients: [ann], simulation }) => {
+  const queue = await packedQueue(ann)
+  await queue.push('job')
+  await (await queue.tryTake())?.complete()
+  assert.deepEqual([await countOf(ann, 'workers'), await queue.idle()], [1, []])
+  const waiting = queue.take()
+  await simulation.sleep(500)
+  assert.equal((await queue.idle()).length, 1)
+  await queue.push('next')
+  await (await waiting).complete()
+})
+
 /** The most jobs that a worker with one slot claims at once. */
 async function mostHeld(scene: Scene, options: PushOptions): Promise<number> {
   await (await packedQueue(scene.clients[0])).pushMany(numbers(120), options)

@@ -43,7 +43,10 @@ export function registerIdleWorker(session: Session, isWaiting: () => boolean): 
 }
 
 export async function idleWorkers(host: IndexReader, options?: CallOptions): Promise<readonly IdleWorker[]> {
-  const workers = await liveEntries(host, 'workers', options)
+  // Servers create a backdated key for the holder of a batch, which need not wait for another.
+  const workers = (await liveEntries(host, 'workers', options)).filter(
+    ({ version, createRevision, modRevision }) => version > 1 || createRevision === modRevision,
+  )
   if (workers.length === 0) return []
   // A job moves from a batch to a claim, and never back.
   const holders = [...(await heldJobs(host, options)), ...(await liveEntries(host, 'claims', options))]

@@ -52,7 +52,8 @@ export function claimPacked(
     for (const job of jobs) unpackClaimed(write, queue, job, { lease, mark, sinceMs, token: write.next.main })
     return false
   }
-  if (!isKnown) write.put({ ...PUT_DEFAULTS, key: worker, lease })
+  // Backdating tells this key from one with which a client shows its idle workers, and older clients see no difference.
+  if (!isKnown) write.put({ ...PUT_DEFAULTS, key: worker, lease }, queue.isCounted ? write.next.main - 1 : undefined)
   write.put({ ...PUT_DEFAULTS, key, value: encodeBatch({ sinceMs, jobs }) })
   return true
 }
