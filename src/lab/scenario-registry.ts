@@ -77,7 +77,7 @@ export const SCENARIOS: readonly Scenario[] = [
       ? withWorkers(stage, hooks, {
           kind: hooks.state.kind,
           hasJobOrder: hooks.state.kind !== 'ordinary',
-          hasJobPacking: hooks.state.kind !== 'ordinary',
+          hasJobPacking: () => hooks.state.kind !== 'ordinary',
         })
       : hooks,
   ),

@@ -26,8 +26,8 @@ type WorkedQueue = {
   readonly isSmall?: boolean
   /** Whether the cluster has the feature level of wide priorities, `front` and `keepDead`. */
   readonly hasJobOrder: boolean
-  /** Whether it has that of automatic packing from the start. */
-  readonly hasJobPacking: boolean
+  /** Whether it has that of automatic packing by now. */
+  readonly hasJobPacking: () => boolean
 }
 
 type WorkRun = WorkedQueue & {
@@ -157,13 +157,16 @@ async function settle(client: Client, run: WorkRun): Promise<void> {
   const { stage, underFaults } = run
   await drain(client, run, underFaults)
 
+  const isPacked = run.hasJobPacking() && run.kind !== 'switched'
+  // After an upgrade, the first take may only tell the client that it may ask for packing.
+  if (isPacked) for (let takes = 0; takes < 2; takes++) await (await tasksOf(client).tryTake())?.requeue()
   const calm = phaseOf(async () => undefined)
   if (run.hasJobOrder) stage.problems.push(...(await checkPlaces(client, calm)))
   if (run.hasJobOrder && run.kind === 'limited') stage.problems.push(...(await checkPlaces(client, calm, 'ranked')))
   await debounce(client, calm, 'debounced', false)
   await push(client, calm, { id: 'backlog', behaviour: 'compete', count: BACKLOG })
   await push(client, calm, { id: 'with-options', behaviour: 'compete', count: 2 * CONTESTANTS, options: RETRIES })
-  if (run.hasJobPacking && run.kind !== 'switched') stage.problems.push(...(await checkPacked(client)))
+  if (isPacked) stage.problems.push(...(await checkPacked(client)))
   for (const behaviour of BEHAVIOURS) await push(client, calm, { id: behaviour, behaviour, count: 1, options: RETRIES })
   await drain(client, run, calm)
   if (run.hasJobOrder) await expireDeadJobs(client, run, calm)

@@ -58,7 +58,7 @@ export const JOBS: MixedWorkload = {
       kind: hooks.state.kind,
       isSmall: mix.operators.includes('quota'),
       hasJobOrder: levelOfMix(mix) >= LEVELS.jobOrder,
-      hasJobPacking: levelOfMix(mix) >= LEVELS.jobPacking,
+      hasJobPacking: () => (stage.cluster.leader()?.running?.status().level ?? levelOfMix(mix)) >= LEVELS.jobPacking,
     })
     const scheduled = withSchedules(stage, worked, { kind: hooks.state.kind, isUndone: () => reverted !== undefined })
     return { ...scheduled, clients: { ...scheduled.clients, ...slow.clients }, revertible: { prefix: 'jobs/', mark } }
