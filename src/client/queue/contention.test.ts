@@ -53,3 +53,25 @@ clusterTest('contended replacements, schedules and settings all succeed', async 
   assert.deepEqual(await clients[0]?.queue('q').counts(), { waiting: 0, active: 0, delayed: 1, dead: 0 })
   for (const client of clients) client.close()
 })
+
+clusterTest('of a client’s changes to a schedule, the last wins', async ({ clients: [client], callsOf }) => {
+  const { schedules } = client.queue('q', codecs.json<number>())
+  const set = async (value: number): Promise<void> => schedules.set('s', { everyMs: 3_600_000 }, value)
+  const calls = await callsOf(async () => Promise.all(numbers(50).map(set)))
+  assert.deepEqual([(await schedules.get('s'))?.value, calls.length < 15], [49, true])
+  const invalid = async (): Promise<string> => codeOf(schedules.set('s', 'never', 0))
+  const results = await Promise.all([set(1), invalid(), set(2), schedules.delete('s'), schedules.delete('s'), set(3)])
+  assert.deepEqual(results, [undefined, 'invalid-request', undefined, true, false, undefined])
+  assert.equal((await schedules.get('s'))?.value, 3)
+})
+
+clusterTest('a client’s changes to the settings take effect in their order', async ({ clients: [client] }) => {
+  const queue = client.queue('q')
+  await Promise.all(
+    numbers(30).flatMap((i) => [
+      queue.configure(i === 7 ? { keepDead: '1d' } : { keepDone: `${i + 1}h` }),
+      i % 2 === 0 ? queue.pause() : queue.resume(),
+    ]),
+  )
+  assert.deepEqual(await queue.settings(), { paused: false, keepDone: '30h', keepDead: '1d' })
+})

@@ -12,13 +12,21 @@ export function contended(what: string): SkeinError {
 }
 
 /** Resolves with the result of `write`, or of a later call's that has made it unnecessary. */
-export type LatestWins<T> = (name: string, write: () => Promise<T>, options: CallOptions) => Promise<LatestOutcome<T>>
+export type LatestWins<T> = (
+  name: string,
+  write: () => Promise<T>,
+  options: OverwriteOptions,
+) => Promise<LatestOutcome<T>>
+
+/** A write with `isAlwaysSent` keeps its turn, but neither replaces another nor is replaced. */
+type OverwriteOptions = CallOptions & { readonly isAlwaysSent?: boolean }
 
 /** `isFirst` is false if the call counts as following another, with which it shared the `result`. */
 type LatestOutcome<T> = { readonly result: T; readonly isFirst: boolean }
 
 type Overwrite<T> = {
   readonly write: () => Promise<T>
+  readonly isAlwaysSent: boolean
   readonly onStarted: () => void
   readonly resolve: (outcome: LatestOutcome<T>) => void
   readonly reject: (error: unknown) => void
@@ -33,19 +41,18 @@ export function createLatestWins<T>(world: ClientEnvironment): LatestWins<T> {
 
   const drain = async (name: string, calls: Set<Overwrite<T>>): Promise<void> => {
     while (calls.size > 0) {
-      const started = [...calls]
-      calls.clear()
+      const started = takeNext(calls)
       for (const { onStarted } of started) onStarted()
       await writeLatest(started)
     }
     waiting.delete(name)
   }
 
-  return async (name, write, options) =>
+  return async (name, write, { isAlwaysSent = false, ...options }) =>
     new Promise((resolve, reject) => {
       const calls = waiting.get(name)
       if (calls === undefined) {
-        const first = new Set([{ write, onStarted: () => undefined, resolve, reject }])
+        const first = new Set([{ write, isAlwaysSent, onStarted: () => undefined, resolve, reject }])
         waiting.set(name, first)
         return void drain(name, first)
       }
@@ -60,10 +67,22 @@ export function createLatestWins<T>(world: ClientEnvironment): LatestWins<T> {
         unsubscribe()
         scope.end()
       }
-      const call: Overwrite<T> = { write, onStarted, resolve, reject }
+      const call: Overwrite<T> = { write, isAlwaysSent, onStarted, resolve, reject }
       calls.add(call)
       return scope.signal.aborted ? giveUp() : undefined
     })
+}
+
+/** Removes the first calls, for which one write is enough. */
+function takeNext<T>(calls: Set<Overwrite<T>>): Overwrite<T>[] {
+  const next: Overwrite<T>[] = []
+  for (const call of calls) {
+    if (call.isAlwaysSent && next.length > 0) break
+    next.push(call)
+    calls.delete(call)
+    if (call.isAlwaysSent) break
+  }
+  return next
 }
 
 /** A write that is rejected for its own value or options overwrites nothing, so the one before it is sent instead. */

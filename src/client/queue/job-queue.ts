@@ -15,12 +15,13 @@ import type { AwaitJob } from './dispatch/await-job.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { Names } from '../primitives/name-collisions.ts'
 import { warnUnknownOptions } from '../unknown-options.ts'
-import { checkTypes } from '../rpc/index.ts'
+import { checkTypes, type CallOptions } from '../rpc/index.ts'
 import { doneJob, doneJobs } from './completed-jobs.ts'
 import { inMilliseconds } from '../durations.ts'
 import { cancelJob, cancelOperation } from './producer/cancel.ts'
 import { markOf } from './claims.ts'
 import { configureQueue } from './configure.ts'
+import { createLatestWins, type LatestWins } from './contention.ts'
 import { getJob } from './inspection/get-job.ts'
 import { listJobs } from './inspection/list-jobs.ts'
 import { promoteJob, promoteOperation } from './producer/promote.ts'
@@ -82,6 +83,8 @@ type KnownQueue = Pick<Session, 'records' | 'batching' | 'warnings' | 'pacer'> &
   readonly outcomeListeners: Dispatcher['outcomeListeners']
   readonly pusher: Pusher
   readonly scheduler: Scheduler
+  /** Orders this client's changes of the settings and of each schedule. */
+  readonly changes: LatestWins<unknown>
   /** By lease id or TTL. */
   readonly dispatchers: Map<string, Dispatcher>
 }
@@ -156,7 +159,8 @@ function knownOf(
   }
   const pusher = createPusher(world, client, { records, batching }, lastObserved)
   const scheduler = createScheduler({ world, client, time, records, pusher }, closed)
-  return { records, batching, warnings, pacer, pusher, scheduler, outcomeListeners: new Set(), dispatchers: new Map() }
+  const shared = { records, batching, warnings, pacer, pusher, scheduler, changes: createLatestWins(world) }
+  return { ...shared, outcomeListeners: new Set(), dispatchers: new Map() }
 }
 
 /** Returns the dispatcher shared by this client's consumers with the same lease TTL, or the same lease of their own. */
@@ -240,7 +244,11 @@ type AdminDependencies = Pick<QueueDependencies, 'world' | 'client' | 'time' | '
 
 export function openAdminQueue<T>(given: AdminDependencies, name: Bytes, codec: Codec<T>): AdminQueue<T> {
   const parts = { ...given, world: withClusterTime(given) }
-  const queue = { records: recordsOf(parts.client, name), batching: unknownBatching() }
+  const queue = {
+    records: recordsOf(parts.client, name),
+    batching: unknownBatching(),
+    changes: createLatestWins(parts.world),
+  }
   return adminCalls(
     parts,
     { ...queue, pusher: createPusher(parts.world, parts.client, queue, parts.lastObserved) },
@@ -248,9 +256,18 @@ export function openAdminQueue<T>(given: AdminDependencies, name: Bytes, codec: 
   )
 }
 
+/** It does not wait for `configure`, which may have a backlog to unpack. */
+async function setPaused(
+  { records, changes }: Pick<KnownQueue, 'records' | 'changes'>,
+  paused: boolean,
+  options: CallOptions | undefined,
+): Promise<void> {
+  await changes('the pause', async () => changeSettings(records, { paused }, options), { ...options })
+}
+
 function adminCalls<T, R>(
   parts: AdminDependencies,
-  known: Pick<KnownQueue, 'records' | 'batching' | 'pusher'>,
+  known: Pick<KnownQueue, 'records' | 'batching' | 'pusher' | 'changes'>,
   codec: Codec<T>,
 ): AdminQueue<T, R> {
   const { client, warnSparingly, time } = parts
@@ -293,7 +310,7 @@ function adminCalls<T, R>(
     waitingSince: async (options) => oldestWaiting({ client, records }, () => time.clusterMs(), options),
     repeated: async (options) => repeatedJobs(client, records, options),
     deleteRepeated: async (name, options) => deleteRepeated(client, records, name, options),
-    schedules: schedulesOf({ ...parts, records, pusher }, codec),
+    schedules: schedulesOf({ ...parts, records, pusher }, codec, known.changes),
     active: async (options) => activeJobs({ client, records }, options),
     idle: async (options) => idleWorkers({ client, records }, options),
     delayed: async (options) => delayedJobs(client, records, options),
@@ -310,10 +327,11 @@ function adminCalls<T, R>(
     },
     async configure(settings, options) {
       warnUnknownOptions(warnSparingly, 'queue.configure', settings, CONFIGURE)
-      await configureQueue(client, known, settings, options)
+      const write = async (): Promise<void> => configureQueue(client, known, settings, options)
+      await known.changes('the settings', write, { ...options, isAlwaysSent: true })
     },
-    pause: async (options) => changeSettings(records, { paused: true }, options),
-    resume: async (options) => changeSettings(records, { paused: false }, options),
+    pause: async (options) => setPaused(known, true, options),
+    resume: async (options) => setPaused(known, false, options),
     settings: async (options) => settingsOf((await records.all.get(SETTINGS, options))?.bytes),
     op: operationsOf(parts, known, encode),
   }

@@ -18,7 +18,7 @@ import { encodeWritableName } from '../../well-formed-names.ts'
 import { dueKey, keyIn, type Records } from '../key-layout.ts'
 import type { PushOptions } from '../producer/push-options.ts'
 import { createConflictBackoff } from '../../conflict-backoff.ts'
-import { contended, MAX_CONFLICTS } from '../contention.ts'
+import { contended, MAX_CONFLICTS, type LatestWins } from '../contention.ts'
 import { explainRejection } from '../producer/addition.ts'
 import type { Pusher } from '../producer/push.ts'
 import { LATE_MS, tickJobId, tickOf, type Schedule, type TickAfter } from './schedule.ts'
@@ -88,7 +88,7 @@ const MAX_VALUE_BYTES = 262_144
 const PAGE = 100
 const PER_JOB_OPTIONS = ['id', 'at', 'delayMs', 'replace'] as const
 
-export function schedulesOf<T>(host: ScheduleHost, codec: Codec<T>): Schedules<T> {
+export function schedulesOf<T>(host: ScheduleHost, codec: Codec<T>, changes: LatestWins<unknown>): Schedules<T> {
   const { schedules } = host.records
   return {
     async set(name, schedule, value, given) {
@@ -97,7 +97,8 @@ export function schedulesOf<T>(host: ScheduleHost, codec: Codec<T>): Schedules<T
       const { signal, timeoutMs, ...options } = inMilliseconds(given) ?? {}
       const definition = definitionOf(schedule, encodeValue(codec, keyIn(schedules, name), value), options)
       const callOptions = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
-      await setSchedule(host, name, definition, callOptions).catch((error: unknown) => {
+      const write = prepareSet(host, name, definition, callOptions)
+      await changes(`the schedule ${name}`, write, callOptions).catch((error: unknown) => {
         throw explainRejection(host.records, [options], error)
       })
     },
@@ -105,7 +106,10 @@ export function schedulesOf<T>(host: ScheduleHost, codec: Codec<T>): Schedules<T
       const entry = await schedules.get(name, options)
       return entry && describe(entry, codec)
     },
-    delete: async (name, options) => deleteSchedule(host, name, options),
+    async delete(name, options) {
+      const write = async (): Promise<boolean> => deleteSchedule(host, name, options)
+      return (await changes(`the schedule ${name}`, write, { ...options, isAlwaysSent: true })).result === true
+    },
     async *list(options) {
       for await (const entry of schedules.scan({ ...options, pageSize: PAGE })) {
         const stored = describe(entry, codec)
@@ -149,8 +153,9 @@ function canonical(given: object): Readonly<Record<string, unknown>> {
   return Object.fromEntries(finite.toSorted(([a], [b]) => (a < b ? -1 : 1)))
 }
 
-async function setSchedule(host: ScheduleHost, name: string, wanted: Definition, options: CallOptions): Promise<void> {
-  const { world, client, time, records } = host
+/** Validates at once, so that an invalid call fails even if a later one makes its write unnecessary. */
+function prepareSet(host: ScheduleHost, name: string, wanted: Definition, options: CallOptions): () => Promise<void> {
+  const { world, client, records } = host
   const tickAfter = tickOf(wanted.schedule as Schedule, world)
   // Never executed, but validated: what workers could not push, or this user may not, is refused now.
   const trialPush = client
@@ -158,6 +163,22 @@ async function setSchedule(host: ScheduleHost, name: string, wanted: Definition,
     .if(records.schedules.when(name).missing(), records.schedules.when(name).exists())
     .do(pushOperation(host, name, { ...wanted, value: EMPTY }, 0))
     .nested()
+  return async () => setSchedule(host, name, { wanted, tickAfter, trialPush }, options)
+}
+
+type PreparedSet = {
+  readonly wanted: Definition
+  readonly tickAfter: TickAfter
+  readonly trialPush: Operation<unknown>
+}
+
+async function setSchedule(
+  host: ScheduleHost,
+  name: string,
+  { wanted, tickAfter, trialPush }: PreparedSet,
+  options: CallOptions,
+): Promise<void> {
+  const { world, client, time, records } = host
   await time.synced(options)
   for (let attempt = 1; attempt <= MAX_CONFLICTS; attempt++) {
     const entry = await records.schedules.get(name, options)
