@@ -5,9 +5,9 @@
  *   export SKEIN_CLUSTER=127.0.0.1:7711,127.0.0.1:7712,127.0.0.1:7713 ROOT_PASSWORD=… APP_PASSWORD=…
  *   NAME=S1 PORT=8081 node invoicing.js
  *
- * A further instance also gets LISTEN, and joins. SIGTERM stops an instance, and SIGUSR2 makes it leave for good.
+ * A further instance also gets LISTEN, and joins. SIGTERM stops an instance. It leaves for good if leave-NAME exists.
  */
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { serve } from '@hono/node-server'
 import { Hono } from 'hono'
 import { codecs, Skein, SkeinError, type Client } from 'skein'
@@ -112,10 +112,10 @@ const worker = billing.work(async ({ value }) => {
 })
 isServing = true
 
-const signal = await new Promise((resolve) => process.once('SIGTERM', resolve).once('SIGUSR2', resolve))
+await new Promise((resolve) => process.once('SIGTERM', resolve))
 isServing = false
 await worker.stop({ withinMs: 10_000 })
-if (signal === 'SIGUSR2') await server.leave()
+if (existsSync(`leave-${name}`)) await server.leave()
 else await server.stop({ keepQuorum: true, timeoutMs: 15_000 }).catch(() => server.stop())
 http.close()
 process.exit()

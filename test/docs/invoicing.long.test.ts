@@ -61,6 +61,7 @@ async function deployment(t: TestContext) {
     until,
     connect: (auth?: typeof ROOT) =>
       Skein.connect({ endpoints, tls: { files: { ca: testCa.ca } }, ...(auth && { auth }) }),
+    markToLeave: (number: number) => writeFileSync(join(cwd, `leave-S${number}`), ''),
     wipe: (number: number) => rmSync(join(cwd, `data/S${number}`), { recursive: true }),
     ready: async (...numbers: readonly number[]) =>
       Promise.all(numbers.map(async (one) => until(one, '/ready', /^200/))),
@@ -84,7 +85,7 @@ async function deployment(t: TestContext) {
 }
 
 test('the invoicing example goes from its first deploy to a restore', { timeout: 400_000 }, async (t) => {
-  const { instance, start, ready, until, kill, wipe, run, connect } = await deployment(t)
+  const { instance, start, ready, until, kill, wipe, markToLeave, run, connect } = await deployment(t)
   let invoices = 0
   const pathOf = (id: number): string => `/customers/${id % 2 === 0 ? 'ann' : 'zoe'}/invoices/${id}`
   const assertAllSent = async (number: number): Promise<void> => {
@@ -143,7 +144,8 @@ test('the invoicing example goes from its first deploy to a restore', { timeout:
   start(4)
   await ready(4)
   await bill(4)
-  instance(4).child.kill('SIGUSR2')
+  markToLeave(4)
+  instance(4).child.kill('SIGTERM')
   assert.equal(await instance(4).exit, 0, instance(4).output)
   await untilMembers('S1,S2,S3')
 
