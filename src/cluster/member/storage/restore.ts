@@ -14,7 +14,7 @@ import { encodeConfig, type Config } from '../../../raft/index.ts'
 import { clusterLevelIn, createRestored, restoredInterval } from '../../../replication/replica/index.ts'
 import type { BackupTrailer, BackupHeader, BackupPair } from '../../../protocol/wire/index.ts'
 import { createBackupDecoder } from '../../../protocol/wire/index.ts'
-import { LOST_AND_FOUND, type DirectoryLock, type Timer, type World } from '../../../platform/world/index.ts'
+import { GITIGNORE, LOST_AND_FOUND, type DirectoryLock, type Timer, type World } from '../../../platform/world/index.ts'
 import { HOME_GROUP, HOME_SPACE } from '../groups/home-group.ts'
 import type { BootstrapMember, Identity } from '../members/identity.ts'
 import { clusterIdOf, memberIdOf, reserveIdentity, saveIdentity } from '../members/identity.ts'
@@ -154,7 +154,7 @@ export function checkServerRestore(
 function requireEmpty(world: World, directory: string, done: (result: Result<void>) => void): void {
   world.disk.list(directory, (names) => {
     if (!names.ok) return done(names.error.code === 'not-found' ? ok() : names)
-    const first = names.value.find((name) => name !== LOST_AND_FOUND)
+    const first = names.value.find((name) => name !== LOST_AND_FOUND && name !== GITIGNORE)
     if (first === undefined) return done(ok())
     return done(err(failure('already-exists', `cannot restore: ${directory} is not empty: it has ${first}`)))
   })
