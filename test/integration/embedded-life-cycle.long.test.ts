@@ -166,6 +166,77 @@ for (const [name, isReplaced] of [
     assert.equal((await restarted.client.range({ key: 'a' })).count, 1)
   })
 
+simulated('empty founders start no cluster beside the members that joined', 3, async (it) => {
+  const founders = await it.startAll()
+  await founders[0].client.put('a', 'b')
+  await untilReady(it, await it.start(4, { join: [addressOf(1)] }))
+  for (const server of founders) await server.stop()
+  await it.world.sleep(10_000)
+  const empty = await Promise.all([1, 2, 3].map(async (one) => it.start(one, { dataDirectory: `empty/${one}` })))
+  await it.world.sleep(5_000)
+  for (const server of empty) await assert.rejects(server.ready(), { code: 'wrong-instance' })
+  const [first] = await it.startAll()
+  assert.equal((await first.client.range({ key: 'a' })).count, 1)
+})
+
+simulated('a directory with data stays usable after an empty one has run in its place', 3, async (it) => {
+  const servers = await it.startAll(2)
+  await servers[0].client.put('a', 'b')
+  for (const server of servers) await server.stop()
+  const [unmounted, third] = await Promise.all([it.start(2, { dataDirectory: 'unmounted' }), it.start(3)])
+  await unmounted.ready()
+  await it.world.sleep(1_500)
+  await unmounted.stop()
+  const remounted = await it.start(2)
+  await assert.rejects(remounted.ready(), { code: 'wrong-instance' })
+  for (const server of [remounted, third]) await server.stop()
+  const [first] = await it.startAll(2)
+  assert.equal((await first.client.range({ key: 'a' })).count, 1)
+})
+
+simulated('two replacements at once do not give up both replicas of a space', 5, async (it) => {
+  const servers = await it.startAll()
+  const { copies } = await servers[0].client.spaces.create('carts', { kind: 'available', replicas: 2 })
+  await it.world.sleep(5_000)
+  const hosts = servers.filter((server) => copies.some(({ memberId }) => memberId === server.status().memberId))
+  assert.equal(hosts.length, 2)
+  for (const server of hosts) await server.stop()
+  await it.world.sleep(10_000)
+  const replace = async (server: EmbeddedServer) => {
+    const number = servers.indexOf(server) + 1
+    const empty = await it.start(number, { dataDirectory: `empty/${number}`, replaceLostDisk: true })
+    await assert.rejects(empty.ready(), { code: 'wrong-instance', message: /no replica of carts is reachable/ })
+  }
+  await Promise.all(hosts.map(replace))
+})
+
+simulated('stop ends a replacement that waits for a quorum', 3, async (it) => {
+  const [first, , third] = await it.startAll()
+  await third.stop()
+  const empty = await it.start(3, { dataDirectory: 'empty', replaceLostDisk: true })
+  while (!warningsIn(it.events).includes('joins as a new member')) await it.world.sleep(1)
+  await first.stop()
+  await it.world.sleep(3_000)
+  await empty.stop()
+  await it.start(1)
+  await (await it.start(3, { dataDirectory: 'empty', replaceLostDisk: true })).ready()
+})
+
+simulated('stop cancels a leave, and an instance that has left does not return as a replacement', 4, async (it) => {
+  const [first, , , fourth = assert.fail()] = await it.startAll()
+  await first.client.spaces.create('orders', { replicas: 4 })
+  const leaving = assert.rejects(fourth.leave(), { code: 'cancelled' })
+  await fourth.stop()
+  await leaving
+  assert.deepEqual((await first.client.spaces.drain()).drained, [])
+  const restarted = await it.start(4)
+  await untilReady(it, restarted)
+  await restarted.leave()
+  const empty = await it.start(4, { dataDirectory: 'empty', replaceLostDisk: true })
+  await assert.rejects(empty.ready(), { code: 'member-removed' })
+  assert.equal((await first.client.memberList({ linearizable: true })).members.length, 3)
+})
+
 simulated('three of six members leave at once, and every shard keeps its data', 6, async (it) => {
   const [first, , , ...leaving] = await it.startAll()
   await first.client.spaces.createSharded('users', { splits: ['g/', 'n/', 't/'] })

@@ -116,7 +116,13 @@ function openLinks(
 
 type InitialState = Pick<
   MemberState,
-  'rejectedHandshakes' | 'rejectedPeers' | 'disconnectedPeers' | 'isLeaving' | 'isClosed' | 'guardAgainstEtcd'
+  | 'startedMs'
+  | 'rejectedHandshakes'
+  | 'rejectedPeers'
+  | 'disconnectedPeers'
+  | 'isLeaving'
+  | 'isClosed'
+  | 'guardAgainstEtcd'
 >
 
 const initialState = (
@@ -125,6 +131,7 @@ const initialState = (
   tasks: MemberState['tasks'],
 ): InitialState => ({
   guardAgainstEtcd: options.listeners && createEtcdGuard(world, tasks, options.dataDirectory),
+  startedMs: world.clock.monotonicMs(),
   rejectedHandshakes: 0,
   rejectedPeers: perMember(new Map()),
   disconnectedPeers: perMember(new Set()),

@@ -84,6 +84,8 @@ export type MemberState = MemberContext & {
   readonly leaderless: Leaderless
   /** Number of peer handshakes that this server or the peer rejected. */
   rejectedHandshakes: number
+  /** On the monotonic clock. */
+  readonly startedMs: number
   /** Peers that are disconnected after a rejected handshake, with the reason. */
   readonly rejectedPeers: Map<MemberId, Failure>
   /** Call with each applied feature level. Undefined unless the server runs as `skein etcd`. */

@@ -4,7 +4,7 @@
  * Guarantees: (1) a failing server emits `failed` and closes without exiting the process, and `stop` still resolves;
  * (2) in a worker thread it keeps sending heartbeats while the application blocks its event loop.
  */
-import { failure, InvariantViolation, SkeinError } from '../../platform/base/index.ts'
+import { err, failure, InvariantViolation, SkeinError } from '../../platform/base/index.ts'
 import type { Failure, Result } from '../../platform/base/index.ts'
 import { startServer } from '../index.ts'
 import type { DependentSpace, ServerCondition } from '../../cluster/member/index.ts'
@@ -45,8 +45,10 @@ export type OnEvent = (event: ServerEvent) => void
 
 const startError = (error: Failure): SkeinError => new SkeinError(withLibraryHint(error))
 
-/** Starts a server in this thread. Rejects with `SkeinError`. */
-export function startInProcess(options: ServerOptions, onEvent: OnEvent): Promise<Hosted> {
+const CANCELLED = failure('cancelled', 'the server was stopped while it started')
+
+/** Starts a server in this thread. Rejects with `SkeinError`. `signal` ends a start, which may wait for a quorum to join. */
+export function startInProcess(options: ServerOptions, onEvent: OnEvent, signal?: AbortSignal): Promise<Hosted> {
   return new Promise((resolve, reject) => {
     const stopped = createLatch()
     let hasFailed = false
@@ -58,7 +60,10 @@ export function startInProcess(options: ServerOptions, onEvent: OnEvent): Promis
     }
     const sandboxed = sandboxWorld()
     const world = sandboxed ?? openNodeWorld({ tracing: loadTracing(), onFail })
+    const cancel = (): void => started(err(CANCELLED))
+    signal?.addEventListener('abort', cancel)
     const started = (result: Result<RunningServer>): void => {
+      signal?.removeEventListener('abort', cancel)
       if (!result.ok) {
         world.stop()
         return reject(startError(result.error))
@@ -89,6 +94,7 @@ export function startInThread(
   options: ServerOptions,
   onEvent: OnEvent,
   fallback: (why: string) => Promise<Hosted> = rejectWithoutThread,
+  signal?: AbortSignal,
 ): Promise<Hosted> {
   // In a CommonJS bundle `import.meta.url` is undefined, so the worker's file cannot be located.
   const moduleUrl = import.meta.url as string | undefined
@@ -106,11 +112,17 @@ export function startInThread(
       onEvent({ type: 'failed', violation })
       reject(new SkeinError(failure('internal', violation.message), { cause: violation }))
     }
+    const cancel = (): void => {
+      isExitExpected = true
+      void thread.end().then(() => reject(startError(CANCELLED)))
+    }
+    signal?.addEventListener('abort', cancel)
     const handlers: ThreadHandlers = {
       onMessage(data) {
         const message = data as FromThread
         switch (message.type) {
           case 'started':
+            signal?.removeEventListener('abort', cancel)
             lastStatus = message.status
             return resolve({
               address: message.address,
@@ -152,7 +164,7 @@ export function startInThread(
         }
       },
       onEnd(why, hasStarted) {
-        if (!hasStarted) return resolve(fallback(why.message))
+        if (!hasStarted && !isExitExpected) return resolve(fallback(why.message))
         fail(new InvariantViolation('thread-runs', why.message))
         for (const answer of asking.splice(0)) answer(undefined)
         stopped.open(lost)

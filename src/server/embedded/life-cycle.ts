@@ -26,7 +26,13 @@ import { listOf, waitFor } from './waiting.ts'
 type State =
   | { readonly type: 'running' }
   | { readonly type: 'replacing'; readonly finished: Promise<void>; readonly cancel: AbortController }
-  | { readonly type: 'leaving'; readonly finished: Promise<void> }
+  /** `settled`: the member is removed, or its drain undone. `finished` also waits for the stop. */
+  | {
+      readonly type: 'leaving'
+      readonly settled: Promise<void>
+      readonly finished: Promise<void>
+      readonly cancel: AbortController
+    }
   /** `hasLeft`: by `leave`. */
   | { readonly type: 'stopped'; readonly error: SkeinError; readonly hasLeft: boolean }
 
@@ -93,11 +99,12 @@ class LifeCycle {
     }
   }
 
-  #launch(server: ServerOptions): Promise<Hosted> {
+  #launch(server: ServerOptions, signal?: AbortSignal): Promise<Hosted> {
+    signal?.throwIfAborted()
     const { thread } = this.#options
     const onEvent: OnEvent = (event) => this.#onServerEvent(withLibraryWording(event))
-    const here = (): Promise<Hosted> => startInProcess(server, onEvent)
-    return thread === false ? here() : startInThread(server, onEvent, thread ? undefined : here)
+    const here = (): Promise<Hosted> => startInProcess(server, onEvent, signal)
+    return thread === false ? here() : startInThread(server, onEvent, thread ? undefined : here, signal)
   }
 
   async #launchReplacement(signal?: AbortSignal): Promise<Hosted> {
@@ -107,7 +114,7 @@ class LifeCycle {
       type: 'warning',
       message: `${server.name} has an empty data directory, and joins as a new member in the place of its former self`,
     })
-    return this.#launch(joining)
+    return this.#launch(joining, signal)
   }
 
   #onServerEvent(event: ServerEvent): void {
@@ -187,6 +194,10 @@ class LifeCycle {
         before.cancel.abort()
         await before.finished
       }
+      if (before.type === 'leaving') {
+        before.cancel.abort()
+        await before.settled.catch(() => undefined)
+      }
       const lost = await this.#hosted.stop()
       if (lost.length === 0 || hasLeft) return
       const spaces = listOf(lost.map(({ space }) => space))
@@ -204,9 +215,13 @@ class LifeCycle {
     if (this.#hasLeft()) return this.#stopNow(true)
     if (this.#state.type !== 'running') refuse('stopping', 'cannot leave: the server is not running')
     const tls = peerTlsOf(this.#options.server)
+    const cancel = new AbortController()
+    const signal = options.signal === undefined ? cancel.signal : AbortSignal.any([options.signal, cancel.signal])
+    const host = { tls, condition: () => this.#condition(), isRemoved: () => this.#hasLeft() }
+    const settled = leaveCluster(host, { ...options, signal })
     const leave = async (): Promise<void> => {
       try {
-        await leaveCluster({ tls, condition: () => this.#condition(), isRemoved: () => this.#hasLeft() }, options)
+        await settled
       } catch (error) {
         if (this.#state.type === 'leaving') this.#state = { type: 'running' }
         throw error
@@ -214,7 +229,7 @@ class LifeCycle {
       await this.#stopNow(true)
     }
     const finished = leave()
-    this.#state = { type: 'leaving', finished }
+    this.#state = { type: 'leaving', settled, finished, cancel }
     return finished
   }
 }

@@ -53,11 +53,18 @@ export async function prepareReplacement(options: ServerOptions, signal?: AbortS
   return { ...rest, advertise: address, join: peers }
 }
 
-/** Does nothing if there is no member of this name, so that the server joins as a new one. */
+/** Does nothing if the former member is gone and its replacement is announced, as after an interrupted attempt. */
 async function replaceNamesake(client: Client, name: string, url: string): Promise<void> {
   const { members } = await client.memberList({ linearizable: true })
   const former = members.find((member) => member.name === name && member.leaves !== true)
-  if (former === undefined) return
+  if (former === undefined && members.some(({ peerUrls }) => peerUrls.includes(url))) return
+  // A supervisor may restart an instance that has left, which must not undo the scale-down.
+  if (former === undefined)
+    refuse(
+      'member-removed',
+      `${name} has an empty data directory, and its cluster has no member of that name to replace`,
+      'To add it again, start it on an empty directory with the option `join`.',
+    )
   const isAnnounced = members.some(({ replaces, peerUrls }) => replaces === former.id && peerUrls.includes(url))
   const { spaces } = await client.spaces.drain()
   const hosted = spaces.filter(({ copies }) => copies.some(({ memberId }) => memberId === former.id))
@@ -72,6 +79,12 @@ async function replaceNamesake(client: Client, name: string, url: string): Promi
       `Start it on its old directory. To give up that data: skein member replace ${name} HOST:PORT --disk-lost`,
     )
   await checkUnreachable(client, former)
+  // The other replicas may be on servers that are about to replace themselves too.
+  const unconfirmed = hosted.filter(({ copies }) =>
+    copies.every(({ memberId, state, isAway }) => memberId === former.id || state === 'joining' || isAway === true),
+  )
+  if (unconfirmed.length > 0 && !isAnnounced)
+    refuse('config-change-refused', `no replica of ${listOf(unconfirmed.map((space) => space.name))} is reachable`)
   const givesUpReplicas = stranded.length === 0 && hosted.some(({ kind }) => kind === 'available')
   if (givesUpReplicas) await replaceLostMember(client, former.id, url, () => undefined)
   else if (!isAnnounced) await client.memberAdd({ peerUrls: [url], replaces: former.id })

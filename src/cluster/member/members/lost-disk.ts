@@ -6,7 +6,10 @@ import { equalBytes, memberId } from '../../../platform/base/index.ts'
 import type { Address } from '../../../platform/world/index.ts'
 import type { Member } from '../../../protocol/etcd/index.ts'
 import type { MemberState } from '../member.ts'
-import { stopPermanently } from './removal.ts'
+import { stopPermanently, stopUntilRestart } from './removal.ts'
+
+/** Peers redial every second, so one with the old data finds an empty founder long before this. */
+const PROBATION_MS = 30_000
 
 /** Whether no client has written anything. Users and spaces need a feature level above 0. */
 function isBlank({ identity, levels, homeReplica }: MemberState): boolean {
@@ -21,6 +24,18 @@ export function stopIfBlank(member: MemberState): boolean {
   if (member.options.isEmbedded !== true || !isBlank(member)) return false
   stopPermanently(member, 'lostDisk', true)
   return true
+}
+
+/**
+ * Call when a server that is no member here has pinned another instance id for this one. A sole founder would lead an
+ * empty cluster, and so would several embedded ones. Later such a report may be stale, and the operator decides.
+ */
+export function stopIfFoundedAgain(member: MemberState): void {
+  const { joined, bootstrap, incarnation } = member.identity.current
+  const isNew = incarnation === 1n && member.world.clock.monotonicMs() - member.startedMs < PROBATION_MS
+  if (joined) return
+  if (bootstrap.length === 1) stopPermanently(member, 'lostDisk')
+  else if (member.options.isEmbedded === true && isNew) stopPermanently(member, 'lostDisk', isBlank(member))
 }
 
 /** Compares this server with what the other founders know, because peers with new member ids do not recognise it. */
@@ -48,8 +63,9 @@ export function createFormerSelfCheck(member: MemberState): FormerSelfCheck {
       const isOtherInstance = listed?.instance !== undefined && !equalBytes(listed.instance, identity.current.instance)
       const isGone = listed === undefined && members.length > 0
       // A founder with data that is not listed was removed, and is told so by its peers.
-      if (isOtherInstance || (isGone && (isBlank(member) || hasUnknownMember(member, members))))
-        stopPermanently(member, 'lostDisk', isBlank(member))
+      const isReplaced = isOtherInstance || (isGone && (isBlank(member) || hasUnknownMember(member, members)))
+      // The other founder may be the one that is wrong, so a directory with data stays usable.
+      if (isReplaced && !stopIfBlank(member)) stopUntilRestart(member)
     },
   }
 }

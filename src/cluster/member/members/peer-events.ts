@@ -2,7 +2,7 @@
 import { LEVELS, protocolOf, VERSION, type Failure, type MemberId } from '../../../platform/base/index.ts'
 import type { LinksHandlers } from '../../../replication/transport/index.ts'
 import type { MemberState } from '../member.ts'
-import { stopIfBlank } from './lost-disk.ts'
+import { stopIfBlank, stopIfFoundedAgain } from './lost-disk.ts'
 import { stopPermanently } from './removal.ts'
 
 /**
@@ -95,11 +95,7 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       if (member().identity.current.joined || !stopIfBlank(member())) stopPermanently(member(), 'removed')
     },
     onInstanceChanged(peer) {
-      // A peer reports that this server's instance id has changed (lost disk). If it was bootstrapped alone, stop it,
-      // or it would lead an empty cluster. One bootstrapped with others has no quorum alone, so the operator decides.
-      const { identity, directory } = member()
-      const { joined, bootstrap } = identity.current
-      if (!joined && bootstrap.length === 1 && !directory.knows(peer)) stopPermanently(member(), 'lostDisk')
+      if (!member().directory.knows(peer)) stopIfFoundedAgain(member())
     },
     onRefused: (peer, reason) => onRefused(member(), peer, reason),
   }

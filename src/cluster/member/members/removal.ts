@@ -5,6 +5,15 @@ import type { MemberState } from '../member.ts'
 /** Retry interval for persisting the removal on a full disk. The server keeps running until it succeeds. */
 const SAVE_RETRY_MS = 1_000
 
+/** Stops a server that may have lost its disk, and records nothing. */
+export function stopUntilRestart(member: MemberState): void {
+  if (member.isLeaving) return
+  member.isLeaving = true
+  const reason = lostDiskFailure(member.identity.current, member.options.dataDirectory)
+  member.world.diagnostics.log('error', 'lost-disk', { message: reason.message })
+  member.onEvent({ type: 'removed', reason })
+}
+
 /** Permanently stops a server that was removed, or that lost its disk and bootstrapped again. */
 export function stopPermanently(member: MemberState, why: 'removed' | 'lostDisk', isBlank = false): void {
   if (member.isLeaving) return
