@@ -168,7 +168,9 @@ export async function makeWaiting(tx: Transaction, job: Job, place: Place): Prom
   const [ready, later] = homesOf(queue, id)
   const record = leaveState(tx, job)
   const isInTransit = tx.stored(ready) !== undefined
-  await putMetadata(tx, job, place, isInTransit ? IN_TRANSIT_MS : undefined)
+  // Each take would rewrite the metadata, which says nothing about a new job without a place of its own.
+  const isPlain = !isInTransit && !place.priority && place.isFront !== true && record.attemptsStarted === undefined
+  if (!isPlain) await putMetadata(tx, job, place, isInTransit ? IN_TRANSIT_MS : undefined)
   tx.put(isInTransit ? later : ready, record)
   if (!isInTransit) return
   tx.putText(queue.due(IN_TRANSIT_MS, id), '')

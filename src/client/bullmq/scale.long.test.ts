@@ -1,7 +1,7 @@
 /** Large flows, and what a call costs in a large or an idle queue. */
 import assert from 'node:assert/strict'
 import type { JobJson } from 'bullmq'
-import { refuse } from '../../platform/base/index.ts'
+import { refuse, text } from '../../platform/base/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
 import { backendTest, named, start, type Machine } from './backend.testkit.ts'
 import type { SkeinBackend } from './index.ts'
@@ -107,6 +107,13 @@ backendTest(
     assert.equal(await costWith(8), await costWith(300))
   },
 )
+
+backendTest('a plain job is one key until it starts', async ({ machine }) => {
+  const on = machine()
+  await on.open().addJob(on.job({ attempts: 3 }), 'a')
+  const keys = await on.client.scan({ prefix: 'bull:q/', keysOnly: true }).all()
+  assert.deepEqual(keys.map(({ key }) => text(key)).filter((key) => !key.includes('/bullmq/')), ['bull:q/jobs/a'])
+})
 
 backendTest('an idle worker takes nothing and writes nothing, and still gets the next job', async ({ machine }) => {
   const [on, other] = [machine({ timeoutMs: 5_000 }), machine()]
