@@ -48,13 +48,17 @@ export async function countStall(
 
 /** Appends the ids of stalled jobs to `stalled`. A job is spared until the second check after its claim. */
 export async function checkStalls(bound: BoundQueue, options: BackendOptions, stalled: string[]): Promise<void> {
-  // A check is a write, which an idle queue is spared.
-  if ((await liveKeys(bound, 'claims', { limit: 1 })).length > 0) await checkClaims(bound, options, stalled)
-  await recoverBulks(bound).catch(skipIfFull(bound.session, 'leaves an interrupted addBulk or flow unfinished'))
+  const recovering = recoverBulks(bound).catch(
+    skipIfFull(bound.session, 'leaves an interrupted addBulk or flow unfinished'),
+  )
+  // Concurrently, so that the worker reports a stall before the job has run again.
+  await Promise.all([checkClaims(bound, options, stalled), recovering])
 }
 
 async function checkClaims(bound: BoundQueue, options: BackendOptions, stalled: string[]): Promise<void> {
   const { session, queue } = bound
+  // A check is a write, which an idle queue is spared.
+  if ((await liveKeys(bound, 'claims', { limit: 1 })).length === 0) return
   const lastCheck = await transact(session, async (tx) => {
     const key = queue.single('stall-check')
     const last = await tx.get<{ readonly atMs: number; readonly validMs: number }>(key)
