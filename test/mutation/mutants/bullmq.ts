@@ -56,6 +56,17 @@ export const BULLMQ_MUTANTS: readonly Mutant[] = [
     check: 'queue-lost',
   },
   {
+    name: 'bullmq-add-overtakes-removal',
+    bug: 'an add does not wait for the removal of the job with its id',
+    edits: [
+      { file: 'src/client/bullmq/call-order.ts', text: '!(isAdd && skipsAdds)', replacement: 'isAdd && !skipsAdds' },
+    ],
+    test: {
+      file: 'src/client/bullmq/outages.long.test.ts',
+      name: 'calls that are not awaited take effect in their order',
+    },
+  },
+  {
     name: 'bullmq-full-store-fails-child',
     bug: 'a completion that a full store rejects is recorded as the job’s failure',
     edits: [{ file: ATTEMPTS, text: '{ ...lock, untilMs: 0 }', replacement: 'lock' }],
