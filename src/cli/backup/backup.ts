@@ -65,10 +65,14 @@ async function saveToFiles(path: string, parsed: Parsed, output: Output, withCli
         spaceNames: async () => spaceNamesOf(client),
       })
       let code: number = EXIT.ok
-      await saveDirectory(instant, path, options, (file, result) => {
-        if (result instanceof SkeinError) output.progress(`${file} was not written: ${result.message}`)
-        else code = Math.max(code, printSaved(file, result))
-      }).finally(instant.close)
+      try {
+        await saveDirectory(instant, path, options, (file, result) => {
+          if (result instanceof SkeinError) output.progress(`${file} was not written: ${result.message}`)
+          else code = Math.max(code, printSaved(file, result))
+        })
+      } finally {
+        await instant.close()
+      }
       const record = instant.record()
       if (!record.isCommon) output.progress(describeNoInstant(record.reason))
       return code
