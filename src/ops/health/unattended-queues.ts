@@ -3,7 +3,7 @@ import type { Finding } from './findings.ts'
 import type { Scrape } from './prometheus.ts'
 
 const METRIC = 'skein_queue_unattended_seconds'
-/** Longer than the restart of a worker. */
+/** Longer than the restart of a worker that keeps up. A backlog is reported as soon as it has no worker. */
 const OVERDUE_SECONDS = 60
 
 export function examineUnattendedQueues(scrapes: readonly (Scrape | undefined)[]): readonly Finding[] {

@@ -102,17 +102,20 @@ function hasWorker(
   if (queue === undefined) return true
   let isFound = false
   const onKey = (): boolean => !(isFound = true)
+  const budget = { left: MAX_SCAN_STEPS }
+  const visit = (section: string, onStored: Parameters<typeof visitLive>[4]): void => {
+    const [from, to] = [utf8(`${section}/`), utf8(`${section}0`)]
+    const interval = versionInterval(space, concatBytes([queue.prefix, from]), concatBytes([queue.prefix, to]))
+    visitLive(reader, interval, revision, budget, onStored)
+  }
+  // A rate-limited BullMQ worker has no claim. BullMQ gives the names of event listeners this suffix.
+  visit('bullmq/clients', (stored) => text(storedValue(stored)).endsWith(':qe') || onKey())
   if (queue.isCounted && queue.countFrom === undefined) {
     const { claims, held } = index.counts.totals(queue)
     index.counts.visit(queue, 'workers', new Uint8Array(0), onKey)
     return isFound || claims + held > 0
   }
-  const budget = { left: MAX_SCAN_STEPS }
-  for (const section of ['workers', 'claims', 'held']) {
-    const [from, to] = [utf8(`${section}/`), utf8(`${section}0`)]
-    const interval = versionInterval(space, concatBytes([queue.prefix, from]), concatBytes([queue.prefix, to]))
-    visitLive(reader, interval, revision, budget, onKey)
-  }
+  for (const section of ['workers', 'claims', 'held']) visit(section, onKey)
   return isFound || budget.left <= 0
 }
 
