@@ -106,6 +106,41 @@ for (const ending of ['completes', 'fails', 'dies', 'requeues'])
     assert.deepEqual([await queue.size(), await queue.delayed()], [0, []])
   })
 
+simulated('a handler’s successor yields to the latest value', 1, async (client, world) => {
+  const queue = client.queue<string>('render')
+  const debounce = async (value: string) => queue.push(value, { id: 'page', replace: true, afterActive: true })
+  const runs: string[] = []
+  queue.work(async ({ id, value }) => {
+    runs.push(value)
+    if (value === 'first') await debounce('latest')
+    return value.startsWith('after') ? undefined : queue.op.push(`after ${value}`, { id })
+  })
+  await debounce('first')
+  await world.sleep(5_000)
+  assert.deepEqual(runs, ['first', 'latest', 'after latest'])
+})
+
+simulated('one transaction promotes 40 jobs', 1, async (client) => {
+  const queue = client.queue('mails')
+  const ids = Array.from({ length: 40 }, (_, i) => `job ${i}`)
+  for (const id of ids) await queue.push(0, { id, delay: '1h' })
+  await client
+    .txn()
+    .do(...ids.map((id) => queue.op.promote(id)))
+    .commit()
+  assert.equal(await queue.size(), 40)
+})
+
+simulated('setValue does not keep a field that the schema has renamed', 1, async (client) => {
+  const old = z.object({ euros: z.number() }).transform(({ euros }) => ({ cents: euros * 100 }))
+  const queue = client.queue('bills', codecs.json(z.union([old, z.object({ cents: z.number() })])))
+  await client.queue('bills').push({ euros: 5 })
+  const job = await queue.take()
+  await job.setValue({ cents: 300 })
+  await job.requeue()
+  assert.deepEqual((await queue.take()).value, { cents: 300 })
+})
+
 simulated('an old worker’s setValue keeps a new field', 1, async (client) => {
   const old = z.object({
     step: z.number(),
@@ -149,6 +184,13 @@ simulated('overdue work without a worker is reported, unless the queue is paused
   await client.queue('busy').push(0)
   client.queue('busy').work(async () => world.sleep(DAY_MS))
   client.queue('idle').work(async () => {})
+  for (const [name, connected] of [
+    ['limited', 'bull:a'],
+    ['listened', 'bull:a:qe'],
+  ] as const) {
+    await client.queue(name).push(0)
+    await client.put(`${name}/bullmq/clients/1`, connected)
+  }
   await world.skip(180_000)
   const metrics = await httpGetText(world, {
     address: '127.0.0.1:7701',
@@ -159,6 +201,7 @@ simulated('overdue work without a worker is reported, unless the queue is paused
   const findings = examineUnattendedQueues([parseMetrics(metrics ?? '')])
   assert.deepEqual(findings.map(({ what }) => /"(\w+)"/.exec(what)?.[1] ?? '').toSorted(), [
     'delayed',
+    'listened',
     'ready',
     'scheduled',
   ])

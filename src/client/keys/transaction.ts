@@ -239,11 +239,14 @@ async function commitPrepared(
     const guards = guardsOf(steps)
     if (guards.length === 0) return call(request, options)
     const otherwise: RequestOp = { type: 'txn', txn: { compare: guards, success: request.failure, failure: [] } }
+    // Without conditions only a guard can fail, and repeating them all would halve the room for operations.
+    const failure = request.compare.length === 0 ? [] : [otherwise]
     const response = await call(
-      { compare: [...request.compare, ...guards], success: request.success, failure: [otherwise] },
+      { compare: [...request.compare, ...guards], success: request.success, failure },
       options,
     )
     if (response.succeeded) return response
+    if (failure.length === 0) continue
     const guarded = expected(response.responses[0], 'txn').txn
     if (guarded.succeeded) return { ...response, responses: guarded.responses }
   }

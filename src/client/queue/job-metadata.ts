@@ -79,7 +79,7 @@ export const RETRY_OPTIONS = [
 export type AttemptOptions = Partial<Pick<JobMetadata, (typeof RETRY_OPTIONS)[number]>>
 
 /** What a dead job keeps when it is retried. */
-const LASTING = [...RETRY_OPTIONS, 'priority', 'group', 'pushedMs', 'keepResult'] as const
+const LASTING = [...RETRY_OPTIONS, 'priority', 'group', 'pushedMs', 'keepResult', 'afterActive'] as const
 
 /** The number of attempts so far. */
 export const attemptsOf = ({ version, value }: StoredMetadata): number => version - value.writes

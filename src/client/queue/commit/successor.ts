@@ -12,6 +12,7 @@ import { delayOperations } from '../delayed-jobs.ts'
 import { DEFAULT_METADATA, replaced, type JobMetadata } from '../job-metadata.ts'
 import { keyIn } from '../key-layout.ts'
 import type { Session } from '../session.ts'
+import { removeMetadata, unlessDebounced } from './superseded.ts'
 
 /** Returns the rewritten operations, or undefined if they push no successor. */
 export function withSuccessor(
@@ -45,16 +46,18 @@ function rewriteTxn(session: Session, claim: Claim, txn: TxnRequest): TxnRequest
   const success = rewriteBranch(session, claim, txn.success)
   const failure = rewriteBranch(session, claim, txn.failure)
   if (success === undefined && failure === undefined) return undefined
-  const removal = session.records.about.op.delete(claim.job.key).request
+  const removal = removeMetadata(session, claim).request
   return { ...txn, success: success ?? [...txn.success, removal], failure: failure ?? [...txn.failure, removal] }
 }
 
 /** Recognises the push by its keys (producer/addition.ts), so it may come from any client or queue handle. */
 function successorIn(
-  { client, records, world }: Session,
-  { job, about, batch }: Claim,
+  session: Session,
+  claim: Claim,
   { compare: [first], success }: TxnRequest,
 ): readonly RequestOp[] | undefined {
+  const { client, records, world } = session
+  const { job, about, batch } = claim
   if (first === undefined || !equalBytes(first.key, job.keyBytes)) return undefined
   const puts = success.flatMap((request) => (request.type === 'put' ? request.put : []))
   const putOf = (key: Uint8Array): PutRequest | undefined => puts.find((put) => equalBytes(put.key, key))
@@ -72,7 +75,7 @@ function successorIn(
     batch === undefined || about === undefined
       ? over(about?.version ?? 0)
       : client.txn().if(records.about.when(job.key).missing()).do(over(0)).else(over(about.version)).nested()
-  const added = [replacement, ...delayOperations(records, job.key, pushed.value, atMs)]
+  const added = unlessDebounced(session, claim, [replacement, ...delayOperations(records, job.key, pushed.value, atMs)])
   const featureChecks = success.filter(({ type }) => type === 'packed')
   return [...featureChecks, ...added.map(({ request }) => request)]
 }

@@ -39,8 +39,17 @@ export function delayUnlessSuperseded(
   return isGeneratedId(id) || claim.batch !== undefined ? delay : [unlessSuperseded(host, claim, delay)]
 }
 
+/** Runs `operations`, which reuse the id of a job that has ended, unless a later value of `afterActive` has it. */
+export function unlessDebounced(
+  host: Host,
+  claim: Claim,
+  operations: readonly Operation<unknown>[],
+): readonly Operation<unknown>[] {
+  return claim.about?.value.afterActive === true ? [unlessSuperseded(host, claim, operations)] : operations
+}
+
 /** Removes the metadata of a job that has ended. */
 export function removeMetadata(host: Host, claim: Claim): Operation<unknown> {
   const removal = host.records.about.op.delete(claim.job.key)
-  return claim.about?.value.afterActive === true ? unlessSuperseded(host, claim, [removal]) : removal
+  return unlessDebounced(host, claim, [removal])[0] ?? removal
 }

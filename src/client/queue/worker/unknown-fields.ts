@@ -2,7 +2,7 @@
  * Keeps the fields of a job that a worker's schema strips. In a rolling deploy they come from a newer producer, and the
  * next attempt may run on a worker that needs them.
  */
-import { documentText, utf8, type Warn } from '../../../platform/base/index.ts'
+import { documentText, equalBytes, utf8, type Warn } from '../../../platform/base/index.ts'
 import type { Codec } from '../../codec.ts'
 import { lacksFields } from '../../schema-round-trip.ts'
 
@@ -22,7 +22,9 @@ export function keepUnknownFields<T>(codec: Codec<T>, stored: Uint8Array, next: 
   if (!lacksFields(known, before)) return next
   const onLoss = (): void => warn('value-incomplete', STRIPPED)
   const merged = utf8(JSON.stringify(withUnknown(JSON.parse(documentText(next)), known, before, onLoss)))
-  if (attempt(() => ({ value: codec.decode(merged) })) !== undefined) return merged
+  // A schema that also reads an older form would take a renamed field for the value.
+  const [meant, actual] = [next, merged].map((bytes) => attempt(() => codec.encode(codec.decode(bytes))))
+  if (meant !== undefined && actual !== undefined && equalBytes(meant, actual)) return merged
   onLoss()
   return next
 }
