@@ -112,7 +112,10 @@ backendTest('a plain job is one key until it starts', async ({ machine }) => {
   const on = machine()
   await on.open().addJob(on.job({ attempts: 3 }), 'a')
   const keys = await on.client.scan({ prefix: 'bull:q/', keysOnly: true }).all()
-  assert.deepEqual(keys.map(({ key }) => text(key)).filter((key) => !key.includes('/bullmq/')), ['bull:q/jobs/a'])
+  assert.deepEqual(
+    keys.map(({ key }) => text(key)).filter((key) => !key.includes('/bullmq/')),
+    ['bull:q/jobs/a'],
+  )
 })
 
 backendTest('an idle worker takes nothing and writes nothing, and still gets the next job', async ({ machine }) => {

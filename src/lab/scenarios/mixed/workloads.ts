@@ -2,8 +2,10 @@
 import { LEVELS } from '../../../platform/base/index.ts'
 import { originalScenarioName } from '../../former-names.ts'
 import type { Stage } from '../../run-case.ts'
+import { drawsOf } from '../../sim/keyed-random.ts'
 import { TOPOLOGIES } from '../../topologies.ts'
 import { BANK } from '../bank.ts'
+import { BULLMQ } from '../bullmq.ts'
 import { COUNTER } from '../counter.ts'
 import { CROSS_SHARD_KEYS } from '../cross-shard.ts'
 import { ELECTION } from '../election.ts'
@@ -24,7 +26,9 @@ import { CONFIG } from './workload-config.ts'
 import { CRDT_SPACE, CRDTS } from './workload-crdts.ts'
 import { ERRANDS, IMPERFECT_CLIENTS } from './workload-imperfect.ts'
 import { JOBS } from './workload-queue.ts'
-import type { MixedWorkload } from './workload.ts'
+import type { MixedWorkload, WorkloadHooks } from './workload.ts'
+
+const BULLMQ_CHANCE = 0.4
 
 function fromTemplate<State>(
   template: ScenarioTemplate<State, readonly [stage: Stage]>,
@@ -56,6 +60,27 @@ const startSharded: MixedWorkload['start'] = (stage, { clients, mix }) => {
   }
 }
 
+/** In some seeds a BullMQ application runs beside the native queue. Its checker needs the jobs that a full store drops. */
+const startQueues: MixedWorkload['start'] = (stage, given) => {
+  const { clients, mix } = given
+  const native = JOBS.start(stage, given)
+  const isPossible = levelOfMix(mix) >= LEVELS.jobOrder && !mix.operators.includes('quota')
+  if (!isPossible || drawsOf(stage.seed, 'mix', 'bullmq').fraction(14) >= BULLMQ_CHANCE) return native
+  const bullmq = startTemplate(BULLMQ, stage, clients, BULLMQ.name)
+  const check: WorkloadHooks['check'] = () => {
+    const [first, second] = [native.check(), bullmq.check()]
+    const tally = Object.entries(second.tally ?? {}).map(([name, count]) => [`${BULLMQ.name} ${name}`, count] as const)
+    const problems = [first, second].flatMap(({ problems = [] }) => problems)
+    return { ...first, problems, tally: { ...first.tally, ...Object.fromEntries(tally) } }
+  }
+  return {
+    ...native,
+    clients: { ...native.clients, ...bullmq.clients },
+    settle: async (members) => void (await Promise.all([native.settle?.(members), bullmq.settle?.(members)])),
+    check,
+  }
+}
+
 export const WORKLOADS: readonly MixedWorkload[] = [
   fromTemplate(REGISTER),
   fromTemplate(APPEND),
@@ -65,7 +90,7 @@ export const WORKLOADS: readonly MixedWorkload[] = [
   fromTemplate(ELECTION),
   fromTemplate(RATE_LIMIT),
   CONFIG,
-  JOBS,
+  { ...JOBS, start: startQueues },
   fromTemplate(IMPERFECT_CLIENTS, { data: { kind: 'strong', name: ERRANDS } }),
   {
     name: 'watch',
