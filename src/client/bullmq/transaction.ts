@@ -184,8 +184,12 @@ export class Transaction {
     if (this.#isInDeletedPrefix(prefix)) return false
     const options = { keysOnly: true, withoutCount: true, limit: written.length + 1, sortOrder: SORT_ORDER.descend }
     const range = rangeOf(prefix, options)
-    const lastIn = async (searched: RangeRequest): Promise<Uint8Array | undefined> =>
-      (await this.ranges([searched]))[0]?.kvs.find(({ key }) => !this.#writes.has(text(key)))?.key
+    if (this.#revision === 0) await this.ranges([{ ...RANGE_DEFAULTS, key: range.key }])
+    // Not with `ranges`: inside a transaction, servers sort the whole range instead of reading it backwards.
+    const lastIn = async (searched: RangeRequest): Promise<Uint8Array | undefined> => {
+      const { kvs } = await this.session.client.range({ ...searched, revision: this.#revision })
+      return kvs.find(({ key }) => !this.#writes.has(text(key)))?.key
+    }
     const { witnesses } = this.session
     // Starting at the previous witness skips the tombstones behind it.
     const previous = witnesses.get(prefix)
