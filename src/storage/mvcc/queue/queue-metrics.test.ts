@@ -53,12 +53,13 @@ function metricsWith(jobs: number): { readonly figures: readonly QueueMetrics[];
 
 test('queue metrics report the next job’s wait and when repeating jobs are due', () => {
   assert.deepEqual(metricsWith(5).figures, [
-    { name: 'idle', waitsSinceMs: undefined, groups: 0, hungHandlers: 0, ticks: [] },
+    { name: 'idle', waitsSinceMs: undefined, groups: 0, hungHandlers: 0, unattendedSinceMs: undefined, ticks: [] },
     {
       name: 'mails',
       waitsSinceMs: 2_000,
       groups: 0,
       hungHandlers: 0,
+      unattendedSinceMs: 2_000,
       ticks: [
         { name: 'nightly', dueMs: 5_000 },
         { name: 'stored', dueMs: 7_000 },
