@@ -111,7 +111,7 @@ export class Connection {
   async close(queue: QueueKeys, isForced: boolean): Promise<void> {
     const { session } = this
     const left = new AbortController()
-    const leaving = Promise.allSettled(isForced ? [] : this.#calls)
+    const leaving = Promise.allSettled(isForced ? new Set<Promise<unknown>>() : this.#calls)
       .then(async () => this.#leave())
       .catch(() => undefined)
       .then(() => left.abort())

@@ -104,14 +104,16 @@ async function* indexPages(
       // Servers of 0.7.0 read each list from one end only.
       const pages: (readonly string[])[] = []
       for await (const ids of indexPages(bound, state, !isReversed, MAX_PAGE)) pages.push(ids)
-      return yield pages.flat().toReversed()
+      yield pages.flat().toReversed()
+      return
     } else {
       // No worker has built the index yet, and an empty queue needs none.
       const prefix = queue.native(state === 'failed' ? 'dead' : 'jobs')
       if ((await session.client.scan({ prefix, keysOnly: true, limit: 1 }).all()).length === 0) return
       if (answer !== undefined && (await extendIndex(bound))) continue
       const ids = await (state === 'failed' ? sortFailed(bound) : sortWaiting(bound))
-      return yield isReversed ? ids.toReversed() : ids
+      yield isReversed ? ids.toReversed() : ids
+      return
     }
   }
 }
