@@ -18,15 +18,15 @@ export const EMBEDDED_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'empty-majority-serves',
-    bug: 'empty servers form a new cluster beside a replacement that has the old data',
+    bug: 'empty founders form a new cluster beside a joined member that has the old data',
     edits: [
       {
-        file: 'src/server/former-self.ts',
-        text: 'formerSelf.onMembers(list.value.members)',
-        replacement: 'formerSelf.onMembers([])',
+        file: 'src/cluster/member/members/lost-disk.ts',
+        text: 'const PROBATION_MS = 30_000',
+        replacement: 'const PROBATION_MS = 0',
       },
     ],
-    test: { file: LIFE_CYCLE, name: 'two empty instances start no cluster beside a replacement' },
+    test: { file: LIFE_CYCLE, name: 'empty founders start no cluster beside the members that joined' },
   },
   {
     name: 'stops-count-on-each-other',
