@@ -5,6 +5,7 @@
  * committed, and deletes the rest.
  */
 import { EMPTY, messageOf, refuse, text, toHex, utf8 } from '../../platform/base/index.ts'
+import { jsonObjectIn } from '../../protocol/wire/index.ts'
 import { addAll, checkAddition, dated, parentError, releaseHeld, type Addition } from './add.ts'
 import type { JobError } from './errors.ts'
 import { nameOfParent } from './flows.ts'
@@ -30,6 +31,8 @@ const MAX_UNSTAGED_FLOW = 600
 const MAX_CHUNK_LENGTH = 300_000
 /** A bulk whose header is this old has lost its producer. */
 const ABANDONED_MS = 30_000
+/** After an outage every header is old, and a live producer needs a moment to write again. */
+const GRACE_MS = 5_000
 
 export async function addBulk({ session, queue }: BoundQueue, given: readonly Addition[]): Promise<string[]> {
   given.forEach(checkAddition)
@@ -75,8 +78,9 @@ async function addWholeFlow(session: Session, additions: readonly Addition[]): P
   const releases = jobs.map(({ queue, id }) => ({ queue, id: id as string }))
   const most = jobs.filter(({ isUnique }) => !isUnique).length > MAX_FENCED_JOBS ? MAX_FENCED_JOBS : MAX_CHUNK_JOBS
   const results = await commitStaged(bulk, [...split(jobs, most), ...split(releases, MAX_FENCED_JOBS)])
-  // Otherwise a worker has added some of the jobs.
-  return results.length === jobs.length ? results : releases.map(({ id }) => id)
+  if (results.length < jobs.length)
+    refuse('outcome-unknown', `a worker completed this slow flow, or ${bulk.queue.name} was obliterated meanwhile`)
+  return results
 }
 
 /** A committed flow must not stop at a queue that the user may not write. Servers check both branches of a transaction. */
@@ -205,16 +209,28 @@ export async function recoverBulks(bound: BoundQueue): Promise<void> {
 
 async function recoverSection({ session, queue }: BoundQueue, section: Bulk['section']): Promise<void> {
   const prefix = queue.own(section)
-  for (const { key } of await session.client.scan({ prefix, keysOnly: true }).all()) {
+  const isOld = (header: Header | undefined): boolean =>
+    header !== undefined && header.touchedMs + ABANDONED_MS <= session.clusterMs()
+  const headers = await session.client.scan({ prefix }).all()
+  const old = headers.filter(({ value }) => isOld(jsonObjectIn(value) as Header | undefined))
+  if (old.length > 0) await session.pause(GRACE_MS)
+  for (const { key, modRevision } of old) {
     const bulk = { session, queue, section, id: idAfter(prefix, key) }
     const committed = await transact(session, async (tx) => {
       const header = await tx.get<Header>(text(key))
-      if (header === undefined || header.touchedMs + ABANDONED_MS > session.clusterMs()) return undefined
+      if (header === undefined || tx.stored(text(key))?.modRevision !== modRevision) return undefined
       if (header.isCommitted) return header
       tx.delete(text(key))
       tx.deletePrefix(queue.under('chunks', bulk.id))
       return undefined
     })
-    if (committed !== undefined) await consume(bulk, committed.chunks)
+    if (committed === undefined) continue
+    await consume(bulk, committed.chunks).catch((error: unknown) => {
+      if (!hasCode(error, 'permission-denied')) throw error
+      session.warn(
+        'permission-denied',
+        `an interrupted flow of ${queue.name} needs a worker that may write all its queues`,
+      )
+    })
   }
 }

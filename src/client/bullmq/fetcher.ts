@@ -7,6 +7,7 @@ import { EMPTY, toHex } from '../../platform/base/index.ts'
 import type { TakenJob, TakeResponse } from '../../protocol/etcd/index.ts'
 import { jsonObjectIn } from '../../protocol/wire/index.ts'
 import { createBatcher, expected } from '../index.ts'
+import { requeueActive } from './attempts.ts'
 import type { BackendOptions, Connection } from './connection.ts'
 import { readTotals } from './from-index.ts'
 import { isStoreFull } from './full-store.ts'
@@ -28,6 +29,8 @@ type Claimed = TakeResponse & { readonly revision: number }
 
 const MAX_TAKEN = 16
 const DEFAULT_LOCK_MS = 30_000
+/** A start that takes longer has met an outage, and not just load. */
+const OUTAGE_MS = 2_000
 const PREPARING_MS = 20
 /** BullMQ's worker asks again at once after an error. */
 const AFTER_ERROR_MS = 1_000
@@ -72,8 +75,20 @@ export class Fetcher {
       fetching.finally(internals.world.signals.on(signal, onInterrupted)).then(resolve, reject)
     })
     wanted.isAbandoned = outcome === undefined
+    if (wanted.isAbandoned) void this.#requeueLate(fetching, token)
     if (outcome !== undefined && 'error' in outcome) throw outcome.error
     return outcome ?? [null, 0, 0, 0]
+  }
+
+  /** A job that starts after its worker has given up would stall without having run. */
+  async #requeueLate(fetching: Promise<FetchResult>, token: string): Promise<void> {
+    try {
+      const late = await fetching
+      if ('error' in late || late[1] === 0) return
+      await requeueActive({ session: this.#session, queue: this.#queue, id: late[1], token, persists: () => false })
+    } catch {
+      // The stall check frees the job.
+    }
   }
 
   async fetchOrBackOff(token: string, workerName: string | undefined): Promise<Fetched> {
@@ -151,7 +166,8 @@ export class Fetcher {
       this.#hasWaitedInVain = false
       if (await this.#isIdle()) return this.#noJob()
     }
-    while (this.#connection.closing === undefined && !wanted.some(({ isAbandoned }) => isAbandoned)) {
+    const isWanted = (): boolean => this.#connection.closing === undefined && !wanted.some((one) => one.isAbandoned)
+    while (isWanted()) {
       await this.#promoteByOwnClock()
       const allowed = rateOf(this.#settings, this.#options.limiter) && (await this.#allowance())
       if (allowed?.jobs === 0) {
@@ -159,6 +175,8 @@ export class Fetcher {
         await promoteDue({ session, queue: this.#queue })
         return [null, 0, allowed.waitMs, 0]
       }
+      // The reads above may have waited out an outage.
+      if (!isWanted()) break
       const claimed = await this.#take(Math.min(wanted.length - fetched.length, allowed?.jobs ?? Infinity))
       if (claimed.isPreparing) await session.pause(PREPARING_MS)
       else if (claimed.jobs.length > 0) fetched.push(...(await this.#start(claimed, wanted.slice(fetched.length))))
@@ -255,8 +273,24 @@ export class Fetcher {
         started.push(isStarted ? job : await this.#lock(tx, job, wanted[started.length] as Wanted, revision))
       })
     }
+    const { lockDuration = DEFAULT_LOCK_MS } = this.#options
+    const renewAll = async (tx: Transaction): Promise<void> => {
+      started = []
+      await forEachClaimed(tx, (job) => {
+        // Others may have stalled meanwhile, and each caller must get the lock with its own token.
+        const { token } = wanted[started.length] as Wanted
+        const lock = { token, claim: revision, untilMs: session.clusterMs() + lockDuration }
+        started.push(updateJob(tx, job, { ...job.record, lock, processedOn: session.nowMs() }))
+        rememberIfActive(tx, queue, job.id)
+      })
+    }
+    const persists = (): boolean => !this.#interruption.signal.aborted
     try {
-      await transact(session, startAll, { known, persists: () => !this.#interruption.signal.aborted })
+      const sentMs = session.clusterMs()
+      await transact(session, startAll, { known, persists })
+      // A write that has waited out an outage has a lock from before it.
+      if (session.clusterMs() - sentMs > Math.max(lockDuration / 2, OUTAGE_MS))
+        await transact(session, renewAll, { persists })
     } catch (error) {
       // A start that the limiter has not counted could exceed the rate.
       if (!isStoreFull(error) || rate !== undefined) {

@@ -74,8 +74,9 @@ async function* pagesOf(
     const plain = await withoutPriority(bound, ids)
     const chosen = ids.filter((id) => plain.has(id) === (state === 'waiting'))
     yield chosen
-    if (comesFirst && chosen.length < ids.length) return
+    if (comesFirst && chosen.length < ids.length) break
   }
+  return undefined
 }
 
 async function withoutPriority({ session, queue }: BoundQueue, ids: readonly string[]): Promise<ReadonlySet<string>> {

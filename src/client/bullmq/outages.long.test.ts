@@ -1,13 +1,14 @@
 /** Calls wait out an outage, take effect once, and keep their order. */
 import assert from 'node:assert/strict'
-import { backendTest, named, start, type MachineScene } from './backend.testkit.ts'
+import { internalsOf } from '../index.ts'
+import { backendTest, named, start, type Machine, type MachineScene } from './backend.testkit.ts'
 
 const OUTAGE_MS = 25_000
 
 /** With `oneWay`, requests still arrive, and only the responses are lost. */
-async function outage({ simulation, cluster }: MachineScene, oneWay: boolean): Promise<void> {
+async function outage({ simulation, cluster }: MachineScene, oneWay: boolean, forMs = OUTAGE_MS): Promise<void> {
   for (const { name } of cluster.servers) simulation.partition(name, 'machine-0', { oneWay })
-  await simulation.sleep(OUTAGE_MS)
+  await simulation.sleep(forMs)
   for (const { name } of cluster.servers) simulation.heal(name, 'machine-0')
 }
 
@@ -64,6 +65,55 @@ backendTest('a queue and a worker close while the cluster is down', async (scene
   await Promise.all([queue.close(), closeWorker(), adding])
   assert.ok(state.isDown)
   await down
+})
+
+/** Begins an outage just before the machine's `nth` commit. Takes are not counted. Call before the first `open`. */
+function cutAt(scene: MachineScene, on: Machine, nth: number, forMs: number): { down?: Promise<void> } {
+  const internals = internalsOf(on.client) ?? assert.fail()
+  const { keyCallsWith } = internals
+  const state: { down?: Promise<void> } = {}
+  let commits = 0
+  const counting: typeof keyCallsWith = (persist) =>
+    keyCallsWith(async (attempt, isIdempotent) => {
+      if (!isIdempotent && ++commits === nth) state.down = outage(scene, false, forMs)
+      return persist(attempt, isIdempotent)
+    })
+  Object.assign(internals, { keyCallsWith: counting })
+  return state
+}
+
+backendTest('a job whose start outlasts its lock runs with a new one', async (scene) => {
+  const on = scene.machine()
+  const state = cutAt(scene, on, 1, 12_000)
+  const worker = on.open({ lockDuration: 10_000 })
+  await scene.machine().open().addJob(on.job(), 'a')
+  assert.equal(await start(worker), 'a')
+  assert.ok(state.down)
+  await worker.moveToCompleted(named('a'), 7, false, 'token', false)
+})
+
+backendTest('a job that starts after its worker has paused is requeued', async (scene) => {
+  const on = scene.machine()
+  const state = cutAt(scene, on, 1, 12_000)
+  const worker = on.open()
+  await scene.machine().open().addJob(on.job(), 'a')
+  const starting = start(worker)
+  while (state.down === undefined) await scene.simulation.sleep(10)
+  await worker.disconnectBlocking()
+  assert.equal(await starting, 0)
+  await state.down
+  await scene.simulation.sleep(5_000)
+  assert.equal(await worker.getState('a'), 'waiting')
+})
+
+backendTest('a stall check spares a staged addBulk whose producer has waited out an outage', async (scene) => {
+  const [on, other] = [scene.machine(), scene.machine()]
+  const state = cutAt(scene, on, 2, 40_000)
+  const adding = on.open().addJobs(Array.from({ length: 501 }, () => ({ job: on.job(), jobId: '' })))
+  while (state.down === undefined) await scene.simulation.sleep(10)
+  await scene.simulation.sleep(39_000)
+  const [ids] = await Promise.all([adding, other.open().moveStalledJobsToWait()])
+  assert.equal(new Set(ids).size, 501)
 })
 
 backendTest('calls that are not awaited take effect in their order', async ({ machine }) => {
