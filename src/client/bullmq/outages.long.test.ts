@@ -95,7 +95,7 @@ backendTest('a job whose start outlasts its lock runs with a new one', async (sc
 backendTest('a job that starts after its worker has paused is requeued', async (scene) => {
   const on = scene.machine()
   const state = cutAt(scene, on, 1, 12_000)
-  const worker = on.open()
+  const worker = on.open({ lockDuration: 90_000 })
   await scene.machine().open().addJob(on.job(), 'a')
   const starting = start(worker)
   while (state.down === undefined) await scene.simulation.sleep(10)
@@ -103,7 +103,7 @@ backendTest('a job that starts after its worker has paused is requeued', async (
   assert.equal(await starting, 0)
   await state.down
   await scene.simulation.sleep(5_000)
-  assert.equal(await worker.getState('a'), 'waiting')
+  assert.deepEqual([await worker.getState('a'), (await worker.getJobData('a'))?.attemptsStarted], ['waiting', 1])
 })
 
 backendTest('a stall check spares a staged addBulk whose producer has waited out an outage', async (scene) => {
