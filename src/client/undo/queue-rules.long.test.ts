@@ -136,3 +136,18 @@ for (const { name, make, ids, pushesLater, runs } of MISTAKES)
       assert.deepEqual((await client.undo({ ...options, dryRun })).reordered, expected)
     assert.equal((await drain(queue)).join(), runs)
   })
+
+clusterTest(
+  'automatic packing after a deletion does not keep the queue from returning',
+  async ({ clients: [client] }) => {
+    const queue = client.queue<number>('q')
+    await queue.configure(ORDERED)
+    await queue.pushMany([1, 2, 3], { group: 'g' })
+    const range = { prefix: 'q/', revision: await deleteQueue(client), untilRevision: await now(client) }
+    await queue.tryTake()
+    assert.match(text((await client.get('q/settings'))?.value ?? assert.fail()), /autoBatched/)
+    for (const dryRun of [true, false, false]) assert.deepEqual((await client.undo({ ...range, dryRun })).conflicts, [])
+    assert.deepEqual((await queue.settings()).groups, ORDERED.groups)
+    assert.deepEqual(await drain(queue), [1, 2, 3])
+  },
+)

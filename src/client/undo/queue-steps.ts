@@ -2,20 +2,17 @@
  * Turns the differences in a queue's keys into steps on its jobs. A job may be in several of those keys, and is
  * reverted when the first of them in `homesOf` comes up, so that no list of handled jobs is needed.
  */
-import { EMPTY, equalBytes, fromLatin1, latin1, text, utf8 } from '../../platform/base/index.ts'
-import { PUT_DEFAULTS, type Compare, type KeyValue, type RequestOp } from '../../protocol/etcd/index.ts'
+import { EMPTY, fromLatin1, latin1, text } from '../../platform/base/index.ts'
+import type { KeyValue, RequestOp } from '../../protocol/etcd/index.ts'
 import {
-  areQueueSettings,
   decodeBatch,
   decodeGroupRecord,
   decodeSegment,
   encodeSegment,
   filterSegment,
-  isAutoBatched,
   locateJob,
   packedId,
 } from '../../protocol/wire/index.ts'
-import { prefixInterval } from '../bytes.ts'
 import { codecs } from '../codec.ts'
 import { when } from '../keys/transaction.ts'
 import { CURSOR, SETTINGS } from '../queue/key-layout.ts'
@@ -24,8 +21,9 @@ import { jobsNamedBy, keepsWaiting, SECTIONS, segmentKey } from './job-states.ts
 import { enforces, hasOrderedGroups, queueRulesIn } from './queue-rules.ts'
 import { dueKeysOf, revertJob } from './revert-job.ts'
 import { isLatestTick, revertSchedule } from './schedule-steps.ts'
+import { settingsIn, settingsSteps } from './settings-steps.ts'
 import { differs, hasCode, type KeyName, type Snapshots, type Versions } from './snapshots.ts'
-import type { KeyChange, UndoStep, Write } from './step.ts'
+import type { UndoStep } from './step.ts'
 
 export type QueueReader = { readonly snapshots: Snapshots; readonly jobs: JobStates }
 
@@ -210,64 +208,4 @@ function dropCursorIn(queue: KeyName, segment: string): RequestOp {
   const compare = [value.greaterThan(segment).compare, value.lessThan(`${segment}g`).compare]
   const success: readonly RequestOp[] = [{ type: 'deleteRange', deleteRange: { key, rangeEnd: EMPTY, prevKv: false } }]
   return { type: 'txn', txn: { compare, success, failure: [] } }
-}
-
-/** Settings that only loosen keep their place in key order, which is after all jobs that can run. */
-function settingsSteps(name: KeyName, given: Versions): readonly UndoStep[] | undefined {
-  if (!name.endsWith(`/${SETTINGS}`)) return undefined
-  const difference = withPresentPacking(given)
-  if (!differs(difference)) return []
-  const steps =
-    unbatchSteps(name, difference) ??
-    (difference === given ? undefined : [{ type: 'write', changes: [difference] } as const])
-  if (enforces(difference.now?.value, difference.old?.value)) return steps
-  const step: Write = steps?.[0] ?? { type: 'write', changes: [difference] }
-  return [{ ...step, isRestriction: true }]
-}
-
-/** Automatic packing is no change of a user's, so what the servers have written about it stays as it is now. */
-function withPresentPacking(difference: Versions): KeyChange {
-  const [old, now] = [settingsIn(difference.old), settingsIn(difference.now)]
-  if (old === undefined || now === undefined || !isAutoBatched(now) || ('batched' in old && !isAutoBatched(old)))
-    return difference
-  const { batched: _batched, autoBatched: _autoBatched, ...chosen } = old
-  const { batched, autoBatched, ...present } = now
-  const isSame = JSON.stringify(chosen) === JSON.stringify(present)
-  const value =
-    isSame && difference.now ? difference.now.value : utf8(JSON.stringify({ ...chosen, batched, autoBatched }))
-  return { ...difference, old: { value, lease: 0n } }
-}
-
-/**
- * Clients look for packed jobs only if the settings mention `batched`. So while such jobs remain, settings from before
- * the queue was batched get `batched: false`.
- */
-function unbatchSteps(name: KeyName, difference: KeyChange): readonly Write[] | undefined {
-  const [old, now] = [settingsIn(difference.old), settingsIn(difference.now)]
-  if (old === undefined || 'batched' in old || typeof now?.['batched'] !== 'boolean') return undefined
-  const queue = name.slice(0, -SETTINGS.length)
-  const isEmpty = (section: string): Compare => {
-    const { key, rangeEnd } = prefixInterval(fromLatin1(`${queue}${section}/`))
-    return { ...when(codecs.bytes, key).missing().compare, rangeEnd }
-  }
-  const value = utf8(JSON.stringify({ ...old, batched: false }))
-  const unbatched: RequestOp = { type: 'put', put: { ...PUT_DEFAULTS, key: difference.key, value } }
-  const compare = [isEmpty('segments'), isEmpty('held')]
-  const amend = (success: readonly RequestOp[]): readonly RequestOp[] => [
-    { type: 'txn', txn: { compare, success, failure: [unbatched] } },
-  ]
-  const isUnbatched = difference.now !== undefined && equalBytes(difference.now.value, value)
-  return isUnbatched ? [] : [{ type: 'write', changes: [difference], amend }]
-}
-
-/** Undefined for an application's value. */
-function settingsIn(stored: Pick<KeyValue, 'value'> | undefined): Readonly<Record<string, unknown>> | undefined {
-  if (stored === undefined) return {}
-  try {
-    const parsed: unknown = JSON.parse(text(stored.value))
-    if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) return undefined
-    return areQueueSettings({ ...parsed }) ? { ...parsed } : undefined
-  } catch {
-    return undefined
-  }
 }

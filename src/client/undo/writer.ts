@@ -6,6 +6,7 @@ import { expected, when } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import type { LiveDeletions } from './recreated-keys.ts'
+import { rebaseSettings } from './settings-steps.ts'
 import { differs, hasCode, hasLease, readOperation } from './snapshots.ts'
 import { actionOf, type KeyChange, type UndoStep, type Write } from './step.ts'
 import type { UndoneKey } from './types.ts'
@@ -67,16 +68,20 @@ export function createWriter({ client, options, isDryRun, deletions, report }: W
     return { step, changes: [withoutLease], withoutLease: true }
   }
 
-  const reportOutcome = ({ changes, withoutLease }: Sent, response: ResponseOp | undefined): void => {
+  /** Returns the steps to send in its place. */
+  const reportOutcome = ({ changes, withoutLease }: Sent, response: ResponseOp | undefined): readonly Write[] => {
     const { succeeded, responses } = expected(response, 'txn').txn
     const current = (i: number): KeyChange['now'] => expected(responses[i], 'range').range.kvs[0]
     // An earlier run with the same revisions has already made this step.
-    if (!succeeded && changes.every(({ old }, i) => !differs({ old, now: current(i) }))) return
+    if (!succeeded && changes.every(({ old }, i) => !differs({ old, now: current(i) }))) return []
+    const rebased = succeeded || changes.length !== 1 ? undefined : rebaseSettings(changes[0] as KeyChange, current(0))
+    if (rebased !== undefined) return rebased
     for (const change of changes) {
       const about = { key: change.key, action: actionOf(change) }
       if (succeeded) report({ ...about, outcome: 'reverted', ...(withoutLease && { withoutLease }) })
       else report({ ...about, outcome: 'conflict' })
     }
+    return []
   }
 
   const send = async (steps: readonly Write[]): Promise<void> => {
@@ -94,7 +99,8 @@ export function createWriter({ client, options, isDryRun, deletions, report }: W
       deletions.ignore(header.revision)
       revisions.add(header.revision)
     }
-    for (const [i, sent] of all.entries()) reportOutcome(sent, responses[i])
+    const rebased = all.flatMap((sent, i) => reportOutcome(sent, responses[i]))
+    if (rebased.length > 0) await commit(rebased)
   }
 
   /** Bisects a transaction that one step may have spoilt, so that all others are applied. */

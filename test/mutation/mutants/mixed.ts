@@ -157,7 +157,7 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     bug: 'an undo writes a queue’s settings after its jobs',
     edits: [
       {
-        file: 'src/client/undo/queue-steps.ts',
+        file: 'src/client/undo/settings-steps.ts',
         text: '...step, isRestriction: true',
         replacement: '...step, isRestriction: false',
       },
