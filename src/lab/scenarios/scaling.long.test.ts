@@ -58,6 +58,8 @@ test('any user reads the advice, only root sets the policy, and bad bounds are r
     await client.users.enable()
     const [root, ann] = ['root', 'ann'].map((username) => connect({ auth: { username, password: 'secret' } }).scaling)
     assert.ok(root !== undefined && ann !== undefined)
+    // The status is a local read. A linearizable one makes that server apply the change first.
+    await assert.rejects(client.get('key'))
     await assert.rejects(client.scaling.status())
     await assert.rejects(ann.setPolicy({ min: 4, max: 5 }), { code: 'permission-denied' })
     assert.deepEqual((await root.setPolicy({ min: 4, max: 5 })).emptySlots, ['S4'])
