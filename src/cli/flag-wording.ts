@@ -3,6 +3,7 @@
 /** Whole phrases, so that a key or a path that a message quotes stays as it is. */
 const PHRASES: readonly (readonly [library: string | RegExp, cli: string])[] = [
   [/, or the options? `\w+`(?: and `\w+`)?(?: of `tls`)?/, ''],
+  [', which `Skein.start` takes in `client`', ''],
   [/ The `cause` is [^.]+\./, ''],
   ['`scan` reads page by page', '--limit N, or a longer prefix'],
   ['without `atMostStaleMs`', 'without --at-most-stale'],
