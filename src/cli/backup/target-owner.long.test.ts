@@ -135,7 +135,7 @@ test('a space without a quorum costs neither the other spaces their backup, nor 
   assert.match(await ends(0, 'backup', 'forget', target, '--keep-days', '0'), /0 snapshots forgotten, 2 kept/)
   const fresh = await started(t, [])
   assert.match(
-    await ends(0, 'restore', target, '--whole-cluster', ...fresh),
+    await ends(1, 'restore', target, '--whole-cluster', ...fresh),
     /warning: in the snapshot .* the space pair/,
   )
   await withClient(fresh.slice(1), async (client) => {
