@@ -76,9 +76,15 @@ describe('JSON Web Tokens', { skip: missing('etcd') }, () => {
         Promise.all(sides.map(async (side) => (await post(side, 'auth/authenticate', { name, password })).token))
       const [ann, root] = [await login('ann', 'pa55'), await login('root', 'secret')]
       const claims = ann.map(
-        (token) => JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()) as { exp?: number },
+        (token) =>
+          JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()) as {
+            exp?: number
+            cluster?: number
+          },
       )
       for (const claim of claims) delete claim.exp
+      // Skein binds its tokens to the cluster by a claim that etcd ignores.
+      delete claims[0]?.cluster
       assert.deepEqual(claims[0], claims[1])
 
       /** Returns the answer of both servers to the tokens of both, which must all be equal. */
