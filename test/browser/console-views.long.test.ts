@@ -175,7 +175,8 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     }
     const tab = await opened('#queues/default/parcels')
     const { page } = tab
-    await page.locator('summary').first().click()
+    // The list is newest first.
+    await page.locator('summary', { hasText: 'to Anne' }).click()
     await shows(page, 'Attempt 1 failed on')
     await page.locator('.stack-trace', { hasText: 'console-views' }).waitFor()
     await page.getByRole('button', { name: 'Edit and retry' }).click()
