@@ -103,8 +103,9 @@ async function main(file: string | undefined): Promise<void> {
   const port = Number(process.env['SKEIN_PORT'] ?? 7721)
   const cluster = Object.keys(LONGITUDES).map((name, i) => ({ name, address: `127.0.0.1:${port + i}` }))
   const common = { cluster, thread: false, clusterKey: crypto.getRandomValues(new Uint8Array(32)) }
+  // Without a listener, stopping the whole cluster would warn of the lost quorum.
   const starting = cluster.map(async ({ name, address }) =>
-    Skein.start({ ...common, name, zone: name, listen: address, dataDirectory: join(directory, name) }),
+    Skein.start({ ...common, name, zone: name, listen: address, dataDirectory: join(directory, name) }, () => {}),
   )
   try {
     await Promise.all(starting)
