@@ -250,7 +250,8 @@ const STORIES: Readonly<Record<string, TestBody>> = {
   ) => {
     const queue = client.queue('queue/b', codecs.text)
     const waiting = other.queue('queue/b', codecs.text).take()
-    await queue.push('first')
+    // A job with an id is not packed, so its claim has a key.
+    await queue.push('first', { id: 'first' })
     const slow = await waiting
     const next = queue.take()
     const results = client.with({ codec: codecs.text, prefix: 'queue/done/' })

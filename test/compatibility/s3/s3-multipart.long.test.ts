@@ -104,7 +104,7 @@ test('the command copies a folder into a bucket', async (t) => {
   symlinkSync('large', join(folder, 'deep', 'link'))
   const keys = await client.accessKeys.list()
   const endpoints = ['--endpoints', cluster.endpoints.join(',')]
-  const copied = await skein(['bucket', 'copy', folder, 'films/2026', ...endpoints])
+  const copied = await skein(['bucket', 'copy', folder, 'films/2026', '--skip-special', ...endpoints])
   const told = '3 files with 293 KiB are in films/2026.\nLinks and special files that were not copied: 1\n'
   assert.deepEqual([copied.code, copied.stdout], [0, told], copied.stderr)
   assert.equal((await s3('GET', '/films/2026/a%20b%2B%C3%BC.txt')).body, 'small')
