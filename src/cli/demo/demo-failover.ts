@@ -52,6 +52,8 @@ export async function runFailoverDemo(
   const leader = server(first).name
   narrate(`${servers.map((server) => server.name).join(', ')} run as separate processes. ${leader} leads.`, { leader })
   const [writer, reader, through] = [server(first + 1), server(first + 2), connectTo(server(first + 1))]
+  // A quorum can elect a leader before the writer has its peer connections.
+  await countCaughtUp(clusterClient, addresses, LIMIT_MS)
   await clusterClient.status(writer.address)
   await through.status(writer.address)
   const tookMs = await save(through, KEY, '100')
