@@ -70,7 +70,7 @@ tests:
           - exp_labels: { severity: warning, job: skein, space: .files }
             exp_annotations:
               summary: 'The space .files of skein fills 85% of its quota.'
-              action: 'Delete data and run `skein reclaim --space NAME` (not needed for .files), or raise --quota-bytes (for .files, --object-quota-bytes). What happened: `skein status --since 15m`.'
+              action: 'Delete data and run `skein reclaim --space NAME` (not needed for .files or an available space), or raise --quota-bytes (for .files, --object-quota-bytes). What happened: `skein status --since 15m`.'
   # Kubernetes' own etcd has metrics of the same names. Whatever is wrong with it is no alert about Skein.
   - interval: 1m
     input_series:

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import * as edge from '../../src/edge-web.ts'
 import * as skein from '../../src/index.ts'
-import * as lab from '../../src/lab/sandbox/index.ts'
+import * as lab from '../../src/lab.ts'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 import { repository } from '../architecture/sources.ts'
 
