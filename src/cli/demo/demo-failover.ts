@@ -54,7 +54,6 @@ export async function runFailoverDemo(
   const [writer, reader, through] = [server(first + 1), server(first + 2), connectTo(server(first + 1))]
   // A quorum can elect a leader before the writer has its peer connections.
   await countCaughtUp(clusterClient, addresses, LIMIT_MS)
-  await clusterClient.status(writer.address)
   await through.status(writer.address)
   const tookMs = await save(through, KEY, '100')
   await expectBalance(connectTo(reader), '100', false)
