@@ -52,7 +52,7 @@ for (const aheadMs of [2 * HOUR_MS, -2 * HOUR_MS]) {
     assert.deepEqual(await right.open().getCounts(['completed', 'failed']), [1, 1])
   })
 
-  backendTest(`${clock} moves no delay, and its worker is told its own time`, async ({ machine, simulation }) => {
+  backendTest(`${clock} moves no delay, and its worker gets times by its own clock`, async ({ machine, simulation }) => {
     const [wrong, right] = [machine({ aheadMs }), machine()]
     const worker = wrong.open()
     await worker.addJob(wrong.job(), 'retried')

@@ -12,10 +12,10 @@ import type { Clock } from '../../platform/world/index.ts'
 import type { CallOptions, Calls, ServerConnection } from '../rpc/index.ts'
 
 export interface ClusterTime {
-  /** The time of day on which the servers agree, in Unix milliseconds. For what clients both date and judge. */
+  /** The time of day on which the servers agree, in Unix milliseconds. For what clients both write and compare. */
   wallMs(): number
   /**
-   * What the space's cluster time reads now, or at the time of day `atMs`. For what the servers judge: a job's due time,
+   * What the space's cluster time reads now, or at the time of day `atMs`. For what the servers compare: a job's due time,
    * and the age of a dead job. It never goes back, so it is ahead of `wallMs` after a clock was corrected.
    */
   clusterMs(atMs?: number): number

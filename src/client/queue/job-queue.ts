@@ -128,7 +128,7 @@ export function createQueues(given: QueueDependencies): Queues {
   }
 }
 
-/** Replaces the wall clock with cluster time, by which the servers judge the jobs' times. */
+/** Replaces the wall clock with cluster time, with which the servers compare the jobs' times. */
 function withClusterTime({ world, time }: AdminDependencies): ClientEnvironment {
   const { clock } = world
   return {

@@ -36,7 +36,7 @@ export class FormFinder {
     return isOn ? { enqueues: 'plain', packs: true } : KEYS_ONLY
   }
 
-  /** Asks the servers, unless they have told recently. Without `mayEnqueue`, only whether they have an index. */
+  /** Asks the servers, unless they responded recently. Without `mayEnqueue`, only whether they have an index. */
   async find(mayEnqueue: boolean, options: CallOptions | undefined): Promise<Form> {
     const { batching, clock, records } = this.#host
     if (batching.hasPacking !== true && clock.monotonicMs() >= this.#probeMs) await this.#probe(options)

@@ -62,7 +62,7 @@ export function createFormerSelfCheck(member: MemberState): FormerSelfCheck {
       const listed = members.find(({ id }) => id === self)
       const isOtherInstance = listed?.instance !== undefined && !equalBytes(listed.instance, identity.current.instance)
       const isGone = listed === undefined && members.length > 0
-      // A founder with data that is not listed was removed, and is told so by its peers.
+      // A founder with data that is not listed was removed, which its peers report in the handshake.
       const isReplaced = isOtherInstance || (isGone && (isBlank(member) || hasUnknownMember(member, members)))
       // The other founder may be the one that is wrong, so a directory with data stays usable.
       if (isReplaced && !stopIfBlank(member)) stopUntilRestart(member)
