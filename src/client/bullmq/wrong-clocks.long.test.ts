@@ -52,20 +52,23 @@ for (const aheadMs of [2 * HOUR_MS, -2 * HOUR_MS]) {
     assert.deepEqual(await right.open().getCounts(['completed', 'failed']), [1, 1])
   })
 
-  backendTest(`${clock} moves no delay, and its worker gets times by its own clock`, async ({ machine, simulation }) => {
-    const [wrong, right] = [machine({ aheadMs }), machine()]
-    const worker = wrong.open()
-    await worker.addJob(wrong.job(), 'retried')
-    const [job] = (await worker.moveToActive('token')) as [JobJson]
-    assert.ok(Math.abs((job.processedOn ?? 0) - wrong.nowMs()) < 1_000)
-    await worker.moveToDelayed('retried', wrong.nowMs(), TICK_MS, 'token')
-    for (const on of [wrong, right]) await on.open().addJob(on.job({ delay: TICK_MS }), '')
-    assert.equal(await start(right.open()), 0)
-    const [, id, , dueOn] = (await worker.moveToActive('token')) as number[]
-    assert.equal(id, 0)
-    assert.ok(Math.abs((dueOn ?? 0) - wrong.nowMs() - TICK_MS) < 1_000)
-    await simulation.sleep(TICK_MS + 100)
-    const other = right.open()
-    assert.deepEqual([await start(other), await start(other), await start(worker)], ['retried', '1', '2'])
-  })
+  backendTest(
+    `${clock} moves no delay, and its worker gets times by its own clock`,
+    async ({ machine, simulation }) => {
+      const [wrong, right] = [machine({ aheadMs }), machine()]
+      const worker = wrong.open()
+      await worker.addJob(wrong.job(), 'retried')
+      const [job] = (await worker.moveToActive('token')) as [JobJson]
+      assert.ok(Math.abs((job.processedOn ?? 0) - wrong.nowMs()) < 1_000)
+      await worker.moveToDelayed('retried', wrong.nowMs(), TICK_MS, 'token')
+      for (const on of [wrong, right]) await on.open().addJob(on.job({ delay: TICK_MS }), '')
+      assert.equal(await start(right.open()), 0)
+      const [, id, , dueOn] = (await worker.moveToActive('token')) as number[]
+      assert.equal(id, 0)
+      assert.ok(Math.abs((dueOn ?? 0) - wrong.nowMs() - TICK_MS) < 1_000)
+      await simulation.sleep(TICK_MS + 100)
+      const other = right.open()
+      assert.deepEqual([await start(other), await start(other), await start(worker)], ['retried', '1', '2'])
+    },
+  )
 }
