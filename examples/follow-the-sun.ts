@@ -72,12 +72,11 @@ async function leaderZoneOf(client: Client): Promise<string | undefined> {
 }
 
 /** Calls fail at once while there is no leader, as at the start. */
-async function retried<T>(call: () => Promise<T>): Promise<T> {
-  return call().catch(async (error: unknown) => {
+const retried = async <T>(call: () => Promise<T>): Promise<T> =>
+  call().catch(async (error: unknown) => {
     if (!(error instanceof SkeinError && error.retryable)) throw error
     return sleep(100).then(async () => retried(call))
   })
-}
 
 async function playDay(client: Client, file: string | undefined): Promise<void> {
   await retried(async () => client.spaces.create(SPACE))
