@@ -267,6 +267,18 @@ simulated('a leave that is refused or cancelled leaves the member as it was', 3,
   assert.equal((await second.readiness()).isReady, true)
 })
 
+simulated('a failed leave says so if it cannot undo its drain', 4, async (it) => {
+  const [first, second, third, fourth = assert.fail()] = await it.startAll()
+  await first.client.spaces.create('orders', { replicas: 4 })
+  const leaving = assert.rejects(fourth.leave({ timeoutMs: 5_000 }), {
+    message: /S4 may still be drained/,
+    hint: /member undrain S4/,
+  })
+  while ((await first.client.spaces.drain()).drained.length === 0) continue
+  await Promise.all([second.stop(), third.stop()])
+  await leaving
+})
+
 simulated('the last member cannot leave, and a used cluster awaits no restore', 1, async ({ start }) => {
   const server = await start(1, { awaitRestore: true })
   await assert.rejects(server.leave(), { code: 'not-enough-started' })

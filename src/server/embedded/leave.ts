@@ -2,7 +2,7 @@
 import { isTransient, type Client, type SpaceInfo, type WaitOptions } from '../../client/index.ts'
 import type { ServerCondition } from '../../cluster/member/index.ts'
 import { removeMember } from '../../ops/members/index.ts'
-import { refuse, SkeinError } from '../../platform/base/index.ts'
+import { messageOf, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { TlsOptions } from '../../platform/world/index.ts'
 import { asRoot, listOf, waitFor, type Wait } from './waiting.ts'
 
@@ -42,12 +42,27 @@ export async function leaveCluster(host: LeaveHost, options: WaitOptions): Promi
   } catch (error) {
     const hasLeft = await waitFor('undoing the drain', {}, async (wait) =>
       withRoot(wait, async (client) => settle(client, id, mustUndrain)),
-    ).catch(() => host.isRemoved())
+    ).catch((cause: unknown) => {
+      if (host.isRemoved()) return true
+      throw mustUndrain ? stillDrained(error, cause, name) : error
+    })
     if (!hasLeft) throw error
   }
   await waitFor('the notice of the removal', { timeoutMs: NOTICE_MS }, async (wait) => {
     while (!host.isRemoved()) await wait.pause({ why: '', hint: '' })
-  }).catch(() => undefined)
+  }).catch((error: unknown) => {
+    // The member is removed, whether or not it has heard so.
+    if (!(error instanceof SkeinError)) throw error
+  })
+}
+
+/** A drained server gets no replicas, so the caller must learn that the drain was not undone. */
+function stillDrained(error: unknown, cause: unknown, name: string): unknown {
+  if (!(error instanceof SkeinError)) return error
+  const { code, message, retryable, details } = error
+  const hint = `Call leave again, or let it stay: skein member undrain ${name}`
+  const both = `${message}; ${name} may still be drained: ${messageOf(cause)}`
+  return new SkeinError({ code, message: both, hint, retryable, details }, { cause: error })
 }
 
 /** Such a replica cannot move, so the drain would only move the others. */
