@@ -4,7 +4,7 @@
  * Every write is a compare-and-swap on the schedule's record, and moves its entry in the index `timetable/` in the same
  * transaction. No job carries the chain of ticks, so no failure, `cancel` or `purge` can end it.
  */
-import { EMPTY, equalBytes, refuse } from '../../../platform/base/index.ts'
+import { EMPTY, equalBytes, refuse, SkeinError } from '../../../platform/base/index.ts'
 import { decodeScheduleRecord, encodeScheduleRecord, type ScheduleRecord } from '../../../protocol/wire/index.ts'
 import { decodeValue, encodeValue, type Codec } from '../../codec.ts'
 import type { Entry } from '../../keys/entry.ts'
@@ -192,11 +192,19 @@ async function setSchedule(
       .if(records.schedules.when(name).unchangedSince(entry))
       .do(...writeOperations(records, name, record, before?.nextMs), trialPush)
       .commit(options)
-    // The schedule is stored, whatever becomes of the index.
-    if (succeeded) return void (await host.pusher.index(options).catch(() => undefined))
+    if (succeeded) return indexQueue(host, options)
     await createConflictBackoff(world)(attempt)
   }
   throw contended(`the schedule ${name}`)
+}
+
+/** The schedule is stored even if the servers refuse this, and the queue's first push or worker repeats it. */
+async function indexQueue({ pusher }: ScheduleHost, options: CallOptions): Promise<void> {
+  try {
+    await pusher.index(options)
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+  }
 }
 
 /** A schedule with the same times keeps its next tick, even an overdue one. Any other starts now. */
