@@ -28,6 +28,8 @@ export type Command = {
   readonly isForeign?: true
   /** Help paragraphs, wrapped when printed. */
   readonly details?: readonly string[]
+  /** For a command with several modes, the purpose and an example of each. The help starts with them. */
+  readonly modes?: readonly (readonly [purpose: string, example: string])[]
   readonly examples: readonly string[]
   /** Subcommands, such as `run` in `skein lab run`, each with its own help and options. */
   readonly subcommands?: readonly Subcommand[]
@@ -55,7 +57,7 @@ export type Translation = {
 
 export type Subcommand = Pick<
   Command,
-  'name' | 'summary' | 'usage' | 'options' | 'isForeign' | 'details' | 'examples' | 'run'
+  'name' | 'summary' | 'usage' | 'options' | 'isForeign' | 'details' | 'modes' | 'examples' | 'run'
 > & {
   /** The options of other verbs that 0.6.0 accepted and ignored here. They cause a warning, and all others an error. */
   readonly ignores?: readonly string[]

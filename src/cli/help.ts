@@ -71,6 +71,7 @@ export function helpFor(command: Runnable, output: Output): string[] {
   return [
     `${paint(output, 'bold', `skein ${command.name}`)}: ${command.summary}`,
     '',
+    ...modesOf(command, output),
     ...formsOf(command).map((form) => `  ${commandName()} ${command.name} ${form}`.trimEnd()),
     ...(command.details === undefined ? [] : ['', ...command.details.flatMap(paragraph)]),
     '',
@@ -92,6 +93,12 @@ function helpForMany(command: Runnable, subcommands: readonly Subcommand[], outp
     `More: ${commandName()} help ${name} VERB`,
     ...examplesOf(command, output),
   ]
+}
+
+function modesOf({ modes }: Runnable, output: Output): string[] {
+  if (modes === undefined) return []
+  const lines = modes.flatMap(([purpose, example]) => [`  # ${purpose}`, `  ${commandName()} ${example}`])
+  return [...lines, '', paint(output, 'bold', 'Usage')]
 }
 
 function examplesOf({ examples }: Runnable, output: Output): string[] {

@@ -157,9 +157,11 @@ test('an invalid suggested command is detected', () => {
 })
 
 test('every example in the help is a valid command line', () => {
-  for (const { name, examples, subcommands = [] } of COMMANDS)
-    for (const example of [...examples, ...subcommands.flatMap((one) => one.examples.map((line) => `${name} ${line}`))])
+  for (const { name, modes = [], examples, subcommands = [] } of COMMANDS) {
+    const ofVerbs = subcommands.flatMap((one) => one.examples.map((line) => `${name} ${line}`))
+    for (const example of [...modes.map(([, line]) => line), ...examples, ...ofVerbs])
       check(example.replaceAll('\\\n', '').split(/\s+/), true)
+  }
 })
 
 /** Splits a command line as a shell does, and drops the name of the command. */

@@ -101,7 +101,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
     group: 'backup',
     summary: 'restore a backup into a new cluster, a space or a bucket',
     usage:
-      'BACKUP --whole-cluster | FILE --up-data DIR | FILE --data DIR --name S1 --cluster S1=HOST:PORT,… | FILE --space NAME | DIR --bucket NAME',
+      'BACKUP --whole-cluster | FILE --up-data DIR | FILE --data DIR --name S1 --cluster S1=HOST:PORT,… | FILE --space NAME | DIR --all-spaces | DIR --bucket NAME',
     options: RESTORE_OPTIONS,
     details: [
       '--whole-cluster restores all spaces, users and objects into servers that were started empty, and shows its progress. If it is interrupted, repeat it. If the backup has authentication enabled, add --user root.',
@@ -111,14 +111,18 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
       'From a --files backup, --bucket restores objects, and --all-spaces everything except the default space.',
       'FILE may also be an etcd snapshot, or the data directory of a stopped etcd.',
     ],
-    examples: [
-      'restore /mnt/backup --whole-cluster --endpoints 10.0.0.1:7701,10.0.0.2:7701',
-      'restore monday.skein --up-data ./again --servers 3',
-      'restore monday.skein --data ./data --name S1 --cluster S1=10.0.0.1:7701',
-      'restore monday.skein --space orders',
-      'restore /mnt/backup --all-spaces --dry-run',
-      'restore etcd.db --up-data ./data',
+    modes: [
+      [
+        'everything, into servers that were started empty',
+        'restore /mnt/backup --whole-cluster --endpoints 10.0.0.1:7701',
+      ],
+      ['one space, into a running cluster', 'restore monday.skein --space orders'],
+      ['every space except default, into a running cluster', 'restore /mnt/backup --all-spaces'],
+      ['one bucket, into a running cluster', 'restore /mnt/backup --bucket photos'],
+      ['a new local cluster, for skein up', 'restore monday.skein --up-data ./again --servers 3'],
+      ['one server of a new cluster', 'restore monday.skein --data ./data --name S1 --cluster S1=10.0.0.1:7701'],
     ],
+    examples: ['restore /mnt/backup --all-spaces --dry-run', 'restore etcd.db --up-data ./data'],
     run: restore,
   },
 ]

@@ -36,7 +36,7 @@ function optionsOf({ name, options }: Subcommand): readonly string[] {
 }
 
 function sectionOf(command: Subcommand): readonly string[] {
-  const { name, summary, details = [], examples } = command
+  const { name, summary, details = [], modes, examples } = command
   // Indented details are a sample of input, whose empty lines matter.
   const paragraphs = details
     .join('\n')
@@ -45,6 +45,9 @@ function sectionOf(command: Subcommand): readonly string[] {
   return [
     `${name.includes(' ') ? '####' : '###'} skein ${name}`,
     sentence(summary),
+    ...(modes === undefined
+      ? []
+      : [block(modes.flatMap(([purpose, example]) => [`# ${purpose}`, `skein ${example}`]))]),
     block(formsOf(command).map((form) => `skein ${name} ${form}`.trim())),
     ...paragraphs,
     ...optionsOf(command),
