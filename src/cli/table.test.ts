@@ -202,7 +202,7 @@ test('during an upgrade, status shows the older servers and whether a rollback i
   const told = (...servers: ServerProbe[]): readonly string[] =>
     describeVersions(clusterStateOf(servers), (words) => `skein ${words}`)
   assert.deepEqual(told(at('S1', {}), at('S2', {})), [])
-  const finish = 'The upgrade can be finished, which makes queues faster and leaves no way back: skein upgrade finish'
+  const finish = 'The upgrade can be finished, which enables its features and leaves no way back: skein upgrade finish'
   assert.deepEqual(told(at('S1', newer), at('S2', newer)), [finish])
   assert.deepEqual(told(at('S1', newer), at('S2', {}), at('S3', second)), [
     'An older version runs on S2 (0.1.0), S3 (0.2.0): install 0.10.0 there too.',

@@ -14,7 +14,7 @@ export function describeVersions(cluster: ClusterState, command: (words: string)
   return [
     ...(older.length > 0 ? [`An older version runs on ${older.join(', ')}: install ${newest} there too.`] : []),
     ...(canFinishUpgrade(cluster)
-      ? [`The upgrade can be finished, which makes queues faster and leaves no way back: ${command('upgrade finish')}`]
+      ? [`The upgrade can be finished, which enables its features and leaves no way back: ${command('upgrade finish')}`]
       : []),
     // The feature level is not worth showing after a finished upgrade or in a new cluster.
     ...(level > 0 && (level < LEVELS.commands || older.length > 0)
