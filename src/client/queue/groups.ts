@@ -21,7 +21,7 @@ export type JobGroup = {
   readonly active: number
   /** Jobs scheduled for later, including retries in backoff. */
   readonly delayed: number
-  /** What keeps its waiting jobs from starting: one of its limits, or a job that keeps its slot until its `retry`. */
+  /** What keeps its waiting jobs from starting: one of its limits, or a job that counts for the group until its `retry`. */
   readonly blockedBy: 'concurrency' | 'rate' | 'retry' | undefined
 }
 

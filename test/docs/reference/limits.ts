@@ -1,6 +1,7 @@
 /** docs/reference/limits.md: the limits that users can reach, with values from the constants that enforce them. */
 import { SERVER_DEFAULTS } from '../../../src/platform/base/index.ts'
 import { LIMITS } from '../../../src/cluster/member/limits.ts'
+import { CROSS_PARTITION_LIMITS } from '../../../src/protocol/wire/index.ts'
 import { page, table } from './markdown.ts'
 import { constant } from './source.ts'
 
@@ -13,6 +14,9 @@ function bytes(value: number): string {
 }
 
 const days = (ms: number): string => (ms === 86_400_000 ? '1 day' : `${count(ms / 86_400_000)} days`)
+
+const PART_BYTES = constant('client/objects/', 'PART_BYTES')
+const MAX_STREAM_BYTES = PART_BYTES * constant('client/objects/', 'MAX_PARTS')
 
 const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit: string])[]>> = {
   'Keys and transactions': [
@@ -45,6 +49,11 @@ const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit:
     ['Initial shards of a space', count(constant('protocol/wire/', 'MAX_INITIAL_SHARDS'))],
     ['Concurrent splits', count(constant('replication/replica/', 'MAX_CONCURRENT_SPLITS'))],
   ],
+  'Transactions across shards': [
+    ['Keys', count(CROSS_PARTITION_LIMITS.keys)],
+    ['Partition keys', count(CROSS_PARTITION_LIMITS.partitionKeys)],
+    ['Size', bytes(CROSS_PARTITION_LIMITS.bytes)],
+  ],
   'Available spaces and offline clients': [
     ['Names of a value, its map and its element together', bytes(constant('replication/crdt/', 'MAX_ENTRY_KEY_BYTES'))],
     ['Operations per write', count(constant('api/etcd/', 'MAX_OPERATIONS'))],
@@ -55,6 +64,8 @@ const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit:
   Queues: [
     ['Delay of a job', days(constant('client/queue/producer/push-options.ts', 'MAX_DELAY_MS'))],
     ['`timeLimitMs` of a job', days(constant('protocol/wire/queue-flow.ts', 'MAX_TIME_LIMIT_MS'))],
+    ['Result of a job, as JSON', bytes(constant('client/queue/results.ts', 'MAX_RESULT_BYTES'))],
+    ['Value of a stored schedule', bytes(constant('client/queue/schedules/stored.ts', 'MAX_VALUE_BYTES'))],
     ['Bytes in the name of a group', count(constant('protocol/wire/queue-flow.ts', 'MAX_GROUP_BYTES'))],
     ['Window of a queue’s or a group’s rate', days(constant('protocol/wire/queue-flow.ts', 'MAX_WINDOW_MS'))],
     ['Backoff between attempts, by default (`maxBackoffMs`)', days(constant('client/queue/', 'MAX_BACKOFF_MS'))],
@@ -67,6 +78,12 @@ const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit:
     ['Stored headers and user metadata of an object', bytes(constant('objects/s3/', 'MAX_METADATA_BYTES'))],
     ['Single upload, or one part of a multipart upload', bytes(constant('objects/s3/', 'MAX_PART_BYTES'))],
     ['Parts per multipart upload', count(constant('objects/s3/', 'MAX_PARTS'))],
+    ['Stream in `client.bucket`', `${Math.floor(MAX_STREAM_BYTES / 2 ** 30)} GiB`],
+    ['Buffer of each streaming `bucket.put`', bytes(PART_BYTES)],
+    [
+      'Concurrent requests of a client’s buckets (further ones wait)',
+      count(constant('client/objects/', 'MAX_CONCURRENT_REQUESTS')),
+    ],
     ['Lifecycle rules per bucket', count(constant('objects/s3/', 'MAX_RULES'))],
     ['Bucket policy', bytes(constant('objects/s3/', 'MAX_POLICY_BYTES'))],
     ['Form of a POST upload, without its file', bytes(constant('objects/s3/', 'MAX_FORM_BYTES'))],

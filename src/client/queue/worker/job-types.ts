@@ -43,7 +43,7 @@ export interface Job<T, R = unknown> {
   /** @deprecated Use `requeue`. */
   giveBack(options?: { readonly delayMs?: number }): Promise<void>
   /**
-   * Fails this attempt. The job is retried after its backoff, and meanwhile keeps only its group's slot. It is
+   * Fails this attempt. The job is retried after its backoff, and meanwhile counts only for its group. It is
    * dead-lettered if this was its last attempt, or with `final`. `delayMs` replaces the backoff of this retry. Rejects
    * like `complete`. A handler of `work` may call it too, and then return.
    */
