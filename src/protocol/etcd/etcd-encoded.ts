@@ -83,14 +83,20 @@ export function encodeTakeBody(
     const packed = isPacked === true ? IS_PACKED : EMPTY
     const flag = createdMs === undefined ? packed : concatBytes([packed, TAKEN_JOB.encode({ createdMs })])
     const size = fieldSize(job.length) + (about === undefined ? 0 : fieldSize(about.length)) + flag.length
-    const part = new Uint8Array(fieldSize(size))
-    part[0] = KEY_TAG
-    const at = writeField(part, writeVarint(part, 1, size), KEY_TAG, job)
-    if (about !== undefined) writeField(part, at, PREV_KV_TAG, about)
-    part.set(flag, part.length - flag.length)
-    return part
+    return { job, about, flag, size }
   })
-  return concatBytes([...parts, TAKE_RESPONSE.encode({ ...rest, jobs: [] })])
+  const tail = TAKE_RESPONSE.encode({ ...rest, jobs: [] })
+  const body = new Uint8Array(parts.reduce((sum, { size }) => sum + fieldSize(size), tail.length))
+  let at = 0
+  for (const { job, about, flag, size } of parts) {
+    body[at] = KEY_TAG
+    at = writeField(body, writeVarint(body, at + 1, size), KEY_TAG, job)
+    if (about !== undefined) at = writeField(body, at, PREV_KV_TAG, about)
+    body.set(flag, at)
+    at += flag.length
+  }
+  body.set(tail, at)
+  return body
 }
 
 export type ResponseKind = 'range' | 'put' | 'deleteRange' | 'txn' | 'take' | 'enqueue' | 'packed'

@@ -268,10 +268,6 @@ export function customMessage<T>(name: string, body: MessageBody<T>): MessageCod
       const value = body.readFields(reader, target) ?? target
       return reader.problem === undefined ? ok(value) : err(reader.problem)
     },
-    encode(value) {
-      const writer = new ProtobufWriter()
-      body.writeFields(writer, value)
-      return writer.finish()
-    },
+    encode: (value) => ProtobufWriter.encode(value, body.writeFields),
   }
 }

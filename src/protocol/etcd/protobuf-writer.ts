@@ -26,13 +26,31 @@ export function writeVarint(target: Uint8Array, at: number, value: number): numb
   return offset
 }
 
+/** V8 allocates an array of over 64 bytes outside its heap, which costs more than encoding a small message. */
+const REUSED_BYTES = 16_384
+
 export class ProtobufWriter {
+  /** Undefined while it is in use. */
+  static #idle: ProtobufWriter | undefined
   #bytes: Uint8Array
   #at = 0
 
   /** `expectedBytes` is the initial buffer size. */
   constructor(expectedBytes: number = 128) {
     this.#bytes = new Uint8Array(expectedBytes)
+  }
+
+  /** Returns what `write` writes. A small message takes one allocation. */
+  static encode<T>(value: T, write: (writer: ProtobufWriter, value: T) => void): Uint8Array {
+    const writer = ProtobufWriter.#idle ?? new ProtobufWriter(REUSED_BYTES)
+    ProtobufWriter.#idle = undefined
+    const reused = writer.#bytes
+    write(writer, value)
+    const encoded = writer.#bytes === reused ? reused.slice(0, writer.#at) : writer.finish()
+    writer.#bytes = reused
+    writer.#at = 0
+    ProtobufWriter.#idle = writer
+    return encoded
   }
 
   /** Returns what was written. The writer must not be used any more. */
