@@ -1,9 +1,9 @@
 /**
  * Group commit. The jobs that a worker's slots finish at about the same time share a transaction, which also claims the
- * next job of each slot.
+ * next jobs of each slot.
  */
 import { MAX_JOBS_PER_TAKE } from '../dispatch/claim-source.ts'
-import type { Dispatcher } from '../dispatch/dispatcher.ts'
+import { dealOut, PREFETCH_THRESHOLD, type Dispatcher } from '../dispatch/dispatcher.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
 import { commitInOrder, type PendingCompletion } from './committer.ts'
 
@@ -18,6 +18,8 @@ type OpenGroup = {
   readonly dispatcher: Dispatcher
   readonly finished: PendingCompletion[]
   readonly slots: ((next: readonly AttemptDriver[]) => void)[]
+  /** How many jobs every one of the slots may prefetch. */
+  spare: number
   cancelTimer?: () => void
 }
 
@@ -27,24 +29,22 @@ const LINGER_MS = 1
 /** Commits at once when all of the `busySlots` have finished, so a lone job never waits. */
 export function createGroupCommit(busySlots: () => number, stopping: AbortSignal): GroupCommit {
   let open: OpenGroup | undefined
+  let committingSlots = 0
 
-  const commit = async (
-    dispatcher: Dispatcher,
-    finished: readonly PendingCompletion[],
-    most: number,
-    spare: number,
-  ): Promise<readonly AttemptDriver[]> => {
-    const claimNext = () => (stopping.aborted ? undefined : dispatcher.piggyback(most, spare))
-    return (await commitInOrder(dispatcher.session, finished, claimNext)) ?? []
+  const commit = async ({ dispatcher, finished, slots, spare }: OpenGroup): Promise<void> => {
+    const most = slots.length
+    const prefetched = Math.min(spare * most, dispatcher.takeLimit() - most)
+    const claimNext = () => (stopping.aborted ? undefined : dispatcher.piggyback(most, prefetched))
+    committingSlots += most
+    const batches = dealOut((await commitInOrder(dispatcher.session, finished, claimNext)) ?? [], most)
+    committingSlots -= most
+    slots.forEach((resolve, i) => resolve(batches[i] ?? []))
   }
   const flush = (): void => {
-    if (open === undefined) return
-    const { dispatcher, finished, slots, cancelTimer } = open
+    const group = open
     open = undefined
-    cancelTimer?.()
-    void commit(dispatcher, finished, slots.length, 0).then((next) =>
-      slots.forEach((resolve, i) => resolve(next.slice(i, i + 1))),
-    )
+    group?.cancelTimer?.()
+    if (group !== undefined) void commit(group)
   }
   const linger = ({ session: { world } }: Dispatcher): (() => void) => {
     const timer = world.clock.setTimer(LINGER_MS, flush)
@@ -55,17 +55,22 @@ export function createGroupCommit(busySlots: () => number, stopping: AbortSignal
       unsubscribe()
     }
   }
+  const isFull = ({ dispatcher, slots, spare }: OpenGroup): boolean => {
+    // Slots that prefetch keep several transactions in flight, so they do not wait for each other's.
+    const expectedSlots = busySlots() - (spare > 0 ? committingSlots : 0)
+    if (slots.length >= Math.min(expectedSlots, MAX_JOBS_PER_TAKE)) return true
+    // With a backlog, one more slot would leave each fewer jobs than it may prefetch.
+    return dispatcher.backlog() >= PREFETCH_THRESHOLD && (slots.length + 1) * (1 + spare) > dispatcher.takeLimit()
+  }
 
-  return async (dispatcher, finished, spare) => {
-    // A slot that prefetches fills a transaction by itself.
-    if (spare > 0 || finished.length > 1) return commit(dispatcher, finished, 1, spare)
-    return new Promise((resolve) => {
-      if (open?.dispatcher !== dispatcher) flush()
-      open ??= { dispatcher, finished: [], slots: [] }
+  return async (dispatcher, finished, spare) =>
+    new Promise((resolve) => {
+      if (open?.dispatcher !== dispatcher || open.finished.length + finished.length > dispatcher.takeLimit()) flush()
+      open ??= { dispatcher, finished: [], slots: [], spare }
       open.finished.push(...finished)
-      const isFull = open.slots.push(resolve) >= Math.min(busySlots(), MAX_JOBS_PER_TAKE)
-      if (isFull || stopping.aborted) flush()
+      open.slots.push(resolve)
+      open.spare = Math.min(open.spare, spare)
+      if (isFull(open) || stopping.aborted) flush()
       else open.cancelTimer ??= linger(dispatcher)
     })
-  }
 }

@@ -73,6 +73,11 @@ export class Dispatcher {
     return this.#servers.isOn ? this.#servers.backlog : 0
   }
 
+  /** How many jobs one request may claim. */
+  takeLimit(): number {
+    return this.session.batching.isOn ? MAX_BATCH_JOBS : MAX_JOBS_PER_TAKE
+  }
+
   /** Claims a job, and with `spare` perhaps more. Resolves with none only if `waits` is false. */
   async take(options: WaitOptions, waits: boolean, spare?: () => number): Promise<Attempts> {
     const { session } = this
@@ -282,6 +287,13 @@ export class Dispatcher {
     }
     return { operations: request.operations, settle, giveUp }
   }
+}
+
+/** Divides jobs among slots round-robin, so that they start in the queue's order and the prefetched ones come last. */
+export function dealOut(attempts: Attempts, slots: number): readonly Attempts[] {
+  const batches = Array.from({ length: slots }, (): AttemptDriver[] => [])
+  for (const [i, attempt] of attempts.entries()) batches[i % slots]?.push(attempt)
+  return batches
 }
 
 async function admit(

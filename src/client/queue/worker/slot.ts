@@ -2,13 +2,12 @@
  * One unit of a worker's `concurrency`. It runs a batch of claimed jobs one after the other, and completes them in a
  * transaction that also claims its next batch. A batch has one job, unless short jobs were prefetched.
  */
-import { allowsPrefetch, MAX_BATCH_JOBS } from '../../../protocol/wire/index.ts'
+import { allowsPrefetch } from '../../../protocol/wire/index.ts'
 import type { ErrorReporter } from '../../background-errors.ts'
 import { isTransient } from '../../wait-scope.ts'
 import { attemptOf, mayPrefetch } from '../claims.ts'
 import { commitInOrder, type PendingCompletion } from '../commit/committer.ts'
 import type { GroupCommit } from '../commit/group-commit.ts'
-import { MAX_JOBS_PER_TAKE } from '../dispatch/claim-source.ts'
 import { PREFETCH_THRESHOLD, type Dispatcher } from '../dispatch/dispatcher.ts'
 import { backoffMs, mayParkMore, pause } from '../session.ts'
 import type { AttemptDriver, AttemptOwner } from './attempt-driver.ts'
@@ -39,6 +38,8 @@ const BATCH_TIME_LIMIT_MS = 100
 /** A slot prefetches this much work, and at most a fifth of the free jobs. */
 const PREFETCH_MS = 60
 const PREFETCH_DIVISOR = 5
+/** Servers count the threshold of one slot in jobs with keys of their own, and that of this many in packed jobs. */
+const MAX_COUNTED_SLOTS = 4
 /** In a batched queue, it prefetches this much however short the queue is. Waking another worker takes as long. */
 const QUICK_MS = 5
 /** The jobs of a batch and their handlers' operations, with which one transaction completes it. */
@@ -122,7 +123,7 @@ async function runBatch(
   const prefetches =
     !mayReadWrites(work) && mayPrefetch(session.batching, first.claim) && allowsPrefetch(session.settings)
   const most = prefetches ? MAX_BATCH_OPERATIONS / (1 + operations / batch.length) : 0
-  const spare = prefetchCount(work, dispatcher, most, (clock.monotonicMs() - beganMs) / batch.length)
+  const spare = prefetchCount(work, dispatcher, first, most, (clock.monotonicMs() - beganMs) / batch.length)
   const next = await work.groupCommit(dispatcher, finished, spare)
   // A rejected completion has become a failure, which a full store cannot record either.
   if (next.length === 0) for (const attempt of batch) await attempt.until(() => isSlotFree(work, attempt))
@@ -130,12 +131,15 @@ async function runBatch(
 }
 
 /** How many extra jobs to claim, up to `most`, if they take `jobMs` each. */
-function prefetchCount(work: Work, dispatcher: Dispatcher, most: number, jobMs: number): number {
+function prefetchCount(work: Work, dispatcher: Dispatcher, last: AttemptDriver, most: number, jobMs: number): number {
   const isBatched = dispatcher.session.batching.isOn
-  const limit = Math.min(most, (isBatched ? MAX_BATCH_JOBS : MAX_JOBS_PER_TAKE) - 1)
+  const limit = Math.min(most, dispatcher.takeLimit() - 1)
   const within = (ms: number): number => Math.floor(Math.min(limit, ms / jobMs))
   const backlog = dispatcher.backlog()
-  const share = backlog < PREFETCH_THRESHOLD ? 0 : Math.floor(backlog / PREFETCH_DIVISOR)
+  // Several slots share a transaction without prefetching. From a short backlog they would only leave other workers idle.
+  const slots = isBatched || last.claim.batch === undefined ? 1 : Math.min(work.batches.size, MAX_COUNTED_SLOTS)
+  const counted = isBatched ? backlog : Math.min(backlog, PREFETCH_THRESHOLD)
+  const share = backlog < PREFETCH_THRESHOLD * slots ? 0 : Math.floor(counted / PREFETCH_DIVISOR)
   work.quickJobs = isBatched ? within(QUICK_MS) : 0
   return Math.max(work.quickJobs, Math.min(share, within(PREFETCH_MS)))
 }

@@ -149,7 +149,8 @@ function claimJobs(
   const most = Math.min(request.most, due.mostClaims)
   const spare = allowsPrefetch(flow) && !needsRecords && !isBehind ? request.spare : 0
   const limit = Math.min(most + spare, holdsMore ? Infinity : MAX_TAKEN)
-  const counted = packing === 'automatic' ? MAX_WAITING_COUNTED : Infinity
+  // An older worker would prefetch more from a longer backlog.
+  const counted = packing === 'automatic' && request.autoPacks !== true ? MAX_WAITING_COUNTED : Infinity
   const wanted = { most, limit, counted, sparesOptions: holdsMore && request.autoPacks === true }
   const parked = countParked(taking, request)
   const plan = queue.isControlled ? planTake(taking, flow, Math.min(most, MAX_TAKEN), parked) : undefined
@@ -212,8 +213,9 @@ function asKeyValue(queue: IndexedQueue, { id, value, revision }: PackedJob): Ui
 }
 
 /** A packed job's record as unpacking would store it. Workers read only its value and its version. */
-const asMetadata = (value: Uint8Array): Uint8Array =>
-  encodeKeyValue({ key: EMPTY, value, createRevision: 0, modRevision: 0, version: 1, lease: 0n })
+const asMetadata = memoize((value: Uint8Array) =>
+  encodeKeyValue({ key: EMPTY, value, createRevision: 0, modRevision: 0, version: 1, lease: 0n }),
+)
 
 /**
  * Selects the jobs to claim. `early` are jobs that a client with a skewed clock promoted too soon. `waiting` counts the
