@@ -96,7 +96,9 @@ export class Dispatcher {
         unsubscribe = session.world.signals.on(scope.signal, giveUp)
         retain(session, waiter)
         this.#waiters.add(waiter)
-        this.#sleep?.abort()
+        // A slot joins the long poll: the server would have ended it if the queue had a job.
+        waiter.wasQueueRead = spare !== undefined && this.#servers.isPolling()
+        if (!waiter.wasQueueRead) this.#sleep?.abort()
         void this.#serve()
       })
       if (waits && attempts.length === 0) scope.beforeWaiting()

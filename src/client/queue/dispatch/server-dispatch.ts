@@ -35,6 +35,8 @@ export class ServerDispatch implements ClaimSource {
   readonly #session: Session
   #isEmpty = false
   #missesPacked = false
+  /** Interrupts the open long poll. */
+  #poll: AbortSignal | undefined
   /** Whether the servers apply the queue's defaults and limits. */
   #isControlled = false
   /** The reason for the last fallback to client-side dispatch, and its end in monotonic time. */
@@ -122,9 +124,19 @@ export class ServerDispatch implements ClaimSource {
     // Whatever interrupts the wait, the queue can no longer be assumed empty afterwards.
     this.#isEmpty = false
     if (this.#parkedIds().length > 0) return pause(world, PARKED_POLL_MS, signal)
-    return awaitJob(records.nameBytes, signal, spare).catch((error: unknown) => {
+    this.#poll = signal
+    try {
+      await awaitJob(records.nameBytes, signal, spare)
+    } catch (error) {
       if (!this.fallBackOn(error)) throw error
-    })
+    } finally {
+      this.#poll = undefined
+    }
+  }
+
+  /** Whether a long poll is open that any free job ends. Under flow control, a completion needs a `take` to follow it. */
+  isPolling(): boolean {
+    return this.#poll?.aborted === false && !this.#isControlled
   }
 
   /** Returns true if the error means that the servers lack a feature, which the next request will do without. */
