@@ -6,7 +6,7 @@ import { codecs, type Job, type Operation } from '../../index.ts'
 import { type Scene, clusterTest } from '../../simulated.testkit.ts'
 import { readQueue } from '../dispatch/read-queue.ts'
 import { recordsOf } from '../key-layout.ts'
-import { inEveryDispatchMode, queueOf, watched } from '../workers.testkit.ts'
+import { inEveryDispatchMode, numbers, queueOf, watched } from '../workers.testkit.ts'
 
 const pushMany = async ({ clients }: Scene, count: number, value = 'a'): Promise<unknown> =>
   Promise.all(Array.from({ length: count }, async () => queueOf(clients[1]).push(value)))
@@ -187,3 +187,82 @@ clusterTest('a worker eventually stops looking for claims from a lost response',
   assert.equal(calls, 1)
   await eve.close()
 })
+
+clusterTest(
+  'a lone job costs one take and one completion, among any number of idle workers and slots',
+  async (scene) => {
+    const { simulation, clients } = scene
+    const eve = watched(scene)
+    const others = watched(scene)
+    let done = 0
+    const workers = [eve, others].map(({ queue }) => queue.work(async () => void done++, { concurrency: 5 }))
+    const pushLoneJobs = async (count: number): Promise<void> => {
+      for (let i = 0; i < count; i++) {
+        await queueOf(clients[1]).push('a')
+        await simulation.sleep(300)
+      }
+    }
+    await simulation.sleep(2_000)
+    await pushLoneJobs(4)
+    await simulation.sleep(5_000)
+    let otherCalls = 0
+    const calls = await eve.callsIn(async () => (otherCalls = await others.callsIn(async () => pushLoneJobs(10))))
+    assert.deepEqual([done, calls + otherCalls], [14, 20])
+    for (const worker of workers) await worker.stop()
+    for (const one of [eve, others]) await one.close()
+  },
+)
+
+clusterTest(
+  'the leader wakes a worker before the push has committed',
+  async (scene) => {
+    const { simulation, cluster, clients } = scene
+    const eve = watched(scene)
+    const started: string[] = []
+    const worker = eve.queue.work(async ({ value }) => void started.push(value))
+    await simulation.sleep(2_000)
+    await queueOf(clients[1]).push('first')
+    // The producer learns which server leads.
+    for (let i = 0; i < 5; i++) await clients[1].put('warm-up', '')
+    await simulation.sleep(2_000)
+    const leader = cluster.leader()?.name as string
+    const followers = cluster.servers.map(({ name }) => name).filter((name) => name !== leader)
+    for (const name of followers) simulation.partition(name, leader, { oneWay: true })
+    let isPushed = false
+    const pushing = queueOf(clients[1])
+      .push('second')
+      .then(() => (isPushed = true))
+    await simulation.sleep(200)
+    const { lastIndex, commitIndex } = cluster.leader()?.running?.status() ?? assert.fail('no leader')
+    assert.deepEqual([isPushed, started, lastIndex - commitIndex], [false, ['first'], 2], 'the push and the take')
+    for (const name of followers) simulation.heal(name, leader)
+    await pushing
+    await simulation.sleep(1_000)
+    assert.deepEqual(started, ['first', 'second'])
+    await worker.stop()
+    await eve.close()
+  },
+  {},
+  3,
+)
+
+for (const [batched, jobsPerCall] of [
+  [undefined, 9],
+  [true, 30],
+] as const)
+  clusterTest(`slots that prefetch share transactions, with batched: ${batched}`, async (scene) => {
+    const eve = watched(scene)
+    if (batched) await eve.queue.configure({ batched })
+    await eve.queue.tryTake()
+    await scene.simulation.sleep(2_000)
+    await eve.queue.tryTake()
+    const values = numbers(1_000)
+    await queueOf(scene.clients[1]).pushMany(values)
+    const started: string[] = []
+    const worker = eve.queue.work(async ({ value }) => void started.push(value), { concurrency: 6 })
+    const calls = await eve.callsIn(async () => untilEmpty(scene))
+    assert.deepEqual(started.toSorted(), values.toSorted())
+    assert.ok(calls * jobsPerCall <= values.length, `${calls} calls`)
+    await worker.stop()
+    await eve.close()
+  })
