@@ -6,6 +6,7 @@ import type { StatusResponse } from '../../protocol/etcd/index.ts'
 import { isShardedKey, MARKER_KEY } from '../backup/formats/index.ts'
 import { findMerge, type SavedValues } from '../backup/index.ts'
 import { count } from '../health/index.ts'
+import { areAutoSettings } from './auto-settings.ts'
 import type { Intent } from './intents.ts'
 import type { ClusterLevel, Destination, OpenSpace } from './plan.ts'
 import { limitedQueueIn } from './queues.ts'
@@ -157,10 +158,11 @@ async function observeOpen(cluster: Cluster, space: Client, wanted: Wanted): Pro
   const probes = level.keepsRevisions && isRoot && revision > 1 && (mayBeUntouched || checksOrigin)
   const wasRestored = probes ? (await probeRestore(space, file)).type === 'restored' : undefined
   const isUnused = revision === 1 && isRoot && (await space.leases()).length === 0
+  const isEmpty = !more && (await areAutoSettings(space, kvs))
   return {
     type: 'strong',
     marker: stored === undefined || stored.value.length === 0 ? undefined : text(stored.value),
-    content: kvs.length === 0 ? undefined : `${more ? 'more than ' : ''}${count(kvs.length, 'key')}`,
+    content: isEmpty ? undefined : `${more ? 'more than ' : ''}${count(kvs.length, 'key')}`,
     wasRestored,
     level,
     isRoot,

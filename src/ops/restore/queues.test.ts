@@ -29,6 +29,27 @@ operatorTest(
   },
 )
 
+operatorTest('the settings that a worker’s first take has caused give way to the saved ones', async (operator) => {
+  const { it, client, save, open } = operator
+  const queue = client.queue('q')
+  await queue.configure({ keepDone: '1h' })
+  await queue.pause()
+  await queue.push('saved')
+  const restore = await open(await save())
+  await client.deleteRange({ prefix: '' })
+  const worker = queue.work(async () => undefined)
+  await it.simulation.sleep(3_000)
+  await worker.stop()
+  await it.simulation.sleep(3_000)
+  assert.equal((await client.range({ prefix: '' })).kvs.length, 1)
+
+  await restoreOneSpace(restore, 'default')
+  const { paused, keepDone, batched } = await queue.settings()
+  assert.deepEqual([paused, keepDone, batched, await queue.size()], [true, '1h', undefined, 1])
+  await client.deleteRange({ prefix: 'q/jobs/' })
+  await assert.rejects(restoreOneSpace(restore, 'default'), { code: 'already-exists' })
+})
+
 for (const feature of ['leaderLeases', 'restores'] as const)
   operatorTest(
     `a cluster at the level ${feature} refuses a limited queue until its upgrade is finished`,
