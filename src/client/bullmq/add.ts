@@ -1,6 +1,6 @@
 /** Adds jobs: singly, in bulk and as flows. */
 import type { ParentKeys } from 'bullmq'
-import { refuse, utf8 } from '../../platform/base/index.ts'
+import { groupBy, refuse, utf8 } from '../../platform/base/index.ts'
 import { createBatcher, encodeWritableName, isTxnRejection } from '../index.ts'
 import { deduplicate } from './deduplication.ts'
 import type { JobError } from './errors.ts'
@@ -25,8 +25,11 @@ export type Addition = {
   readonly heldBy?: string
 }
 
-/** As many as need no read: each takes four compares. */
+/** As many jobs with their own ids as need no read: each takes four compares. */
 const MAX_BATCH = 20
+/** The same for generated ids, which share their compares. */
+const MAX_GENERATED = 64
+const IDS_PER_RANGE = 10
 const MAX_PRIORITY = 2 ** 21
 const MAX_DELAY_MS = 3_155_760_000_000
 /** Leaves room for a parent's and a child's names in one key of 1,900 bytes. */
@@ -73,8 +76,12 @@ export async function dated(session: Session, additions: readonly Addition[]): P
 /** Resolves with each job's id, or with the reason why it was left out. */
 async function addJobs(tx: Transaction, additions: readonly Addition[]): Promise<readonly (string | JobError)[]> {
   const jobs = await withIds(tx, additions)
+  const generated = jobs.filter((_, i) => additions[i]?.id === undefined)
   const homes = jobs.flatMap(({ queue, id }, i) => (additions[i]?.isUnique ? [] : homesOf(queue, id)))
-  if (jobs.length <= MAX_BATCH) for (const key of homes) tx.assume(key, undefined)
+  if (jobs.length - generated.length <= MAX_BATCH && generated.length <= MAX_GENERATED) {
+    assumeUnused(tx, generated)
+    for (const key of homes) tx.assume(key, undefined)
+  }
   const holders = jobs.flatMap(({ queue, record: { deduplicationId: id } }) =>
     id ? queue.own('deduplication', id) : [],
   )
@@ -82,6 +89,17 @@ async function addJobs(tx: Transaction, additions: readonly Addition[]): Promise
   const results: (string | JobError)[] = []
   for (const [i, job] of jobs.entries()) results.push(await addOne(tx, job, additions[i] as Addition))
   return results
+}
+
+/**
+ * A restore or an `obliterate` can lower the counter, so generated ids are fenced too. Those that differ only in their
+ * last digit share a range, in which no older id lies.
+ */
+function assumeUnused(tx: Transaction, generated: readonly Job[]): void {
+  for (const decade of groupBy(generated, ({ queue, id }) => queue.root + id.slice(0, -1)).values()) {
+    const homes = decade.map(({ queue, id }) => homesOf(queue, id))
+    for (const home of [0, 1, 2, 3] as const) tx.assumeEmptyRange(homes.map((keys) => keys[home]))
+  }
 }
 
 async function withIds(tx: Transaction, additions: readonly Addition[]): Promise<readonly Job[]> {
@@ -226,12 +244,34 @@ function createAdder(session: Session): (addition: Addition) => Promise<Added> {
       return (await transact(session, async (tx) => addAll(tx, additions))).map((result) => ({ result }))
     } catch (error) {
       if (additions.length === 1 || !isTxnRejection(error)) return additions.map(() => ({ error }))
-      const added: Added[] = []
-      for (const addition of additions) added.push(...(await addBatch([addition])))
-      return added
+      const half = additions.length >> 1
+      return [...(await addBatch(additions.slice(0, half))), ...(await addBatch(additions.slice(half)))]
     }
   }
-  return createBatcher(async (additions) => addBatch(await dated(session, additions)), MAX_BATCH)
+  return createBatcher(async (additions) => {
+    const added: Added[] = []
+    for (const batch of batchesOf(await dated(session, additions))) added.push(...(await addBatch(batch)))
+    return added
+  }, MAX_GENERATED)
+}
+
+/** Divides additions by the compares that they need. A job that continues a run of generated ids needs none of its own. */
+function batchesOf(additions: readonly Addition[]): readonly (readonly Addition[])[] {
+  const batches: Addition[][] = []
+  let fenced = MAX_BATCH
+  for (const addition of additions) {
+    const { queue, id, record } = addition
+    const previous = batches.at(-1)?.at(-1)
+    const isPlain = (id ?? record.parent ?? record.deduplicationId) === undefined
+    const continuesRun = isPlain && previous?.id === undefined && previous?.queue.name === queue.name
+    fenced += continuesRun ? 1 / IDS_PER_RANGE : 1
+    if (fenced > MAX_BATCH) {
+      batches.push([])
+      fenced = 1
+    }
+    batches.at(-1)?.push(addition)
+  }
+  return batches
 }
 
 export async function addJob(session: Session, addition: Addition): Promise<string> {

@@ -37,7 +37,11 @@ export class Aftermath {
   }
 
   async reportIfDrained(): Promise<void> {
-    const mustWait = this.#nextLookMs > this.#bound.session.clusterMs()
+    const { session, queue } = this.#bound
+    const prefix = queue.native('jobs')
+    // This client has just started another job, which will look when it finishes.
+    for (const key of session.deferredStarts.keys()) if (key.startsWith(prefix)) return
+    const mustWait = this.#nextLookMs > session.clusterMs()
     const looking = this.#look(undefined)
     if (mustWait) looking.catch(() => undefined)
     else await looking

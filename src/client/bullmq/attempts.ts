@@ -3,11 +3,14 @@ import { insertJob } from './add.ts'
 import { releaseDeduplication } from './deduplication.ts'
 import { childKey, hasChild, nameOfParent, reportCompletion, reportFailure } from './flows.ts'
 import { isStoreFull, skipIfFull } from './full-store.ts'
+import { changeInGroup } from './group-commit.ts'
 import { changeJob, deleteJob, loadJob, lockOf, makeDelayed, makeFinished, makeParentWait } from './job-store.ts'
 import { makeWaiting, requireJob, type StoredJob } from './job-store.ts'
-import type { JobRecord, Lock } from './record.ts'
+import { parseRecord, type JobRecord, type Lock } from './record.ts'
 import { detachFromParent } from './removal.ts'
-import type { BoundQueue } from './session.ts'
+import type { BoundQueue, Snapshot } from './session.ts'
+import { isHolder } from './start-marks.ts'
+import type { Claimed, Demand } from './takes.ts'
 import { hasCode, type Transaction } from './transaction.ts'
 
 export type Attempt = BoundQueue & {
@@ -31,7 +34,7 @@ const MAX_TRACES_LENGTH = 65_536
 function checkLock(tx: Transaction, job: StoredJob, token: string, command: string): void {
   const details = { command, jobId: job.id, state: 'active' }
   const lock = lockOf(tx, job)
-  if (token !== ANY_TOKEN && (lock === undefined || lock.token !== token))
+  if (token !== ANY_TOKEN && (lock === undefined || !isHolder(token, lock)))
     throw tx.session.wording.error(lock === undefined ? 'noLock' : 'foreignLock', details)
   if (job.state !== 'active') throw tx.session.wording.error('wrongState', details)
 }
@@ -43,8 +46,7 @@ async function endAttempt<T>(
 ): Promise<T> {
   const { session, queue, id, persists } = attempt
   const endIn = async (tx: Transaction): Promise<T> => {
-    // BullMQ starts the handlers of one fetch a few microtasks apart, so each would get a log entry of its own.
-    if (tx.isFirst) await session.joinGroup()
+    if (tx.isFirst) await session.endOfTurn()
     tx.afterCommit(() => session.unwrittenLocks.delete(queue.native('jobs', id)))
     return end(tx, await requireJob(tx, queue, id, command))
   }
@@ -80,25 +82,42 @@ function counted(job: StoredJob, { failedReason, stacktrace }: FailureFields = {
 
 type Finish = { readonly finishedOn: number; readonly isKept: boolean }
 
-export async function finishJob(attempt: Attempt, outcome: Outcome, { finishedOn, isKept }: Finish): Promise<void> {
-  const { session, queue, id, token } = attempt
+/** Resolves with the jobs for `demand`, if its take was part of the commit. */
+export async function finishJob(
+  attempt: Attempt,
+  outcome: Outcome,
+  { finishedOn, isKept }: Finish,
+  demand: Demand | undefined,
+): Promise<Claimed | undefined> {
+  const { session, queue, id, token, persists } = attempt
+  const key = queue.native('jobs', id)
   let lock: Lock | undefined
-  const commit = async (finish: Finish): Promise<void> =>
-    endAttempt(attempt, FINISH_COMMAND, async (tx, job) => {
+  const mayJoin = (known: Snapshot): boolean => {
+    const { parent, deduplicationId, hasChildren } = parseRecord(known.get(key)?.value ?? '')
+    return (parent ?? deduplicationId ?? hasChildren) === undefined
+  }
+  const commit = async (finish: Finish): Promise<Claimed | undefined> => {
+    const finishIn = async (tx: Transaction): Promise<void> => {
+      // An earlier run has removed the job, and its response was lost.
+      if (tx.mayHaveCommitted && (await loadJob(tx, queue, id)) === undefined) return
+      const job = await requireJob(tx, queue, id, FINISH_COMMAND)
       lock = job.record.lock
       await writeFinish(tx, job, token, outcome, finish)
-    })
+    }
+    const claimed = await changeInGroup(attempt, id, finishIn, { persists, mayJoin, demand })
+    session.unwrittenLocks.delete(key)
+    return claimed
+  }
   if (outcome.state === 'failed') return commit({ finishedOn, isKept })
   try {
-    await commit({ finishedOn, isKept }).catch(async (error: unknown) => {
+    return await commit({ finishedOn, isKept }).catch(async (error: unknown) => {
       if (!isKept) throw error
       skipIfFull(session, 'keeps no completed jobs')(error)
-      await commit({ finishedOn, isKept: false })
+      return commit({ finishedOn, isKept: false })
     })
   } catch (error) {
     // With a valid lock, BullMQ's worker would record this error as the job's failure, and `removeOnFail` delete the job.
-    if (isStoreFull(error) && lock !== undefined)
-      session.unwrittenLocks.set(queue.native('jobs', id), { ...lock, untilMs: 0 })
+    if (isStoreFull(error) && lock !== undefined) session.unwrittenLocks.set(key, { ...lock, untilMs: 0 })
     if (!hasCode(error, 'request-too-large')) throw error
     // BullMQ's worker does not retry after an error with this name. Another attempt would repeat the job's effects.
     const message = `the job ${id} has run, but its result is too large to store: return a key of a bucket instead`
@@ -205,7 +224,8 @@ export async function awaitChildren(
   const { session, queue, id: jobId } = attempt
   return endAttempt(attempt, command, async (tx, job) => {
     // An earlier run has committed, its response was lost, and the children may have released the job since.
-    if (tx.mayHaveCommitted && attempt.token !== ANY_TOKEN && job.record.lock?.token !== attempt.token) return true
+    const isHeld = job.record.lock !== undefined && isHolder(attempt.token, job.record.lock)
+    if (tx.mayHaveCommitted && attempt.token !== ANY_TOKEN && !isHeld) return true
     if (await hasChild(tx, job, 'failed')) throw session.wording.error('failedChildren', { command, jobId })
     const key = child && childKey(job, 'unprocessed', nameOfParent({ queueKey: child.queue, id: child.id }))
     const isPending = key === undefined ? await hasChild(tx, job, 'unprocessed') : (await tx.get(key)) !== undefined

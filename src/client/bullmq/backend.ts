@@ -42,6 +42,7 @@ import { advanceScheduler, removeScheduler, upsertScheduler, type Tick } from '.
 import type { BoundQueue } from './session.ts'
 import { changeMeta, setPaused } from './settings.ts'
 import { checkStalls, extendLock } from './stalls.ts'
+import type { Claimed } from './takes.ts'
 import { transact } from './transaction.ts'
 
 /** The back end that `createSkeinBackend` returns. */
@@ -376,18 +377,21 @@ class Backend extends BackendReads implements IQueueBackend {
     return this.onJob(attempt.id, async (): Promise<FinishResult> => {
       await attempt.session.synced()
       const finishedOn = attempt.session.nowMs()
-      await finishJob(attempt, outcome, { finishedOn, isKept: retention.count !== 0 })
+      const demand = fetchNext ? this.fetcher().demandFor(attempt.token) : undefined
+      const claimed = await finishJob(attempt, outcome, { finishedOn, isKept: retention.count !== 0 }, demand)
       // The job has finished. BullMQ would take an error from here on for the job's failure.
       const recording = this.#aftermath.record({ state: outcome.state, finishedOn, retention }).catch(this.#report)
-      const result: Fetched | [] = fetchNext ? await this.#fetchNext(attempt.token) : []
+      const result: Fetched | [] = fetchNext ? await this.#fetchNext(attempt.token, claimed) : []
       const mayBeDrained = result.every((field) => !field) && !(fetchNext && this.fetcher().isPaused)
       await Promise.all([recording, mayBeDrained && this.#aftermath.reportIfDrained().catch(this.#report)])
       return { result: mayBeDrained ? [] : result, finishedOn }
     })
   }
 
-  async #fetchNext(token: string): Promise<Fetched | []> {
-    return (await this.fetcher().fetch(token, this.setup.options.name).catch(this.#report)) ?? []
+  async #fetchNext(token: string, claimed?: Claimed): Promise<Fetched | []> {
+    const [fetcher, { name }] = [this.fetcher(), this.setup.options]
+    const fetching = claimed === undefined ? fetcher.fetch(token, name) : fetcher.fetchClaimed(claimed, token, name)
+    return (await fetching.catch(this.#report)) ?? []
   }
 
   readonly #report = (error: unknown): undefined => {

@@ -1,36 +1,29 @@
 /**
- * Gets a worker its jobs. A native `take` claims them, and a second transaction starts them: it writes BullMQ's lock
- * and the `active` event. A job that is claimed but not started has no lock, so the stall check frees it.
+ * Gets a worker its jobs: a native `take` claims them, and `starter.ts` starts them. The take for a slot whose job has
+ * completed is part of that job's transaction (`group-commit.ts`).
  */
 import type { JobJson } from 'bullmq'
-import { EMPTY, toHex } from '../../platform/base/index.ts'
-import type { TakenJob, TakeResponse } from '../../protocol/etcd/index.ts'
 import { jsonObjectIn } from '../../protocol/wire/index.ts'
-import { createBatcher, expected } from '../index.ts'
+import { createBatcher, type Lease } from '../index.ts'
 import { requeueActive } from './attempts.ts'
 import type { BackendOptions, Connection } from './connection.ts'
 import { readTotals } from './from-index.ts'
-import { isStoreFull } from './full-store.ts'
-import { keysOf, loadJob, prefetchJobs, rememberIfActive, updateJob, type StoredJob } from './job-store.ts'
-import { idAfter, type QueueKeys } from './keys.ts'
-import { allowance, countStart, rateOf } from './limiter.ts'
-import { toJobJson, type Lock } from './record.ts'
+import { takeAlone, takeInGroup } from './group-commit.ts'
+import type { QueueKeys } from './keys.ts'
+import { allowance, rateOf } from './limiter.ts'
 import { promoteDue } from './requeue.ts'
-import type { Session, Snapshot, Stored } from './session.ts'
-import { readSettings, type Settings } from './settings.ts'
-import { countStall } from './stalls.ts'
-import { storedOf, transact, type Transaction } from './transaction.ts'
+import type { Session } from './session.ts'
+import { readSettings, type Rate, type Settings } from './settings.ts'
+import { workerIdIn } from './start-marks.ts'
+import { Starter, type Slot, type StartedJob } from './starter.ts'
+import { MAX_TAKEN, type Claimed, type Demand } from './takes.ts'
+import { transact } from './transaction.ts'
 
 /** BullMQ's tuple: a job and its id, or else how long the limiter blocks and when the next delayed job is due. */
 export type Fetched = [job: JobJson | null, id: string | 0, limitedMs: number, dueOn: number]
-type Wanted = { readonly token: string; readonly workerName: string | undefined; isAbandoned?: boolean }
+type Wanted = Slot & { isAbandoned?: boolean }
 type FetchResult = Fetched | { readonly error: unknown }
-type Claimed = TakeResponse & { readonly revision: number }
 
-const MAX_TAKEN = 16
-const DEFAULT_LOCK_MS = 30_000
-/** A start that takes longer has met an outage, and not just load. */
-const OUTAGE_MS = 2_000
 const PREPARING_MS = 20
 /** BullMQ's worker asks again at once after an error. */
 const AFTER_ERROR_MS = 1_000
@@ -47,7 +40,12 @@ export class Fetcher {
   readonly #queue: QueueKeys
   readonly #options: BackendOptions
   readonly #fetch: (wanted: Wanted) => Promise<FetchResult>
+  readonly #starter: Starter
   #settings: Settings = {}
+  /** The lease of the last `take`. Undefined while the queue's index may be incomplete, which only a lone take builds. */
+  #lease: Lease | undefined
+  /** Whether a `take` of this turn has left no job waiting. */
+  #hasEmptied = false
   #interruption = new AbortController()
   /** When the first delayed job that this worker knows of is due, by the application's clock. */
   #dueOn = Infinity
@@ -60,6 +58,15 @@ export class Fetcher {
     this.#queue = queue
     this.#options = options
     this.#fetch = createBatcher(async (wanted) => this.#fetchAll(wanted), MAX_TAKEN)
+    this.#starter = new Starter(
+      { session: this.#session, queue },
+      {
+        options,
+        rate: () => this.#rate(),
+        persists: () => !this.#interruption.signal.aborted,
+        onStalled: (id) => void (options.skipStalledCheck === true || this.stalled.push(id)),
+      },
+    )
     this.#session.delayListeners.add(this.#onDelayed)
   }
 
@@ -91,7 +98,34 @@ export class Fetcher {
     }
   }
 
+  /** The take that a completion can include for its slot. Undefined if a fetch needs other steps first. */
+  demandFor(token: string): Demand | undefined {
+    const session = this.#session
+    if (this.#lease?.signal.aborted !== false || this.#interruption.signal.aborted) return undefined
+    if (this.#rate() !== undefined || session.skewMs() !== 0 || this.#dueOn <= session.nowMs()) return undefined
+    return this.#demand(this.#lease, 1, workerIdIn(token))
+  }
+
+  /** Like `fetch`, after the take of `demandFor`. */
+  async fetchClaimed(claimed: Claimed, token: string, workerName: string | undefined): Promise<Fetched> {
+    this.#note(claimed)
+    if (this.#connection.closing !== undefined) {
+      await this.#starter.release(claimed)
+      return [null, 0, 0, 0]
+    }
+    const [taken] = claimed.jobs
+    const started = taken && (await this.#starter.start(taken, claimed, { token, workerName }))
+    if (started !== undefined) return fetchedOf(started)
+    const isEmpty = taken === undefined && !claimed.isPreparing && claimed.waiting === 0
+    return isEmpty ? this.#afterLastJob(claimed) : this.fetch(token, workerName)
+  }
+
   async fetchOrBackOff(token: string, workerName: string | undefined): Promise<Fetched> {
+    // A worker with a free slot asks for a second job before it runs the first.
+    if (this.#hasEmptied) {
+      this.#hasEmptied = false
+      return this.#noJob()
+    }
     try {
       return await this.fetch(token, workerName)
     } catch (error) {
@@ -106,6 +140,7 @@ export class Fetcher {
     const session = this.#session
     const { awaitJob, world } = session.internals
     const interrupted = this.#interruption.signal
+    this.#hasEmptied = false
     if (interrupted.aborted) return { member: '0', score: Infinity }
     const over = new AbortController()
     const unsubscribe = world.signals.on(interrupted, () => over.abort())
@@ -153,13 +188,13 @@ export class Fetcher {
 
   /** An error reaches only the callers without a job: a started job would otherwise stay locked until it stalls. */
   async #fetchAll(wanted: readonly Wanted[]): Promise<readonly FetchResult[]> {
-    const fetched: Fetched[] = []
+    const fetched = new Map<Wanted, Fetched>()
     const rest = await this.#fill(fetched, wanted).catch((error: unknown) => ({ error }))
-    return wanted.map((_, i) => fetched[i] ?? rest)
+    return wanted.map((one) => fetched.get(one) ?? rest)
   }
 
-  /** Appends started jobs to `fetched`, and resolves with the response for the callers that get none. */
-  async #fill(fetched: Fetched[], wanted: readonly Wanted[]): Promise<Fetched> {
+  /** Adds started jobs to `fetched`, and resolves with the response for the callers that get none. */
+  async #fill(fetched: Map<Wanted, Fetched>, wanted: readonly Wanted[]): Promise<Fetched> {
     const session = this.#session
     await session.synced()
     if (this.#hasWaitedInVain) {
@@ -169,7 +204,7 @@ export class Fetcher {
     const isWanted = (): boolean => this.#connection.closing === undefined && !wanted.some((one) => one.isAbandoned)
     while (isWanted()) {
       await this.#promoteByOwnClock()
-      const allowed = rateOf(this.#settings, this.#options.limiter) && (await this.#allowance())
+      const allowed = this.#rate() && (await this.#allowance())
       if (allowed?.jobs === 0) {
         // Servers promote only in a `take`.
         await promoteDue({ session, queue: this.#queue })
@@ -177,18 +212,48 @@ export class Fetcher {
       }
       // The reads above may have waited out an outage.
       if (!isWanted()) break
-      const claimed = await this.#take(Math.min(wanted.length - fetched.length, allowed?.jobs ?? Infinity))
+      const slots = wanted.filter((one) => !fetched.has(one)).slice(0, allowed?.jobs)
+      const claimed = await this.#take(slots)
       if (claimed.isPreparing) await session.pause(PREPARING_MS)
-      else if (claimed.jobs.length > 0) fetched.push(...(await this.#start(claimed, wanted.slice(fetched.length))))
-      if (fetched.length === wanted.length) break
+      await this.#startAll(claimed, slots, fetched)
+      if (fetched.size === wanted.length) {
+        if (claimed.mayDefer && claimed.waiting === 0 && this.#rate() === undefined) this.#noteEmptied(claimed)
+        break
+      }
       const isLimited = allowed !== undefined && claimed.jobs.length >= allowed.jobs
       if (claimed.isPreparing || claimed.waiting > 0 || isLimited) continue
-      const dueOn = claimed.nextDueMs === 0 ? 0 : claimed.nextDueMs - session.skewMs()
-      if (this.isPaused) this.#dueOn = await promoteDue({ session, queue: this.#queue })
-      else if (session.skewMs() === 0) this.#dueOn = dueOn || Infinity
-      return this.#noJob()
+      return this.#afterLastJob(claimed)
     }
     return [null, 0, 0, 0]
+  }
+
+  async #startAll(claimed: Claimed, slots: readonly Wanted[], fetched: Map<Wanted, Fetched>): Promise<void> {
+    const starts = claimed.jobs.map(async (taken, i) => {
+      const slot = slots[i] as Wanted
+      const started = await this.#starter.start(taken, claimed, slot)
+      if (started !== undefined) fetched.set(slot, fetchedOf(started))
+    })
+    for (const outcome of await Promise.allSettled(starts)) if (outcome.status === 'rejected') throw outcome.reason
+  }
+
+  async #afterLastJob(claimed: Claimed): Promise<Fetched> {
+    if (this.isPaused) this.#dueOn = await promoteDue({ session: this.#session, queue: this.#queue })
+    else this.#noteNextDue(claimed)
+    return this.#noJob()
+  }
+
+  #noteEmptied(claimed: Claimed): void {
+    this.#noteNextDue(claimed)
+    this.#hasEmptied = true
+    this.#session.internals.world.clock.setTimer(0, () => (this.#hasEmptied = false))
+  }
+
+  #noteNextDue({ nextDueMs }: Claimed): void {
+    if (this.#session.skewMs() === 0) this.#dueOn = nextDueMs || Infinity
+  }
+
+  #rate(): Rate | undefined {
+    return rateOf(this.#settings, this.#options.limiter)
   }
 
   #noJob(): Fetched {
@@ -228,118 +293,31 @@ export class Fetcher {
     return transact(this.#session, async (tx) => {
       await tx.read([queue.settings(), queue.single('limiter')])
       this.#settings = (await tx.get<Settings>(queue.settings())) ?? {}
-      const rate = rateOf(this.#settings, this.#options.limiter)
+      const rate = this.#rate()
       return rate && allowance(tx, queue, rate.max)
     })
   }
 
-  /** Alone in its transaction, because only such a `take` builds the queue's index. */
-  async #take(most: number): Promise<Claimed> {
-    // A take that waited out an outage could claim jobs for a worker that has closed meanwhile.
-    const { givenClient: client, internals } = this.#session
-    const { id: lease } = await this.#connection.lease(this.#queue)
-    const mark = toHex(internals.world.random.bytes(6))
-    const take = { queue: this.#queue.nameBytes(), lease, mark, most, spare: 0, ttl: 0 }
-    const { responses, revision } = await client.txn({ compare: [], success: [{ type: 'take', take }], failure: [] })
-    const response = expected(responses[0], 'take').take
-    if (!response.isPreparing) this.#settings = (response.settings.length > 0 && jsonObjectIn(response.settings)) || {}
+  async #take(slots: readonly Slot[]): Promise<Claimed> {
+    const lease = await this.#connection.lease(this.#queue)
+    const workerIds = new Set(slots.map(({ token }) => workerIdIn(token)))
+    const [workerId] = workerIds.size === 1 && this.#rate() === undefined ? workerIds : []
+    const take = this.#lease === undefined ? takeAlone : takeInGroup
+    const claimed = await take(this.#session, this.#demand(lease, slots.length, workerId))
+    this.#lease = lease
+    this.#note(claimed)
+    return claimed
+  }
+
+  #demand({ id: lease }: Lease, most: number, workerId: string | undefined): Demand {
+    return { queue: this.#queue, lease, most, lockMs: this.#starter.lockMs, workerId }
+  }
+
+  #note({ isPreparing, settings, jobs, waiting }: Claimed): void {
+    if (!isPreparing) this.#settings = (settings.length > 0 && jsonObjectIn(settings)) || {}
     this.isPaused = this.#settings.paused === true
-    return { ...response, revision }
-  }
-
-  async #start({ jobs, revision }: Claimed, wanted: readonly Wanted[]): Promise<readonly Fetched[]> {
-    const [session, queue] = [this.#session, this.#queue]
-    const known = new Map(jobs.flatMap((job) => [...snapshotOf(queue, job, revision)]))
-    const claims = jobs.map(({ job }) => ({ queue, id: idAfter(queue.native('jobs'), job?.key ?? EMPTY) }))
-    const rate = rateOf(this.#settings, this.#options.limiter)
-    const forEachClaimed = async (tx: Transaction, visit: (job: StoredJob) => unknown): Promise<void> => {
-      await prefetchJobs(tx, claims)
-      for (const { id } of claims) {
-        const job = await loadJob(tx, queue, id)
-        if (job !== undefined && tx.stored(queue.native('claims', id))?.modRevision === revision) await visit(job)
-      }
-    }
-    const release = (tx: Transaction, { id }: StoredJob): void => tx.delete(queue.native('claims', id))
-    let started: StoredJob[] = []
-    const startAll = async (tx: Transaction): Promise<void> => {
-      started = []
-      await forEachClaimed(tx, async (job) => {
-        // After a lost response, the job may have been started already.
-        const isStarted = job.record.lock?.claim === revision
-        if (!isStarted && rate !== undefined && job.record.deferredFailure === undefined) {
-          if ((await allowance(tx, queue, rate.max)).jobs === 0) return release(tx, job)
-          await countStart(tx, queue, rate)
-        }
-        started.push(isStarted ? job : await this.#lock(tx, job, wanted[started.length] as Wanted, revision))
-      })
-    }
-    const { lockDuration = DEFAULT_LOCK_MS } = this.#options
-    const renewAll = async (tx: Transaction): Promise<void> => {
-      started = []
-      await forEachClaimed(tx, (job) => {
-        // Others may have stalled meanwhile, and each caller must get the lock with its own token.
-        const { token } = wanted[started.length] as Wanted
-        const lock = { token, claim: revision, untilMs: session.clusterMs() + lockDuration }
-        started.push(updateJob(tx, job, { ...job.record, lock, processedOn: session.nowMs() }))
-        rememberIfActive(tx, queue, job.id)
-      })
-    }
-    const persists = (): boolean => !this.#interruption.signal.aborted
-    try {
-      const sentMs = session.clusterMs()
-      await transact(session, startAll, { known, persists })
-      // A write that has waited out an outage has a lock from before it.
-      if (session.clusterMs() - sentMs > Math.max(lockDuration / 2, OUTAGE_MS))
-        await transact(session, renewAll, { persists })
-    } catch (error) {
-      // A start that the limiter has not counted could exceed the rate.
-      if (!isStoreFull(error) || rate !== undefined) {
-        // If this fails too, the stall check frees the jobs.
-        await transact(session, async (tx) => forEachClaimed(tx, (job) => release(tx, job))).catch(() => undefined)
-        throw error
-      }
-      for (const { id, record } of started) session.unwrittenLocks.set(queue.native('jobs', id), record.lock as Lock)
-    }
-    return started.map(({ id, record }) => {
-      // BullMQ's worker compares this time with its own clock to decide when to renew the lock.
-      const processedOn = (record.processedOn ?? 0) - session.correctionMs()
-      return [toJobJson(id, 'active', { ...record, processedOn }), id, 0, 0]
-    })
-  }
-
-  async #lock(tx: Transaction, claimed: StoredJob, { token, workerName }: Wanted, claim: number): Promise<StoredJob> {
-    const [session, queue, jobId] = [this.#session, this.#queue, claimed.id]
-    const { lockDuration = DEFAULT_LOCK_MS } = this.#options
-    let { record } = claimed
-    if (record.lock !== undefined) {
-      // The lease of the job's last worker expired before any stall check came.
-      record = await countStall(tx, claimed, this.#options)
-      tx.afterCommit(() => this.#options.skipStalledCheck === true || this.stalled.push(jobId))
-    }
-    if (record.dueOn !== undefined) {
-      record = { ...record, delay: 0, dueOn: undefined }
-      tx.emit(queue, { event: 'waiting', jobId, prev: 'delayed' })
-    }
-    const job = updateJob(tx, claimed, {
-      ...record,
-      lock: { token, claim, untilMs: session.clusterMs() + lockDuration },
-      processedOn: session.nowMs(),
-      processedBy: workerName ?? record.processedBy,
-      attemptsStarted: (record.attemptsStarted ?? 0) + 1,
-    })
-    tx.emit(queue, { event: 'active', jobId, prev: 'waiting' })
-    rememberIfActive(tx, queue, jobId)
-    return job
+    if (isPreparing || (jobs.length === 0 && waiting > 0)) this.#lease = undefined
   }
 }
 
-/** The keys of a job that a `take` has just claimed. */
-function snapshotOf(queue: QueueKeys, { job, about }: TakenJob, revision: number): Snapshot {
-  const id = idAfter(queue.native('jobs'), job?.key ?? EMPTY)
-  return new Map<string, Stored | undefined>([
-    ...keysOf(queue, id).map((key) => [key, undefined] as const),
-    [queue.native('jobs', id), job && storedOf(job)],
-    [queue.native('about', id), about && storedOf(about)],
-    [queue.native('claims', id), { value: '', modRevision: revision, version: 1 }],
-  ])
-}
+const fetchedOf = ({ id, json }: StartedJob): Fetched => [json, id, 0, 0]

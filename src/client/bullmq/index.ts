@@ -2,7 +2,8 @@
  * client/bullmq: BullMQ's back-end interface, translated to Skein's queues. A BullMQ job is one native job, whose value
  * is BullMQ's record. Servers know nothing of BullMQ.
  *
- * Start with `keys.ts` (the layout), `transaction.ts` (how a call commits), then `backend.ts` (the calls).
+ * Start with `keys.ts` (the layout), `transaction.ts` (how a call commits), then `backend.ts` (the calls). A quick
+ * job takes a shorter path: `start-marks.ts` and `group-commit.ts`.
  * Guarantees: (1) a call resolves after its commit; (2) a job changes its state in one transaction, with its events, its
  * deduplication id and its parent; (3) only the holder of a job's lock and claim finishes an attempt, so no job completes
  * twice; (4) a bulk or a flow is added entirely or not at all; (5) what is not supported throws `unimplemented`;

@@ -5,7 +5,8 @@ import { jsonObjectIn } from '../../protocol/wire/index.ts'
 import { utf8 } from '../../platform/base/index.ts'
 import type { QueueKeys } from './keys.ts'
 import { parseRecord, type JobRecord, type Lock } from './record.ts'
-import { Cache, type BoundQueue, type Session } from './session.ts'
+import { Cache, type BoundQueue, type Session, type Snapshot } from './session.ts'
+import { startIn, withStart } from './start-marks.ts'
 import { transact, transactInChunks, type Transaction, type TransactOptions } from './transaction.ts'
 
 /** A job, and its state. The state is undefined for a job that is being added. */
@@ -14,6 +15,8 @@ export type Job = {
   readonly id: string
   readonly record: JobRecord
   readonly state: JobState | undefined
+  /** Whether `record` has a start that the stored one lacks (`start-marks.ts`). */
+  readonly isStartDeferred?: boolean
 }
 export type StoredJob = Job & { readonly state: JobState }
 export type JobName = Pick<Job, 'queue' | 'id'>
@@ -31,7 +34,13 @@ const MAX_TIE_BREAK_MS = 1_000
 /** Of an error in native metadata. The record has all of it. */
 const MAX_ERROR_LENGTH = 1_000
 
-type Metadata = { readonly priority?: number; readonly front?: boolean; readonly atMs?: number }
+export type Body<T> = (tx: Transaction) => Promise<T>
+type Metadata = {
+  readonly writes?: number
+  readonly priority?: number
+  readonly front?: boolean
+  readonly atMs?: number
+}
 
 /** The keys of which one has the job's record. */
 export const homesOf = (queue: QueueKeys, id: string): readonly [string, string, string, string] => [
@@ -70,9 +79,52 @@ export async function loadJob(tx: Transaction, queue: QueueKeys, id: string): Pr
   if (home === ready) tx.fence(queue.native('claims', id))
   if (home !== ready || tx.peek(queue.native('claims', id)) === undefined)
     return job(priority ? 'prioritized' : 'waiting')
-  const lock = tx.session.unwrittenLocks.get(ready)
-  const isCurrent = lock !== undefined && lock.claim === tx.stored(queue.native('claims', id))?.modRevision
-  return isCurrent ? { ...job('active'), record: { ...record, lock } } : job('active')
+  return withUnwrittenLock(tx, ready, withDeferredStart(tx, ready, job('active')))
+}
+
+const claimOf = (tx: Transaction, { queue, id }: JobName): number | undefined =>
+  tx.stored(queue.native('claims', id))?.modRevision
+
+/** Only the start of a job without metadata is ever deferred. */
+function withDeferredStart(tx: Transaction, key: string, job: StoredJob): StoredJob {
+  const { queue, id, record } = job
+  const claim = tx.stored(queue.native('claims', id))
+  if (claim === undefined || record.lock !== undefined || tx.peek(queue.native('about', id)) !== undefined) return job
+  const own = tx.session.deferredStarts.get(key)
+  const start = own?.lock.claim === claim.modRevision ? own : startIn(claim.value, claim.modRevision)
+  return start === undefined ? job : { ...job, record: withStart(record, start), isStartDeferred: true }
+}
+
+function withUnwrittenLock(tx: Transaction, key: string, job: StoredJob): StoredJob {
+  const lock = tx.session.unwrittenLocks.get(key)
+  return lock !== undefined && lock.claim === claimOf(tx, job) ? { ...job, record: { ...job.record, lock } } : job
+}
+
+/** For the worker that has claimed the job, and writes the start after all. */
+export function withoutDeferredStart(tx: Transaction, job: StoredJob): StoredJob {
+  const { queue, id, state, isStartDeferred } = job
+  return isStartDeferred ? { queue, id, state, record: parseRecord(tx.peek(queue.native('jobs', id)) as string) } : job
+}
+
+/** Call it before the job's record is rewritten or deleted. */
+function emitDeferredStart(tx: Transaction, { queue, id: jobId, record, isStartDeferred }: Job): void {
+  if (isStartDeferred !== true) return
+  const key = queue.native('jobs', jobId)
+  const isRewritten = tx.peek(key) !== tx.stored(key)?.value
+  if (isRewritten) return
+  tx.emitEarlier(queue, { event: 'active', jobId, prev: 'waiting' })
+  const { deferredStarts } = tx.session
+  tx.afterCommit(() => deferredStarts.get(key)?.lock.claim === record.lock?.claim && deferredStarts.delete(key))
+}
+
+/**
+ * Whether the job, which has just been claimed, lost an earlier claim with its worker's lease, and has no trace of that
+ * start. Servers then give it metadata that counts one claim, and a `take` counts the second.
+ */
+export function hasLostFirstAttempt(tx: Transaction, job: StoredJob): boolean {
+  const { queue, id, record } = job
+  const version = tx.stored(queue.native('about', id))?.version ?? 0
+  return record.attemptsStarted === undefined && !record.attemptsMade && version > 1 && metadataOf(tx, job).writes === 0
 }
 
 export async function requireJob(tx: Transaction, queue: QueueKeys, id: string, command: string): Promise<StoredJob> {
@@ -82,8 +134,9 @@ export async function requireJob(tx: Transaction, queue: QueueKeys, id: string, 
 }
 
 /** The job's lock, unless it has expired or its claim is gone. */
-export function lockOf(tx: Transaction, { queue, id, record: { lock }, state }: Job): Lock | undefined {
-  const isClaimed = state === 'active' && lock?.claim === tx.stored(queue.native('claims', id))?.modRevision
+export function lockOf(tx: Transaction, job: Job): Lock | undefined {
+  const { lock } = job.record
+  const isClaimed = job.state === 'active' && lock?.claim === claimOf(tx, job)
   return isClaimed && lock !== undefined && lock.untilMs > tx.session.clusterMs() ? lock : undefined
 }
 
@@ -91,6 +144,7 @@ export function lockOf(tx: Transaction, { queue, id, record: { lock }, state }: 
 export function updateJob<Kind extends Job>(tx: Transaction, job: Kind, fields: Partial<JobRecord>): Kind {
   const record = { ...job.record, ...fields }
   const home = homesOf(job.queue, job.id).find((key) => tx.peek(key) !== undefined) as string
+  emitDeferredStart(tx, job)
   tx.put(home, record)
   return { ...job, record }
 }
@@ -111,7 +165,8 @@ function unlinkJob(tx: Transaction, job: Job): void {
   } else {
     const isLater = tx.peek(later) !== undefined && tx.peek(ready) === undefined
     if (isLater) tx.delete(queue.due(metadataOf(tx, job).atMs ?? 0, id))
-    tx.delete(queue.native('about', id))
+    emitDeferredStart(tx, job)
+    if (job.isStartDeferred !== true) tx.delete(queue.native('about', id))
     tx.delete(isLater ? later : ready)
     if (state === 'active') tx.delete(queue.native('claims', id))
   }
@@ -236,11 +291,23 @@ export function makeFinished(tx: Transaction, job: Job, state: 'completed' | 'fa
 
 /** Runs a transaction about one job, after this client's earlier ones about it. */
 export async function changeJob<T>(
-  { session, queue }: BoundQueue,
+  bound: BoundQueue,
   id: string,
-  body: (tx: Transaction) => Promise<T>,
+  body: Body<T>,
   options: TransactOptions = {},
 ): Promise<T> {
+  return inJobOrder(bound, id, body, async (remembering, known) =>
+    transact(bound.session, remembering, { ...options, known }),
+  )
+}
+
+/** Calls `commit` after this client's earlier changes to the job, with a body that keeps `Session.activeJobs` current. */
+export async function inJobOrder<T, Result>(
+  { session, queue }: BoundQueue,
+  id: string,
+  body: Body<T>,
+  commit: (body: Body<T>, known: Snapshot | undefined) => Promise<Result>,
+): Promise<Result> {
   const key = queue.native('jobs', id)
   return session.inOrder(key, async () => {
     const known = session.activeJobs.get(key)
@@ -250,7 +317,7 @@ export async function changeJob<T>(
       if (known !== undefined) rememberIfActive(tx, queue, id)
       return result
     }
-    return transact(session, remembering, { ...options, known })
+    return commit(remembering, known)
   })
 }
 

@@ -36,9 +36,14 @@ type NativeSection = (typeof NATIVE_SECTIONS)[number]
 type OwnSection = (typeof OWN_SECTIONS)[number]
 
 const TIME_DIGITS = 15
+const ESCAPED = /[%/]/
 
 /** Without slashes, no name or id can reach into the keys of another queue or job. */
-export const escapeName = (name: string | number): string => String(name).replaceAll('%', '%25').replaceAll('/', '%2F')
+export function escapeName(name: string | number): string {
+  const given = String(name)
+  return ESCAPED.test(given) ? given.replaceAll('%', '%25').replaceAll('/', '%2F') : given
+}
+
 export const unescapeName = (name: string): string => name.replaceAll('%2F', '/').replaceAll('%25', '%')
 
 export const idAfter = (prefix: string, key: Uint8Array): string => unescapeName(text(key).slice(prefix.length))

@@ -5,13 +5,13 @@ import { Wording, type LoadBullmq } from './errors.ts'
 import type { QueueKeys } from './keys.ts'
 import { Outages } from './outages.ts'
 import type { Lock } from './record.ts'
+import type { Start } from './start-marks.ts'
 
 const SESSION: unique symbol = Symbol('bullmq')
 /** The application's clock counts as the cluster's while they differ by less. */
 const CLOCK_TOLERANCE_MS = 25
 /** A machine's clock counts as wrong if it differs from the servers' by this much. */
 const WRONG_CLOCK_MS = 1_000
-const GROUP_MS = 1
 const MAX_CACHED = 10_000
 
 /** What the application's process supplies. */
@@ -47,6 +47,8 @@ export class Session {
   readonly warn: Warn
   /** The last known keys of the jobs that this client has started, which saves a read before each write. */
   readonly activeJobs: Cache<Snapshot> = new Cache()
+  /** The starts that this client has deferred, by job key. They are more exact than those in the claims' marks. */
+  readonly deferredStarts: Map<string, Start> = new Map()
   /** The locks that a full store has not accepted, by job key. They override those in the records. */
   readonly unwrittenLocks: Cache<Lock> = new Cache()
   /** The last key of each page of children whose cursor is still open. */
@@ -58,7 +60,7 @@ export class Session {
   readonly #applicationMs: () => number
   readonly #lastCalls = new Map<string, Promise<unknown>>()
   readonly #parts = new Map<unknown, unknown>()
-  #group: Promise<unknown> | undefined
+  #turn: Promise<unknown> | undefined
   #correctionMs = 0
   #skewMs = 0
   #eventSlot = 0
@@ -135,10 +137,12 @@ export class Session {
     await this.#lastCalls.get(key)
   }
 
-  /** Group commit: the callers within a millisecond continue in the same tick, so that their writes are coalesced. */
-  async joinGroup(): Promise<void> {
-    if (this.#group === undefined && this.activeJobs.size === 0) return
-    await (this.#group ??= this.pause(GROUP_MS).then(() => (this.#group = undefined)))
+  /**
+   * The callers of one turn continue in the same tick, so that their writes can share a transaction. BullMQ runs the jobs
+   * of one response a few microtasks apart.
+   */
+  endOfTurn(): Promise<unknown> {
+    return (this.#turn ??= this.pause(0).then(() => (this.#turn = undefined)))
   }
 
   /** Resolves after `ms`, or as soon as the signal aborts. */

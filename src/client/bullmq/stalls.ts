@@ -7,7 +7,11 @@ import { changeJob, loadJob, lockOf, makeWaiting, prefetchJobs, updateJob, type 
 import { idAfter } from './keys.ts'
 import { parseRecord, type JobRecord, type Lock } from './record.ts'
 import type { BoundQueue } from './session.ts'
+import { isHolder } from './start-marks.ts'
 import { transact, transactInChunks, type Transaction } from './transaction.ts'
+
+/** The last check. Workers of 0.7.0 do not read the locks in the marks of claims. */
+export type StallCheck = { readonly atMs: number; readonly validMs: number; readonly readsMarks?: boolean }
 
 /** Workers share one check per interval. It counts as over a little early, because their timers are not exact. */
 const SHARED_FRACTION = 0.9
@@ -21,7 +25,7 @@ export async function extendLock(bound: BoundQueue, id: string, token: string, d
   await changeJob(bound, id, async (tx) => {
     const job = await loadJob(tx, queue, id)
     const lock = job && lockOf(tx, job)
-    extended = lock?.token === token ? { ...lock, untilMs: session.clusterMs() + durationMs } : undefined
+    extended = lock && isHolder(token, lock) ? { ...lock, token, untilMs: session.clusterMs() + durationMs } : undefined
     if (job === undefined || extended === undefined) return
     updateJob(tx, job, { lock: extended })
     tx.afterCommit(() => session.unwrittenLocks.delete(key))
@@ -61,13 +65,13 @@ async function checkClaims(bound: BoundQueue, options: BackendOptions, stalled: 
   if ((await liveKeys(bound, 'claims', { limit: 1 })).length === 0) return
   const lastCheck = await transact(session, async (tx) => {
     const key = queue.single('stall-check')
-    const last = await tx.get<{ readonly atMs: number; readonly validMs: number }>(key)
+    const last = await tx.get<StallCheck>(key)
     // A check by a clock that was far ahead must not suspend all others.
     if (last !== undefined && Math.abs(session.clusterMs() - last.atMs) < last.validMs) return undefined
     const intervalMs = options.stalledInterval ?? 0
     // With a lease, an undo does not take this key for a change of the queue.
     const ttlSeconds = MIN_CHECK_TTL_SECONDS + Math.ceil((2 * intervalMs) / 1_000)
-    tx.put(key, { atMs: session.clusterMs(), validMs: intervalMs * SHARED_FRACTION }, ttlSeconds)
+    tx.put(key, { atMs: session.clusterMs(), validMs: intervalMs * SHARED_FRACTION, readsMarks: true }, ttlSeconds)
     return tx.stored(key)?.modRevision ?? 0
   }).catch(skipIfFull(session, "frees a crashed worker's jobs only when its lease expires"))
   if (lastCheck === undefined) return

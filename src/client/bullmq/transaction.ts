@@ -12,9 +12,16 @@ import {
   text,
   utf8,
 } from '../../platform/base/index.ts'
-import type { Compare, KeyValue, RangeRequest, RangeResponse, RequestOp } from '../../protocol/etcd/index.ts'
+import type {
+  Compare,
+  KeyValue,
+  RangeRequest,
+  RangeResponse,
+  RequestOp,
+  ResponseOp,
+} from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS, SORT_ORDER } from '../../protocol/etcd/index.ts'
-import { encodeWritableName, expected, isTransient, keyAfter, merged, prefixEnd } from '../index.ts'
+import { encodeWritableName, expected, isTransient, keyAfter, merged, prefixEnd, type Client } from '../index.ts'
 import type { QueueKeys } from './keys.ts'
 import type { Session, Snapshot, Stored } from './session.ts'
 
@@ -30,8 +37,11 @@ export type TransactOptions = {
    * queue nearly every write falls into that range.
    */
   readonly maySplit?: boolean
+  /** Whether the caller has sent the body's writes before, with an unknown outcome. */
+  readonly mayHaveCommitted?: boolean
 }
 
+type Events = { readonly prefix: string; readonly earlier: QueueEvent[]; readonly own: QueueEvent[] }
 type Write = { readonly value: string; readonly ttlSeconds?: number | undefined } | undefined
 
 /** A list of a transaction has at most 128 items, including those of the lists around it, and a group commit uses 32. */
@@ -89,12 +99,14 @@ export class Transaction {
   #isCommitted = false
   readonly #seen: Map<string, Stored | undefined>
   readonly #fenced = new Set<string>()
+  /** Missing keys that a compare of their range fences. */
+  readonly #inEmptyRange = new Set<string>()
   readonly #compares = new Map<string, Compare>()
   readonly #writes = new Map<string, Write>()
   readonly #deletedPrefixes = new Set<string>()
   readonly #deletedRanges: (readonly [string, string])[] = []
   readonly #guards = new Map<string, RequestOp>()
-  readonly #events = new Map<string, QueueEvent[]>()
+  readonly #events = new Map<string, Events>()
   readonly #followUps: ((revision: number) => unknown)[] = []
   #firstRead: Promise<unknown> | undefined
   #revision = 0
@@ -150,6 +162,19 @@ export class Transaction {
     this.#hasAssumed = true
   }
 
+  /** Spares the first run the reads of keys in ascending order, and fences them with one compare: their range is empty. */
+  assumeEmptyRange(keys: readonly string[]): void {
+    const [first, last] = [keys[0], keys.at(-1)]
+    if (!this.isFirst || first === undefined || last === undefined) return
+    for (const key of keys) this.assume(key, undefined)
+    if (first === last) return
+    for (const key of keys) this.#inEmptyRange.add(key)
+    this.#compares.set(
+      `${first} ${last}`,
+      compareOf(utf8(first), keyAfter(utf8(last)), 'create', COMPARE_RESULT.equal, 0),
+    )
+  }
+
   /** The key before this transaction. */
   stored(key: string): Stored | undefined {
     return this.#seen.get(key)
@@ -163,7 +188,7 @@ export class Transaction {
 
   /** Commits only if this key, which has been read, is unchanged. */
   fence(key: string): void {
-    if (this.#seen.has(key)) this.#fenced.add(key)
+    if (this.#seen.has(key) && !this.#inEmptyRange.has(key)) this.#fenced.add(key)
   }
 
   /** Reads, fences and parses a key. */
@@ -244,10 +269,12 @@ export class Transaction {
   }
 
   emit(queue: QueueKeys, event: QueueEvent): void {
-    const prefix = queue.own('events')
-    const events = this.#events.get(prefix) ?? []
-    this.#events.set(prefix, events)
-    events.push(event)
+    this.#eventsOf(queue).own.push(event)
+  }
+
+  /** For something that has happened before this transaction. */
+  emitEarlier(queue: QueueKeys, event: QueueEvent): void {
+    this.#eventsOf(queue).earlier.push(event)
   }
 
   /** `followUp` must not reject: the caller would take the transaction for failed. */
@@ -285,9 +312,25 @@ export class Transaction {
       return changes.length === 0 ? 0 : this.#send(changes)
     })
     if (revision === undefined) return false
-    this.#isCommitted = true
-    await Promise.all(this.#followUps.map((followUp) => followUp(revision)))
+    await this.#followUp(revision)
     return true
+  }
+
+  /**
+   * Commits in a request of its own, in which `trailing` follows the writes. Resolves with the responses to `trailing`,
+   * or with undefined after a conflict.
+   */
+  async commitWith(
+    client: Client,
+    trailing: readonly RequestOp[],
+  ): Promise<{ readonly responses: readonly ResponseOp[]; readonly revision: number } | undefined> {
+    invariant(!this.#isCommitted, 'transaction-commits-once')
+    const writes = chunksOf([...this.#changes(), ...this.#eventWrites()], MAX_OUTER_LIST).map((chunk) => nested(chunk))
+    const request = { compare: this.#fences(), success: [...writes, ...trailing], failure: [] }
+    const { succeeded, responses, revision } = await client.txn(request)
+    if (!succeeded) return undefined
+    await this.#followUp(revision)
+    return { responses: responses.slice(writes.length), revision }
   }
 
   /** For a caller that commits a small transaction itself, without follow-ups. The first fenced key is compared first. */
@@ -296,10 +339,23 @@ export class Transaction {
     return nested([...this.#changes(), ...this.#eventWrites()], compare)
   }
 
+  async #followUp(revision: number): Promise<void> {
+    this.#isCommitted = true
+    await Promise.all(this.#followUps.map((followUp) => followUp(revision)))
+  }
+
+  #eventsOf(queue: QueueKeys): Events {
+    let events = this.#events.get(queue.name)
+    if (events === undefined)
+      this.#events.set(queue.name, (events = { prefix: queue.own('events'), earlier: [], own: [] }))
+    return events
+  }
+
   #eventWrites(): readonly RequestOp[] {
-    return Array.from(this.#events, ([prefix, list]) =>
-      putOf(prefix + this.session.nextEventSlot(), { value: JSON.stringify(list), ttlSeconds: EVENT_TTL_SECONDS }),
-    )
+    return Array.from(this.#events.values(), ({ prefix, earlier, own }) => {
+      const value = JSON.stringify([...earlier, ...own])
+      return putOf(prefix + this.session.nextEventSlot(), { value, ttlSeconds: EVENT_TTL_SECONDS })
+    })
   }
 
   #unchanged(key: string): Compare {
@@ -372,10 +428,10 @@ function putOf(key: string, { value, ttlSeconds }: NonNullable<Write>): RequestO
 export async function transact<T>(
   session: Session,
   body: (tx: Transaction) => Promise<T> | T,
-  { known, persists, maySplit = false }: TransactOptions = {},
+  { known, persists, maySplit = false, mayHaveCommitted: wasSent = false }: TransactOptions = {},
 ): Promise<T> {
   const { world, closed } = session.internals
-  let mayHaveCommitted = false
+  let mayHaveCommitted = wasSent
   for (let run = 0, conflicts = 0; ; run++) {
     const tx = new Transaction(session, run === 0, run === 0 ? known : undefined)
     tx.mayHaveCommitted = mayHaveCommitted

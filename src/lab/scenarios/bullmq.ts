@@ -12,7 +12,7 @@ type JobJson = Parameters<SkeinBackend['addJob']>[0]
 type JobsOptions = JobJson['opts']
 type MinimalJob = Parameters<SkeinBackend['moveToCompleted']>[0]
 type HeldJob = { readonly id: string; readonly token: string }
-type Worker = { readonly backend: SkeinBackend; readonly attempts: HeldJob[] }
+type Worker = { readonly backend: SkeinBackend; readonly attempts: HeldJob[]; readonly nextToken: () => string }
 type State = {
   readonly stage: Stage
   readonly workers: Map<Client, Worker>
@@ -22,6 +22,8 @@ type State = {
   readonly children: Map<string, readonly string[]>
   /** The token of each job's acknowledged completion, which is also its result. */
   readonly completedBy: Map<string, string>
+  /** How often each job has reached a worker. */
+  readonly starts: Map<string, number>
   readonly counts: { stalls: number; parents: number; staleCompletions: number }
   readonly problems: string[]
 }
@@ -33,20 +35,24 @@ const LOCKS_MS = [400, 800, 2_000] as const
 const OPTIONS: readonly JobsOptions[] = [{}, {}, { lifo: true }, { priority: 5 }, { delay: 300 }]
 const UNFINISHED = ['waiting', 'prioritized', 'delayed', 'active', 'waiting-children'] as const
 const CONCURRENCY = 3
+const UUID_LENGTH = 36
 /** Each job takes several transactions, which makes a run at the template's pace expensive. */
 const MAX_PAUSE_MS = 200
 const SETTLE_LOCK_MS = 10_000
 const SETTLE_POLL_MS = 1_000
 const SETTLE_POLLS = 90
 
-function openWorker(client: Client, wallMs: () => number, lockDuration: number): Worker {
+/** Most workers have the tokens of one with a processor, and so defer their starts. */
+function openWorker(client: Client, wallMs: () => number, lockDuration: number, number: number): Worker {
   const host = {
     applicationMs: () => Math.floor(wallMs()),
     loadBullmq: () => undefined,
     borrow: () => ({ client, release() {} }),
   }
   const options = { connection: { client }, lockDuration, stalledInterval: 200, maxStalledCount: Infinity }
-  return { backend: openBackend(host, QUEUE, options, {}), attempts: [] }
+  const id = number % 4 === 3 ? `manual${number}` : String(number).padStart(UUID_LENGTH, '0')
+  let tokens = 0
+  return { backend: openBackend(host, QUEUE, options, {}), attempts: [], nextToken: () => `${id}:${tokens++}` }
 }
 
 const lockMsOf = ({ stage }: State): number => LOCKS_MS[stage.seed % LOCKS_MS.length] as number
@@ -68,22 +74,26 @@ async function addFlow({ backend }: Worker, state: State, id: string, size: numb
   for (const one of [id, ...children]) state.added.add(one)
 }
 
+/** Resolves with whether the response had a job. */
+async function receive({ backend, attempts }: Worker, state: State, fetched: unknown, token: string): Promise<boolean> {
+  const [job, id] = fetched as [JobJson | null | undefined, string]
+  if (!job) return false
+  attempts.push({ id, token })
+  state.starts.set(id, (state.starts.get(id) ?? 0) + 1)
+  const children = state.children.get(id)
+  if (children === undefined) return true
+  const results = await backend.getProcessedChildrenValues(id)
+  const pending = children.find((child) => results[`${QUEUE_KEY}:${child}`] === undefined)
+  if (pending !== undefined) state.problems.push(`parent-early: ${id} started before ${pending} had completed`)
+  state.counts.parents++
+  return true
+}
+
 /** Starts up to `CONCURRENCY` jobs, and resolves with whether there was any. */
-async function start({ backend, attempts }: Worker, state: State, name: string): Promise<boolean> {
-  const startOne = async (token: string): Promise<boolean> => {
-    const [job, id] = (await backend.moveToActive(token)) as [JobJson | null, string]
-    if (job === null) return false
-    attempts.push({ id, token })
-    const children = state.children.get(id)
-    if (children === undefined) return true
-    const results = await backend.getProcessedChildrenValues(id)
-    const pending = children.find((child) => results[`${QUEUE_KEY}:${child}`] === undefined)
-    if (pending !== undefined) state.problems.push(`parent-early: ${id} started before ${pending} had completed`)
-    state.counts.parents++
-    return true
-  }
-  const tokens = Array.from({ length: CONCURRENCY }, (_, i) => `${name}-${i}`)
-  return (await Promise.all(tokens.map(startOne))).includes(true)
+async function start(worker: Worker, state: State): Promise<boolean> {
+  const startOne = async (token: string): Promise<boolean> =>
+    receive(worker, state, await worker.backend.moveToActive(token), token)
+  return (await Promise.all(Array.from({ length: CONCURRENCY }, worker.nextToken).map(startOne))).includes(true)
 }
 
 /** Resolves with false if the back end rejects the call with one of BullMQ's errors, such as for a lost lock. */
@@ -98,13 +108,15 @@ async function isAccepted(call: Promise<unknown>): Promise<boolean> {
 }
 
 /** At once, so that siblings race to release their parent. */
-async function completeAll({ backend, attempts }: Worker, state: State): Promise<void> {
+async function completeAll(worker: Worker, state: State, fetchNext: boolean = false): Promise<void> {
+  const { backend, attempts } = worker
   const complete = async ({ id, token }: HeldJob): Promise<void> => {
-    if (!(await isAccepted(backend.moveToCompleted({ id } as MinimalJob, token, false, token, false))))
-      return void state.counts.staleCompletions++
+    const completing = backend.moveToCompleted({ id } as MinimalJob, token, false, token, fetchNext)
+    if (!(await isAccepted(completing))) return void state.counts.staleCompletions++
     const earlier = state.completedBy.get(id)
     if (earlier !== undefined) state.problems.push(`queue-twice: ${earlier} and ${token} both completed ${id}`)
     state.completedBy.set(id, token)
+    await receive(worker, state, (await completing).result, token)
   }
   await Promise.all(attempts.splice(0).map(complete))
 }
@@ -116,7 +128,7 @@ async function checkStalls({ backend }: Worker, { counts }: State): Promise<void
 
 async function act({ client, id, fraction, integer, sleep, wallMs }: OperationContext, state: State): Promise<void> {
   await sleep(fraction(4) * MAX_PAUSE_MS)
-  const worker = state.workers.get(client) ?? openWorker(client, wallMs, lockMsOf(state))
+  const worker = state.workers.get(client) ?? openWorker(client, wallMs, lockMsOf(state), state.workers.size)
   state.workers.set(client, worker)
   const { backend, attempts } = worker
   const draw = fraction(0)
@@ -127,8 +139,11 @@ async function act({ client, id, fraction, integer, sleep, wallMs }: OperationCo
     state.added.add(await backend.addJob(jobOf(options, Math.floor(wallMs())), jobId))
   } else if (draw < 0.22) await addFlow(worker, state, id, 2 + integer(1, 2))
   else if (draw < 0.37) await checkStalls(worker, state)
-  else if (attempts.length === 0) await start(worker, state, id)
-  else if (draw < 0.7) await completeAll(worker, state)
+  else if (attempts.length === 0) {
+    await start(worker, state)
+    // Quick jobs, whose starts are still deferred.
+    if (fraction(1) < 0.4) await completeAll(worker, state, true)
+  } else if (draw < 0.7) await completeAll(worker, state, fraction(1) < 0.5)
   else {
     const attempt = attempts[0] as HeldJob
     if (draw < 0.85) return void (await backend.extendLock(attempt.id, attempt.token, lockMsOf(state)))
@@ -139,8 +154,8 @@ async function act({ client, id, fraction, integer, sleep, wallMs }: OperationCo
 }
 
 async function drain(worker: Worker, state: State, sleep: (ms: number) => Promise<void>): Promise<void> {
-  for (let round = 0, polls = 0; polls < SETTLE_POLLS; round++) {
-    const hasStarted = await start(worker, state, `settle-${round}`)
+  for (let polls = 0; polls < SETTLE_POLLS;) {
+    const hasStarted = await start(worker, state)
     await completeAll(worker, state)
     if (hasStarted) continue
     if ((await worker.backend.getCounts([...UNFINISHED])).every((count) => count === 0)) return
@@ -151,7 +166,8 @@ async function drain(worker: Worker, state: State, sleep: (ms: number) => Promis
   }
 }
 
-async function checkJobs({ backend }: Worker, { added, children, completedBy, problems }: State): Promise<void> {
+async function checkJobs({ backend }: Worker, state: State): Promise<void> {
+  const { added, children, completedBy, starts, problems } = state
   const ids = [...new Set([...added, ...children.keys(), ...[...children.values()].flat()])]
   const jobs = new Map(await Promise.all(ids.map(async (id) => [id, await backend.getJobData(id)] as const)))
   for (const id of added) {
@@ -161,6 +177,8 @@ async function checkJobs({ backend }: Worker, { added, children, completedBy, pr
     else if (job.finishedOn === undefined) problems.push(`job-stuck: ${id} is still ${await backend.getState(id)}`)
     else if (token !== undefined && job.returnvalue !== JSON.stringify(token))
       problems.push(`queue-twice: ${token} completed ${id}, but its result is ${job.returnvalue}`)
+    else if (job.attemptsStarted < (starts.get(id) ?? 0))
+      problems.push(`start-uncounted: ${id} has started ${starts.get(id)} times, but counts ${job.attemptsStarted}`)
   }
   const exists = (id: string): boolean => jobs.get(id) !== undefined
   for (const [parent, own] of children)
@@ -178,17 +196,19 @@ export const BULLMQ: ScenarioTemplate<State, readonly [stage: Stage]> = {
     added: new Set(),
     children: new Map(),
     completedBy: new Map(),
+    starts: new Map(),
     counts: { stalls: 0, parents: 0, staleCompletions: 0 },
     problems: [],
   }),
   act,
   async settle(client, state, sleep) {
     const { clock } = state.stage.simulation.process('settle').world
-    const open = (lockMs: number): Worker => openWorker(client, () => clock.wallMs(), lockMs)
-    const [slow, worker] = [open(1), open(SETTLE_LOCK_MS)]
+    const open = (lockMs: number, nth: number): Worker =>
+      openWorker(client, () => clock.wallMs(), lockMs, state.workers.size + nth)
+    const [slow, worker] = [open(1, 0), open(SETTLE_LOCK_MS, 1)]
     // Faults can leave the clients little time, so each run ends with a flow, and a worker that outlasts its locks.
     await addFlow(worker, state, 'last', 2)
-    await start(slow, state, 'slow')
+    await start(slow, state)
     await drain(worker, state, sleep)
     await completeAll(slow, state)
     await checkJobs(worker, state)

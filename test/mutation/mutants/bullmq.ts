@@ -2,6 +2,9 @@
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const ATTEMPTS = 'src/client/bullmq/attempts.ts'
+const JOB_STORE = 'src/client/bullmq/job-store.ts'
+const TAKES = 'src/client/bullmq/takes.ts'
+const QUICK_TESTS = 'src/client/bullmq/quick-jobs.long.test.ts'
 const TESTS = 'src/client/bullmq/backend.long.test.ts'
 
 const inBullmq = { scenario: 'bullmq', seeds: 40 } as const
@@ -47,7 +50,7 @@ export const BULLMQ_MUTANTS: readonly Mutant[] = [
     bug: 'a job that changes its place is deleted, but not stored again',
     edits: [
       {
-        file: 'src/client/bullmq/job-store.ts',
+        file: JOB_STORE,
         text: '  tx.put(isInTransit ? later : ready, record)\n',
         replacement: '  if (!isInTransit) tx.put(ready, record)\n  void later\n',
       },
@@ -71,5 +74,59 @@ export const BULLMQ_MUTANTS: readonly Mutant[] = [
     bug: 'a completion that a full store rejects is recorded as the job’s failure',
     edits: [{ file: ATTEMPTS, text: '{ ...lock, untilMs: 0 }', replacement: 'lock' }],
     test: { file: TESTS, name: 'a child that a full store cannot complete runs again, and does not fail' },
+  },
+  {
+    name: 'bullmq-deferred-start-is-no-lock',
+    bug: 'other clients take a claim with a deferred start for one that has not started',
+    edits: [
+      {
+        file: JOB_STORE,
+        text: 'startIn(claim.value, claim.modRevision)',
+        replacement: "startIn('', claim.modRevision)",
+      },
+    ],
+    test: { file: QUICK_TESTS, name: 'a job that kills its worker at once has stalled, when a stall check frees it' },
+  },
+  {
+    name: 'bullmq-expired-lease-hides-stall',
+    bug: 'a job whose deferred start was lost with its lease runs again uncounted',
+    edits: [{ file: JOB_STORE, text: 'version > 1 &&', replacement: 'version > 2 &&' }],
+    test: { file: QUICK_TESTS, name: 'a job that kills its worker at once has stalled, when its lease frees it' },
+  },
+  {
+    name: 'bullmq-defers-beside-older-worker',
+    bug: 'starts are deferred although a stall check of 0.7.0 would not count them',
+    edits: [{ file: TAKES, text: 'check.readsMarks !== true', replacement: 'check.readsMarks === false' }],
+    test: {
+      file: QUICK_TESTS,
+      name: 'no start is deferred while a worker of 0.7.0 checks for stalls, or after getNextJob',
+    },
+  },
+  {
+    name: 'bullmq-lost-group-commit-fails-job',
+    bug: 'a completion whose response was lost is reported as a missing job',
+    edits: [
+      {
+        file: 'src/client/bullmq/group-commit.ts',
+        text: "mayHaveCommitted = outcome.type === 'unknown'",
+        replacement: 'mayHaveCommitted = false',
+      },
+    ],
+    test: {
+      file: QUICK_TESTS,
+      name: 'a completion whose response with a large job is lost succeeds, and stalls no job',
+    },
+  },
+  {
+    name: 'bullmq-trusts-id-counter',
+    bug: 'a generated id overwrites a job after the counter was lowered',
+    edits: [
+      {
+        file: 'src/client/bullmq/transaction.ts',
+        text: "keyAfter(utf8(last)), 'create', COMPARE_RESULT.equal, 0",
+        replacement: "keyAfter(utf8(last)), 'create', COMPARE_RESULT.less, 2 ** 50",
+      },
+    ],
+    test: { file: QUICK_TESTS, name: 'generated ids overwrite no job after the counter was lowered' },
   },
 ]
