@@ -13,7 +13,7 @@ import {
 } from '../backup/formats/index.ts'
 import { mergeValues, planMerge, TORN, type ReadRecords, type SavedValues } from '../backup/index.ts'
 import { count } from '../health/index.ts'
-import { overAutoSettings } from './auto-settings.ts'
+import { replaceAutoSettings } from './auto-settings.ts'
 import { observeSpace, type Cluster } from './destination.ts'
 import { isRejection, type Intent } from './intents.ts'
 import { restoreMarker, strongSpace, type RestoreMarker } from './marker.ts'
@@ -324,8 +324,7 @@ async function restoreStrongValues({ world, file, onProgress }: SpaceRestore, sp
   const view = space.with({ codec: codecs.bytes })
   const write = async (keys: readonly KeyValue[]): Promise<void> => {
     await putMissing(view, keys, async (operations) => space.writeMany(operations))
-    const settings = overAutoSettings(space, keys)
-    if (settings.length > 0) await space.writeMany(settings)
+    await replaceAutoSettings(space, keys)
   }
   const writeOnly = async (isWanted: (kv: KeyValue) => boolean): Promise<void> =>
     rejectIfReplaced(file, await readPairs(world, file.path, async (pairs) => write(keysIn(pairs).filter(isWanted))))
