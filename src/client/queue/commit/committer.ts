@@ -11,7 +11,13 @@ import { claimText, lost, type Claim, type ClaimRequest } from '../claims.ts'
 import { packedOperation } from '../packed.ts'
 import { commitFenced, hasCode, type Session } from '../session.ts'
 import type { Completion, Ending } from '../worker/attempt.ts'
-import { completeAlone, finishedJobOf, writeCompletions, type FinishedJob } from './completion.ts'
+import {
+  completeAlone,
+  finishedJobOf,
+  OPERATIONS_PER_NESTED_TXN,
+  writeCompletions,
+  type FinishedJob,
+} from './completion.ts'
 import { writeRequeue } from './requeue.ts'
 import { writeFailure } from './retry-backoff.ts'
 
@@ -171,6 +177,9 @@ function splitIntoTransactions(session: Session, completions: readonly PendingCo
     const job = finishedJobOf(session, pending.claim, pending.completion)
     const footprint = footprintOfJob(session, job, mayConflict)
     let open = transactions.at(-1)
+    // One operation removes all of a batch's jobs.
+    const { batch } = job.claim
+    if (batch !== undefined && open?.jobs.some(({ claim }) => claim.batch === batch) === false) footprint.operations++
     const operations = (open?.operations ?? 0) + footprint.operations
     const sizeBytes = (open?.sizeBytes ?? 0) + footprint.sizeBytes
     if (open === undefined || !fits({ operations, sizeBytes }) || written.conflictsWith(footprint)) {
@@ -193,7 +202,7 @@ function footprintOfJob(
   withOwnKeys: boolean,
 ): Footprint {
   const footprint = footprintOf(operations.map(({ request }) => request))
-  if (claim.batch === undefined) footprint.operations += OWN_OPERATIONS
+  footprint.operations += claim.batch === undefined ? OWN_OPERATIONS : kept.length / OPERATIONS_PER_NESTED_TXN
   for (const { value } of kept) footprint.sizeBytes += value.length
   if (!withOwnKeys) return footprint
   // Another handler may push a job with this id, or compare this claim.

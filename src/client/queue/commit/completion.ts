@@ -16,7 +16,7 @@ import { withSuccessor } from './successor.ts'
 import { removeMetadata } from './superseded.ts'
 
 /** A nested transaction may have only as many operations as its parent has left. */
-const OPERATIONS_PER_NESTED_TXN = 16
+export const OPERATIONS_PER_NESTED_TXN = 16
 
 type KeptRecord = { readonly section: 'results' | 'done'; readonly value: Uint8Array; readonly ttlSeconds: number }
 
