@@ -97,7 +97,7 @@ export class Dispatcher {
         retain(session, waiter)
         this.#waiters.add(waiter)
         // A slot joins the long poll: the server would have ended it if the queue had a job.
-        waiter.wasQueueRead = spare !== undefined && this.#servers.isPolling()
+        waiter.wasQueueRead = spare !== undefined && this.#servers.mayJoinPoll(spare())
         if (!waiter.wasQueueRead) this.#sleep?.abort()
         void this.#serve()
       })

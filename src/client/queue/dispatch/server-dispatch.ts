@@ -35,8 +35,8 @@ export class ServerDispatch implements ClaimSource {
   readonly #session: Session
   #isEmpty = false
   #missesPacked = false
-  /** Interrupts the open long poll. */
-  #poll: AbortSignal | undefined
+  /** The open long poll: what interrupts it, and how many jobs the server expects this client to prefetch. */
+  #poll: { readonly signal: AbortSignal; readonly spare: number } | undefined
   /** Whether the servers apply the queue's defaults and limits. */
   #isControlled = false
   /** The reason for the last fallback to client-side dispatch, and its end in monotonic time. */
@@ -124,7 +124,7 @@ export class ServerDispatch implements ClaimSource {
     // Whatever interrupts the wait, the queue can no longer be assumed empty afterwards.
     this.#isEmpty = false
     if (this.#parkedIds().length > 0) return pause(world, PARKED_POLL_MS, signal)
-    this.#poll = signal
+    this.#poll = { signal, spare }
     try {
       await awaitJob(records.nameBytes, signal, spare)
     } catch (error) {
@@ -134,9 +134,12 @@ export class ServerDispatch implements ClaimSource {
     }
   }
 
-  /** Whether a long poll is open that any free job ends. Under flow control, a completion needs a `take` to follow it. */
-  isPolling(): boolean {
-    return this.#poll?.aborted === false && !this.#isControlled
+  /**
+   * Whether an open long poll also serves a slot that would prefetch `spare` jobs. Under flow control, a completion
+   * needs a `take` to follow it.
+   */
+  mayJoinPoll(spare: number): boolean {
+    return this.#poll?.signal.aborted === false && spare >= this.#poll.spare && !this.#isControlled
   }
 
   /** Returns true if the error means that the servers lack a feature, which the next request will do without. */
