@@ -296,7 +296,8 @@ export const RULES: readonly Rule[] = [
     name: 'no mutable state at module level (rule 1)',
     fix: 'hold it in what createX() returns; a constant says so: `as const`, readonly T[], ReadonlyMap, ReadonlySet',
     // Signals reach the whole process, so the files to remove on one are listed once for it. The switch for lab checks
-    // is reset before each simulated turn returns, so it carries nothing from one process or run to another.
+    // is reset before each simulated turn returns, so it carries nothing from one process or run to another. Neither
+    // does the scratch buffer of `ProtobufWriter`, a static field, which is overwritten before it is read.
     check: (sources) =>
       sources
         .filter(({ path }) => isSource(path) && path !== 'src/ops/node/temporary.ts')

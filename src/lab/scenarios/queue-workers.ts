@@ -49,7 +49,7 @@ type Burst = {
 const WORKERS = 2
 const MAX_JOBS_UNDER_FAULTS = 80
 /** Enough for workers to prefetch. */
-const BACKLOG = 30
+const BACKLOG = 72
 const CONTESTANTS = 3
 /** The second is too large to be packed, and two of the third to share a completion that retains them. */
 const SIZES_BYTES = [0, 5_000, 140_000] as const

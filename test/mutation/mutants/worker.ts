@@ -19,6 +19,36 @@ export const WORKER_MUTANTS: readonly Mutant[] = [
     needs: ({ seed }) => hasWorkers(seed),
   },
   {
+    name: 'early-wake-is-forgotten',
+    bug: 'a job for which the leader has woken a worker before the commit wakes a second one after it',
+    edits: [
+      {
+        file: 'src/cluster/member/requests/job-waiters.ts',
+        text: 'waitQueue.expected.add(push)',
+        replacement: 'waitQueue.expected.delete(push)',
+      },
+    ],
+    test: {
+      file: 'src/client/queue/worker/costs.long.test.ts',
+      name: 'a lone job costs one take and one completion, among any number of idle workers and slots',
+    },
+  },
+  {
+    name: 'restore-keeps-automatic-settings',
+    bug: 'a restore by value loses a queue’s pause and limits, because a worker has connected first',
+    edits: [
+      {
+        file: 'src/ops/restore/auto-settings.ts',
+        text: 'if (operations.length > 0)',
+        replacement: 'if (operations.length < 0)',
+      },
+    ],
+    test: {
+      file: 'src/ops/restore/queues.test.ts',
+      name: 'the settings that a worker’s first take has caused give way to the saved ones',
+    },
+  },
+  {
     name: 'hung-job-takes-every-slot',
     bug: 'a worker starts the retry of a job beside the handler that has outlived its time limit',
     edits: [
