@@ -5,18 +5,16 @@
  * - `doctor-healthy`: it is not healthy while a server is down or the cluster cannot take writes;
  * - `doctor-advice`: an operator who does only what the findings say ends a lasting fault.
  */
-import { type Client, connectClient, httpGetText } from '../../../client/index.ts'
-import { diagnose } from '../../../ops/doctor/index.ts'
-import { type Finding, parseMetrics, rootCausesOf } from '../../../ops/health/index.ts'
+import { type Client, connectClient } from '../../../client/index.ts'
+import type { Finding } from '../../../ops/health/index.ts'
 import { LEVELS, SkeinError } from '../../../platform/base/index.ts'
 import { isDataServer, type SimCluster, type SimServer } from '../../cluster.ts'
-import type { CommandProcess } from './command-process.ts'
+import { examine } from '../../doctor.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
 import { unless } from './retry.ts'
 import { withSecondCluster } from './second-cluster.ts'
 
 const LASTING_FAULTS = ['stopped', 'no-quorum', 'full-disks', 'partition', 'unfinished-restore', 'lost-disks'] as const
-const MAX_METRICS_BYTES = 16 * 1024 * 1024
 const MAX_CONSULTATIONS = 12
 const PAUSE_MS = 2_000
 const ABANDONED_SPACE = 'abandoned'
@@ -38,31 +36,6 @@ export const DOCTOR: MixedOperator = {
       return undefined
     },
   }),
-}
-
-export async function examine(
-  { world, options }: CommandProcess,
-  addresses: readonly string[],
-): Promise<readonly Finding[]> {
-  const examiner: Parameters<typeof diagnose>[0] = {
-    world,
-    options,
-    clock: world.clock,
-    addresses,
-    connect: (endpoints) => connectClient(world, { ...options, endpoints }),
-    async scrape(address, timeoutMs) {
-      const text = await httpGetText(world, { address, path: '/metrics', timeoutMs, maxBytes: MAX_METRICS_BYTES })
-      return text === undefined ? undefined : parseMetrics(text)
-    },
-    commands: {
-      name: 'skein',
-      line: (words) => `skein ${words}`,
-      place: 'at the endpoints',
-      howToReach: () => 'Start them.',
-    },
-  }
-  const { findings, live } = await diagnose(examiner, false)
-  return rootCausesOf(findings, live.cluster)
 }
 
 /** Runs `skein doctor`, and checks its findings. Resolves with undefined if it fails. */

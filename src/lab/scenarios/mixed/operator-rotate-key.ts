@@ -6,9 +6,9 @@
  * - `rotation-credentials`: an S3 secret works exactly while the servers have the key that it derives from.
  */
 import { accessKeySecret } from '../../../replication/transport/index.ts'
+import { examine } from '../../doctor.ts'
 import { SIM_CLUSTER_KEY as OLD_KEY, type SimServer } from '../../sim-server.ts'
 import { sendS3Request } from '../s3-client.ts'
-import { examine } from './operator-doctor.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
 import { eventually } from './retry.ts'
 
