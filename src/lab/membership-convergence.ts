@@ -4,6 +4,7 @@ import { connectClient } from '../client/index.ts'
 import type { Member } from '../protocol/etcd/index.ts'
 import type { World } from '../platform/world/index.ts'
 import type { SimCluster, SimServer } from './cluster.ts'
+import { examine } from './doctor.ts'
 import type { Simulation } from './sim/simulation.ts'
 
 const CALL_MS = 4_000
@@ -34,7 +35,8 @@ export async function awaitStableMembership(
     const leader = cluster.leader()
     const members = leader === undefined ? undefined : await listOf(world, cluster, leader.address)
     if (members === undefined) continue
-    if (simulation.nowMs > end - CONVERGENCE_TIMEOUT_MS / 2) await cancelAbandonedReplacement(world, cluster, members)
+    const isStuck = simulation.nowMs > end - CONVERGENCE_TIMEOUT_MS / 2
+    const unadvised = isStuck ? await cancelAbandonedReplacement(world, cluster, members) : []
     const names = new Set(members.map(({ name }) => name))
     const joining = members.filter(isJoining).flatMap((member) => nameOf(member, cluster) ?? [])
     for (const server of cluster.servers) {
@@ -54,6 +56,7 @@ export async function awaitStableMembership(
     servers = cluster.servers.filter((server) => names.has(server.name))
     outside = cluster.servers.filter(({ name, removed }) => !removed && !names.has(name) && !joining.includes(name))
     problems = [
+      ...unadvised,
       ...(leader?.member?.id !== undefined && cluster.facts.isBetween(leader.member.id)
         ? [`members-converge: ${leader.name} leads, but a membership change does not complete`]
         : []),
@@ -77,23 +80,30 @@ export async function awaitStableMembership(
 
 /**
  * A replaced server keeps its replicas until another can take them, which may be a replacement that the operator never
- * started, because the response was lost.
+ * started, because the response was lost. The operator removes it only on `doctor`'s advice, or else returns a problem.
  */
-async function cancelAbandonedReplacement(
+export async function cancelAbandonedReplacement(
   world: World,
   cluster: SimCluster,
   members: readonly Member[],
-): Promise<void> {
+): Promise<readonly string[]> {
   const abandoned = members.find((member) => member.replaces !== undefined && nameOf(member, cluster) === undefined)
-  if (abandoned === undefined) return
-  const client = connectClient(world, { ...cluster.access, endpoints: cluster.endpoints, timeoutMs: CALL_MS })
+  if (abandoned === undefined) return []
+  const options = { ...cluster.access, endpoints: cluster.endpoints, timeoutMs: CALL_MS }
+  const addresses = cluster.servers.flatMap(({ address, removed }) => (removed ? [] : [address]))
+  const command = `skein member remove ${abandoned.id.toString(16)}`
+  const client = connectClient(world, options)
   try {
+    const findings = await examine({ world, options }, addresses)
+    if (!findings.some(({ fix }) => fix.endsWith(command)))
+      return [`doctor-advice: no finding advises ${command}: ${findings.map(({ what }) => what).join(' ')}`]
     await client.memberRemove(abandoned.id)
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
   } finally {
     client.close()
   }
+  return []
 }
 
 /** Restarts the data servers that faults kept from joining, and waits for them. */

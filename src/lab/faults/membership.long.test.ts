@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connectClient } from '../../client/index.ts'
 import type { FaultPlan } from '../index.ts'
-import { awaitStableMembership } from '../membership-convergence.ts'
+import { awaitStableMembership, cancelAbandonedReplacement } from '../membership-convergence.ts'
 import { scene, type Scene } from './faults.testkit.ts'
 
 /** Returns the members once the cluster has settled. */
@@ -122,4 +122,19 @@ test('a new member does not start if another machine may have replaced it', asyn
     it.cluster.servers.map(({ name }) => name),
     ['S1', 'S2', 'S3'],
   )
+})
+
+test('doctor advises removing a replacement that has never started', async () => {
+  const { simulation, cluster } = await after([])
+  await simulation.runAsync(async () => {
+    const { world } = simulation.process('reader')
+    const client = connectClient(world, { endpoints: cluster.endpoints })
+    const replaces = cluster.servers[2]?.running?.memberId ?? assert.fail()
+    await client.memberAdd({ peerUrls: ['http://N1:2379'], replaces })
+    await simulation.sleep(1_000)
+    const list = async () => (await client.memberList({ linearizable: true })).members
+    assert.deepEqual(await cancelAbandonedReplacement(world, cluster, await list()), [])
+    assert.deepEqual((await list()).map(({ name }) => name).sort(), ['S1', 'S2', 'S3'])
+    client.close()
+  })
 })
