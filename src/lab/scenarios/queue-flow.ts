@@ -6,6 +6,10 @@ import type { OperationContext } from './scenario-template.ts'
 export type FlowState = FlowHistory & {
   readonly isBatched: boolean
   isConfigured: boolean
+  /** Whether the store may be full. It then parks a requeued job, which stays active but does not count for the limit. */
+  mayBeFull: boolean
+  /** The requeues that have begun, and those of them whose lease is revoked. */
+  readonly requeues: { begun: number; revoked: number }
   /** The number of operations that have succeeded. */
   operations: number
   /** The last acknowledged job of each group that was not delayed. */
@@ -34,6 +38,8 @@ export function beginFlow(variant: number): FlowState {
     limits: { concurrency: 3, rate: { limit: 10, windowMs: 600 }, groups },
     isBatched: variant % 4 >= 2,
     isConfigured: false,
+    mayBeFull: false,
+    requeues: { begun: 0, revoked: 0 },
     operations: 0,
     claims: [],
     precedes: [],
@@ -95,6 +101,7 @@ async function work(turn: OperationContext, workload: LimitedQueue): Promise<voi
   const { client, fraction, integer, sleep } = turn
   const { queue, flow, onBegun, complete } = workload
   const lease = await client.grantLease(2)
+  let requeues = 0
   const run = async (draw: number): Promise<void> => {
     const job = await queue.tryTake({ lease })
     if (job === undefined) return
@@ -103,13 +110,18 @@ async function work(turn: OperationContext, workload: LimitedQueue): Promise<voi
     if (draw >= 0.1) onBegun(job.value)
     await sleep(fraction(4) * 60)
     await observe(client, workload, job, claim)
-    if (draw < 0.1) return job.requeue()
+    if (draw < 0.1) {
+      requeues++
+      flow.requeues.begun++
+      return job.requeue()
+    }
     // The worker is lost with this job when its lease is revoked below.
     if (draw < 0.2) return
     await (draw < 0.35 ? job.fail(new Error('drawn')) : complete(job))
   }
   const outcomes = await Promise.allSettled([10, 11].slice(integer(5, 2)).map(async (item) => run(fraction(item))))
   await lease.revoke()
+  flow.requeues.revoked += requeues
   for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
 }
 
@@ -134,6 +146,8 @@ async function observe(
   claim.atMs = held && Number(held.value.split(' ')[1])
   // Every claim rewrites a job's metadata.
   for (const [i, one] of lone.entries()) if (records[i]?.version === 1) one.to = Math.max(one.to, outcome.revision)
+  const { revoked } = flow.requeues
   const { active } = await queue.counts()
-  flow.mostActive = Math.max(flow.mostActive, active)
+  const mayBeParked = flow.mayBeFull ? flow.requeues.begun - revoked : 0
+  flow.mostActive = Math.max(flow.mostActive, active - mayBeParked)
 }

@@ -79,6 +79,7 @@ async function makeMistake(operator: OperatorStage, round: number): Promise<Mist
   if (isByTime) await stage.simulation.sleep(QUIET_MS)
   const undoWindow = target?.mark()
   const revision = await revisionNow()
+  await insist(async () => undoWindow?.from?.(space, revision))
   await model.damage()
   await stage.simulation.sleep(draw('window') * MAX_WINDOW_MS)
   const damaged = await model.read()

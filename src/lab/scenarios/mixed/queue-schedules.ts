@@ -3,21 +3,24 @@
  * and go. The queues lie under the workload's prefix, so that its undo reverts them too.
  *
  * - `schedule-lost`: a schedule is as its owner last set or deleted it, whatever workers write back.
- * - `schedule-twice`: no tick completes two jobs.
+ * - `schedule-twice`: no tick completes twice, unless an undo has revived its job.
  * - `schedule-piles-up`: a paused queue has one waiting job for its schedule at most.
  * - `schedule-stalled`: in the end every schedule ticks, even after an undo.
  */
 import { type Client, codecs, type Job, type JobQueue, type Worker } from '../../../client/index.ts'
+import { text } from '../../../platform/base/index.ts'
 import type { ScenarioHooks, Stage } from '../../run-case.ts'
 import { drawsOf } from '../../sim/keyed-random.ts'
 import { isUnknownOutcome, type OperationContext, type ScenarioTemplate, startTemplate } from '../scenario-template.ts'
-import { eventually } from './retry.ts'
+import { eventually, hasCode } from './retry.ts'
 import type { WorkloadHooks } from './workload.ts'
 
 export type ScheduledQueue = {
   readonly kind: 'ordinary' | 'batched' | 'switched' | 'limited'
   /** Whether an undo may have reverted schedules and revived jobs. */
   readonly isUndone: () => boolean
+  /** The ids of the jobs that were unfinished at the target of an undo. */
+  readonly revivedTicks: ReadonlySet<string>
 }
 
 type State = ScheduledQueue & {
@@ -40,6 +43,21 @@ const PROBE = 'probe'
 const runningQueue = (client: Client): JobQueue<string> => client.queue('jobs/scheduled', codecs.text)
 const pausedQueue = (client: Client): JobQueue<string> => client.queue('jobs/paused', codecs.text)
 const runsOf = (client: Client) => client.with({ codec: codecs.text, prefix: RUN_PREFIX })
+
+const lastSegmentOf = (key: string): string => key.slice(key.lastIndexOf('/') + 1)
+
+/** The ids of the jobs that an undo to this revision revives. If it is compacted, there is no such undo. */
+export async function unfinishedTicksAt(space: Client, revision: number): Promise<readonly string[]> {
+  const read = async (section: string) =>
+    space.range({ prefix: `jobs/scheduled/${section}/`, revision, keysOnly: true })
+  try {
+    const pages = await Promise.all([read('jobs'), read('later')])
+    return pages.flatMap(({ kvs }) => kvs.map(({ key }) => lastSegmentOf(text(key))))
+  } catch (error) {
+    if (!hasCode(error, 'compacted')) throw error
+    return []
+  }
+}
 
 /** Starts workers on both queues, and returns the function that stops them. */
 function startWorkers(client: Client): () => Promise<unknown> {
@@ -128,7 +146,7 @@ function templateOf(queue: ScheduledQueue): ScenarioTemplate<State, readonly [st
       await checkBacklog(client, state)
       for (const name of state.values.keys()) await checkValue(client, name, state)
       const runs = await runsOf(client).scan().all()
-      const twice = state.isUndone() ? undefined : runs.find(({ version }) => version > 1)
+      const twice = runs.find(({ key, version }) => version > 1 && !state.revivedTicks.has(lastSegmentOf(key)))
       if (twice !== undefined)
         state.stage.problems.push(`schedule-twice: ${twice.key} completed ${twice.version} times`)
       state.ticks = runs.length

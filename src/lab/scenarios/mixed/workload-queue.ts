@@ -6,7 +6,7 @@ import { withWorkers } from '../queue-workers.ts'
 import { QUEUE } from '../queue.ts'
 import { startTemplate } from '../scenario-template.ts'
 import { RESULT_PREFIX, slowWorkerOf } from './queue-backlog.ts'
-import { withSchedules } from './queue-schedules.ts'
+import { hasSchedules, unfinishedTicksAt, withSchedules } from './queue-schedules.ts'
 import { levelOfMix } from './shape.ts'
 import type { MixedWorkload, Revertible } from './workload.ts'
 
@@ -26,12 +26,11 @@ export const JOBS: MixedWorkload = {
       ...QUEUE,
       begin(own) {
         const state = QUEUE.begin(own)
+        state.flow.mayBeFull = mix.operators.includes('quota')
         const needed = state.kind === 'limited' ? LEVELS.flowControl : LEVELS.batches
         return levelOfMix(mix) >= needed ? state : { ...state, kind: 'ordinary' }
       },
       check(state) {
-        // Jobs that only a full store keeps active do not count for the queue's concurrency.
-        if (mix.operators.includes('quota')) state.flow.mostActive = 0
         if (reverted === undefined) return QUEUE.check(state)
         const acknowledged = new Set([...state.acknowledged].filter((job) => reverted?.has(job) !== true))
         return QUEUE.check({ ...state, acknowledged }).filter((problem) => CHECKS_AFTER_UNDO.has(checkOf(problem)))
@@ -44,9 +43,13 @@ export const JOBS: MixedWorkload = {
     }
     const hooks = startTemplate({ ...template, settle }, stage, clients, QUEUE.name)
     const slow = startTemplate(slowWorkerOf(hooks.state), stage, 1, 'slow-worker')
+    const revivedTicks = new Set<string>()
     const mark: Revertible['mark'] = () => {
       const older = new Set(hooks.state.acknowledged)
       return {
+        async from(space, revision) {
+          if (hasSchedules(stage.seed)) for (const id of await unfinishedTicksAt(space, revision)) revivedTicks.add(id)
+        },
         until() {
           reverted ??= new Set()
           for (const job of hooks.state.asked.keys()) if (!older.has(job)) reverted.add(job)
@@ -60,7 +63,11 @@ export const JOBS: MixedWorkload = {
       hasJobOrder: levelOfMix(mix) >= LEVELS.jobOrder,
       hasJobPacking: () => (stage.cluster.leader()?.running?.status().level ?? levelOfMix(mix)) >= LEVELS.jobPacking,
     })
-    const scheduled = withSchedules(stage, worked, { kind: hooks.state.kind, isUndone: () => reverted !== undefined })
+    const scheduled = withSchedules(stage, worked, {
+      kind: hooks.state.kind,
+      isUndone: () => reverted !== undefined,
+      revivedTicks,
+    })
     return { ...scheduled, clients: { ...scheduled.clients, ...slow.clients }, revertible: { prefix: 'jobs/', mark } }
   },
 }

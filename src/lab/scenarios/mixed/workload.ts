@@ -1,4 +1,5 @@
 /** What a workload gives the scenario `mixed`: clients that use one feature, and the checker of what they observed. */
+import type { Client } from '../../../client/index.ts'
 import type { FaultKind } from '../../faults/fault.ts'
 import type { ScenarioHooks, Stage } from '../../run-case.ts'
 import type { Mix, Workload } from '../../scenario.ts'
@@ -41,6 +42,8 @@ export interface Revertible {
 }
 
 export interface UndoWindow {
+  /** Call this after reading the revision that the undo returns to, with a client of the keys' space. */
+  from?(space: Client, revision: number): Promise<void>
   /** Call this after reading the undo's last revision. The checker then allows the writes in between to be lost. */
   until(untilRevision: number): void
   /** Call this once the undo has succeeded. */
