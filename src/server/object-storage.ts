@@ -158,6 +158,7 @@ type MembershipField =
   | 'places'
   | 'expected'
   | 'plan'
+  | 'recordsCompleteness'
   | 'confirmMembers'
   | 'closings'
   | 'refresh'
@@ -175,6 +176,7 @@ const membershipOf = (
   places: server.spaces.servers,
   expected: server.spaces.expected,
   plan: server.spaces.planReplicas,
+  recordsCompleteness: () => server.requests.hasFeature('leavingReplicas'),
   confirmMembers: (done) => confirmMembers(world, server, done),
   closings: server.closings,
   refresh: server.spaces.refresh,

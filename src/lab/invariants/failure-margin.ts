@@ -1,13 +1,13 @@
 /**
  * Invariant: no automatic step lowers the failure margin of a space or placement group, unless an operator has asked for
- * fewer servers or replicas. It counts the committed voters of a strong space, and otherwise the replicas that are not
- * joining. Why a replica moves is the planner's business.
+ * fewer servers or replicas. It counts the committed voters of a strong space, and otherwise the replicas that have
+ * finished joining. Why a replica moves is the planner's business.
  */
 import { GROUP_RECORDS } from '../../objects/metadata/index.ts'
 import { decodePlacementGroup } from '../../objects/placement-groups/index.ts'
 import { DEFAULT_REPLICAS, latin1, type GroupId, type MemberId } from '../../platform/base/index.ts'
 import { KEY_VALUE } from '../../protocol/etcd/index.ts'
-import { OBJECT_METADATA_SPACE, type SpaceRecord } from '../../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE, type SpaceRecord, type SpaceReplica } from '../../protocol/wire/index.ts'
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import type { MvccStore } from '../../storage/mvcc/index.ts'
 import { NO_HOME_STATE, remainingMembers, type HomeState } from './home-state.ts'
@@ -20,7 +20,9 @@ export interface MarginInvariant {
   observer(space: GroupId): ReplicaObserver
 }
 
-type Placement = Pick<SpaceRecord, 'name' | 'version' | 'wanted' | 'copies'>
+type Placement = Pick<SpaceRecord, 'name' | 'version' | 'wanted'> & {
+  readonly copies: readonly (SpaceReplica & { readonly wasComplete?: boolean })[]
+}
 
 /**
  * What operators have asked of a group since it was last at rest. A step that was planned under a request may still take
@@ -33,6 +35,8 @@ type Requests = {
   servers: number
   /** The replicas on servers that were drained or removed, or have lost files. */
   readonly givenUp: Set<MemberId>
+  /** Whether a leaving replica has lacked `wasComplete`, without which no planner can tell an abandoned joiner. */
+  hasUnmarked: boolean
 }
 
 type TrackedGroup = { placement: Placement; replicas: number; requests: Requests }
@@ -42,12 +46,11 @@ const noRequests = (replicasAtRest: number): Requests => ({
   wanted: Infinity,
   servers: Infinity,
   givenUp: new Set(),
+  hasUnmarked: false,
 })
 
 const fewestAllowed = ({ replicasAtRest, wanted, servers, givenUp }: Requests): number =>
   Math.min(servers, Math.min(replicasAtRest, wanted) - givenUp.size)
-
-const countComplete = ({ copies }: Placement): number => copies.filter(({ state }) => state !== 'joining').length
 
 /** `hasLostFiles`: a fault has destroyed files of the server, which then gives up the replicas that it cannot open. */
 export function createMarginInvariant(
@@ -57,6 +60,8 @@ export function createMarginInvariant(
   /** By space number, or by the key of a placement group's record. */
   const groups = new Map<GroupId | string, TrackedGroup>()
   const configIndexes = new Map<GroupId, number>()
+  /** The replicas that were joining when they were last seen not leaving. */
+  const joiners = new Set<MemberId>()
   let home = NO_HOME_STATE
   let servers = 0
   let objectsRevision = 0
@@ -77,8 +82,19 @@ export function createMarginInvariant(
     group.replicas = replicas
   }
 
+  const countComplete = ({ copies }: Placement, requests: Requests | undefined): number => {
+    for (const { id, state, wasComplete } of copies) {
+      if (state === 'joining') joiners.add(id)
+      else if (state === 'stays') joiners.delete(id)
+      else if (requests !== undefined) requests.hasUnmarked ||= wasComplete === undefined
+    }
+    const isIncomplete = ({ id, state }: SpaceReplica): boolean =>
+      requests?.hasUnmarked === true ? state === 'joining' : joiners.has(id)
+    return copies.filter((replica) => !isIncomplete(replica)).length
+  }
+
   const place = (id: GroupId | string, placement: Placement, hasVoters: boolean): void => {
-    const complete = countComplete(placement)
+    const complete = countComplete(placement, groups.get(id)?.requests)
     const group = groups.get(id) ?? { placement, replicas: complete, requests: noRequests(complete) }
     groups.set(id, group)
     const hasChanged = placement.version !== group.placement.version

@@ -34,7 +34,7 @@ export type BlobStorageContext = MetadataSpaceContext &
   Pick<PeersContext, 'borrow'> &
   Pick<GarbageContext, 'pageRecords' | 'hasReplica'> &
   Pick<FenceContext, 'closings' | 'refresh'> &
-  Pick<RebalancerContext, 'leads' | 'plan' | 'confirmMembers'> & {
+  Pick<RebalancerContext, 'leads' | 'recordsCompleteness' | 'plan' | 'confirmMembers'> & {
     readonly world: World
     readonly tasks: Tasks
     readonly self: MemberId

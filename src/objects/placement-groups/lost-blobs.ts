@@ -5,7 +5,7 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { requiredReplicas, completeReplicas, type PlacementGroupRecord } from './records.ts'
+import { requiredReplicas, establishedReplicas, type PlacementGroupRecord } from './records.ts'
 import type { LostBlob, MetadataSpace } from '../metadata/index.ts'
 import { deleteOp, encodeLostBlob, lostKey, blobKey, putOp, placementGroupKey, unchanged } from '../metadata/index.ts'
 
@@ -53,7 +53,7 @@ export function recordRecovery(context: LossContext, state: BlobState, done: (is
   const { self } = context
   const { note: lossRecord, group } = state
   if (lossRecord.lost === undefined) return done(true)
-  const completeServers = completeReplicas(group).map(({ server }) => server)
+  const completeServers = establishedReplicas(group).map(({ server }) => server)
   const others = lossRecord.lost.wholeOn.filter(
     (server) => server !== self && completeServers.some((complete) => complete === server),
   )

@@ -1,9 +1,9 @@
-/** Tests the durability rule for new blobs. */
+/** Tests the durability rule for new blobs, and which replicas count as complete. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId, toHex, type MemberId } from '../../platform/base/index.ts'
 import type { GroupReplica, PlacementGroupRecord } from './records.ts'
-import { decodePlacementGroup, encodePlacementGroup, isDurable } from './records.ts'
+import { afterPlanned, completeReplicas, decodePlacementGroup, encodePlacementGroup, isDurable } from './records.ts'
 
 const idsOf = (...ids: readonly bigint[]): readonly MemberId[] => ids.map(memberId)
 /** Replica 1 is on server 1, and so on. */
@@ -44,6 +44,43 @@ test('with two complete replicas one disk is never enough, and a joining replica
     isDurable(record('stays', 'leaving', 'stays'), idsOf(1n, 2n), () => idsOf(1n, 2n)),
     false,
   )
+})
+
+/** Applies a plan, given as each server's new state, and passes the result through its encoding. */
+function replan(before: PlacementGroupRecord, ...states: readonly GroupReplica['state'][]): PlacementGroupRecord {
+  const planned = Array.from(record(...states).copies, (fresh, at) => {
+    const old = before.copies[at]
+    const isNew = old === undefined || (old.state === 'leaving' && fresh.state === 'joining')
+    return isNew ? fresh : { ...old, state: fresh.state }
+  })
+  const stored = decodePlacementGroup(encodePlacementGroup({ copies: afterPlanned(before, planned, true) }))
+  return stored.ok ? stored.value : assert.fail(stored.error.message)
+}
+const completeIn = (group: PlacementGroupRecord): string =>
+  completeReplicas(group)
+    .map(({ id }) => id)
+    .join()
+
+test('an abandoned joiner is not complete, and the replica that it was to replace returns as complete', () => {
+  const moving = replan(record('stays', 'stays', 'stays'), 'stays', 'stays', 'leaving', 'joining')
+  assert.equal(completeIn(moving), '1,2,3')
+  const redirected = replan(moving, 'stays', 'stays', 'leaving', 'leaving', 'joining')
+  assert.equal(completeIn(redirected), '1,2,3')
+  assert.equal(completeIn(replan(redirected, 'stays', 'stays', 'leaving', 'joining', 'leaving')), '1,2,3')
+  assert.equal(completeIn(replan(moving, 'stays', 'stays', 'joining', 'leaving')), '1,2,3')
+})
+
+test('a leaving replica that has missed blobs does not become complete by a later move', () => {
+  const drained = replan(record('stays', 'stays', 'stays'), 'stays', 'stays', 'leaving')
+  const moving = replan(drained, 'stays', 'stays', 'leaving', 'joining')
+  assert.equal(completeIn(moving), '1,2')
+  assert.equal(completeIn(replan(moving, 'stays', 'stays', 'joining', 'leaving')), '1,2')
+})
+
+test('below its feature level, a plan stores nothing that an older server would drop', () => {
+  const planned = record('stays', 'leaving', 'joining').copies
+  const stored = afterPlanned(record('stays', 'stays'), planned, false)
+  assert.deepEqual(encodePlacementGroup({ copies: stored }), encodePlacementGroup({ copies: planned }))
 })
 
 test('the placement group encoding matches earlier releases', () => {

@@ -4,12 +4,26 @@
  */
 import { memberId, ok, MIN_SAFE_REPLICAS, type MemberId, type Result } from '../../platform/base/index.ts'
 import type { MessageCodec } from '../../protocol/etcd/index.ts'
-import { bigUint64Field, boolField, message, repeatedField, stringField } from '../../protocol/etcd/index.ts'
+import {
+  bigUint64Field,
+  boolField,
+  message,
+  repeatedField,
+  stringField,
+  uint64Field,
+} from '../../protocol/etcd/index.ts'
 import { markCaughtUp } from '../../cluster/placement/index.ts'
 import type { ReplicaReason, ReplicaPhase, SpaceReplica } from '../../protocol/wire/index.ts'
 
-/** `isChecked`: anti-entropy found this replica complete since the last replica joined. */
-export type GroupReplica = SpaceReplica & { readonly isChecked?: boolean }
+export type GroupReplica = SpaceReplica & {
+  /** Whether anti-entropy found this replica complete since the last replica joined. */
+  readonly isChecked?: boolean
+  /**
+   * For a leaving replica: whether it was complete, and has been sent every blob since. An abandoned joiner never was.
+   * Unknown if it began to leave below the feature level `leavingReplicas`.
+   */
+  readonly wasComplete?: boolean
+}
 export type PlacementGroupRecord = { readonly copies: readonly GroupReplica[] }
 /** A placement group's replica set, with its number and its record's mod revision. */
 export type PlacementGroup = PlacementGroupRecord & { readonly number: number; readonly revision: number }
@@ -20,7 +34,11 @@ type StoredReplica = {
   readonly state: string
   readonly reason: string
   readonly isChecked: boolean
+  readonly wasComplete: number
 }
+
+/** The values of `wasComplete`, by their stored number. */
+const WAS_COMPLETE: readonly (boolean | undefined)[] = [undefined, false, true]
 
 const STORED_REPLICA: MessageCodec<StoredReplica> = message('ShardCopy', {
   id: bigUint64Field(1),
@@ -28,6 +46,7 @@ const STORED_REPLICA: MessageCodec<StoredReplica> = message('ShardCopy', {
   state: stringField(3),
   reason: stringField(4),
   isChecked: boolField(5),
+  wasComplete: uint64Field(6),
 })
 
 const PLACEMENT_GROUP: MessageCodec<{ readonly copies: readonly StoredReplica[] }> = message('Shard', {
@@ -35,20 +54,30 @@ const PLACEMENT_GROUP: MessageCodec<{ readonly copies: readonly StoredReplica[] 
 })
 
 export const encodePlacementGroup = ({ copies }: PlacementGroupRecord): Uint8Array =>
-  PLACEMENT_GROUP.encode({ copies: copies.map((replica) => ({ ...replica, isChecked: replica.isChecked === true })) })
+  PLACEMENT_GROUP.encode({
+    copies: copies.map((replica) => ({
+      ...replica,
+      isChecked: replica.isChecked === true,
+      wasComplete: WAS_COMPLETE.indexOf(replica.wasComplete),
+    })),
+  })
 
 export function decodePlacementGroup(bytes: Uint8Array): Result<PlacementGroupRecord> {
   const group = PLACEMENT_GROUP.decode(bytes)
   if (!group.ok) return group
-  return ok({
-    copies: group.value.copies.map((replica) => ({
-      id: memberId(replica.id),
-      server: memberId(replica.server),
-      state: replica.state as ReplicaPhase,
-      reason: replica.reason as ReplicaReason,
-      isChecked: replica.isChecked,
-    })),
-  })
+  return ok({ copies: group.value.copies.map(replicaOf) })
+}
+
+function replicaOf(stored: StoredReplica): GroupReplica {
+  const wasComplete = WAS_COMPLETE[stored.wasComplete]
+  return {
+    id: memberId(stored.id),
+    server: memberId(stored.server),
+    state: stored.state as ReplicaPhase,
+    reason: stored.reason as ReplicaReason,
+    isChecked: stored.isChecked,
+    ...(wasComplete !== undefined && { wasComplete }),
+  }
 }
 
 /** The replicas that receive new blobs. A leaving replica does so while another is joining. */
@@ -57,13 +86,17 @@ export function writableReplicas({ copies }: PlacementGroupRecord): readonly Gro
   return copies.filter(({ state }) => state !== 'leaving' || isMoving)
 }
 
-/** The replicas that should have every blob of the placement group. */
-export const completeReplicas = (record: PlacementGroupRecord): readonly GroupReplica[] =>
+/** The replicas that can vouch for a blob that they have: those that receive new blobs, and are not joining. */
+export const establishedReplicas = (record: PlacementGroupRecord): readonly GroupReplica[] =>
   writableReplicas(record).filter(({ state }) => state !== 'joining')
 
-/** How many complete replicas must have a blob for it to be durable. */
+/** The replicas that should have every blob of the placement group. The failure margin counts these. */
+export const completeReplicas = (record: PlacementGroupRecord): readonly GroupReplica[] =>
+  establishedReplicas(record).filter(({ wasComplete }) => wasComplete !== false)
+
+/** How many established replicas must have a blob for it to be durable. */
 export const requiredReplicas = (record: PlacementGroupRecord): number =>
-  Math.min(MIN_SAFE_REPLICAS, completeReplicas(record).length)
+  Math.min(MIN_SAFE_REPLICAS, establishedReplicas(record).length)
 
 /**
  * Whether a new blob on the replicas in `having` is durable: two must have it. A joining replica counts, because no
@@ -124,16 +157,31 @@ export function needsAntiEntropy(
 /**
  * Returns the replica set to store for a plan. A new replica set invalidates the earlier checks.
  *
- * Only complete replicas are rebalanced. If a plan needs such a server again while its replica still receives new
- * blobs, that replica stays: as a joining one it would lower the failure margin.
+ * If a plan needs a server again while its leaving replica is still complete, that replica stays: as a joining one it
+ * would lower the failure margin. `recordsCompleteness` says whether every server keeps `wasComplete`.
  */
-export function afterPlanned(record: PlacementGroupRecord, planned: readonly GroupReplica[]): readonly GroupReplica[] {
-  const rebalanced = completeReplicas(record).filter(
-    ({ state, reason }) => state === 'leaving' && (reason === 'balance' || reason === 'apart'),
-  )
+export function afterPlanned(
+  record: PlacementGroupRecord,
+  planned: readonly GroupReplica[],
+  recordsCompleteness: boolean,
+): readonly GroupReplica[] {
+  const complete = completeReplicas(record)
+  const mayReturn = complete.filter((replica) => replica.state === 'leaving' && isKnownComplete(replica))
   const returns = ({ state, server }: GroupReplica): boolean =>
-    state === 'joining' && rebalanced.some((replica) => replica.server === server)
-  return planned.map((replica) => unchecked(returns(replica) ? { ...replica, state: 'stays' } : replica))
+    state === 'joining' && mayReturn.some((replica) => replica.server === server)
+  const withCompleteness = (replica: GroupReplica): GroupReplica => {
+    if (!recordsCompleteness || replica.state !== 'leaving') return replica
+    const before = complete.find(({ id }) => id === replica.id)
+    if (before === undefined) return { ...replica, wasComplete: false }
+    return before.state === 'stays' ? { ...replica, wasComplete: true } : replica
+  }
+  return planned.map((replica) =>
+    unchecked(returns(replica) ? { ...replica, state: 'stays' } : withCompleteness(replica)),
+  )
 }
+
+/** An older record has only the reason to go by: no joining replica is rebalanced. */
+const isKnownComplete = ({ wasComplete, reason }: GroupReplica): boolean =>
+  wasComplete ?? (reason === 'balance' || reason === 'apart')
 
 const unchecked = (replica: GroupReplica): GroupReplica => ({ ...replica, isChecked: false })

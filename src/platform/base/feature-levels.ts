@@ -126,6 +126,11 @@ const FEATURES = {
    * raises the cluster to this level.
    */
   jobPacking: 39,
+  /**
+   * Whether a leaving replica of a placement group was ever complete, which an older server would drop from the record.
+   * No call requires this level.
+   */
+  leavingReplicas: 40,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES

@@ -490,13 +490,28 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'abandoned-joiner-counts-as-complete',
+    bug: 'a joining replica that a plan gives up counts for the failure margin',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/records.ts',
+        text: 'wasComplete: false }',
+        replacement: 'wasComplete: true }',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/records.test.ts',
+      name: 'an abandoned joiner is not complete, and the replica that it was to replace returns as complete',
+    },
+  },
+  {
     name: 'stale-replica-returns-as-complete',
     bug: 'a leaving replica that receives no new blobs is taken back as complete',
     edits: [
       {
         file: 'src/objects/placement-groups/records.ts',
-        text: 'const rebalanced = completeReplicas(record)',
-        replacement: 'const rebalanced = record.copies',
+        text: 'const mayReturn = complete.filter(',
+        replacement: 'const mayReturn = record.copies.filter(',
       },
     ],
     test: {
