@@ -171,12 +171,43 @@ function connectionsAtCrashes(events: readonly HistoryEvent[]): readonly Disconn
   })
 }
 
+/** A starting server waits up to three seconds for its peers' clocks before it records anything. */
+const UNRECORDED_MS = 3_500
+
+/**
+ * The incarnations of servers that were killed before they had recorded their first start. Only their peers know them, by
+ * a last, short connection.
+ */
+function unrecordedIncarnations(eventHistory: ClusterHistory): readonly Incarnation[] {
+  const { events, servers, silent } = eventHistory
+  const [own, disconnects] = [groupBy(events, ({ by }) => by), groupBy(disconnectsIn(events), ({ server }) => server)]
+  const connections = groupBy(
+    events.filter((event) => event.type === 'back'),
+    ({ server }) => server,
+  )
+  return servers.flatMap((server) => {
+    const first = own.get(server)?.[0]
+    if (first === undefined ? !silent.includes(server) || !isGone(eventHistory, server) : first.type !== 'started')
+      return []
+    const recordedMs = first?.atMs ?? Infinity
+    const earlier = (disconnects.get(server) ?? []).filter(({ lastHeardMs }) => lastHeardMs < recordedMs)
+    if (earlier.length === 0) return []
+    const fromMs = Math.min(...earlier.map(({ connectedMs }) => connectedMs))
+    const toMs = Math.max(fromMs, ...earlier.map(({ lastHeardMs }) => lastHeardMs))
+    // A version without an event history also records nothing, but it reconnects, or runs for longer.
+    const hasReconnected = connections
+      .get(server)
+      ?.some(({ atMs }) => atMs > toMs + HANDSHAKE_SKEW_MS && atMs < recordedMs - RESTART_SKEW_MS)
+    return toMs - fromMs > UNRECORDED_MS || hasReconnected === true ? [] : [{ server, fromMs, toMs, wasStopped: false }]
+  })
+}
+
 /**
  * Reconstructs every incarnation (process lifetime) of every server from the event history, keyed by incarnation id.
  */
 export function incarnationsOf(eventHistory: ClusterHistory): ReadonlyMap<string, Incarnation> {
   const { events, servers, silent } = eventHistory
-  const runs = new Map<string, Incarnation>()
+  const runs = new Map(unrecordedIncarnations(eventHistory).map((run) => [`unrecorded ${run.server}`, run]))
   const disconnects = groupBy(disconnectsIn(events), ({ server }) => server)
   const unclosed = groupBy(connectionsAtCrashes(events), ({ server }) => server)
   for (const [server, serverItems] of groupBy(events, ({ by }) => by)) {

@@ -457,6 +457,22 @@ test('killing three servers one after another is one incident', () => {
   ])
 })
 
+test('a server that is killed before it has recorded its first start is known from its peers', () => {
+  const killed = `
+    1    S1 started
+    1    S2 started
+    1.2  S1 back server=S3
+    1.2  S2 back server=S3
+    1.5  S1 leads term=2 spaces=1-2
+    2    S1 away server=S3 since=2
+    2    S2 away server=S3 since=2`
+  assert.match(sentences(killed, ['S3']).join(), /^S3 stopped answering/)
+  assert.match(sentences(`${killed}\n 32 S3 started \n 32.1 S1 back server=S3`).join(), /^S3 was killed.* 30 s/)
+  // A version without an event history, whose connection flaps, and which is upgraded later.
+  assert.deepEqual(sentences(`${killed}\n 3 S1 back server=S3 \n 60 S3 started`), [])
+  assert.deepEqual(sentences(killed), [])
+})
+
 test('followers that fail together are one incident', () => {
   const transcript = `${BEGUN}
     1     S4 started
