@@ -1,17 +1,57 @@
 /**
- * Tests the console's incident history: two of three real servers are killed and restarted, and the page shows when,
+ * Tests the console's incident history: two of three real servers are paused, then killed and restarted, and the page shows when,
  * why and how long writes failed.
  */
 import assert from 'node:assert/strict'
-import { describe, test } from 'node:test'
+import { after, describe, test } from 'node:test'
+import { httpGetText, type Client } from '../../src/client/index.ts'
+import { incidentReportOf, mergeHistories, type Outage } from '../../src/ops/health/index.ts'
+import { SkeinError } from '../../src/platform/base/index.ts'
+import { openNodeWorld } from '../../src/platform/world/node/index.ts'
+import { EVENT_HISTORY_PATH, type EventHistoryResponse } from '../../src/protocol/wire/index.ts'
+import { pause } from '../support/processes.testkit.ts'
 import { consoleStage, isSound, shows } from './console.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 
 /** Chromium logs these itself when a server is down. */
 const LOST = /WebSocket connection to|ERR_CONNECTION_REFUSED/
+/** The lab's checkers demand the report of an outage from five seconds on. */
+const STALL_MS = 5_500
+/** How far the bounds of a reported outage may be off. */
+const TOLERANCE_MS = 400
+
+type Write = { readonly sentMs: number; readonly acknowledgedMs: number }
+
+/** Writes until `signal` is aborted. A busy machine adds stalls, and only these writes can tell them from false ones. */
+async function writeThroughout(client: Client, writes: Write[], signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    const sentMs = Date.now()
+    try {
+      await client.put('witness', '')
+      writes.push({ sentMs, acknowledgedMs: Date.now() })
+    } catch (error) {
+      if (!(error instanceof SkeinError)) throw error
+    }
+    await pause(50)
+  }
+}
+
+/** The outages that the page draws. */
+async function outagesIn(endpoints: readonly string[]): Promise<readonly Outage[]> {
+  const world = openNodeWorld({ onFail: assert.fail })
+  const read = async (address: string, at: number) => {
+    const text = await httpGetText(world, { address, path: EVENT_HISTORY_PATH, timeoutMs: 30_000, maxBytes: 2 ** 22 })
+    return [`S${at + 1}`, JSON.parse(text ?? assert.fail(address)) as EventHistoryResponse] as const
+  }
+  const responses = await Promise.all(endpoints.map(read)).finally(() => world.stop())
+  return incidentReportOf(mergeHistories(new Map(responses), 3_600_000)).outages
+}
 
 describe('the event history in the console', { skip: missing('chromium') }, () => {
-  const stage = consoleStage()
+  const writes: Write[] = []
+  const ending = new AbortController()
+  after(() => ending.abort())
+  const stage = consoleStage([], (client) => void writeThroughout(client, writes, ending.signal))
   const { opened } = stage
 
   test('the page reports an outage of two of three servers', async () => {
@@ -19,10 +59,18 @@ describe('the event history in the console', { skip: missing('chromium') }, () =
     await client.put('before', 'the outage')
     const tab = await opened('')
     const { page } = tab
-    // On a busy machine the servers can stall as they start, and the page rightly lists that.
-    const quiet = page.getByText('No server was down, and every space accepted writes throughout.')
-    await quiet.or(page.locator('.told li')).first().waitFor()
-    assert.equal(await page.locator('.told li', { hasText: /killed|until now/ }).count(), 0)
+    if ((await outagesIn(servers.endpoints)).length === 0)
+      await shows(page, 'No server was down, and every space accepted writes throughout.')
+    for (const i of [1, 2]) servers.signal(i, 'SIGSTOP')
+    await pause(STALL_MS)
+    for (const i of [1, 2]) servers.signal(i, 'SIGCONT')
+    await client.put('after', 'the stall')
+    const stall = /^(?!.*until now).*(?:nothing could be written to default|Writes to default stalled)/
+    await page.locator('.told li', { hasText: stall }).first().waitFor()
+    await page
+      .locator('.told li', { hasText: /killed|until now/ })
+      .first()
+      .waitFor({ state: 'detached' })
     await Promise.all([servers.kill(1), servers.kill(2)])
     await page.getByText(/^Since \d\d:\d\d:\d\d\s\S+\. Nothing can be written to default now\.$/).waitFor()
     await shows(page, 'until now nothing could be written to default')
@@ -36,10 +84,17 @@ describe('the event history in the console', { skip: missing('chromium') }, () =
     })
     await sentence.waitFor()
     assert.match(await sentence.innerText(), /and 2 of 3 servers are needed/)
-    // The description carries the number that labels the outage in the chart. On a busy machine a stall may have come first.
+    // The description carries the number that labels the outage in the chart.
     const number = (await sentence.locator('.badge').first().innerText()).replace('Outage ', '')
     assert.ok((await page.locator('.strip text.outage').allTextContents()).includes(number), number)
     assert.equal(await page.locator('.told li', { hasText: 'were killed' }).count(), 1)
+    const outages = await outagesIn(servers.endpoints)
+    assert.ok(outages.length >= 2 && Number(number) >= 2, 'the stall and the kills are outages of their own')
+    for (const { fromMs, toMs = Infinity } of outages) {
+      const isWithin = ({ sentMs, acknowledgedMs }: Write): boolean =>
+        sentMs > fromMs + TOLERANCE_MS && acknowledgedMs < toMs - TOLERANCE_MS
+      assert.deepEqual(writes.filter(isWithin), [], `writes succeeded in the outage from ${fromMs} to ${toMs}`)
+    }
 
     const moment = page.getByRole('slider', { name: 'Moment' })
     await moment.focus()

@@ -14,17 +14,18 @@ export type ConsoleStage = {
   readonly opened: (view: string, at?: number) => Promise<Tab>
 }
 
-/** Call inside `describe`. The result is usable once the tests run. `options` go to each server. */
-export function consoleStage(options: readonly string[] = []): ConsoleStage {
+/** Call inside `describe`. The result is usable once the tests run. `options` go to each server, and `onStart` is called before any of them runs. */
+export function consoleStage(options: readonly string[] = [], onStart?: (client: Client) => void): ConsoleStage {
   let browser: Browser
   let servers: ServerProcesses
   let client: Client
   before(async () => {
     servers = await serverProcesses(3, options)
+    client = connectClient(openNodeWorld({ onFail: assert.fail }), { endpoints: servers.endpoints })
+    onStart?.(client)
     for (let i = 0; i < 3; i++) servers.start(i)
     browser = await openBrowser()
     for (let i = 0; i < 3; i++) await servers.healthy(i)
-    client = connectClient(openNodeWorld({ onFail: assert.fail }), { endpoints: servers.endpoints })
   })
   after(async () => {
     client?.close()
@@ -50,6 +51,11 @@ export async function shows(page: Page, words: string): Promise<void> {
   await page.getByText(words, { exact: false }).first().waitFor()
 }
 
+/** Evaluates to the start of the markup of the innermost elements that cross the window's right edge. */
+const STICKING_OUT = `[...document.querySelectorAll('body *')]
+  .filter((one) => one.getBoundingClientRect().right > innerWidth)
+  .slice(-5).map((one) => one.outerHTML.slice(0, 200)).join(' ')`
+
 /** Checks that no user data became markup and that the page is accessible, then closes it. */
 export async function isSound({ page, complaints }: Tab): Promise<void> {
   assert.equal(await page.locator('img, body script, body style, iframe').count(), 0)
@@ -59,7 +65,8 @@ export async function isSound({ page, complaints }: Tab): Promise<void> {
   }
   await page.setViewportSize({ width: 360, height: 800 })
   const width = await page.locator('html').evaluate((html) => (html as unknown as { scrollWidth: number }).scrollWidth)
-  assert.equal(width, 360, 'nothing sticks out of a narrow window')
+  if (width !== 360)
+    assert.fail(`${width - 360} px stick out of a narrow window: ${await page.evaluate<string>(STICKING_OUT)}`)
   assert.deepEqual(complaints, [])
   await page.close()
 }
