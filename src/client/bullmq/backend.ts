@@ -105,9 +105,7 @@ class Backend extends BackendReads implements IQueueBackend {
     onJobAdded?: (index: number, id: string) => void,
   ): Promise<string[]> {
     const additions = entries.map(({ job, jobId }) => additionOf(this.bound.queue, job, jobId))
-    const ids = await this.callOn(additions.flatMap(orderKeysOf), async (bound) => addBulk(bound, additions))
-    for (const [index, id] of ids.entries()) onJobAdded?.(index, id)
-    return ids
+    return this.callOn(additions.flatMap(orderKeysOf), async (bound) => addBulk(bound, additions, onJobAdded))
   }
 
   async addFlow(...[entries]: Arguments<'addFlow'>): Promise<[Error | null, string | number][]> {

@@ -34,7 +34,16 @@ const ABANDONED_MS = 30_000
 /** After an outage every header is old, and a live producer needs a moment to write again. */
 const GRACE_MS = 5_000
 
-export async function addBulk({ session, queue }: BoundQueue, given: readonly Addition[]): Promise<string[]> {
+/** `onAdded` gets each job that is stored, even if the call then rejects for another. */
+export async function addBulk(
+  { session, queue }: BoundQueue,
+  given: readonly Addition[],
+  onAdded?: (index: number, id: string) => void,
+): Promise<string[]> {
+  const reported = (results: readonly (string | JobError)[]): string[] => {
+    for (const [index, result] of results.entries()) if (typeof result === 'string') onAdded?.(index, result)
+    return idsOf(results)
+  }
   given.forEach(checkAddition)
   const additions = await dated(session, given)
   const chunks = split(
@@ -43,7 +52,7 @@ export async function addBulk({ session, queue }: BoundQueue, given: readonly Ad
   )
   if (chunks.length <= 1) {
     try {
-      return await transact(session, async (tx) => idsOf(await addAll(tx, additions)), { maySplit: true })
+      return reported(await transact(session, async (tx) => idsOf(await addAll(tx, additions)), { maySplit: true }))
     } catch (error) {
       if (!hasCode(error, 'request-too-large')) throw error
     }
@@ -52,7 +61,7 @@ export async function addBulk({ session, queue }: BoundQueue, given: readonly Ad
   const results = await commitStaged(newBulk({ session, queue }, 'bulks'), chunks)
   if (results.length < additions.length)
     refuse('outcome-unknown', 'the jobs were added, but their ids are unknown: a worker completed this slow addBulk')
-  return idsOf(results)
+  return reported(results)
 }
 
 /** Resolves with each job's id, or BullMQ's code for the reason why it was left out. */
