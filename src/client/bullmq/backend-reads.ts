@@ -2,12 +2,13 @@
 import type { DependenciesOpts, IQueueBackend, JobJson, JobState, JobType } from 'bullmq'
 import { messageOf, refuse } from '../../platform/base/index.ts'
 import { BackendCore } from './backend-core.ts'
+import { countDelayedBefore, countJobs, MAX_COUNTED_PRIORITIES } from './counting.ts'
 import { holderOf } from './deduplication.ts'
 import { countDependencies, pageOfChildren, readDependencies, valuesOf } from './dependencies.ts'
 import { readChildren } from './flows.ts'
 import { readJob, type StoredJob } from './job-store.ts'
 import { rateLimitTtlMs } from './limiter.ts'
-import { between, countDelayedBefore, countJobs, rangeOfIds } from './listing.ts'
+import { between, rangeOfIds } from './listing.ts'
 import { readLogs } from './logs.ts'
 import { readMetrics } from './metrics.ts'
 import { numeric, withNumbers } from './numbers.ts'
@@ -99,21 +100,23 @@ export class BackendReads extends BackendCore {
   async getCounts(types: JobType[], delayedTimestamp?: number): Promise<number[]> {
     const states = types.map((type) => (type === 'repeat' ? type : stateNamed(type)))
     return this.readQueue(async (bound) => {
-      const counts = {
-        ...(await countJobs(
-          bound,
-          states.filter((state) => state !== undefined),
-        )),
-      }
+      const counts = { ...(await countJobs(bound, { states: states.filter((state) => state !== undefined) })) }
       if (delayedTimestamp !== undefined)
         counts.delayed = await countDelayedBefore(bound, numeric('the timestamp', delayedTimestamp))
       return states.map((state) => (state === undefined ? 0 : counts[state]))
     })
   }
 
-  async getCountsPerPriority(priorities: number[]): Promise<number[]> {
-    const { waiting, byPriority } = await this.readQueue(async (bound) => countJobs(bound, ['waiting']))
-    return priorities.map(Number).map((priority) => (priority === 0 ? waiting : (byPriority.get(priority) ?? 0)))
+  async getCountsPerPriority(given: number[]): Promise<number[]> {
+    return this.readQueue(async (bound) => {
+      const counts: number[] = []
+      while (counts.length < given.length) {
+        const priorities = given.slice(counts.length, counts.length + MAX_COUNTED_PRIORITIES).map(Number)
+        const { waiting, byPriority } = await countJobs(bound, { states: ['waiting'], priorities })
+        counts.push(...priorities.map((priority) => (priority === 0 ? waiting : (byPriority.get(priority) ?? 0))))
+      }
+      return counts
+    })
   }
 
   async getRanges(types: JobType[], start: number = 0, end: number = 1, asc: boolean = false): Promise<[string][]> {
@@ -203,6 +206,6 @@ export class BackendReads extends BackendCore {
   }
 
   async getJobSchedulersCount(): Promise<number> {
-    return (await this.readQueue(async (bound) => countJobs(bound, ['repeat']))).repeat
+    return (await this.readQueue(async (bound) => countJobs(bound, { states: ['repeat'] }))).repeat
   }
 }

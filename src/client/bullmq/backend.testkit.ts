@@ -24,8 +24,12 @@ export async function start(backend: SkeinBackend, token: string = 'token'): Pro
   return (await backend.moveToActive(token))[1] as string
 }
 
-export function backendTest(name: string, run: (scene: MachineScene) => Promise<void>): void {
-  clusterTest(name, async (scene) => {
+export function backendTest(
+  name: string,
+  run: (scene: MachineScene) => Promise<void>,
+  servers: Parameters<typeof clusterTest>[2] = {},
+): void {
+  const play = async (scene: Scene): Promise<void> => {
     const clients: Client[] = []
     const machine = ({ aheadMs = 0, ...given }: MachineOptions = {}): Machine => {
       const { world, clock } = scene.simulation.process(`machine-${clients.length}`)
@@ -44,5 +48,6 @@ export function backendTest(name: string, run: (scene: MachineScene) => Promise<
     }
     await run({ ...scene, machine })
     for (const client of clients) client.close()
-  })
+  }
+  clusterTest(name, play, servers)
 }

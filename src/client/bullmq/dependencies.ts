@@ -2,6 +2,7 @@
 import type { DependenciesOpts, IQueueBackend, JobJson } from 'bullmq'
 import { refuse } from '../../platform/base/index.ts'
 import { CHILD_KINDS, childKey, childrenPrefix, readChildren, type Child, type ChildKind } from './flows.ts'
+import { ask, indexIfLarge, summaryAction, summaryIn } from './from-index.ts'
 import { readJob } from './job-store.ts'
 import { between } from './listing.ts'
 import { withNumbers } from './numbers.ts'
@@ -73,13 +74,16 @@ async function readPage(
   return { children, next: cursor + count }
 }
 
-export async function countDependencies(
-  { session, queue }: BoundQueue,
-  id: string,
-  kinds: readonly string[],
-): Promise<number[]> {
-  const ranges = kinds.map((kind) => rangeOf(childrenPrefix({ queue, id }, kind as ChildKind), { countOnly: true }))
-  return (await transact(session, async (tx) => tx.ranges(ranges))).map(({ count }) => count)
+export async function countDependencies(bound: BoundQueue, id: string, kinds: readonly string[]): Promise<number[]> {
+  const { session, queue } = bound
+  const prefixes = kinds.map((kind) => childrenPrefix({ queue, id }, kind as ChildKind))
+  const counters = prefixes.map((prefix) => prefix.slice(queue.ownRoot.length))
+  const indexed = summaryIn(await ask(bound, [summaryAction(queue, counters)]))?.counters
+  if (indexed !== undefined) return [...indexed]
+  const ranges = prefixes.map((prefix) => rangeOf(prefix, { countOnly: true }))
+  const counts = (await transact(session, async (tx) => tx.ranges(ranges))).map(({ count }) => count)
+  await indexIfLarge(bound, counts)
+  return counts
 }
 
 /** `key` is a job's key, followed by `:processed` or `:dependencies`. */

@@ -13,9 +13,16 @@ export type JobList = keyof typeof JOB_LIST
 type Answer = { readonly responses: readonly ResponseOp[]; readonly revision: number }
 
 export const MAX_PAGE = 256
+/** Counting this many keys costs more than it does to keep an index. */
+const MIN_INDEXED_KEYS = 1_000
 
-export function indexAction(queue: QueueKeys, action: 'summary' | 'index'): RequestOp {
-  return { type: 'packed', packed: { queue: queue.nameBytes(), action: PACKED_ACTION[action], batch: '', ids: [] } }
+/** `counters` are prefixes under the queue's `bullmq/`, or those of priorities. */
+export function summaryAction(queue: QueueKeys, counters: readonly string[] = []): RequestOp {
+  const query = { list: 0, after: EMPTY, limit: 0, revisions: [], counters: counters.map((name) => utf8(name)) }
+  return {
+    type: 'packed',
+    packed: { queue: queue.nameBytes(), action: PACKED_ACTION.summary, batch: '', ids: [], query },
+  }
 }
 
 /** It must be a transaction's first operation. */
@@ -42,12 +49,29 @@ export function pageIn(answer: Answer | undefined): JobPage | undefined {
 }
 
 export async function readTotals(bound: BoundQueue): Promise<QueueSummary | undefined> {
-  return summaryIn(await ask(bound, [indexAction(bound.queue, 'summary')]))
+  return summaryIn(await ask(bound, [summaryAction(bound.queue)]))
 }
 
 /** Builds more of the index. Resolves with false if this user cannot. */
 export async function extendIndex(bound: BoundQueue): Promise<boolean> {
-  return (await ask(bound, [indexAction(bound.queue, 'index')])) !== undefined
+  const packed = { queue: bound.queue.nameBytes(), action: PACKED_ACTION.index, batch: '', ids: [] }
+  return (await ask(bound, [{ type: 'packed', packed }])) !== undefined
+}
+
+/** Builds the index of a queue that has no worker, after a scan has found this many keys. */
+export async function indexIfLarge(bound: BoundQueue, counts: readonly number[]): Promise<void> {
+  if (counts.every((count) => count < MIN_INDEXED_KEYS)) return
+  for (;;) {
+    const answer = await ask(bound, [summaryAction(bound.queue)])
+    if (answer === undefined || summaryIn(answer) !== undefined || !(await extendIndex(bound))) return
+  }
+}
+
+export function kvsIn({ kvs }: JobPage): readonly KeyValue[] {
+  return kvs.flatMap((bytes) => {
+    const kv = KEY_VALUE.decode(bytes)
+    return kv.ok ? kv.value : []
+  })
 }
 
 /** The live keys of a section whose names sort after `after`. Pages are of different revisions. */
@@ -65,10 +89,7 @@ export async function liveKeys(
       const range = { key: prefix + after, rangeEnd: prefixEnd(utf8(prefix)), ...(limit !== Infinity && { limit }) }
       return session.client.scan(range).all()
     }
-    for (const bytes of page.kvs) {
-      const kv = KEY_VALUE.decode(bytes)
-      if (kv.ok) found.push(kv.value)
-    }
+    found.push(...kvsIn(page))
     if (page.next.length === 0) break
     last = page.next
   }

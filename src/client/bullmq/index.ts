@@ -1,6 +1,6 @@
 /**
  * client/bullmq: BullMQ's back-end interface, translated to Skein's queues. A BullMQ job is one native job, whose value
- * is BullMQ's record. Servers know nothing of BullMQ.
+ * is BullMQ's record. Servers only count and list some of its keys (`storage/mvcc/queue/bullmq-index.ts`).
  *
  * Start with `keys.ts` (the layout), `transaction.ts` (how a call commits), then `backend.ts` (the calls). A quick
  * job takes a shorter path: `start-marks.ts` and `group-commit.ts`.

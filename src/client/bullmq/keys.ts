@@ -62,11 +62,14 @@ export class QueueKeys {
   readonly name: string
   readonly nativeName: string
   readonly root: string
+  /** The prefix of the keys that a native queue does not have. */
+  readonly ownRoot: string
 
   constructor(name: string) {
     this.name = name
     this.nativeName = escapeName(name)
     this.root = `${this.nativeName}/`
+    this.ownRoot = `${this.root}bullmq/`
   }
 
   nameBytes(): Uint8Array {
@@ -83,16 +86,16 @@ export class QueueKeys {
   }
 
   own(section: OwnSection, id = ''): string {
-    return `${this.root}bullmq/${section}/${escapeName(id)}`
+    return `${this.ownRoot}${section}/${escapeName(id)}`
   }
 
   single(name: (typeof SINGLES)[number]): string {
-    return `${this.root}bullmq/${name}`
+    return `${this.ownRoot}${name}`
   }
 
   /** The prefix of one owner's keys. The `%` keeps an id such as `jobs` from looking like the section of a queue. */
   under(section: 'children' | 'logs' | 'chunks', id?: string): string {
-    return `${this.root}bullmq/${section}/${id === undefined ? '' : `${escapeName(id)}%/`}`
+    return `${this.ownRoot}${section}/${id === undefined ? '' : `${escapeName(id)}%/`}`
   }
 
   /** Prefixes that cover all keys, except those of connected clients and of events, which have leases. */

@@ -16,6 +16,8 @@ type FinishedState = 'completed' | 'failed'
 
 /** How many delayed jobs a worker looks at. The servers promote the rest. */
 const MAX_PROMOTED = 200
+/** It first looks at this many, because usually none is due. */
+const FIRST_LOOK = 8
 
 async function promote(tx: Transaction, job: StoredJob, place: Place): Promise<void> {
   await makeWaiting(tx, { ...job, record: { ...job.record, delay: 0 } }, place)
@@ -31,16 +33,24 @@ export async function promoteJob(bound: BoundQueue, jobId: string): Promise<void
   })
 }
 
-/** Promotes the jobs that are due by the application's clock, and resolves with the time of the next one. */
-export async function promoteDue(bound: BoundQueue): Promise<number> {
+async function firstDelayed(bound: BoundQueue, limit: number): Promise<readonly { id: string; dueOn: number }[]> {
   const { session, queue } = bound
   const prefix = queue.native('due')
-  const entries = await liveKeys(bound, 'due', { after: sortable(IN_TRANSIT_MS + 1), limit: MAX_PROMOTED })
-  const delayed = entries.map(({ key, value }) => {
+  const entries = await liveKeys(bound, 'due', { after: sortable(IN_TRANSIT_MS + 1), limit })
+  return entries.map(({ key, value }) => {
     const { id, atMs } = readTimed(text(key).slice(prefix.length))
     // A job that Skein's own API has delayed has no value there.
     return { id, dueOn: Number(text(value)) || atMs - session.skewMs() }
   })
+}
+
+/** Promotes the jobs that are due by the application's clock, and resolves with the time of the next one. */
+export async function promoteDue(bound: BoundQueue): Promise<number> {
+  const { session } = bound
+  let delayed = await firstDelayed(bound, FIRST_LOOK)
+  // While the clocks differ, the servers' order may not be that of the application's times.
+  const mayMissDue = (delayed.at(-1)?.dueOn ?? 0) <= session.nowMs() || session.skewMs() !== 0
+  if (delayed.length === FIRST_LOOK && mayMissDue) delayed = await firstDelayed(bound, MAX_PROMOTED)
   const nowMs = session.nowMs()
   const due = delayed.filter(({ dueOn }) => dueOn <= nowMs).toSorted((a, b) => a.dueOn - b.dueOn)
   await changeEach(

@@ -1,7 +1,7 @@
 /** `removeOnComplete` and `removeOnFail`: trims the finished jobs after a job has joined them. */
 import type { KeepJobs } from 'bullmq'
 import { text, utf8 } from '../../platform/base/index.ts'
-import { ask, indexAction, listAction, MAX_PAGE, pageIn, summaryIn } from './from-index.ts'
+import { ask, listAction, MAX_PAGE, pageIn, summaryAction, summaryIn } from './from-index.ts'
 import { changeEach, deleteJob, loadJob, visitJobs } from './job-store.ts'
 import { readTimed, sortable, unescapeName } from './keys.ts'
 import { listIds } from './listing.ts'
@@ -13,11 +13,15 @@ import { rangeOf, transact } from './transaction.ts'
 /** `age` is in seconds. `limit` bounds the jobs that one trim removes for their age. */
 export type Retention = { readonly count?: number; readonly age?: number; readonly limit?: number }
 type TrimmedState = 'completed' | 'failed'
+type Limits = { readonly most: number; readonly untilMs: number | undefined; readonly limit: number }
+type Listed = { readonly id: string; readonly atMs?: number }
 
 const DEFAULT_LIMIT = 1_000
+/** A trim first lists this many more jobs than have just finished. */
+const SPARE_JOBS = 3
 /** How often a trim starts at the first key again, for jobs of workers whose clocks lag. */
 const FULL_SCAN_MS = 60_000
-/** Beyond this many, completed jobs are counted only after a hundredth of their limit has finished. */
+/** With servers of 0.7.0 and beyond this many, completed jobs are counted only after a hundredth of their limit has finished. */
 const MAX_EXACT_COUNT = 1_000
 const COUNTED_FRACTION = 0.01
 /** With servers of 0.7.0, a trim by age lists all failed jobs. Beyond this many, each further one delays the next trim by a millisecond. */
@@ -49,14 +53,16 @@ export class Trimmer {
     const { count = -1, age, limit = DEFAULT_LIMIT } = retention
     const untilMs = age === undefined ? undefined : nowMs - age * 1_000
     let most = count > 0 ? count : Infinity
-    if (state === 'completed' && most > MAX_EXACT_COUNT && most !== Infinity) {
+    if (most === Infinity && untilMs === undefined) return
+    if (await this.#trimByIndex(state, { most, untilMs, limit }, finished)) return
+    if (state === 'failed') return this.#remove(state, await this.#failed(most, untilMs, limit))
+    if (most > MAX_EXACT_COUNT && most !== Infinity) {
       this.#uncounted += finished
       if (this.#uncounted < most * COUNTED_FRACTION) most = Infinity
       else this.#uncounted = 0
     }
-    if (most === Infinity && untilMs === undefined) return
-    if (state === 'failed') await this.#trimFailed(most, untilMs, limit)
-    else await this.#remove(state, await this.#completed(most, untilMs, limit))
+    if (most !== Infinity || untilMs !== undefined)
+      await this.#remove(state, await this.#completed(most, untilMs, limit))
   }
 
   async #remove(state: TrimmedState, ids: readonly string[]): Promise<void> {
@@ -68,30 +74,38 @@ export class Trimmer {
     })
   }
 
-  /** Reads the oldest failed jobs in growing pages, until one of them is to be kept. */
-  async #trimFailed(most: number, untilMs: number | undefined, limit: number): Promise<void> {
-    const { session, queue } = this.#bound
+  /** Reads the oldest jobs in growing pages, until one of them is to be kept. Resolves with false without an index. */
+  async #trimByIndex(state: TrimmedState, { most, untilMs, limit }: Limits, finished: number): Promise<boolean> {
+    const { queue } = this.#bound
+    const list = state === 'failed' ? 'oldestDead' : 'completed'
     const left = { excess: DEFAULT_LIMIT, expired: limit }
-    for (let size = 4; ; size = Math.min(4 * size, MAX_PAGE)) {
+    for (let size = Math.min(finished + SPARE_JOBS, MAX_PAGE); ; size = Math.min(4 * size, MAX_PAGE)) {
       // In one request, or a concurrent trim could make this one remove too many.
-      const answer = await ask(this.#bound, [listAction(queue, 'oldestDead', size), indexAction(queue, 'summary')])
+      const answer = await ask(this.#bound, [listAction(queue, list, size), summaryAction(queue, ['completed/'])])
       const [page, summary] = [pageIn(answer), summaryIn(answer, 1)]
-      if (page === undefined || summary === undefined)
-        return this.#remove('failed', await this.#failed(most, untilMs, limit))
-      const ids = page.ids.map((id) => unescapeName(text(id)))
-      const excess = ids.slice(0, Math.max(0, Math.min(summary.dead - most, left.excess)))
-      const others = untilMs === undefined ? [] : ids.slice(excess.length, excess.length + left.expired)
-      const expired = await visitJobs(
-        session,
-        others.map((id) => ({ queue, id })),
-        (_, { id, state, record }) =>
-          state === 'failed' && (record.finishedOn ?? 0) <= (untilMs ?? 0) ? id : undefined,
+      if (page === undefined || summary === undefined) return false
+      const total = state === 'failed' ? summary.dead : (summary.counters?.[0] ?? 0)
+      const jobs = page.ids.map((name) =>
+        state === 'failed' ? { id: unescapeName(text(name)) } : readTimed(text(name)),
       )
-      await this.#remove('failed', [...excess, ...expired])
-      if (excess.length + expired.length < size) return
+      const excess = jobs.slice(0, Math.max(0, Math.min(total - most, left.excess))).map(({ id }) => id)
+      const others = jobs.slice(excess.length, excess.length + left.expired)
+      const expired = untilMs === undefined ? [] : await this.#finishedUntil(untilMs, others)
+      await this.#remove(state, [...excess, ...expired])
+      if (excess.length + expired.length < size) return true
       left.excess -= excess.length
       left.expired -= expired.length
     }
+  }
+
+  /** The list of failed jobs has no times, so these are read. */
+  async #finishedUntil(untilMs: number, jobs: readonly Listed[]): Promise<readonly string[]> {
+    const { session, queue } = this.#bound
+    const undated = jobs.flatMap(({ id, atMs }) => (atMs === undefined ? { queue, id } : []))
+    const failed = await visitJobs(session, undated, (_, { id, state, record }) =>
+      state === 'failed' && (record.finishedOn ?? 0) <= untilMs ? id : undefined,
+    )
+    return [...jobs.filter(({ atMs = Infinity }) => atMs <= untilMs).map(({ id }) => id), ...failed]
   }
 
   async #completed(most: number, untilMs: number | undefined, limit: number): Promise<readonly string[]> {

@@ -79,7 +79,8 @@ export const PACKED_ACTION = {
 /**
  * The jobs that the action `list` reads: waiting ones in run order, and finished ones newest first. The
  * lists from `claims` to `due` are the live keys of that section, in key order. With `ids`, `held` has only their batches.
- * `lastWaiting` and `oldestDead` start at the other end. The former omits packed and grouped jobs.
+ * `lastWaiting` and `oldestDead` start at the other end. The former omits packed and grouped jobs. The lists from `lastDue` on
+ * have `TIME-ID` in place of an id, and `completed` and `parents` are those of the BullMQ back end.
  */
 export const JOB_LIST = {
   waiting: 0,
@@ -91,7 +92,18 @@ export const JOB_LIST = {
   due: 6,
   lastWaiting: 7,
   oldestDead: 8,
+  lastDue: 9,
+  completed: 10,
+  lastCompleted: 11,
+  parents: 12,
+  lastParents: 13,
 } as const
+
+/** In the lists of waiting jobs, the position between those of priority 0 and those of a lower one. */
+export const BEFORE_LOW_PRIORITIES: Uint8Array = Uint8Array.of(10)
+
+/** The name of the counter of a BullMQ queue's waiting jobs with this priority, or with any but 0. */
+export const priorityCounter = (priority: number | 'any'): string => `priority/${priority}`
 
 export const isReadOnlyAction = (action: number): boolean =>
   action === PACKED_ACTION.count ||
@@ -125,6 +137,8 @@ export type JobQuery = {
   readonly limit: number
   /** For the action `times`, the revisions to date. */
   readonly revisions: readonly number[]
+  /** For the action `summary`, counters of the BullMQ back end: prefixes under `bullmq/`, or those of priorities. */
+  readonly counters?: readonly Uint8Array[]
 }
 
 /** The response to a `JobQuery`. */
@@ -157,6 +171,8 @@ export type IndexedName = {
 export type QueueSummary = Readonly<Record<'waiting' | 'active' | 'delayed' | 'dead' | 'done', number>> & {
   /** When the oldest waiting job was pushed. 0 if there is none, or the servers have not dated its push yet. */
   readonly oldestMs: number
+  /** The values of the query's `counters`. */
+  readonly counters?: readonly number[]
 }
 
 /** A group's jobs by state. `slots` counts those that have started, and `readyWithSlot` those of them that are ready again. */
@@ -225,7 +241,13 @@ export const ENQUEUE_RESPONSE: MessageCodec<EnqueueResponse> = message('EnqueueR
 
 const JOB_QUERY: MessageCodec<JobQuery> = message(
   'JobQuery',
-  { list: enumField(1), after: bytesField(2), limit: int64Field(3), revisions: repeatedField(4, INT64) },
+  {
+    list: enumField(1),
+    after: bytesField(2),
+    limit: int64Field(3),
+    revisions: repeatedField(4, INT64),
+    counters: repeatedField(5, BYTES),
+  },
   STRICT,
 )
 
@@ -243,6 +265,7 @@ const QUEUE_SUMMARY: MessageCodec<QueueSummary> = message('QueueSummary', {
   dead: int64Field(4),
   done: int64Field(5),
   oldestMs: int64Field(6),
+  counters: repeatedField(7, INT64),
 })
 
 const JOB_PAGE: MessageCodec<JobPage> = message('JobPage', {

@@ -70,6 +70,8 @@ export type { IndexedName, JobRecords, QueueSummary } from './batched-queue-ops.
 export {
   ENQUEUE_RESPONSE,
   isReadOnlyAction,
+  BEFORE_LOW_PRIORITIES,
+  priorityCounter,
   JOB_LIST,
   JOB_RECORDS,
   PACKED_ACTION,

@@ -47,5 +47,6 @@ function isPackingOp(op: RequestOp): boolean {
   if (op.type === 'take') return op.take.autoPacks === true
   if (op.type === 'enqueue') return (op.enqueue.records ?? op.enqueue.timeMs) !== undefined
   if (op.type !== 'packed') return false
-  return op.packed.action >= PACKED_ACTION.summary || (op.packed.query?.list ?? 0) >= JOB_LIST.claims
+  const { action, query } = op.packed
+  return action >= PACKED_ACTION.summary || (query?.list ?? 0) >= JOB_LIST.claims || (query?.counters?.length ?? 0) > 0
 }

@@ -130,7 +130,7 @@ export function applySlice(
   invariant(state.leftover === undefined, 'leftovers-taken-back')
   state.slice = slice
   const result = advance(state, operation)
-  state.queues.counts.save(slice.writer)
+  state.queues.saveCounts(slice.writer)
   return result
 }
 

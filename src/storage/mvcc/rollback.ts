@@ -60,7 +60,7 @@ export function rollBack(parts: StoreContext, main: number, slice: Slice): boole
     rollBackChange(parts, slice.writer, { key, main, sub: revisionSub(record) })
     slice.writer.remove(record)
   }
-  parts.queues.counts.save(slice.writer)
+  parts.queues.saveCounts(slice.writer)
   parts.queues.packing.discardClaims()
   slice.left -= changes.length * CHANGE_STEPS
   return changes.length < maxKeys

@@ -204,10 +204,10 @@ function checkPacked({ queue, action, batch, ids, query }: PackedRequest): Failu
   return checkKeyLength(concatBytes([queue, JOB_KEY_ROOM]))
 }
 
-function isValidQuery({ list, after, limit, revisions }: JobQuery): boolean {
-  const isKnown = list >= JOB_LIST.waiting && list <= JOB_LIST.oldestDead
-  const isBounded = limit >= 0 && limit <= MAX_LISTED && revisions.length <= MAX_LISTED
-  return isKnown && isBounded && after.length <= MAX_POSITION_BYTES
+function isValidQuery({ list, after, limit, revisions, counters = [] }: JobQuery): boolean {
+  const isKnown = list >= JOB_LIST.waiting && list <= JOB_LIST.lastParents
+  const isBounded = limit >= 0 && limit <= MAX_LISTED && Math.max(revisions.length, counters.length) <= MAX_LISTED
+  return isKnown && isBounded && [after, ...counters].every(({ length }) => length <= MAX_POSITION_BYTES)
 }
 
 function checkOp(op: RequestOp, maxOps: number, budget: { left: number }): Failure | undefined {

@@ -129,4 +129,19 @@ export const BULLMQ_MUTANTS: readonly Mutant[] = [
     ],
     test: { file: QUICK_TESTS, name: 'generated ids overwrite no job after the counter was lowered' },
   },
+  {
+    name: 'bullmq-backfill-counts-twice',
+    bug: 'a counter follows a key that the backfill counts again',
+    edits: [
+      {
+        file: 'src/storage/mvcc/queue/bullmq-index.ts',
+        text: "      if (!queue.prefix.includes(COLON) || !isCovered(queue, 'jobs', id)) return\n",
+        replacement: '      if (!queue.prefix.includes(COLON)) return\n',
+      },
+    ],
+    test: {
+      file: 'src/storage/mvcc/queue/backlog.test.ts',
+      name: 'the counters of a BullMQ queue stay exact through a backfill beside writes, rollbacks and crashes',
+    },
+  },
 ]

@@ -137,7 +137,7 @@ test('the counts stay exact through a backfill beside writes, rollbacks and cras
   }
   const active = subject.take(16).length + subject.take(7).length
   subject.apply({ type: 'leaseRevoke', request: { id: 1n } })
-  const { oldestMs: _, ...counts } = subject.ask(packed('summary')).summary ?? assert.fail()
+  const { oldestMs: _, counters: __, ...counts } = subject.ask(packed('summary')).summary ?? assert.fail()
   assert.ok(steps > 15 && active === 23)
   assert.deepEqual(counts, { waiting: 20 + 4 * steps, active: 0, delayed: 20, dead: Math.max(0, 20 - steps), done: 0 })
 })
@@ -152,6 +152,39 @@ function replicated(): Subject {
     return result
   })
 }
+
+test('the counters of a BullMQ queue stay exact through a backfill beside writes, rollbacks and crashes', () => {
+  const [steady, crashing] = [new Replica(Infinity, 3), new Replica(3, 3)]
+  const subject = new Subject((operation) => {
+    const result = steady.apply(operation)
+    assert.deepEqual(crashing.apply(operation), result)
+    return result
+  })
+  const names = ['completed/', 'children/p%/failed/', 'priority/any', 'priority/-2', 'priority/-500']
+  const query = { list: JOB_LIST.lastCompleted, after: EMPTY, limit: 2, revisions: [], counters: names.map(utf8) }
+  const action = (name: keyof typeof PACKED_ACTION): RequestOp => ({
+    type: 'packed',
+    packed: { queue: utf8('b:q'), action: PACKED_ACTION[name], batch: '', ids: [], query },
+  })
+  const rank = (id: number, priority: number): RequestOp => putOp(`b:q/about/${id}`, JSON.stringify({ priority }))
+  const ids = range(20).map((i) => 100 + i)
+  for (const id of ids) {
+    subject.run(putOp(`b:q/bullmq/completed/${id}`, ''), putOp(`b:q/bullmq/children/p%/failed/b:q%/${id}`, ''))
+    subject.run(putOp(`b:q/jobs/${id}`, ''), rank(id, -2))
+  }
+  let steps = 0
+  for (; subject.ask(action('summary')).summary === undefined; steps++) {
+    subject.run(action('index'))
+    // The first ids and the last, so that they lie on both sides of the backfill.
+    const id = steps % 2 === 0 ? 100 + (steps % 20) : 120 - (steps % 20)
+    subject.run(deleteOp(`b:q/bullmq/completed/${id}`), putOp(`b:q/bullmq/completed/new${steps + 10}`, ''))
+    subject.run(rank(id, -500), putOp(`b:q/claims/${id - (id % 4)}`, ''))
+    assert.equal(subject.attempt([deleteOp('b:q/', 'b:q0'), { type: 'none' }]).ok, false)
+  }
+  assert.ok(steps >= 20)
+  assert.deepEqual(subject.ask(action('summary')).summary?.counters, [steps, 20, 15, 0, 15])
+  assert.deepEqual(subject.ask(action('list')).page?.ids.map(text), [`new${steps + 9}`, `new${steps + 8}`])
+})
 
 test('a rollback leaves no trace of the claims of 0.2.0 that it has removed or restored', () => {
   const subject = replicated()

@@ -33,6 +33,7 @@ const LIST = { totals: 22, claims: 23, workers: 24, dated: 25, undated: 26 } as 
 
 /** In key order. */
 export const COUNTED_SECTIONS: readonly Section[] = [
+  'bullmq',
   'claims',
   'dead',
   'done',
@@ -94,6 +95,7 @@ export function tally(totals: Totals, { section, id }: QueueKey, stored: Uint8Ar
       totals.others += sign
       return
     case 'about':
+    case 'bullmq':
     case 'groups':
       return
     default:
@@ -123,7 +125,8 @@ export class CountIndex {
   /** Counts a change of `key`'s live version, unless the backfill has yet to reach it. */
   count(key: Uint8Array, queueKey: QueueKey, from: Uint8Array | undefined, to: Uint8Array | undefined): void {
     const { queue, section } = queueKey
-    if (section === 'about' || (queue.countFrom !== undefined && compareBytes(key, queue.countFrom) >= 0)) return
+    if (section === 'about' || section === 'bullmq') return
+    if (queue.countFrom !== undefined && compareBytes(key, queue.countFrom) >= 0) return
     const totals = this.#unsavedOf(queue)
     if (from !== undefined) tally(totals, queueKey, from, -1)
     if (to !== undefined) tally(totals, queueKey, to, 1)

@@ -54,6 +54,7 @@ export type Section =
   | 'dead'
   | 'ticks'
   | 'timetable'
+  | 'bullmq'
 
 export const SECTIONS: Readonly<Record<Section, Uint8Array>> = {
   jobs: utf8('/jobs/'),
@@ -70,6 +71,7 @@ export const SECTIONS: Readonly<Record<Section, Uint8Array>> = {
   dead: utf8('/dead/'),
   ticks: utf8('/ticks/'),
   timetable: utf8('/timetable/'),
+  bullmq: utf8('/bullmq/'),
 }
 const BY_FIRST_LETTER: ReadonlyMap<number | undefined, readonly Section[]> = groupBy(
   Object.keys(SECTIONS) as Section[],

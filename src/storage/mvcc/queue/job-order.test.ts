@@ -91,6 +91,6 @@ test('a query beyond its bounds is refused', () => {
   const query = { list: 0, after: EMPTY, limit: 1, revisions: [] }
   const isValid = (change: Partial<JobQuery>): boolean =>
     validateTxn({ compare: [], success: [packed(PACKED_ACTION.list, { ...query, ...change })], failure: [] }).ok
-  const changes = [{}, { list: 9 }, { limit: 257 }, { limit: -1 }, { after: new Uint8Array(1_951) }]
+  const changes = [{}, { list: 14 }, { limit: 257 }, { limit: -1 }, { after: new Uint8Array(1_951) }]
   assert.deepEqual(changes.map(isValid), [true, false, false, false, false])
 })

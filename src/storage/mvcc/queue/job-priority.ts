@@ -50,10 +50,12 @@ export function rankInMetadata(about: Uint8Array | undefined, mayBeWide: boolean
 
 export const isWide = (rank: number): boolean => rank >= FIRST_WIDE
 
+export const priorityOf = (rank: number): number =>
+  isWide(rank) ? MAX_PRIORITY - Math.floor((rank - FIRST_WIDE) / 2) : NO_PRIORITY - rank
+
 /** The narrow rank before whose jobs a wide rank sorts. For a priority within ±9, that is its own. */
 export function bandOf(rank: number): number {
-  const priority = MAX_PRIORITY - Math.floor((rank - FIRST_WIDE) / 2)
-  return Math.max(0, Math.min(NO_PRIORITY - priority, LAST_BAND))
+  return Math.max(0, Math.min(NO_PRIORITY - priorityOf(rank), LAST_BAND))
 }
 
 /** The sort key of a job that became ready at `turn`. At the front, the latest job comes first. */

@@ -41,17 +41,32 @@ export function listJobs(
   const context = { write, queues, queue }
   if (list >= JOB_LIST.claims && list <= JOB_LIST.due)
     return queue.isCounted ? listSection(context, ids, query) : NO_PAGE
+  if (list >= JOB_LIST.lastDue && !queue.isCounted) return NO_PAGE
   const jobs = jobsAfter(context, list, after, limit)
   return { ...NO_PAGE, isIndexed: true, ids: jobs.map(({ id }) => id), next: jobs[limit - 1]?.position ?? EMPTY }
 }
 
 function jobsAfter(context: QueueWrite, list: number, after: Uint8Array, limit: number): readonly Listed[] {
   const { queues, queue } = context
+  if (list >= JOB_LIST.lastDue) return timedAfter(context, list, after, limit).map((id) => ({ id, position: id }))
   if (list === JOB_LIST.waiting) return waitingAfter(context, after, limit)
   if (list === JOB_LIST.oldestDead) return queues.finished.oldestDead(queue, after, limit)
   if (list === JOB_LIST.lastWaiting)
     return queues.pageBefore(queue, 'free', after, limit).map((position) => ({ id: idAfter(position), position }))
   return queues.finished.newest(queue, list === JOB_LIST.dead ? 'why' : 'done', after, limit)
+}
+
+function timedAfter(
+  { queues, queue }: QueueWrite,
+  list: number,
+  after: Uint8Array,
+  limit: number,
+): readonly Uint8Array[] {
+  if (list === JOB_LIST.lastDue) return queues.pageBefore(queue, 'due', after, limit)
+  const name = list === JOB_LIST.completed || list === JOB_LIST.lastCompleted ? 'completed' : 'parents'
+  if (list === JOB_LIST.lastCompleted || list === JOB_LIST.lastParents)
+    return queues.bullmq.pageBefore(queue, name, after, limit)
+  return queues.bullmq.page(queue, name, after.length === 0 ? EMPTY : concatBytes([after, Uint8Array.of(0)]), limit)
 }
 
 /** The live keys of a section. A page ends early if their values are large. */

@@ -18,7 +18,7 @@
  *
  * In a queue with flow control, a job that has a group is filed under it instead (`group-index.ts`). Dead and retained
  * jobs are indexed by finish time (`finished-index.ts`), delayed ones also by lane (`lane-index.ts`), and
- * `count-index.ts` has the totals.
+ * `count-index.ts` has the totals. `bullmq-index.ts` follows the keys of the BullMQ back end.
  *
  * Only registered queues are indexed. The first `take` registers a queue; each `take` backfills up to `MAX_INDEXED`
  * existing keys.
@@ -52,7 +52,9 @@ import {
   parseBatchName,
 } from '../../../protocol/wire/index.ts'
 import { backfillRange, backfillSections, type Backfill } from './backfill.ts'
-import { COUNTED_SECTIONS, CountIndex, noTotals, tally, type Totals } from './count-index.ts'
+import { BullmqIndex } from './bullmq-index.ts'
+import { countSome } from './count-backfill.ts'
+import { CountIndex } from './count-index.ts'
 import { PackingNotes, type RetainedRevisions } from './packing-notes.ts'
 import { storedBatch, storedSegment } from './stored-jobs.ts'
 import { FinishedIndex } from './finished-index.ts'
@@ -89,7 +91,7 @@ const PACKED_SECTIONS = ['about', 'held', 'segments'] as const
 const FLOW_SECTIONS = ['about', 'claims', 'groups', 'held'] as const
 const ORDER_SECTIONS = ['about', 'done', 'why'] as const
 /** The sections that no list of this file follows. */
-const UNLISTED: ReadonlySet<Section> = new Set(['later', 'groups', 'dead', 'ticks', 'timetable'])
+const UNLISTED: ReadonlySet<Section> = new Set(['later', 'groups', 'dead', 'ticks', 'timetable', 'bullmq'])
 export type QueueList = keyof typeof LIST
 
 export type WaitingSegment = {
@@ -110,6 +112,7 @@ export class QueueIndex {
   readonly groups: GroupIndex
   readonly finished: FinishedIndex
   readonly counts: CountIndex
+  readonly bullmq: BullmqIndex
   readonly lanes: LaneIndex
   readonly neighbours: Neighbours
   readonly packing: PackingNotes
@@ -132,6 +135,7 @@ export class QueueIndex {
     this.groups = new GroupIndex(reader, space, onJob)
     this.finished = new FinishedIndex(reader, space)
     this.counts = new CountIndex(reader, space)
+    this.bullmq = new BullmqIndex(reader, space)
     this.lanes = new LaneIndex(reader, space)
     this.neighbours = new Neighbours(reader, space)
     this.packing = new PackingNotes(reader, space, hasNarrowUser, onJob)
@@ -165,8 +169,15 @@ export class QueueIndex {
       this.counts.count(key, found, before, now)
       this.counts.follow(writer, found, before, now)
       this.lanes.follow(writer, found, before, now)
+      this.bullmq.follow(writer, found, before, now)
       if (found.section === 'claims' && now !== undefined) this.packing.followClaim(found.queue, now)
     })
+  }
+
+  /** Call it before a time slice ends. */
+  saveCounts(writer: EngineWriter): void {
+    this.counts.save(writer)
+    this.bullmq.save(writer)
   }
 
   /** Visits a key as each registered queue reads it whose name prefixes it. */
@@ -314,9 +325,10 @@ export class QueueIndex {
       packedFrom = yield* backfillSections(prefix, PACKED_SECTIONS, packedFrom, backfill)
       flowFrom = yield* backfillSections(prefix, FLOW_SECTIONS, flowFrom, backfill)
       orderFrom = yield* backfillSections(prefix, ORDER_SECTIONS, orderFrom, backfill)
-      const [totals, countFrom] = yield* this.#countSome(queue, source)
+      const { totals, counters, countFrom } = yield* countSome(this, queue, source)
       // Progress is saved last, so that a replay after a crash covers the same keys.
       if (queue.isCounted) this.counts.add(queue, totals)
+      this.bullmq.add(queue, counters)
       this.#save(slice().writer, { ...queue, restFrom, packedFrom, flowFrom, orderFrom, countFrom })
     }
     if (!withFlowControl || queue.isControlled) return
@@ -356,24 +368,6 @@ export class QueueIndex {
     // Only a restore brings such settings, and with them a history of packed jobs.
     if (this.settings(queue).batchedBy === 'servers') this.packing.noteOptions(writer, queue, 0)
     return counted
-  }
-
-  /** Continues the backfill of the counts. Returns the totals of this step, and the key to resume from. */
-  *#countSome(queue: IndexedQueue, backfill: Omit<Backfill, 'onKey'>): Work<readonly [Totals, Uint8Array | undefined]> {
-    const totals = noTotals()
-    const slash = queue.prefix.length - 1
-    const onKey = (key: Uint8Array, stored: Uint8Array): void => {
-      const section = sectionAt(key, slash) as Section
-      const found = { queue, section, id: key.subarray(slash + SECTIONS[section].length) }
-      if (found.id.length === 0) return
-      tally(totals, found, stored, 1)
-      this.counts.follow(backfill.slice().writer, found, undefined, stored)
-      this.lanes.follow(backfill.slice().writer, found, undefined, stored)
-      if (section === 'claims') this.packing.noteClaim(backfill.slice().writer, queue, stored)
-      const hasOptions = section === 'segments' && storedSegment(stored)?.records !== undefined
-      if (hasOptions) this.packing.noteOptions(backfill.slice().writer, queue, 0)
-    }
-    return [totals, yield* backfillSections(queue.prefix, COUNTED_SECTIONS, queue.countFrom, { ...backfill, onKey })]
   }
 
   #register(writer: EngineWriter, prefix: Uint8Array): IndexedQueue {

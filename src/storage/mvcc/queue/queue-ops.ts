@@ -105,7 +105,9 @@ function* runPacked(write: Write, context: Context, request: PackedRequest): Wor
   if (action === PACKED_ACTION.summary) {
     const indexed = queues.find(request.queue)
     return ok(
-      hasFullIndex(indexed) ? { ...NOTHING, summary: summarize({ write, queues, queue: indexed }, context) } : NOTHING,
+      hasFullIndex(indexed)
+        ? { ...NOTHING, summary: summarize({ write, queues, queue: indexed }, context, query) }
+        : NOTHING,
     )
   }
   if (action === PACKED_ACTION.control) return yield* checkGroupKeys(write, queues, request.queue)

@@ -24,7 +24,7 @@ const MAX_SKIPPED = 20_000
 export const hasFullIndex = (queue: IndexedQueue | undefined): queue is IndexedQueue =>
   queue?.isCounted === true && !isBackfilling(queue)
 
-export function summarize(context: QueueWrite, dating: Dating): QueueSummary {
+export function summarize(context: QueueWrite, dating: Dating, { counters = [] }: JobQuery): QueueSummary {
   const { write, queues, queue } = context
   const { jobs, claims, later, dead, done, segments, held } = queues.counts.totals(queue)
   const packed = segments === 0 ? 0 : segments - takenFromSegment(write, queue)
@@ -32,7 +32,8 @@ export function summarize(context: QueueWrite, dating: Dating): QueueSummary {
     (atMs) => atMs > 0,
   )
   const oldestMs = times.length === 0 ? 0 : Math.floor(Math.min(...times))
-  return { waiting: Math.max(0, jobs - claims) + packed, active: claims + held, delayed: later, dead, done, oldestMs }
+  const states = { waiting: Math.max(0, jobs - claims) + packed, active: claims + held, delayed: later, dead, done }
+  return { ...states, oldestMs, counters: counters.map((name) => queues.bullmq.count(queue, name)) }
 }
 
 function oldestPackedMs({ write, queues, queue }: QueueWrite): number {
