@@ -16,7 +16,7 @@ import { SKEIN, startSkein, type Cluster } from '../cluster.ts'
 import { BUCKET, connectS3, type S3Target } from '../objects/s3.ts'
 import { inParallel, memoryMib, pause } from '../operations/row.ts'
 import { checkSteps, under, type Step, type Verdict } from './aims.ts'
-import { measure, printHeading, printStep, skein, type Meter } from './measure.ts'
+import { measure, printHeading, printRow, printStep, skein, type Meter } from './measure.ts'
 import { blobFilesIn } from './pack-puts.ts'
 import { startProbe } from './probe.ts'
 import { electionsAt, hasAllBlobs, until } from './servers.ts'
@@ -86,7 +86,9 @@ async function pageMs({ client }: Run): Promise<number> {
     await client.buckets.listObjects(BUCKET, { after: nameOf(i), limit: 1_000 })
     timesMs.push(performance.now() - startMs)
   }
-  return timesMs.toSorted((a, b) => a - b)[Math.floor(PAGES / 2)] ?? 0
+  const medianMs = timesMs.toSorted((a, b) => a - b)[Math.floor(PAGES / 2)] ?? 0
+  printRow('a page', (medianMs / 1_000).toFixed(3))
+  return medianMs
 }
 
 async function addReplica({ cluster, client, servers }: Run): Promise<ReturnType<typeof startProcess>> {

@@ -9,6 +9,8 @@ import { connectS3, type S3Target } from '../objects/s3.ts'
 import { pause } from '../operations/row.ts'
 
 const PAUSE_MS = 100
+/** A longer wait is printed with its time, by which the servers' logs can be searched for its cause. */
+const SLOW_MS = 1_000
 const OBJECT_BYTES = 4_096
 
 export type ProbeTargets = {
@@ -36,7 +38,11 @@ export async function startProbe(targets: ProbeTargets): Promise<Probe> {
   }
 }
 
-type Register = { write(value: string): Promise<unknown>; read(): Promise<string | undefined> }
+type Register = {
+  readonly name: string
+  write(value: string): Promise<unknown>
+  read(): Promise<string | undefined>
+}
 
 function registersOf({ endpoints, shardedSpace, s3: s3Target }: ProbeTargets): readonly Register[] {
   const client = Skein.connect({ endpoints })
@@ -44,13 +50,15 @@ function registersOf({ endpoints, shardedSpace, s3: s3Target }: ProbeTargets): r
     client.with({ codec: codecs.text }),
     ...(shardedSpace === undefined ? [] : [client.space(shardedSpace, { kind: 'sharded' })]),
   ]
-  const registers = spaces.map((space): Register => ({
+  const registers = spaces.map((space, at): Register => ({
+    name: at === 0 ? 'key' : 'sharded key',
     write: async (value) => space.put('probe/key', value),
     read: async () => (await space.get('probe/key'))?.value,
   }))
   if (s3Target === undefined) return registers
   const s3 = connectS3(s3Target)
   const object: Register = {
+    name: 'object',
     write: async (value) => s3.put('probe', Buffer.from(value.padEnd(OBJECT_BYTES))),
     read: async () => (await s3.read('probe')).toString().trimEnd(),
   }
@@ -61,21 +69,23 @@ async function probe(port: MessagePort, targets: ProbeTargets): Promise<void> {
   let longestMs = 0
   let errors: string[] = []
   const inFlight = new Set<{ readonly startMs: number }>()
-  const timed = async <T>(request: () => Promise<T>): Promise<T> => {
+  const timed = async <T>(what: string, request: () => Promise<T>): Promise<T> => {
     const timing = { startMs: performance.now() }
     inFlight.add(timing)
     try {
       return await request()
     } finally {
       inFlight.delete(timing)
-      longestMs = Math.max(longestMs, performance.now() - timing.startMs)
+      const tookMs = performance.now() - timing.startMs
+      longestMs = Math.max(longestMs, tookMs)
+      if (tookMs >= SLOW_MS) console.log(`    ${new Date().toISOString()}: ${what} took ${Math.round(tookMs)} ms`)
     }
   }
   const repeat = async (register: Register): Promise<void> => {
     for (let n = 0; ; n++) {
       try {
-        await timed(async () => register.write(`${n}`))
-        const value = await timed(async () => register.read())
+        await timed(`writing the ${register.name}`, async () => register.write(`${n}`))
+        const value = await timed(`reading the ${register.name}`, async () => register.read())
         if (value !== `${n}`) errors.push(`the probe wrote ${n}, and read ${value}`)
       } catch (error) {
         errors.push(`the probe failed: ${String(error)}`)
