@@ -13,7 +13,6 @@ import {
   VERSION_BLOB_LISTS,
   VERSION_CONTENT,
 } from '../objects/metadata/index.ts'
-import { isDataLoss } from '../objects/placement-groups/index.ts'
 import { classifyValues, readPacked, type PackContext, type PointerEntry } from '../objects/s3/index.ts'
 import { concatBytes, EMPTY, err, failure, fromLatin1, latin1, ok, spaceId } from '../platform/base/index.ts'
 import type { AnyFailure, Done, Failure } from '../platform/base/index.ts'
@@ -21,6 +20,7 @@ import type { World } from '../platform/world/index.ts'
 import { SNAPSHOT_RESPONSE, type KeyValue } from '../protocol/etcd/index.ts'
 import { GRPC_STATUS, type GrpcStatus } from '../protocol/http/index.ts'
 import { createBackupDecoder, createBackupEncoder } from '../protocol/wire/index.ts'
+import { isDataLoss } from '../storage/blobs/index.ts'
 import { liveRecordOf, recordOfPair } from '../storage/mvcc/index.ts'
 
 /** The content in one block of the rewritten snapshot, beyond which it ends. */

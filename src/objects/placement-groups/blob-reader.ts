@@ -1,18 +1,12 @@
 /** Reads a blob from one replica, and fails over to another at the same offset if it is corrupt or missing. */
 import { err, failure, type Done, type Failure } from '../../platform/base/index.ts'
-import type { BlobName, BlobReader } from '../../storage/blobs/index.ts'
+import { isDataLoss, type BlobName, type BlobReader } from '../../storage/blobs/index.ts'
 
 /** A replica to read from. `onFailure` is called if a read from it fails. */
 export type Source = {
   readonly read: (blob: BlobName, from: number, to: number) => BlobReader
   readonly onFailure: (reason: Failure) => void
 }
-
-/** Error codes that mean the data is lost on that replica. `disk-failed` is an unreadable sector. */
-const DATA_LOSS_CODES: ReadonlySet<string> = new Set(['not-found', 'data-corrupt', 'disk-failed'])
-
-/** Whether a read error proves that the replica lacks the blob's data. After other errors it may still have it. */
-export const isDataLoss = ({ code }: Failure): boolean => DATA_LOSS_CODES.has(code)
 
 /**
  * Reads a byte range of a blob with failover. A failed replica is retried once another has read past the bad offset, so

@@ -1,7 +1,7 @@
 /** Fetches missing or corrupt chunks from other servers. */
 import { ok, type Result } from '../../platform/base/index.ts'
 import type { ChunkName, ChunkStore, BlobName, BlobReader, BlobWriter, Semaphore } from '../../storage/blobs/index.ts'
-import { isDataLoss } from './blob-reader.ts'
+import { isDataLoss } from '../../storage/blobs/index.ts'
 
 export type SizedBlob = { readonly blob: BlobName; readonly sizeBytes: number }
 /** A chunk and its byte range within the blob. */

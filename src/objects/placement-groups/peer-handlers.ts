@@ -1,13 +1,18 @@
 /** The server side of blob transfers: handles chunk reads and writes from peers. */
 import { EMPTY, err, excerpt, failure, type Failure, type Result } from '../../platform/base/index.ts'
-import { PLACEMENT_GROUPS, type ChunkStore, type BlobName, type BlobWriter } from '../../storage/blobs/index.ts'
+import {
+  isDataLoss,
+  PLACEMENT_GROUPS,
+  type ChunkStore,
+  type BlobName,
+  type BlobWriter,
+} from '../../storage/blobs/index.ts'
 import { toStatus } from '../../api/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { StreamHandler, UnaryHandler } from '../../api/listener/index.ts'
 import type { BlobRange, BlobStatsResponse } from '../../protocol/wire/index.ts'
 import { BLOB_PATHS, BLOB_RANGE, BLOB_STATS_RESPONSE } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { isDataLoss } from './blob-reader.ts'
 
 export type ChunkServices = {
   readonly unary: ReadonlyMap<string, UnaryHandler>

@@ -6,7 +6,8 @@ import { concatBytes, err, failure, memberId, ok, type FailureCode } from '../..
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 import type { ChunkStore, BlobReader } from '../../storage/blobs/index.ts'
 import type { AddressedServer } from '../../cluster/placement/index.ts'
-import { isDataLoss, readReplicas, type Source } from './blob-reader.ts'
+import { isDataLoss } from '../../storage/blobs/index.ts'
+import { readReplicas, type Source } from './blob-reader.ts'
 import type { GroupReplica } from './records.ts'
 import { repairSources, remoteReplicas } from './read-sources.ts'
 

@@ -1,8 +1,14 @@
 /** Reads a blob from its chunk files, verifying each block's checksum before returning any of it. */
-import { EMPTY, ok, type Done, type Result } from '../../platform/base/index.ts'
+import { EMPTY, ok, type Done, type Failure, type Result } from '../../platform/base/index.ts'
 import type { DiskFile } from '../../platform/world/index.ts'
 import { BLOCK_CHECKSUM_BYTES, verifyBlocks, damaged, pathOf, BLOCKS_PER_READ, type ChunkContext } from './layout.ts'
 import type { ChunkName, BlobName, BlobReader } from './types.ts'
+
+/** Error codes that mean the data is lost on that replica. `disk-failed` is an unreadable sector. */
+const DATA_LOSS_CODES: ReadonlySet<string> = new Set(['not-found', 'data-corrupt', 'disk-failed'])
+
+/** Whether a read error proves that the replica lacks the blob's data. After other errors it may still have it. */
+export const isDataLoss = ({ code }: Failure): boolean => DATA_LOSS_CODES.has(code)
 
 export function readBlob(context: ChunkContext, blob: BlobName, from: number, to: number): BlobReader {
   const { disk, sizes, semaphore } = context

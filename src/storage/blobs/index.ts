@@ -8,6 +8,7 @@
  * Never: knows which blobs must exist, or which servers hold their other replicas.
  * Source: Ghemawat et al., "The Google File System" (SOSP 2003), sections 2.5 and 5.2.
  */
+export { isDataLoss } from './blob-reader.ts'
 export { copyBlob } from './copy-blob.ts'
 export {
   BLOCK_CHECKSUM_BYTES,
