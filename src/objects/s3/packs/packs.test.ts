@@ -183,6 +183,16 @@ test('the sweep that follows a rewrite does not rewrite old packs again', () => 
   assert.equal(sweeper.sweep().movedObjects, 3)
 })
 
+test('a sweep that began during many deletions is followed by one after their end', () => {
+  const sweeper = openSweeper(packed())
+  sweeper.sweep()
+  const removed = [10, 5_000, 300, 10, 0, 5_000, 0, 10]
+  assert.deepEqual(
+    removed.map((count) => sweeper.poll(count)),
+    [false, true, true, false, false, true, false, false],
+  )
+})
+
 test('an object whose content looks like a pointer is never moved', () => {
   const service = packed()
   const lookalike = encodePointer(pointersIn(service).get('d/photos/a') ?? assert.fail())

@@ -37,12 +37,21 @@ export function pointersIn({ space }: Service): ReadonlyMap<string, PackPointer>
   )
 }
 
-/** The sweep task with a daily interval, stepped by the test. `sweep` returns the outcome of the sweep that is due. */
-export function openSweeper(service: Service): { sweep(): SweepOutcome; passDays(days: number): void } {
+type Sweeper = {
+  /** Returns the outcome of the sweep that is due. */
+  sweep(): SweepOutcome
+  /** Reports this many more deletions, and returns whether the next poll starts a sweep, which it then completes. */
+  poll(removed?: number): boolean
+  passDays(days: number): void
+}
+
+/** The sweep task with a daily interval, stepped by the test. */
+export function openSweeper(service: Service): Sweeper {
   const { store, blobs, world } = service
   const outcomes: unknown[] = []
   let step: (done: StepDone) => void = () => assert.fail('the task has not begun')
   let aheadMs = 0
+  let removals = 0
   startSweeping({
     ...LIMITS,
     store,
@@ -56,17 +65,27 @@ export function openSweeper(service: Service): { sweep(): SweepOutcome; passDays
       },
     },
     sweepMs: DAY_MS,
-    removals: () => 0,
+    removals: () => removals,
   })
+  const sweep = (): SweepOutcome => {
+    for (let steps = 0; outcomes.length === 0; steps++) {
+      assert.ok(steps < 1_000, 'no sweep completes')
+      step(() => {})
+      service.settle()
+    }
+    return outcomes.pop() as SweepOutcome
+  }
   return {
+    sweep,
     passDays: (days) => void (aheadMs += days * DAY_MS),
-    sweep() {
-      for (let steps = 0; outcomes.length === 0; steps++) {
-        assert.ok(steps < 1_000, 'no sweep completes')
-        step(() => {})
-        service.settle()
-      }
-      return outcomes.pop() as SweepOutcome
+    poll(removed = 0) {
+      const delaysMs: unknown[] = []
+      removals += removed
+      step((_result, delayMs) => void delaysMs.push(delayMs))
+      service.settle()
+      const hasBegun = delaysMs[0] === 0
+      if (hasBegun) sweep()
+      return hasBegun
     },
   }
 }

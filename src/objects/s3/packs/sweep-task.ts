@@ -1,4 +1,4 @@
-/** Runs sweeps (`sweep.ts`): daily, after many deletions, and again after one that has emptied packs. */
+/** Runs sweeps (`sweep.ts`): daily, during and after many deletions, and again after one that has emptied packs. */
 import { ok, type AnyFailure, type Done } from '../../../platform/base/index.ts'
 import type { StepDone, Task, Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
@@ -34,6 +34,9 @@ export function startSweeping(context: SweepContext): Task {
   const everyMs = Math.min(POLL_MS, sweepMs / 2)
   let sweep: Sweep | undefined
   let removalsAtStart = 0
+  let removalsAtPoll = 0
+  /** Whether deletions started the last sweep. It may have seen only a part of them. */
+  let isInBurst = false
   let last: SweepOutcome | undefined
   let hasPostponedPacks = false
   let failures = 0
@@ -46,7 +49,13 @@ export function startSweeping(context: SweepContext): Task {
       const nowMs = clock.wallMs()
       const isOverdue = record?.ok !== true || Math.abs(nowMs - record.value.createdMs) >= sweepMs
       const manyRemovals = Math.max(MIN_REMOVALS, (last?.pointers ?? 0) * REMOVED_FRACTION)
-      if (!isOverdue && removals() - removalsAtStart < manyRemovals) return done()
+      const unswept = removals() - removalsAtStart
+      const isQuiet = removals() - removalsAtPoll < MIN_REMOVALS
+      removalsAtPoll = removals()
+      const hasBurstEnded = isInBurst && isQuiet && unswept > 0
+      if (isQuiet) isInBurst = false
+      if (!isOverdue && !hasBurstEnded && unswept < manyRemovals) return done()
+      isInBurst ||= unswept >= manyRemovals
       removalsAtStart = removals()
       // In an old store every deletion makes a pack due, so a sweep that only follows up would never be the last.
       const isFollowUp = record?.ok === true && record.value.createdMs === 0 && !hasPostponedPacks
