@@ -141,6 +141,15 @@ export const PACK_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'packs-damaged-not-rewritten',
+    bug: 'the intact objects of a damaged pack stay in it, where repair cannot copy them',
+    edits: [{ file: SWEEP, text: '[...damaged, ...due]', replacement: '[...damaged.slice(0, 0), ...due]' }],
+    test: {
+      file: PACKS_TEST,
+      name: 'a new loss marker starts one sweep, which empties the damaged pack, on whatever page the marker is',
+    },
+  },
+  {
     name: 'packs-not-saved',
     bug: 'a backup has the pointers, but not their packs',
     edits: [

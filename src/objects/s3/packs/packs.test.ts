@@ -3,7 +3,15 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { drawsOf } from '../../../lab/index.ts'
 import { equalBytes, utf8 } from '../../../platform/base/index.ts'
-import { decodePointer, encodePointer, GARBAGE, pointerIn } from '../../metadata/index.ts'
+import {
+  decodePointer,
+  encodeLostBlob,
+  encodePointer,
+  GARBAGE,
+  lostKey,
+  pointerIn,
+  putOp,
+} from '../../metadata/index.ts'
 import { versioningBody, type Service } from '../service.testkit.ts'
 import {
   bodyOf,
@@ -191,6 +199,22 @@ test('a sweep that began during many deletions is followed by one after their en
     removed.map((count) => sweeper.poll(count)),
     [false, true, true, false, false, true, false, false],
   )
+})
+
+test('a new loss marker starts one sweep, which empties the damaged pack, on whatever page the marker is', () => {
+  const service = packed([...FOUR, 'e', 'f', 'g', 'h'])
+  const sweeper = openSweeper(service)
+  sweeper.sweep()
+  const packOf = (name: string) => pointersIn(service).get(`d/photos/${name}`)?.pack ?? assert.fail()
+  const [damaged, intact] = [packOf('a'), packOf('e')]
+  const others = ['!0', '!1', '!2'].map((id) => ({ group: 0, id }))
+  const marker = encodeLostBlob({ lostBytes: 1, wholeOn: [] })
+  const success = [...others, damaged].map((blob) => putOp(lostKey(blob), marker))
+  service.store.commit({ compare: [], success, failure: [] }, { untilMs: service.nowMs + 1 }, () => {})
+  service.settle()
+  assert.deepEqual([sweeper.poll(), sweeper.poll(), sweeper.poll()], [true, true, false])
+  assert.deepEqual([packIds(service).includes(damaged.id), packOf('e')], [false, intact])
+  for (const name of FOUR) assert.equal(read(service, name), bodyOf(name))
 })
 
 test('an object whose content looks like a pointer is never moved', () => {

@@ -1,7 +1,7 @@
 /** Reads the content behind pointers that a scan has found, without the heads that say whether they are pointers. */
 import { fromLatin1, latin1, ok, type AnyFailure, type Done, type Failure } from '../../../platform/base/index.ts'
 import type { KeyValue, RangeRequest } from '../../../protocol/etcd/index.ts'
-import { SIZES } from '../../../storage/blobs/index.ts'
+import { isDataLoss, SIZES } from '../../../storage/blobs/index.ts'
 import type { PackPointer } from '../../metadata/index.ts'
 import {
   contentKeys,
@@ -127,7 +127,8 @@ export function readPacked(
     mapConcurrently<Run, void>(runs, concurrency, readRun, then)
   const readRun = ({ from, to, pointers: within }: Run, next: Done<void, AnyFailure>): void =>
     readAll(blobs.read(within[0].pack, from, to), (read) => {
-      if (!read.ok && read.error.code === 'data-corrupt' && within.length > 1) {
+      // The error is that of the last replica, which may lack a pack that another has with one bad block.
+      if (!read.ok && isDataLoss(read.error) && within.length > 1) {
         const singles = within.flatMap((pointer) => runsOf([pointer]))
         return readRuns(singles, 1, () => next(ok()))
       }

@@ -1,10 +1,13 @@
-/** Runs sweeps (`sweep.ts`): daily, during and after many deletions, and again after one that has emptied packs. */
+/**
+ * Runs sweeps (`sweep.ts`): daily, during and after many deletions, after a blob was found damaged, and again after one
+ * that has emptied packs.
+ */
 import { ok, type AnyFailure, type Done } from '../../../platform/base/index.ts'
 import type { StepDone, Task, Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import { decodeCreation, encodeCreation, LAST_SWEEP_KEY, putOp, range } from '../../metadata/index.ts'
+import { decodeCreation, encodeCreation, LAST_SWEEP_KEY, LOST_BLOBS, putOp, range } from '../../metadata/index.ts'
 import { classifyValues, readPacked, type PointerEntry } from './read-packed.ts'
-import { createSweep, type Sweep, type SweepAction, type SweepOutcome, type SweepResult } from './sweep.ts'
+import { createSweep, lossesFrom, type Sweep, type SweepAction, type SweepOutcome, type SweepResult } from './sweep.ts'
 import { deadlineOf, moveToPack, type Content, type PackContext } from './write-pack.ts'
 
 const POLL_MS = 60_000
@@ -37,12 +40,14 @@ export function startSweeping(context: SweepContext): Task {
   let removalsAtPoll = 0
   /** Whether deletions started the last sweep. It may have seen only a part of them. */
   let isInBurst = false
+  /** The revision of the newest loss marker that a sweep has begun with. */
+  let lossRevision = 0
   let last: SweepOutcome | undefined
   let hasPostponedPacks = false
   let failures = 0
 
   const beginIfDue = (done: StepDone): void =>
-    store.read([range(LAST_SWEEP_KEY)], deadlineOf(context), (read) => {
+    store.read([range(LAST_SWEEP_KEY), lossesFrom(LOST_BLOBS, pageRecords)], deadlineOf(context), (read) => {
       if (!read.ok) return done(read)
       const stored = read.value[0]?.kvs[0]
       const record = stored && decodeCreation(stored.value)
@@ -54,12 +59,16 @@ export function startSweeping(context: SweepContext): Task {
       removalsAtPoll = removals()
       const hasBurstEnded = isInBurst && isQuiet && unswept > 0
       if (isQuiet) isInBurst = false
-      if (!isOverdue && !hasBurstEnded && unswept < manyRemovals) return done()
+      const losses = read.value[1]?.kvs.map(({ createRevision }) => createRevision) ?? []
+      const hasNewLoss = losses.some((revision) => revision > lossRevision)
+      if (!isOverdue && !hasBurstEnded && !hasNewLoss && unswept < manyRemovals) return done()
+      lossRevision = Math.max(lossRevision, ...losses)
       isInBurst ||= unswept >= manyRemovals
       removalsAtStart = removals()
       // In an old store every deletion makes a pack due, so a sweep that only follows up would never be the last.
       const isFollowUp = record?.ok === true && record.value.createdMs === 0 && !hasPostponedPacks
-      sweep = createSweep({ packBytes, pageRecords, nowMs, maxAgeMs: isFollowUp ? Infinity : MAX_AGE_SWEEPS * sweepMs })
+      const maxAgeMs = isFollowUp ? Infinity : MAX_AGE_SWEEPS * sweepMs
+      sweep = createSweep({ packBytes, pageRecords, nowMs, maxAgeMs, hasLosses: losses.length > 0 })
       return done(ok(), 0)
     })
 

@@ -1,7 +1,7 @@
 /**
  * The sweep's state machine, without I/O or clock: mark and sweep over packs, because one wrong reference count would
  * destroy thousands of objects. It seals all packs, sums their live bytes in a scan of the pointers, frees the empty
- * ones, and moves the survivors out of sparse ones, which the next sweep frees.
+ * ones, and moves the survivors out of sparse or damaged ones, which the next sweep frees.
  *
  * Invariants: (1) a pack is freed only if a complete scan that began after its sealing found no pointer to it. A sealed
  * pack gets no new pointer, and a pointer never moves to another key, so the scan needs no snapshot and no leadership.
@@ -17,6 +17,7 @@ import {
   ifOp,
   isFirstVersion,
   latin1PrefixEnd,
+  LOST_BLOBS,
   PACK_RECORD,
   packKey,
   PACKS,
@@ -41,6 +42,8 @@ export type SweepOptions = {
   readonly nowMs: number
   /** A pack of this age is rewritten if it has any dead bytes, so that deleted content does not stay for ever. */
   readonly maxAgeMs: number
+  /** Whether any blob has a loss marker. */
+  readonly hasLosses?: boolean
 }
 
 export type SweepOutcome = {
@@ -81,6 +84,7 @@ type SealedPack = { readonly blob: StoredBlob; readonly createdMs: number; liveB
 type Phase =
   | { readonly type: 'listing'; readonly cursor: string }
   | { readonly type: 'sealing'; readonly page: readonly KeyValue[] }
+  | { readonly type: 'checking'; readonly cursor: string }
   | { readonly type: 'marking'; readonly cursor: string }
   | { readonly type: 'freeing'; readonly empty: readonly StoredBlob[] }
   | { readonly type: 'finding'; readonly cursor: string }
@@ -90,8 +94,11 @@ type Phase =
 
 type State = SweepOptions & {
   readonly packs: Map<string, SealedPack>
+  /** The ids of the packs with a loss marker. Repair copies only whole chunks, so their intact blocks are at risk. */
+  readonly damaged: Set<string>
   /** The ids of the packs to rewrite. */
   readonly rewritten: Set<string>
+  hasPostponedPacks: boolean
   /** Survivors that wait for their new pack. */
   readonly loaded: Content[]
   loadedBytes: number
@@ -100,7 +107,16 @@ type State = SweepOptions & {
 
 export function createSweep(options: SweepOptions): Sweep {
   const counts = { pointers: 0, freedPacks: 0, movedObjects: 0 }
-  const state: State = { ...options, packs: new Map(), rewritten: new Set(), loaded: [], loadedBytes: 0, counts }
+  const state: State = {
+    ...options,
+    packs: new Map(),
+    damaged: new Set(),
+    rewritten: new Set(),
+    hasPostponedPacks: false,
+    loaded: [],
+    loadedBytes: 0,
+    counts,
+  }
   let phase: Phase = { type: 'listing', cursor: PACKS }
   return {
     next: () => actionOf(state, phase),
@@ -110,9 +126,12 @@ export function createSweep(options: SweepOptions): Sweep {
     abandonRewriting() {
       if (phase.type === 'loading' || phase.type === 'packing') phase = { type: 'done' }
     },
-    hasPostponedPacks: () => state.rewritten.size === MAX_REWRITTEN_PACKS,
+    hasPostponedPacks: () => state.hasPostponedPacks,
   }
 }
+
+export const lossesFrom = (cursor: string, pageRecords: number): RangeRequest =>
+  range(fromLatin1(cursor), fromLatin1(latin1PrefixEnd(LOST_BLOBS)), pageRecords)
 
 const isOpen = ({ version }: KeyValue): boolean => version === 1
 const packsPerPage = ({ pageRecords }: State): number => Math.min(pageRecords, PACKS_PER_TXN)
@@ -129,6 +148,8 @@ function actionOf(state: State, phase: Phase): SweepAction {
     }
     case 'sealing':
       return { type: 'commit', operations: phase.page.filter(isOpen).map(sealOp) }
+    case 'checking':
+      return { type: 'read', page: lossesFrom(phase.cursor, state.pageRecords) }
     case 'marking':
     case 'finding':
       return { type: 'read', page: pageAt(phase.cursor, state.pageRecords) }
@@ -155,6 +176,9 @@ function advance(state: State, phase: Phase, result: SweepResult): Phase {
     case 'sealing':
       invariant(result.type === 'commit', 'sweep-result-expected', detail)
       return afterSealed(state, phase.page)
+    case 'checking':
+      invariant(result.type === 'read', 'sweep-result-expected', detail)
+      return afterChecked(state, result.page)
     case 'marking':
       invariant(result.type === 'read', 'sweep-result-expected', detail)
       return afterMarked(state, phase.cursor, result.page)
@@ -194,7 +218,18 @@ function afterSealed(state: State, page: readonly KeyValue[]): Phase {
   const last = page.at(-1)
   if (last !== undefined && page.length >= packsPerPage(state))
     return { type: 'listing', cursor: `${latin1(last.key)}\0` }
-  return state.packs.size === 0 ? { type: 'done' } : { type: 'marking', cursor: SCAN_START }
+  if (state.packs.size === 0) return { type: 'done' }
+  return state.hasLosses === true ? { type: 'checking', cursor: LOST_BLOBS } : { type: 'marking', cursor: SCAN_START }
+}
+
+function afterChecked(state: State, page: readonly KeyValue[]): Phase {
+  const keys = page.map(({ key }) => latin1(key))
+  for (const key of keys) {
+    const id = key.slice(key.lastIndexOf('/') + 1)
+    if (state.packs.has(id)) state.damaged.add(id)
+  }
+  const isComplete = page.length < state.pageRecords
+  return isComplete ? { type: 'marking', cursor: SCAN_START } : { type: 'checking', cursor: `${keys.at(-1)}\0` }
 }
 
 /** An object that only looks like a pointer is marked too, which at worst keeps a pack. */
@@ -209,7 +244,12 @@ function afterMarked(state: State, cursor: string, page: readonly KeyValue[]): P
   const next = cursorAfter(cursor, page, state.pageRecords)
   if (next !== undefined) return { type: 'marking', cursor: next }
   const packs = Array.from(state.packs.values())
-  for (const { blob } of packsToRewrite(state, packs)) state.rewritten.add(blob.id)
+  // Damaged packs are outside the bound: those that cannot be read at all would fill it in every sweep.
+  const damaged = packs.filter(({ blob, liveBytes }) => liveBytes > 0 && state.damaged.has(blob.id))
+  const intact = packs.filter(({ blob }) => !state.damaged.has(blob.id))
+  const due = packsToRewrite(state, intact)
+  state.hasPostponedPacks = due.length === MAX_REWRITTEN_PACKS
+  for (const { blob } of [...damaged, ...due]) state.rewritten.add(blob.id)
   const empty = packs.filter(({ liveBytes }) => liveBytes === 0).map(({ blob }) => blob)
   return freeOrRewrite(state, empty)
 }
