@@ -45,6 +45,7 @@ test('every lost or at-risk object is reported once, in pages that meet their de
         space.store.read(ranges, untilMs, done)
       },
     },
+    blobs: space.blobs,
     inspect: (_without, _untilMs, done) =>
       done({ servers: [], away: new Set([3n]), endangered: new Set([ENDANGERED]), missing: 0 }),
     nameCopies: () => SERVERS,

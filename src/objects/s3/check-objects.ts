@@ -9,10 +9,13 @@ import type {
   LostObject,
 } from '../../protocol/wire/index.ts'
 import { CHECK_OBJECTS_REQUEST, CHECK_OBJECTS_RESPONSE } from '../../protocol/wire/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { failureOf } from './admin-handlers.ts'
 import { s3Error, type S3Error } from './errors.ts'
-import type { BlobHealth, InspectBlobs, StoredBlob } from '../metadata/index.ts'
+import type { Blobs } from '../../storage/blobs/index.ts'
+import { readPacked } from './packs/read-packed.ts'
+import type { BlobHealth, InspectBlobs, PackPointer, StoredBlob } from '../metadata/index.ts'
 import type { OperationContext } from './context.ts'
 import type { Store } from './store.ts'
 import {
@@ -34,6 +37,7 @@ import {
 export type CheckObjectsContext = Pick<OperationContext, 'pageRecords'> & {
   readonly world: Pick<World, 'clock'>
   readonly store: Pick<Store, 'read'>
+  readonly blobs: Pick<Blobs, 'read'>
   readonly inspect: InspectBlobs
   /** The servers with a replica of the object metadata space, which also holds inline objects. */
   readonly nameCopies: () => readonly bigint[]
@@ -94,7 +98,15 @@ function checkObjects(
         const hasPacks = packs.value[0]?.kvs.length === 1
         return findAffectedObjects(
           context,
-          { lost: lost.value, endangered, hasPacks, bucket, after: latin1(after), untilMs },
+          {
+            lost: lost.value,
+            endangered,
+            isWhatIf: without.length > 0,
+            hasPacks,
+            bucket,
+            after: latin1(after),
+            untilMs,
+          },
           (found) => done(found.ok ? ok({ ...found.value, servers, ...counts }) : found),
         )
       })
@@ -140,6 +152,8 @@ function readLost(
 type Search = {
   readonly lost: ReadonlyMap<string, number>
   readonly endangered: ReadonlySet<number>
+  /** Whether the loss of servers is simulated. */
+  readonly isWhatIf: boolean
   readonly hasPacks: boolean
   readonly bucket: string
   readonly after: string
@@ -153,25 +167,82 @@ const ALL_LISTS = [BLOB_LISTS, VERSION_BLOB_LISTS] as const
 const ALL_POINTERS = [INLINE_CONTENT, VERSION_CONTENT] as const
 
 /** The blobs that a blob list or a pointer names, and the size of its object. */
-function storageOf(
-  key: string,
-  value: Uint8Array,
-): { readonly blobs: readonly StoredBlob[]; readonly sizeBytes: number } {
-  if (ALL_POINTERS.some((prefix) => key.startsWith(prefix))) {
+type Storage = { readonly blobs: readonly StoredBlob[]; readonly sizeBytes: number; readonly pointer?: PackPointer }
+
+function storageOf(prefix: string, value: Uint8Array): Storage {
+  if (ALL_POINTERS.some((pointers) => prefix.startsWith(pointers))) {
     const pointer = decodePointer(value)
-    return { blobs: pointer === undefined ? [] : [pointer.pack], sizeBytes: pointer?.length ?? 0 }
+    return pointer === undefined
+      ? { blobs: [], sizeBytes: 0 }
+      : { blobs: [pointer.pack], sizeBytes: pointer.length, pointer }
   }
   const list = decodeBlobList(value)
   const blobs = list.ok ? list.value.blobs : []
   return { blobs, sizeBytes: blobs.reduce((sum, blob) => sum + blob.sizeBytes, 0) }
 }
 
+/**
+ * A loss marker does not say which blocks are lost, so only a read shows which objects of a damaged pack are intact. If
+ * a server keeps the reads waiting, none counts as intact.
+ */
+function findReadable(
+  context: CheckObjectsContext,
+  pointers: readonly PackPointer[],
+  done: (readable: ReadonlySet<PackPointer>) => void,
+): void {
+  if (pointers.length === 0) return done(new Set())
+  let isOver = false
+  const end = (readable: readonly PackPointer[]): void => {
+    if (isOver) return
+    isOver = true
+    timer.cancel()
+    done(new Set(readable))
+  }
+  const timer = context.world.clock.setTimer(MAX_SCAN_MS, () => end([]))
+  return readPacked(context, pointers, (read) => end(pointers.filter((one) => read.get(one) instanceof Uint8Array)))
+}
+
+function affectedIn(
+  context: CheckObjectsContext,
+  { lost, endangered, isWhatIf }: Search,
+  { prefix, stored }: { readonly prefix: string; readonly stored: readonly KeyValue[] },
+  done: (objects: readonly LostObject[]) => void,
+): void {
+  const entries = stored.map(({ key, value }) => ({ key, ...storageOf(prefix, value) }))
+  const suspects = entries.flatMap(({ pointer }) =>
+    pointer !== undefined && lost.has(pointer.pack.id) ? [pointer] : [],
+  )
+  findReadable(context, suspects, (readable) => {
+    const objects: LostObject[] = []
+    for (const { key, blobs, sizeBytes, pointer } of entries) {
+      const isSpared = pointer !== undefined && readable.has(pointer)
+      const lostBlobBytes = blobs.reduce((sum, { id }) => sum + (lost.get(id) ?? 0), 0)
+      const lostBytes = isSpared ? 0 : Math.min(sizeBytes, lostBlobBytes)
+      // A damaged pack is not repaired, so any one server may be the last that has its intact blocks.
+      const isAtRisk = (isSpared && isWhatIf) || blobs.some(({ group }) => endangered.has(group))
+      if (lostBytes === 0 && !isAtRisk) continue
+      const listed = latin1(key).slice(BLOB_LISTS.length)
+      const isNull = prefix.startsWith(BLOB_LISTS) || prefix.startsWith(INLINE_CONTENT)
+      const { name: path, id } = isNull ? { name: listed, id: '' } : parseVersionKey(listed)
+      const [, bucket = '', name = ''] = /^([^/]*)\/([^]*)$/.exec(path) ?? []
+      objects.push({ bucket, key: fromLatin1(name), sizeBytes, lostBytes, version: id })
+    }
+    done(objects)
+  })
+}
+
 /** Scans the blob lists and pointers of all objects, because there is no index from blob to object. */
 function findAffectedObjects(
-  { world: { clock }, store, pageRecords = PAGE }: CheckObjectsContext,
-  { lost, endangered, hasPacks, bucket: within, after, untilMs }: Search,
+  context: CheckObjectsContext,
+  search: Search,
   done: Done<Pick<CheckObjectsResponse, 'files' | 'next'>, S3Error>,
 ): void {
+  const {
+    world: { clock },
+    store,
+    pageRecords = PAGE,
+  } = context
+  const { hasPacks, bucket: within, after, untilMs } = search
   const objects: LostObject[] = []
   const kinds = hasPacks ? [...ALL_LISTS, ...ALL_POINTERS] : ALL_LISTS
   const prefixes = kinds.map((lists) => (within === '' ? lists : `${lists}${within}/`))
@@ -180,27 +251,21 @@ function findAffectedObjects(
     store.read([range(fromLatin1(at), fromLatin1(latin1PrefixEnd(prefix)), pageRecords)], untilMs, (responses) => {
       if (!responses.ok) return done(responses)
       const stored = responses.value[0]?.kvs ?? []
-      for (const { key, value } of stored) {
-        const { blobs, sizeBytes } = storageOf(prefix, value)
-        const lostBlobBytes = blobs.reduce((sum, { id }) => sum + (lost.get(id) ?? 0), 0)
-        // Which bytes of a pack are lost is not recorded, so all its objects count.
-        const lostBytes = Math.min(sizeBytes, lostBlobBytes)
-        if (lostBytes === 0 && !blobs.some(({ group }) => endangered.has(group))) continue
-        const listed = latin1(key).slice(BLOB_LISTS.length)
-        const isNull = prefix.startsWith(BLOB_LISTS) || prefix.startsWith(INLINE_CONTENT)
-        const { name: path, id } = isNull ? { name: listed, id: '' } : parseVersionKey(listed)
-        const [, bucket = '', name = ''] = /^([^/]*)\/([^]*)$/.exec(path) ?? []
-        objects.push({ bucket, key: fromLatin1(name), sizeBytes, lostBytes, version: id })
-      }
-      const last = stored.at(-1)
-      const isFinished = last === undefined || stored.length < pageRecords
-      const following = isFinished ? prefixes[prefixes.indexOf(prefix) + 1] : prefix
-      if (following === undefined) return done(ok({ files: objects, next: EMPTY }))
-      const next = isFinished ? following : `${latin1(last.key)}\0`
-      if (objects.length >= MAX_PAGES * pageRecords || clock.monotonicMs() >= endMs)
-        return done(ok({ files: objects, next: fromLatin1(next) }))
-      return page(following, next)
+      return affectedIn(context, search, { prefix, stored }, (affected) => {
+        objects.push(...affected)
+        afterPage(prefix, stored)
+      })
     })
+  const afterPage = (prefix: string, stored: readonly KeyValue[]): void => {
+    const last = stored.at(-1)
+    const isFinished = last === undefined || stored.length < pageRecords
+    const following = isFinished ? prefixes[prefixes.indexOf(prefix) + 1] : prefix
+    if (following === undefined) return done(ok({ files: objects, next: EMPTY }))
+    const next = isFinished ? following : `${latin1(last.key)}\0`
+    if (objects.length >= MAX_PAGES * pageRecords || clock.monotonicMs() >= endMs)
+      return done(ok({ files: objects, next: fromLatin1(next) }))
+    return page(following, next)
+  }
   // The caller's pagination cursor is used only if it lies under one of these prefixes.
   const [first = BLOB_LISTS] = prefixes
   const begun = prefixes.find((prefix) => after.startsWith(prefix))

@@ -7,7 +7,7 @@ import { createCalls } from '../../client/rpc/index.ts'
 import { maintenanceHost } from '../../client/server-calls.ts'
 import { encodePointer } from '../../objects/metadata/index.ts'
 import { contentOf } from '../../objects/placement-groups/sim-cluster.testkit.ts'
-import { utf8 } from '../../platform/base/index.ts'
+import { utf8, type Result } from '../../platform/base/index.ts'
 import { OBJECT_BACKUP_PATHS } from '../../protocol/wire/index.ts'
 import { withCluster, type Stage } from './cluster.testkit.ts'
 import { checkTarget, prune, readManifest, type SaveReport } from './index.ts'
@@ -66,6 +66,34 @@ async function losePack(stage: Stage, objects: readonly SavedObject[]): Promise<
     for (const { path } of process.disk.files())
       if (path.includes(id)) await stage.simulation.call((done) => process.world.disk.remove(path, done))
   return objects.filter((object) => idOf(object) === id).map(({ name }) => name)
+}
+
+/** One pack of four objects, two to a block, with the blocks of a real server. */
+const HALF_BLOCK_BYTES = 32_768
+const TWO_BLOCKS = {
+  packFromBytes: 0,
+  inlineBytes: 65_536,
+  packBytes: 131_072,
+  chunkBytes: 131_072,
+  blockBytes: 65_536,
+}
+
+async function fillTwoBlocks(stage: Stage): Promise<void> {
+  for (const at of [0, 1, 2, 3]) await stage.s3('PUT', `/photos/${at}`, contentOf(HALF_BLOCK_BYTES, at))
+  await until(stage, 'all are packed', () => stage.cluster.packCounts.pointers === 4)
+}
+
+/** Flips a byte of the only pack on all servers. */
+async function corrupt({ simulation, cluster }: Stage, offset: number): Promise<void> {
+  for (const { process } of cluster.servers) {
+    const { path } = process.disk.files().find((file) => /[0-9a-f]{32}-0$/.test(file.path)) ?? assert.fail()
+    const flipped = Uint8Array.of(~(process.disk.peek(path)?.[offset] ?? 0))
+    await simulation.call<Result<void>>((done) =>
+      process.world.disk.open(path, { create: false }, (file) =>
+        file.ok ? file.value.write(offset, [flipped], () => file.value.close(done)) : done(file),
+      ),
+    )
+  }
 }
 
 test(
@@ -207,4 +235,25 @@ test(
       lost.map((name) => [name, OBJECT_BYTES, OBJECT_BYTES]),
     )
   }, PACKING),
+)
+
+test(
+  'a check of the cluster names only the damaged objects of a pack, and a sweep moves the others',
+  withCluster(async (stage) => {
+    const { simulation, client, cluster, s3 } = stage
+    const check = async (without: readonly bigint[] = []) =>
+      (await client.buckets.check({ without })).files.map(({ key, lostBytes }) => `${key} ${lostBytes}`)
+    await fillTwoBlocks(stage)
+    await corrupt(stage, 10)
+    await s3('GET', '/photos/0')
+    const damaged = [`0 ${HALF_BLOCK_BYTES}`, `1 ${HALF_BLOCK_BYTES}`]
+    for (let tries = 0; (await check()).length === 0; tries++, await simulation.sleep(100)) assert.ok(tries < 100)
+    const { members } = await client.memberList()
+    assert.deepEqual(await check(), damaged)
+    assert.deepEqual(await check([members[0]?.id ?? 0n]), [...damaged, '2 0', '3 0'])
+    assert.equal(cluster.packCounts.moved, 0)
+    await until(stage, 'the intact objects have moved', () => cluster.packCounts.moved === 2)
+    assert.deepEqual(await check([members[0]?.id ?? 0n]), damaged)
+    assert.deepEqual(await s3('GET', '/photos/3'), [200, contentOf(HALF_BLOCK_BYTES, 3)])
+  }, TWO_BLOCKS),
 )

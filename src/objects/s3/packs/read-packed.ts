@@ -1,7 +1,7 @@
 /** Reads the content behind pointers that a scan has found, without the heads that say whether they are pointers. */
 import { fromLatin1, latin1, ok, type AnyFailure, type Done, type Failure } from '../../../platform/base/index.ts'
 import type { KeyValue, RangeRequest } from '../../../protocol/etcd/index.ts'
-import { isDataLoss, SIZES } from '../../../storage/blobs/index.ts'
+import { isDataLoss, SIZES, type Blobs } from '../../../storage/blobs/index.ts'
 import type { PackPointer } from '../../metadata/index.ts'
 import {
   contentKeys,
@@ -118,7 +118,7 @@ function runsOf(pointers: readonly PackPointer[]): readonly Run[] {
 
 /** Calls back with the content of each pointer, or with why it cannot be read. A damaged block spares the others. */
 export function readPacked(
-  { blobs }: Pick<PackContext, 'blobs'>,
+  { blobs }: { readonly blobs: Pick<Blobs, 'read'> },
   pointers: readonly PackPointer[],
   done: (contents: ReadonlyMap<PackPointer, Uint8Array | Failure>) => void,
 ): void {
