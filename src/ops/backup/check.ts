@@ -3,7 +3,8 @@
  * backup uploads them again if the cluster still has them.
  */
 import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
-import { chunksOf, getChunk, type SavedChunk } from './chunks.ts'
+import type { PackPointer } from '../../objects/metadata/index.ts'
+import { blocksOf, chunksOf, getChunk, getPackBlocks, type SavedChunk } from './chunks.ts'
 import { shownName } from './restore.ts'
 import { mergeObjects, blobsOf, LOST_CONTENT } from './saved-objects.ts'
 import { forEach, isDamage, type BackupContext } from './context.ts'
@@ -57,6 +58,18 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
     if (!verdicts.has(chunk.name)) chunks++
     return verify(chunk.name, () => getChunk(context, chunk))
   }
+  /** Which blocks of each damaged pack are intact. */
+  const intactBlocks = new Map<string, Promise<readonly boolean[]>>()
+  const isSpared = async (pointer: PackPointer): Promise<boolean> => {
+    const { pack } = pointer
+    const reading =
+      intactBlocks.get(pack.id) ??
+      getPackBlocks(context, pack).then(({ blocks }) => blocks.map(({ length }) => length > 0))
+    intactBlocks.set(pack.id, reading)
+    // The chunk's verdict has the error.
+    const isIntact = await reading.catch((): readonly boolean[] => [])
+    return blocksOf(pointer).every((number) => isIntact[number] === true)
+  }
   const verifyPieces = async (snapshot: string, subject: string, ids: readonly string[]): Promise<void> => {
     for (const id of ids) {
       const reason = await verify(pieceName(id), () => getPiece(context, id))
@@ -80,7 +93,8 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
           const blobs = 'packed' in content ? [content.packed.pack] : blobsOf(content.list)
           for (const chunk of blobs.flatMap(chunksOf)) {
             const reason = await verifyChunk(chunk)
-            if (reason !== undefined) damage.push({ moment: snapshot, what: shownName(name), reason })
+            if (reason === undefined || ('packed' in content && (await isSpared(content.packed)))) continue
+            damage.push({ moment: snapshot, what: shownName(name), reason })
           }
         },
       )

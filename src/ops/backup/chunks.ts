@@ -2,7 +2,7 @@
  * Stores object content (blobs) in a backup, in the servers' chunk format with a checksum per block. Blobs are
  * immutable, so each chunk is uploaded once, unless `skein backup verify` finds it damaged.
  */
-import { EMPTY, failure, SkeinError, concatBytes } from '../../platform/base/index.ts'
+import { EMPTY, failure, readU32, SkeinError, concatBytes, writeU32 } from '../../platform/base/index.ts'
 import type { ChunkName } from '../../storage/blobs/index.ts'
 import { verifyBlocks, BLOCK_CHECKSUM_BYTES, directoryOf, SIZES, addBlockChecksums } from '../../storage/blobs/index.ts'
 import type { PackPointer, StoredBlob } from '../../objects/metadata/index.ts'
@@ -61,29 +61,55 @@ export async function getChunk(context: BackupContext, { name, chunk, sizeBytes 
   return content.value
 }
 
-/** Returns an object's content from a pack, or the error if it is damaged. */
-export type SavedPack = (pointer: PackPointer) => Uint8Array | SkeinError
+/** The content of each block of a pack. A damaged one is empty. */
+export type PackBlocks = readonly Uint8Array[]
+
+const STORED_BLOCK_BYTES = BLOCK_CHECKSUM_BYTES + SIZES.blockBytes
 
 /** Reads a pack. Each block is verified on its own, so that a damaged one costs only the objects in it. */
-export async function getPack(context: BackupContext, pack: StoredBlob): Promise<SavedPack> {
+export async function getPackBlocks(
+  context: BackupContext,
+  pack: StoredBlob,
+): Promise<{ readonly blocks: PackBlocks; readonly damage: SkeinError }> {
   const { name, chunk } = chunksOf(pack)[0] as SavedChunk
   const broken = (reason: string): SkeinError => new SkeinError(failure('backup-damaged', `${name} ${reason}`))
   const stored = await context.target.get(name).catch((error: unknown) => {
     if (isDamage(error)) return error
     throw error
   })
-  if (!(stored instanceof Uint8Array)) {
-    const error = stored ?? broken('is missing')
-    return () => error
-  }
-  const { blockBytes } = SIZES
-  const storedBlockBytes = BLOCK_CHECKSUM_BYTES + blockBytes
-  const blocks = Array.from({ length: Math.ceil(pack.sizeBytes / blockBytes) }, (_, number) => {
-    const block = stored.subarray(number * storedBlockBytes, (number + 1) * storedBlockBytes)
+  const bytes = stored instanceof Uint8Array ? stored : EMPTY
+  const blocks = Array.from({ length: Math.ceil(pack.sizeBytes / SIZES.blockBytes) }, (_, number) => {
+    const block = bytes.subarray(number * STORED_BLOCK_BYTES, (number + 1) * STORED_BLOCK_BYTES)
     const content = verifyBlocks(checksumOptions(context), chunk, number, block)
     return content.ok ? content.value : EMPTY
   })
-  const damage = broken('is damaged')
+  return { blocks, damage: stored instanceof Uint8Array ? broken('is damaged') : (stored ?? broken('is missing')) }
+}
+
+/** Encodes a pack with zeros and a wrong checksum in place of each damaged block. */
+export function encodePackBlocks(context: BackupContext, saved: SavedChunk, blocks: PackBlocks): Uint8Array {
+  const content = new Uint8Array(saved.to)
+  for (const [number, block] of blocks.entries()) content.set(block, number * SIZES.blockBytes)
+  const encoded = encodeChunk(context, saved, [content])
+  for (const [number, { length }] of blocks.entries()) {
+    const checksumAt = number * STORED_BLOCK_BYTES
+    if (length === 0) writeU32(encoded, checksumAt, ~readU32(encoded, checksumAt) >>> 0)
+  }
+  return encoded
+}
+
+/** The numbers of the blocks that hold an object. */
+export function blocksOf({ offset, length }: PackPointer): readonly number[] {
+  const first = Math.floor(offset / SIZES.blockBytes)
+  return Array.from({ length: Math.ceil((offset + length) / SIZES.blockBytes) - first }, (_, at) => first + at)
+}
+
+/** Returns an object's content from a pack, or the error if it is damaged. */
+export type SavedPack = (pointer: PackPointer) => Uint8Array | SkeinError
+
+export async function getPack(context: BackupContext, pack: StoredBlob): Promise<SavedPack> {
+  const { blocks, damage } = await getPackBlocks(context, pack)
+  const { blockBytes } = SIZES
   return ({ offset, length }) => {
     const parts: Uint8Array[] = []
     for (let at = offset; at < offset + length;) {

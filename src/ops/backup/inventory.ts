@@ -5,6 +5,7 @@
  * `skein backup verify` marks damaged files under `damaged/`, so that the next backup uploads them again. The damaged
  * files are kept: their intact blocks may be all that is left.
  */
+import { EMPTY } from '../../platform/base/index.ts'
 import type { BackupContext } from './context.ts'
 
 export const DAMAGED = 'damaged/'
@@ -20,6 +21,8 @@ export interface Inventory {
   /** Whether the backup target has a file of this name and size that is not marked as damaged. */
   has(name: string, sizeBytes: number): boolean
   put(name: string, bytes: Uint8Array): Promise<void>
+  /** Stores a file that is damaged already, and marks it, so that the next backup tries again. */
+  putDamaged(name: string, bytes: Uint8Array): Promise<void>
 }
 
 /** Lists the backup target's files under `prefix`. Hold the target's lock, or a concurrent prune may delete them. */
@@ -38,6 +41,13 @@ export async function takeInventory({ target }: BackupContext, prefix: 'chunks/'
       // Delete the damage mark only if there is one: in a versioned bucket, deleting a missing key leaves a delete
       // marker.
       if (damaged.delete(name)) await target.delete(DAMAGED + name)
+    },
+    async putDamaged(name, bytes) {
+      // The mark comes first: without it, the file would pass for intact after a crash.
+      await target.put(DAMAGED + name, EMPTY)
+      damaged.add(name)
+      await target.put(name, bytes)
+      sizes.set(name, bytes.length)
     },
   }
 }

@@ -83,10 +83,15 @@ async function fillTwoBlocks(stage: Stage): Promise<void> {
   await until(stage, 'all are packed', () => stage.cluster.packCounts.pointers === 4)
 }
 
-/** Flips a byte of the only pack on all servers. */
-async function corrupt({ simulation, cluster }: Stage, offset: number): Promise<void> {
+const damageIn = async ({ context }: Stage): Promise<readonly string[]> =>
+  (await checkTarget(context)).damage.map(({ what }) => what).toSorted()
+
+/** Flips a byte of a pack on all servers. `name` is the end of its path, if there are several. */
+async function corrupt({ simulation, cluster }: Stage, offset: number, name: string = ''): Promise<void> {
   for (const { process } of cluster.servers) {
-    const { path } = process.disk.files().find((file) => /[0-9a-f]{32}-0$/.test(file.path)) ?? assert.fail()
+    const { path } =
+      process.disk.files().find((file) => /[0-9a-f]{32}-0$/.test(file.path) && file.path.endsWith(name)) ??
+      assert.fail()
     const flipped = Uint8Array.of(~(process.disk.peek(path)?.[offset] ?? 0))
     await simulation.call<Result<void>>((done) =>
       process.world.disk.open(path, { create: false }, (file) =>
@@ -177,22 +182,49 @@ test(
 )
 
 test(
-  'a damaged block of a saved pack costs only the objects in it',
-  withCluster(
-    async (stage) => {
-      const { client, cluster, store, s3, save, restore } = stage
-      for (const at of [0, 1, 2, 3]) await s3('PUT', `/photos/${at}`, contentOf(32_768, at))
-      await until(stage, 'all are packed', () => cluster.packCounts.pointers === 4)
-      const saved = await save()
-      const pack = store.files.get(chunksIn(stage)[0] ?? '') ?? assert.fail()
-      pack.set([~(pack[10] ?? 0)], 10)
-      await client.buckets.create('again')
-      const { files, damaged } = await restore(saved, { start: 'photos/', to: 'again' })
-      assert.deepEqual([files, damaged.map(({ name }) => name)], [2, ['photos/0', 'photos/1']])
-      assert.deepEqual(await s3('GET', '/again/3'), [200, contentOf(32_768, 3)])
-    },
-    { packFromBytes: 0, inlineBytes: 65_536, packBytes: 131_072 },
-  ),
+  'a damaged block of a saved pack costs only the objects in it, and the next backup completes it from a damaged pack',
+  withCluster(async (stage) => {
+    const { client, context, store, s3, save, restore } = stage
+    await fillTwoBlocks(stage)
+    const saved = await save()
+    const pack = store.files.get(chunksIn(stage)[0] ?? '') ?? assert.fail()
+    pack.set([~(pack[10] ?? 0)], 10)
+    await client.buckets.create('again')
+    const { files, damaged } = await restore(saved, { start: 'photos/', to: 'again' })
+    assert.deepEqual([files, damaged.map(({ name }) => name)], [2, ['photos/0', 'photos/1']])
+    assert.deepEqual(await s3('GET', '/again/3'), [200, contentOf(HALF_BLOCK_BYTES, 3)])
+    assert.deepEqual(await damageIn(stage), ['photos/0', 'photos/1'])
+
+    await corrupt(stage, 100_000, chunksIn(stage)[0]?.slice(-34))
+    assert.equal((await save()).lostChunks, 0)
+    assert.deepEqual((await checkTarget(context)).damage, [])
+  }, TWO_BLOCKS),
+)
+
+test(
+  'a backup saves the intact blocks of a damaged pack',
+  withCluster(async (stage) => {
+    const { client, s3, save, restore } = stage
+    await fillTwoBlocks(stage)
+    await corrupt(stage, 10)
+    const saved = await save()
+    assert.deepEqual([saved.lostChunks, await damageIn(stage)], [1, ['photos/0', 'photos/1']])
+    await client.buckets.create('again')
+    const { files, damaged } = await restore(saved, { start: 'photos/', to: 'again' })
+    assert.deepEqual([files, damaged.map(({ name }) => name)], [2, ['photos/0', 'photos/1']])
+    assert.deepEqual(await s3('GET', '/again/2'), [200, contentOf(HALF_BLOCK_BYTES, 2)])
+  }, TWO_BLOCKS),
+)
+
+test(
+  'each backup reports a damaged pack that it could save only in part, until the pack is intact again',
+  withCluster(async (stage) => {
+    await fillTwoBlocks(stage)
+    await corrupt(stage, 10)
+    const lost = [(await stage.save()).lostChunks, (await stage.save()).lostChunks]
+    await corrupt(stage, 10)
+    assert.deepEqual([...lost, (await stage.save()).lostChunks, await damageIn(stage)], [1, 1, 0, []])
+  }, TWO_BLOCKS),
 )
 
 test(

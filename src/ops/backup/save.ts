@@ -11,12 +11,10 @@ import type { ObjectBackupCalls } from '../../client/index.ts'
 import { liveRecordOf } from '../../storage/mvcc/index.ts'
 import { numberedUserIn } from '../../replication/replica/index.ts'
 import { OBJECT_METADATA_SPACE, type BackupHeader, type BackupPair } from '../../protocol/wire/index.ts'
-import { chunksOf, encodeChunk, transferWeight, type SavedChunk } from './chunks.ts'
-import { isSaved, blobsIn, mergeObjects, sizeIn } from './saved-objects.ts'
-import { forEach, sleep, type BackupContext } from './context.ts'
+import { isSaved, mergeObjects, sizeIn } from './saved-objects.ts'
+import { sleep, type BackupContext } from './context.ts'
 import { pinBlobs, type Pin } from './pin.ts'
 import { openInstant, type Instant, type InstantOptions } from './instant.ts'
-import { takeInventory } from './inventory.ts'
 import { writeListing, type Listing, type SavedRecord } from './listing.ts'
 import { removeUnfinished, takeLock, type TargetLock } from './lock.ts'
 import {
@@ -28,6 +26,7 @@ import {
   type StaleSpace,
 } from './manifest.ts'
 import { openPieces, type Pieces } from './pieces.ts'
+import { saveContent } from './save-content.ts'
 import { saveSpaces } from './save-spaces.ts'
 import { sessionCapture, verifiedChunks, type SpaceSource } from './spaces.ts'
 import type { ClusterHistory } from './same-history.ts'
@@ -57,7 +56,7 @@ export type SaveReport = {
   readonly chunks: number
   readonly sentChunks: number
   readonly sentBytes: number
-  /** Chunks that no server could supply. Their objects are incomplete in the snapshot. */
+  /** Chunks that no server could supply whole. Objects with content in the lost bytes are incomplete in the snapshot. */
   readonly lostChunks: number
   /** Why S3 objects were left out of the backup although they were requested. */
   readonly lacksObjects?: Failure
@@ -270,60 +269,4 @@ async function listingFrom(
   let next = await chunks.next()
   for (; next.done !== true; next = await chunks.next()) await flush()
   return { listing: await writer.finish(), count, bytes, revision: next.value.revision }
-}
-
-/** In small chunks. */
-const MAX_CONCURRENT_CHUNKS = 16
-type UploadTotals = { chunks: number; sentChunks: number; sentBytes: number; lostChunks: number }
-
-/** Uploads the chunks of object content that the backup target does not have yet. */
-async function saveContent(
-  context: BackupContext,
-  pin: Pin,
-  listings: readonly Listing[],
-  sent: UploadTotals,
-): Promise<void> {
-  const inventory = await takeInventory(context, 'chunks/')
-  const queued = new Set<string>()
-  const missing = async function* (): AsyncGenerator<SavedChunk> {
-    for (const [index, listing] of listings.entries())
-      for await (const blob of blobsIn(context, listing))
-        for (const chunk of chunksOf(blob)) {
-          if (index === 0) sent.chunks++
-          if (inventory.has(chunk.name, chunk.sizeBytes) || queued.has(chunk.name)) continue
-          queued.add(chunk.name)
-          yield chunk
-        }
-  }
-  const save = async (chunk: SavedChunk): Promise<void> => {
-    await pin.check()
-    const content = await readChunk(pin, chunk)
-    if (content === undefined) {
-      sent.lostChunks++
-      return
-    }
-    await inventory.put(chunk.name, encodeChunk(context, chunk, content))
-    sent.sentChunks++
-    sent.sentBytes += chunk.sizeBytes
-  }
-  await forEach(missing(), MAX_CONCURRENT_CHUNKS, save, ({ sizeBytes }) => transferWeight(sizeBytes))
-}
-
-/** Reads a chunk of object content from the cluster. Undefined if no server has it, so that the backup can continue. */
-async function readChunk(pin: Pin, { chunk: { blob }, from, to }: SavedChunk): Promise<Uint8Array[] | undefined> {
-  const content: Uint8Array[] = []
-  try {
-    for (let offset = from; offset < to;) {
-      const bytes = await pin.calls.readBlob({ group: blob.group, id: blob.id, from: offset, to })
-      if (bytes.length === 0) throw new SkeinError(failure('data-corrupt', `the blob ${blob.id} is truncated`))
-      content.push(bytes)
-      offset += bytes.length
-    }
-    return content
-  } catch (error) {
-    if (!(error instanceof SkeinError) || (error.code !== 'not-found' && error.code !== 'data-corrupt')) throw error
-    // Confirm the pin against garbage collection: if it has expired, the blob may have been collected rather than lost.
-    await pin.confirm()
-    return undefined
-  }
 }

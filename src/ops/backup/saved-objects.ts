@@ -63,14 +63,17 @@ export function sizeIn({ name, value }: SavedRecord): number | undefined {
   return head.ok ? head.value.sizeBytes : 0
 }
 
+export type SavedBlob = StoredBlob & { readonly isPack: boolean }
+
 /** Yields every blob (stored object content, packs included) that a backup's metadata listing references. */
 export async function* blobsIn(
   context: BackupContext,
   listing: Listing,
   onDamage?: OnDamage,
-): AsyncGenerator<StoredBlob> {
+): AsyncGenerator<SavedBlob> {
   for (const lists of [PACKS, BLOB_LISTS, VERSION_BLOB_LISTS])
-    for await (const { value } of readListing(context, listing, lists, onDamage)) yield* blobsOf(value)
+    for await (const { value } of readListing(context, listing, lists, onDamage))
+      for (const blob of blobsOf(value)) yield { ...blob, isPack: lists === PACKS }
 }
 
 export async function hasPacks(context: BackupContext, listings: readonly Listing[]): Promise<boolean> {

@@ -150,6 +150,21 @@ export const PACK_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'packs-damaged-not-saved',
+    bug: 'one bad block drops its whole pack from a backup',
+    edits: [{ file: 'src/ops/backup/saved-objects.ts', text: 'isPack: lists === PACKS', replacement: 'isPack: false' }],
+    test: { file: BACKUP_TEST, name: 'a backup saves the intact blocks of a damaged pack' },
+  },
+  {
+    name: 'packs-salvaged-as-intact',
+    bug: 'a pack that was saved in part passes for intact in the next backup',
+    edits: [{ file: 'src/ops/backup/inventory.ts', text: 'await target.put(DAMAGED + name, EMPTY)', replacement: '' }],
+    test: {
+      file: BACKUP_TEST,
+      name: 'each backup reports a damaged pack that it could save only in part, until the pack is intact again',
+    },
+  },
+  {
     name: 'packs-not-saved',
     bug: 'a backup has the pointers, but not their packs',
     edits: [
