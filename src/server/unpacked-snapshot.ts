@@ -29,11 +29,12 @@ const BLOCK_BYTES = 524_288
 const ATTEMPTS = 5
 const RETRY_MS = 1_000
 /**
- * A blob list that belongs to no object, and names the packs that no server has. The command then fails to read them,
- * exits as it does for any lost blob, and keeps its older backups. It sorts after all content.
+ * A blob list that belongs to no object, and names a blob that never existed if packed content is lost. The command then
+ * fails to read it, exits as it does for any lost blob, and keeps its older backups. It would not try to read the pack
+ * itself if a newer command had saved that to the same target. The key sorts after all content.
  */
 const LOST_PACKS_KEY = `${VERSION_BLOB_LISTS}!lost-packs`
-const MAX_LOST_PACKS = 1_000
+const NO_BLOB: StoredBlob = { group: 0, id: '0'.repeat(32), sizeBytes: 1 }
 
 export type UnpackContext = Omit<PackContext, 'clock'> & {
   readonly world: Pick<World, 'clock' | 'checksum' | 'hasher'>
@@ -47,11 +48,11 @@ function entryOf({ key: keyBytes, modRevision, value }: KeyValue): PointerEntry 
   return isContent ? { key, revision: modRevision, pointer } : undefined
 }
 
-/** Replaces the pointers among `pairs` by their content. One into a lost pack stays, and the pack is added to `lost`. */
+/** Replaces the pointers among `pairs` by their content. One whose content is lost stays, and `onLoss` is called. */
 function unpack(
   { world, store, blobs }: UnpackContext,
   pairs: readonly KeyValue[],
-  lost: Map<string, StoredBlob>,
+  onLoss: () => void,
   done: Done<readonly KeyValue[], AnyFailure>,
 ): void {
   const found = pairs.flatMap((pair, at) => {
@@ -68,8 +69,8 @@ function unpack(
       for (const { at, pair, pointer } of entries) {
         const content = contents.get(pointer) as Uint8Array | Failure
         if (content instanceof Uint8Array) unpacked[at] = { ...pair, value: content }
-        else if (!isDataLoss(content)) return done(err(content))
-        else if (lost.size < MAX_LOST_PACKS) lost.set(pointer.pack.id, pointer.pack)
+        else if (isDataLoss(content)) onLoss()
+        else return done(err(content))
       }
       return done(ok(unpacked))
     })
@@ -92,7 +93,8 @@ export function unpackedSnapshot(context: UnpackContext, call: StreamCall, sourc
   const { world } = context
   const encoder = createBackupEncoder(world)
   const pending: KeyValue[] = []
-  const lost = new Map<string, StoredBlob>()
+  let hasLoss = false
+  const onLoss = (): void => void (hasLoss = true)
   let state: 'ready' | 'reading' | 'closed' = 'ready'
   let isBlocked = false
   let isSourceComplete = false
@@ -138,13 +140,13 @@ export function unpackedSnapshot(context: UnpackContext, call: StreamCall, sourc
   const sendBlock = (pairs: readonly KeyValue[]): void => {
     const records = pairs.flatMap((pair) => {
       if (latin1(pair.key) !== LOST_PACKS_KEY) return [recordOfPair(space, pair)]
-      const value = encodeBlobList({ blobs: Array.from(lost.values()) })
-      return lost.size === 0 ? [] : [recordOfPair(space, { ...pair, value })]
+      const value = encodeBlobList({ blobs: [NO_BLOB] })
+      return hasLoss ? [recordOfPair(space, { ...pair, value })] : []
     })
     if (records.length > 0) send(encoder.block(records))
   }
   const read = (pairs: readonly KeyValue[], attempt: number): void =>
-    unpack(context, pairs, lost, (unpacked) => {
+    unpack(context, pairs, onLoss, (unpacked) => {
       if (state === 'closed') return undefined
       if (!unpacked.ok && attempt < ATTEMPTS) return void world.clock.setTimer(RETRY_MS, () => read(pairs, attempt + 1))
       if (!unpacked.ok)

@@ -247,6 +247,7 @@ test(
     assert.deepEqual((await objectsOf(stage, saved)).at(-1)?.content, { value: lookalike })
 
     const lost = await losePack(stage, packed)
+    assert.equal((await save(undefined, olderCalls(stage))).lostChunks, 1, 'although the target has the pack')
     stage.store.files.clear()
     assert.equal((await save(undefined, olderCalls(stage))).lostChunks, 1)
     assert.deepEqual((await checkTarget(context)).damage.map(({ what }) => what).toSorted(), lost)
