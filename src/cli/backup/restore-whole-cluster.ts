@@ -44,7 +44,7 @@ export async function restoreCluster(parsed: Parsed, output: Output): Promise<nu
         ...display,
         onObjects: (restored) => void printObjects(display.output, restored, restore.objects?.saved),
       }).finally(display.close)
-      const code = printOutcome(output, source, failed)
+      const code = printOutcome(output, source, failed, isExact)
       await resumeBackups(parsed, output, source, session)
       return code
     })
@@ -52,11 +52,13 @@ export async function restoreCluster(parsed: Parsed, output: Output): Promise<nu
   })
 }
 
-function printOutcome(output: Output, source: RestoreSource, failed: readonly string[]): number {
+function printOutcome(output: Output, source: RestoreSource, failed: readonly string[], isExact: boolean): number {
   const { snapshot } = source
   const code = lacksObjects(source) ? printNoObjects(output) : EXIT.ok
   if (output.json) output.object({ event: 'restored', snapshot: snapshot?.name, failed })
-  else if (failed.length === 0) output.print('The restore of the cluster is complete.')
+  else if (failed.length === 0 && isExact) output.print('The restore of the cluster is complete.')
+  else if (failed.length === 0)
+    output.print('The restore of the cluster has finished, but some data is missing or inexact: see the warnings.')
   else {
     output.print(`The restore of the cluster has finished, but these are incomplete: ${failed.join(', ')}.`)
     output.print(

@@ -134,10 +134,9 @@ test('a space without a quorum costs neither the other spaces their backup, nor 
   assert.match(printed, /single is saved as it was in the previous snapshot[^]*pair is saved from one replica/)
   assert.match(await ends(0, 'backup', 'forget', target, '--keep-days', '0'), /0 snapshots forgotten, 2 kept/)
   const fresh = await started(t, [])
-  assert.match(
-    await ends(1, 'restore', target, '--whole-cluster', ...fresh),
-    /warning: in the snapshot .* the space pair/,
-  )
+  const restored = await ends(1, 'restore', target, '--whole-cluster', ...fresh)
+  assert.match(restored, /warning: in the snapshot .* the space pair/)
+  assert.match(restored, /has finished, but some data is missing or inexact/)
   await withClient(fresh.slice(1), async (client) => {
     const spaces = [client, client.space('pair'), client.space('single')]
     const values = await Promise.all(
