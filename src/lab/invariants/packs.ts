@@ -10,7 +10,14 @@ import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import type { MvccStore } from '../../storage/mvcc/index.ts'
 
 /** With these counts a scenario shows that it has reached its cases. `moved` pointers have replaced another. */
-export type PackCounts = { written: number; freed: number; pointers: number; moved: number }
+export type PackCounts = {
+  written: number
+  freed: number
+  pointers: number
+  moved: number
+  /** The ids of the packs that a committed pointer leads into now. */
+  readonly liveIds: () => readonly string[]
+}
 
 export interface PackInvariant {
   readonly counts: Readonly<PackCounts>
@@ -24,8 +31,9 @@ export function createPackInvariant(
   report: (problem: string) => void,
   holdsObjects: (space: GroupId) => boolean,
 ): PackInvariant {
-  const counts = { written: 0, freed: 0, pointers: 0, moved: 0 }
   const packs = new Map<string, Pack>()
+  const liveIds = (): readonly string[] => Array.from(packs).flatMap(([id, { keys }]) => (keys.size > 0 ? [id] : []))
+  const counts = { written: 0, freed: 0, pointers: 0, moved: 0, liveIds }
   /** The pack that each content key points into. */
   const targets = new Map<string, Pack>()
   /** Deleted packs whose garbage entry has not been seen. */

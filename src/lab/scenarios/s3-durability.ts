@@ -1,7 +1,7 @@
 /**
  * Durability check for immutable objects: from the upload's acknowledgement on, two servers must hold the chunk durably
- * at all times, so disks are polled throughout the run. Excused are replicas destroyed by a fault, until repaired, and
- * periods in which all servers but one are drained.
+ * at all times, so disks are polled throughout the run. So must they hold a pack, while any pointer leads into it.
+ * Excused are replicas destroyed by a fault, until repaired, and periods in which all servers but one are drained.
  */
 import { text, utf8 } from '../../platform/base/index.ts'
 import type { SimServer } from '../cluster.ts'
@@ -13,12 +13,16 @@ const POLL_MS = 50
 const SAFE_REPLICAS = 2
 /** For this long after all servers but one were drained, deleting an object's second replica is not a violation. */
 const EMPTIED_MS = 10_000
+/** A pack's first pointer is committed within this time of its write, or never. */
+const PACK_COMMIT_MS = 30_000
 /** Size of the checksum at the start of a chunk. */
 const CHECK_BYTES = 4
 export const CHUNK: RegExp = /\/files\/.*\/[0-9a-f]{32}-\d+$/
 
 export interface DurabilityCheck {
   readonly count: number
+  /** The number of packs that were checked. */
+  packs(): number
   readonly problems: readonly string[]
   /** Returns the path and body for an object of this name. */
   draft(name: string): { readonly path: string; readonly body: Uint8Array }
@@ -42,24 +46,47 @@ export function createDurabilityCheck({ simulation, cluster }: Pick<Stage, 'simu
   let isStopped = false
   let emptiedMs = Number.NEGATIVE_INFINITY
 
-  const look = (name: string, chunks: ReadonlyMap<string, ChunkReplicas>): void => {
+  /** The only chunk of each pack. Undefined once its violation is reported. */
+  const packs = new Map<string, ReadonlyMap<string, ChunkReplicas> | undefined>()
+  const lastLosses = new Map<SimServer, { readonly losses: number; readonly atMs: number }>()
+
+  /** Returns false after reporting a violation of what `promise` describes. */
+  const isDurable = (promise: string, chunks: ReadonlyMap<string, ChunkReplicas>): boolean => {
     let most = 0
     for (const [path, copies] of chunks) {
       count(cluster.servers, path, copies, simulation.nowMs - emptiedMs <= EMPTIED_MS)
       most = Math.max(most, copies.holders.size + copies.taken)
     }
-    if (most >= SAFE_REPLICAS) return
-    objects.delete(name)
+    if (most >= SAFE_REPLICAS) return true
     const left = Array.from(chunks.values()).flatMap(({ holders }) => Array.from(holders.keys(), (one) => one.name))
     const where = left.length === 0 ? 'on no disk' : `only on the disk of ${left.join()}`
-    problems.push(
-      `durability: ${Math.round(simulation.nowMs)} ms: the upload of ${name} was answered, and it is ${where}`,
-    )
+    problems.push(`durability: ${Math.round(simulation.nowMs)} ms: ${promise}, and it is ${where}`)
+    return false
+  }
+  const look = (name: string, chunks: ReadonlyMap<string, ChunkReplicas>): void => {
+    if (!isDurable(`the upload of ${name} was answered`, chunks)) objects.delete(name)
+  }
+  /** A fault may have destroyed a replica of a pack between its write and the first look at it. */
+  const recentlyLostDisks = (): number => {
+    for (const server of cluster.servers) {
+      const { losses } = server.process.disk
+      if (losses > (lastLosses.get(server)?.losses ?? 0)) lastLosses.set(server, { losses, atMs: simulation.nowMs })
+    }
+    return Array.from(lastLosses.values()).filter(({ atMs }) => simulation.nowMs - atMs <= PACK_COMMIT_MS).length
+  }
+  const lookAtPacks = (): void => {
+    const taken = recentlyLostDisks()
+    for (const id of cluster.packCounts.liveIds()) {
+      if (!packs.has(id)) packs.set(id, new Map([[pathOfPack(cluster.servers, id), { holders: new Map(), taken }]]))
+      const chunks = packs.get(id)
+      if (chunks !== undefined && !isDurable(`a pointer leads into the pack ${id}`, chunks)) packs.set(id, undefined)
+    }
   }
   const lookAgain = (): void => {
     if (isStopped) return
     if (cluster.ableServers() < SAFE_REPLICAS) emptiedMs = simulation.nowMs
     for (const [name, chunks] of objects) look(name, chunks)
+    lookAtPacks()
     simulation.at(simulation.nowMs + POLL_MS, lookAgain)
   }
   simulation.at(POLL_MS, lookAgain)
@@ -68,6 +95,7 @@ export function createDurabilityCheck({ simulation, cluster }: Pick<Stage, 'simu
     get count() {
       return objects.size
     },
+    packs: () => packs.size,
     problems,
     draft: (name) => ({ path: `kept/${name}`, body: utf8(`${name} `.repeat(SIZE_BYTES / name.length)) }),
     answered(name) {
@@ -94,6 +122,12 @@ function chunksOf(servers: readonly SimServer[], name: string): readonly string[
     }),
   )
   return [...new Set(paths)]
+}
+
+/** Empty if no server has the pack. */
+function pathOfPack(servers: readonly SimServer[], id: string): string {
+  const files = servers.flatMap(({ process }) => process.disk.files())
+  return files.find(({ path }) => path.endsWith(`/${id}-0`))?.path ?? ''
 }
 
 /** Updates a chunk's replica count. `isExcused`: no server was eligible for a second replica, so one is enough. */

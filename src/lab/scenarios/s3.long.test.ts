@@ -17,7 +17,8 @@ test('objects survive server faults', async () => {
 test('small objects are packed, moved and freed under faults', async () => {
   const { problems, tally } = await runScenario(FILES, FILES.draw(5), { yieldMacrotask })
   assert.deepEqual(problems, [])
-  for (const name of ['packs', 'freedPacks', 'movedPointers']) assert.ok((tally[name] ?? 0) > 0, `no ${name}`)
+  for (const name of ['packs', 'durablePacks', 'freedPacks', 'movedPointers'])
+    assert.ok((tally[name] ?? 0) > 0, `no ${name}`)
 })
 
 test('client.bucket keeps its guarantees under faults', async () => {

@@ -226,6 +226,7 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     public: anonymous.served(),
     bucketClient: bucketClient.verified(),
     packs: stage.cluster.packCounts.written,
+    durablePacks: kept.packs(),
     freedPacks: stage.cluster.packCounts.freed,
     movedPointers: stage.cluster.packCounts.moved,
   }),

@@ -165,6 +165,21 @@ export const PACK_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'packs-on-one-disk',
+    bug: 'a pack is written to one replica only, and replaces content that three servers had',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/blobs.ts',
+        text: 'upload.open(taken.blob, targets, durabilityCheck(context, taken.blob, targets), pieceBytes)',
+        replacement:
+          'context.waitsForAll === true ? upload.open(taken.blob, targets.slice(0, 1), (ids) => ids.length > 0, pieceBytes) : upload.open(taken.blob, targets, durabilityCheck(context, taken.blob, targets), pieceBytes)',
+      },
+    ],
+    scenario: 'objects',
+    check: 'durability',
+    seeds: 6,
+  },
+  {
     name: 'packs-not-saved',
     bug: 'a backup has the pointers, but not their packs',
     edits: [
