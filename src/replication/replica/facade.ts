@@ -6,7 +6,7 @@ import { checkClientsAllowed } from './etcd-mirror.ts'
 import { neededByFollowers, onClientsWait, onFrame, onPeerDown, onPeerUp, successor } from './peers.ts'
 import { confirmRead, propose, checkReadable, STOPPING, transferLeadership } from './requests.ts'
 import { closeReceiver, openSnapshots } from './snapshots/snapshot-receiver.ts'
-import { closeSender, resumeSending } from './snapshots/snapshot-sender.ts'
+import { closeSender, mostSentBytes, resumeSending } from './snapshots/snapshot-sender.ts'
 import { step, type ReplicaState } from './state.ts'
 import { restoreRefusal } from './spaces/restoring.ts'
 import type { Replica, ReplicaStats, ReplicaStatus, SnapshotStats } from './types.ts'
@@ -90,7 +90,8 @@ export function replicaInterface(replica: ReplicaState): Replica {
     onEngineDurable() {
       if (replica.isClosed) return
       const raftStatus = replica.raft.status()
-      const base = applier.compactionBase(raftStatus.firstIndex, neededByFollowers(replica, raftStatus))
+      const neededFrom = neededByFollowers(replica, raftStatus)
+      const base = applier.compactionBase(raftStatus.firstIndex, neededFrom, mostSentBytes(snapshotSender))
       if (base === undefined) return
       const durableIndex = environment.engine.durableIndex(options.group)
       invariant(base.index <= durableIndex, 'compacts-only-checkpointed', () => `${base.index} of ${durableIndex}`)

@@ -90,6 +90,8 @@ export type ReplicaOptions = {
   readonly keepEntries: number
   /** Above this size in bytes, the log no longer retains entries for lagging followers. */
   readonly maxHeldLogBytes: number
+  /** The free space of the log's disk. Unless it is known, the log is not held beyond that size for a snapshot. */
+  readonly freeDiskBytes?: () => number | undefined
   /** Maximum pending proposals on this server, up to 32768. More are rejected with `too-many-requests`. */
   readonly maxPendingProposals: number
   /** Maximum total size of pending proposals. */

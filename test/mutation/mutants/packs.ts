@@ -180,6 +180,15 @@ export const PACK_MUTANTS: readonly Mutant[] = [
     seeds: 6,
   },
   {
+    name: 'packs-log-not-held-for-snapshot',
+    bug: 'the log is compacted under a long snapshot, so that its follower needs another',
+    edits: [{ file: 'src/replication/replica/facade.ts', text: 'mostSentBytes(snapshotSender))', replacement: '0)' }],
+    test: {
+      file: 'src/cluster/member/groups/snapshots.long.test.ts',
+      name: 'one snapshot is enough, although more than the log’s limit is written while it runs',
+    },
+  },
+  {
     name: 'packs-not-saved',
     bug: 'a backup has the pointers, but not their packs',
     edits: [

@@ -13,7 +13,7 @@ type GroupOptions = Pick<ReplicaOptions, 'group' | 'space' | 'self' | 'incarnati
 const LEADER_LOST_STEP = 1 / 2
 
 export function replicaOptions(
-  { options, settings }: Pick<MemberContext, 'options' | 'settings'>,
+  { world, options, settings }: Pick<MemberContext, 'world' | 'options' | 'settings'>,
   group: GroupOptions,
 ): ReplicaOptions {
   const { tuning, corruptCheckMs } = options
@@ -26,6 +26,7 @@ export function replicaOptions(
     ...LIMITS.replica,
     keepEntries: tuning?.keepEntries ?? LIMITS.replica.keepEntries,
     maxHeldLogBytes: tuning?.maxHeldLogBytes ?? LIMITS.replica.maxHeldLogBytes,
+    freeDiskBytes: () => world.diskSpace?.(options.dataDirectory)?.freeBytes,
     snapshotTimeoutMs: tuning?.snapshotTimeoutMs ?? LIMITS.replica.snapshotTimeoutMs,
     ...(corruptCheckMs !== undefined && { compareIntervalMs: corruptCheckMs }),
     ...(tuning?.stepsPerSlice !== undefined && { stepsPerSlice: tuning.stepsPerSlice }),

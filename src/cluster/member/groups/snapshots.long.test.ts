@@ -300,6 +300,25 @@ clusterTest(
   },
 )
 
+clusterTest(
+  'one snapshot is enough, although more than the log’s limit is written while it runs',
+  { server: { tuning: { ...SMALL.tuning, maxHeldLogBytes: 300_000 } } },
+  async (it) => {
+    const { leader, behind } = await fallBehind(it, 5_000)
+    const link = it.simulation.link(leader.name, behind.name)
+    link.profile = { ...link.profile, bytesPerMs: 400 }
+    behind.start()
+    let writtenBytes = 0
+    for (; it.count('snapshot-sent', { success: true }) === 0; writtenBytes += 20_000) {
+      await it.fill(leader, 1, 20_000)
+      await it.simulation.sleep(100)
+    }
+    await caughtUp(it, behind)
+    assert.ok(writtenBytes > 600_000, `${writtenBytes} bytes`)
+    assert.equal(it.count('snapshot-begins'), 1)
+  },
+)
+
 function sizeOfLog(server: SimServer): number {
   let sizeBytes = 0
   for (const { path, size } of server.process.disk.files()) if (path.startsWith('data/log/')) sizeBytes += size

@@ -137,7 +137,7 @@ export interface Applier {
    * Where the log may be compacted now, or undefined if that would free too little. Followers still need the entries
    * after `neededFrom`.
    */
-  compactionBase(firstIndex: LogIndex, neededFrom: number): LogBase | undefined
+  compactionBase(firstIndex: LogIndex, neededFrom: number, snapshotBytes: number): LogBase | undefined
 }
 
 type ApplierState = AppliedState & {
@@ -236,11 +236,11 @@ export function createApplier(
       state.oldVersions.close()
     },
     wasApplied: (sequence) => state.windows.applied(options.self, options.incarnation, sequence),
-    compactionBase(firstIndex, neededFrom) {
+    compactionBase(firstIndex, neededFrom, snapshotBytes) {
       if (state.isRestoring) return undefined
       const durableIndex = environment.engine.durableIndex(options.group)
       const logBytes = environment.log.stats().sizeBytes
-      return state.logCompaction.take({ durableIndex, neededFrom, firstIndex, logBytes })
+      return state.logCompaction.take({ durableIndex, neededFrom, snapshotBytes, firstIndex, logBytes })
     },
   }
 }

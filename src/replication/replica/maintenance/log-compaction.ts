@@ -10,6 +10,9 @@ import type { ReplicaOptions } from '../types.ts'
 /** Spacing of compaction candidates, as a fraction of the log's retention in entries or bytes. */
 const SPACING_FRACTION = 1 / 8
 
+/** The log exceeds its size limit only while the disk has this many times that limit free. */
+const RESERVE_FACTOR = 2
+
 type CompactionPoint = { readonly index: LogIndex; readonly term: Entry['term']; readonly config: Config }
 
 export type CompactionLimits = {
@@ -17,6 +20,8 @@ export type CompactionLimits = {
   readonly durableIndex: number
   /** Followers still need the entries after this index. */
   readonly neededFrom: number
+  /** The most that a running snapshot has sent. 0 if none runs. */
+  readonly snapshotBytes: number
   readonly firstIndex: LogIndex
   readonly logBytes: number
 }
@@ -30,11 +35,20 @@ export interface LogCompaction {
   take(limits: CompactionLimits): LogBase | undefined
 }
 
-export function createLogCompaction(options: Pick<ReplicaOptions, 'keepEntries' | 'maxHeldLogBytes'>): LogCompaction {
-  const { keepEntries, maxHeldLogBytes } = options
+export function createLogCompaction(
+  options: Pick<ReplicaOptions, 'keepEntries' | 'maxHeldLogBytes' | 'freeDiskBytes'>,
+): LogCompaction {
+  const { keepEntries, maxHeldLogBytes, freeDiskBytes } = options
   /** Log positions at which the Raft log could be compacted, oldest first. */
   let points: CompactionPoint[] = []
   let bytesSinceLast = 0
+  /**
+   * How far the log may exceed its limit for a follower that receives a snapshot, and then catches up. Otherwise a large
+   * space under load would need another snapshot after each. A follower that receives less than is written could never
+   * catch up, so this is what the snapshot has sent.
+   */
+  let allowanceBytes = 0
+  const hasDiskRoom = (): boolean => (freeDiskBytes?.() ?? 0) > RESERVE_FACTOR * maxHeldLogBytes
 
   return {
     onApplied(point, sizeBytes) {
@@ -48,11 +62,14 @@ export function createLogCompaction(options: Pick<ReplicaOptions, 'keepEntries' 
     clear() {
       points = []
     },
-    take({ durableIndex, neededFrom, firstIndex, logBytes }) {
+    take({ durableIndex, neededFrom, snapshotBytes, firstIndex, logBytes }) {
       // The log keeps some entries for followers that are a little behind. Large entries would fill the disk that way,
       // so a log above its size limit keeps only what this server itself needs.
       const isLarge = logBytes > maxHeldLogBytes
-      const limit = isLarge ? durableIndex : Math.min(durableIndex - keepEntries, neededFrom)
+      allowanceBytes = isLarge ? Math.max(allowanceBytes, snapshotBytes) : 0
+      const isHeld = isLarge && logBytes <= maxHeldLogBytes + allowanceBytes && hasDiskRoom()
+      const ownLimit = isLarge ? durableIndex : durableIndex - keepEntries
+      const limit = isLarge && !isHeld ? ownLimit : Math.min(ownLimit, neededFrom)
       const point = points.findLast(({ index }) => index <= limit)
       const minGain = isLarge ? 1 : keepEntries * SPACING_FRACTION
       if (point === undefined || point.index - firstIndex < minGain) return undefined

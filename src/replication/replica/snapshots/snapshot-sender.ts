@@ -35,6 +35,7 @@ type Stream = {
   /** Number of snapshot chunks that the follower has acknowledged. */
   received: number
   pairs: number
+  sentBytes: number
   /** A frame that did not fit in the connection's buffer; sent first once it drains. */
   unsentFrame: PeerFrame | undefined
   isSent: boolean
@@ -132,6 +133,10 @@ export function neededForSnapshots({ streams }: SnapshotSender): number {
   return lowest
 }
 
+/** The most bytes that a running snapshot has sent; 0 if none runs. */
+export const mostSentBytes = ({ streams }: SnapshotSender): number =>
+  Math.max(0, ...Array.from(streams.values(), ({ sentBytes }) => sentBytes))
+
 /** Aborts all snapshot streams without notifying the Raft core. */
 export function stopSending(sender: SnapshotSender, why: string): void {
   for (const stream of sender.streams.values()) end(sender, stream, why)
@@ -160,6 +165,7 @@ function streamOf(sender: SnapshotSender, message: SnapshotMessage, snapshot: En
     nextSequence: 0,
     received: 0,
     pairs: 0,
+    sentBytes: 0,
     unsentFrame: {
       type: 'snapshotStart',
       group: options.group,
@@ -251,6 +257,7 @@ function nextFrame({ group, space }: ReplicaOptions, stream: Stream): PeerFrame 
   }
   if (pairs.length === 0) return { type: 'snapshotEnd', group, stream: stream.id, pairs: stream.pairs }
   stream.pairs += pairs.length
+  stream.sentBytes += sizeBytes
   return { type: 'snapshotChunk', group, stream: stream.id, sequence: stream.nextSequence++, pairs }
 }
 

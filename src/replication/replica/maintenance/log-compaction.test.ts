@@ -1,0 +1,36 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { logIndex, term } from '../../../platform/base/index.ts'
+import { createLogCompaction } from './log-compaction.ts'
+
+const MAX_BYTES = 1_000
+const NEEDED_FROM = 10
+const DURABLE_INDEX = 100
+
+/** Returns a function that says whether the entries that a follower needs are kept. */
+function open(freeBytes: number | undefined): (logBytes: number, snapshotBytes: number) => boolean {
+  const options = { keepEntries: 1, maxHeldLogBytes: MAX_BYTES, freeDiskBytes: () => freeBytes }
+  const compaction = createLogCompaction(options)
+  const config = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
+  const point = { index: logIndex(DURABLE_INDEX / 2), term: term(1), config }
+  return (logBytes, snapshotBytes) => {
+    compaction.onApplied(point, 0)
+    const limits = { durableIndex: DURABLE_INDEX, neededFrom: NEEDED_FROM, firstIndex: logIndex(1) }
+    return compaction.take({ ...limits, logBytes, snapshotBytes }) === undefined
+  }
+}
+
+test('the log exceeds its limit by what a snapshot has sent, until the follower has caught up', () => {
+  const isKept = open(10 * MAX_BYTES)
+  assert.deepEqual([isKept(1_000, 0), isKept(1_001, 0)], [true, false])
+  assert.deepEqual([isKept(1_500, 499), isKept(1_500, 500)], [false, true])
+  assert.equal(isKept(1_400, 0), true, 'the follower catches up after the snapshot')
+  assert.deepEqual([isKept(900, 0), isKept(1_400, 0)], [true, false])
+})
+
+test('the log is not held for a snapshot on a disk that is nearly full, or whose space is unknown', () => {
+  assert.deepEqual(
+    [2 * MAX_BYTES + 1, 2 * MAX_BYTES, undefined].map((freeBytes) => open(freeBytes)(1_500, 500)),
+    [true, false, false],
+  )
+})
