@@ -1,6 +1,6 @@
 /** The context and helpers shared by backup, restore, check and prune. */
-import { SkeinError, toHex } from '../../platform/base/index.ts'
-import { beginSha256 } from '../../protocol/wire/index.ts'
+import { compareBytes, SkeinError, toHex } from '../../platform/base/index.ts'
+import { beginSha256, type BackupPair } from '../../protocol/wire/index.ts'
 import type { PairSorter } from '../../storage/mvcc/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Target } from './target.ts'
@@ -13,6 +13,17 @@ export type BackupContext = {
 }
 
 export type Sorter = PairSorter & { close(): void }
+
+export function openMemorySorter(): Sorter {
+  const pairs: BackupPair[] = []
+  return {
+    add: (key, value) => void pairs.push({ key, value }),
+    *sorted() {
+      yield* pairs.sort((a, b) => compareBytes(a.key, b.key))
+    },
+    close() {},
+  }
+}
 
 export const sleep = ({ clock }: Pick<World, 'clock'>, ms: number): Promise<void> =>
   new Promise((resolve) => void clock.setTimer(ms, resolve))

@@ -4,11 +4,10 @@
  * that one is damaged, they come newest first, because the first to be restored becomes current.
  */
 import { decodePointer, encodePointer } from '../../objects/metadata/index.ts'
-import { compareBytes, EMPTY, fromLatin1, latin1, SkeinError } from '../../platform/base/index.ts'
+import { EMPTY, fromLatin1, latin1, SkeinError } from '../../platform/base/index.ts'
 import { boolField, bytesField, message, uint64Field, type MessageCodec } from '../../protocol/etcd/index.ts'
-import type { BackupPair } from '../../protocol/wire/index.ts'
 import { getPack, type SavedPack } from './chunks.ts'
-import type { BackupContext, Sorter } from './context.ts'
+import { openMemorySorter, type BackupContext, type Sorter } from './context.ts'
 import type { SavedObject } from './saved-objects.ts'
 
 /** A saved object whose pack has been read. Its content is then inline, unless there is `damage`. */
@@ -128,16 +127,5 @@ function createDeferral({ openSorter = openMemorySorter }: BackupContext): Defer
       }
     },
     close: () => sorter?.close(),
-  }
-}
-
-function openMemorySorter(): Sorter {
-  const pairs: BackupPair[] = []
-  return {
-    add: (key, value) => void pairs.push({ key, value }),
-    *sorted() {
-      yield* pairs.sort((a, b) => compareBytes(a.key, b.key))
-    },
-    close() {},
   }
 }
