@@ -8,6 +8,7 @@ import {
   storedName,
   type SaveReport,
 } from '../../ops/backup/index.ts'
+import { openTemporarySorter } from '../../ops/node/backup/index.ts'
 import { connectObjectBackup } from '../../client/index.ts'
 import { withAdoptCommand } from './adopt.ts'
 import { withClient } from '../client-session.ts'
@@ -28,9 +29,11 @@ export async function saveWithObjects(parsed: Parsed, output: Output, location: 
     const objectCalls = connectObjectBackup(world, { ...options, endpoints: endpoints.addresses })
     try {
       const backup = { ...source, files: objectCalls, ...lockHolder(output), ...inS3 }
-      const report = await saveCluster({ world, target }, backup).catch((error: unknown) => {
-        throw withAdoptCommand(error, parsed, location)
-      })
+      const report = await saveCluster({ world, target, openSorter: openTemporarySorter }, backup).catch(
+        (error: unknown) => {
+          throw withAdoptCommand(error, parsed, location)
+        },
+      )
       printReport(output, report)
       if (report.isInsideCluster)
         output.progress(

@@ -25,6 +25,10 @@ const LARGE_WEIGHT = 4
 /** Small transfers wait for round trips and share commits, so more run at once than large ones, which hold memory. */
 export const transferWeight = (sizeBytes: number): number => (sizeBytes <= SMALL_BYTES ? 1 : LARGE_WEIGHT)
 
+/** The prefix of the chunks of one placement group. */
+export const groupPrefix = (group: number): `chunks/${string}` =>
+  `${directoryOf({ directory: CHUNKS }, group)}/` as `chunks/${string}`
+
 export function chunksOf(blob: StoredBlob): readonly SavedChunk[] {
   const chunks: SavedChunk[] = []
   for (let number = 0; number * SIZES.chunkBytes < blob.sizeBytes; number++) {

@@ -95,6 +95,28 @@ test(
 )
 
 test(
+  'a backup of many blobs lists one placement group at a time, and sends only what is missing or damaged',
+  withCluster(async ({ context, s3, save, store }) => {
+    for (const name of ['a', 'b', 'c', 'd', 'e']) await s3('PUT', `/photos/${name}`, LARGE)
+    Object.assign(context, { maxUnsortedBlobs: 2 })
+    const list = context.target.list.bind(context.target)
+    const prefixes: string[] = []
+    context.target.list = async (prefix) => (prefixes.push(prefix), list(prefix))
+    const first = await save()
+    const chunks = Array.from(store.files.keys()).filter((name) => name.startsWith('chunks/'))
+    const groups = new Set(chunks.map((name) => name.slice(0, 'chunks/00/'.length)))
+    assert.deepEqual(
+      prefixes.filter((prefix) => prefix.startsWith('chunks/')),
+      Array.from(groups).toSorted(),
+    )
+    store.files.delete(chunks[0] ?? '')
+    await context.target.put(`damaged/${chunks[4]}`, new Uint8Array())
+    const second = await save()
+    assert.deepEqual([first.sentChunks, second.chunks, second.sentChunks, (await save()).sentChunks], [5, 5, 2, 0])
+  }),
+)
+
+test(
   'a foreign file in the lock directory does not block a backup',
   withCluster(async ({ s3, save, store }) => {
     await s3('PUT', '/photos/a', LARGE)

@@ -8,8 +8,10 @@ import type { Target } from './target.ts'
 export type BackupContext = {
   readonly world: Pick<World, 'clock' | 'random' | 'checksum' | 'hasher'>
   readonly target: Target
-  /** Opens an external sort, for a restore of packed objects. Default: one in memory. */
+  /** Opens an external sort, for a restore of packed objects or a backup of many blobs. Default: one in memory. */
   readonly openSorter?: () => Sorter
+  /** A backup of more blobs than this sorts them by placement group. Tests lower it. */
+  readonly maxUnsortedBlobs?: number
 }
 
 export type Sorter = PairSorter & { close(): void }

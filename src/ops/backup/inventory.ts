@@ -26,7 +26,10 @@ export interface Inventory {
 }
 
 /** Lists the backup target's files under `prefix`. Hold the target's lock, or a concurrent prune may delete them. */
-export async function takeInventory({ target }: BackupContext, prefix: 'chunks/' | 'pieces/'): Promise<Inventory> {
+export async function takeInventory(
+  { target }: BackupContext,
+  prefix: `chunks/${string}` | 'pieces/',
+): Promise<Inventory> {
   const stored = (await target.list(prefix)).filter(({ name }) => isContentName(name))
   const sizes = new Map(stored.map(({ name, sizeBytes }) => [name, sizeBytes]))
   const recorded = (await target.list(DAMAGED + prefix)).map(({ name }) => name.slice(DAMAGED.length))

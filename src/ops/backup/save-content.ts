@@ -2,12 +2,13 @@
 import { EMPTY, concatBytes, failure, SkeinError } from '../../platform/base/index.ts'
 import { isDataLoss, SIZES } from '../../storage/blobs/index.ts'
 import type { StoredBlob } from '../../objects/metadata/index.ts'
+import { blobBatches } from './blob-batches.ts'
 import { chunksOf, encodeChunk, encodePackBlocks, getPackBlocks, transferWeight, type SavedChunk } from './chunks.ts'
 import { forEach, type BackupContext } from './context.ts'
 import { takeInventory, type Inventory } from './inventory.ts'
 import type { Listing } from './listing.ts'
 import type { Pin } from './pin.ts'
-import { blobsIn, type SavedBlob } from './saved-objects.ts'
+import type { SavedBlob } from './saved-objects.ts'
 
 /** In small chunks. */
 const MAX_CONCURRENT_CHUNKS = 16
@@ -27,20 +28,23 @@ export async function saveContent(
   listings: readonly Listing[],
   sent: UploadTotals,
 ): Promise<void> {
-  const inventory = await takeInventory(context, 'chunks/')
-  const queued = new Set<string>()
-  const missing = async function* (): AsyncGenerator<MissingChunk> {
-    for (const [index, listing] of listings.entries())
-      for await (const blob of blobsIn(context, listing))
-        for (const chunk of chunksOf(blob)) {
-          if (index === 0) sent.chunks++
-          if (inventory.has(chunk.name, chunk.sizeBytes) || queued.has(chunk.name)) continue
-          queued.add(chunk.name)
-          yield { blob, chunk }
-        }
+  for await (const { prefix, blobs } of blobBatches(context, listings, (count) => void (sent.chunks += count))) {
+    const inventory = await takeInventory(context, prefix)
+    const save = async (one: MissingChunk): Promise<void> => saveChunk({ context, pin, inventory, sent }, one)
+    await forEach(missingFrom(inventory, blobs), MAX_CONCURRENT_CHUNKS, save, ({ chunk }) =>
+      transferWeight(chunk.sizeBytes),
+    )
   }
-  const save = async (one: MissingChunk): Promise<void> => saveChunk({ context, pin, inventory, sent }, one)
-  await forEach(missing(), MAX_CONCURRENT_CHUNKS, save, ({ chunk }) => transferWeight(chunk.sizeBytes))
+}
+
+function* missingFrom(inventory: Inventory, blobs: readonly SavedBlob[]): Generator<MissingChunk> {
+  const queued = new Set<string>()
+  for (const blob of blobs)
+    for (const chunk of chunksOf(blob)) {
+      if (inventory.has(chunk.name, chunk.sizeBytes) || queued.has(chunk.name)) continue
+      queued.add(chunk.name)
+      yield { blob, chunk }
+    }
 }
 
 async function saveChunk(upload: Upload, { blob, chunk }: MissingChunk): Promise<void> {
