@@ -12,6 +12,8 @@ const QUOTA_BYTES = 600_000
 const OBJECT_BYTES = 61_440
 const PHOTOS = { start: 'photos/' }
 const REPORTED_MS = 15_000
+/** Packed content stays in the history, whose last minute is kept up to three quarters of the quota. */
+const KEPT_HISTORY_MS = 60_000
 
 const contentOf = (n: number, sizeBytes: number = OBJECT_BYTES): Uint8Array => new Uint8Array(sizeBytes).fill(n)
 
@@ -46,10 +48,10 @@ clusterTest(
     const fields = { 'x-amz-copy-source': '/photos/0' }
     for (let n = 0; n < 15; n++)
       assert.equal((await s3({ method: 'PUT', path: `/photos/copy${n}`, fields })).status, 200)
-    await it.simulation.sleep(REPORTED_MS)
+    await it.simulation.sleep(KEPT_HISTORY_MS + REPORTED_MS)
     const { sizeBytes = 0, ...quota } = await client.buckets.quota()
     assert.deepEqual(quota, { quotaBytes: QUOTA_BYTES, inlineBytes: 65_536, hasPacks: true })
-    assert.ok(sizeBytes > 0 && sizeBytes < 0.75 * QUOTA_BYTES, `${sizeBytes} bytes`)
+    assert.ok(sizeBytes > 0 && sizeBytes < QUOTA_BYTES / 1.5, `${sizeBytes} bytes`)
 
     const { restore, objects } = await save()
     for (let n = 0; n < count; n++) await s3({ method: 'DELETE', path: `/photos/${n}` })
@@ -90,15 +92,20 @@ for (const [form, sizeBytes] of [
     async (it) => {
       const { client, s3, save } = await connect(it)
       const put = async (n: number) => s3({ method: 'PUT', path: `/photos/${n}`, body: contentOf(n, sizeBytes) })
+      const settledSize = async (): Promise<number> => {
+        await it.simulation.sleep(REPORTED_MS)
+        return (await client.buckets.quota()).sizeBytes ?? assert.fail()
+      }
       await put(0)
-      await it.simulation.sleep(REPORTED_MS)
-      const before = (await client.buckets.quota()).sizeBytes ?? assert.fail()
+      const before = await settledSize()
       for (let n = 1; n < 200; n++) await put(n)
-      await it.simulation.sleep(REPORTED_MS)
-      const grownBytes = ((await client.buckets.quota()).sizeBytes ?? 0) - before
+      const grownBytes = (await settledSize()) - before
       const { restore, objects } = await save()
+      const unpackedBytes = await metadataBytesOf(objects.context, objects.saved, PHOTOS, false)
+      assert.ok(unpackedBytes < grownBytes && unpackedBytes > grownBytes / 3, `${unpackedBytes} of ${grownBytes} bytes`)
+      // A restore packs spilled objects, which then take less than they did.
       const boundBytes = await metadataBytesOf(objects.context, objects.saved, PHOTOS, true)
-      assert.ok(boundBytes < grownBytes && boundBytes > grownBytes / 4, `${boundBytes} of ${grownBytes} bytes`)
+      assert.ok(form === 'spilled' ? boundBytes < unpackedBytes : boundBytes === unpackedBytes, `${boundBytes} bytes`)
 
       await s3({ method: 'DELETE', path: '/photos/7' })
       const quota = async () => Promise.resolve({ quotaBytes: boundBytes, inlineBytes: 512, hasPacks: true })
@@ -107,5 +114,11 @@ for (const [form, sizeBytes] of [
       await assert.rejects(restoreBucket(smaller, objects, PHOTOS), { code: 'quota-exceeded', message: /at least/ })
       assert.equal((await s3({ method: 'GET', path: '/photos/7' })).status, 404)
       assert.equal((await restoreBucket(smaller, objects, { start: 'photos/7' })).report.files, 1)
+
+      const sizeBefore = await settledSize()
+      await client.buckets.create('copies')
+      await restoreBucket(restore, objects, { ...PHOTOS, to: 'copies' })
+      const takenBytes = (await settledSize()) - sizeBefore
+      assert.ok(boundBytes < takenBytes && boundBytes > takenBytes / 3, `${boundBytes} of ${takenBytes} bytes`)
     },
   )
