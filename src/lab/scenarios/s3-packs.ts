@@ -19,6 +19,8 @@ const MAX_BYTES = 1_000
 
 export interface PackedObjects {
   readonly problems: readonly string[]
+  /** The acknowledged writes after the first of their turn. A run counts each turn as one answer. */
+  extraWrites(): number
   access(turn: OperationContext, ask: SendS3): Promise<void>
   verifyAll(ask: SendS3): Promise<void>
 }
@@ -34,6 +36,7 @@ export function createPackedObjects(): PackedObjects {
   /** Objects with a write of unknown outcome, which may still take effect. */
   const uncertain = new Set<string>()
   const problems: string[] = []
+  let extraWrites = 0
 
   const verify = async (path: string, ask: SendS3): Promise<void> => {
     const expected = contents.get(path)
@@ -59,11 +62,13 @@ export function createPackedObjects(): PackedObjects {
     uncertain.add(path)
     const { status } = await ask({ method: content === undefined ? 'DELETE' : 'PUT', path, fields, ...body })
     if (status < 300) contents.set(path, content)
+    if (status < 300 && step > 0) extraWrites++
     if (status < 300 || status === 403) uncertain.delete(path)
   }
 
   return {
     problems,
+    extraWrites: () => extraWrites,
     async access(turn, ask) {
       for (let step = 0; step < WRITES_PER_TURN; step++) await change(turn, step, ask)
     },

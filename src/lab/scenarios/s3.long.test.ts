@@ -10,7 +10,10 @@ test('objects survive server faults', async () => {
     scenario: 'objects',
     count: 2,
     repeatEvery: 2,
-    shows: ({ answered }, seed) => assert.ok(answered > 40, `seed ${seed}: only ${answered} answers`),
+    shows({ answered: turns, tally }, seed) {
+      const answered = turns + (tally['extraWrites'] ?? 0)
+      assert.ok(answered > 50, `seed ${seed}: only ${answered} answers`)
+    },
   })
 })
 

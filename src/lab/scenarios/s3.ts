@@ -218,13 +218,14 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     ...checkRaces(races),
     ...checkRecord('linearizable', registers.record, 'cas-register'),
   ],
-  tally: ({ stage, races, kept, versions, multipart, anonymous, bucketClient }) => ({
+  tally: ({ stage, races, kept, versions, multipart, anonymous, bucketClient, packed }) => ({
     races: races.size,
     kept: kept.count,
     versions: versions.count,
     multipart: multipart.completed(),
     public: anonymous.served(),
     bucketClient: bucketClient.verified(),
+    extraWrites: packed.extraWrites(),
     packs: stage.cluster.packCounts.written,
     durablePacks: kept.packs(),
     freedPacks: stage.cluster.packCounts.freed,
