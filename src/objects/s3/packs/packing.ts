@@ -24,7 +24,7 @@ export type PackingContext = Omit<SweepContext, 'removals'> &
     readonly leads: () => boolean
     /** Whether a cluster that does not pack yet should start. It never stops. */
     readonly isDue: () => boolean
-    /** A snapshot must complete before the log outgrows what is held for it, which inline content soon does. */
+    /** Whether this server sends a snapshot of the object metadata space. */
     readonly isSendingSnapshot: () => boolean
   }
 
@@ -61,7 +61,7 @@ export function createPacking(contextOf: () => PackingContext): Packing {
     }
     if (state === 'off') return context.isDue() ? publish(context, 'packing', done) : done()
     leader ??= lead(context, state === 'spilling', () => control?.wake())
-    const wanted = leader.isBehind() || context.isSendingSnapshot() ? 'spilling' : 'packing'
+    const wanted = leader.outrunsSnapshot() || leader.isBehind() ? 'spilling' : 'packing'
     return wanted === state ? done() : publish(context, wanted, done)
   }
 
@@ -90,7 +90,15 @@ export function createPacking(contextOf: () => PackingContext): Packing {
   }
 }
 
-type Leader = { readonly isBehind: () => boolean; readonly end: () => void }
+type Leader = {
+  readonly isBehind: () => boolean
+  /**
+   * Whether as much inline content as may wait for the packer was written during the running snapshot. More could
+   * outgrow the log that is held for it. Less does not spill, because that is slowest while the servers are this busy.
+   */
+  readonly outrunsSnapshot: () => boolean
+  readonly end: () => void
+}
 
 /** Starts the packer and the sweeps. `onBacklog` is called when `isBehind` changes. */
 function lead(context: PackingContext, wasBehind: boolean, onBacklog: () => void): Leader {
@@ -98,6 +106,8 @@ function lead(context: PackingContext, wasBehind: boolean, onBacklog: () => void
   const packer = createPacker(context, wasBehind)
   let removals = 0
   let isWaiting = true
+  /** The content written since the last poll that found no snapshot. */
+  let writtenBytes = 0
 
   const feed: typeof packer.step = (input) => {
     const before = packer.isBehind()
@@ -135,6 +145,7 @@ function lead(context: PackingContext, wasBehind: boolean, onBacklog: () => void
   const onChange = ({ stored, isDeleted }: WatchChange): void => {
     const isOverwritten = stored.version > 1 && decodePointer(stored.value) === undefined
     if (isDeleted || isOverwritten) removals++
+    writtenBytes += stored.value.length
     feed({ type: 'changed', stored })
   }
   const onRead = (): void => feed({ type: 'gap' })
@@ -143,6 +154,10 @@ function lead(context: PackingContext, wasBehind: boolean, onBacklog: () => void
   )
   return {
     isBehind: packer.isBehind,
+    outrunsSnapshot() {
+      if (!context.isSendingSnapshot()) writtenBytes = 0
+      return writtenBytes > context.maxBacklogBytes
+    },
     end() {
       for (const stop of watches) stop()
       packing.end()
