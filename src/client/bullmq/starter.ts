@@ -150,7 +150,10 @@ export class Starter {
       // After a lost response, the job may have been started already.
       if (job.record.lock?.claim === starting.revision) return job
       if (rate !== undefined && job.record.deferredFailure === undefined) {
-        if ((await allowance(tx, queue, rate.max)).jobs === 0) return void tx.delete(queue.native('claims', job.id))
+        if ((await allowance(tx, queue, rate.max)).jobs === 0) {
+          tx.delete(queue.native('claims', job.id))
+          return undefined
+        }
         await countStart(tx, queue, rate)
       }
       return this.#lock(tx, job, starting)
