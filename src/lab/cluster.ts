@@ -4,7 +4,7 @@
  */
 import type { ServerEvent, ServerOptions } from '../cluster/member/index.ts'
 import type { ClientOptions } from '../client/index.ts'
-import { LEVELS, type Failure, type MemberId } from '../platform/base/index.ts'
+import { LEVELS, type Failure, type GroupId, type MemberId } from '../platform/base/index.ts'
 import { OBJECT_METADATA_SPACE, type SpaceRecord } from '../protocol/wire/index.ts'
 import type { Config } from '../raft/index.ts'
 import type { EngineKind } from '../storage/engine/index.ts'
@@ -15,6 +15,7 @@ import { createServingReplicas } from './invariants/serving-replicas.ts'
 import { createSpaceInvariants } from './invariants/space-groups.ts'
 import { createMetadataFeedInvariants, type MetadataFeedInvariants } from './invariants/metadata-feed.ts'
 import { createMarginInvariant } from './invariants/failure-margin.ts'
+import { trackBlobReferences, type BlobReferences } from './invariants/blob-references.ts'
 import { createPackInvariant, type PackCounts } from './invariants/packs.ts'
 import { createIdentityDurability } from './invariants/identity-durability.ts'
 import { countTargets, trackHomeState } from './invariants/home-state.ts'
@@ -70,6 +71,8 @@ export interface SimCluster {
   hasBlobReplicas(server: MemberId): boolean
   /** @internal What the packer and the sweep have committed so far. */
   readonly packCounts: Readonly<PackCounts>
+  /** @internal The ids of the blobs and packs that hold the content of an object. */
+  readonly referencedBlobs: BlobReferences['ids']
   /** Reports spaces whose Raft voters differ from the catalogue although no replica is moving. */
   misplacedCopies(): readonly string[]
   /** @internal Whether the catalogue lists a child shard whose group has not started yet. */
@@ -115,7 +118,7 @@ export function createSimCluster(
   const { engine = engineOf(simulation) } = options
   const margins = createMarginInvariant(report, trackLostFiles(servers))
   const home = trackHomeState(report, margins.onHomeState)
-  const packs = createPackInvariant(report, (space) => isObjectMetadata(home.current().spaces, space))
+  const objects = observeObjects(report, (space) => isObjectMetadata(home.current().spaces, space))
   const spaceInvariants = createSpaceInvariants(report, () => home.current().spaces)
   const [moments, homeMoments] = [createFaultTriggers(), createFaultTriggers()]
   const holders = createServingReplicas()
@@ -178,7 +181,7 @@ export function createSimCluster(
           allObservers([
             spaceInvariants.observer(name, space, self),
             margins.observer(space),
-            packs.observer(space),
+            ...objects.observers(space),
             moments.observer(name),
           ]),
         ...(witness && {
@@ -221,7 +224,7 @@ export function createSimCluster(
     strandedSpaces: () => spaceInvariants.stranded(home.current().removed, lost),
     catalogue: () => home.current().spaces,
     hasBlobReplicas: margins.hasBlobReplicas,
-    packCounts: packs.counts,
+    ...objects.facts,
     ableServers: () => countTargets(home.current()),
     copyAt: (name, space) => holders.replicaAt(name, space),
     writesAt: (name, space) => holders.versionVectorAt(name, space),
@@ -274,3 +277,12 @@ function leaderOf(servers: readonly SimServer[]): SimServer | undefined {
 
 const isObjectMetadata = (spaces: readonly SpaceRecord[], space: number): boolean =>
   spaces.some(({ number, name }) => number === space && name === OBJECT_METADATA_SPACE)
+
+function observeObjects(report: (problem: string) => void, holdsObjects: (space: GroupId) => boolean) {
+  const packs = createPackInvariant(report, holdsObjects)
+  const blobs = trackBlobReferences(holdsObjects)
+  return {
+    observers: (space: GroupId) => [packs.observer(space), blobs.observer(space)],
+    facts: { packCounts: packs.counts, referencedBlobs: blobs.ids },
+  }
+}

@@ -17,11 +17,8 @@ import type { OperationContext } from './scenario-template.ts'
  */
 export const DAY_MS = 600_000
 const PREFIX = 'ended/'
-/** Objects larger than this are stored as blobs on disk instead of inline in the metadata. */
 /** Larger versions are always blobs. */
 const INLINE_BYTES = 65_536
-/** Versions between the two sizes are blobs if they were written while objects spilled. */
-const SPILLED_INLINE_BYTES = 512
 /** Size of each forward clock jump. After a longer one, servers would consider each other lost. */
 const LEAP_MS = 200_000
 /** Lifecycle rules pause for this long after a clock jump. */
@@ -63,6 +60,7 @@ export type Settled = {
   readonly sleep: (ms: number) => Promise<void>
   readonly ask: SendS3
   readonly versions: KeptVersions
+  readonly referencedBlobs: () => ReadonlySet<string>
 }
 
 export function createLifecycleCheck(time: ClockAccuracy): LifecycleCheck {
@@ -90,7 +88,7 @@ export function createLifecycleCheck(time: ClockAccuracy): LifecycleCheck {
       if (status === 200) written.push(path)
       return undefined
     },
-    async settle({ servers, asker, sleep, ask, versions }) {
+    async settle({ servers, asker, sleep, ask, versions, referencedBlobs }) {
       const pass = async (ms: number): Promise<void> => {
         for (const { clock } of [asker, ...servers.map(({ process }) => process)]) clock.leap(ms)
         await sleep(PAUSE_MS)
@@ -105,7 +103,7 @@ export function createLifecycleCheck(time: ClockAccuracy): LifecycleCheck {
       let left: readonly string[] = []
       for (let i = 0, rightSince = 0; i < MAX_LEAPS && i - rightSince < SURE_LEAPS; i++) {
         await pass(LEAP_MS)
-        left = await whatIsLeft(servers, ask)
+        left = await whatIsLeft({ servers, ask, referencedBlobs })
         if (left.length > 0) rightSince = i + 1
       }
       problems.push(...left)
@@ -114,25 +112,28 @@ export function createLifecycleCheck(time: ClockAccuracy): LifecycleCheck {
   }
 }
 
-async function whatIsLeft(servers: readonly SimServer[], ask: SendS3): Promise<readonly string[]> {
+async function whatIsLeft({
+  servers,
+  ask,
+  referencedBlobs,
+}: Pick<Settled, 'servers' | 'ask' | 'referencedBlobs'>): Promise<readonly string[]> {
   const all = await listVersions('', ask, PAGE)
   if (all === undefined) return ['lifecycle: no server lists the versions']
   const late = all.filter(({ path }) => path.startsWith(PREFIX))
   if (late.length > 0) return [`lifecycle: ${late.length} versions have not expired, such as ${late[0]?.path}`]
   const listed = all.filter(({ sizeBytes }) => sizeBytes > INLINE_BYTES).length
-  const maySpill = all.filter(({ sizeBytes }) => sizeBytes > SPILLED_INLINE_BYTES).length - listed
   const sizes = blobSizesOn(servers)
-  const stored = sizes.filter((sizeBytes) => sizeBytes > INLINE_BYTES).length
+  const stored = [...sizes.values()].filter((sizeBytes) => sizeBytes > INLINE_BYTES).length
   if (stored !== listed)
     return [`orphaned-blobs: the disks have the content of ${stored} versions, and ${listed} are listed`]
-  const spilled = sizes.length - stored
-  return spilled <= maySpill
-    ? []
-    : [`orphaned-blobs: the disks have the content of ${spilled} small versions, and ${maySpill} are listed`]
+  // A smaller version may be inline, a blob or in a pack, which only the metadata tells.
+  const referenced = referencedBlobs()
+  const orphan = [...sizes].find(([id]) => !referenced.has(id))
+  return orphan === undefined ? [] : [`orphaned-blobs: no version refers to ${orphan[0]}, of ${orphan[1]} bytes`]
 }
 
-/** The size of each blob that has a chunk on some disk. */
-function blobSizesOn(servers: readonly SimServer[]): readonly number[] {
+/** The size of each blob that has a chunk on some disk, by its id. */
+function blobSizesOn(servers: readonly SimServer[]): ReadonlyMap<string, number> {
   const blobs = new Map<string, Map<string, number>>()
   for (const { path, size } of servers.flatMap(({ process }) => process.disk.files())) {
     const [, id, chunk = ''] = /\/files\/.*\/([0-9a-f]{32})-(\d+)$/.exec(path) ?? []
@@ -140,5 +141,5 @@ function blobSizesOn(servers: readonly SimServer[]): readonly number[] {
     const chunks = blobs.get(id) ?? new Map<string, number>()
     blobs.set(id, chunks.set(chunk, Math.max(size, chunks.get(chunk) ?? 0)))
   }
-  return Array.from(blobs.values(), (chunks) => Array.from(chunks.values()).reduce((sum, size) => sum + size, 0))
+  return new Map(Array.from(blobs, ([id, chunks]) => [id, [...chunks.values()].reduce((sum, size) => sum + size, 0)]))
 }

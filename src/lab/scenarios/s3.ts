@@ -199,7 +199,7 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     if (!usesVersioning(stage)) return
     await past.compareAll(ask)
     await abortUploads(ask)
-    await ended.settle({ servers, asker, sleep, ask, versions })
+    await ended.settle({ servers, asker, sleep, ask, versions, referencedBlobs: stage.cluster.referencedBlobs })
     await multipart.verifyAll(ask)
     await past.compareAll(ask)
   },
