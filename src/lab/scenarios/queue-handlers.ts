@@ -77,8 +77,7 @@ export function startTaskWorker(stage: Stage, processName: string, phase: WorkPh
     try {
       // To its own process, a computation is time that passes without a turn of the event loop.
       if (behaviour === 'block') process.clock.leap(BLOCK_MS)
-      const done = client.with({ codec: codecs.text, prefix: DONE_PREFIX })
-      return [done.op.put(name, ''), ...(await perform(client, job, phase))]
+      return await completionOf(client, job, phase)
     } finally {
       running.splice(running.indexOf(name), 1)
     }
@@ -99,6 +98,12 @@ export function startTaskWorker(stage: Stage, processName: string, phase: WorkPh
     await worker.stop()
     client.close()
   }
+}
+
+/** Runs a job, and resolves with the operations that complete it. */
+export async function completionOf(client: Client, job: Job<Task>, phase: WorkPhase): Promise<readonly unknown[]> {
+  const done = client.with({ codec: codecs.text, prefix: DONE_PREFIX })
+  return [done.op.put(job.value.name, ''), ...(await perform(client, job, phase))]
 }
 
 /** Resolves with the operations that the job's behaviour adds to its completion. */
