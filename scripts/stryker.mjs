@@ -1,0 +1,130 @@
+// Mutates, with Stryker, the pure code that decides whether data is kept, deleted or run twice, and prints the share of
+// each file's mutants that its own quick tests kill. `npm run test:stryker -- intents` runs the files whose path contains
+// one of the words, and `--survivors` lists what they miss. SKEIN_TEST_CONCURRENCY sets how many mutants run at once.
+//
+// It needs Node.js 24, which runs the tests from source. Stryker has over a hundred packages that CI never uses, so the
+// first run installs it into .cache.
+import { spawnSync } from 'node:child_process'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { fileURLToPath } from 'node:url'
+import { parseArgs } from 'node:util'
+
+process.chdir(fileURLToPath(new URL('..', import.meta.url)))
+
+const VERSION = '10.1.1'
+const HOME = `.cache/stryker/${VERSION}`
+const PROGRAM = `${HOME}/node_modules/@stryker-mutator/core/bin/stryker.js`
+
+const RAFT = [
+  'transcripts',
+  'paper',
+  'dissertation',
+  'rejections',
+  'heartbeats',
+  'leader-lost',
+  'lazy-replication',
+  'snapshot-sending',
+]
+const TAKE = [
+  'dequeue-limits',
+  'dequeue-effects',
+  'dequeue-queues',
+  'job-order',
+  'job-outcomes',
+  'queue-groups',
+  'backlog',
+]
+
+/** For each folder, its files and their tests there. The cheapest test comes first, because a failure skips the rest. */
+const TARGETS = {
+  'src/raft': { election: RAFT, replication: RAFT, commit: RAFT },
+  'src/replication/replica/spaces': { intents: ['intents'] },
+  'src/cluster/spaces/sharding': { resolver: ['resolver'] },
+  'src/replication/replica/proposals': { 'dedup-window': ['dedup-window'], sessions: ['sessions', 'session-bodies'] },
+  'src/storage/mvcc/queue': {
+    dequeue: [...TAKE, 'batched-queue'],
+    segments: ['batched-queue', 'backlog'],
+    'held-batches': ['batched-queue', 'backlog'],
+    'take-plan': ['take-plan'],
+    'start-rate': ['take-plan'],
+    'group-index': ['queue-groups'],
+  },
+  'src/client/queue': { 'job-metadata': ['job-metadata'] },
+  'src/client/queue/worker': { attempt: ['attempt'] },
+  'src/client/queue/producer': { 'push-plan': ['push-plan'] },
+  'src/objects/s3/packs': { packer: ['packer'], sweep: ['packs'] },
+  'src/ops/backup': { retention: ['retention', 'prune'] },
+  'src/ops/restore': { plan: ['plan'] },
+}
+
+function fail(message) {
+  console.error(message)
+  process.exit(1)
+}
+
+function run(program, words) {
+  const { status, error, stdout, stderr } = spawnSync(program, words, { encoding: 'utf8', maxBuffer: 2 ** 28 })
+  if (status !== 0) fail(`${program} ${words.join(' ')} has failed: ${error?.message ?? stdout + stderr}`)
+}
+
+function install() {
+  mkdirSync(HOME, { recursive: true })
+  writeFileSync(`${HOME}/package.json`, '{ "private": true }\n')
+  run('npm', ['install', '--prefix', HOME, '--ignore-scripts', '--no-audit', `@stryker-mutator/core@${VERSION}`])
+}
+
+/** Returns the file's mutants, as in Stryker's JSON report. */
+function mutate({ file, tests }) {
+  const name = `${HOME}/${file.replaceAll('/', '-')}`
+  const options = {
+    testRunner: 'command',
+    commandRunner: { command: tests.map((test) => `"${process.execPath}" ${test}`).join(' && ') },
+    mutate: [file],
+    ignorePatterns: ['/*', '!/src', '!/test', '!/package.json'],
+    tsconfigFile: 'none',
+    disableTypeChecks: false,
+    // Stryker would look for plugins in the project's node_modules.
+    plugins: [],
+    concurrency: Number(process.env.SKEIN_TEST_CONCURRENCY ?? availableParallelism()),
+    // A timeout counts as a kill, so a busy machine must not cause one.
+    timeoutFactor: 3,
+    timeoutMS: 10_000,
+    tempDirName: `${name}.sandbox`,
+    reporters: ['json'],
+    jsonReporter: { fileName: `${name}.json` },
+  }
+  writeFileSync(`${name}.config.json`, JSON.stringify(options))
+  rmSync(`${name}.json`, { force: true })
+  run(process.execPath, [PROGRAM, 'run', `${name}.config.json`])
+  return JSON.parse(readFileSync(`${name}.json`, 'utf8')).files[file].mutants
+}
+
+const { values, positionals } = parseArgs({ options: { survivors: { type: 'boolean' } }, allowPositionals: true })
+const all = Object.entries(TARGETS).flatMap(([folder, files]) =>
+  Object.entries(files).map(([name, tests]) => ({
+    file: `${folder}/${name}.ts`,
+    tests: tests.map((test) => `${folder}/${test}.test.ts`),
+  })),
+)
+const moved = all.flatMap(({ file, tests }) => [file].concat(tests)).find((path) => !existsSync(path))
+if (moved !== undefined) fail(`${moved} does not exist: update scripts/stryker.mjs`)
+const chosen = all.filter(({ file }) => positionals.length === 0 || positionals.some((word) => file.includes(word)))
+if (chosen.length === 0) fail(`no file matches ${positionals.join(' ')}:\n${all.map(({ file }) => file).join('\n')}`)
+if (!process.features.typescript) fail(`Node.js ${process.versions.node} cannot run TypeScript: use Node.js 24`)
+if (!existsSync(PROGRAM)) install()
+process.env.NODE_COMPILE_CACHE ??= `${process.cwd()}/${HOME}/compiled`
+
+for (const target of chosen) {
+  const mutants = mutate(target)
+  const survivors = mutants.filter(({ status }) => status !== 'Killed' && status !== 'Timeout')
+  const killed = mutants.length - survivors.length
+  console.log(
+    `${String(Math.floor((100 * killed) / mutants.length)).padStart(3)} %  ${killed} of ${mutants.length}  ${target.file}`,
+  )
+  if (values.survivors !== true) continue
+  for (const { location, replacement } of survivors.toSorted((a, b) => a.location.start.line - b.location.start.line))
+    console.log(
+      `       ${location.start.line}:${location.start.column} → ${replacement.replaceAll(/\s+/g, ' ').slice(0, 100)}`,
+    )
+}
