@@ -1,8 +1,10 @@
-/** The soak's cluster: a server on each host, with TLS and users, and the clients and commands that reach it. */
+/** The soak's cluster: a server or an application on each host, with TLS and users, and the clients and commands that reach it. */
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { get } from 'node:https'
+import { dirname, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
 import { type Client, connectClient, type UserOptions } from '../../../src/client/index.ts'
 import { CLI, serverName, skeinCommand, writeClusterKey } from '../../../src/lab/real/command-lines.ts'
 import type { Hosts } from '../../../src/lab/real/hosts.ts'
@@ -11,8 +13,11 @@ import { ROOT } from '../../../src/lab/scenarios/mixed/users.ts'
 import { failure, SkeinError } from '../../../src/platform/base/index.ts'
 import type { TlsOptions, World } from '../../../src/platform/world/index.ts'
 import type { Pair } from '../../support/certificates.testkit.ts'
+import type { ApplicationOptions } from './application.ts'
 import { SPARED_SERVER } from './resources.ts'
 
+/** Packing starts at a quarter of this quota, with packs of a 32nd. */
+export const OBJECT_QUOTA_BYTES: number = 32 * 2 ** 20
 const PORT = 7701
 const REQUEST_TIMEOUT_MS = 5_000
 const COMMAND_LIMIT_MS = 180_000
@@ -20,7 +25,21 @@ const RECOVERY_LIMIT_MS = 90_000
 const RETRY_LIMIT_MS = 180_000
 const RETRY_MS = 500
 /** Short retention, so that the history stops growing early. Cheap password hashes, because clients log in often. */
-const SERVER_FLAGS = ['--auto-compaction-retention', '5m', '--corrupt-check-interval', '2m', '--bcrypt-cost', '4']
+const SETTINGS = {
+  autoCompaction: { mode: 'periodic', retentionMs: 300_000 },
+  corruptCheckMs: 120_000,
+  bcryptCost: 4,
+  objectQuotaBytes: OBJECT_QUOTA_BYTES,
+} as const
+const SERVER_FLAGS = [
+  `--auto-compaction-retention=${SETTINGS.autoCompaction.retentionMs}ms`,
+  `--corrupt-check-interval=${SETTINGS.corruptCheckMs}ms`,
+  `--bcrypt-cost=${SETTINGS.bcryptCost}`,
+  `--object-quota-bytes=${SETTINGS.objectQuotaBytes}`,
+]
+/** Packs are otherwise swept once a day. Only an embedded server has this option. */
+const SWEEP_MS = 60_000
+const APPLICATION = fileURLToPath(new URL('application.js', import.meta.url))
 /** V8 resizes its young generation by over 100 MiB with the allocation rate, which would look like a leak or hide one. */
 const HEAP_PROBE_FLAGS = [
   '--min-semi-space-size=16',
@@ -35,6 +54,8 @@ export type SoakCluster = {
   readonly directory: string
   readonly endpoints: readonly string[]
   readonly processes: readonly RealProcess[]
+  /** The indexes of the processes that are applications. */
+  readonly embedded: readonly number[]
   readonly tls: TlsOptions
   /** `server` pins the client to one server. */
   connect(auth: UserOptions | undefined, server?: number): Client
@@ -54,14 +75,37 @@ export type Site = {
   readonly certificate: Pair
 }
 
-/** Prepares a cluster whose id derives from `token`, and starts no server. */
-export function createCluster({ world, hosts, ca, certificate }: Site, directory: string, token: string): SoakCluster {
+/** Prepares a cluster whose id derives from `token`, and starts no server. Those in `embedded` run in applications. */
+export function createCluster(
+  { world, hosts, ca, certificate }: Site,
+  directory: string,
+  token: string,
+  embedded: readonly number[] = [],
+): SoakCluster {
   const endpoints = hosts.addresses.map((address) => `${address}:${PORT}`)
   const tls = { ca: readFileSync(ca, 'utf8') }
   const flags = [...SERVER_FLAGS, '--cluster-token', token]
   flags.push('--tls-ca', ca, '--tls-cert', certificate.cert, '--tls-key', certificate.key)
   writeClusterKey(directory)
-  const commandOf: SoakCluster['commandOf'] = (server, cli) => {
+  const applicationOf = (server: number, cli: string): ApplicationOptions => ({
+    library: dirname(dirname(cli)),
+    clusterKeyFile: join(directory, 'cluster-key'),
+    server: {
+      ...SETTINGS,
+      name: serverName(server),
+      listen: endpoints[server] as string,
+      dataDirectory: join(directory, serverName(server)),
+      cluster: endpoints.map((address, i) => ({ name: serverName(i), address })),
+      clusterToken: token,
+      tls: { files: { ca, cert: certificate.cert, key: certificate.key } },
+      tuning: { files: { sweepMs: SWEEP_MS } },
+    },
+    endpoints,
+    ca: tls.ca,
+  })
+  const commandOf: SoakCluster['commandOf'] = (server, cli = CLI) => {
+    if (embedded.includes(server))
+      return hosts.on(server, [process.execPath, APPLICATION, JSON.stringify(applicationOf(server, cli))])
     const [node, ...args] = skeinCommand({ directory, endpoints }, server, flags, cli)
     return hosts.on(server, [node, ...(server === SPARED_SERVER ? HEAP_PROBE_FLAGS : []), ...args])
   }
@@ -71,6 +115,7 @@ export function createCluster({ world, hosts, ca, certificate }: Site, directory
     directory,
     endpoints,
     processes,
+    embedded,
     tls,
     commandOf,
     connect: (auth, server) =>

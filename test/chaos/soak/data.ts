@@ -10,6 +10,7 @@ import { BUCKET } from '../../../src/lab/scenarios/s3-retries.ts'
 import type { Signer } from '../../../src/objects/s3/index.ts'
 import { equalBytes, refuse, SkeinError } from '../../../src/platform/base/index.ts'
 import { retry, type SoakCluster } from './cluster.ts'
+import { hasPacks, SMALL_STOCK, smallContentOf, wrongSmallObjects } from './packed-objects.ts'
 import { AVAILABLE_SPACE, PARTITION_KEYS, sendS3, SHARDED_SPACE, VERSIONED_BUCKET } from './space-workloads.ts'
 import { STRONG_SPACE } from './strong-workloads.ts'
 import type { Soak } from './windows.ts'
@@ -67,6 +68,7 @@ export async function populate(cluster: SoakCluster): Promise<Pick<Soak, 'signer
     }
     for (const [i, path] of STOCK_OBJECTS.entries())
       await retry(async () => transfer({ cluster, signer }, i, { method: 'PUT', path, body: contentOf(path) }))
+    for (const key of SMALL_STOCK) await retry(async () => root.bucket(BUCKET).put(key, smallContentOf(key)))
     return { signer, rootSigner: await retry(async () => root.accessKeys.create()) }
   } finally {
     root.close()
@@ -87,7 +89,7 @@ async function readEverything(cluster: SoakCluster, signer: Signer): Promise<Rea
     for (const [space, kind] of SPACES)
       for (const [key, { value, expires }] of await liveContents(root, space, kind))
         if (!expires) contents.set(`${key} in ${space}`, value)
-    for (const prefix of ['stock/', 'object/'])
+    for (const prefix of ['stock/', 'object/', 'small/windows/'])
       for (const [i, { key }] of (await root.buckets.listObjects(BUCKET, { prefix })).entries.entries()) {
         const body = await transfer({ cluster, signer }, i, { method: 'GET', path: key })
         contents.set(`${key} in ${BUCKET}`, createHash('sha256').update(body).digest('hex'))
@@ -108,6 +110,7 @@ async function checkStock(cluster: SoakCluster, signer: Signer): Promise<readonl
     for (const [i, path] of STOCK_OBJECTS.entries())
       if (!equalBytes(await transfer({ cluster, signer }, i, { method: 'GET', path }), contentOf(path)))
         wrong.push(`the object ${path}`)
+    for (const key of await wrongSmallObjects(application, SMALL_STOCK)) wrong.push(`the object ${key}`)
     const alarms = (await root.maintenance.alarms()).map(({ alarm }) => `the alarm ${alarm} is raised`)
     return [...wrong.slice(0, MAX_DIFFERENCES).map((what) => `${what} is not as it was written`), ...alarms]
   } finally {
@@ -120,6 +123,7 @@ async function checkStock(cluster: SoakCluster, signer: Signer): Promise<readonl
 export async function restoreAndCompare(soak: Soak, target: string, fresh: SoakCluster): Promise<void> {
   const { cluster, signer } = soak
   for (const problem of await retry(async () => checkStock(cluster, signer))) soak.fail(`at the end: ${problem}`)
+  await retry(async () => hasPacks(cluster.directory) || refuse('timed-out', 'no server has a pack'))
   await retry(async () => cluster.skein('backup', target, '--all-spaces', '--files'))
   const expected = await retry(async () => readEverything(cluster, signer))
   await cluster.stop()

@@ -1,7 +1,7 @@
 /**
- * `npm run chaos:soak -- --minutes 90` runs five servers, each on a host of its own, with TLS and users. They start as
- * the previous release and are upgraded under a load of every feature, with a fault every half minute, undos and
- * backups. At the end a backup is restored into a new cluster and compared.
+ * `npm run chaos:soak -- --minutes 90` runs five servers, each on a host of its own, with TLS and users. Three are
+ * embedded in applications. They start as the previous release and are upgraded under a load of every feature, with a
+ * fault every half minute, redeploys, undos and backups. At the end a backup is restored into a new cluster and compared.
  *
  * It writes report.html, samples.json and the servers' logs to `--out`, and exits with 1 if a history fails its checker,
  * a server crashes or does not recover, a resource grows after the warm-up, or the restore differs. Ctrl-C ends the load
@@ -22,26 +22,34 @@ import { createTestCa } from '../../support/certificates.testkit.ts'
 import { CLIENT_CHURN, fillSessions } from './client-churn.ts'
 import { createCluster, type Site, type SoakCluster } from './cluster.ts'
 import { populate, restoreAndCompare } from './data.ts'
+import { BULLMQ, SCHEDULED, WORKERS } from './job-workloads.ts'
 import { injectFaults, takeBackups } from './operations.ts'
+import { BUCKET_CLIENT } from './packed-objects.ts'
 import { renderSoak, type SoakReport } from './report.ts'
 import { checkGrowth, sample, type Sample, WARM_UP_MS } from './resources.ts'
-import { CRDTS, OBJECTS, SHARDS, VERSIONS } from './space-workloads.ts'
+import { CRDTS, CROSS_SHARD, OBJECTS, SHARDS, VERSIONS } from './space-workloads.ts'
 import { COUNTERS, ELECTIONS, KEYS, LOCKS, QUEUES, RATE_LIMITS, UNDOS } from './strong-workloads.ts'
 import { runWindows, type Soak } from './windows.ts'
 
 const SERVERS = 5
+const EMBEDDED = [2, 3, 4]
 const WORKLOADS = [
   KEYS,
   LOCKS,
   ELECTIONS,
   QUEUES,
+  WORKERS,
+  SCHEDULED,
+  BULLMQ,
   RATE_LIMITS,
   COUNTERS,
   UNDOS,
   SHARDS,
+  CROSS_SHARD,
   CRDTS,
   OBJECTS,
   VERSIONS,
+  BUCKET_CLIENT,
   CLIENT_CHURN,
 ]
 const PREVIOUS = RELEASES.at(-1) as Release
@@ -77,7 +85,7 @@ function parseOptions(): Options {
 
 /** Returns whether the run has passed. */
 async function runSoak(site: Site, directory: string, { durationMs, seed, out }: Options): Promise<boolean> {
-  const cluster = createCluster(site, join(directory, 'original'), 'original')
+  const cluster = createCluster(site, join(directory, 'original'), 'original', EMBEDDED)
   const fresh = createCluster(site, join(directory, 'restored'), 'restored')
   const previous = buildOlder(PREVIOUS.commit)
   for (const [i, server] of cluster.processes.entries()) server.start(cluster.commandOf(i, previous))

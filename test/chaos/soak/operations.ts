@@ -1,8 +1,9 @@
-/** What happens to the soak's cluster: faults, the rolling upgrade, a shard split and backups. */
+/** What happens to the soak's cluster: faults, the rolling upgrade, redeploys, a shard split and backups. */
 import { setTimeout as pause } from 'node:timers/promises'
 import { serverName } from '../../../src/lab/real/command-lines.ts'
 import type { Hosts } from '../../../src/lab/real/hosts.ts'
 import { describeFault, drawFault, type NetworkFault } from '../../../src/lab/real/plan.ts'
+import type { RealProcess } from '../../../src/lab/real/process.ts'
 import type { InjectedFault } from '../../../src/lab/real/report.ts'
 import { impairHosts, inflict } from '../../../src/lab/real/testbed.ts'
 import { drawsOf } from '../../../src/lab/index.ts'
@@ -19,6 +20,7 @@ const [MIN_FAULT_MS, MAX_FAULT_MS] = [3_000, 12_000]
 const OLD_RELEASE_SHARE = 0.1
 const MAX_OLD_RELEASE_MS = 600_000
 const MAX_BACKUP_INTERVAL_MS = 300_000
+const STOP_LIMIT_MS = 60_000
 const BACKUP_RETRY_MS = 10_000
 
 /** Resolves with false if the soak ends first. */
@@ -29,7 +31,7 @@ async function until({ timeline, ending }: Soak, atMs: number): Promise<boolean>
 
 /**
  * Injects a fault every half minute, and expects every server to recover from it. In the pauses between the first ones,
- * it upgrades the servers one by one. `events` receives both.
+ * it upgrades the servers one by one, and in the later ones it redeploys the applications in turn. `events` receives all.
  */
 export async function injectFaults(
   soak: Soak,
@@ -50,16 +52,22 @@ export async function injectFaults(
     await cluster.awaitHealthy().catch((error: Error) => soak.fail(`after "${what}": ${error.message}`))
     for (const server of processes) if (!server.isUp) server.start()
   }
-  const upgrades = [...processes.entries()].map(
-    ([i, server]) =>
-      async () =>
-        event('upgrade', `upgrade ${serverName(i)}`, async () => {
-          await server.kill('SIGTERM')
-          server.start(cluster.commandOf(i))
-        }),
-  )
-  upgrades.push(async () =>
-    event('upgrade', 'skein upgrade finish, and a shard split', async () => finishUpgrade(soak)),
+  const deploy = async (verb: string, i: number): Promise<void> =>
+    event('upgrade', `${verb} ${serverName(i)}`, async () => {
+      const server = processes[i] as RealProcess
+      const limit = setTimeout(() => {
+        soak.fail(`${serverName(i)} has not exited ${STOP_LIMIT_MS / 1_000} s after SIGTERM`)
+        void server.kill()
+      }, STOP_LIMIT_MS)
+      await server.kill('SIGTERM')
+      clearTimeout(limit)
+      server.start(cluster.commandOf(i))
+    })
+  const upgrades = processes.map((_, i) => async () => deploy('upgrade', i))
+  upgrades.push(
+    async () => event('upgrade', 'skein upgrade finish, and a shard split', async () => finishUpgrade(soak)),
+    // So that even the shortest run stops an application of this build.
+    async () => deploy('redeploy', cluster.embedded[0] as number),
   )
   const upgradeMs = Math.min(MAX_OLD_RELEASE_MS, OLD_RELEASE_SHARE * durationMs)
   // A short run takes several steps at once, to finish the upgrade in its first half.
@@ -71,6 +79,7 @@ export async function injectFaults(
       await until(soak, timeline.nowMs() + MIN_FAULT_MS + durations.fraction(i) * (MAX_FAULT_MS - MIN_FAULT_MS))
       await heal()
     })
+    if (soak.isUpgraded) await deploy('redeploy', cluster.embedded[i % cluster.embedded.length] as number)
     if (timeline.nowMs() >= upgradeMs) for (const step of upgrades.splice(0, stepsPerPause)) await step()
   }
   for (const step of upgrades) await step()

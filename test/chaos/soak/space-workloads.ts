@@ -3,6 +3,7 @@ import { type AvailableSpace, type Client, codecs } from '../../../src/client/in
 import { checkAvailable, type Effect, type Saw, type Wrote } from '../../../src/lab/checkers/index.ts'
 import { serverName } from '../../../src/lab/real/command-lines.ts'
 import { checkRecord, createRecord } from '../../../src/lab/scenarios/history-recorder.ts'
+import { commitSteps, stepsOf } from '../../../src/lab/scenarios/list-append.ts'
 import { APPLICATION_USER } from '../../../src/lab/scenarios/mixed/users.ts'
 import { useRegister } from '../../../src/lab/scenarios/register.ts'
 import { type SimS3Request, type SimS3Response, sendS3Request } from '../../../src/lab/scenarios/s3-client.ts'
@@ -40,6 +41,61 @@ export const SHARDS: SoakWorkload = {
       },
       check: async () => checkRecord('linearizable', record, 'cas-register'),
       history: () => record.lines.join(''),
+      async clear() {
+        for (const partitionKey of PARTITION_KEYS)
+          await spaceOf(client).deleteRange({ from: partitionKey + firstScope, to: `${partitionKey}${scope}~` })
+      },
+    }
+  },
+}
+
+const ACROSS = { acrossPartitions: true } as const
+
+/** Transfers and list appends across shards, as in the scenario `cross-shard`. The balances start at 0. */
+export const CROSS_SHARD: SoakWorkload = {
+  name: 'cross-shard',
+  clients: 2,
+  pauseMs: 1_500,
+  open({ client, scope, firstScope }) {
+    const lists = createRecord()
+    const problems: string[] = []
+    const accounts = PARTITION_KEYS.map((partitionKey) => `${partitionKey}${scope}balance`)
+    const spaceOf = <T>(own: Client) => own.space(SHARDED_SPACE, { kind: 'sharded' }).with({ codec: codecs.json<T>() })
+    const checkTotal = async (own: Client): Promise<void> => {
+      const balances = (await spaceOf<number>(own).getMany(accounts, ACROSS)).map((entry) => entry?.value ?? 0)
+      if (balances.reduce((sum, balance) => sum + balance) !== 0)
+        problems.push(`sum: the balances are ${balances.join()}`)
+    }
+    const transfer = async (own: Client, from: string, to: string, amount: number): Promise<void> => {
+      const space = spaceOf<number>(own)
+      const [payer, payee] = await Promise.all([space.get(from), space.get(to)])
+      await space
+        .txn(ACROSS)
+        .if(space.when(from).unchangedSince(payer), space.when(to).unchangedSince(payee))
+        .do(space.op.put(from, (payer?.value ?? 0) - amount), space.op.put(to, (payee?.value ?? 0) + amount))
+        .commit()
+    }
+    return {
+      async act(turn) {
+        const { client: own, id, fraction, integer } = turn
+        const accountAt = (offset: number): string =>
+          accounts[(integer(22, accounts.length) + offset) % accounts.length] as string
+        if (fraction(21) < 0.2) return checkTotal(own)
+        if (fraction(21) < 0.6) return transfer(own, accountAt(0), accountAt(1 + integer(23, 3)), 1 + integer(24, 50))
+        const space = spaceOf<readonly number[]>(own)
+        const steps = stepsOf(
+          turn,
+          (round, list) => `${PARTITION_KEYS[list % PARTITION_KEYS.length]}${scope}${round}.${list}`,
+        )
+        await lists.run({ process: id, f: 'txn', value: steps }, async () =>
+          commitSteps(space, space.txn(ACROSS), steps),
+        )
+      },
+      async check() {
+        await checkTotal(client)
+        return [...problems, ...checkRecord('serializable', lists, 'append', { strict: true })]
+      },
+      history: () => lists.lines.join(''),
       async clear() {
         for (const partitionKey of PARTITION_KEYS)
           await spaceOf(client).deleteRange({ from: partitionKey + firstScope, to: `${partitionKey}${scope}~` })

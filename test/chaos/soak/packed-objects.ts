@@ -1,0 +1,68 @@
+/** The soak's small objects, which are written through `client.bucket` and live long enough to be packed. */
+import { readdirSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Client } from '../../../src/client/index.ts'
+import { createBucketClientCheck } from '../../../src/lab/scenarios/s3-bucket-client.ts'
+import { BUCKET } from '../../../src/lab/scenarios/s3-retries.ts'
+import { OBJECT_QUOTA_BYTES } from './cluster.ts'
+import { dump } from './strong-workloads.ts'
+import type { SoakWorkload } from './windows.ts'
+
+const PACK_BYTES = OBJECT_QUOTA_BYTES / 32
+const OBJECT_BYTES = 60_000
+/** Enough to start the packing as soon as the upgrade is finished. */
+export const SMALL_STOCK: readonly string[] = Array.from({ length: 150 }, (_, i) => `small/stock/${i}`)
+
+export const smallContentOf = (key: string): string => `${key} `.repeat(OBJECT_BYTES).slice(0, OBJECT_BYTES)
+
+/** Returns the objects that are not as they were written. */
+export async function wrongSmallObjects(client: Client, keys: Iterable<string>): Promise<readonly string[]> {
+  const wrong: string[] = []
+  for (const key of keys)
+    if ((await (await client.bucket(BUCKET).get(key))?.text()) !== smallContentOf(key)) wrong.push(key)
+  return wrong
+}
+
+/** Whether some server under `directory` stores a pack. No other blob of the soak has that size. */
+export function hasPacks(directory: string): boolean {
+  return readdirSync(directory, { recursive: true, encoding: 'utf8' }).some((path) => {
+    if (!/\/[0-9a-f]{32}-0$/.test(path)) return false
+    const sizeBytes = statSync(join(directory, path), { throwIfNoEntry: false })?.size ?? 0
+    return Math.abs(sizeBytes - PACK_BYTES) <= OBJECT_BYTES
+  })
+}
+
+/** The acknowledged objects of the last window, which the next one reads again before it deletes them. */
+let earlier: readonly string[] = []
+
+export const BUCKET_CLIENT: SoakWorkload = {
+  name: 'bucket-client',
+  clients: 1,
+  pauseMs: 1_500,
+  open({ client, scope }) {
+    const overwritten = createBucketClientCheck()
+    const written: string[] = []
+    const deleteUnder = async (prefix: string, isKept: (key: string) => boolean): Promise<void> => {
+      const bucket = client.bucket(BUCKET)
+      for await (const { key } of bucket.list({ prefix })) if (!isKept(key)) await bucket.delete(key)
+    }
+    return {
+      async act(turn) {
+        if (turn.fraction(0) < 0.4) return overwritten.access({ ...turn, id: scope + turn.id })
+        const key = `small/windows/${scope}${turn.id}`
+        await turn.client.bucket(BUCKET).put(key, smallContentOf(key))
+        return void written.push(key)
+      },
+      async check() {
+        const wrong = await wrongSmallObjects(client, [...earlier, ...written])
+        earlier = written
+        return [...overwritten.problems, ...wrong.map((key) => `packed-content: ${key} is not as it was written`)]
+      },
+      history: () => dump(written),
+      async clear() {
+        await deleteUnder('library/', () => false)
+        await deleteUnder('small/windows/', (key) => key.includes(scope))
+      },
+    }
+  },
+}
