@@ -4,7 +4,7 @@
  */
 import { toStatus } from '../api/etcd/index.ts'
 import type { StreamCall, StreamHandler, StreamHandlers } from '../api/listener/index.ts'
-import type { StoredBlob } from '../objects/metadata/index.ts'
+import type { PackPointer, StoredBlob } from '../objects/metadata/index.ts'
 import {
   decodePointer,
   encodeBlobList,
@@ -20,7 +20,7 @@ import type { World } from '../platform/world/index.ts'
 import { SNAPSHOT_RESPONSE, type KeyValue } from '../protocol/etcd/index.ts'
 import { GRPC_STATUS, type GrpcStatus } from '../protocol/http/index.ts'
 import { createBackupDecoder, createBackupEncoder } from '../protocol/wire/index.ts'
-import { isDataLoss } from '../storage/blobs/index.ts'
+import { isDataLoss, SIZES } from '../storage/blobs/index.ts'
 import { liveRecordOf, recordOfPair } from '../storage/mvcc/index.ts'
 
 /** The content in one block of the rewritten snapshot, beyond which it ends. */
@@ -29,12 +29,13 @@ const BLOCK_BYTES = 524_288
 const ATTEMPTS = 5
 const RETRY_MS = 1_000
 /**
- * A blob list that belongs to no object, and names a blob that never existed if packed content is lost. The command then
- * fails to read it, exits as it does for any lost blob, and keeps its older backups. It would not try to read the pack
- * itself if a newer command had saved that to the same target. The key sorts after all content.
+ * A blob list that belongs to no object, and names a `standInFor` each lost block of a pack. The command then fails to
+ * read them, exits as it does for any lost blob, and keeps its older backups. The key sorts after all content.
  */
 const LOST_PACKS_KEY = `${VERSION_BLOB_LISTS}!lost-packs`
-const NO_BLOB: StoredBlob = { group: 0, id: '0'.repeat(32), sizeBytes: 1 }
+/** As many as an object may have parts. */
+const MAX_LOST_BLOCKS = 10_000
+const BLOCK_DIGITS = 4
 
 export type UnpackContext = Omit<PackContext, 'clock'> & {
   readonly world: Pick<World, 'clock' | 'checksum' | 'hasher'>
@@ -48,11 +49,21 @@ function entryOf({ key: keyBytes, modRevision, value }: KeyValue): PointerEntry 
   return isContent ? { key, revision: modRevision, pointer } : undefined
 }
 
-/** Replaces the pointers among `pairs` by their content. One whose content is lost stays, and `onLoss` is called. */
+/**
+ * A blob that never existed: the command would not read the pack itself if a newer one had saved that to its target. Each
+ * loss keeps its own id, because a prune keeps the snapshot that has what a later one lacks.
+ */
+function standInFor({ pack, offset }: PackPointer): StoredBlob {
+  const inverted = pack.id.replaceAll(/./g, (digit) => (15 - Number.parseInt(digit, 16)).toString(16))
+  const block = Math.floor(offset / SIZES.blockBytes).toString(16)
+  return { group: pack.group, id: inverted.slice(0, -BLOCK_DIGITS) + block.padStart(BLOCK_DIGITS, '0'), sizeBytes: 1 }
+}
+
+/** Replaces the pointers among `pairs` by their content. One whose content is lost stays, and is passed to `onLoss`. */
 function unpack(
   { world, store, blobs }: UnpackContext,
   pairs: readonly KeyValue[],
-  onLoss: () => void,
+  onLoss: (pointer: PackPointer) => void,
   done: Done<readonly KeyValue[], AnyFailure>,
 ): void {
   const found = pairs.flatMap((pair, at) => {
@@ -69,7 +80,7 @@ function unpack(
       for (const { at, pair, pointer } of entries) {
         const content = contents.get(pointer) as Uint8Array | Failure
         if (content instanceof Uint8Array) unpacked[at] = { ...pair, value: content }
-        else if (isDataLoss(content)) onLoss()
+        else if (isDataLoss(content)) onLoss(pointer)
         else return done(err(content))
       }
       return done(ok(unpacked))
@@ -93,8 +104,11 @@ export function unpackedSnapshot(context: UnpackContext, call: StreamCall, sourc
   const { world } = context
   const encoder = createBackupEncoder(world)
   const pending: KeyValue[] = []
-  let hasLoss = false
-  const onLoss = (): void => void (hasLoss = true)
+  const lost = new Map<string, StoredBlob>()
+  const onLoss = (pointer: PackPointer): void => {
+    const standIn = standInFor(pointer)
+    if (lost.size < MAX_LOST_BLOCKS) lost.set(standIn.id, standIn)
+  }
   let state: 'ready' | 'reading' | 'closed' = 'ready'
   let isBlocked = false
   let isSourceComplete = false
@@ -140,8 +154,8 @@ export function unpackedSnapshot(context: UnpackContext, call: StreamCall, sourc
   const sendBlock = (pairs: readonly KeyValue[]): void => {
     const records = pairs.flatMap((pair) => {
       if (latin1(pair.key) !== LOST_PACKS_KEY) return [recordOfPair(space, pair)]
-      const value = encodeBlobList({ blobs: [NO_BLOB] })
-      return hasLoss ? [recordOfPair(space, { ...pair, value })] : []
+      const value = encodeBlobList({ blobs: Array.from(lost.values()) })
+      return lost.size > 0 ? [recordOfPair(space, { ...pair, value })] : []
     })
     if (records.length > 0) send(encoder.block(records))
   }

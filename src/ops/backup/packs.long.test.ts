@@ -251,6 +251,9 @@ test(
     stage.store.files.clear()
     assert.equal((await save(undefined, olderCalls(stage))).lostChunks, 1)
     assert.deepEqual((await checkTarget(context)).damage.map(({ what }) => what).toSorted(), lost)
+    const others = packed.filter(({ name }) => !lost.includes(name))
+    await losePack(stage, others)
+    assert.equal((await save(undefined, olderCalls(stage))).lostChunks, 2, 'a prune can tell the losses apart')
   }, PACKING),
 )
 
