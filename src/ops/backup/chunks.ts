@@ -74,7 +74,7 @@ const STORED_BLOCK_BYTES = BLOCK_CHECKSUM_BYTES + SIZES.blockBytes
 export async function getPackBlocks(
   context: BackupContext,
   pack: StoredBlob,
-): Promise<{ readonly blocks: PackBlocks; readonly damage: SkeinError }> {
+): Promise<{ readonly blocks: PackBlocks; readonly damage: SkeinError; readonly isUnreadable: boolean }> {
   const { name, chunk } = chunksOf(pack)[0] as SavedChunk
   const broken = (reason: string): SkeinError => new SkeinError(failure('backup-damaged', `${name} ${reason}`))
   const stored = await context.target.get(name).catch((error: unknown) => {
@@ -87,7 +87,8 @@ export async function getPackBlocks(
     const content = verifyBlocks(checksumOptions(context), chunk, number, block)
     return content.ok ? content.value : EMPTY
   })
-  return { blocks, damage: stored instanceof Uint8Array ? broken('is damaged') : (stored ?? broken('is missing')) }
+  const damage = stored instanceof Uint8Array ? broken('is damaged') : (stored ?? broken('is missing'))
+  return { blocks, damage, isUnreadable: damage === stored }
 }
 
 /** Encodes a pack with zeros and a wrong checksum in place of each damaged block. */

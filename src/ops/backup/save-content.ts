@@ -68,7 +68,7 @@ async function saveChunk(upload: Upload, { blob, chunk }: MissingChunk): Promise
  * Resolves with whether they have all of them together.
  */
 async function salvagePack({ context, pin, inventory, sent }: Upload, { blob, chunk }: MissingChunk): Promise<boolean> {
-  const { blocks: saved } = await getPackBlocks(context, blob)
+  const { blocks: saved, isUnreadable } = await getPackBlocks(context, blob)
   const blocks: Uint8Array[] = []
   let gainedBytes = 0
   for (const [number, block] of saved.entries()) {
@@ -80,7 +80,8 @@ async function salvagePack({ context, pin, inventory, sent }: Upload, { blob, ch
     blocks.push(content)
   }
   const isWhole = blocks.every(({ length }) => length > 0)
-  if (gainedBytes === 0 && !isWhole) return false
+  // A file that cannot be read now may have the only copy of a block.
+  if (!isWhole && (gainedBytes === 0 || isUnreadable)) return false
   await pin.check()
   const encoded = encodePackBlocks(context, chunk, blocks)
   await (isWhole ? inventory.put(chunk.name, encoded) : inventory.putDamaged(chunk.name, encoded))
