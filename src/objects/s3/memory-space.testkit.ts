@@ -165,8 +165,9 @@ export class MemorySpace {
       const key = fromLatin1(name)
       return { key, value, createRevision, modRevision, version, lease: 0n }
     })
-    const kvs = request.limit > 0 ? found.slice(0, request.limit) : found
-    return { kvs, more: kvs.length < found.length, count: found.length }
+    const matching = found.filter(({ createRevision }) => createRevision >= request.minCreateRevision)
+    const kvs = request.limit > 0 ? matching.slice(0, request.limit) : matching
+    return { kvs, more: kvs.length < matching.length, count: found.length }
   }
 
   #holds(compare: Compare): boolean {

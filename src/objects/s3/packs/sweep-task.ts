@@ -5,6 +5,7 @@
 import { ok, type AnyFailure, type Done } from '../../../platform/base/index.ts'
 import type { StepDone, Task, Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
+import type { RangeRequest } from '../../../protocol/etcd/index.ts'
 import { decodeCreation, encodeCreation, LAST_SWEEP_KEY, LOST_BLOBS, putOp, range } from '../../metadata/index.ts'
 import { classifyValues, readPacked, type PointerEntry } from './read-packed.ts'
 import { createSweep, lossesFrom, type Sweep, type SweepAction, type SweepOutcome, type SweepResult } from './sweep.ts'
@@ -40,14 +41,18 @@ export function startSweeping(context: SweepContext): Task {
   let removalsAtPoll = 0
   /** Whether deletions started the last sweep. It may have seen only a part of them. */
   let isInBurst = false
-  /** The revision of the newest loss marker that a sweep has begun with. */
+  /** A sweep has begun with the loss markers up to this revision. */
   let lossRevision = 0
   let last: SweepOutcome | undefined
   let hasPostponedPacks = false
   let failures = 0
 
+  const newLosses = (): RangeRequest => ({
+    ...lossesFrom(LOST_BLOBS, 1),
+    minCreateRevision: lossRevision + 1,
+  })
   const beginIfDue = (done: StepDone): void =>
-    store.read([range(LAST_SWEEP_KEY), lossesFrom(LOST_BLOBS, pageRecords)], deadlineOf(context), (read) => {
+    store.read([range(LAST_SWEEP_KEY), newLosses(), lossesFrom(LOST_BLOBS, 1)], deadlineOf(context), (read) => {
       if (!read.ok) return done(read)
       const stored = read.value[0]?.kvs[0]
       const record = stored && decodeCreation(stored.value)
@@ -59,16 +64,16 @@ export function startSweeping(context: SweepContext): Task {
       removalsAtPoll = removals()
       const hasBurstEnded = isInBurst && isQuiet && unswept > 0
       if (isQuiet) isInBurst = false
-      const losses = read.value[1]?.kvs.map(({ createRevision }) => createRevision) ?? []
-      const hasNewLoss = losses.some((revision) => revision > lossRevision)
+      const hasNewLoss = read.value[1]?.kvs.length === 1
+      const hasLosses = read.value[2]?.kvs.length === 1
       if (!isOverdue && !hasBurstEnded && !hasNewLoss && unswept < manyRemovals) return done()
-      lossRevision = Math.max(lossRevision, ...losses)
+      if (hasLosses) lossRevision = store.revision()
       isInBurst ||= unswept >= manyRemovals
       removalsAtStart = removals()
       // In an old store every deletion makes a pack due, so a sweep that only follows up would never be the last.
       const isFollowUp = record?.ok === true && record.value.createdMs === 0 && !hasPostponedPacks
       const maxAgeMs = isFollowUp ? Infinity : MAX_AGE_SWEEPS * sweepMs
-      sweep = createSweep({ packBytes, pageRecords, nowMs, maxAgeMs, hasLosses: losses.length > 0 })
+      sweep = createSweep({ packBytes, pageRecords, nowMs, maxAgeMs, hasLosses })
       return done(ok(), 0)
     })
 
