@@ -64,6 +64,7 @@ export function createMember(context: MemberContext, initialIdentity: Identity):
     self,
     contact: contactOf(context),
     traffic: { groups: new Map(), relayed: new Traffic(world.cpu) },
+    logAllowances: new Map(),
     identity,
     links,
     acceptPeer: accept,

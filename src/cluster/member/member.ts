@@ -1,5 +1,5 @@
 /** The per-member state shared by all groups: identity, peer connections and the local view of the membership. */
-import type { Failure, MemberId } from '../../platform/base/index.ts'
+import type { Failure, GroupId, MemberId } from '../../platform/base/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
 import type { Links } from '../../replication/transport/index.ts'
 import type { Task, Tasks } from '../../platform/tasks/index.ts'
@@ -60,6 +60,8 @@ export type MemberState = MemberContext & {
   readonly clocks: MemberClocks
   readonly tasks: Tasks
   readonly traffic: ServerTraffic
+  /** See `ReplicaOptions`. */
+  readonly logAllowances: Map<GroupId, number>
   readonly eventHistory: EventHistory
   readonly eventExchange: EventExchange
   readonly metricsHistory: MetricsHistory

@@ -207,7 +207,7 @@ export type JwtOptions = {
 export type Tuning = {
   /** Log entries retained for lagging followers. */
   readonly keepEntries: number
-  /** Log size above which entries are no longer retained for followers. */
+  /** Log size above which entries are no longer retained for followers, plus what a running snapshot has sent. */
   readonly maxHeldLogBytes: number
   /** Dirty bytes that trigger a storage engine checkpoint. */
   readonly checkpointBytes: number

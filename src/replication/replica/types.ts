@@ -92,6 +92,8 @@ export type ReplicaOptions = {
   readonly maxHeldLogBytes: number
   /** The free space of the log's disk. Unless it is known, the log is not held beyond that size for a snapshot. */
   readonly freeDiskBytes?: () => number | undefined
+  /** How far each group of this server lets the log exceed that size. The replicas share and update it. */
+  readonly logAllowances?: Map<GroupId, number>
   /** Maximum pending proposals on this server, up to 32768. More are rejected with `too-many-requests`. */
   readonly maxPendingProposals: number
   /** Maximum total size of pending proposals. */

@@ -1,7 +1,7 @@
 /** Builds the replica options that are common to all groups on this server. */
 import type { ReplicaOptions } from '../../../replication/replica/index.ts'
 import { LIMITS } from '../limits.ts'
-import type { MemberContext } from '../member.ts'
+import type { MemberState } from '../member.ts'
 
 type GroupOptions = Pick<ReplicaOptions, 'group' | 'space' | 'self' | 'incarnation' | 'bootstrap' | 'rootPasswordHash'>
 
@@ -13,7 +13,7 @@ type GroupOptions = Pick<ReplicaOptions, 'group' | 'space' | 'self' | 'incarnati
 const LEADER_LOST_STEP = 1 / 2
 
 export function replicaOptions(
-  { world, options, settings }: Pick<MemberContext, 'world' | 'options' | 'settings'>,
+  { world, options, settings, logAllowances }: Pick<MemberState, 'world' | 'options' | 'settings' | 'logAllowances'>,
   group: GroupOptions,
 ): ReplicaOptions {
   const { tuning, corruptCheckMs } = options
@@ -27,6 +27,7 @@ export function replicaOptions(
     keepEntries: tuning?.keepEntries ?? LIMITS.replica.keepEntries,
     maxHeldLogBytes: tuning?.maxHeldLogBytes ?? LIMITS.replica.maxHeldLogBytes,
     freeDiskBytes: () => world.diskSpace?.(options.dataDirectory)?.freeBytes,
+    logAllowances,
     snapshotTimeoutMs: tuning?.snapshotTimeoutMs ?? LIMITS.replica.snapshotTimeoutMs,
     ...(corruptCheckMs !== undefined && { compareIntervalMs: corruptCheckMs }),
     ...(tuning?.stepsPerSlice !== undefined && { stepsPerSlice: tuning.stepsPerSlice }),

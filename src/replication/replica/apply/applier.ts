@@ -234,6 +234,7 @@ export function createApplier(
     close() {
       state.isClosed = true
       state.oldVersions.close()
+      state.logCompaction.close()
     },
     wasApplied: (sequence) => state.windows.applied(options.self, options.incarnation, sequence),
     compactionBase(firstIndex, neededFrom, snapshotBytes) {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { logIndex, term } from '../../../platform/base/index.ts'
+import { groupId, logIndex, term, type GroupId } from '../../../platform/base/index.ts'
 import { createLogCompaction } from './log-compaction.ts'
 
 const MAX_BYTES = 1_000
@@ -8,14 +8,17 @@ const NEEDED_FROM = 10
 const DURABLE_INDEX = 100
 
 /** Returns a function that says whether the entries that a follower needs are kept. */
-function open(freeBytes: number | undefined): (logBytes: number, snapshotBytes: number) => boolean {
-  const options = { keepEntries: 1, maxHeldLogBytes: MAX_BYTES, freeDiskBytes: () => freeBytes }
+function open(
+  freeBytes: number | undefined,
+  shared = { group: groupId(1), logAllowances: new Map<GroupId, number>() },
+): (logBytes: number, snapshotBytes: number, neededFrom?: number) => boolean {
+  const options = { ...shared, keepEntries: 1, maxHeldLogBytes: MAX_BYTES, freeDiskBytes: () => freeBytes }
   const compaction = createLogCompaction(options)
   const config = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
   const point = { index: logIndex(DURABLE_INDEX / 2), term: term(1), config }
-  return (logBytes, snapshotBytes) => {
+  return (logBytes, snapshotBytes, neededFrom = NEEDED_FROM) => {
     compaction.onApplied(point, 0)
-    const limits = { durableIndex: DURABLE_INDEX, neededFrom: NEEDED_FROM, firstIndex: logIndex(1) }
+    const limits = { durableIndex: DURABLE_INDEX, neededFrom, firstIndex: logIndex(1) }
     return compaction.take({ ...limits, logBytes, snapshotBytes }) === undefined
   }
 }
@@ -25,7 +28,15 @@ test('the log exceeds its limit by what a snapshot has sent, until the follower 
   assert.deepEqual([isKept(1_000, 0), isKept(1_001, 0)], [true, false])
   assert.deepEqual([isKept(1_500, 499), isKept(1_500, 500)], [false, true])
   assert.equal(isKept(1_400, 0), true, 'the follower catches up after the snapshot')
-  assert.deepEqual([isKept(900, 0), isKept(1_400, 0)], [true, false])
+  assert.deepEqual([isKept(900, 0), isKept(1_400, 0)], [true, true])
+  isKept(900, 0, DURABLE_INDEX)
+  assert.equal(isKept(1_400, 0), false)
+})
+
+test('the log that one group holds for a snapshot costs the followers of other groups no entries', () => {
+  const logAllowances = new Map<GroupId, number>()
+  const [sending, other] = [1, 2].map((number) => open(10 * MAX_BYTES, { group: groupId(number), logAllowances }))
+  assert.deepEqual([sending?.(1_500, 500), other?.(1_500, 0), other?.(1_501, 0)], [true, true, false])
 })
 
 test('the log is not held for a snapshot on a disk that is nearly full, or whose space is unknown', () => {

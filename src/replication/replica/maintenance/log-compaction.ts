@@ -2,7 +2,7 @@
  * Chooses Raft log compaction points. Compacting needs the term and configuration at that index, so candidates are
  * recorded periodically as entries are applied.
  */
-import type { LogIndex } from '../../../platform/base/index.ts'
+import type { GroupId, LogIndex } from '../../../platform/base/index.ts'
 import type { LogBase } from '../../../storage/wal/index.ts'
 import { encodeConfig, type Config, type Entry } from '../../../raft/index.ts'
 import type { ReplicaOptions } from '../types.ts'
@@ -31,23 +31,24 @@ export interface LogCompaction {
   onApplied(point: CompactionPoint, sizeBytes: number): void
   /** Drops all compaction candidates after a snapshot install. */
   clear(): void
+  close(): void
   /** The best index at which to compact the Raft log now; undefined if that would free too little. */
   take(limits: CompactionLimits): LogBase | undefined
 }
 
 export function createLogCompaction(
-  options: Pick<ReplicaOptions, 'keepEntries' | 'maxHeldLogBytes' | 'freeDiskBytes'>,
+  options: Pick<ReplicaOptions, 'keepEntries' | 'group' | 'maxHeldLogBytes' | 'freeDiskBytes' | 'logAllowances'>,
 ): LogCompaction {
-  const { keepEntries, maxHeldLogBytes, freeDiskBytes } = options
+  const { group, keepEntries, maxHeldLogBytes, freeDiskBytes } = options
   /** Log positions at which the Raft log could be compacted, oldest first. */
   let points: CompactionPoint[] = []
   let bytesSinceLast = 0
   /**
    * How far the log may exceed its limit for a follower that receives a snapshot, and then catches up. Otherwise a large
    * space under load would need another snapshot after each. A follower that receives less than is written could never
-   * catch up, so this is what the snapshot has sent.
+   * catch up, so this is what the snapshot has sent. All groups share the log, so the largest allowance holds for all.
    */
-  let allowanceBytes = 0
+  const allowances = options.logAllowances ?? new Map<GroupId, number>()
   const hasDiskRoom = (): boolean => (freeDiskBytes?.() ?? 0) > RESERVE_FACTOR * maxHeldLogBytes
 
   return {
@@ -62,11 +63,16 @@ export function createLogCompaction(
     clear() {
       points = []
     },
+    close() {
+      allowances.delete(group)
+    },
     take({ durableIndex, neededFrom, snapshotBytes, firstIndex, logBytes }) {
       // The log keeps some entries for followers that are a little behind. Large entries would fill the disk that way,
       // so a log above its size limit keeps only what this server itself needs.
       const isLarge = logBytes > maxHeldLogBytes
-      allowanceBytes = isLarge ? Math.max(allowanceBytes, snapshotBytes) : 0
+      if (snapshotBytes > 0) allowances.set(group, Math.max(allowances.get(group) ?? 0, snapshotBytes))
+      else if (neededFrom >= durableIndex - keepEntries) allowances.delete(group)
+      const allowanceBytes = isLarge ? Math.max(0, ...allowances.values()) : 0
       const isHeld = isLarge && logBytes <= maxHeldLogBytes + allowanceBytes && hasDiskRoom()
       const ownLimit = isLarge ? durableIndex : durableIndex - keepEntries
       const limit = isLarge && !isHeld ? ownLimit : Math.min(ownLimit, neededFrom)
