@@ -241,7 +241,8 @@ type Added = { readonly result: string | JobError } | { readonly error: unknown 
 function createAdder(session: Session): (addition: Addition) => Promise<Added> {
   const addBatch = async (additions: readonly Addition[]): Promise<readonly Added[]> => {
     try {
-      return (await transact(session, async (tx) => addAll(tx, additions))).map((result) => ({ result }))
+      const results = await transact(session, async (tx) => addAll(tx, additions), { maySplit: additions.length > 1 })
+      return results.map((result) => ({ result }))
     } catch (error) {
       if (additions.length === 1 || !isTxnRejection(error)) return additions.map(() => ({ error }))
       const half = additions.length >> 1

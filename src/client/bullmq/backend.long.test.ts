@@ -180,6 +180,21 @@ clusterTest('an addBulk with custom ids completes beside a busy producer', async
   assert.deepEqual(await bulk.getCounts(['waiting']), [100 + state.added])
 })
 
+clusterTest('concurrent adds with a duplicate among them complete beside a busy producer', async (scene) => {
+  const [burst, busy] = [open(scene, scene.clients[0]), open(scene, scene.clients[1])]
+  await burst.addJob(jobOf(), 'weekly')
+  const state = { isAdding: true, added: 0 }
+  const produce = async (): Promise<void> => {
+    while (state.isAdding) await busy.addJob(jobOf(), `other-${state.added++}`)
+  }
+  const producing = Promise.all([produce(), produce(), produce()])
+  const adding = Array.from({ length: 60 }, async (_, i) => burst.addJob(jobOf(), i === 30 ? 'weekly' : ''))
+  const ids = await Promise.all(adding).finally(() => (state.isAdding = false))
+  await producing
+  assert.equal(new Set(ids).size, 60)
+  assert.deepEqual(await burst.getCounts(['waiting']), [60 + state.added])
+})
+
 clusterTest('a result that is too large fails the job for good, and a large error is truncated', async (scene) => {
   const backend = open(scene, scene.clients[0])
   const large = 'x'.repeat(800_000)
