@@ -52,7 +52,7 @@ export async function addBulk(
   )
   if (chunks.length <= 1) {
     try {
-      return reported(await transact(session, async (tx) => idsOf(await addAll(tx, additions)), { maySplit: true }))
+      return reported(await transact(session, async (tx) => addAll(tx, additions), { maySplit: true }))
     } catch (error) {
       if (!hasCode(error, 'request-too-large')) throw error
     }

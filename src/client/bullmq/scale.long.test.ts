@@ -108,20 +108,21 @@ backendTest(
   },
 )
 
-backendTest('a large addBulk that is refused a job reports those that it has stored', async ({ machine }) => {
-  const on = machine()
-  const queue = on.open()
-  for (const parent of ['first', 'second']) await queue.addFlow(flowOf(on, parent, [`of-${parent}`]))
-  const job = { ...on.job(), parent: { queueKey: 'bull:wholes', id: 'second' } }
-  const ids = ['of-first', ...idsUpTo(500)]
-  const reported: string[] = []
-  const adding = queue.addJobs(
-    ids.map((jobId) => ({ job, jobId })),
-    (index, id) => (reported[index - 1] = id),
-  )
-  await assert.rejects(adding, { code: -7 })
-  assert.deepEqual(reported, ids.slice(1))
-})
+for (const count of [3, 500])
+  backendTest(`an addBulk that is refused a job stores and reports the other ${count}`, async ({ machine }) => {
+    const on = machine()
+    const queue = on.open()
+    for (const parent of ['first', 'second']) await queue.addFlow(flowOf(on, parent, [`of-${parent}`]))
+    const job = { ...on.job(), parent: { queueKey: 'bull:wholes', id: 'second' } }
+    const ids = ['of-first', ...idsUpTo(count)]
+    const reported: string[] = []
+    const adding = queue.addJobs(
+      ids.map((jobId) => ({ job, jobId })),
+      (index, id) => (reported[index - 1] = id),
+    )
+    await assert.rejects(adding, { code: -7 })
+    assert.deepEqual(reported, ids.slice(1))
+  })
 
 backendTest('a plain job is one key until it starts', async ({ machine }) => {
   const on = machine()
