@@ -106,6 +106,8 @@ export async function finishJob(
     }
     const claimed = await changeInGroup(attempt, id, finishIn, { persists, mayJoin, demand })
     session.unwrittenLocks.delete(key)
+    // Another client may have written the start. A successor with this id has a claim of its own.
+    if (session.deferredStarts.get(key)?.lock.claim === lock?.claim) session.deferredStarts.delete(key)
     return claimed
   }
   if (outcome.state === 'failed') return commit({ finishedOn, isKept })
