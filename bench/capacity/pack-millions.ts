@@ -110,11 +110,18 @@ async function addReplica({ cluster, client, servers }: Run): Promise<ReturnType
 
 const deletedOf = ({ count }: Run): number => Math.floor(count * DELETED_FRACTION)
 
-async function deleteOldest(run: Run): Promise<void> {
+/** Retries a batch that fails, or the sweep would never free its pack. Each failure misses an aim. */
+async function deleteOldest(run: Run, { errors }: Meter): Promise<void> {
+  const deleteKeys = async (keys: readonly string[], attempt: number): Promise<unknown> =>
+    run.client.buckets.deleteObjects(BUCKET, keys).catch(async (error: unknown) => {
+      if (attempt === ATTEMPTS) throw error
+      errors.push(String(error))
+      return deleteKeys(keys, attempt + 1)
+    })
   await inParallel(Math.ceil(deletedOf(run) / KEYS_PER_DELETE), 4, async (batch) => {
     const first = batch * KEYS_PER_DELETE
     const keys = Array.from({ length: Math.min(KEYS_PER_DELETE, deletedOf(run) - first) }, (_, i) => nameOf(first + i))
-    await run.client.buckets.deleteObjects(BUCKET, keys)
+    await deleteKeys(keys, 1)
   })
 }
 
@@ -137,7 +144,7 @@ async function deleteAndSweep(run: Run, meter: Meter, waitsForGrace: boolean): P
   const { directory } = run.cluster
   const files = blobFilesIn(directory)
   const emptiedPacks = Math.floor(deletedOf(run) / BATCH_LIMITS.objects)
-  const steps = [await measure(meter, 'delete', async () => deleteOldest(run))]
+  const steps = [await measure(meter, 'delete', async () => deleteOldest(run, meter))]
   const endMs = performance.now() + COMPACTION_WAIT_MS
   let tookMs = await pageMs(run)
   for (; tookMs >= MAX_PAGE_MS.afterDeletion && performance.now() < endMs; tookMs = await pageMs(run))
