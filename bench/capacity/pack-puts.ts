@@ -24,6 +24,8 @@ const [FULL_PACK_FRACTION, FULL_PACK_QUOTA_BYTES, MIN_QUOTA_BYTES] = [0.01, 2 **
 const MIN_SAMPLE = 2_000
 const VERIFIED_OBJECTS = 200
 const QUIET_MS = 2_000
+const ATTEMPTS = 10
+const BACKOFF_MS = 100
 /** The aim of a third is for objects of this size. Larger ones must only be no slower. */
 const SMALL_BYTES = 4_096
 
@@ -64,8 +66,19 @@ async function timed(work: () => Promise<unknown>): Promise<number> {
   return performance.now() - startMs
 }
 
+/** Retries after `SlowDown`, as S3 clients do: writes that outrun compaction are throttled. The wait counts as time. */
+async function put(s3: S3, name: string, body: Buffer, attempt: number = 1): Promise<void> {
+  try {
+    await s3.put(name, body)
+  } catch (error) {
+    if (attempt === ATTEMPTS || !String(error).includes('<Code>SlowDown</Code>')) throw error
+    await pause(BACKOFF_MS * attempt)
+    await put(s3, name, body, attempt + 1)
+  }
+}
+
 const putAll = async (s3: S3, { count, sizeBytes }: PutRun): Promise<number> =>
-  timed(async () => inParallel(count, IN_FLIGHT, async (n) => s3.put(`load/${n}`, contentOf(n, sizeBytes))))
+  timed(async () => inParallel(count, IN_FLIGHT, async (n) => put(s3, `load/${n}`, contentOf(n, sizeBytes))))
 
 async function withS3<T>({ endpoints }: Cluster, work: (s3: S3) => Promise<T>): Promise<T> {
   const client = Skein.connect({ endpoints, timeoutMs: 60_000 })
@@ -87,7 +100,7 @@ async function loadSkein(cluster: Cluster, run: PutRun): Promise<SkeinCost> {
     await s3.makeBucket()
     // The first blob shows that the servers have begun to spill or pack.
     for (let first = 0; blobFilesIn(cluster.directory) === 0; first += IN_FLIGHT, await pause(100))
-      await inParallel(IN_FLIGHT, IN_FLIGHT, async (n) => s3.put(`filler/${first + n}`, contentOf(n, FILLER_BYTES)))
+      await inParallel(IN_FLIGHT, IN_FLIGHT, async (n) => put(s3, `filler/${first + n}`, contentOf(n, FILLER_BYTES)))
     await untilPacked(cluster)
     const before = { cpuMs: cpuMs(cluster), syncs: await syncsOf(cluster), files: blobFilesIn(cluster.directory) }
     const tookMs = await putAll(s3, run)
