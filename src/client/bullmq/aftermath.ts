@@ -3,7 +3,7 @@
  * finish together share them. If the worker dies first, the next job's trim catches up, but the metrics miss the job.
  */
 import { createBatcher } from '../index.ts'
-import { readTotals } from './from-index.ts'
+import { ask, summaryAction, summaryIn } from './from-index.ts'
 import { skipIfFull } from './full-store.ts'
 import { countFinished } from './metrics.ts'
 import { Trimmer, type Retention } from './retention.ts'
@@ -13,6 +13,8 @@ import { rangeOf, transact } from './transaction.ts'
 type Finished = { readonly state: 'completed' | 'failed'; readonly finishedOn: number; readonly retention: Retention }
 
 const MAX_BATCH = 1_000
+/** How long a look's revision is trusted: after a restore, revisions can be lower. */
+const REPORTED_MS = 5_000
 /** Without an index, a look for jobs passes the tombstones of all recent ones. After a slower one, the next waits ten times as long. */
 const SLOW_LOOK_MS = 100
 
@@ -21,9 +23,16 @@ export class Aftermath {
   readonly #maxDataPoints: number | undefined
   readonly #trimmer: Trimmer
   readonly #record = createBatcher(async (jobs: readonly Finished[]) => this.#recordAll(jobs).then(() => []), MAX_BATCH)
-  readonly #look = createBatcher(async () => this.#emitIfDrained().then(() => []), Infinity)
+  readonly #look = createBatcher(async (revisions: readonly number[]) => {
+    const { revision: reported, untilMs } = this.#drained
+    const isReported = this.#bound.session.clusterMs() < untilMs && revisions.every((one) => one <= reported)
+    if (!isReported) await this.#emitIfDrained()
+    return []
+  }, Infinity)
   readonly #closed = new AbortController()
   #nextLookMs = 0
+  /** When the last look found the queue drained. It has reported that for all jobs that had finished by then. */
+  #drained = { revision: 0, untilMs: 0 }
 
   constructor(bound: BoundQueue, maxDataPoints: number | undefined) {
     this.#bound = bound
@@ -36,13 +45,14 @@ export class Aftermath {
     if (this.#maxDataPoints || count > 0 || age !== undefined) await this.#record(job)
   }
 
-  async reportIfDrained(): Promise<void> {
+  /** `revision` is that of the job's commit, if it is known. */
+  async reportIfDrained(revision: number = Infinity): Promise<void> {
     const { session, queue } = this.#bound
     const prefix = queue.native('jobs')
     // This client has just started another job, which will look when it finishes.
     for (const key of session.deferredStarts.keys()) if (key.startsWith(prefix)) return
     const mustWait = this.#nextLookMs > session.clusterMs()
-    const looking = this.#look(undefined)
+    const looking = this.#look(revision)
     if (mustWait) looking.catch(() => undefined)
     else await looking
   }
@@ -68,7 +78,10 @@ export class Aftermath {
     const { session, queue } = this.#bound
     if (this.#nextLookMs > session.clusterMs())
       await session.pause(this.#nextLookMs - session.clusterMs(), this.#closed.signal)
-    const totals = await readTotals(this.#bound)
+    const answer = await ask(this.#bound, [summaryAction(queue)])
+    const totals = summaryIn(answer)
+    if (answer !== undefined && totals?.waiting === 0 && totals.active === 0)
+      this.#drained = { revision: answer.revision, untilMs: session.clusterMs() + REPORTED_MS }
     await transact(session, async (tx) => {
       if (totals !== undefined)
         return totals.waiting + totals.active === 0 ? tx.emit(queue, { event: 'drained' }) : undefined

@@ -381,7 +381,10 @@ class Backend extends BackendReads implements IQueueBackend {
       const recording = this.#aftermath.record({ state: outcome.state, finishedOn, retention }).catch(this.#report)
       const result: Fetched | [] = fetchNext ? await this.#fetchNext(attempt.token, claimed) : []
       const mayBeDrained = result.every((field) => !field) && !(fetchNext && this.fetcher().isPaused)
-      await Promise.all([recording, mayBeDrained && this.#aftermath.reportIfDrained().catch(this.#report)])
+      await Promise.all([
+        recording,
+        mayBeDrained && this.#aftermath.reportIfDrained(claimed?.revision).catch(this.#report),
+      ])
       return { result: mayBeDrained ? [] : result, finishedOn }
     })
   }

@@ -32,7 +32,7 @@ function disconnect({ simulation, cluster }: MachineScene, oneWay: boolean = fal
   return () => cluster.servers.forEach(({ name }) => simulation.heal(name, 'machine-0'))
 }
 
-async function eventsOf(on: Machine, id: string): Promise<readonly string[]> {
+async function eventsOf(on: Machine, id: string | undefined): Promise<readonly string[]> {
   const listener = on.open()
   const events: string[] = []
   for (let read = await listener.readEvents('0', 500); read; read = await listener.readEvents('0', 500))
@@ -187,6 +187,15 @@ backendTest('the members of a group commit succeed or fail alone', async ({ mach
   assert.equal((await queue.getJobData('changed'))?.data, '"new"')
   assert.deepEqual(await queue.getJobLogs('logged', 0, -1, true), { logs: [], count: 0 })
   assert.deepEqual(await queue.getCounts(['waiting', 'active', 'completed']), [0, 1, 1])
+})
+
+backendTest('two last jobs that finish in successive commits report drained once', async ({ machine, simulation }) => {
+  const on = machine()
+  const worker = on.open()
+  await worker.addJobs(['a', 'b'].map((jobId) => ({ job: on.job(), jobId })))
+  const ids = [await start(worker), await start(worker)]
+  await Promise.all(ids.map(async (id, i) => simulation.sleep(i / 10).then(async () => complete(worker, id, 'token'))))
+  assert.deepEqual(await eventsOf(on, undefined), ['drained'])
 })
 
 backendTest('generated ids overwrite no job after the counter was lowered', async ({ machine }) => {
