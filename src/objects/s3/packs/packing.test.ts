@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromLatin1 } from '../../../platform/base/index.ts'
-import type { StepDone, Task } from '../../../platform/tasks/index.ts'
+import type { StepDone } from '../../../platform/tasks/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import { decodePackingState, encodePackingState, PACKING, type PrefixWatcher } from '../../metadata/index.ts'
 import { createPacking } from './packing.ts'
@@ -21,7 +21,7 @@ test('objects spill during a snapshot only once much content was written in it',
     blobs,
     clock: world.clock,
     diagnostics: world.diagnostics,
-    tasks: { begin: ({ name, step }) => (steps.set(name, step), { wake() {}, end() {} } as Task) },
+    tasks: { begin: ({ name, step }) => (steps.set(name, step), { wake() {}, end() {} }) },
     follow: (watcher) => (watchers.push(watcher), () => {}),
     leads: () => true,
     isDue: () => true,

@@ -19,6 +19,8 @@ const MAX_AGE_SWEEPS = 28
 /** A sweep reads all pointers, so it waits for deletions in proportion to them. */
 const REMOVED_FRACTION = 1 / 10
 const MIN_REMOVALS = 1_000
+/** A sweep checks all loss markers, but those beyond this many new ones may start another. */
+const MAX_NEW_LOSSES = 256
 /** On full disks no pack can be written, and only a later sweep frees any. */
 const MAX_REWRITE_FAILURES = 3
 
@@ -48,7 +50,7 @@ export function startSweeping(context: SweepContext): Task {
   let failures = 0
 
   const newLosses = (): RangeRequest => ({
-    ...lossesFrom(LOST_BLOBS, 1),
+    ...lossesFrom(LOST_BLOBS, MAX_NEW_LOSSES),
     minCreateRevision: lossRevision + 1,
   })
   const beginIfDue = (done: StepDone): void =>
@@ -64,10 +66,11 @@ export function startSweeping(context: SweepContext): Task {
       removalsAtPoll = removals()
       const hasBurstEnded = isInBurst && isQuiet && unswept > 0
       if (isQuiet) isInBurst = false
-      const hasNewLoss = read.value[1]?.kvs.length === 1
+      const losses = read.value[1]?.kvs.map(({ createRevision }) => createRevision) ?? []
+      const hasNewLoss = losses.length > 0
       const hasLosses = read.value[2]?.kvs.length === 1
       if (!isOverdue && !hasBurstEnded && !hasNewLoss && unswept < manyRemovals) return done()
-      if (hasLosses) lossRevision = store.revision()
+      lossRevision = Math.max(lossRevision, ...losses)
       isInBurst ||= unswept >= manyRemovals
       removalsAtStart = removals()
       // In an old store every deletion makes a pack due, so a sweep that only follows up would never be the last.

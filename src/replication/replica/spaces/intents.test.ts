@@ -97,7 +97,7 @@ test('whatever steps are late or repeated, a transaction writes once on each sha
     const committed = model.txns.flatMap(({ name, decision }) => (decision === 'commit' ? [name] : []))
     commits += committed.length
     for (const { writes, locks } of model.shards) {
-      assert.deepEqual(writes.map((write) => write.split('=')[1]).sort(), committed.toSorted())
+      assert.deepEqual(writes.map((write) => write.split('=')[1] ?? '').toSorted(), committed.toSorted())
       assert.deepEqual([locks.intents.size, locks.decisions.size, locks.intentBytes], [0, 0, 0])
     }
   })
