@@ -17,15 +17,10 @@ export type Scene = {
 /** With `beginsAsOlder`, servers act as before a finished upgrade, which forces client-side job dispatch. */
 type Servers = Parameters<typeof createSimCluster>[2]
 
-export function clusterTest(
-  name: string,
-  tell: (scene: Scene) => Promise<void>,
-  servers: Servers = {},
-  size = 1,
-): void {
+export function clusterTest(name: string, tell: (scene: Scene) => Promise<void>, servers: Servers = {}): void {
   test(name, async () => {
     const simulation = createSimulation({ seed: 1, yieldMacrotask })
-    const cluster = createSimCluster(simulation, size, servers)
+    const cluster = createSimCluster(simulation, 1, servers)
     const { endpoints } = cluster
     await simulation.runAsync(async () => {
       await simulation.sleep(3_000)

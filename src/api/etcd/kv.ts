@@ -9,7 +9,7 @@ import {
 } from '../../storage/mvcc/index.ts'
 import type { Call, UnaryHandler } from '../listener/index.ts'
 import type { Answer, Requests, WriteKind } from '../../cluster/member/index.ts'
-import type { CompactionRequest, EnqueueRequest, RangeRequest, TxnRequest } from '../../protocol/etcd/index.ts'
+import type { CompactionRequest, RangeRequest, TxnRequest } from '../../protocol/etcd/index.ts'
 import {
   COMPACTION_REQUEST,
   DELETE_RANGE_REQUEST,
@@ -63,23 +63,24 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
     (request, bytes, call) => {
       const refusal = checkRequestSize(bytes.length, request)
       if (refusal !== undefined) return rejectCall(call, refusal)
-      const session = sessionOf(call)
-      if (!session.ok) return rejectCall(call, session.error)
-      const write = {
-        kind,
-        caller: call,
-        bytes,
-        session: session.value,
-        costBytes: cost(request),
-        enqueues: kind === 'doPacked' ? enqueuesIn(request as TxnRequest) : undefined,
-        deadlineMs: call.deadlineMs,
-      }
-      return requests.write(write, (result) => {
+      return write(kind, bytes, call, cost(request), (result) => {
         const respond = (): void => respondToWrite(call, result)
         if (result.ok && settle !== undefined) settle(request, respond)
         else respond()
       })
     }
+
+  const write = (
+    kind: WriteKind,
+    bytes: Uint8Array,
+    call: Call,
+    costBytes: number,
+    done: (result: Result<Answer>) => void,
+  ): void => {
+    const session = sessionOf(call)
+    if (!session.ok) return rejectCall(call, session.error)
+    requests.write({ kind, caller: call, bytes, session: session.value, costBytes, deadlineMs: call.deadlineMs }, done)
+  }
 
   /** As in etcd, a physical compaction responds only after this server has removed the old versions. */
   const removed = ({ revision, physical }: CompactionRequest, response: () => void): void => {
@@ -147,9 +148,4 @@ function checked<T>(
     if (!valid.ok) return rejectCall(call, valid.error)
     return use(request.value, bytes, call)
   }
-}
-
-function enqueuesIn({ success }: TxnRequest): readonly EnqueueRequest[] | undefined {
-  const enqueues = success.flatMap((op) => (op.type === 'enqueue' ? [op.enqueue] : []))
-  return enqueues.length === 0 ? undefined : enqueues
 }

@@ -68,14 +68,6 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const forecastHost = createForecastHost(member, copy, ownSize, autoCompaction.history)
   const checkSession = createSessionCheck(() => storage.engine.appliedIndex(replica.group), replica, clusterId)
   const status = (): ServerStatus => statusOf(member, copy)
-  const propose: Requests['write'] = (write, done) => {
-    if (write.enqueues === undefined) return keys.write(write, done)
-    const onCompleted = jobs.expect(write.enqueues)
-    return keys.write(write, (result) => {
-      onCompleted()
-      done(result)
-    })
-  }
   const requests: Requests = {
     clusterId,
     memberId: self,
@@ -86,7 +78,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
         // A write sent to the wrong shard skips the quota check, so that even a full shard redirects a client with a
         // stale shard map.
         const admitted = (refusal: Failure | undefined): void =>
-          refusal === undefined || isMisplacedWrite(replica, write) ? propose(write, done) : done(err(refusal))
+          refusal === undefined || isMisplacedWrite(replica, write) ? keys.write(write, done) : done(err(refusal))
         return quota.admit(write.costBytes ?? 0, admitted, {
           grows: () => makesLarger(replica.store, write),
           frees: freesOf(write.caller.metadata.get(FREES_METADATA)),

@@ -14,7 +14,7 @@ import type {
   WatchSink,
   WatchStream,
 } from '../../replication/replica/index.ts'
-import type { AlarmMember, EnqueueRequest, Member, RangeRequest } from '../../protocol/etcd/index.ts'
+import type { AlarmMember, Member, RangeRequest } from '../../protocol/etcd/index.ts'
 import type {
   ClusterRestore,
   BackupFormat,
@@ -56,8 +56,6 @@ export type Write = {
   readonly session: ClientSession | undefined
   /** Estimated bytes that this write adds to the database, for the quota check. Default: 0. */
   readonly costBytes?: number
-  /** The write's `enqueue` operations, for which idle workers are woken before it commits. */
-  readonly enqueues?: readonly EnqueueRequest[] | undefined
   /** Monotonic deadline, capped by the server's request timeout. Past it, the result is `timed-out`. */
   readonly deadlineMs: number
 }

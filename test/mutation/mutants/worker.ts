@@ -19,13 +19,13 @@ export const WORKER_MUTANTS: readonly Mutant[] = [
     needs: ({ seed }) => hasWorkers(seed),
   },
   {
-    name: 'early-wake-is-forgotten',
-    bug: 'a job for which the leader has woken a worker before the commit wakes a second one after it',
+    name: 'slot-ends-the-long-poll',
+    bug: 'after each lone job, its slot sends a take that finds nothing',
     edits: [
       {
-        file: 'src/cluster/member/requests/job-waiters.ts',
-        text: 'waitQueue.expected.add(push)',
-        replacement: 'waitQueue.expected.delete(push)',
+        file: 'src/client/queue/dispatch/dispatcher.ts',
+        text: 'if (!waiter.wasQueueRead) this.#sleep?.abort()',
+        replacement: 'this.#sleep?.abort()',
       },
     ],
     test: {

@@ -213,39 +213,6 @@ clusterTest(
   },
 )
 
-clusterTest(
-  'the leader wakes a worker before the push has committed',
-  async (scene) => {
-    const { simulation, cluster, clients } = scene
-    const eve = watched(scene)
-    const started: string[] = []
-    const worker = eve.queue.work(async ({ value }) => void started.push(value))
-    await simulation.sleep(2_000)
-    await queueOf(clients[1]).push('first')
-    // The producer learns which server leads.
-    for (let i = 0; i < 5; i++) await clients[1].put('warm-up', '')
-    await simulation.sleep(2_000)
-    const leader = cluster.leader()?.name as string
-    const followers = cluster.servers.map(({ name }) => name).filter((name) => name !== leader)
-    for (const name of followers) simulation.partition(name, leader, { oneWay: true })
-    let isPushed = false
-    const pushing = queueOf(clients[1])
-      .push('second')
-      .then(() => (isPushed = true))
-    await simulation.sleep(200)
-    const { lastIndex, commitIndex } = cluster.leader()?.running?.status() ?? assert.fail('no leader')
-    assert.deepEqual([isPushed, started, lastIndex - commitIndex], [false, ['first'], 2], 'the push and the take')
-    for (const name of followers) simulation.heal(name, leader)
-    await pushing
-    await simulation.sleep(1_000)
-    assert.deepEqual(started, ['first', 'second'])
-    await worker.stop()
-    await eve.close()
-  },
-  {},
-  3,
-)
-
 for (const [batched, jobsPerCall] of [
   [undefined, 9],
   [true, 30],

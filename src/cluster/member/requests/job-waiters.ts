@@ -1,12 +1,8 @@
 /**
  * Wait queues of idle workers, one per job queue. A new job wakes only the first worker, which avoids a thundering
  * herd. If the job is still unclaimed shortly after, the next worker is woken.
- *
- * The leader wakes a worker as soon as it proposes a push, so that the worker's `take` follows it in the log without
- * waiting for its commit. If the push fails, the `take` finds nothing.
  */
 import { latin1 } from '../../../platform/base/index.ts'
-import type { EnqueueRequest } from '../../../protocol/etcd/index.ts'
 import { allowsPrefetch, MAX_BATCH_JOBS } from '../../../protocol/wire/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
@@ -24,8 +20,6 @@ const MAX_PACKED = 256
 export interface JobWaiters {
   /** Calls `wake` once when the queue may have a job. Returns a cancel function. The worker prefetches `spare` packed jobs. */
   wait(queue: Uint8Array, wake: () => void, spare?: number): () => void
-  /** Wakes workers for the jobs that a write is about to enqueue. Call the result when the write has completed. */
-  expect(enqueues: readonly EnqueueRequest[]): () => void
   close(): void
 }
 
@@ -35,14 +29,12 @@ type WaitQueue = {
   readonly callers: Map<() => void, number>
   /** The jobs for which a worker was woken, and when. */
   woken: Map<string, number>
-  /** For each uncommitted push, how many of its jobs have had a worker woken. */
-  readonly expected: Set<{ jobs: number }>
   timer: Timer | undefined
 }
 
 export function createJobWaiters(
   world: Pick<World, 'clock' | 'endOfTurn'>,
-  replica: Pick<Replica, 'store' | 'timeMs' | 'onJobs' | 'status'>,
+  replica: Pick<Replica, 'store' | 'timeMs' | 'onJobs'>,
 ): JobWaiters {
   const waitQueues = new Map<string, WaitQueue>()
   let isScheduled = false
@@ -72,7 +64,7 @@ export function createJobWaiters(
       const sinceMs = waitQueue.woken.get(item)
       const [[wake, spare = 0] = []] = waitQueue.callers
       if (sinceMs !== undefined && nowMs - sinceMs < CLAIM_TIMEOUT_MS) woken.set(item, sinceMs)
-      else if (i < packed.length && (prefetched-- > 0 || wasExpected(waitQueue))) woken.set(item, nowMs)
+      else if (i < packed.length && prefetched-- > 0) woken.set(item, nowMs)
       else if (wake !== undefined) {
         prefetched = spare
         woken.set(item, nowMs)
@@ -87,22 +79,6 @@ export function createJobWaiters(
     waitQueue.timer = world.clock.setTimer(pauseMs, () => wakeWorkers(waitQueue))
   }
 
-  const wakeEarly = ({ queue, jobs }: EnqueueRequest): (() => void) | undefined => {
-    const waitQueue = waitQueues.get(latin1(queue))
-    // A `take` could overtake a push that a follower forwards.
-    if (waitQueue === undefined || replica.status().role !== 'leader' || !startsAtOnce(replica, queue)) return undefined
-    const push = { jobs: 0 }
-    for (const [wake, spare] of waitQueue.callers) {
-      if (push.jobs === jobs.length) break
-      push.jobs = Math.min(jobs.length, push.jobs + 1 + spare)
-      waitQueue.callers.delete(wake)
-      wake()
-    }
-    waitQueue.expected.add(push)
-    // After the `wakeWorkers` that applying the push has scheduled.
-    return () => world.endOfTurn(() => void waitQueue.expected.delete(push))
-  }
-
   const stopListening = replica.onJobs(scheduleWake)
   const dueInMs = ({ queue }: WaitQueue): number => {
     const { items, packed, nextInMs } = findReadyJobs(replica, queue, 1, 1)
@@ -112,7 +88,7 @@ export function createJobWaiters(
   return {
     wait(queue, wake, spare = 0) {
       const name = latin1(queue)
-      const waitQueue = waitQueues.get(name) ?? emptyWaitQueue(queue)
+      const waitQueue = waitQueues.get(name) ?? { queue, callers: new Map(), woken: new Map(), timer: undefined }
       waitQueues.set(name, waitQueue)
       waitQueue.callers.set(wake, Math.min(spare, MAX_BATCH_JOBS - 1))
       scheduleWake()
@@ -123,10 +99,6 @@ export function createJobWaiters(
         waitQueues.delete(name)
       }
     },
-    expect(enqueues) {
-      const releases = enqueues.map(wakeEarly)
-      return () => releases.forEach((release) => release?.())
-    },
     close() {
       stopListening()
       leaveSkips?.()
@@ -134,25 +106,6 @@ export function createJobWaiters(
       waitQueues.clear()
     },
   }
-}
-
-function emptyWaitQueue(queue: Uint8Array): WaitQueue {
-  return { queue, callers: new Map(), woken: new Map(), expected: new Set(), timer: undefined }
-}
-
-/** Whether a worker was woken early for one more job, which then counts as seen. */
-function wasExpected({ expected }: WaitQueue): boolean {
-  const push = [...expected].find(({ jobs }) => jobs > 0)
-  if (push !== undefined) push.jobs--
-  return push !== undefined
-}
-
-/** Whether a job that is enqueued now is packed, and no pause or limit holds it back. */
-function startsAtOnce({ store }: Pick<Replica, 'store'>, name: Uint8Array): boolean {
-  const queue = store.queues.find(name)
-  if (queue === undefined || !queue.isCounted) return false
-  const { isBatched, isPaused, flow } = store.queues.settings(queue)
-  return isBatched && !isPaused && allowsPrefetch(flow)
 }
 
 /**
