@@ -66,9 +66,11 @@ const BYTE_FIELDS: ReadonlySet<string> = new Set(['key', 'rangeEnd', 'value'])
 export function withBytes<T>(request: T): T {
   if (Array.isArray(request)) return request.map((item: unknown) => withBytes(item)) as T
   if (typeof request !== 'object' || request === null || ArrayBuffer.isView(request)) return request
-  const fields = Object.entries(request).map(([name, field]: [string, unknown]) => [
-    name,
-    BYTE_FIELDS.has(name) && field !== undefined ? toBytes(name, field) : withBytes(field),
-  ])
-  return Object.fromEntries(fields) as T
+  const copy = { ...request } as Record<string, unknown>
+  for (const name of Object.keys(copy)) {
+    const field = copy[name]
+    if (BYTE_FIELDS.has(name) && field !== undefined) copy[name] = toBytes(name, field)
+    else if (typeof field === 'object') copy[name] = withBytes(field)
+  }
+  return copy as T
 }
