@@ -23,20 +23,15 @@ const CAUSES: readonly Cause[] = [
     lines: { pause: [47] },
   },
   {
-    reason:
-      'Its deadline is too short for two idle cores: starting a job takes two fsynced writes, removing it a read and a write.',
-    lines: { delay: [288], job: [337], rate_limiter: [143, 1256] },
-  },
-  {
     reason: 'It passes on an idle machine. On a busy one, a deadline or a sleep is too short.',
     lines: {
       concurrency: [307, 480],
       deduplication: [600],
-      delay: [236, 359],
-      job: [375],
+      delay: [236, 288, 359],
+      job: [337, 375],
       job_cancellation_advanced: [178, 623],
       job_scheduler: [2029],
-      rate_limiter: [1206],
+      rate_limiter: [143, 1206, 1256],
       stalled_jobs: [57, 1144],
       worker: [2586, 2708, 4130],
     },
