@@ -33,6 +33,13 @@ test('the log exceeds its limit by what a snapshot has sent, until the follower 
   assert.equal(isKept(1_400, 0), false)
 })
 
+test('a few large entries are held too, until the follower has them all', () => {
+  const isKept = open(10 * MAX_BYTES)
+  isKept(1_500, 500)
+  isKept(1_500, 0, DURABLE_INDEX - 1)
+  assert.equal(isKept(1_500, 0), true)
+})
+
 test('the log that one group holds for a snapshot costs the followers of other groups no entries', () => {
   const logAllowances = new Map<GroupId, number>()
   const [sending, other] = [1, 2].map((number) => open(10 * MAX_BYTES, { group: groupId(number), logAllowances }))

@@ -71,7 +71,7 @@ export function createLogCompaction(
       // so a log above its size limit keeps only what this server itself needs.
       const isLarge = logBytes > maxHeldLogBytes
       if (snapshotBytes > 0) allowances.set(group, Math.max(allowances.get(group) ?? 0, snapshotBytes))
-      else if (neededFrom >= durableIndex - keepEntries) allowances.delete(group)
+      else if (neededFrom >= durableIndex - (isLarge ? 0 : keepEntries)) allowances.delete(group)
       const allowanceBytes = isLarge ? Math.max(0, ...allowances.values()) : 0
       const isHeld = isLarge && logBytes <= maxHeldLogBytes + allowanceBytes && hasDiskRoom()
       const ownLimit = isLarge ? durableIndex : durableIndex - keepEntries
