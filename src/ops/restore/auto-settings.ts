@@ -40,9 +40,12 @@ export async function replaceAutoSettings(space: Client, saved: readonly Pair[])
   for (const pair of saved) {
     if (!isSettingsKey(pair) || pair.value.length > MAX_SETTINGS_BYTES || isAutomatic(pair.value)) continue
     if (chosenPackingIn(pair.value) !== false) operations.push(replacement(pair).nested())
-    // This unpacks what producers have pushed meanwhile.
-    else if ((await replacement(pair).commit()).succeeded)
-      await space.queue(pair.key.subarray(0, -SETTINGS.length)).configure({ batched: false })
+    else {
+      const outcome = await replacement(pair).commit()
+      // This unpacks what producers have pushed meanwhile.
+      if (outcome.succeeded || outcome.results[0].succeeded)
+        await space.queue(pair.key.subarray(0, -SETTINGS.length)).configure({ batched: false })
+    }
   }
   if (operations.length > 0) await space.writeMany(operations)
 }
