@@ -1,5 +1,5 @@
 /**
- * `addBulk` and flows, which add all of their jobs or none. One that exceeds a transaction is staged in chunks, and
+ * `addBulk` and flows, which a crash never leaves half added. One that exceeds a transaction is staged in chunks, and
  * committed by one write to its header. Each chunk is then consumed in the transaction that adds its jobs. Those of a flow
  * are held back, and further chunks release them. If the producer dies, a worker's stall check completes what is
  * committed, and deletes the rest.
