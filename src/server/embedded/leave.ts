@@ -51,7 +51,7 @@ export async function leaveCluster(host: LeaveHost, options: WaitOptions): Promi
   await waitFor('the notice of the removal', { timeoutMs: NOTICE_MS }, async (wait) => {
     while (!host.isRemoved()) await wait.pause({ why: '', hint: '' })
   }).catch((error: unknown) => {
-    // The member is removed, whether or not it has heard so.
+    // The member is removed, whether or not it has received that entry.
     if (!(error instanceof SkeinError)) throw error
   })
 }

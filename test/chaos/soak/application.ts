@@ -14,7 +14,7 @@ import { MAILS, tickRunsOf, ticksOf } from './application-queues.ts'
 
 export type ApplicationOptions = {
   /** The directory with the entry points of Skein, which may be those of the previous release. */
-  readonly library: string
+  readonly sourceDirectory: string
   readonly clusterKeyFile: string
   readonly server: Omit<Library.StartOptions, 'clusterKey'>
   readonly endpoints: readonly string[]
@@ -25,7 +25,7 @@ const TTL_SECONDS = 5
 const SHUTDOWN_MS = 10_000
 
 const options = JSON.parse(process.argv[2] ?? '') as ApplicationOptions
-const load = async (name: string): Promise<unknown> => import(pathToFileURL(join(options.library, name)).href)
+const load = async (name: string): Promise<unknown> => import(pathToFileURL(join(options.sourceDirectory, name)).href)
 const { Skein } = (await load('index.js')) as typeof Library
 const { createSkeinBackend } = (await load('bullmq.js')) as typeof Backend
 

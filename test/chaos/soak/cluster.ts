@@ -88,7 +88,7 @@ export function createCluster(
   flags.push('--tls-ca', ca, '--tls-cert', certificate.cert, '--tls-key', certificate.key)
   writeClusterKey(directory)
   const applicationOf = (server: number, cli: string): ApplicationOptions => ({
-    library: dirname(dirname(cli)),
+    sourceDirectory: dirname(dirname(cli)),
     clusterKeyFile: join(directory, 'cluster-key'),
     server: {
       ...SETTINGS,
