@@ -1,12 +1,13 @@
 // Mutates, with Stryker, the pure code that decides whether data is kept, deleted or run twice, and prints the share of
 // each file's mutants that its own quick tests kill. `npm run test:stryker -- intents` runs the files whose path contains
-// one of the words, and `--survivors` lists what they miss. SKEIN_TEST_CONCURRENCY sets how many mutants run at once.
+// one of the words, and `--survivors` lists what they miss. After adding tests, `--again` runs only the last run's
+// survivors. SKEIN_TEST_CONCURRENCY sets how many mutants run at once.
 //
-// It needs Node.js 24, which runs the tests from source. Stryker has over a hundred packages that CI never uses, so the
-// first run installs it into .cache.
+// Stryker needs Node.js 22, and has over a hundred packages that CI never uses, so the first run installs it into .cache.
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
+import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 
@@ -15,6 +16,10 @@ process.chdir(fileURLToPath(new URL('..', import.meta.url)))
 const VERSION = '10.1.1'
 const HOME = `.cache/stryker/${VERSION}`
 const PROGRAM = `${HOME}/node_modules/@stryker-mutator/core/bin/stryker.js`
+/** A test reporter that exits at the first failure. */
+const FAIL_FAST = `data:text/javascript,${encodeURIComponent(`export default async function* (events) {
+  for await (const { type } of events) if (type === "test:fail") process.exit(1)
+}`)}`
 
 const RAFT = [
   'transcripts',
@@ -74,13 +79,23 @@ function install() {
   run('npm', ['install', '--prefix', HOME, '--ignore-scripts', '--no-audit', `@stryker-mutator/core@${VERSION}`])
 }
 
-/** Returns the file's mutants, as in Stryker's JSON report. */
-function mutate({ file, tests }) {
+const isKilled = ({ status }) => status === 'Killed' || status === 'Timeout'
+const reportOf = (file) => `${HOME}/${file.replaceAll('/', '-')}.mutants.json`
+// Stryker counts columns from 1 in its report, but from 0 in a range.
+const rangeOf = ({ location: { start, end } }) => `${start.line}:${start.column - 1}-${end.line}:${end.column - 1}`
+const idOf = (mutant) => `${rangeOf(mutant)} ${mutant.replacement}`
+
+/** Returns the mutants within these ranges of the file, as in Stryker's JSON report. */
+function mutate({ file, tests }, ranges) {
   const name = `${HOME}/${file.replaceAll('/', '-')}`
+  // Loading modules takes longer than most tests, so they run as one bundle. It lies where compiled tests find their data.
+  const bundle = `dist/${dirname(file)}/tests.mjs`
+  const entries = [...tests.slice(0, -1).map((test) => `--inject:./${test}`), tests.at(-1)].join(' ')
   const options = {
     testRunner: 'command',
-    commandRunner: { command: tests.map((test) => `"${process.execPath}" ${test}`).join(' && ') },
-    mutate: [file],
+    buildCommand: `esbuild ${entries} --bundle --format=esm --platform=node --packages=external --ignore-annotations --outfile=${bundle}`,
+    commandRunner: { command: `"${process.execPath}" "--test-reporter=${FAIL_FAST}" ${bundle}` },
+    mutate: ranges,
     ignorePatterns: ['/*', '!/src', '!/test', '!/package.json'],
     tsconfigFile: 'none',
     disableTypeChecks: false,
@@ -100,7 +115,24 @@ function mutate({ file, tests }) {
   return JSON.parse(readFileSync(`${name}.json`, 'utf8')).files[file].mutants
 }
 
-const { values, positionals } = parseArgs({ options: { survivors: { type: 'boolean' } }, allowPositionals: true })
+/** Runs all mutants, or with `again` the survivors of the last run, unless the file has changed since. */
+function score(target, again) {
+  const { file } = target
+  const source = readFileSync(file, 'utf8')
+  const last = again && existsSync(reportOf(file)) ? JSON.parse(readFileSync(reportOf(file), 'utf8')) : undefined
+  const known = last?.source === source ? last.mutants : undefined
+  const ranges = known?.filter((mutant) => !isKilled(mutant)).map((mutant) => `${file}:${rangeOf(mutant)}`) ?? [file]
+  const tried = ranges.length === 0 ? [] : mutate(target, ranges)
+  const byId = new Map(tried.map((mutant) => [idOf(mutant), mutant]))
+  const mutants = known?.map((mutant) => byId.get(idOf(mutant)) ?? mutant) ?? tried
+  writeFileSync(reportOf(file), JSON.stringify({ source, mutants }))
+  return mutants
+}
+
+const { values, positionals } = parseArgs({
+  options: { survivors: { type: 'boolean' }, again: { type: 'boolean' } },
+  allowPositionals: true,
+})
 const all = Object.entries(TARGETS).flatMap(([folder, files]) =>
   Object.entries(files).map(([name, tests]) => ({
     file: `${folder}/${name}.ts`,
@@ -111,13 +143,14 @@ const moved = all.flatMap(({ file, tests }) => [file].concat(tests)).find((path)
 if (moved !== undefined) fail(`${moved} does not exist: update scripts/stryker.mjs`)
 const chosen = all.filter(({ file }) => positionals.length === 0 || positionals.some((word) => file.includes(word)))
 if (chosen.length === 0) fail(`no file matches ${positionals.join(' ')}:\n${all.map(({ file }) => file).join('\n')}`)
-if (!process.features.typescript) fail(`Node.js ${process.versions.node} cannot run TypeScript: use Node.js 24`)
+if (Number.parseInt(process.versions.node, 10) < 22)
+  fail(`Stryker does not run on Node.js ${process.versions.node}: use 22 or later`)
 if (!existsSync(PROGRAM)) install()
 process.env.NODE_COMPILE_CACHE ??= `${process.cwd()}/${HOME}/compiled`
 
 for (const target of chosen) {
-  const mutants = mutate(target)
-  const survivors = mutants.filter(({ status }) => status !== 'Killed' && status !== 'Timeout')
+  const mutants = score(target, values.again === true)
+  const survivors = mutants.filter((mutant) => !isKilled(mutant))
   const killed = mutants.length - survivors.length
   console.log(
     `${String(Math.floor((100 * killed) / mutants.length)).padStart(3)} %  ${killed} of ${mutants.length}  ${target.file}`,
