@@ -4,27 +4,32 @@ import { describe, test } from 'node:test'
 import { codecs } from '../../src/client/index.ts'
 import { consoleStage, isSound, shows } from './console.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
+import { distantCron } from '../support/distant-cron.testkit.ts'
 
 const MARKUP = '<script>alert(1)</script>'
+const YEARLY = distantCron()
 
 describe('the console’s queue and lock views', { skip: missing('chromium') }, () => {
   const stage = consoleStage()
 
-  test('an empty queue is listed with its idle workers and repeating jobs', async () => {
+  test('an empty queue is listed with its idle workers and repeating jobs', async (t) => {
     const { client, opened } = stage
     const queue = client.queue(`idle ${MARKUP}`, codecs.text)
-    const repetition = queue.repeat(MARKUP, { cron: '0 9 1 1 *', zone: 'Europe/Berlin' }, 'x')
+    const repetition = queue.repeat(MARKUP, { cron: YEARLY, zone: 'Europe/Berlin' }, 'x')
     const worker = queue.work(async () => undefined)
+    // A worker that outlives a failure would show in the views of later tests.
+    t.after(async () => {
+      repetition.stop()
+      await worker.stop()
+    })
     const all = await opened('#queues')
     await shows(all.page, `idle ${MARKUP}`)
     await shows(all.page, '(idle)')
     await isSound(all)
     const tab = await opened(`#queues/default/${encodeURIComponent(`idle ${MARKUP}`)}`)
-    await tab.page.getByRole('row', { name: /never \d{4}-01-01|never \d{4}-12-31/ }).waitFor()
+    await tab.page.getByRole('row', { name: /never \d{4}-\d\d-1[45]/ }).waitFor()
     await shows(tab.page, '(idle)')
     await isSound(tab)
-    repetition.stop()
-    await worker.stop()
   })
 
   test('queues show their workers and why a job failed', async () => {
@@ -123,14 +128,14 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     await queue.push('to nobody', { attempts: 1 })
     await (await queue.take()).fail(new Error('no such address'))
     for (const id of ['soon', 'unwanted']) await queue.push(id, { id, delayMs: 86_400_000 })
-    await queue.schedules.set(MARKUP, { cron: '0 9 1 1 *', zone: 'Europe/Berlin' }, 'x')
+    await queue.schedules.set(MARKUP, { cron: YEARLY, zone: 'Europe/Berlin' }, 'x')
 
     const tab = await opened('')
     const { page } = tab
     await page.getByRole('link', { name: `1 job in ${name}` }).click()
     await shows(page, 'no such address')
     await page.getByRole('link', { name: 'Schedules 1' }).click()
-    await shows(page, '0 9 1 1 * (Europe/Berlin)')
+    await shows(page, `${YEARLY} (Europe/Berlin)`)
     await page.getByRole('link', { name: 'Completed' }).click()
     await shows(page, 'done a')
     assert.deepEqual(await page.locator('summary code').allInnerTexts(), ['done b', 'done a'])

@@ -21,6 +21,7 @@ import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 import { run } from '../docs/examples.testkit.ts'
 import { pause } from '../support/processes.testkit.ts'
 import { repository } from '../architecture/sources.ts'
+import { distantCron } from '../support/distant-cron.testkit.ts'
 
 const PATIENCE_MS = 120_000
 
@@ -80,7 +81,8 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
         opts: { attempts: 3, ...(i % 3 === 0 && { delay: 1_000 + i * 5 }), ...(i % 5 === 0 && { priority: 1 + i }) },
       })),
     )
-    await old.upsertJobScheduler('report', { pattern: '0 6 * * *' }, { name: 'report' })
+    const pattern = distantCron()
+    await old.upsertJobScheduler('report', { pattern }, { name: 'report' })
     await old.add('mail', { i: JOBS }, { delay: 3_600_000 })
     const worker = new Worker<{ i: number }>(
       'mails',
@@ -106,10 +108,9 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
         await exit
       }
       const said = await play('from-bullmq', cluster.endpoints, { REDIS_URL: url })
-      assert.match(
-        said,
-        /^\d+ jobs moved\nrecreate this job scheduler with queue\.schedules\.set\("report", \{"cron":"0 6 \* \* \*"/,
-      )
+      const advice =
+        /^\d+ jobs moved\nrecreate this job scheduler with queue\.schedules\.set\("report", \{"cron":"(.*?)"/
+      assert.equal(advice.exec(said)?.[1], pattern, said)
       await until(() => done.size === JOBS)
       const [next, ...others] = await mails.delayed()
       assert.ok(next !== undefined && others.length === 0, 'the mail of the next hour waits')

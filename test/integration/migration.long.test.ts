@@ -14,6 +14,7 @@ import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 import { named } from '../support/migration.testkit.ts'
 import { missingPostgres, type Postgres, startPostgres } from '../support/postgres.testkit.ts'
 import { pause } from '../support/processes.testkit.ts'
+import { distantCron } from '../support/distant-cron.testkit.ts'
 
 const PATIENCE_MS = 120_000
 const DAY_MS = 86_400_000
@@ -214,7 +215,7 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
       opts: { jobId: 'parent' },
       children: [{ name: 'c', queueName: 'odd', opts: { jobId: 'child' } }],
     })
-    await old.upsertJobScheduler('report', { pattern: '0 6 1 1 *', tz: 'Europe/Berlin' })
+    await old.upsertJobScheduler('report', { pattern: distantCron(), tz: 'Europe/Berlin' })
     await old.add('fine', {})
 
     const left = ['child', 'large', 'parent', 'stuck', 'taken']

@@ -9,6 +9,7 @@ import { createSkeinBackend } from '../../../src/bullmq.ts'
 import { startCluster, until, type TestCluster } from '../../support/cluster.testkit.ts'
 import { pause, serverProcesses } from '../../support/processes.testkit.ts'
 import { missing } from '../etcd/etcd.testkit.ts'
+import { distantCron } from '../../support/distant-cron.testkit.ts'
 
 type Side = {
   readonly queue: Queue
@@ -194,8 +195,9 @@ describe('BullMQ on Redis and on Skein', { skip: missing('redis-server') }, () =
   }
 
   test('agree on schedulers after a promotion and with text, and on a refused obliterate', async (context) => {
+    const pattern = distantCron()
     const play = async ({ queue, worker }: Side): Promise<unknown> => {
-      const upsert = async (): Promise<Job> => queue.upsertJobScheduler('yearly', { pattern: '0 0 1 7 *' })
+      const upsert = async (): Promise<Job> => queue.upsertJobScheduler('yearly', { pattern })
       await (await upsert()).promote()
       await (await worker.getNextJob(TOKEN)).moveToCompleted(1, TOKEN, false)
       await upsert()
