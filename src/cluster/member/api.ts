@@ -226,6 +226,8 @@ function trackStoredBytes(
     },
     reportedBytes: sizeBytes,
     appliedBytes: () => replica.store.addedBytes,
+    // A shard's scan skips the keys that it has split off, so their versions must not be subtracted.
+    removedBytes: () => (replica.bounds === undefined ? replica.store.removedBytes() : { atLeast: 0, atMost: 0 }),
     removalEpoch() {
       const { store, bounds, splits } = replica
       // While compaction is removing old versions, earlier size measurements are invalid. A shard split pauses that

@@ -34,6 +34,7 @@ import {
 import { checkLease, runTransaction } from './transaction.ts'
 import type { StoreContext } from './rollback.ts'
 import { Write, type WrittenChange } from './write.ts'
+import type { SupersededBytes } from './superseded-bytes.ts'
 
 /** A validated request that changes the store. */
 export type MvccOperation =
@@ -109,6 +110,7 @@ export type StoreState = StoreContext & {
   /** Number of live keys; undefined if the store was created by an older version that did not count them. */
   keyCount: number | undefined
   addedBytes: number
+  readonly supersededBytes: SupersededBytes
   changeCount: number
   /** Revision of an incomplete write found when the store was opened. Cleared once it is rolled back. */
   leftover: number | undefined
@@ -203,6 +205,7 @@ function finish(state: StoreState, write: Write): void {
   state.revision = write.revision
   state.notes.made(state.revision, sliceOf(state))
   state.addedBytes += write.addedBytes
+  state.supersededBytes.add(state.revision, write.supersededBytes)
   state.changeCount += write.next.sub
   if (state.keyCount !== undefined) state.keyCount += write.keysAdded
   if (write.changes === undefined) state.options.onManyWritten?.()

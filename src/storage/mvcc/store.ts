@@ -28,6 +28,7 @@ import { encodedKeyValue, isTombstone } from './version-encoding.ts'
 import { openReadOnly } from './read-only-txn.ts'
 import { readUnfinished, rollBack, writeUnfinished } from './rollback.ts'
 import { isUnchangedSince, liveVersion, versionAt } from './versions.ts'
+import { SupersededBytes, type RemovedBytes } from './superseded-bytes.ts'
 
 /** Read-only requests, which bypass the Raft log and run in time slices. */
 export type ReadRequest = RangeRequest | TxnRequest | HistoryQuery
@@ -87,6 +88,8 @@ export interface MvccStore {
   readonly keyCount: number | undefined
   /** Bytes added by writes since the store was opened. Compaction does not reduce this counter. */
   readonly addedBytes: number
+  /** Bytes that compaction has removed, of the versions that were superseded since the store was opened. */
+  removedBytes(): RemovedBytes
   /** Keys put or deleted since the store was opened. One revision may have many. */
   readonly changeCount: number
   /**
@@ -152,6 +155,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     compaction,
     keyCount: newest === 1 ? 0 : readKeyCount(engine, space),
     addedBytes: 0,
+    supersededBytes: new SupersededBytes(),
     changeCount: 0,
     leftover,
     slice: undefined,
@@ -190,6 +194,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     get changeCount() {
       return state.changeCount
     },
+    removedBytes: () => state.supersededBytes.removed(state.compactedRevision),
     saveCount,
     hasOldVersions: () => state.compaction.finished < state.compactedRevision || handover.hasDiscarded(),
     historyStart: () => state.compaction.target,
@@ -230,6 +235,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
       if (!notes.forget(state.compactedRevision, maxRecords, writer)) return false
       if (state.compaction.finished < state.compactedRevision) {
         state.compaction = oldVersions.slice(state.compaction, maxRecords, writer)
+        state.supersededBytes.onCollected(state.compaction.finished)
         return state.compaction.finished >= state.compactedRevision && !handover.hasDiscarded()
       }
       const isDone = handover.removeDiscarded(maxRecords, writer)

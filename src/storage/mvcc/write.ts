@@ -54,6 +54,7 @@ export class Write {
   #changes: WrittenChange[] | undefined = []
   #keysAdded = 0
   #addedBytes = 0
+  #supersededBytes = 0
   /** Whether the marker that lets recovery roll back this write after a crash has been stored in the engine. */
   #isMarked = false
   #pairs = 0
@@ -102,6 +103,11 @@ export class Write {
 
   get addedBytes(): number {
     return this.#addedBytes
+  }
+
+  /** The bytes of the values that this write has replaced or deleted, with their records. */
+  get supersededBytes(): number {
+    return this.#supersededBytes
   }
 
   /**
@@ -309,6 +315,8 @@ export class Write {
     const superseded = before && supersededKey(record, storedMain(before), storedSub(before))
     if (before !== undefined && superseded !== undefined) writer.put(superseded, before)
     this.#addedBytes += (superseded ?? record).length + stored.length + index.length + value.length
+    if (before !== undefined && superseded !== undefined && !isTombstone(before))
+      this.#supersededBytes += superseded.length + before.length + index.length + value.length
     // Delete before the put: if a small value replaced a large one in the same commit, LMDB would give it the large
     // one's pages.
     if (before !== undefined && isLarge(before) && stored.length < before.length / 2) writer.remove(record)

@@ -11,18 +11,21 @@ const COST = 100
 async function load(
   scanMs: number,
   writes: number,
-  grow: (space: { size: number; applied: number; epoch: number }) => void,
+  grow: (space: { size: number; applied: number; removed: number; epoch: number }) => void,
   everyMs = 100,
 ) {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { world } = simulation.process('server')
-  const space = { size: 0, applied: 0, epoch: 0 }
+  const space = { size: 0, applied: 0, removed: 0, epoch: 0 }
+  let scans = 0
   const size = trackSpaceSize(world, {
     quotaBytes: QUOTA,
     reportedBytes: () => undefined,
     appliedBytes: () => space.applied,
+    removedBytes: () => ({ atLeast: space.removed, atMost: space.removed }),
     removalEpoch: () => String(space.epoch),
     scan(done) {
+      scans++
       const seen = space.size
       const timer = world.clock.setTimer(scanMs, () => done(seen))
       return () => timer.cancel()
@@ -43,7 +46,7 @@ async function load(
       await simulation.sleep(everyMs)
     }
   })
-  return { ...result, sizeBytes: space.size }
+  return { ...result, scans, sizeBytes: space.size }
 }
 
 const growBy = (bytes: number) => (space: { size: number; applied: number }) => {
@@ -81,4 +84,25 @@ test('a rare write does not wait for a scan after other servers have overwritten
   const { admitted, longestWaitMs } = await load(60_000, 5, overwrite, 200_000)
   assert.equal(admitted, 5)
   assert.ok(longestWaitMs < 1_000, `${longestWaitMs} simulated ms`)
+})
+
+test('content that passes through a nearly full space causes one scan for each quota written', async () => {
+  const { admitted, scans } = await load(10, 3_000, (space) => {
+    if (space.size === 0) space.size = space.applied = 0.9 * QUOTA
+    space.applied += COST
+    space.removed += COST
+    space.epoch++
+  })
+  assert.equal(admitted, 3_000)
+  assert.ok(scans >= 3 && scans <= 5, `${scans} scans`)
+})
+
+test('a space that keeps a part of what passes through stops at its quota', async () => {
+  const { refused, sizeBytes } = await load(10, 5_000, (space) => {
+    space.size += COST / 2
+    space.applied += COST
+    space.removed += COST / 2
+    space.epoch++
+  })
+  assert.deepEqual([refused, sizeBytes], [1, QUOTA - COST])
 })

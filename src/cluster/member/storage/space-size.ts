@@ -1,9 +1,10 @@
 /**
- * Tracks a space's size for its quota: the last scan, plus an upper bound on the growth since. Scans run in the
- * background, and take minutes for a large space. So a write waits for a slow one only if the last scan found the space
- * full, or if the bound is a quarter above the limit.
+ * Tracks a space's size for its quota: the last scan, plus an upper bound on the bytes written since, less a lower bound
+ * on those compacted since. Scans run in the background, and take minutes for a large space. So a write waits for a slow
+ * one only if the last scan found the space full, or if the bound is a quarter above the limit.
  */
 import type { Timer, World } from '../../../platform/world/index.ts'
+import type { RemovedBytes } from '../../../storage/mvcc/index.ts'
 
 /** Writes wait this long for a scan, which keeps the quota of a small space exact. */
 const MAX_WAIT_MS = 500
@@ -28,6 +29,8 @@ export type SpaceSizeHost = {
   readonly scan: (done: (sizeBytes: number) => void) => () => void
   /** Total bytes that the replica has applied, for all servers. A Raft snapshot resets it. */
   readonly appliedBytes: () => number
+  /** Total bytes that compaction has removed. A Raft snapshot resets it. */
+  readonly removedBytes: () => RemovedBytes
   /** The size that the leader has broadcast, which stands in for the first scan. */
   readonly reportedBytes: () => number | undefined
   /** Changes whenever data is removed from the space. */
@@ -36,7 +39,8 @@ export type SpaceSizeHost = {
 
 /** The counters at the start of a scan, which may or may not see later writes. */
 type Baseline = { readonly admittedBytes: number; readonly appliedBytes: number; readonly removalEpoch: string }
-type FinishedScan = Baseline & { readonly sizeBytes: number }
+/** `removedBytes` is the most that was removed by the scan's end. It has seen all that is removed later. */
+type FinishedScan = Baseline & { readonly sizeBytes: number; readonly removedBytes: number }
 type SizeQuery = { readonly limitBytes: number; readonly costBytes: number; readonly done: (sizeBytes: number) => void }
 type RunningScan = {
   readonly waiting: SizeQuery[]
@@ -69,7 +73,7 @@ export function trackSpaceSize({ clock }: Pick<World, 'clock'>, host: SpaceSizeH
     const cancel = host.scan((sizeBytes) => {
       timer.cancel()
       running = undefined
-      last = { ...baseline, sizeBytes }
+      last = { ...baseline, sizeBytes, removedBytes: host.removedBytes().atMost }
       isSlow = clock.monotonicMs() - startMs >= MAX_WAIT_MS
       pollTimer ??= clock.setTimer(POLL_MS, poll)
       const admittedBefore = admittedBytes
@@ -85,10 +89,15 @@ export function trackSpaceSize({ clock }: Pick<World, 'clock'>, host: SpaceSizeH
   const growthSince = (scan: FinishedScan): number =>
     Math.max(admittedBytes - scan.admittedBytes, host.appliedBytes() - scan.appliedBytes)
 
+  /** Content that only passes through, as on its way into packs, must not keep scans running. */
+  const netGrowthSince = (scan: FinishedScan): number =>
+    growthSince(scan) - Math.max(0, host.removedBytes().atLeast - scan.removedBytes)
+
   const scanIfDue = (limitBytes: number): void => {
     if (last === undefined) return
     const dueBytes = Math.max(limitBytes * CURRENT_FRACTION, (limitBytes - last.sizeBytes) * HEADROOM_FRACTION)
-    if (growthSince(last) > dueBytes) running ??= startScan('background')
+    // The counters omit some records, such as leases, so a scan corrects them once a whole quota has been written.
+    if (netGrowthSince(last) > dueBytes || growthSince(last) > limitBytes) running ??= startScan('background')
   }
 
   const poll = (): void => {
@@ -100,7 +109,7 @@ export function trackSpaceSize({ clock }: Pick<World, 'clock'>, host: SpaceSizeH
     const { limitBytes, costBytes } = write
     const scannedBytes = last?.sizeBytes ?? host.reportedBytes() ?? 0
     const grownBytes = last === undefined ? admittedBytes : growthSince(last)
-    const boundBytes = scannedBytes + grownBytes
+    const boundBytes = scannedBytes + (last === undefined ? grownBytes : netGrowthSince(last))
     const hasGrown = grownBytes > limitBytes * CURRENT_FRACTION
 
     if (last !== undefined && boundBytes + costBytes < limitBytes) {
