@@ -83,6 +83,8 @@ export interface Connection {
   /** Stops `onData` until `resume`, which applies backpressure to the sender. */
   pause(): void
   resume(): void
+  /** Exempts this connection from the throttling of bulk reads. Only for a sender that bounds its bytes in flight. */
+  prioritize?(): void
   /**
    * Flushes and closes gracefully. `onClose(undefined)` follows when the peer closes too, or after a few seconds. No
    * more `onData` or `onDrain`.

@@ -124,6 +124,8 @@ export function openLink(
     const reason = failure('connection-lost', 'the connection was replaced by a newer one of the same peer')
     handlers.onDown(remote.id, lane, reason, link.lastReceivedMs)
   }
+  // Heartbeats cannot overtake appends in the kernel's buffers, so a follower that reads them slowly causes elections.
+  if (lane === 'control') connection.prioritize?.()
   const session: LinkSession = createSession(world, connection, agreement, options, {
     onFrame: (frame) => handlers.onFrame(remote.id, lane, frame),
     onDrain: () => handlers.onDrain(remote.id, lane),

@@ -70,6 +70,7 @@ export function adoptSocket(
   let isPaused = false
   /** Reading is paused until the next event loop iteration, because this one's byte budget is spent. */
   let isThrottled = false
+  let hasPriority = false
   /** The socket is corked, because more writes follow in this turn. */
   let isCorked = false
   let ending = false
@@ -99,6 +100,9 @@ export function adoptSocket(
     resume() {
       isPaused = false
       if (!ending && !isThrottled) socket.resume()
+    },
+    prioritize() {
+      hasPriority = true
     },
     close() {
       if (ending || socket.destroyed) return
@@ -158,7 +162,7 @@ export function adoptSocket(
   }
   socket.on('data', (chunk: Buffer) => {
     if (ending) return
-    if (!turns.readBudget.take(chunk.length, proceed)) {
+    if (!hasPriority && !turns.readBudget.take(chunk.length, proceed)) {
       isThrottled = true
       socket.pause()
       socket.unshift(chunk)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { test } from 'node:test'
+import { test, type TestContext } from 'node:test'
 import type { Connection, Listener } from '../index.ts'
 import { openNodeWorld } from './index.ts'
 import { createReadBudget } from './read-budget.ts'
@@ -9,7 +9,8 @@ import { createReadBudget } from './read-budget.ts'
 const LARGE = 40
 const LARGE_BYTES = 50_000
 
-test('a small message is not starved by concurrent bulk transfers', async (t) => {
+/** Resolves with the bytes of bulk transfers that are read before a later message. */
+async function bytesBefore(t: TestContext, messageBytes: number, hasPriority: boolean): Promise<number> {
   const world = openNodeWorld({ onFail: assert.ifError })
   t.after(() => world.stop())
   const open: Connection[] = []
@@ -23,10 +24,11 @@ test('a small message is not starved by concurrent bulk transfers', async (t) =>
       {},
       (connection) => {
         connection.pause()
-        open.push(connection)
+        const isLast = open.push(connection) > LARGE
+        if (isLast && hasPriority) connection.prioritize?.()
         return {
           onData(bytes) {
-            if (bytes.length === 1) passedBytes = largeBytes
+            if (isLast) passedBytes = largeBytes
             else largeBytes += bytes.length
             if (passedBytes !== undefined && largeBytes === LARGE * LARGE_BYTES) tellEnd()
           },
@@ -44,13 +46,22 @@ test('a small message is not starved by concurrent bulk transfers', async (t) =>
     await new Promise((resolve) => void socket.write(new Uint8Array(sizeBytes), resolve))
   }
   for (let i = 0; i < LARGE; i++) await send(LARGE_BYTES)
-  await send(1)
+  await send(messageBytes)
   while (open.length <= LARGE) await new Promise(setImmediate)
   for (const connection of open) connection.resume()
   await end
-  // Without the read budget it would wait for all of them. The OS may also deliver it an iteration or two late.
-  assert.ok(Number(passedBytes) <= (LARGE * LARGE_BYTES) / 2, `it waited for ${passedBytes} bytes`)
-})
+  return Number(passedBytes)
+}
+
+for (const [what, messageBytes, hasPriority] of [
+  ['a small message', 1, false],
+  ['a large message on a connection with priority', LARGE_BYTES, true],
+] as const)
+  test(`${what} is not starved by concurrent bulk transfers`, async (t) => {
+    const passedBytes = await bytesBefore(t, messageBytes, hasPriority)
+    // Without the read budget it would wait for all of them. The OS may also deliver it an iteration or two late.
+    assert.ok(passedBytes <= (LARGE * LARGE_BYTES) / 2, `it waited for ${passedBytes} bytes`)
+  })
 
 test('bulk data over TLS counts against the budget, although it arrives in 16 KiB records', () => {
   const rounds = createReadBudget()
