@@ -1,5 +1,5 @@
 /** Converts the errors of the S3 API and of the object RPCs to the same `SkeinError`s. */
-import { failure, PHRASE, SkeinError, type FailureCode } from '../../platform/base/index.ts'
+import { failure, insufficientStorageCode, PHRASE, SkeinError, type FailureCode } from '../../platform/base/index.ts'
 
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
 
@@ -22,7 +22,6 @@ const CODE_OF_STATUS: ReadonlyMap<number, FailureCode> = new Map([
   [403, 'permission-denied'],
   [412, 'precondition-failed'],
   [501, 'unimplemented'],
-  [507, 'quota-exceeded'],
 ])
 
 /** The error of an HTTP response. `details.s3Code` is its S3 error code, which is empty if a proxy responded. */
@@ -31,6 +30,7 @@ export function errorOfResponse(bucket: string, status: number, body: string): S
   const message = elementText(body, 'Message') ?? `HTTP status ${status}: ${body.slice(0, 200).trim()}`
   // The cluster's clock has jumped since the request was presigned.
   if (message === PHRASE.presignExpired) return new SkeinError(failure('connection-lost', message))
+  if (status === 507) return new SkeinError(failure(insufficientStorageCode(message), message, { s3Code }))
   const code =
     CODE_OF_S3_ERROR.get(s3Code) ?? CODE_OF_STATUS.get(status) ?? (status >= 500 ? 'unreachable' : 'invalid-request')
   const error = new SkeinError(failure(code, message, { s3Code }))

@@ -107,6 +107,9 @@ async function backOff(requests: ObjectRequests, options: CallOptions, pauseMs: 
 const pauseMsOf = ({ random }: World, failures: number): number =>
   jitteredBackoffMs(BACKOFF, failures, random.fraction())
 
+/** A full disk waits for an operator, so it fails fast, as it does for keys. */
+const isTransient = ({ code, retryable }: SkeinError): boolean => retryable && code !== 'disk-full'
+
 /** Returns a `Call` for the object RPCs of a bucket. Like a transfer, it outlasts an election. */
 export function patientCall(requests: ObjectRequests, bucket: string): Call {
   const { call, world, deadlineOf } = requests.calls
@@ -118,7 +121,7 @@ export function patientCall(requests: ObjectRequests, bucket: string): Call {
       } catch (error) {
         const pauseMs = pauseMsOf(world, failures)
         const hasTime = world.clock.monotonicMs() + 2 * pauseMs < deadlineMs
-        if (!(error instanceof SkeinError && error.retryable && hasTime)) throw errorOfRpc(bucket, error)
+        if (!(error instanceof SkeinError && isTransient(error) && hasTime)) throw errorOfRpc(bucket, error)
         await backOff(requests, options, pauseMs)
       }
     }
@@ -181,7 +184,7 @@ async function sendWithRetries<T>(transfer: Transfer, read: ReadResponse<T>): Pr
         if (mayRepeatWrite && (isSilent || !resendWrites)) throw error
         if (error.code === 'unimplemented' && outdated.add(server).size < connections.length) continue
         const pauseMs = pauseMsOf(world, failures)
-        if (!(error.retryable || isSilent) || world.clock.monotonicMs() + pauseMs >= transfer.deadlineMs) throw error
+        if (!(isTransient(error) || isSilent) || world.clock.monotonicMs() + pauseMs >= transfer.deadlineMs) throw error
         await backOff(requests, options, pauseMs)
       }
     }

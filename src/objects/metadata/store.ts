@@ -229,7 +229,7 @@ export function storeErrorOf(status: GrpcStatus): Result<never, StoreError> {
   if (code === 'quota-exceeded')
     return problem('InsufficientStorage', `The ${PHRASE.objectQuota}: delete objects, or raise --object-quota-bytes.`)
   if (code === 'disk-full')
-    return problem('InsufficientStorage', 'A server’s disk is full: free space there, or make it larger.')
+    return problem('InsufficientStorage', `${PHRASE.metadataDiskFull}: free space there, or make it larger.`)
   if (code === 'stopping') return problem('ServiceUnavailable', 'The server is shutting down: try again.')
   if (isTransient(status))
     return problem(

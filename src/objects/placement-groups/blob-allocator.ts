@@ -3,7 +3,7 @@
  * of demand, which saves each upload a transaction. The pool of reserved ids grows with the upload rate, and is empty
  * when idle.
  */
-import { err, failure, ok, toHex, type Done, type Failure } from '../../platform/base/index.ts'
+import { err, failure, insufficientStorageCode, ok, toHex, type Done, type Failure } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
@@ -40,9 +40,9 @@ export const TOO_FEW_SERVERS: Failure = failure(
   'cannot store the object: too few servers that could store the content can be reached',
 )
 
-/** A client must not take a full quota for an outage, and retry. */
+/** A client must not take a full quota or disk for an outage, and retry. */
 const refusalOf = ({ code, message }: StoreError): Failure =>
-  code === 'InsufficientStorage' ? failure('quota-exceeded', message) : TOO_FEW_SERVERS
+  code === 'InsufficientStorage' ? failure(insufficientStorageCode(message), message) : TOO_FEW_SERVERS
 
 export type BlobAllocatorContext = {
   readonly world: Pick<World, 'clock' | 'random' | 'endOfTurn'>

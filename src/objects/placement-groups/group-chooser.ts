@@ -30,12 +30,14 @@ export interface GroupChooser {
   onFull(server: MemberId): void
 }
 
+type Places = Pick<GroupChooserContext, 'self' | 'places'>
+
+const reachablePlaces = ({ self, places }: Places): readonly AddressedServer[] =>
+  places().filter(({ server, address, awayMs }) => awayMs === 0 && (address !== undefined || server === self))
+
 /** Returns the servers that are reachable and not full. */
-export function writableServers({ self, places }: Pick<GroupChooserContext, 'self' | 'places'>): ReadonlySet<MemberId> {
-  const isReached = ({ server, address, awayMs, isFull }: AddressedServer): boolean =>
-    awayMs === 0 && !isFull && (address !== undefined || server === self)
-  return new Set(places().flatMap((place) => (isReached(place) ? [place.server] : [])))
-}
+export const writableServers = (context: Places): ReadonlySet<MemberId> =>
+  new Set(reachablePlaces(context).flatMap(({ server, isFull }) => (isFull ? [] : [server])))
 
 /**
  * Counts the placement group's replicas that are not on `servers`. Infinity if those on `servers` cannot make a blob
@@ -68,13 +70,13 @@ export function createGroupChooser(context: GroupChooserContext): GroupChooser {
     return best
   }
   const find = (): Choice => {
-    const reached = writableServers(context)
     const nowMs = world.clock.monotonicMs()
     const withSpace = chooseFrom(
-      new Set(Array.from(reached).filter((server) => (fullUntilMs.get(server) ?? 0) <= nowMs)),
+      new Set(Array.from(writableServers(context)).filter((server) => (fullUntilMs.get(server) ?? 0) <= nowMs)),
     )
+    if (Number.isFinite(withSpace.missing)) return withSpace
     // If too few servers have free space, use full ones too, so that the client gets `disk-full`.
-    return Number.isFinite(withSpace.missing) ? withSpace : chooseFrom(reached)
+    return chooseFrom(new Set(reachablePlaces(context).map(({ server }) => server)))
   }
 
   return {

@@ -1,6 +1,15 @@
 /** The `skein.v1.Files` RPCs that manage buckets, access keys and grants. They need no access key. */
 import { sha256 } from '@noble/hashes/sha2.js'
-import { err, failure, latin1, ok, utf8, type Done, type Result } from '../../platform/base/index.ts'
+import {
+  err,
+  failure,
+  insufficientStorageCode,
+  latin1,
+  ok,
+  utf8,
+  type Done,
+  type Result,
+} from '../../platform/base/index.ts'
 import { toStatus } from '../../api/etcd/index.ts'
 import type { Call, UnaryHandler } from '../../api/listener/index.ts'
 import type { ObjectAdminEntry, ObjectAdminRequest } from '../../protocol/wire/index.ts'
@@ -266,6 +275,6 @@ export function failureOf({ code, message, mayHaveEffect }: S3Error): ReturnType
   if (mayHaveEffect === true) return failure('outcome-unknown', message)
   if (code === 'ServiceUnavailable') return failure('no-leader', message)
   if (code === 'SlowDown') return failure('too-many-requests', message)
-  if (code === 'InsufficientStorage') return failure('quota-exceeded', message)
+  if (code === 'InsufficientStorage') return failure(insufficientStorageCode(message), message)
   return failure('invalid-request', message)
 }

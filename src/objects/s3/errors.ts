@@ -1,5 +1,5 @@
 /** S3 error codes and their HTTP statuses. */
-import type { Failure, Result } from '../../platform/base/index.ts'
+import { PHRASE, type Failure, type Result } from '../../platform/base/index.ts'
 
 export const STATUS_OF = {
   AccessDenied: 403,
@@ -69,7 +69,7 @@ export function blobWriteError({ code, message }: Failure): Result<never, S3Erro
   if (code === 'quota-exceeded') return s3Error('InsufficientStorage', message)
   if (code === 'too-many-requests') return s3Error('SlowDown', 'The disks do not keep up: upload less at once.')
   if (code === 'disk-full')
-    return s3Error('InsufficientStorage', 'The disk has no space for this: delete objects, or add a disk.')
+    return s3Error('InsufficientStorage', `${PHRASE.blobDiskFull}: delete objects, or add a disk.`)
   return s3Error('ServiceUnavailable', 'The content could not be stored on enough disks: try again.')
 }
 

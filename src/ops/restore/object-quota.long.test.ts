@@ -26,11 +26,13 @@ async function connect(it: ClusterTest) {
   await client.buckets.create('photos')
   const key = await client.accessKeys.create()
   const context = new BackupDirectory().open('operator', { world })
+  const backup = async () => backUp({ world, options, client }, context)
   return {
     client,
+    backup,
     s3: async (request: SimS3Request) => askS3(operator, options.endpoints[0] ?? '', key, request),
     save: async () => {
-      const { name } = await backUp({ world, options, client }, context)
+      const { name } = await backup()
       const restore = await openRestore({ world, options, client }, context, name, () => {})
       return { restore, objects: restore.objects ?? assert.fail() }
     },
@@ -122,3 +124,24 @@ for (const [form, sizeBytes] of [
       assert.ok(boundBytes < takenBytes && boundBytes > takenBytes / 3, `${boundBytes} of ${takenBytes} bytes`)
     },
   )
+
+clusterTest('a full disk is not reported as a full quota', { servers: 1 }, async (it) => {
+  const { client, s3, backup } = await connect(it)
+  const photos = client.bucket('photos')
+  await photos.put('kept', contentOf(1, 100_000))
+  const { disk } = (await it.leader()).process
+  disk.capacityBytes = disk.usedBytes
+  // The WAL has preallocated space.
+  const put = async (n: number) => client.put(`${n}`, 'x'.repeat(4_000), { timeoutMs: 1_000 }).catch(({ code }) => code)
+  for (let n = 0; (await put(n)) !== 'disk-full'; n++) assert.ok(n < 2_000, 'the disk is never full')
+
+  const startMs = it.simulation.nowMs
+  for (const sizeBytes of [500, 100_000]) {
+    assert.equal((await s3({ method: 'PUT', path: '/photos/new', body: contentOf(1, sizeBytes) })).status, 507)
+    await assert.rejects(photos.put('new', contentOf(1, sizeBytes)), { code: 'disk-full' })
+  }
+  await assert.rejects(photos.delete('kept'), { code: 'disk-full' })
+  assert.ok(it.simulation.nowMs - startMs < 5_000, 'the client does not retry')
+  await assert.rejects(client.buckets.create('more'), { code: 'disk-full' })
+  assert.equal((await backup()).lacksObjects?.code, 'disk-full')
+})

@@ -16,6 +16,8 @@ export const PHRASE = {
   watchTooLong: 'the watched names have',
   replicaFull: 'the replica on this server has',
   objectQuota: 'object metadata has reached its quota',
+  metadataDiskFull: 'A server’s disk is full',
+  blobDiskFull: 'The disk has no space for this',
   noSpacePermission: 'has no permission on the space',
   badSpaceName: 'is no name of a space',
   hasOwnUsers: 'is strong, and has users',
@@ -39,3 +41,7 @@ export const PHRASE = {
 
 /** Matches the error for a key over the size limit. */
 export const KEY_TOO_LONG: RegExp = /* @__PURE__ */ new RegExp(`${PHRASE.keyTooLong} \\d+ bytes`)
+
+/** S3 has one code, `InsufficientStorage`, for a full disk and a full quota. Its message tells which. */
+export const insufficientStorageCode = (message: string): 'disk-full' | 'quota-exceeded' =>
+  message.includes(PHRASE.metadataDiskFull) || message.includes(PHRASE.blobDiskFull) ? 'disk-full' : 'quota-exceeded'

@@ -63,6 +63,61 @@ export const CAPACITY_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'full-disk-looks-like-full-quota',
+    bug: 'a backup or an upload on a full disk tells the operator to raise the quota',
+    edits: [
+      { file: 'src/platform/base/error-phrases.ts', text: "? 'disk-full' :", replacement: "? 'quota-exceeded' :" },
+    ],
+    test: { file: OBJECT_TESTS, name: 'a full disk is not reported as a full quota' },
+  },
+  {
+    name: 'full-disk-looks-like-outage',
+    bug: 'a large upload to servers whose WAL has no room gets a retryable 503',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/group-chooser.ts',
+        text: 'new Set(reachablePlaces(context).map(({ server }) => server))',
+        replacement: 'writableServers(context)',
+      },
+    ],
+    test: { file: OBJECT_TESTS, name: 'a full disk is not reported as a full quota' },
+  },
+  {
+    name: 'passing-content-keeps-scans-running',
+    bug: 'content that is packed and compacted still counts as growth, so a large space is scanned without end',
+    edits: [
+      { file: SIZE, text: 'if (netGrowthSince(last) > dueBytes', replacement: 'if (growthSince(last) > dueBytes' },
+    ],
+    test: {
+      file: SIZE_TESTS,
+      name: 'content that passes through a nearly full space causes one scan for each quota written',
+    },
+  },
+  {
+    name: 'history-counts-as-removed',
+    bug: 'versions that compaction has not removed are subtracted from the size, so a space outgrows its quota',
+    edits: [
+      {
+        file: 'src/storage/mvcc/superseded-bytes.ts',
+        text: 'atLeast: this.#samples[0].totalBytes',
+        replacement: 'atLeast: this.#totalBytes',
+      },
+    ],
+    test: {
+      file: 'src/storage/mvcc/superseded-bytes.test.ts',
+      name: 'the removed bytes lie within the store’s bounds, which close in once garbage collection has finished',
+    },
+  },
+  {
+    name: 'heartbeats-wait-for-bulk-reads',
+    bug: 'the control lane shares the read budget of uploads',
+    edits: [{ file: 'src/platform/world/node/connection.ts', text: '!hasPriority && ', replacement: '' }],
+    test: {
+      file: 'src/platform/world/node/read-budget.test.ts',
+      name: 'a large message on a connection with priority is not starved by concurrent bulk transfers',
+    },
+  },
+  {
     name: 'full-quota-looks-like-outage',
     bug: 'a large upload at a full object quota gets a retryable 503',
     edits: [
