@@ -225,6 +225,7 @@ function trackStoredBytes(
       return countStored(world, withoutInterval(storage.engine, splitOff), space, done)
     },
     reportedBytes: sizeBytes,
+    store: () => replica.store,
     appliedBytes: () => replica.store.addedBytes,
     // A shard's scan skips the keys that it has split off, so their versions must not be subtracted.
     removedBytes: () => (replica.bounds === undefined ? replica.store.removedBytes() : { atLeast: 0, atMost: 0 }),

@@ -11,16 +11,17 @@ const COST = 100
 async function load(
   scanMs: number,
   writes: number,
-  grow: (space: { size: number; applied: number; removed: number; epoch: number }) => void,
+  grow: (space: { size: number; applied: number; removed: number; epoch: number; store: object }) => void,
   everyMs = 100,
 ) {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { world } = simulation.process('server')
-  const space = { size: 0, applied: 0, removed: 0, epoch: 0 }
+  const space = { size: 0, applied: 0, removed: 0, epoch: 0, store: {} }
   let scans = 0
   const size = trackSpaceSize(world, {
     quotaBytes: QUOTA,
     reportedBytes: () => undefined,
+    store: () => space.store,
     appliedBytes: () => space.applied,
     removedBytes: () => ({ atLeast: space.removed, atMost: space.removed }),
     removalEpoch: () => String(space.epoch),
@@ -103,6 +104,16 @@ test('a space that keeps a part of what passes through stops at its quota', asyn
     space.applied += COST
     space.removed += COST / 2
     space.epoch++
+  })
+  assert.deepEqual([refused, sizeBytes], [1, QUOTA - COST])
+})
+
+test('a space stops at its quota after a Raft snapshot has reset the counters', async () => {
+  let writes = 0
+  const { refused, sizeBytes } = await load(10, 5_000, (space) => {
+    if (++writes === 1) space.size = space.applied = 0.9 * QUOTA
+    else if (writes === 5) Object.assign(space, { store: {}, applied: QUOTA / 2, removed: QUOTA / 2 })
+    else growBy(COST)(space)
   })
   assert.deepEqual([refused, sizeBytes], [1, QUOTA - COST])
 })

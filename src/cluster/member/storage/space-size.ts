@@ -27,9 +27,11 @@ export type SpaceSizeHost = {
   readonly quotaBytes: number
   /** Starts a scan, and returns a function that cancels it. */
   readonly scan: (done: (sizeBytes: number) => void) => () => void
-  /** Total bytes that the replica has applied, for all servers. A Raft snapshot resets it. */
+  /** Identifies the MVCC store. A Raft snapshot or a restore replaces it, and resets the two counters below. */
+  readonly store: () => object
+  /** Total bytes that the replica has applied, for all servers. */
   readonly appliedBytes: () => number
-  /** Total bytes that compaction has removed. A Raft snapshot resets it. */
+  /** Total bytes that compaction has removed. */
   readonly removedBytes: () => RemovedBytes
   /** The size that the leader has broadcast, which stands in for the first scan. */
   readonly reportedBytes: () => number | undefined
@@ -38,7 +40,12 @@ export type SpaceSizeHost = {
 }
 
 /** The counters at the start of a scan, which may or may not see later writes. */
-type Baseline = { readonly admittedBytes: number; readonly appliedBytes: number; readonly removalEpoch: string }
+type Baseline = {
+  readonly store: object
+  readonly admittedBytes: number
+  readonly appliedBytes: number
+  readonly removalEpoch: string
+}
 /** `removedBytes` is the most that was removed by the scan's end. It has seen all that is removed later. */
 type FinishedScan = Baseline & { readonly sizeBytes: number; readonly removedBytes: number }
 type SizeQuery = { readonly limitBytes: number; readonly costBytes: number; readonly done: (sizeBytes: number) => void }
@@ -51,6 +58,7 @@ type RunningScan = {
 export function trackSpaceSize({ clock }: Pick<World, 'clock'>, host: SpaceSizeHost): SpaceSize {
   /** Total cost of this server's writes, including those in flight and those that `appliedBytes` omits. */
   let admittedBytes = 0
+  let admittedAtReset = 0
   let last: FinishedScan | undefined
   let running: RunningScan | undefined
   /** Whether the latest scan has outlasted `MAX_WAIT_MS`. */
@@ -63,7 +71,12 @@ export function trackSpaceSize({ clock }: Pick<World, 'clock'>, host: SpaceSizeH
   }
 
   const startScan = (cause: 'background' | 'write'): RunningScan => {
-    const baseline: Baseline = { admittedBytes, appliedBytes: host.appliedBytes(), removalEpoch: host.removalEpoch() }
+    const baseline: Baseline = {
+      store: host.store(),
+      admittedBytes,
+      appliedBytes: host.appliedBytes(),
+      removalEpoch: host.removalEpoch(),
+    }
     const startMs = clock.monotonicMs()
     const waiting: SizeQuery[] = []
     const timer = clock.setTimer(MAX_WAIT_MS, () => {
@@ -96,8 +109,10 @@ export function trackSpaceSize({ clock }: Pick<World, 'clock'>, host: SpaceSizeH
   const scanIfDue = (limitBytes: number): void => {
     if (last === undefined) return
     const dueBytes = Math.max(limitBytes * CURRENT_FRACTION, (limitBytes - last.sizeBytes) * HEADROOM_FRACTION)
+    const isReplaced = last.store !== host.store()
     // The counters omit some records, such as leases, so a scan corrects them once a whole quota has been written.
-    if (netGrowthSince(last) > dueBytes || growthSince(last) > limitBytes) running ??= startScan('background')
+    if (netGrowthSince(last) > dueBytes || isReplaced || growthSince(last) > limitBytes)
+      running ??= startScan('background')
   }
 
   const poll = (): void => {
@@ -107,8 +122,13 @@ export function trackSpaceSize({ clock }: Pick<World, 'clock'>, host: SpaceSizeH
 
   const decide = (write: SizeQuery): void => {
     const { limitBytes, costBytes } = write
+    if (last !== undefined && last.store !== host.store()) {
+      last = undefined
+      // The leader's report stands in for a scan again, and includes the writes so far.
+      admittedAtReset = admittedBytes
+    }
     const scannedBytes = last?.sizeBytes ?? host.reportedBytes() ?? 0
-    const grownBytes = last === undefined ? admittedBytes : growthSince(last)
+    const grownBytes = last === undefined ? admittedBytes - admittedAtReset : growthSince(last)
     const boundBytes = scannedBytes + (last === undefined ? grownBytes : netGrowthSince(last))
     const hasGrown = grownBytes > limitBytes * CURRENT_FRACTION
 
