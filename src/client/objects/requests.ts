@@ -107,7 +107,7 @@ async function backOff(requests: ObjectRequests, options: CallOptions, pauseMs: 
 const pauseMsOf = ({ random }: World, failures: number): number =>
   jitteredBackoffMs(BACKOFF, failures, random.fraction())
 
-/** A full disk waits for an operator, so it fails fast, as it does for keys. */
+/** A full disk waits for an operator, so it fails once every server has been tried, as it does for keys. */
 const isTransient = ({ code, retryable }: SkeinError): boolean => retryable && code !== 'disk-full'
 
 /** Returns a `Call` for the object RPCs of a bucket. Like a transfer, it outlasts an election. */
@@ -164,12 +164,13 @@ async function sendWithRetries<T>(transfer: Transfer, read: ReadResponse<T>): Pr
   const { requests, request, options } = transfer
   const { world, balancer, connections, resendWrites } = requests.calls
   const tried = new Set<number>()
-  const outdated = new Set<number>()
+  /** Servers that are too old or have a full disk. */
+  const refusing = new Set<number>()
   let mayHaveCommitted = false
   try {
     for (let failures = 0; ; failures++) {
-      if (new Set([...tried, ...outdated]).size === connections.length) tried.clear()
-      const server = balancer.pick(new Set([...tried, ...outdated])) ?? 0
+      if (new Set([...tried, ...refusing]).size === connections.length) tried.clear()
+      const server = balancer.pick(new Set([...tried, ...refusing])) ?? 0
       tried.add(server)
       transfer.isCommitting = false
       try {
@@ -182,7 +183,8 @@ async function sendWithRetries<T>(transfer: Transfer, read: ReadResponse<T>): Pr
         // A repeated CompleteMultipartUpload has no effect, however late it arrives.
         const mayRepeatWrite = transfer.isCommitting && request.operation === 'PutObject'
         if (mayRepeatWrite && (isSilent || !resendWrites)) throw error
-        if (error.code === 'unimplemented' && outdated.add(server).size < connections.length) continue
+        const isRefusing = error.code === 'unimplemented' || error.code === 'disk-full'
+        if (isRefusing && refusing.add(server).size < connections.length) continue
         const pauseMs = pauseMsOf(world, failures)
         if (!(isTransient(error) || isSilent) || world.clock.monotonicMs() + pauseMs >= transfer.deadlineMs) throw error
         await backOff(requests, options, pauseMs)

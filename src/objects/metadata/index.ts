@@ -86,7 +86,7 @@ export {
   STORED_BLOB,
 } from './records.ts'
 export type { MetadataStore, SpaceStore, StoreError } from './store.ts'
-export { createStore, rangesOf } from './store.ts'
+export { createStore, rangesOf, storageFailureOf } from './store.ts'
 export {
   deleteOp,
   deletePrefixOp,

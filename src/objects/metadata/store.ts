@@ -7,12 +7,16 @@
 import {
   EMPTY,
   err,
+  failure,
+  insufficientStorageCode,
   labChecksEnabled,
   ok,
   PHRASE,
   type Done,
   type Err,
   type Result,
+  type AnyFailure,
+  type Failure,
 } from '../../platform/base/index.ts'
 import { createSessions, type SessionSlot } from '../../client/rpc/index.ts'
 import type { InnerCalls } from '../../api/etcd/index.ts'
@@ -238,3 +242,7 @@ export function storeErrorOf(status: GrpcStatus): Result<never, StoreError> {
     )
   return problem('InternalError', status.message)
 }
+
+/** The failure for a full quota or disk, which a client must not take for an outage and retry. Otherwise undefined. */
+export const storageFailureOf = ({ code, message }: AnyFailure): Failure | undefined =>
+  code === 'InsufficientStorage' ? failure(insufficientStorageCode(message), message) : undefined

@@ -3,13 +3,13 @@
  * of demand, which saves each upload a transaction. The pool of reserved ids grows with the upload rate, and is empty
  * when idle.
  */
-import { err, failure, insufficientStorageCode, ok, toHex, type Done, type Failure } from '../../platform/base/index.ts'
+import { err, failure, ok, toHex, type Done, type Failure } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import type { GroupChooser } from './group-chooser.ts'
 import type { MetadataSpace, BlobLeases, LeaseRef, StoreError } from '../metadata/index.ts'
-import { deleteOp, encodeBlobRecord, isFirstVersion, blobKey, putOp } from '../metadata/index.ts'
+import { deleteOp, encodeBlobRecord, isFirstVersion, blobKey, putOp, storageFailureOf } from '../metadata/index.ts'
 
 const ID_BYTES = 16
 const TIMEOUT_MS = 15_000
@@ -24,7 +24,7 @@ const MAX_BATCH = 64
 export type ReservedBlob = { readonly blob: BlobName; readonly lease: LeaseRef }
 
 export interface BlobAllocator {
-  /** Calls back with a reserved blob id. Errors: `quota-exceeded` if its record does not fit, else `no-leader`. */
+  /** Calls back with a reserved blob id. Errors: `quota-exceeded` or `disk-full` if its record does not fit, else `no-leader`. */
   take(done: OnReserved): void
   /**
    * Deletes the metadata records of abandoned uploads, retrying until it succeeds: other uploads may keep their shared
@@ -40,9 +40,7 @@ export const TOO_FEW_SERVERS: Failure = failure(
   'cannot store the object: too few servers that could store the content can be reached',
 )
 
-/** A client must not take a full quota or disk for an outage, and retry. */
-const refusalOf = ({ code, message }: StoreError): Failure =>
-  code === 'InsufficientStorage' ? failure(insufficientStorageCode(message), message) : TOO_FEW_SERVERS
+const refusalOf = (error: StoreError): Failure => storageFailureOf(error) ?? TOO_FEW_SERVERS
 
 export type BlobAllocatorContext = {
   readonly world: Pick<World, 'clock' | 'random' | 'endOfTurn'>

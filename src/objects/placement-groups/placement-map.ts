@@ -2,7 +2,7 @@
  * The placement map: a watched cache of each placement group's replica set. Creates the records before the first blob
  * is written.
  */
-import type { AnyFailure, Done, GatedFeature, MemberId, Result } from '../../platform/base/index.ts'
+import type { AnyFailure, Done, Failure, GatedFeature, MemberId, Result } from '../../platform/base/index.ts'
 import { err, failure, latin1, ok, DEFAULT_REPLICAS } from '../../platform/base/index.ts'
 import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
@@ -12,12 +12,22 @@ import { decodePlacementGroup, encodePlacementGroup } from './records.ts'
 import { createChanges, type ChangeReplicas } from './replica-set-changes.ts'
 import { randomReplicaId, placeNew, type AddressedServer } from '../../cluster/placement/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { FENCE_KEY, putOp, GROUP_RECORDS, placementGroupKey, unchanged, type MetadataSpace } from '../metadata/index.ts'
+import {
+  FENCE_KEY,
+  putOp,
+  GROUP_RECORDS,
+  placementGroupKey,
+  storageFailureOf,
+  unchanged,
+  type MetadataSpace,
+} from '../metadata/index.ts'
 
 /** A transaction has at most 128 operations. */
 const MAX_BATCH = 64
 const RETRY_MS = 200
 const TIMEOUT_MS = 10_000
+
+const refusalOf = (error: AnyFailure): Failure => storageFailureOf(error) ?? failure('no-leader', error.message)
 
 export interface PlacementMap {
   /** Starts watching the placement group records, if the object metadata space exists. */
@@ -132,7 +142,7 @@ export function createPlacementMap({
         (group) => !groups.has(group),
       )
       return passFence((fence) => {
-        if (!fence.ok) return done(err(failure('no-leader', fence.error.message)))
+        if (!fence.ok) return done(err(refusalOf(fence.error)))
         return createBatch(missing, Array.from(groups.values()), fence.value, done)
       })
     })
@@ -154,7 +164,10 @@ export function createPlacementMap({
         state: 'stays' as const,
         reason: 'created' as const,
       }))
-      if (copies.length === 0) return done(err(failure('no-leader', 'no server can store objects now')))
+      if (copies.length === 0) {
+        const code = places().some(({ isFull }) => isFull) ? 'disk-full' : 'no-leader'
+        return done(err(failure(code, 'no server can store objects now')))
+      }
       all.push({ copies })
     }
     const request = {
@@ -165,7 +178,7 @@ export function createPlacementMap({
       failure: [],
     }
     return metadata.commit(request, { untilMs: untilMs() }, (created) => {
-      if (!created.ok) return done(err(failure('no-leader', created.error.message)))
+      if (!created.ok) return done(err(refusalOf(created.error)))
       return createBatch(missing.slice(MAX_BATCH), all, fence, done)
     })
   }

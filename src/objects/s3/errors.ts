@@ -66,7 +66,8 @@ export function s3Error(code: S3Error['code'], message: string): { readonly ok: 
 
 /** Converts the failure of a blob write into an S3 error. */
 export function blobWriteError({ code, message }: Failure): Result<never, S3Error> {
-  if (code === 'quota-exceeded') return s3Error('InsufficientStorage', message)
+  if (code === 'quota-exceeded' || message.includes(PHRASE.metadataDiskFull))
+    return s3Error('InsufficientStorage', message)
   if (code === 'too-many-requests') return s3Error('SlowDown', 'The disks do not keep up: upload less at once.')
   if (code === 'disk-full')
     return s3Error('InsufficientStorage', `${PHRASE.blobDiskFull}: delete objects, or add a disk.`)

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
 import { clusterTest, type ClusterTest } from '../../cluster/member/scenario.testkit.ts'
-import { backUp, BackupDirectory, openRestore } from '../../lab/index.ts'
+import { backUp, BackupDirectory, openRestore, type SimServer } from '../../lab/index.ts'
 import { askS3, type SimS3Request } from '../../objects/placement-groups/sim-s3.testkit.ts'
 import { equalBytes, LEVELS, NEWEST_FEATURE } from '../../platform/base/index.ts'
 import { metadataBytesOf } from '../backup/index.ts'
@@ -125,23 +125,44 @@ for (const [form, sizeBytes] of [
     },
   )
 
-clusterTest('a full disk is not reported as a full quota', { servers: 1 }, async (it) => {
-  const { client, s3, backup } = await connect(it)
-  const photos = client.bucket('photos')
-  await photos.put('kept', contentOf(1, 100_000))
-  const { disk } = (await it.leader()).process
+async function fillDisk(it: ClusterTest, server: SimServer): Promise<void> {
+  const { disk } = server.process
   disk.capacityBytes = disk.usedBytes
   // The WAL has preallocated space.
-  const put = async (n: number) => client.put(`${n}`, 'x'.repeat(4_000), { timeoutMs: 1_000 }).catch(({ code }) => code)
-  for (let n = 0; (await put(n)) !== 'disk-full'; n++) assert.ok(n < 2_000, 'the disk is never full')
+  for (let n = 0; (await it.put(server, `${n}`, 'x'.repeat(4_000), 1_000)) !== 'disk-full'; n++)
+    assert.ok(n < 2_000, 'the disk is never full')
+}
 
-  const startMs = it.simulation.nowMs
-  for (const sizeBytes of [500, 100_000]) {
-    assert.equal((await s3({ method: 'PUT', path: '/photos/new', body: contentOf(1, sizeBytes) })).status, 507)
-    await assert.rejects(photos.put('new', contentOf(1, sizeBytes)), { code: 'disk-full' })
+for (const [name, keptBytes] of [
+  ['a full disk is not reported as a full quota', 100_000],
+  ['a full disk is not reported as an outage before the first blob', 500],
+] as const)
+  clusterTest(name, { servers: 1 }, async (it) => {
+    const { client, s3, backup } = await connect(it)
+    const photos = client.bucket('photos')
+    await photos.put('kept', contentOf(1, keptBytes))
+    await fillDisk(it, await it.leader())
+
+    const startMs = it.simulation.nowMs
+    for (const sizeBytes of [500, 100_000]) {
+      assert.equal((await s3({ method: 'PUT', path: '/photos/new', body: contentOf(1, sizeBytes) })).status, 507)
+      await assert.rejects(photos.put('new', contentOf(1, sizeBytes)), { code: 'disk-full', message: /free space/ })
+    }
+    await assert.rejects(photos.delete('kept'), { code: 'disk-full' })
+    assert.ok(it.simulation.nowMs - startMs < 5_000, 'the client does not retry')
+    await assert.rejects(client.buckets.create('more'), { code: 'disk-full' })
+    assert.equal((await backup()).lacksObjects?.code, 'disk-full')
+  })
+
+clusterTest('an upload to a follower with a full disk fails over', {}, async (it) => {
+  await connect(it)
+  const [full, other] = (await it.followers()) as [SimServer, SimServer]
+  await fillDisk(it, full)
+  const { world } = it.simulation.process('app')
+  // Each client picks its first server at random.
+  for (let n = 0; n < 8; n++) {
+    const client = connectClient(world, { endpoints: [full.address, other.address] })
+    await client.bucket('photos').put(`${n}`, contentOf(n, 500))
+    client.close()
   }
-  await assert.rejects(photos.delete('kept'), { code: 'disk-full' })
-  assert.ok(it.simulation.nowMs - startMs < 5_000, 'the client does not retry')
-  await assert.rejects(client.buckets.create('more'), { code: 'disk-full' })
-  assert.equal((await backup()).lacksObjects?.code, 'disk-full')
 })

@@ -122,7 +122,7 @@ export const CAPACITY_MUTANTS: readonly Mutant[] = [
     bug: 'a large upload at a full object quota gets a retryable 503',
     edits: [
       {
-        file: 'src/objects/placement-groups/blob-allocator.ts',
+        file: 'src/objects/metadata/store.ts',
         text: "code === 'InsufficientStorage' ?",
         replacement: "code === 'InternalError' ?",
       },
