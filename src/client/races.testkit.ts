@@ -22,6 +22,8 @@ export type Race<Given> = {
 }
 
 const MAX_REQUESTS = 30
+/** Transactions with Skein's own operations, such as a take, have the second path. */
+const KEY_VALUE_PATH = /\.KV\/|\.Store\/Do$/
 
 export function raceTest<Given>(title: string, race: Race<Given>): void {
   const sweep = async (scene: Scene): Promise<void> => {
@@ -86,7 +88,7 @@ function holdingClient({ simulation, cluster }: Scene, name: string): HoldingCli
   }
   // A span starts before its request is written.
   const onRequest = (path: string): undefined => {
-    if (hold === undefined || !path.includes('.KV/') || --hold.requestsLeft !== 0) return
+    if (hold === undefined || !KEY_VALUE_PATH.test(path) || --hold.requestsLeft !== 0) return
     buffered = []
     hold.during().then(flush, flush)
   }

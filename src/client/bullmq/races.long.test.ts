@@ -115,7 +115,7 @@ raceTest('a completion does not revive a job that is obliterated', {
     await open(side).obliterate({ force: true })
   },
   state: async (side) => open(side).getState('a'),
-  outcomes: ['true | - | unknown'],
+  outcomes: ['false | - | unknown', 'true | - | unknown'],
 })
 
 async function importJob(side: Side, priority = 0): Promise<boolean> {

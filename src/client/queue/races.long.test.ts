@@ -84,11 +84,16 @@ queueRace('two takes promote a due job once, and leave no due time', {
   outcomes: ['- | old | about/a claims/a jobs/a=old', 'old | - | about/a claims/a jobs/a=old'],
 })
 
-queueRace('a take does not start a due job that is postponed', {
+queueRace('a take does not promote a due job that is postponed', {
   ...clientTake,
-  given: pushDue,
+  // The take claims this job, so it would not notice that the other is early.
+  async given(side) {
+    await queue(side).push('urgent', { priority: 1 })
+    await pushDue(side)
+  },
   rival: async (side) => push(side, 'new', { replace: true, delayMs: HOUR_MS }),
-  outcomes: ['- | false | about/a due/N-a later/a=new', 'old | already-exists | about/a claims/a jobs/a=old'],
+  state: async (side) => (await queue(side).get('a'))?.state,
+  outcomes: ['urgent | false | delayed'],
 })
 
 queueRace('a take does not delay a due job whose value is replaced', {

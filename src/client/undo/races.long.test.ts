@@ -88,3 +88,17 @@ raceTest('an undo spares a key of a recreated space that has the same revision',
     (await scene.clients[1].space(name).with({ codec: codecs.text }).get(`${name}/k`))?.value,
   outcomes: ['0 in conflict | - | -', '0 in conflict | - | new', '1 in conflict | - | new'],
 })
+
+queueRace('an undo returns no job to a queue whose limit was set and deleted again', {
+  async given(side) {
+    await queue(side).configure({ concurrency: 1 })
+    await queue(side).push('limited', { id: 'a' })
+    const revisions = await during(side, async () => side.client.deleteRange({ prefix: `${side.name}/` }))
+    await queue(side).pause()
+    await side.client.delete(`${side.name}/settings`)
+    return revisions
+  },
+  call: undo,
+  rival: async () => undefined,
+  outcomes: ['- | - | -'],
+})
