@@ -93,7 +93,7 @@ raceTest('an add restores the id counter of a queue that is obliterated', {
   call: async (side) => open(side).addJob(job(side, 'caller'), 'a'),
   async rival(side) {
     await open(side).pause(true)
-    await open(side).obliterate({ force: true })
+    await open(side).obliterate({ force: true, count: 1_000 })
   },
   async state(side) {
     const { kvs } = await side.client.range({ prefix: `bull:${side.name}`, keysOnly: true })
@@ -112,7 +112,7 @@ raceTest('a completion does not revive a job that is obliterated', {
   call: async (_, backend) => isDone(backend.moveToCompleted(named('a'), 1, false, 'token', true)),
   async rival(side) {
     await open(side).pause(true)
-    await open(side).obliterate({ force: true })
+    await open(side).obliterate({ force: true, count: 1_000 })
   },
   state: async (side) => open(side).getState('a'),
   outcomes: ['false | - | unknown', 'true | - | unknown'],
@@ -142,7 +142,7 @@ raceTest('an import with a priority conflicts with an obliterate', {
     await open(side).pause(true)
   },
   call: async (side) => importJob(side, 1),
-  rival: async (side) => void (await open(side).obliterate({ force: true })),
+  rival: async (side) => void (await open(side).obliterate({ force: true, count: 1_000 })),
   state: async (side) => open(side).getState('a'),
   outcomes: ['false | - | unknown', 'true | - | prioritized', 'true | - | unknown'],
 })

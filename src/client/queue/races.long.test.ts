@@ -204,7 +204,7 @@ queueRace('renaming does not overwrite a dead job that has the new id', {
 
 queueRace('two clients that unpack a queue do not revive a job that has run', {
   async given({ client, name }) {
-    const segment = { positions: Uint8Array.of(0), jobs: [utf8('packed')] }
+    const segment = { timeMs: 1, positions: Uint8Array.of(0), jobs: [utf8('packed')] }
     await client.put(`${name}/segments/${segmentName(2, 0, 1)}`, encodeSegment(segment))
   },
   call: async (side) => queue(side).configure({ batched: false }),
@@ -219,7 +219,7 @@ queueRace('two clients that unpack a queue do not revive a job that has run', {
 const schedule =
   (hours: number) =>
   async (side: Side): Promise<void> =>
-    void (await queue(side).schedules.set('s', { everyMs: hours * HOUR_MS + 1 }, 'tick'))
+    queue(side).schedules.set('s', { everyMs: hours * HOUR_MS + 1 }, 'tick')
 
 queueRace('two changes of a schedule leave one entry in the timetable', {
   given: schedule(1),

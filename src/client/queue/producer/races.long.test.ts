@@ -23,7 +23,7 @@ const debounce = async (side: Side, value: string): Promise<boolean> =>
 
 const asOperation =
   (method: 'cancel' | 'promote') =>
-  async (side: Side): Promise<boolean> =>
+  async (side: Side): Promise<unknown> =>
     (await side.client.txn().do(queue(side).op[method]('a')).commit()).results[0]
 
 /** The job `a` is due, and a more urgent one waits. */
