@@ -133,3 +133,31 @@ test('old content makes no object spill, and an inherited backlog lasts until a 
     [true, false],
   )
 })
+
+test('content that a scan reports again while it is packed is packed once', () => {
+  const { packer, stored, next, packed, change, scanned } = begin()
+  packer.step({ type: 'gap' })
+  change('d/a', 1)
+  change('d/b', 2)
+  const first = packed()
+  scanned(stored('d/a', 1), stored('d/b', 2))
+  packer.step(first)
+  assert.equal(next(), 'scan d/b+')
+})
+
+test('the watch fills the queue up to eight packs, but a scan keeps all that it has found', () => {
+  const { packer, stored, next, packed, change, scanned } = begin()
+  packer.step({ type: 'gap' })
+  change('d/full', 1, 8 * LIMITS.packBytes)
+  change('d/dropped', 2, LIMITS.packBytes)
+  scanned(stored('d/found', 3, LIMITS.packBytes))
+  assert.deepEqual(
+    [0, 1].map(() => (packer.step(packed()), next())),
+    ['d/found@3', 'scan w/'],
+  )
+})
+
+test('a backlog holds at least two packs, or spilling could never end', () => {
+  createPacker({ ...LIMITS, maxBacklogBytes: 4_000 }, false)
+  assert.throws(() => createPacker({ ...LIMITS, maxBacklogBytes: 3_999 }, false), /backlog-ends-above-a-pack/)
+})
