@@ -31,15 +31,6 @@ const RAFT = [
   'lazy-replication',
   'snapshot-sending',
 ]
-const TAKE = [
-  'dequeue-limits',
-  'dequeue-effects',
-  'dequeue-queues',
-  'job-order',
-  'job-outcomes',
-  'queue-groups',
-  'backlog',
-]
 
 /** For each folder, its files and their tests there. The cheapest test comes first, because a failure skips the rest. */
 const TARGETS = {
@@ -48,17 +39,17 @@ const TARGETS = {
   'src/cluster/spaces/sharding': { resolver: ['resolver'] },
   'src/replication/replica/proposals': { 'dedup-window': ['dedup-window'], sessions: ['sessions', 'session-bodies'] },
   'src/storage/mvcc/queue': {
-    dequeue: [...TAKE, 'batched-queue'],
-    segments: ['batched-queue', 'backlog'],
-    'held-batches': ['batched-queue', 'backlog'],
+    dequeue: ['dequeue', 'dequeue-limits', 'dequeue-effects'],
+    segments: ['segments'],
+    'held-batches': ['held-batches'],
     'take-plan': ['take-plan'],
     'start-rate': ['take-plan'],
-    'group-index': ['queue-groups'],
+    'group-index': ['group-index'],
   },
   'src/client/queue': { 'job-metadata': ['job-metadata'] },
   'src/client/queue/worker': { attempt: ['attempt'] },
   'src/client/queue/producer': { 'push-plan': ['push-plan'] },
-  'src/objects/s3/packs': { packer: ['packer'], sweep: ['packs'] },
+  'src/objects/s3/packs': { packer: ['packer'], sweep: ['sweep'] },
   'src/ops/backup': { retention: ['retention', 'prune'] },
   'src/ops/restore': { plan: ['plan'] },
 }
