@@ -167,7 +167,8 @@ export function createCore(world: World, options: ClientOptions): Core {
     ...leases.calls,
     ...createMemberCalls(call),
     ...createKeyCalls(call, { ttlLeases, foreignLeases }, views, () => client),
-    undo: async (given) => undo({ call, client, pinHistory: leases.pinHistory, warn: warnThrottled }, given),
+    undo: async (given) =>
+      undo({ call, client, cluster: calls.cluster, pinHistory: leases.pinHistory, warn: warnThrottled }, given),
     with: (view) => createView({ ...views, client }, scopeOf(view)),
     ...createServerCalls(calls),
     users: createUserCalls(call),

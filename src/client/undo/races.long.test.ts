@@ -1,4 +1,5 @@
 /** Races of an undo with the writes that only its extra conditions notice. */
+import assert from 'node:assert/strict'
 import { codecs } from '../index.ts'
 import { queue, queueRace } from '../queue/races.testkit.ts'
 import { raceTest, type Side } from '../races.testkit.ts'
@@ -86,7 +87,7 @@ raceTest('an undo spares a key of a recreated space that has the same revision',
   },
   state: async ({ name, scene }) =>
     (await scene.clients[1].space(name).with({ codec: codecs.text }).get(`${name}/k`))?.value,
-  outcomes: ['0 in conflict | - | -', '0 in conflict | - | new', '1 in conflict | - | new'],
+  outcomes: ['wrong-cluster | - | new', '0 in conflict | - | new', '1 in conflict | - | new'],
 })
 
 queueRace('an undo returns no job to a queue whose limit was set and deleted again', {
@@ -101,4 +102,25 @@ queueRace('an undo returns no job to a queue whose limit was set and deleted aga
   call: undo,
   rival: async () => undefined,
   outcomes: ['- | - | -'],
+})
+
+raceTest('an undo copies no value of a deleted space into a recreated one', {
+  async given(side) {
+    await side.client.spaces.create(side.name, { replicas: 1 })
+    const inSpace = { ...side, client: side.client.space(side.name) }
+    await inSpace.client.put(`${side.name}/k`, 'secret')
+    return during(inSpace, async () => inSpace.client.put(`${side.name}/k`, 'mistake'))
+  },
+  call: async ({ client, name, scene }, revisions) =>
+    undo({ client: client.space(name), name, scene }, revisions).catch(({ code }) =>
+      assert.equal(code, 'wrong-cluster'),
+    ),
+  async rival({ client, name, scene }) {
+    await client.spaces.delete(name)
+    await client.spaces.create(name, { replicas: 1 })
+    for (const value of ['new', 'new']) await scene.clients[1].space(name).put(`${name}/k`, value)
+  },
+  state: async ({ name, scene }) =>
+    (await scene.clients[1].space(name).with({ codec: codecs.text }).get(`${name}/k`))?.value,
+  outcomes: ['- | - | new'],
 })

@@ -26,7 +26,7 @@ import { forecastQuota } from '../keys/history.ts'
 import { when } from '../keys/transaction.ts'
 import type { PinHistory } from '../leases/leases.ts'
 import { SETTINGS } from '../queue/key-layout.ts'
-import type { Call, CallOptions } from '../rpc/index.ts'
+import { isOtherCluster, otherCluster, type Call, type CallOptions, type KnownCluster } from '../rpc/index.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { GroupOrder } from './group-order.ts'
 import { checkOptions, revisionsOf } from './options.ts'
@@ -42,6 +42,7 @@ import { createWriter } from './writer.ts'
 export type UndoHost = {
   readonly call: Call
   readonly client: StoreCalls
+  readonly cluster: Pick<KnownCluster, 'last'>
   readonly pinHistory: PinHistory
   readonly warn: Warn
 }
@@ -77,7 +78,7 @@ export async function undo(host: UndoHost, options: UndoOptions): Promise<UndoRe
     else await release()
     return result
   } catch (error) {
-    const isKept = pin !== undefined && !dryRun && !hasCode(error, 'compacted', 'permission-denied')
+    const isKept = pin !== undefined && !dryRun && !hasCode(error, 'compacted', 'permission-denied', 'wrong-cluster')
     if (isKept) pin.stopKeepAlive()
     else await release()
     throw isKept ? withPin(error, wanted) : error
@@ -92,13 +93,19 @@ function pinOf(options: UndoOptions, revision: number): HistoryPin {
 }
 
 async function revert(
-  { call, client }: UndoHost,
+  { call, client, cluster }: UndoHost,
   options: UndoOptions & { readonly dryRun: boolean },
   target: Target,
   each: CallOptions,
 ): Promise<UndoResult> {
   const { dryRun, includeLeased = false, onKey } = options
   const { revision, untilRevision, isPinned } = target
+  // A recreated space reuses revisions, so a plan could mix the keys of two. The pin's response named the first.
+  const clusterId = isPinned ? cluster.last.clusterId : 0n
+  const checkSameSpace = (): void => {
+    const found = cluster.last.clusterId
+    if (isOtherCluster(clusterId, found)) throw new SkeinError(otherCluster('the undo', clusterId, found))
+  }
   const snapshots = createSnapshots(client, keysOf(options), { old: revision, now: untilRevision }, each)
   const { addedBytes, steps, restrictions, orderedQueues } = await measure(plan(snapshots, includeLeased))
   if (addedBytes > 0) checkFit(await forecastQuota(call, options, { addedBytes, pinnedRevision: revision }), addedBytes)
@@ -131,7 +138,7 @@ async function revert(
     onKey?.(undone)
   }
   const deletions = followDeletions(call, keysOf(options), target, each)
-  const writer = createWriter({ client, options: each, isDryRun: dryRun, deletions, report })
+  const writer = createWriter({ client, options: each, isDryRun: dryRun, deletions, report, checkSameSpace })
   try {
     const planned = restrictionsFirst(restrictions, steps ?? plan(snapshots, includeLeased))
     let unenforced: ReadonlySet<KeyName> | undefined

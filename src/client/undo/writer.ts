@@ -26,6 +26,8 @@ export type WriterHost = {
   readonly isDryRun: boolean
   readonly deletions: LiveDeletions
   readonly report: (key: UndoneKey) => void
+  /** Throws if the space was recreated since the undo began. */
+  readonly checkSameSpace: () => void
 }
 
 export interface Writer {
@@ -42,7 +44,7 @@ export interface Writer {
 /** A step as it is sent. `withoutLease`: its one key had a lease that no longer exists. */
 type Sent = { readonly step: Write; readonly changes: readonly KeyChange[]; readonly withoutLease: boolean }
 
-export function createWriter({ client, options, isDryRun, deletions, report }: WriterHost): Writer {
+export function createWriter({ client, options, isDryRun, deletions, report, checkSameSpace }: WriterHost): Writer {
   const leases = new Map<bigint, boolean>()
   const revisions = new Set<number>()
   let batch: Write[] = []
@@ -91,6 +93,7 @@ export function createWriter({ client, options, isDryRun, deletions, report }: W
       if (sent !== undefined) all.push(sent)
     }
     if (all.length === 0) return
+    checkSameSpace()
     inFlight = all.reduce((sum, { changes }) => sum + changes.length, 0)
     const success = all.map((sent) => compareAndSwap(sent, isDryRun))
     const { header, responses } = await client.txn({ compare: [], success, failure: [] }, options)
