@@ -34,7 +34,7 @@ const RAFT = [
 
 /** For each folder, its files and their tests there. The cheapest test comes first, because a failure skips the rest. */
 const TARGETS = {
-  'src/raft': { election: RAFT, replication: RAFT, commit: RAFT },
+  'src/raft': { election: ['election', ...RAFT], replication: ['replication', ...RAFT], commit: ['commit', ...RAFT] },
   'src/replication/replica/spaces': { intents: ['intents'] },
   'src/cluster/spaces/sharding': { resolver: ['resolver'] },
   'src/replication/replica/proposals': { 'dedup-window': ['dedup-window'], sessions: ['sessions', 'session-bodies'] },
