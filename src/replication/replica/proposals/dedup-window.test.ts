@@ -1,3 +1,4 @@
+/** The deduplication windows, against a set of all applied proposals, and their stored form. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
@@ -90,4 +91,83 @@ test('packed windows lose nothing, and those of servers that are gone take littl
   const beforeBytes = process.memoryUsage().arrayBuffers
   for (let server = 100n; server < 10_100n; server++) reloaded.load(server, bytes)
   assert.ok(process.memoryUsage().arrayBuffers - beforeBytes < 10_000 * 1_000)
+})
+
+test('every query agrees with what admitting a proposal then does', () => {
+  // After sequence 5 of incarnation 2, with everything below 3 complete.
+  const cases = [
+    { proposal: origin(5, 3, 2n), isNew: false, isApplied: true },
+    { proposal: origin(2, 0, 2n), isNew: false, isApplied: true },
+    { proposal: origin(3, 3, 2n), isNew: true, isApplied: false },
+    { proposal: origin(6, 3, 2n), isNew: true, isApplied: false },
+    { proposal: origin(5 + WINDOW_SIZE, 6, 2n), isNew: true, isApplied: false },
+    { proposal: origin(6, 3, 1n), isNew: false, isApplied: false },
+    { proposal: origin(5, 3, 3n), isNew: true, isApplied: false },
+    { proposal: { ...origin(5, 3, 2n), server: 8n }, isNew: true, isApplied: false },
+  ]
+  for (const [i, { proposal, isNew, isApplied }] of cases.entries()) {
+    const windows = createDedupWindows()
+    windows.admit(origin(5, 3, 2n))
+    const { server, incarnation, sequence } = proposal
+    assert.equal(windows.applied(server, incarnation, sequence), isApplied, `case ${i}`)
+    const answers = [windows.isNew(proposal), windows.isOpen(proposal), windows.admit(proposal)]
+    assert.deepEqual(answers, [isNew, isNew, isNew], `case ${i}`)
+  }
+})
+
+test('the ring is reused without mistaking a sequence for the one a window before it', () => {
+  const windows = createDedupWindows()
+  const first = [0, 1, 7, 8, 9, WINDOW_SIZE - 1]
+  for (const sequence of first) windows.admit(origin(sequence))
+  assert.equal(windows.applied(SERVER, 1n, WINDOW_SIZE), false)
+  windows.pack()
+  // This moves the window's start to 9, and its end past the bits of the sequences before that.
+  assert.equal(windows.admit(origin(WINDOW_SIZE + 8, 9)), true)
+  // A proposal that was delayed does not move the start back.
+  assert.equal(windows.admit(origin(2, 0)), false)
+  for (let pass = 0; pass < 2; pass++) {
+    const applied = Array.from({ length: WINDOW_SIZE + 1 }, (_, i) => 9 + i).filter((sequence) =>
+      windows.applied(SERVER, 1n, sequence),
+    )
+    assert.deepEqual(applied, [9, WINDOW_SIZE - 1, WINDOW_SIZE + 8])
+    windows.pack()
+  }
+})
+
+/** The stored form: incarnation, first and end sequence, all little-endian, and then the bitmap. */
+function recordOf(completedBelow: number, end: number, bitmap: readonly number[]): Uint8Array {
+  const bytes = Uint8Array.from([...new Uint8Array(24), ...bitmap])
+  const view = new DataView(bytes.buffer)
+  view.setBigUint64(0, 1n, true)
+  view.setFloat64(8, completedBelow, true)
+  view.setFloat64(16, end, true)
+  return bytes
+}
+
+test('each change is handed out once, as a record of the open sequences alone', () => {
+  const windows = createDedupWindows()
+  for (const sequence of [13, 4, 6]) windows.admit(origin(sequence, 4))
+  assert.deepEqual(windows.takeChanged(), [{ server: SERVER, bytes: recordOf(4, 14, [0b101, 0b10]) }])
+  assert.deepEqual(windows.takeChanged(), [])
+  windows.pack()
+  assert.equal(windows.admit(origin(6, 20)), false)
+  assert.deepEqual(windows.takeChanged(), [{ server: SERVER, bytes: recordOf(20, 20, []) }])
+})
+
+test('a loaded record replaces the window, and a malformed one is a broken invariant', () => {
+  const windows = createDedupWindows()
+  windows.admit(origin(30))
+  windows.load(SERVER, recordOf(20, 20, []))
+  assert.deepEqual([windows.isNew(origin(19)), windows.isNew(origin(30))], [false, true])
+  const malformed = [
+    new Uint8Array(23),
+    recordOf(5, 4, []),
+    recordOf(0, 9, [0]),
+    recordOf(0, 8, [0, 0]),
+    recordOf(0, WINDOW_SIZE + 8, [...new Uint8Array(WINDOW_SIZE / 8 + 1)]),
+  ]
+  for (const bytes of malformed) {
+    windows.load(SERVER, bytes)
+    assert.throws(() => windows.isNew(origin(1)), { invariant: 'proposal-window-record' })
+  }
 })
