@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { logIndex, spaceId, utf8 } from '../../../platform/base/index.ts'
 import { createSortedEngine } from '../../../../test/support/sorted-engine.ts'
 import { RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
+import { kindOfRecord } from '../metadata-records.ts'
 import { earlierResult, MAX_RESULT_BYTES, MAX_SESSIONS, cacheResult } from './sessions.ts'
 
 const SPACE = spaceId(1)
@@ -30,7 +31,7 @@ function table(): {
 }
 
 test('results of every size are returned intact, and an oversized one is recorded without its body', () => {
-  const { apply, answer } = table()
+  const { engine, apply, answer } = table()
   const sizes = [0, 1, 256, 257, MAX_RESULT_BYTES, MAX_RESULT_BYTES + 1]
   for (const [i, size] of sizes.entries()) apply('s', i + 1, size)
   assert.deepEqual(
@@ -38,6 +39,13 @@ test('results of every size are returned intact, and an oversized one is recorde
     [0, 1, 256, 257, MAX_RESULT_BYTES, 'session-stale'],
   )
   assert.equal(answer('s', 7), undefined)
+  const bodies = engine.pairs.filter(({ key }) => kindOfRecord(key) === 'sessionBody')
+  assert.deepEqual(
+    bodies.map(({ value }) => value.length),
+    [257, MAX_RESULT_BYTES],
+  )
+  for (const { key } of bodies) engine.writer.remove(key)
+  assert.throws(() => answer('s', 4), { invariant: 'session-body' })
 })
 
 test('large results are written once each and deleted on eviction', () => {
@@ -50,7 +58,7 @@ test('large results are written once each and deleted on eviction', () => {
   assert.equal(answer('s', 2 * RESULTS_PER_SESSION + 1), 10_000)
 })
 
-test('an evicted session leaves only the eviction marker', () => {
+test('the least recently used session is evicted, and leaves only the eviction marker', () => {
   const { engine, apply, answer } = table()
   apply('first', 1, 1_000)
   for (let i = 1; i < MAX_SESSIONS; i++) apply(`s${i}`, 1, 0)
@@ -61,4 +69,10 @@ test('an evicted session leaves only the eviction marker', () => {
   // Three records of the evicted session go (session, LRU entry, body) and three appear (new session, its LRU entry,
   // the eviction marker).
   assert.equal(engine.pairs.length, before - 3 + 3)
+  // Using a session evicts none, and makes it the last to go.
+  apply('s1', 2, 0)
+  assert.equal(answer('s2', 1), 0)
+  apply('yet another', 1, 0)
+  assert.deepEqual([answer('s1', 1), answer('s2', 1), answer('s3', 1)], [0, undefined, 0])
+  assert.equal(engine.openCursors(), 0)
 })

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { logIndex, utf8, type SpaceId } from '../../../platform/base/index.ts'
-import { RESULTS_PER_SESSION, sessionIdAfter } from '../../../protocol/wire/index.ts'
+import { crc32, groupId, logIndex, utf8, type SpaceId } from '../../../platform/base/index.ts'
+import { RESULTS_PER_SESSION, sessionIdAfter, SHARD_STEP } from '../../../protocol/wire/index.ts'
 import { createSortedEngine } from '../../../../test/support/sorted-engine.ts'
+import { txnOf } from '../spaces/intents.testkit.ts'
 import { earlierResult, MAX_RESULT_BYTES, MAX_SESSIONS, fingerprintOf, cacheResult } from './sessions.ts'
 
 const SPACE = 1 as SpaceId
@@ -10,12 +11,18 @@ const SPACE = 1 as SpaceId
 function createTable(): {
   apply(id: string, sequence: number, body?: Uint8Array, print?: number): string
   readonly applied: number
+  /** The message of the last rejection. */
+  readonly reason: string
 } {
   const engine = createSortedEngine()
   let index = 0
+  let reason = ''
   return {
     get applied() {
       return index
+    },
+    get reason() {
+      return reason
     },
     /**
      * Does the same as the applier with a request. Returns `new` if it took effect, or the answer of the earlier
@@ -25,6 +32,7 @@ function createTable(): {
       index++
       const session = { id: utf8(id), sequence }
       const earlier = earlierResult(engine, SPACE, session, print)
+      if (earlier?.ok === false) reason = earlier.error.message
       if (earlier !== undefined) return earlier.ok ? `again at ${earlier.value.revision}` : earlier.error.code
       const applied = { body, revision: index }
       cacheResult(engine, engine.writer, SPACE, { session, fingerprint: print, index: logIndex(index), applied })
@@ -47,6 +55,7 @@ describe('sessions', () => {
     const table = createTable()
     assert.equal(table.apply('a', 1, undefined, 7), 'new')
     assert.equal(table.apply('a', 1, undefined, 8), 'session-stale')
+    assert.match(table.reason, /another client uses the session/)
     assert.equal(table.apply('a', 1, undefined, 7), 'again at 1')
   })
 
@@ -56,8 +65,29 @@ describe('sessions', () => {
     assert.notEqual(fingerprintOf({ kind: 'put', body: one }), fingerprintOf({ kind: 'put', body: two }))
     assert.notEqual(fingerprintOf({ kind: 'put', body: one }), fingerprintOf({ kind: 'txn', body: one }))
     // Each server draws another id for the same request, so the checksum must not depend on it.
-    for (const kind of ['leaseGrant', 'member'] as const)
+    for (const kind of ['leaseGrant', 'member', 'space', 'auth'] as const)
       assert.equal(fingerprintOf({ kind, body: one }), fingerprintOf({ kind, body: two }))
+  })
+
+  test('a retry has the same fingerprint after the feature level has changed the form of its command', () => {
+    const body = utf8('one')
+    assert.equal(fingerprintOf({ kind: 'doPacked', body }), fingerprintOf({ kind: 'do', body }))
+    // Fingerprints are replicated state, so every release must compute the same.
+    assert.equal(fingerprintOf({ kind: 'do', body }), crc32(body, crc32(utf8('do'))))
+    const txn = { shard: groupId(1), index: logIndex(1) }
+    const request = txnOf({ key: 'value' })
+    const prepare = SHARD_STEP.encode({ type: 'prepare', txn, request })
+    const partitions = SHARD_STEP.encode({ type: 'preparePartitions', txn, request })
+    const hold = SHARD_STEP.encode({ type: 'hold' })
+    const cases = [
+      ['crossShard', partitions, prepare],
+      ['crossShard', prepare, prepare],
+      ['crossShard', hold, hold],
+      ['crossShard', body, body],
+      ['put', partitions, partitions],
+    ] as const
+    for (const [kind, logged, sent] of cases)
+      assert.equal(fingerprintOf({ kind, body: logged }), crc32(sent, crc32(utf8(kind))))
   })
 
   test('requests within the window run once in any order; older ones are rejected', () => {
@@ -68,6 +98,7 @@ describe('sessions', () => {
       assert.match(table.apply('a', sequence), /^again/)
     assert.equal(table.apply('a', RESULTS_PER_SESSION + 1), 'new')
     assert.equal(table.apply('a', 1), 'session-stale')
+    assert.match(table.reason, /older than .* begin at 2/)
     assert.match(table.apply('a', 2), /^again/)
   })
 
@@ -75,6 +106,7 @@ describe('sessions', () => {
     const table = createTable()
     assert.equal(table.apply('a', 1, new Uint8Array(MAX_RESULT_BYTES + 1)), 'new')
     assert.equal(table.apply('a', 1), 'session-stale')
+    assert.match(table.reason, /took effect at revision 1/)
   })
 
   test('a possibly evicted session is rejected, and one opened later is new', () => {
@@ -86,12 +118,16 @@ describe('sessions', () => {
     for (let i = 0; i < MAX_SESSIONS; i++) table.apply(sessionIdAfter(table.applied, 1n, utf8(`n${i}`)), 1)
     // The repeated request must not take effect a second time.
     assert.equal(table.apply(old, 1), 'session-stale')
+    assert.match(table.reason, /up to position 1 /)
     // This session was never used, but the cluster cannot know that: it rejects the request and the client opens a new
     // one.
     assert.equal(table.apply(idle, 1), 'session-stale')
     const fresh = sessionIdAfter(table.applied, 1n, utf8('fresh'))
     assert.equal(table.apply(fresh, 1), 'new')
     assert.match(table.apply(fresh, 1), /^again/)
+    // That has evicted the session last used at position 2. One opened at that position cannot have been used before.
+    assert.equal(table.apply(sessionIdAfter(1, 1n, utf8('edge')), 1), 'session-stale')
+    assert.equal(table.apply(sessionIdAfter(2, 1n, utf8('edge')), 1), 'new')
   })
 
   test('without evictions, an unknown session is new however old its id', () => {
