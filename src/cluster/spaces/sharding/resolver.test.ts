@@ -140,6 +140,19 @@ test('decisions are forgotten in batches, and do not wait for a secondary that n
   assert.deepEqual([bench.after(POLL_MS - 1), bench.after(1)], ['', 'forget 1'])
 })
 
+test('a pending intent does not hold up a decision, which an earlier leader may forget meanwhile', () => {
+  const bench = new Bench()
+  const { own, second } = bench
+  const decided = bench.prepare('a/1', own, second)
+  bench.apply(own, { type: 'commit', ...decided })
+  bench.prepare('b/1', own)
+  assert.equal(bench.after(0), 'resolve 2')
+  for (const index of own.locks.decisions.keys()) bench.apply(own, { type: 'forget', txns: [index] })
+  assert.equal(bench.after(0), 'resolve 2')
+  bench.answer()
+  assert.deepEqual([bench.after(0), second.writes], ['', ['a/1=v']])
+})
+
 test('a primary aborts after five election timeouts, and a hold is released after one', () => {
   const bench = new Bench()
   const { own } = bench
