@@ -12,8 +12,9 @@ import { prune } from './prune.ts'
 import { takeInventory } from './inventory.ts'
 import { writeListing } from './listing.ts'
 import { takeLock } from './lock.ts'
-import { listSnapshots, nextSequence, PACKED_FORMAT, readManifest, writeManifest, type Manifest } from './manifest.ts'
-import { expired } from './retention.ts'
+import { listSnapshots, nextSequence, PACKED_FORMAT, readManifest, writeManifest } from './manifest.ts'
+import type { Manifest, StaleSpace } from './manifest.ts'
+import { damageFinder, expired } from './retention.ts'
 import { openPieces, pieceName } from './pieces.ts'
 
 const DAY_MS = 86_400_000
@@ -205,6 +206,58 @@ test(
     await assert.rejects(prune(context, { snapshot: intact, owner: 'prune' }), {
       message: /cannot be deleted: it is the newest intact backup/,
     })
+  }),
+)
+
+test(
+  'damage is found by reading each file once, except the chunks of the oldest snapshot',
+  withTarget(async ({ context, files, add }) => {
+    const oldest = await readManifest(context, await add(30, 'ab'))
+    const manifest = await readManifest(context, await add(1, 'abcde'))
+    const reads: string[] = []
+    const get = async (name: string) => (reads.push(name), context.target.get(name))
+    const finderOf = async (base: Manifest | undefined, read = get) =>
+      damageFinder(
+        { ...context, target: { ...context.target, get: read } },
+        await takeInventory(context, 'chunks/'),
+        base,
+      )
+    const damageOf = async (base: Manifest | undefined) => [...(await (await finderOf(base))(manifest))]
+    const piece = pieceName(manifest.spaces[0]?.pieces[0] ?? '')
+
+    const findDamage = await finderOf(oldest)
+    for (let run = 0; run < 2; run++) assert.equal((await findDamage(manifest)).size, 0)
+    const content = reads.filter((name) => name === piece || name.startsWith('chunks/'))
+    assert.deepEqual(content, [piece, ...Array.from('cde', chunkOf)])
+
+    // A target that cannot be read says nothing about damage.
+    const denied = new SkeinError(failure('permission-denied', 'no reading'))
+    await assert.rejects((await finderOf(undefined, async () => Promise.reject(denied)))(manifest), denied)
+
+    for (const key of 'ac') files.get(chunkOf(key))?.fill(1)
+    for (const name of [chunkOf('b'), piece]) files.delete(name)
+    assert.deepEqual(await damageOf(oldest), ['space default', ...Array.from('bc', chunkOf)])
+    // Finding the chunks does not read this piece of the listing.
+    files.delete(pieceName(manifest.files?.listings[0]?.find(({ from }) => from === 'o/photos/e')?.id ?? ''))
+    assert.deepEqual(await damageOf(undefined), ['space default', 'listing', ...Array.from('abc', chunkOf)])
+  }),
+)
+
+test(
+  'a stale space counts as damage, and as more if it is partial or torn',
+  withTarget(async ({ context, add }) => {
+    const manifest = await readManifest(context, await add(1, undefined))
+    const findDamage = await damageFinder(context, await takeInventory(context, 'chunks/'), manifest)
+    const cases: readonly (readonly [Partial<StaleSpace>, ...string[]])[] = [
+      [{}],
+      [{ isTorn: true }, 'transactions in a'],
+      [{ from: 'partial-restore' }, 'rest of a/'],
+      [{ from: 'partial-restore', bucket: 'photos' }, 'rest of a/photos'],
+    ]
+    for (const [changes, ...more] of cases) {
+      const staleSpaces = [{ name: 'a', from: 'replica', reason: 'no leader', ...changes } as const]
+      assert.deepEqual([...(await findDamage({ ...manifest, staleSpaces }))], ['writes to a', ...more])
+    }
   }),
 )
 

@@ -113,3 +113,9 @@ test('a snapshot stays unless a newer one restores all that it does', async () =
   const ofOtherData = await irreplaceable(damagedOf('O O'), findDamage, () => false)
   assert.equal(ofOtherData.size, 2)
 })
+
+test('snapshots before an intact one are not read', async () => {
+  const read: string[] = []
+  await irreplaceable(damagedOf('Oa Ob O Oc'), async (manifest) => (read.push(manifest.owner), findDamage(manifest)))
+  assert.deepEqual(read, ['Oc', 'O'])
+})
