@@ -21,20 +21,9 @@ const FAIL_FAST = `data:text/javascript,${encodeURIComponent(`export default asy
   for await (const { type } of events) if (type === "test:fail") process.exit(1)
 }`)}`
 
-const RAFT = [
-  'transcripts',
-  'paper',
-  'dissertation',
-  'rejections',
-  'heartbeats',
-  'leader-lost',
-  'lazy-replication',
-  'snapshot-sending',
-]
-
 /** For each folder, its files and their tests there. The cheapest test comes first, because a failure skips the rest. */
 const TARGETS = {
-  'src/raft': { election: ['election', ...RAFT], replication: ['replication', ...RAFT], commit: ['commit', ...RAFT] },
+  'src/raft': { election: ['election'], replication: ['replication', 'heartbeats'], commit: ['commit'] },
   'src/replication/replica/spaces': { intents: ['intents'] },
   'src/cluster/spaces/sharding': { resolver: ['resolver'] },
   'src/replication/replica/proposals': { 'dedup-window': ['dedup-window'], sessions: ['sessions', 'session-bodies'] },

@@ -91,6 +91,16 @@ test('a leader, a grantor of a lease and a server with a pending snapshot do not
   assert.equal(roleAfter({ snapshot: leader.log.base }), 'follower')
 })
 
+test('a sole voter wins its own pre-vote, and the target of a transfer skips it', () => {
+  const sole = createFollower({ config: configOf([1]) })
+  onCampaign(sole)
+  const target = createFollower()
+  onTimeoutNow(target)
+  assert.deepEqual([sole.role, target.role], ['candidate', 'candidate'])
+  const isTransfer = takeSent(target).map((sent) => sent.type === 'vote' && sent.transfer)
+  assert.deepEqual(isTransfer, [true, true])
+})
+
 test('only the first reply of each voter to the present campaign counts', () => {
   // A reply is its sender, its term, whether it answers a pre-vote, and whether it grants.
   const cases: readonly (readonly ['preVote' | 'vote', string, ...[number, number, boolean, boolean][]])[] = [

@@ -144,6 +144,7 @@ test('entries from the disk are sent only if they were awaited, and are still th
   const intact = [entry(3, 2), entry(4, 3)]
   const cases: readonly (readonly [PeerChanges, readonly Entry[] | undefined, string])[] = [
     [{}, intact, 'append 2+2, probe 3 paused'],
+    [{}, [entry(3, 2)], 'append 2+1, probe 3 paused'],
     [REPLICATE, intact, 'append 2+2, replicate 5'],
     [{ reading: undefined }, intact, 'probe 3'],
     [{ reading: logIndex(4) }, undefined, 'probe 3'],
