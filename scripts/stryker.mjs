@@ -16,10 +16,10 @@ process.chdir(fileURLToPath(new URL('..', import.meta.url)))
 const VERSION = '10.1.1'
 const HOME = `.cache/stryker/${VERSION}`
 const PROGRAM = `${HOME}/node_modules/@stryker-mutator/core/bin/stryker.js`
-/** A test reporter that exits at the first failure. */
-const FAIL_FAST = `data:text/javascript,${encodeURIComponent(`export default async function* (events) {
-  for await (const { type } of events) if (type === "test:fail") process.exit(1)
-}`)}`
+/** A module that exits at the first failed test. */
+const FAIL_FAST = `data:text/javascript,${encodeURIComponent(
+  'import { afterEach } from "node:test"; afterEach((t) => t.error && process.exit(1))',
+)}`
 
 /** For each folder, its files and their tests there. The cheapest test comes first, because a failure skips the rest. */
 const TARGETS = {
@@ -74,7 +74,7 @@ function mutate({ file, tests }, ranges) {
   const options = {
     testRunner: 'command',
     buildCommand: `esbuild ${entries} --bundle --format=esm --platform=node --packages=external --ignore-annotations --outfile=${bundle}`,
-    commandRunner: { command: `"${process.execPath}" "--test-reporter=${FAIL_FAST}" ${bundle}` },
+    commandRunner: { command: `"${process.execPath}" "--import=${FAIL_FAST}" ${bundle}` },
     mutate: ranges,
     ignorePatterns: ['/*', '!/src', '!/test', '!/package.json'],
     tsconfigFile: 'none',
