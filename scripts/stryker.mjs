@@ -21,9 +21,20 @@ const FAIL_FAST = `data:text/javascript,${encodeURIComponent(
   'import { afterEach } from "node:test"; afterEach((t) => t.error && process.exit(1))',
 )}`
 
+const RAFT = [
+  'transcripts',
+  'paper',
+  'dissertation',
+  'rejections',
+  'heartbeats',
+  'leader-lost',
+  'lazy-replication',
+  'snapshot-sending',
+]
+
 /** For each folder, its files and their tests there. The cheapest test comes first, because a failure skips the rest. */
 const TARGETS = {
-  'src/raft': { election: ['election'], replication: ['replication', 'heartbeats'], commit: ['commit'] },
+  'src/raft': { election: ['election'], replication: ['replication', 'heartbeats'], commit: ['commit', ...RAFT] },
   'src/replication/replica/spaces': { intents: ['intents'] },
   'src/cluster/spaces/sharding': { resolver: ['resolver'] },
   'src/replication/replica/proposals': { 'dedup-window': ['dedup-window'], sessions: ['sessions', 'session-bodies'] },
