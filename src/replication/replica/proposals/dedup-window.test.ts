@@ -23,6 +23,8 @@ test('a proposal that reaches the log twice is admitted once', () => {
   assert.equal(windows.admit(origin(3)), true)
   assert.equal(windows.admit(origin(2)), true)
   assert.equal(windows.admit(origin(3)), false)
+  assert.equal(windows.admit(origin(4)), true)
+  assert.equal(windows.admit(origin(4)), false)
 })
 
 test('a proposal below its server’s completedBelow is no longer admitted', () => {
