@@ -96,13 +96,14 @@ async function addReplica({ cluster, client, servers }: Run): Promise<ReturnType
   const place = ['--name', name, '--data', join(cluster.directory, name), '--listen', endpoint]
   const joining = ['--join', cluster.endpoints.join(), '--cluster-key-file', join(cluster.directory, 'cluster-key')]
   const child = startProcess(process.execPath, [SKEIN, 'server', ...place, ...joining, ...FLAGS], 'ignore')
-  const packs = blobFilesIn(cluster.directory)
+  // A freed pack may be collected meanwhile, so the first server's files are counted each time.
+  const filesOf = (server: string): number => blobFilesIn(join(cluster.directory, server))
   await until('the new server has the metadata and all packs', async () => {
     const { spaces } = await client.spaces.drain()
     const isPlaced = spaces.every(
       ({ copies }) => copies.length === 2 && copies.every(({ state }) => state === undefined),
     )
-    return isPlaced && blobFilesIn(join(cluster.directory, name)) >= packs && hasAllBlobs(client)
+    return isPlaced && filesOf(name) >= filesOf('S1') && hasAllBlobs(client)
   })
   servers.push({ name, endpoint, pid: () => child.pid ?? 0 })
   return child
