@@ -4,7 +4,6 @@
  * one only if the last scan found the space full, or if the bound is a quarter above the limit.
  */
 import type { Timer, World } from '../../../platform/world/index.ts'
-import type { RemovedBytes } from '../../../storage/mvcc/index.ts'
 
 /** Writes wait this long for a scan, which keeps the quota of a small space exact. */
 const MAX_WAIT_MS = 500
@@ -31,8 +30,8 @@ export type SpaceSizeHost = {
   readonly store: () => object
   /** Total bytes that the replica has applied, for all servers. */
   readonly appliedBytes: () => number
-  /** Total bytes that compaction has removed. */
-  readonly removedBytes: () => RemovedBytes
+  /** Bounds on the total bytes that compaction has removed. */
+  readonly removedBytes: () => { readonly atLeast: number; readonly atMost: number }
   /** The size that the leader has broadcast, which stands in for the first scan. */
   readonly reportedBytes: () => number | undefined
   /** Changes whenever data is removed from the space. */

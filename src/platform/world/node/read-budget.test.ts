@@ -53,11 +53,11 @@ async function bytesBefore(t: TestContext, messageBytes: number, hasPriority: bo
   return Number(passedBytes)
 }
 
-for (const [what, messageBytes, hasPriority] of [
-  ['a small message', 1, false],
-  ['a large message on a connection with priority', LARGE_BYTES, true],
+for (const [title, messageBytes, hasPriority] of [
+  ['a small message is not starved by concurrent bulk transfers', 1, false],
+  ['a large message on a connection with priority is not starved by concurrent bulk transfers', LARGE_BYTES, true],
 ] as const)
-  test(`${what} is not starved by concurrent bulk transfers`, async (t) => {
+  test(title, async (t) => {
     const passedBytes = await bytesBefore(t, messageBytes, hasPriority)
     // Without the read budget it would wait for all of them. The OS may also deliver it an iteration or two late.
     assert.ok(passedBytes <= (LARGE * LARGE_BYTES) / 2, `it waited for ${passedBytes} bytes`)
