@@ -71,6 +71,7 @@ describe('the event history in the console', { skip: missing('chromium') }, () =
       .locator('.told li', { hasText: /killed|until now/ })
       .first()
       .waitFor({ state: 'detached' })
+    const killedMs = Date.now()
     await Promise.all([servers.kill(1), servers.kill(2)])
     await page.getByText(/^Since \d\d:\d\d:\d\d\s\S+\. Nothing can be written to default now\.$/).waitFor()
     await shows(page, 'until now nothing could be written to default')
@@ -89,7 +90,12 @@ describe('the event history in the console', { skip: missing('chromium') }, () =
     assert.ok((await page.locator('.strip text.outage').allTextContents()).includes(number), number)
     assert.equal(await page.locator('.told li', { hasText: 'were killed' }).count(), 1)
     const outages = await outagesIn(servers.endpoints)
-    assert.ok(outages.length >= 2 && Number(number) >= 2, 'the stall and the kills are outages of their own')
+    // The number does not show this: several stalls, as on a busy machine, are folded into an entry without one.
+    const endsBefore = outages.map(({ toMs = Infinity }) => toMs <= killedMs + TOLERANCE_MS)
+    assert.ok(
+      endsBefore.includes(true) && endsBefore.includes(false),
+      `the stall and the kills at ${killedMs} are outages of their own: ${JSON.stringify(outages.map(({ fromMs, toMs }) => [fromMs, toMs]))}`,
+    )
     for (const { fromMs, toMs = Infinity } of outages) {
       const isWithin = ({ sentMs, acknowledgedMs }: Write): boolean =>
         sentMs > fromMs + TOLERANCE_MS && acknowledgedMs < toMs - TOLERANCE_MS
