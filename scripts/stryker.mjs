@@ -32,7 +32,7 @@ const RAFT = [
   'snapshot-sending',
 ]
 
-/** For each folder, its files and their tests there. The cheapest test comes first, because a failure skips the rest. */
+/** For each folder, its files and their tests there. The bundler decides the order in which they run. */
 const TARGETS = {
   'src/raft': { election: ['election'], replication: ['replication', 'heartbeats'], commit: ['commit', ...RAFT] },
   'src/replication/replica/spaces': { intents: ['intents'] },

@@ -124,7 +124,7 @@ test('only the first reply of each voter to the present campaign counts', () => 
   }
 })
 
-test('a new leader announces itself, may hold a lease again, and has heard from no follower yet', () => {
+test('a new leader announces itself, may hold a lease again, and counts no follower as active yet', () => {
   const core = createFollower()
   campaign(core, 'vote')
   voteForSelf(core)
