@@ -27,6 +27,8 @@ const KINDS = ['fixed', 'sliding', 'bucket'] as const
  */
 const SIZES = [4, 1, 16, 17, 40] as const
 const WINDOW_MS = 1_000
+/** A client reads the servers' clock in whole milliseconds, and to within a round trip of this scenario's LAN. */
+const CLOCK_ERROR_MS = 3
 
 const limitsOf = (seed: number): readonly Limit[] =>
   KINDS.map((kind, i) => ({ kind, limit: SIZES[(seed + i) % SIZES.length] as number, windowMs: WINDOW_MS }))
@@ -57,7 +59,7 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   },
   check: ({ calls, problems }) => [
     ...problems,
-    ...Array.from(calls).flatMap(([limit, seen]) => checkLimit(limit, seen)),
+    ...Array.from(calls).flatMap(([limit, seen]) => checkLimit(limit, seen, CLOCK_ERROR_MS)),
   ],
 }
 

@@ -17,9 +17,17 @@ export type LimitedCall = {
 /** A rate limit to check. */
 export type Limit = { readonly kind: LimitKind; readonly limit: number; readonly windowMs: number }
 
-/** Checks that a rate limiter admitted no more calls than its limit allows. */
-export function checkLimit(limit: Limit, calls: readonly LimitedCall[]): readonly string[] {
-  return limit.kind === 'bucket' ? checkTokenBucket(limit, calls) : checkWindows(limit, calls)
+/**
+ * Checks that a rate limiter admitted no more calls than its limit allows. A client's reading of the servers' clock may
+ * be off by `clockErrorMs`, so a call may count that much earlier or later.
+ */
+export function checkLimit(limit: Limit, calls: readonly LimitedCall[], clockErrorMs: number = 0): readonly string[] {
+  const widened = calls.map((call) => ({
+    ...call,
+    beganMs: call.beganMs - clockErrorMs,
+    endedMs: call.endedMs + clockErrorMs,
+  }))
+  return limit.kind === 'bucket' ? checkTokenBucket(limit, widened) : checkWindows(limit, widened)
 }
 
 function checkWindows({ kind, limit, windowMs }: Limit, calls: readonly LimitedCall[]): readonly string[] {
