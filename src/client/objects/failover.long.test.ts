@@ -82,3 +82,12 @@ bucketTest('a conditional put whose response is lost recognizes its own write', 
   await assert.rejects(once.put('note', blobOf('once', loseResponse)), { code: 'outcome-unknown' })
   assert.equal(await (await photos.get('note'))?.text(), 'once')
 })
+
+bucketTest('a delete whose response is lost is not resent', 1, async ({ simulation, photos }) => {
+  await photos.put('note', 'first')
+  const resume = simulation.stopReading('app')
+  simulation.at(simulation.nowMs + 1_000, () => simulation.resetConnections('app', 'S1'))
+  simulation.at(simulation.nowMs + 1_001, resume)
+  await assert.rejects(photos.delete('note'), { code: 'outcome-unknown' })
+  assert.equal(await photos.head('note'), undefined)
+})

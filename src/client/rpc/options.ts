@@ -24,8 +24,8 @@ export type ClientOptions = {
    */
   readonly auth?: UserOptions
   /**
-   * Whether to retry a write with an unknown outcome, which Skein deduplicates. Default: true. If false, and always on
-   * etcd, the call rejects with `outcome-unknown` at once.
+   * Whether to retry a write with an unknown outcome, which Skein deduplicates, except for `bucket.put`. Default: true.
+   * If false, and always on etcd, the call rejects with `outcome-unknown` at once.
    */
   readonly resendWrites?: boolean
   /**
