@@ -8,8 +8,8 @@ import type { Bucket, ObjectBody } from '../../client/index.ts'
 import { BUCKET, nameOf } from './s3-retries.ts'
 import { isUnknownOutcome, type OperationContext } from './scenario-template.ts'
 
-/** Inline, in a blob, and more than the client buffers of a download. */
-const SIZES = [40, 40, 70_000, 400_000] as const
+/** Inline, large enough for a pack, in a blob, and more than the client buffers of a download. */
+const SIZES = [40, 800, 70_000, 400_000] as const
 /** The write id of an object that does not exist. */
 const ABSENT = 'absent'
 const MAX_READ_PAUSE_MS = 400
