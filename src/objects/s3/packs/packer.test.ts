@@ -15,12 +15,16 @@ function begin(wasBehind: boolean = false) {
   const next = (): string => {
     const action = packer.next()
     assert.equal(packer.hasWork(), action.type !== 'wait')
-    if (action.type === 'pack') return action.contents.map(({ key, revision }) => `${key}@${revision}`).join(' ')
+    if (action.type === 'pack')
+      return action.packs.map((pack) => pack.map(({ key, revision }) => `${key}@${revision}`).join(' ')).join(', ')
     return action.type === 'scan' ? `scan ${latin1(action.page.key).replace('\0', '+')}` : 'wait'
   }
   const packed = (): PackerInput => {
     const action = packer.next()
-    return { type: 'packed', contents: action.type === 'pack' ? action.contents : assert.fail(action.type) }
+    return {
+      type: 'packed',
+      contents: (action.type === 'pack' ? action.packs[0] : undefined) ?? assert.fail(action.type),
+    }
   }
   const change = (...given: Parameters<typeof stored>): void =>
     packer.step({ type: 'changed', stored: stored(...given) })
@@ -86,6 +90,20 @@ test('a pack has the newest revision of each key, oldest first, and nothing too 
   }
 })
 
+test('up to four full packs are written at once, and the rest waits', () => {
+  const { next, change } = begin()
+  const actions = Array.from('abcdefghij', (key, at) => (change(key, at + 1), next().replaceAll(/@\d+| (?=\w@)/g, '')))
+  assert.deepEqual(actions.slice(2), ['ab', 'ab,cd', 'ab,cd', 'ab,cd,ef', 'ab,cd,ef', ...Array(3).fill('ab,cd,ef,gh')])
+})
+
+test('while objects spill, a scan collects four packs before they are written', () => {
+  const { packer, stored, next, scanned } = begin(true)
+  packer.step({ type: 'gap' })
+  const actions = [0, 2, 4, 6].map((at) => (scanned(stored(`d/${at}`, at + 1), stored(`d/${at + 1}`, at + 2)), next()))
+  assert.deepEqual(actions.slice(0, 3), ['scan d/1+', 'scan d/3+', 'scan d/5+'])
+  assert.equal(actions[3]?.split(', ').length, 4)
+})
+
 test('content that changes while it is packed is packed again', () => {
   const { packer, next, packed, change } = begin()
   change('a', 1)
@@ -115,10 +133,10 @@ test('objects spill above the backlog and until half is left, and a scan finds w
   const { packer, stored, next, packed, change, scanned } = begin()
   const behind = Array.from({ length: 21 }, (_, at) => (change(`d/${at}`, at + 1), packer.isBehind()))
   assert.equal(behind.indexOf(true), 20)
-  const draining = Array.from({ length: 8 }, () => (packer.step(packed()), packer.isBehind()))
-  assert.deepEqual([draining.indexOf(false), next()], [5, 'scan d/'])
+  const drain = (packs: number) => Array.from({ length: packs }, () => (packer.step(packed()), packer.isBehind()))
+  assert.deepEqual([drain(5).at(-1), next()], [true, 'scan d/'])
   scanned(stored('d/16', 17), stored('d/17', 18))
-  assert.equal(next(), 'd/16@17 d/17@18')
+  assert.deepEqual([drain(3)[0], next()], [false, 'd/16@17 d/17@18'])
 })
 
 test('old content makes no object spill, and an inherited backlog lasts until a scan disproves it', () => {

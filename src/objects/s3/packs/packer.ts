@@ -13,6 +13,8 @@ import { fillPack, type Content } from './write-pack.ts'
 
 /** Bounds the content in memory. A scan finds the rest again. */
 const MAX_QUEUED_PACKS = 8
+/** A pack waits for several commits and dozens of disk writes, so one at a time cannot keep up with concurrent uploads. */
+const MAX_CONCURRENT_PACKS = 4
 
 export type PackerLimits = {
   readonly packBytes: number
@@ -22,7 +24,7 @@ export type PackerLimits = {
 }
 
 export type PackerAction =
-  | { readonly type: 'pack'; readonly contents: readonly Content[] }
+  | { readonly type: 'pack'; readonly packs: readonly (readonly Content[])[] }
   | { readonly type: 'scan'; readonly page: RangeRequest }
   | { readonly type: 'wait' }
 
@@ -99,9 +101,24 @@ export function createPacker({ packBytes, maxBacklogBytes, pageRecords }: Packer
     for (const content of contents) if (queue.get(content.key) === content) remove(content)
   }
 
+  const fullPacks = (): readonly (readonly Content[])[] => {
+    const packs: (readonly Content[])[] = []
+    let rest = Array.from(queue.values())
+    let restBytes = queuedBytes
+    while (restBytes >= packBytes && packs.length < MAX_CONCURRENT_PACKS) {
+      const pack = fillPack(rest, packBytes)
+      packs.push(pack)
+      rest = rest.slice(pack.length)
+      for (const { bytes } of pack) restBytes -= bytes.length
+    }
+    return packs
+  }
+
   return {
     next() {
-      if (queuedBytes >= packBytes) return { type: 'pack', contents: fillPack(queue.values(), packBytes) }
+      // While objects spill, only the scan fills the queue.
+      const duePacks = isBehind && scan.type === 'running' ? MAX_CONCURRENT_PACKS : 1
+      if (queuedBytes >= duePacks * packBytes) return { type: 'pack', packs: fullPacks() }
       return scan.type === 'running' ? { type: 'scan', page: pageAt(scan.cursor, pageRecords) } : { type: 'wait' }
     },
     step(input) {

@@ -6,14 +6,15 @@
  * Read `objects/metadata/packs.ts` for the records, `write-pack.ts` and `sweep.ts` for the invariants, then `packer.ts`.
  * Source: Ghemawat et al., "The Google File System" (SOSP 2003); Beaver et al., "Finding a needle in Haystack" (OSDI 2010).
  */
-import { fromLatin1, ok } from '../../../platform/base/index.ts'
+import { fromLatin1, ok, type AnyFailure, type Done } from '../../../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task } from '../../../platform/tasks/index.ts'
 import type { MetadataSpace, PackingState, PrefixWatcher, WatchChange } from '../../metadata/index.ts'
 import { decodePackingState, decodePointer, encodePackingState, PACKING, putOp } from '../../metadata/index.ts'
+import { mapConcurrently } from './batches.ts'
 import { CONTENT_PREFIXES } from './content-scan.ts'
 import { createPacker, type PackerLimits } from './packer.ts'
 import { PAUSE_MS, startSweeping, type SweepContext } from './sweep-task.ts'
-import { deadlineOf, moveToPack } from './write-pack.ts'
+import { deadlineOf, moveToPack, type Content } from './write-pack.ts'
 
 const POLL_MS = 1_000
 
@@ -119,6 +120,12 @@ function lead(context: PackingContext, wasBehind: boolean, onBacklog: () => void
     packing.wake()
   }
 
+  const pack = (contents: readonly Content[], done: Done<unknown, AnyFailure>): void =>
+    moveToPack(context, contents, (moved) => {
+      if (moved.ok && moved.value === 'moved') feed({ type: 'packed', contents })
+      done(moved)
+    })
+
   const step = (done: StepDone): void => {
     const action = packer.next()
     switch (action.type) {
@@ -131,10 +138,7 @@ function lead(context: PackingContext, wasBehind: boolean, onBacklog: () => void
           done(read, PAUSE_MS)
         })
       case 'pack':
-        return moveToPack(context, action.contents, (moved) => {
-          if (moved.ok && moved.value === 'moved') feed({ type: 'packed', contents: action.contents })
-          done(moved, 0)
-        })
+        return mapConcurrently(action.packs, action.packs.length, pack, (moved) => done(moved, 0))
       default:
         action satisfies never
     }

@@ -129,11 +129,13 @@ export class Leader {
           if (read.ok) packer.step({ type: 'scanned', page: read.value[0]?.kvs ?? [] })
           next()
         })
-      if (action.type === 'pack')
-        moveToPack(this.#context, action.contents, (moved) => {
-          if (moved.ok && moved.value === 'moved') packer.step({ type: 'packed', contents: action.contents })
-          next()
-        })
+      if (action.type !== 'pack') return
+      // One at a time, so that a test decides the order of their steps.
+      const [contents = []] = action.packs
+      moveToPack(this.#context, contents, (moved) => {
+        if (moved.ok && moved.value === 'moved') packer.step({ type: 'packed', contents })
+        next()
+      })
     }
     packer.step({ type: 'gap' })
     next()
