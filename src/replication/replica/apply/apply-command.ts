@@ -124,7 +124,7 @@ export function applyConfig(
   state.catalogue.scaling.onMembers(members, writer)
   if (!isFirst) return config
   if (session !== undefined) {
-    const attempt = { session, fingerprint: fingerprintOf(command.value), index: entry.index, applied }
+    const attempt = { session, fingerprint: fingerprintOf(state.world, command.value), index: entry.index, applied }
     cacheResult(environment.engine, writer, options.space, attempt)
   }
   addResponse(state, command.value, ok(applied), responses)
@@ -141,10 +141,10 @@ function undecodableEntryMessage({ index }: Entry, decoded: Result<unknown>): st
 }
 
 /** Whether the command, or a retry of it in the same client session, is already applied. */
-export function isKnown({ windows, environment, options }: AppliedState, command: Command): boolean {
+export function isKnown({ world, windows, environment, options }: AppliedState, command: Command): boolean {
   if (!windows.isOpen(command)) return true
   if (command.session === undefined) return false
-  return earlierResult(environment.engine, options.space, command.session, fingerprintOf(command)) !== undefined
+  return earlierResult(environment.engine, options.space, command.session, fingerprintOf(world, command)) !== undefined
 }
 
 /** The result for a proposal applied via a snapshot: it took effect, but this server has no response for it. */
@@ -172,7 +172,7 @@ function addResponse(
 function execute(state: AppliedState, command: Command, entry: Entry, slice: Slice): Result<Answer> | undefined {
   const { world, environment, options } = state
   const { session } = command
-  const fingerprint = session === undefined ? 0 : fingerprintOf(command)
+  const fingerprint = session === undefined ? 0 : fingerprintOf(world, command)
   if (session !== undefined) {
     const earlier = earlierResult(environment.engine, options.space, session, fingerprint)
     if (earlier !== undefined) {

@@ -4,7 +4,10 @@ import { crc32, groupId, logIndex, utf8, type SpaceId } from '../../../platform/
 import { RESULTS_PER_SESSION, sessionIdAfter, SHARD_STEP } from '../../../protocol/wire/index.ts'
 import { createSortedEngine } from '../../../../test/support/sorted-engine.ts'
 import { txnOf } from '../spaces/intents.testkit.ts'
+import { nodeChecksums } from '../../../platform/world/node/index.ts'
 import { earlierResult, MAX_RESULT_BYTES, MAX_SESSIONS, fingerprintOf, cacheResult } from './sessions.ts'
+
+const requestFingerprint = fingerprintOf.bind(undefined, nodeChecksums)
 
 const SPACE = 1 as SpaceId
 
@@ -61,19 +64,20 @@ describe('sessions', () => {
 
   test('request fingerprints cover kind and body, except for server-amended bodies', () => {
     const [one, two] = [utf8('one'), utf8('two')]
-    assert.equal(fingerprintOf({ kind: 'put', body: one }), fingerprintOf({ kind: 'put', body: utf8('one') }))
-    assert.notEqual(fingerprintOf({ kind: 'put', body: one }), fingerprintOf({ kind: 'put', body: two }))
-    assert.notEqual(fingerprintOf({ kind: 'put', body: one }), fingerprintOf({ kind: 'txn', body: one }))
+    assert.equal(requestFingerprint({ kind: 'put', body: one }), requestFingerprint({ kind: 'put', body: utf8('one') }))
+    assert.notEqual(requestFingerprint({ kind: 'put', body: one }), requestFingerprint({ kind: 'put', body: two }))
+    assert.notEqual(requestFingerprint({ kind: 'put', body: one }), requestFingerprint({ kind: 'txn', body: one }))
     // Each server draws another id for the same request, so the checksum must not depend on it.
     for (const kind of ['leaseGrant', 'member', 'space', 'auth'] as const)
-      assert.equal(fingerprintOf({ kind, body: one }), fingerprintOf({ kind, body: two }))
+      assert.equal(requestFingerprint({ kind, body: one }), requestFingerprint({ kind, body: two }))
   })
 
   test('a retry has the same fingerprint after the feature level has changed the form of its command', () => {
     const body = utf8('one')
-    assert.equal(fingerprintOf({ kind: 'doPacked', body }), fingerprintOf({ kind: 'do', body }))
+    assert.equal(requestFingerprint({ kind: 'doPacked', body }), requestFingerprint({ kind: 'do', body }))
     // Fingerprints are replicated state, so every release must compute the same.
-    assert.equal(fingerprintOf({ kind: 'do', body }), crc32(body, crc32(utf8('do'))))
+    for (const bytes of [utf8(''), body, utf8('large'.repeat(20_000))])
+      assert.equal(requestFingerprint({ kind: 'do', body: bytes }), crc32(bytes, crc32(utf8('do'))))
     const txn = { shard: groupId(1), index: logIndex(1) }
     const request = txnOf({ key: 'value' })
     const prepare = SHARD_STEP.encode({ type: 'prepare', txn, request })
@@ -87,7 +91,7 @@ describe('sessions', () => {
       ['put', partitions, partitions],
     ] as const
     for (const [kind, logged, sent] of cases)
-      assert.equal(fingerprintOf({ kind, body: logged }), crc32(sent, crc32(utf8(kind))))
+      assert.equal(requestFingerprint({ kind, body: logged }), crc32(sent, crc32(utf8(kind))))
   })
 
   test('requests within the window run once in any order; older ones are rejected', () => {

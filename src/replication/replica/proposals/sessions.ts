@@ -16,6 +16,7 @@
  */
 import type { LogIndex, Result, SpaceId } from '../../../platform/base/index.ts'
 import { concatBytes, crc32, EMPTY, err, failure, invariant, ok, utf8 } from '../../../platform/base/index.ts'
+import type { World } from '../../../platform/world/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { ClientSession, Command, CommandKind } from '../../../protocol/wire/index.ts'
 import { isDoKind, SHARD_STEP, positionInSessionId, RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
@@ -35,11 +36,14 @@ const INLINE_BYTES = 256
 const SERVER_AMENDED: ReadonlySet<CommandKind> = new Set(['leaseGrant', 'member', 'space', 'auth'])
 
 /** A request's fingerprint, to detect a different request reusing a session's sequence number. */
-export function fingerprintOf({ kind, body }: Pick<Command, 'kind' | 'body'>): number {
+export function fingerprintOf(
+  { checksum }: Pick<World, 'checksum'>,
+  { kind, body }: Pick<Command, 'kind' | 'body'>,
+): number {
   // The feature level picks between these kinds, and it may rise between a request and its retry.
   const name = isDoKind(kind) ? 'do' : kind
   const sent = kind === 'crossShard' ? stepAsSent(body) : body
-  return crc32(SERVER_AMENDED.has(kind) ? EMPTY : sent, crc32(utf8(name)))
+  return checksum(SERVER_AMENDED.has(kind) ? EMPTY : sent, crc32(utf8(name)))
 }
 
 /** The feature level also picks the form in which a `prepare` is logged. */
