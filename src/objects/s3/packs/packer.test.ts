@@ -96,12 +96,28 @@ test('up to four full packs are written at once, and the rest waits', () => {
   assert.deepEqual(actions.slice(2), ['ab', 'ab,cd', 'ab,cd', 'ab,cd,ef', 'ab,cd,ef', ...Array(3).fill('ab,cd,ef,gh')])
 })
 
-test('while objects spill, a scan collects four packs before they are written', () => {
+test('while objects spill, a scan collects four packs, or as many as end that', () => {
   const { packer, stored, next, scanned } = begin(true)
   packer.step({ type: 'gap' })
   const actions = [0, 2, 4, 6].map((at) => (scanned(stored(`d/${at}`, at + 1), stored(`d/${at + 1}`, at + 2)), next()))
   assert.deepEqual(actions.slice(0, 3), ['scan d/1+', 'scan d/3+', 'scan d/5+'])
   assert.equal(actions[3]?.split(', ').length, 4)
+  const small = createPacker({ ...LIMITS, maxBacklogBytes: 4_000 }, true)
+  small.step({ type: 'gap' })
+  small.step({ type: 'scanned', page: [stored('d/a', 1), stored('d/b', 2)] })
+  assert.equal(small.next().type, 'pack')
+})
+
+test('a scan gets a page between packs, unless four are full', () => {
+  const { packer, stored, next, packed, change, scanned } = begin()
+  packer.step({ type: 'gap' })
+  for (const [at, key] of Array.from('abcde').entries()) change(key, at + 1, LIMITS.packBytes)
+  packer.step(packed())
+  assert.equal(next(), 'b@2, c@3, d@4, e@5')
+  packer.step(packed())
+  assert.equal(next(), 'scan d/')
+  scanned(stored('d/x', 6, 30), stored('d/y', 7, 30))
+  assert.equal(next(), 'c@3, d@4, e@5')
 })
 
 test('content that changes while it is packed is packed again', () => {
@@ -136,7 +152,8 @@ test('objects spill above the backlog and until half is left, and a scan finds w
   const drain = (packs: number) => Array.from({ length: packs }, () => (packer.step(packed()), packer.isBehind()))
   assert.deepEqual([drain(5).at(-1), next()], [true, 'scan d/'])
   scanned(stored('d/16', 17), stored('d/17', 18))
-  assert.deepEqual([drain(3)[0], next()], [false, 'd/16@17 d/17@18'])
+  // Now the queue has all that must be packed for the spilling to end.
+  assert.deepEqual([next().split(', ').at(-1), drain(1)], ['d/16@17 d/17@18', [false]])
 })
 
 test('old content makes no object spill, and an inherited backlog lasts until a scan disproves it', () => {
@@ -169,10 +186,11 @@ test('the watch fills the queue up to eight packs, but a scan keeps all that it 
   change('d/full', 1, 8 * LIMITS.packBytes)
   change('d/dropped', 2, LIMITS.packBytes)
   scanned(stored('d/found', 3, LIMITS.packBytes))
-  assert.deepEqual(
-    [0, 1].map(() => (packer.step(packed()), next())),
-    ['d/found@3', 'scan w/'],
-  )
+  assert.equal(next(), 'd/full@1, d/found@3')
+  packer.step(packed())
+  scanned()
+  packer.step(packed())
+  assert.equal(next(), 'scan d/')
 })
 
 test('a backlog holds at least two packs, or spilling could never end', () => {

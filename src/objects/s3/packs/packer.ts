@@ -13,7 +13,7 @@ import { fillPack, type Content } from './write-pack.ts'
 
 /** Bounds the content in memory. A scan finds the rest again. */
 const MAX_QUEUED_PACKS = 8
-/** A pack waits for several commits and dozens of disk writes, so one at a time cannot keep up with concurrent uploads. */
+/** A pack waits for several commits and dozens of disk writes, so one at a time falls behind concurrent uploads. */
 const MAX_CONCURRENT_PACKS = 4
 
 export type PackerLimits = {
@@ -61,6 +61,7 @@ export function createPacker({ packBytes, maxBacklogBytes, pageRecords }: Packer
   let backlogBytes = wasBehind ? maxBacklogBytes : 0
   let isBehind = wasBehind
   let scan: Scan = { type: 'idle' }
+  let lastAction: 'pack' | 'scan' = 'scan'
 
   const remove = (content: Content): void => {
     queue.delete(content.key)
@@ -87,6 +88,7 @@ export function createPacker({ packBytes, maxBacklogBytes, pageRecords }: Packer
 
   const onScanned = (page: readonly KeyValue[]): void => {
     invariant(scan.type === 'running', 'page-of-running-scan')
+    lastAction = 'scan'
     for (const stored of page) observe(stored, 'scan')
     const cursor = cursorAfter(scan.cursor, page, pageRecords)
     if (cursor !== undefined) scan = { ...scan, cursor }
@@ -98,6 +100,7 @@ export function createPacker({ packBytes, maxBacklogBytes, pageRecords }: Packer
   }
 
   const onPacked = (contents: readonly Content[]): void => {
+    lastAction = 'pack'
     for (const content of contents) if (queue.get(content.key) === content) remove(content)
   }
 
@@ -114,12 +117,19 @@ export function createPacker({ packBytes, maxBacklogBytes, pageRecords }: Packer
     return packs
   }
 
+  const prefersScan = (): boolean => {
+    if (queuedBytes >= MAX_CONCURRENT_PACKS * packBytes) return false
+    // Steady uploads always have a pack ready, and would starve the scan.
+    if (lastAction === 'pack') return true
+    // Spilled objects do not fill the queue, so a backlog would drain one pack at a time.
+    const staysBehind = isBehind && backlogBytes - queuedBytes > maxBacklogBytes / 2
+    return staysBehind || queuedBytes < packBytes
+  }
+
   return {
     next() {
-      // While objects spill, only the scan fills the queue.
-      const duePacks = isBehind && scan.type === 'running' ? MAX_CONCURRENT_PACKS : 1
-      if (queuedBytes >= duePacks * packBytes) return { type: 'pack', packs: fullPacks() }
-      return scan.type === 'running' ? { type: 'scan', page: pageAt(scan.cursor, pageRecords) } : { type: 'wait' }
+      if (scan.type === 'running' && prefersScan()) return { type: 'scan', page: pageAt(scan.cursor, pageRecords) }
+      return queuedBytes >= packBytes ? { type: 'pack', packs: fullPacks() } : { type: 'wait' }
     },
     step(input) {
       switch (input.type) {
