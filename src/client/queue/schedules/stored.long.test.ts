@@ -148,17 +148,26 @@ clusterTest('many schedules fire once each, and cost no call between ticks', asy
 })
 
 clusterTest('a schedule that is deleted while a worker fires it stays deleted', async (scene) => {
+  const { simulation, cluster } = scene
   const queue = queueOf(scene.clients[0])
-  record(queueOf(scene.clients[1]), [])
-  // The deletion moves through the worker's reads and its write.
-  for (let offsetMs = -4; offsetMs <= 6; offsetMs++) {
+  let onCall = (): void => {}
+  const slow = connectClient(simulation.process('slow').world, { endpoints: cluster.endpoints, onCall: () => onCall() })
+  // A deletion that starts at one of the worker's responses commits before its next request arrives.
+  for (const { name } of cluster.servers) simulation.link('slow', name).impair({ addedMs: 30 })
+  const runs: [string, number][] = []
+  record(queueOf(slow), runs)
+  let calls = 0
+  while (runs.length === 0) {
     await ticks(scene, 1)
     await queue.schedules.set('a', SECOND, 'x')
-    await scene.simulation.sleep(((await queue.schedules.get('a'))?.nextMs ?? 0) + offsetMs - nowOf(scene))
+    await simulation.sleep(((await queue.schedules.get('a'))?.nextMs ?? 0) - nowOf(scene))
+    let left = ++calls
+    await new Promise<void>((resolve) => (onCall = () => void (--left === 0 && resolve())))
     await queue.schedules.delete('a')
-    await scene.simulation.sleep(100)
-    assert.equal(await queue.schedules.get('a'), undefined, `at ${offsetMs} ms`)
+    await simulation.sleep(300)
+    assert.equal(await queue.schedules.get('a'), undefined, `after ${calls} calls`)
   }
+  assert.ok(calls > 2, 'no deletion came between a read and the write')
 })
 
 clusterTest('only a running worker fires, also after an outage and a compaction', async (scene) => {
