@@ -45,7 +45,8 @@ bucketTest('a stream that was partly read, cancelled or locked is refused', 1, a
   const node = new PassThrough().end('head, rest')
   node.read(5)
   const inBlob = { size: 0, type: '', stream: () => cancelled.body as never }
-  for (const body of [partly.body, inBlob, locked.body, node]) await assert.rejects(photos.put('a', body), USED)
+  for (const body of [partly.body, inBlob, locked.body, node])
+    await assert.rejects(photos.put('a', body, { timeoutMs: 1_000 }), USED)
   assert.ok(partly.isCancelled() && node.destroyed)
   assert.deepEqual((await otherReader.read()).value, utf8('a'))
 

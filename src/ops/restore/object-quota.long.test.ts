@@ -65,6 +65,19 @@ clusterTest(
 )
 
 clusterTest(
+  'without packs, copies of an inline object spill before they fill the quota',
+  { servers: 1, server: { objectQuotaBytes: QUOTA_BYTES, tuning: { files: { packFromBytes: Infinity } } } },
+  async (it) => {
+    const { s3 } = await connect(it)
+    await s3({ method: 'PUT', path: '/photos/0', body: contentOf(1) })
+    const fields = { 'x-amz-copy-source': '/photos/0' }
+    for (let n = 0; n < 15; n++)
+      assert.equal((await s3({ method: 'PUT', path: `/photos/copy${n}`, fields })).status, 200)
+    assert.ok(equalBytes((await s3({ method: 'GET', path: '/photos/copy14' })).body, contentOf(1)))
+  },
+)
+
+clusterTest(
   'a full object quota rejects uploads and copies of every size with 507, and no keys',
   { servers: 1, server: { objectQuotaBytes: 150_000 } },
   async (it) => {

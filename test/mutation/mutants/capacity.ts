@@ -45,7 +45,7 @@ export const CAPACITY_MUTANTS: readonly Mutant[] = [
         replacement: '',
       },
     ],
-    test: { file: OBJECT_TESTS, name: 'ten quotas of small objects are stored, copied, backed up and restored' },
+    test: { file: OBJECT_TESTS, name: 'without packs, copies of an inline object spill before they fill the quota' },
   },
   {
     name: 'spilling-waits-for-report',

@@ -62,6 +62,9 @@ export const EMBEDDED_MUTANTS: readonly Mutant[] = [
         replacement: 'if (guards.length >= 0)',
       },
     ],
-    test: { file: 'test/docs/queue-waits.long.test.ts', name: 'one mail is sent whenever the webhook comes' },
+    test: {
+      file: 'src/client/queue/producer/races.long.test.ts',
+      name: 'op.promote finds a job that is pushed before its transaction commits',
+    },
   },
 ]

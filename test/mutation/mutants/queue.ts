@@ -43,7 +43,10 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
         replacement: '!sparesOptions',
       },
     ],
-    test: { file: PACKING_TESTS, name: 'only a queue that is set to batched lets a worker hold more jobs' },
+    test: {
+      file: 'src/storage/mvcc/queue/dequeue.test.ts',
+      name: 'a job with options is prefetched only from a batched queue, and if it has another attempt',
+    },
   },
   {
     name: 'packed-under-narrow-role',

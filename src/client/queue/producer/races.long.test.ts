@@ -122,6 +122,20 @@ for (const [method, call] of [
   })
 }
 
+queueRace('op.promote finds a job that is pushed before its transaction commits', {
+  given: async () => undefined,
+  async call(side) {
+    const keys = side.client.with({ prefix: `${side.name}-event/` })
+    await side.client.txn().do(keys.op.put('paid', true), queue(side).op.promote('a')).commit()
+  },
+  async rival(side) {
+    const keys = side.client.with({ prefix: `${side.name}-event/` })
+    const waiting = queue(side).op.push('old', { id: 'a', delayMs: HOUR_MS })
+    return (await side.client.txn().if(keys.when('paid').missing()).do(waiting).commit()).succeeded
+  },
+  outcomes: ['- | false | -', '- | true | about/a jobs/a=old'],
+})
+
 queueRace('replace spares a job that a 0.1.0 worker claims', {
   given: pushOld,
   call: postpone,
