@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict'
 import { connectClient, type Client } from '../../client/index.ts'
 import { clusterTest, type ClusterTest } from '../../cluster/member/scenario.testkit.ts'
-import { backUp, BackupDirectory } from '../../lab/index.ts'
+import { backUp, BackupDirectory, openRestore } from '../../lab/index.ts'
 import { liveRecordOf } from '../../storage/mvcc/index.ts'
+import { restoreBucket } from '../restore/index.ts'
 import { isShardedKey } from './formats/index.ts'
 import { chooseSnapshot, prune, readSpace, verifiedChunks, type SaveReport } from './index.ts'
 
@@ -150,6 +151,34 @@ clusterTest('a backup whose servers restart after the instant is taken, and says
   const saved = await save((text) => void (restarted ??= text.includes('pieces/') ? restart() : undefined))
   assert.deepEqual([saved.manifest.instant?.isCommon, saved.manifest.staleSpaces], [false, undefined])
   assert.equal(await countIn(saved, 'second'), 1)
+  client.close()
+})
+
+clusterTest('a backup without an instant has the objects that were deleted while it ran', OPTIONS, async (it) => {
+  const { client, context, save } = await setUp(it, ['first'])
+  await client.buckets.create('photos')
+  const photos = client.bucket('photos')
+  await photos.put('old', 'content')
+  let restarted: Promise<void> | undefined
+  const restart = async (): Promise<void> => {
+    const resume = it.simulation.process('operator').pause()
+    await photos.delete('old')
+    for (const server of it.cluster.servers) server.crash()
+    for (const server of it.cluster.servers) server.start()
+    await it.simulation.sleep(5_000)
+    resume()
+  }
+  const saved = await save((text) => void (restarted ??= text.includes('pieces/') ? restart() : undefined))
+  assert.deepEqual([saved.manifest.instant?.isCommon, await photos.head('old')], [false, undefined])
+  const options = { endpoints: it.cluster.endpoints }
+  const restore = await openRestore(
+    { world: it.simulation.process('application').world, options, client },
+    context,
+    saved.name,
+    () => {},
+  )
+  await restoreBucket(restore, restore.objects ?? assert.fail(), { start: 'photos/' })
+  assert.equal(await (await photos.get('old'))?.text(), 'content')
   client.close()
 })
 

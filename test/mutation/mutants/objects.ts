@@ -367,9 +367,10 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
         replacement: '[last.listing]',
       },
     ],
-    scenario: 'backups',
-    check: 'restored',
-    seeds: 3,
+    test: {
+      file: 'src/ops/backup/instant.long.test.ts',
+      name: 'a backup without an instant has the objects that were deleted while it ran',
+    },
   },
   {
     name: 'backup-lock-sleeps',
