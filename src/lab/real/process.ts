@@ -7,8 +7,8 @@ export type CommandLine = readonly [program: string, ...args: string[]]
 export interface RealProcess {
   /** Starts the process. `command` replaces its command line from now on, as in an upgrade. */
   start(command?: CommandLine): void
-  /** Sends SIGKILL, or another signal. Resolves once the process is gone. */
-  kill(signal?: NodeJS.Signals): Promise<void>
+  /** Sends SIGKILL, or another signal. Resolves once the process is gone, with its exit code if it has one. */
+  kill(signal?: NodeJS.Signals): Promise<number | undefined>
   pause(): void
   resume(): void
   /** Undefined while the process is down. */
@@ -65,8 +65,8 @@ export function createProcess(initial: CommandLine): RealProcess {
     kill: (signal = 'SIGKILL') =>
       new Promise((resolve) => {
         isExitExpected = true
-        if (child === undefined) return resolve()
-        child.once('exit', () => resolve())
+        if (child === undefined) return resolve(undefined)
+        child.once('exit', (code) => resolve(code ?? undefined))
         child.kill(signal)
       }),
     pause: () => void child?.kill('SIGSTOP'),

@@ -3,6 +3,7 @@ import { type Client, codecs, type JobQueue, type View } from '../../../src/clie
 
 /** The BullMQ queue. A job's result is the number of its children that had completed when it started. */
 export const MAILS = 'mails'
+export type Mail = { readonly isSlow: boolean }
 
 export const ticksOf = (client: Client): JobQueue<string> => client.queue('ticks', codecs.text)
 

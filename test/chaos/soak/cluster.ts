@@ -14,7 +14,7 @@ import { failure, SkeinError } from '../../../src/platform/base/index.ts'
 import type { TlsOptions, World } from '../../../src/platform/world/index.ts'
 import type { Pair } from '../../support/certificates.testkit.ts'
 import type { ApplicationOptions } from './application.ts'
-import { SPARED_SERVER } from './resources.ts'
+import { heapDirectoryOf, SPARED_SERVER } from './resources.ts'
 
 /** Packing starts at a quarter of this quota, with packs of a 32nd. */
 export const OBJECT_QUOTA_BYTES: number = 32 * 2 ** 20
@@ -41,12 +41,12 @@ const SERVER_FLAGS = [
 const SWEEP_MS = 60_000
 const APPLICATION = fileURLToPath(new URL('application.js', import.meta.url))
 /** V8 resizes its young generation by over 100 MiB with the allocation rate, which would look like a leak or hide one. */
-const HEAP_PROBE_FLAGS = [
+const heapProbeFlags = (directory: string): readonly string[] => [
   '--min-semi-space-size=16',
   '--max-semi-space-size=16',
   '--expose-gc',
   '--import',
-  new URL('heap-probe.js', import.meta.url).href,
+  `${new URL('heap-probe.js', import.meta.url).href}?directory=${encodeURIComponent(heapDirectoryOf(directory))}`,
 ]
 
 export type SoakCluster = {
@@ -89,7 +89,8 @@ export function createCluster(
   writeClusterKey(directory)
   const applicationOf = (server: number, cli: string): ApplicationOptions => ({
     sourceDirectory: dirname(dirname(cli)),
-    clusterKeyFile: join(directory, 'cluster-key'),
+    isPreviousRelease: cli !== CLI,
+    clusterDirectory: directory,
     server: {
       ...SETTINGS,
       name: serverName(server),
@@ -104,10 +105,10 @@ export function createCluster(
     ca: tls.ca,
   })
   const commandOf: SoakCluster['commandOf'] = (server, cli = CLI) => {
-    if (embedded.includes(server))
-      return hosts.on(server, [process.execPath, APPLICATION, JSON.stringify(applicationOf(server, cli))])
-    const [node, ...args] = skeinCommand({ directory, endpoints }, server, flags, cli)
-    return hosts.on(server, [node, ...(server === SPARED_SERVER ? HEAP_PROBE_FLAGS : []), ...args])
+    const [node, ...args]: CommandLine = embedded.includes(server)
+      ? [process.execPath, APPLICATION, JSON.stringify(applicationOf(server, cli))]
+      : skeinCommand({ directory, endpoints }, server, flags, cli)
+    return hosts.on(server, [node, ...(server === SPARED_SERVER ? heapProbeFlags(directory) : []), ...args])
   }
   const processes = endpoints.map((_, server) => createProcess(commandOf(server)))
   return {

@@ -10,7 +10,7 @@ import { BUCKET } from '../../../src/lab/scenarios/s3-retries.ts'
 import type { Signer } from '../../../src/objects/s3/index.ts'
 import { equalBytes, refuse, SkeinError } from '../../../src/platform/base/index.ts'
 import { retry, type SoakCluster } from './cluster.ts'
-import { hasPacks, SMALL_STOCK, smallContentOf, wrongSmallObjects } from './packed-objects.ts'
+import { packsIn, SMALL_STOCK, smallContentOf, wrongSmallObjects } from './packed-objects.ts'
 import { AVAILABLE_SPACE, PARTITION_KEYS, sendS3, SHARDED_SPACE, VERSIONED_BUCKET } from './space-workloads.ts'
 import { STRONG_SPACE } from './strong-workloads.ts'
 import type { Soak } from './windows.ts'
@@ -94,6 +94,10 @@ async function readEverything(cluster: SoakCluster, signer: Signer): Promise<Rea
         const body = await transfer({ cluster, signer }, i, { method: 'GET', path: key })
         contents.set(`${key} in ${BUCKET}`, createHash('sha256').update(body).digest('hex'))
       }
+    for await (const { key } of root.bucket(BUCKET).list({ prefix: 'library/' })) {
+      const body = await (await root.bucket(BUCKET).get(key))?.bytes()
+      if (body !== undefined) contents.set(`${key} in ${BUCKET}`, createHash('sha256').update(body).digest('hex'))
+    }
     return contents
   } finally {
     root.close()
@@ -123,7 +127,7 @@ async function checkStock(cluster: SoakCluster, signer: Signer): Promise<readonl
 export async function restoreAndCompare(soak: Soak, target: string, fresh: SoakCluster): Promise<void> {
   const { cluster, signer } = soak
   for (const problem of await retry(async () => checkStock(cluster, signer))) soak.fail(`at the end: ${problem}`)
-  await retry(async () => hasPacks(cluster.directory) || refuse('timed-out', 'no server has a pack'))
+  await retry(async () => packsIn(cluster.directory).size > 0 || refuse('timed-out', 'no server has a pack'))
   await retry(async () => cluster.skein('backup', target, '--all-spaces', '--files'))
   const expected = await retry(async () => readEverything(cluster, signer))
   await cluster.stop()

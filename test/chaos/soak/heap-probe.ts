@@ -1,13 +1,18 @@
 /**
- * Preloaded into the server that is never killed: collects garbage at intervals, and writes the size of the live heap
- * beside the data directory. Left alone, V8 lets the old generation grow to three times the live heap.
+ * Preloaded into each thread of the process that is never killed: collects garbage at intervals, and writes the size of
+ * the live heap to `PID/THREAD` under the `directory` of this module's URL. Left alone, V8 lets the old generation grow
+ * to three times the live heap.
  */
-import { renameSync, writeFileSync } from 'node:fs'
-import { isMainThread } from 'node:worker_threads'
+import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { threadId } from 'node:worker_threads'
 
 const INTERVAL_MS = 10_000
 
-const file = `${process.argv[process.argv.indexOf('--data') + 1]}.heap`
+const directory = new URL(import.meta.url).searchParams.get('directory')
+if (directory === null) throw new Error('the heap probe needs ?directory=')
+const own = join(directory, String(process.pid))
+const [file, staged] = [join(own, String(threadId)), `${own}-${threadId}.tmp`]
 
 function probe(): void {
   const { gc } = globalThis
@@ -16,11 +21,10 @@ function probe(): void {
   gc()
   gc()
   const { heapUsed, external } = process.memoryUsage()
-  writeFileSync(`${file}.tmp`, String(heapUsed + external))
-  renameSync(`${file}.tmp`, file)
+  writeFileSync(staged, String(heapUsed + external))
+  renameSync(staged, file)
 }
 
-if (isMainThread) {
-  probe()
-  setInterval(probe, INTERVAL_MS).unref()
-}
+mkdirSync(own, { recursive: true })
+setInterval(probe, INTERVAL_MS).unref()
+process.once('exit', () => rmSync(file, { force: true }))

@@ -6,11 +6,12 @@ import { DONE_PREFIX, type Task, tasksOf, WINNER_PREFIX } from '../../../src/lab
 import { checkQueueWork, type ExpectedJob } from '../../../src/lab/scenarios/queue-work-checker.ts'
 import { isUnknownOutcome } from '../../../src/lab/scenarios/scenario-template.ts'
 import { DEFAULT_ATTEMPTS, refuse } from '../../../src/platform/base/index.ts'
-import { MAILS, tickRunsOf, ticksOf } from './application-queues.ts'
+import { type Mail, MAILS, tickRunsOf, ticksOf } from './application-queues.ts'
+import { recordCase } from './coverage.ts'
 import { dump } from './strong-workloads.ts'
 import type { SoakWorkload, WindowContext } from './windows.ts'
 
-const BEHAVIOURS = ['return', 'compete', 'fan-out', 'recur', 'progress', 'throw-once', 'throw'] as const
+const BEHAVIOURS = ['return', 'compete', 'fan-out', 'recur', 'progress', 'hang', 'throw-once', 'throw'] as const
 const CHILDREN: Partial<Record<Task['behaviour'], readonly string[]>> = {
   'fan-out': ['left', 'right'],
   recur: ['next'],
@@ -18,6 +19,7 @@ const CHILDREN: Partial<Record<Task['behaviour'], readonly string[]>> = {
 const JOBS_PER_PUSH = 3
 const RETRIES = { attempts: 3, backoffMs: 50 } as const
 const SCHEDULES = 3
+const CRON_SUFFIX = '.cron'
 
 /** A window's check is repeated after this error, so it fails only if the workers stay stuck for minutes. */
 const notYet = (what: string): never => refuse('timed-out', what)
@@ -64,10 +66,15 @@ export const WORKERS: SoakWorkload = {
         const done = new Map((await keysOf(DONE_PREFIX)).map((entry) => [entry.key, entry]))
         const winners = new Set((await keysOf(WINNER_PREFIX)).map(({ key }) => key))
         const dead = new Set<string>()
-        for await (const { value } of tasksOf(client).dead.list()) dead.add(value.name)
-        const problems = checkQueueWork({ jobs, done, winners, dead, excusedAttempts: Infinity, isCalm: false })
-        const hasOnlyDied = done.size === 0 && dead.size > JOBS_PER_PUSH * BEHAVIOURS.length
-        return hasOnlyDied ? [...problems, 'worker-unreached: every job was dead-lettered'] : problems
+        const problems: string[] = []
+        for await (const { value, attempts, error } of tasksOf(client).dead.list()) {
+          dead.add(value.name)
+          // A job that never throws has more attempts than a window has faults.
+          if (!value.behaviour.startsWith('throw') || attempts !== RETRIES.attempts)
+            problems.push(`worker-attempts: ${value.name} (${value.behaviour}) is dead after ${attempts}: ${error}`)
+        }
+        for (const [name, job] of jobs) job.starts = Number(done.has(name))
+        return [...problems, ...checkQueueWork({ jobs, done, winners, dead, excusedAttempts: Infinity, isCalm: false })]
       },
       history: () => dump(jobs),
       async clear() {
@@ -84,7 +91,7 @@ export const SCHEDULED: SoakWorkload = {
   clients: 1,
   pauseMs: 4_000,
   async open(context) {
-    const { client, scope } = context
+    const { soak, client, scope } = context
     const { schedules } = ticksOf(client)
     const probe = `${scope}probe`
     await schedules.set(probe, { everyMs: 2_000 }, probe)
@@ -96,6 +103,8 @@ export const SCHEDULED: SoakWorkload = {
       endMs ??= Date.now()
       const lastMs = (await schedules.get(probe))?.lastMs ?? 0
       if (lastMs < endMs) notYet(`the schedule ${probe} has not ticked for ${Date.now() - lastMs} ms`)
+      for await (const { name, nextMs } of schedules.list())
+        if (nextMs < endMs) notYet(`the schedule ${name} is overdue by ${Date.now() - nextMs} ms`)
       const lost: string[] = []
       for (const [name, wanted] of values) {
         const found = (await schedules.get(name))?.value
@@ -106,8 +115,9 @@ export const SCHEDULED: SoakWorkload = {
     return {
       async act({ client: own, id, fraction, integer }) {
         const name = `${scope}${integer(0, SCHEDULES)}`
-        const value = fraction(1) < 0.25 ? undefined : scope + id
-        const schedule = fraction(2) < 0.5 ? { everyMs: 3_000 } : '*/2 * * * * *'
+        const isCron = fraction(2) < 0.5
+        const value = fraction(1) < 0.25 ? undefined : scope + id + (isCron ? CRON_SUFFIX : '')
+        const schedule = isCron ? '*/2 * * * * *' : { everyMs: 3_000 }
         const stored = ticksOf(own).schedules
         await (value === undefined ? stored.delete(name) : stored.set(name, schedule, value)).catch(
           (error: unknown) => {
@@ -123,6 +133,7 @@ export const SCHEDULED: SoakWorkload = {
         for await (const { name } of schedules.list()) await schedules.delete(name)
         await expectDrained(ticksOf(client))
         const runs = await tickRunsOf(client).scan({ prefix: scope }).all()
+        recordCase(soak.cluster.directory, 'cron ticks', runs.filter(({ key }) => key.includes(CRON_SUFFIX)).length)
         return [
           ...problems,
           ...runs.flatMap(({ key, version }) =>
@@ -152,7 +163,7 @@ export const BULLMQ: SoakWorkload = {
   name: 'bullmq',
   clients: 1,
   pauseMs: 1_500,
-  open({ client, scope }) {
+  async open({ soak, client, scope }) {
     const connection = { client }
     const [queue, flows] = [mailsOf(client), new FlowProducer({ connection }).on('error', ignore)]
     const events = new QueueEvents(MAILS, { connection }).on('error', ignore)
@@ -160,14 +171,17 @@ export const BULLMQ: SoakWorkload = {
     const added = new Map<string, number>()
     const completions = new Map<string, number>()
     events.on('completed', ({ jobId }) => void completions.set(jobId, (completions.get(jobId) ?? 0) + 1))
-    const node = (jobId: string) => ({ name: 'mail', queueName: MAILS, opts: { jobId } })
+    await events.waitUntilReady()
     return {
       async act({ id, fraction }) {
         const jobId = scope + id
         const children = Array.from({ length: fraction(0) < 0.3 ? FLOW_CHILDREN : 0 }, (_, i) => `${jobId}.${i}`)
         const options = fraction(1) < 0.2 ? { delay: 500 } : fraction(1) < 0.4 ? { priority: 5 } : {}
-        if (children.length === 0) await queue.add('mail', {}, { jobId, ...options })
+        const data: Mail = { isSlow: fraction(2) < 0.2 }
+        const node = (own: string) => ({ name: 'mail', queueName: MAILS, data, opts: { jobId: own } })
+        if (children.length === 0) await queue.add('mail', data, { jobId, ...options })
         else await flows.add({ ...node(jobId), children: children.map(node) })
+        if (children.length > 0) recordCase(soak.cluster.directory, 'BullMQ flows')
         for (const child of children) added.set(child, 0)
         added.set(jobId, children.length)
       },
@@ -188,6 +202,7 @@ export const BULLMQ: SoakWorkload = {
             problems.push(
               `parent-early: ${id} has ${children} children, and saw ${job.returnvalue}: ${job.failedReason}`,
             )
+          else if (!completions.has(id)) notYet(`QueueEvents has not reported the completion of ${id}`)
         }
         for (const [id, times] of completions)
           if (times > 1) problems.push(`queue-twice: ${id} completed ${times} times`)

@@ -4,8 +4,8 @@
  * fault every half minute, redeploys, undos and backups. At the end a backup is restored into a new cluster and compared.
  *
  * It writes report.html, samples.json and the servers' logs to `--out`, and exits with 1 if a history fails its checker,
- * a server crashes or does not recover, a resource grows after the warm-up, or the restore differs. Ctrl-C ends the load
- * early and goes on with the restore; a second one exits at once.
+ * a server crashes or does not recover, a resource grows after the warm-up, a case of `coverage.ts` is never reached, or
+ * the restore differs. Ctrl-C ends the load early and continues with the restore; a second one exits at once.
  */
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -21,18 +21,20 @@ import { buildOlder, missing, type Release, RELEASES } from '../../compatibility
 import { createTestCa } from '../../support/certificates.testkit.ts'
 import { CLIENT_CHURN, fillSessions } from './client-churn.ts'
 import { createCluster, type Site, type SoakCluster } from './cluster.ts'
+import { readCoverage } from './coverage.ts'
 import { populate, restoreAndCompare } from './data.ts'
 import { BULLMQ, SCHEDULED, WORKERS } from './job-workloads.ts'
 import { injectFaults, takeBackups } from './operations.ts'
 import { BUCKET_CLIENT } from './packed-objects.ts'
 import { renderSoak, type SoakReport } from './report.ts'
-import { checkGrowth, sample, type Sample, WARM_UP_MS } from './resources.ts'
+import { checkGrowth, sample, type Sample, SPARED_SERVER, WARM_UP_MS } from './resources.ts'
 import { CRDTS, CROSS_SHARD, OBJECTS, SHARDS, VERSIONS } from './space-workloads.ts'
 import { COUNTERS, ELECTIONS, KEYS, LOCKS, QUEUES, RATE_LIMITS, UNDOS } from './strong-workloads.ts'
 import { runWindows, type Soak } from './windows.ts'
 
 const SERVERS = 5
-const EMBEDDED = [2, 3, 4]
+/** With the spared server, so that a leak in its application's workers shows too. */
+const EMBEDDED = [SPARED_SERVER, 2, 3]
 const WORKLOADS = [
   KEYS,
   LOCKS,
@@ -117,6 +119,9 @@ async function runSoak(site: Site, directory: string, { durationMs, seed, out }:
   const finish = (): boolean => {
     for (const one of [cluster, fresh]) collect(soak, one)
     for (const problem of checkGrowth(findings.samples) ?? []) fail(problem)
+    // A short run has too few faults, and ends before a blob is reclaimed.
+    if ((findings.samples.at(-1)?.atMs ?? 0) > WARM_UP_MS)
+      for (const [name, count] of readCoverage(cluster.directory)) if (count === 0) fail(`unreached: no ${name}`)
     const hasPassed = findings.problems.length === 0
     for (const line of writeReport(soak, findings, hasPassed ? 'passed' : 'failed')) console.log(line)
     console.log([...findings.problems, `${hasPassed ? 'passed' : 'failed'}: ${join(out, 'report.html')}`].join('\n'))
@@ -172,7 +177,7 @@ function collect(soak: Soak, { directory, processes }: SoakCluster): void {
 
 /** Returns the report's summary. */
 function writeReport(
-  { seed, out, timeline, tallies }: Soak,
+  { cluster, seed, out, timeline, tallies }: Soak,
   findings: Findings,
   verdict: SoakReport['verdict'],
 ): readonly string[] {
@@ -184,6 +189,7 @@ function writeReport(
   const summary = [
     `${(endMs / 60_000).toFixed(1)} minutes, seed ${seed}, ${SERVERS} hosts, upgraded from ${PREVIOUS.version}, Node.js ${process.versions.node}: ${faults} faults, ${windows} histories checked.`,
     `${ok} operations succeeded (${((100 * ok) / Math.max(1, ok + fail + info)).toFixed(2)}%), ${fail} were refused, and ${info} had an unknown outcome.`,
+    `Reached: ${Array.from(readCoverage(cluster.directory), ([name, count]) => `${count} ${name}`).join(', ')}.`,
     growth === undefined
       ? 'Growth was not checked: the run is too short.'
       : `${growth.length === 0 ? 'No' : 'A'} resource grew after the warm-up.`,

@@ -10,6 +10,7 @@ import { drawsOf } from '../../../src/lab/index.ts'
 import { ROOT } from '../../../src/lab/scenarios/mixed/users.ts'
 import { text } from '../../../src/platform/base/index.ts'
 import { retry } from './cluster.ts'
+import { resetCoverage } from './coverage.ts'
 import { SPARED_SERVER } from './resources.ts'
 import { PARTITION_KEYS, SHARDED_SPACE } from './space-workloads.ts'
 import type { Soak } from './windows.ts'
@@ -31,7 +32,7 @@ async function until({ timeline, ending }: Soak, atMs: number): Promise<boolean>
 
 /**
  * Injects a fault every half minute, and expects every server to recover from it. In the pauses between the first ones,
- * it upgrades the servers one by one, and in the later ones it redeploys the applications in turn. `events` receives all.
+ * it upgrades the servers one by one, and then redeploys an application every minute. `events` receives all.
  */
 export async function injectFaults(
   soak: Soak,
@@ -52,22 +53,25 @@ export async function injectFaults(
     await cluster.awaitHealthy().catch((error: Error) => soak.fail(`after "${what}": ${error.message}`))
     for (const server of processes) if (!server.isUp) server.start()
   }
-  const deploy = async (verb: string, i: number): Promise<void> =>
+  const deploy = async (verb: 'upgrade' | 'redeploy', i: number): Promise<void> =>
     event('upgrade', `${verb} ${serverName(i)}`, async () => {
       const server = processes[i] as RealProcess
       const limit = setTimeout(() => {
         soak.fail(`${serverName(i)} has not exited ${STOP_LIMIT_MS / 1_000} s after SIGTERM`)
         void server.kill()
       }, STOP_LIMIT_MS)
-      await server.kill('SIGTERM')
+      const code = await server.kill('SIGTERM')
       clearTimeout(limit)
+      if (verb === 'redeploy' && code !== 0)
+        soak.fail(`${serverName(i)} exited with ${code ?? 'a signal'} after SIGTERM: ${server.stderrTail.trim()}`)
       server.start(cluster.commandOf(i))
     })
+  const redeployed = cluster.embedded.filter((i) => i !== SPARED_SERVER)
   const upgrades = processes.map((_, i) => async () => deploy('upgrade', i))
   upgrades.push(
     async () => event('upgrade', 'skein upgrade finish, and a shard split', async () => finishUpgrade(soak)),
     // So that even the shortest run stops an application of this build.
-    async () => deploy('redeploy', cluster.embedded[0] as number),
+    async () => deploy('redeploy', redeployed[0] as number),
   )
   const upgradeMs = Math.min(MAX_OLD_RELEASE_MS, OLD_RELEASE_SHARE * durationMs)
   // A short run takes several steps at once, to finish the upgrade in its first half.
@@ -79,7 +83,8 @@ export async function injectFaults(
       await until(soak, timeline.nowMs() + MIN_FAULT_MS + durations.fraction(i) * (MAX_FAULT_MS - MIN_FAULT_MS))
       await heal()
     })
-    if (soak.isUpgraded) await deploy('redeploy', cluster.embedded[i % cluster.embedded.length] as number)
+    // On two cores a redeploy can fill the whole pause, and backups need pauses too.
+    if (soak.isUpgraded && i % 2 === 0) await deploy('redeploy', redeployed[(i / 2) % redeployed.length] as number)
     if (timeline.nowMs() >= upgradeMs) for (const step of upgrades.splice(0, stepsPerPause)) await step()
   }
   for (const step of upgrades) await step()
@@ -88,6 +93,8 @@ export async function injectFaults(
 async function finishUpgrade(soak: Soak): Promise<void> {
   await retry(async () => soak.cluster.skein('upgrade', 'finish', '--yes'), BACKUP_RETRY_MS)
   soak.isUpgraded = true
+  // What the previous release has reached is no evidence for this one.
+  resetCoverage(soak.cluster.directory)
   const root = soak.cluster.connect(ROOT)
   const at = PARTITION_KEYS[1]
   await retry(async () => {

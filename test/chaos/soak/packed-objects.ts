@@ -1,10 +1,11 @@
 /** The soak's small objects, which are written through `client.bucket` and live long enough to be packed. */
 import { readdirSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import type { Client } from '../../../src/client/index.ts'
 import { createBucketClientCheck } from '../../../src/lab/scenarios/s3-bucket-client.ts'
 import { BUCKET } from '../../../src/lab/scenarios/s3-retries.ts'
 import { OBJECT_QUOTA_BYTES } from './cluster.ts'
+import { recordCase } from './coverage.ts'
 import { dump } from './strong-workloads.ts'
 import type { SoakWorkload } from './windows.ts'
 
@@ -23,13 +24,35 @@ export async function wrongSmallObjects(client: Client, keys: Iterable<string>):
   return wrong
 }
 
-/** Whether some server under `directory` stores a pack. No other blob of the soak has that size. */
-export function hasPacks(directory: string): boolean {
-  return readdirSync(directory, { recursive: true, encoding: 'utf8' }).some((path) => {
+/** Starts again if a server deletes a directory meanwhile. */
+function listFiles(directory: string): readonly string[] {
+  try {
+    return readdirSync(directory, { recursive: true, encoding: 'utf8' })
+  } catch (error) {
+    const { code, path } = error as NodeJS.ErrnoException
+    if (code !== 'ENOENT' || path === directory) throw error
+    return listFiles(directory)
+  }
+}
+
+/** The full packs that any server under `directory` stores. No other blob of the soak has their size. */
+export function packsIn(directory: string): ReadonlySet<string> {
+  const paths = listFiles(directory).filter((path) => {
     if (!/\/[0-9a-f]{32}-0$/.test(path)) return false
     const sizeBytes = statSync(join(directory, path), { throwIfNoEntry: false })?.size ?? 0
     return Math.abs(sizeBytes - PACK_BYTES) <= OBJECT_BYTES
   })
+  return new Set(paths.map((path) => basename(path)))
+}
+
+let lastPacks: ReadonlySet<string> = new Set()
+
+function recordPacks(directory: string): void {
+  const packs = packsIn(directory)
+  // The first packs are those of the stock.
+  if (lastPacks.size > 0) for (const id of packs) if (!lastPacks.has(id)) recordCase(directory, 'packs written')
+  for (const id of lastPacks) if (!packs.has(id)) recordCase(directory, 'packs reclaimed')
+  lastPacks = packs
 }
 
 /** The acknowledged objects of the last window, which the next one reads again before it deletes them. */
@@ -39,7 +62,7 @@ export const BUCKET_CLIENT: SoakWorkload = {
   name: 'bucket-client',
   clients: 1,
   pauseMs: 1_500,
-  open({ client, scope }) {
+  open({ soak, client, scope }) {
     const overwritten = createBucketClientCheck()
     const written: string[] = []
     const deleteUnder = async (prefix: string, isKept: (key: string) => boolean): Promise<void> => {
@@ -56,6 +79,8 @@ export const BUCKET_CLIENT: SoakWorkload = {
       async check() {
         const wrong = await wrongSmallObjects(client, [...earlier, ...written])
         earlier = written
+        recordCase(soak.cluster.directory, 'verified downloads', overwritten.verified())
+        recordPacks(soak.cluster.directory)
         return [...overwritten.problems, ...wrong.map((key) => `packed-content: ${key} is not as it was written`)]
       },
       history: () => dump(written),

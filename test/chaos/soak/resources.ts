@@ -29,7 +29,7 @@ export type Resource = keyof typeof RESOURCES
 
 export type Sample = { readonly atMs: number; readonly server: number } & Readonly<Record<Resource, number>>
 
-/** Returns undefined if the server is down, or deletes a file meanwhile. */
+/** Returns undefined if the server is down, has not yet probed its heap, or deletes a file meanwhile. */
 export function sample(directory: string, server: number, pid: number | undefined, atMs: number): Sample | undefined {
   try {
     const data = join(directory, serverName(server))
@@ -41,14 +41,20 @@ export function sample(directory: string, server: number, pid: number | undefine
     }
     const memory = Number(/^RssAnon:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1_024
     if (Number.isNaN(memory)) return undefined
-    // Written by heap-probe.ts.
-    const heap = server === SPARED_SERVER ? Number(readFileSync(`${data}.heap`, 'utf8')) / MIB : 0
+    const heap = server === SPARED_SERVER ? heapBytes(join(heapDirectoryOf(directory), String(pid))) / MIB : 0
+    if (server === SPARED_SERVER && heap === 0) return undefined
     return { atMs, server, memory, heap, descriptors: readdirSync(`/proc/${pid}/fd`).length, ...disk }
   } catch (error) {
     if (!['ENOENT', 'ESRCH', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
     return undefined
   }
 }
+
+/** Where `heap-probe.ts` writes. */
+export const heapDirectoryOf = (directory: string): string => join(directory, 'heap')
+
+const heapBytes = (threads: string): number =>
+  readdirSync(threads).reduce((sum, name) => sum + Number(readFileSync(join(threads, name), 'utf8')), 0)
 
 function diskBytes(path: string): number {
   const stats = statSync(path)

@@ -14,6 +14,7 @@ import { BUCKET } from '../../../src/lab/scenarios/s3-retries.ts'
 import { isUnknownOutcome } from '../../../src/lab/scenarios/scenario-template.ts'
 import { refuse } from '../../../src/platform/base/index.ts'
 import { retry } from './cluster.ts'
+import { recordCase } from './coverage.ts'
 import { dump } from './strong-workloads.ts'
 import type { Soak, SoakWorkload } from './windows.ts'
 
@@ -56,7 +57,7 @@ export const CROSS_SHARD: SoakWorkload = {
   name: 'cross-shard',
   clients: 2,
   pauseMs: 1_500,
-  open({ client, scope, firstScope }) {
+  open({ soak, client, scope, firstScope }) {
     const lists = createRecord()
     const problems: string[] = []
     const accounts = PARTITION_KEYS.map((partitionKey) => `${partitionKey}${scope}balance`)
@@ -69,11 +70,12 @@ export const CROSS_SHARD: SoakWorkload = {
     const transfer = async (own: Client, from: string, to: string, amount: number): Promise<void> => {
       const space = spaceOf<number>(own)
       const [payer, payee] = await Promise.all([space.get(from), space.get(to)])
-      await space
+      const { succeeded } = await space
         .txn(ACROSS)
         .if(space.when(from).unchangedSince(payer), space.when(to).unchangedSince(payee))
         .do(space.op.put(from, (payer?.value ?? 0) - amount), space.op.put(to, (payee?.value ?? 0) + amount))
         .commit()
+      if (succeeded) recordCase(soak.cluster.directory, 'transfers across partitions')
     }
     return {
       async act(turn) {
@@ -87,9 +89,11 @@ export const CROSS_SHARD: SoakWorkload = {
           turn,
           (round, list) => `${PARTITION_KEYS[list % PARTITION_KEYS.length]}${scope}${round}.${list}`,
         )
-        await lists.run({ process: id, f: 'txn', value: steps }, async () =>
-          commitSteps(space, space.txn(ACROSS), steps),
-        )
+        await lists.run({ process: id, f: 'txn', value: steps }, async () => {
+          const committed = await commitSteps(space, space.txn(ACROSS), steps)
+          if (committed !== undefined) recordCase(soak.cluster.directory, 'list transactions')
+          return committed
+        })
       },
       async check() {
         await checkTotal(client)

@@ -147,9 +147,8 @@ export const QUEUES: SoakWorkload = {
   pauseMs: 1_000,
   open(context) {
     const { soak, index, scope, client } = context
-    // The seed selects the kind of queue. The previous release has no limited ones.
-    const drawn = QUEUE.begin({ seed: soak.seed + index } as Stage)
-    const state = drawn.kind === 'limited' && !soak.isUpgraded ? { ...drawn, kind: 'ordinary' as const } : drawn
+    // The seed selects the kind of queue.
+    const state = QUEUE.begin({ seed: soak.seed + index } as Stage)
     return {
       act: async (turn) => QUEUE.act({ ...turn, client: scoped(turn.client, scope) }, state),
       async check() {

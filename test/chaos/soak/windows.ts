@@ -18,6 +18,7 @@ import { retry, type SoakCluster } from './cluster.ts'
 const WINDOW_MS = 60_000
 const DRAWS_PER_OPERATION = 32
 const MAX_PROBLEMS_PER_WINDOW = 5
+const NEVER_CAUSED_BY_FAULTS = ['invalid-request', 'permission-denied', 'protocol-error']
 
 export type Tally = { windows: number; ok: number; readonly errors: Map<string, number> }
 
@@ -91,6 +92,8 @@ export async function runWindows(soak: Soak, workload: SoakWorkload): Promise<vo
   }
   for (const one of [client, ...actors]) one.close()
   const failed = [...tally.errors.values()].reduce((sum, count) => sum + count, 0)
+  for (const [code, count] of tally.errors)
+    if (NEVER_CAUSED_BY_FAULTS.includes(code)) soak.fail(`${name}: ${count} operations failed with ${code}`)
   if (tally.ok <= failed) soak.fail(`${name}: ${failed} operations failed, and only ${tally.ok} succeeded`)
 }
 
