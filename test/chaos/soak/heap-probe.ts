@@ -3,11 +3,13 @@
  * the live heap to `PID/THREAD` under the `directory` of this module's URL. Left alone, V8 lets the old generation grow
  * to three times the live heap.
  */
-import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { threadId } from 'node:worker_threads'
 
 const INTERVAL_MS = 10_000
+/** Later threads hash passwords. They are terminated when idle, and their last readings would add up like a leak. */
+const SERVER_THREAD = 1
 
 const directory = new URL(import.meta.url).searchParams.get('directory')
 if (directory === null) throw new Error('the heap probe needs ?directory=')
@@ -25,6 +27,7 @@ function probe(): void {
   renameSync(staged, file)
 }
 
-mkdirSync(own, { recursive: true })
-setInterval(probe, INTERVAL_MS).unref()
-process.once('exit', () => rmSync(file, { force: true }))
+if (threadId <= SERVER_THREAD) {
+  mkdirSync(own, { recursive: true })
+  setInterval(probe, INTERVAL_MS).unref()
+}
