@@ -1,4 +1,5 @@
-// A node:test reporter that prints failures, their locations and the totals at the end of a long log.
+// A node:test reporter that prints each failure's error at once, in case the run is stopped, and the failures, their
+// locations and the totals at the end of a long log.
 import { relative } from 'node:path'
 import { placeOf } from './place.mjs'
 
@@ -27,7 +28,11 @@ export default async function* failures(source) {
   const late = []
   for await (const { type, data } of source) {
     // Skip suites and files that failed only because of a subtest, which is reported itself.
-    if (type === 'test:fail' && data.details?.error?.failureType !== 'subtestsFailed') failed.push(data)
+    if (type === 'test:fail' && data.details?.error?.failureType !== 'subtestsFailed') {
+      failed.push(data)
+      const { error } = data.details ?? {}
+      yield `error in ${data.name}: ${error?.cause?.stack ?? error?.cause ?? error?.message}\n`
+    }
     // The runner does not report a killed process if one of its tests had already failed, although the rest never ran.
     const { failureType, signal } = data?.details?.error ?? {}
     if (type === 'test:complete' && failureType === 'subtestsFailed' && typeof signal === 'string') failed.push(data)

@@ -33,6 +33,15 @@ test('a killed process is reported even if one of its tests failed earlier', (t)
   assert.match(stdout, /^failed: .*ended\.mjs .*its process was ended by SIGKILL$/m)
 })
 
+test("a failure's error is printed before the run ends", async () => {
+  const { default: report } = await import(pathToFileURL(join(repository(), 'scripts', 'failures.mjs')).href)
+  function* events() {
+    yield { type: 'test:fail', data: { name: 'one', details: { error: { cause: new Error('wrong\nin two lines') } } } }
+    assert.fail('the reporter waited for another event')
+  }
+  assert.match((await report(events()).next()).value, /^error in one: Error: wrong\nin two lines\n +at /)
+})
+
 const LEAVING = `
 import { test } from 'node:test'
 test('this one leaves something open', () => {
