@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import type { Browser, Page } from 'playwright-core'
+import { untilTrue } from '../../src/cli/cli.testkit.ts'
 import { type Client, connectClient } from '../../src/client/index.ts'
 import { freePorts, openNodeWorld } from '../../src/platform/world/node/index.ts'
 import { openBrowser, openTab } from './browser.testkit.ts'
@@ -18,22 +19,24 @@ type Stage = { readonly servers: ServerProcesses; readonly client: Client; reado
 async function begin(t: TestContext, options: readonly string[] = [], ca?: string): Promise<Stage> {
   const servers = await serverProcesses(3, options)
   t.after(async () => servers.close())
-  const client = connectClient(openNodeWorld({ onFail: assert.fail }), {
-    endpoints: servers.endpoints,
-    ...(ca !== undefined && { tls: { ca } }),
-  })
+  const world = openNodeWorld({ onFail: assert.fail })
+  const connect = (endpoints: readonly string[]): Client =>
+    connectClient(world, { endpoints, ...(ca !== undefined && { tls: { ca } }) })
+  const client = connect(servers.endpoints)
   t.after(() => client.close())
   for (const i of servers.endpoints.keys()) servers.start(i)
   const browser = await openBrowser()
   t.after(async () => browser.close())
-  // A put is answered once there is a leader.
-  while (
-    !(await client.put('greeting', 'hello').then(
-      () => true,
-      () => false,
-    ))
-  )
-    await pause(50)
+  // A quorum is not enough: the page connects to every server, and Chromium logs a refused connection as an error.
+  for (const endpoint of servers.endpoints) {
+    await using one = connect([endpoint])
+    await untilTrue(`${endpoint} accepts a put`, async () =>
+      one.put('greeting', 'hello').then(
+        () => true,
+        () => false,
+      ),
+    )
+  }
   return { servers, client, browser }
 }
 

@@ -35,6 +35,13 @@ test('concurrent values are shown side by side, and the user picks one', { skip:
   const browser = await openBrowser()
   t.after(async () => browser.close())
   for (const server of cluster.processes) server.start()
+  for (const client of clients)
+    await until('each server responds', async () =>
+      client.get('ready').then(
+        () => true,
+        () => false,
+      ),
+    )
   const [first] = clients
   assert.ok(first)
   await until('the space is made', async () =>
