@@ -3,10 +3,19 @@ import assert from 'node:assert/strict'
 import { connectClient, type Client } from '../../client/index.ts'
 import { clusterTest, type ClusterTest } from '../../cluster/member/scenario.testkit.ts'
 import { backUp, BackupDirectory, openRestore } from '../../lab/index.ts'
+import { refuse } from '../../platform/base/index.ts'
 import { liveRecordOf } from '../../storage/mvcc/index.ts'
 import { restoreBucket } from '../restore/index.ts'
 import { isShardedKey } from './formats/index.ts'
-import { chooseSnapshot, prune, readSpace, verifiedChunks, type SaveReport } from './index.ts'
+import {
+  chooseSnapshot,
+  clusterSource,
+  openInstant,
+  prune,
+  readSpace,
+  verifiedChunks,
+  type SaveReport,
+} from './index.ts'
 
 const ELECTION_TIMEOUT_MS = 1_000
 const OPTIONS = { servers: 3, server: { electionTimeoutMs: ELECTION_TIMEOUT_MS } } as const
@@ -113,6 +122,34 @@ clusterTest('a space without a quorum holds nobody up, and the others keep their
   assert.ok([0, 1].includes((await countIn(saved, 'first')) - (await countIn(saved, 'second'))))
   client.close()
 })
+
+clusterTest(
+  'an instant of several spaces is common only if a second listing shows no new space',
+  OPTIONS,
+  async (it) => {
+    const { client } = await setUp(it, ['first'])
+    const { world } = it.simulation.process('lister')
+    const options = {
+      checksums: world,
+      serializable: false,
+      format: 'skein',
+      servers: async () => [],
+      warn() {},
+    } as const
+    const source = await clusterSource(client, options)
+    const reasonWith = async (listing: Parameters<typeof openInstant>[2]): Promise<string> => {
+      const instant = await openInstant(world, source.spaces, listing)
+      await instant.close()
+      const record = instant.record()
+      return record.isCommon ? 'none' : record.reason
+    }
+    assert.equal(await reasonWith(source), 'none')
+    await client.spaces.create('second')
+    assert.match(await reasonWith(source), /^second was created/)
+    assert.match(await reasonWith({ spaceNames: async () => refuse('no-leader', 'no leader') }), /could not be listed/)
+    client.close()
+  },
+)
 
 const OLDER = { ...OPTIONS, server: { ...OPTIONS.server, beginsAsOlder: true } } as const
 

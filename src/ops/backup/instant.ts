@@ -65,9 +65,7 @@ export async function openInstant(
   try {
     const obstacle = isSerializable ? '--serializable does not look for one' : await search(world, captures)
     if (obstacle !== undefined) await lose(obstacle)
-    const names = reason === undefined ? await spaceNames?.().catch(ifSkeinError(undefined)) : undefined
-    const added = names?.find((name) => !sources.has(name))
-    if (added !== undefined) reason = `${added} was created during the backup, and is not in it`
+    reason ??= await whyIncomplete(sources, spaceNames)
     const ordered = await queuesFirst(world, sources)
     return {
       sources: new Map(ordered.map(([name, source]) => [name, atInstant(name, source, captures, lose)])),
@@ -77,6 +75,20 @@ export async function openInstant(
   } catch (error) {
     await close()
     throw error
+  }
+}
+
+/** A space that was created before the instant may hold the cause of a write that is saved. */
+async function whyIncomplete(
+  sources: ReadonlyMap<string, SpaceSource>,
+  spaceNames: InstantOptions['spaceNames'],
+): Promise<string | undefined> {
+  try {
+    const added = (await spaceNames?.())?.find((name) => !sources.has(name))
+    return added === undefined ? undefined : `${added} was created during the backup, and is not in it`
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    return `the spaces could not be listed again, so a new one may be missing: ${error.message}`
   }
 }
 
