@@ -1,10 +1,11 @@
 /** Skein's own calls and commands on a queue of the BullMQ back end. */
 import assert from 'node:assert/strict'
+import { join } from 'node:path'
 import { after, before, test, type TestContext } from 'node:test'
 import * as bullmq from 'bullmq'
 import { startRedis } from '../../../bench/redis.ts'
 import { createSkeinBackend } from '../../../src/bullmq.ts'
-import { skein, untilTrue } from '../../../src/cli/cli.testkit.ts'
+import { skein, temporaryDirectory, untilTrue } from '../../../src/cli/cli.testkit.ts'
 import { Skein, type Client } from '../../../src/index.ts'
 import { ALARM_TYPE } from '../../../src/protocol/etcd/index.ts'
 import { startCluster, until, type TestCluster } from '../../support/cluster.testkit.ts'
@@ -57,6 +58,37 @@ test('native changes are refused, and the flow still completes', async (context)
   await first.retry()
   await (await worker.getNextJob('token')).moveToCompleted('done', 'token', false)
   assert.equal(await parent.getState(), 'waiting')
+})
+
+test('a worker completes the waiting, delayed and active jobs and the flow of a restored space', async (context) => {
+  const directory = temporaryDirectory()
+  context.after(async () => directory.remove())
+  await client.spaces.create('saved')
+  const saved = { connection: { client: client.space('saved') } }
+  const original = closing(context, new Queue('mails', saved))
+  const options = { ...saved, lockDuration: 5_000, skipLockRenewal: true, skipStalledCheck: true }
+  const manual = closing(context, new Worker('mails', null, options))
+  for (const name of ['completed', 'active', 'waiting']) await original.add(name, {})
+  const delayed = await original.add('delayed', {}, { delay: HOUR_MS })
+  const flow = { name: 'parent', queueName: 'mails', children: [{ name: 'child', queueName: 'mails' }] }
+  await closing(context, new FlowProducer(saved)).add(flow)
+  await (await manual.getNextJob('token')).moveToCompleted('sent', 'token', false)
+  assert.equal((await manual.getNextJob('token')).name, 'active')
+
+  const file = join(directory.path, 'saved.skein')
+  assert.equal((await run('backup', 'create', file, '--space', 'saved')).code, 0)
+  assert.equal((await run('restore', file, '--space', 'restored')).code, 0)
+
+  const restored = { connection: { client: client.space('restored') } }
+  const queue = closing(context, new Queue('mails', restored))
+  const ran: string[] = []
+  closing(context, new Worker('mails', async ({ name }) => ran.push(name), { ...restored, stalledInterval: 500 }))
+  await queue.add('new', {})
+  await untilTrue('all but the delayed job are complete', async () => (await queue.getCompletedCount()) === 6)
+  assert.deepEqual(ran.toSorted(), ['active', 'child', 'new', 'parent', 'waiting'])
+  assert.ok(ran.indexOf('child') < ran.indexOf('parent'))
+  await (await queue.getJob(delayed.id ?? ''))?.promote()
+  await untilTrue('the delayed job has run', () => ran.includes('delayed'))
 })
 
 test("a job's last failure shows with its stack, while it waits for a retry and once it is dead", async (context) => {
