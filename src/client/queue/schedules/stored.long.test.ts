@@ -158,6 +158,7 @@ clusterTest('a schedule that is deleted while a worker fires it stays deleted', 
   record(queueOf(slow), runs)
   let calls = 0
   while (runs.length === 0) {
+    assert.ok(calls < 50, 'no tick has fired')
     await ticks(scene, 1)
     await queue.schedules.set('a', SECOND, 'x')
     await simulation.sleep(((await queue.schedules.get('a'))?.nextMs ?? 0) - nowOf(scene))
