@@ -77,6 +77,17 @@ export const CROSS_SHARD: SoakWorkload = {
         .commit()
       if (succeeded) recordCase(soak.cluster.directory, 'transfers across partitions')
     }
+    const listKeys = new Set<string>()
+    const transact = async (own: Client, id: string, steps: ReturnType<typeof stepsOf>): Promise<void> => {
+      const space = spaceOf<readonly number[]>(own)
+      for (const [, key] of steps) listKeys.add(key)
+      await lists.run({ process: id, f: 'txn', value: steps }, async () => {
+        const committed = await commitSteps(space, space.txn(ACROSS), steps)
+        if (committed !== undefined) recordCase(soak.cluster.directory, 'list transactions')
+        return committed
+      })
+    }
+    let checks = 0
     return {
       async act(turn) {
         const { client: own, id, fraction, integer } = turn
@@ -84,19 +95,22 @@ export const CROSS_SHARD: SoakWorkload = {
           accounts[(integer(22, accounts.length) + offset) % accounts.length] as string
         if (fraction(21) < 0.2) return checkTotal(own)
         if (fraction(21) < 0.6) return transfer(own, accountAt(0), accountAt(1 + integer(23, 3)), 1 + integer(24, 50))
-        const space = spaceOf<readonly number[]>(own)
         const steps = stepsOf(
           turn,
           (round, list) => `${PARTITION_KEYS[list % PARTITION_KEYS.length]}${scope}${round}.${list}`,
         )
-        await lists.run({ process: id, f: 'txn', value: steps }, async () => {
-          const committed = await commitSteps(space, space.txn(ACROSS), steps)
-          if (committed !== undefined) recordCase(soak.cluster.directory, 'list transactions')
-          return committed
-        })
+        await transact(own, id, steps)
       },
       async check() {
         await checkTotal(client)
+        // The final read shows a lost append, and gives even the shortest history a dependency.
+        const id = `check-${++checks}`
+        await transact(client, id, [['append', `${PARTITION_KEYS[0]}${scope}final`, checks]])
+        await transact(
+          client,
+          id,
+          Array.from(listKeys, (key) => ['r', key, null]),
+        )
         return [...problems, ...checkRecord('serializable', lists, 'append', { strict: true })]
       },
       history: () => lists.lines.join(''),

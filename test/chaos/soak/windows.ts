@@ -16,6 +16,8 @@ import { SkeinError } from '../../../src/platform/base/index.ts'
 import { retry, type SoakCluster } from './cluster.ts'
 
 const WINDOW_MS = 60_000
+/** The end of the run shortens the last window, whose checker still needs a history. */
+const MIN_WINDOW_MS = 10_000
 const DRAWS_PER_OPERATION = 32
 const MAX_PROBLEMS_PER_WINDOW = 5
 const NEVER_CAUSED_BY_FAULTS = ['invalid-request', 'permission-denied', 'protocol-error']
@@ -105,10 +107,11 @@ async function runWindow(
 ): Promise<void> {
   const { soak, index } = context
   const window = await retry(async () => workload.open(context))
-  const endMs = performance.now() + WINDOW_MS
+  const startMs = performance.now()
+  const isOpen = (): boolean => performance.now() - startMs < (soak.ending.aborted ? MIN_WINDOW_MS : WINDOW_MS)
   const work = async (client: Client, i: number): Promise<void> => {
     const draws = drawsOf(soak.seed, context.scope, String(i))
-    for (let number = 1; performance.now() < endMs && !soak.ending.aborted; number++) {
+    for (let number = 1; isOpen(); number++) {
       const fraction = (item: number): number => draws.fraction(number * DRAWS_PER_OPERATION + item)
       await pause(2 * workload.pauseMs * fraction(DRAWS_PER_OPERATION - 1))
       const turn: OperationContext = {
