@@ -31,6 +31,7 @@
  */
 export { membersOf } from './config.ts'
 export { decodeConfig, decodeConfigEntry, encodeConfig, encodeConfigEntry } from './config-codec.ts'
+export { recoveredPosition } from './log-view.ts'
 export type { PeerProgress, Proposed, Raft, RaftBasicStatus, RaftStatus } from './raft.ts'
 export { createRaft } from './raft.ts'
 export type {

@@ -54,6 +54,14 @@ export interface LogView {
   sliceBytes(from: LogIndex, maxBytes: number): readonly Entry[] | undefined
 }
 
+/** The term and configuration at an index of a recovered log. */
+export function recoveredPosition(start: RaftStart, index: LogIndex): SnapshotMeta {
+  const log = createLogView(start, 0)
+  const term = log.termAt(index)
+  invariant(term !== undefined, 'position-within-log', () => `${index}, not in ${log.base.index}..${log.lastIndex}`)
+  return { index, term, config: log.configAt(index) }
+}
+
 export function createLogView(start: RaftStart, maxTailBytes: number): LogView {
   let runs: TermRun[] = [...start.termRuns]
   let configs = start.configEntries.map((entry) => ({ index: entry.index, config: configIn(entry) }))

@@ -205,5 +205,25 @@ test('the scrubber reads each committed local blob once a month, even if a respo
     check: ({ blob }, done) => (checked.push(blob), done()),
   })
   around.pass(30 * DAY_MS + 60_000)
-  assert.deepEqual(checked, blobs)
+  const byGroup = (a: BlobName, b: BlobName): number => a.group - b.group
+  assert.deepEqual(checked.toSorted(byGroup), blobs.toSorted(byGroup))
 })
+
+for (const uptimeMs of [DAY_MS / 48, DAY_MS])
+  test(`a server that restarts every ${uptimeMs / 60_000} minutes scrubs every placement group in a month`, () => {
+    const { around, metadata, record } = begin()
+    const groups = Array.from({ length: PLACEMENT_GROUPS }, (_, group) => group)
+    for (const group of groups) {
+      around.plant(placementGroupKey(group), encodePlacementGroup({ copies: [replicaOn(1)] }))
+      record(blobOf('a', group), 1)
+    }
+    const checked = new Set<number>()
+    const { world } = around
+    const context = { world, self: SELF, metadata, tasks: createTasks(world) }
+    for (let passedMs = 0; passedMs <= 30 * DAY_MS; passedMs += uptimeMs) {
+      const task = scrub({ ...context, check: ({ blob }, done) => (checked.add(blob.group), done()) })
+      around.pass(uptimeMs)
+      task.end()
+    }
+    assert.deepEqual(checked, new Set(groups))
+  })

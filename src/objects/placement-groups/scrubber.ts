@@ -1,5 +1,5 @@
 /** Scrubbing: reads every chunk once a month to find latent corruption, and repairs it from other replicas. */
-import type { Failure } from '../../platform/base/index.ts'
+import { ok, type Failure } from '../../platform/base/index.ts'
 import { PLACEMENT_GROUPS, type ChunkStore } from '../../storage/blobs/index.ts'
 import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
@@ -10,6 +10,8 @@ import { readGroup, type GroupScanContext } from './group-scan.ts'
 /** Throttle: after each chunk, the scrubber sleeps this many times as long as the read took. */
 const SLEEP_FACTOR = 9
 const SCRUB_MS = 30 * 86_400_000
+/** Keeps the replicas of a placement group from starting to read it together. */
+const JITTER_FRACTION = 1 / 100
 
 /**
  * Verifies every local chunk of a blob. `done` gets the corrupt or absent chunks, and the number of corrupt ones. An
@@ -61,10 +63,15 @@ export type ScrubbingContext = GroupScanContext & {
   readonly check: (state: BlobState, done: () => void) => void
 }
 
-/** Scrubs placement groups in order from a random start, so that a server that restarts often still covers them all. */
+/** Scrubs placement groups in order. The wall clock gives the position in the cycle, so a restart resumes it. */
 export function scrub(context: ScrubbingContext): Task {
   const { world, tasks, scrubMs = SCRUB_MS, check } = context
-  let group = Math.floor(world.random.fraction() * PLACEMENT_GROUPS)
+  const { clock, random } = world
+  const everyMs = scrubMs / PLACEMENT_GROUPS
+  const startMs = Math.max(0, clock.wallMs() - random.fraction() * JITTER_FRACTION * everyMs)
+  const firstDelayMs = everyMs - (startMs % everyMs)
+  let group = Math.floor(startMs / everyMs) % PLACEMENT_GROUPS
+  let dueMs = clock.monotonicMs() + firstDelayMs
   const step = (done: StepDone): void =>
     readGroup(context, group, (read) => {
       if (!read.ok) return done(read)
@@ -74,9 +81,10 @@ export function scrub(context: ScrubbingContext): Task {
         if (id !== undefined && lossRecord !== undefined)
           return check({ blob: { group, id }, note: lossRecord, group: read.value.group }, () => next(at + 1))
         group = (group + 1) % PLACEMENT_GROUPS
-        return done()
+        dueMs = Math.max(dueMs + everyMs, clock.monotonicMs())
+        return done(ok(), Math.max(0, dueMs - clock.monotonicMs()))
       }
       return next(0)
     })
-  return tasks.begin({ name: 'check-files', everyMs: scrubMs / PLACEMENT_GROUPS, step })
+  return tasks.begin({ name: 'check-files', everyMs, firstDelayMs, step })
 }

@@ -22,8 +22,10 @@ export type StepDone = (result?: Result<unknown, AnyFailure>, delayMs?: number) 
 export type TaskSpec = {
   /** The task's name in the server's status and in metric labels, so keep it stable. Tasks of one kind share a name. */
   readonly name: string
-  /** Delay before the task's first run and between runs. With `UNTIL_WOKEN`, it runs only on `wake`. */
+  /** Delay between runs. With `UNTIL_WOKEN`, the task runs only on `wake`. */
   readonly everyMs: number
+  /** Delay before the first run. Default: `everyMs`, which a server that restarts more often never reaches. */
+  readonly firstDelayMs?: number
   /** Backoff after errors. Default: 1 s to 30 s. */
   readonly backoff?: BackoffLimits
   /** Runs the task once and calls `ended` exactly once, synchronously or later. */
@@ -69,7 +71,7 @@ export function countStep(
 export function beginTask(
   { clock, random }: Pick<World, 'clock' | 'random'>,
   counts: TaskCounts,
-  { everyMs, backoff = backoffFor(everyMs), step }: TaskSpec,
+  { everyMs, firstDelayMs = everyMs, backoff = backoffFor(everyMs), step }: TaskSpec,
 ): Task {
   const { open, running, failing } = counts
   let timer: Timer | undefined
@@ -111,7 +113,7 @@ export function beginTask(
     },
   }
   open.add(task)
-  scheduleNext(everyMs)
+  scheduleNext(firstDelayMs)
   return task
 }
 

@@ -153,6 +153,21 @@ export const WAL_MUTANTS: readonly Mutant[] = [
     seeds: 20,
   },
   {
+    name: 'recovered-log-not-compacted',
+    bug: 'a server that restarts often never compacts its Raft log',
+    edits: [
+      {
+        file: 'src/replication/replica/maintenance/log-compaction.ts',
+        text: 'start.snapshot.index > 2 * keepEntries',
+        replacement: 'start.snapshot.index > Infinity',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/groups/frequent-restarts.long.test.ts',
+      name: 'servers that restart often compact their logs',
+    },
+  },
+  {
     name: 'relocation-pins-segment',
     bug: 'the compacted head of a relocated extent pins its WAL segment',
     edits: [

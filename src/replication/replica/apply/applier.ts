@@ -284,7 +284,7 @@ function openState(
       isHeld: () => holdsOldVersions(state.splits),
       wake: () => handlers.wake(),
     }),
-    logCompaction: createLogCompaction(options),
+    logCompaction: createLogCompaction(options, start),
     sliceSeconds: new Histogram(SLICE_BOUNDS),
     appliedIndex: start.applied,
     journal: undefined,

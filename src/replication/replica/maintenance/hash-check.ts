@@ -14,6 +14,8 @@ import type { Timer, World } from '../../../platform/world/index.ts'
 
 /** How long the leader waits for members' hashes; hashing a large store is slow. */
 const RESPONSE_TIMEOUT_MS = 60_000
+/** Servers may restart more often than the check's interval. */
+const MAX_FIRST_DELAY_MS = 300_000
 
 export type HashCheckHost = {
   readonly group: GroupId
@@ -87,7 +89,15 @@ export function createHashCheck(
     }
   }
 
-  const task = everyMs === undefined ? undefined : tasks?.begin({ name: 'compare-replicas', everyMs, step: startRound })
+  const task =
+    everyMs === undefined
+      ? undefined
+      : tasks?.begin({
+          name: 'compare-replicas',
+          everyMs,
+          firstDelayMs: Math.min(everyMs, MAX_FIRST_DELAY_MS),
+          step: startRound,
+        })
   return {
     onRequest(from, { id, revision }) {
       host.hash(revision, (result) => {

@@ -1,11 +1,39 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { groupId, logIndex, term, type GroupId } from '../../../platform/base/index.ts'
+import { EMPTY, groupId, logIndex, memberId, term, type GroupId } from '../../../platform/base/index.ts'
+import { encodeConfig, encodeConfigEntry, type RaftStart } from '../../../raft/index.ts'
 import { createLogCompaction } from './log-compaction.ts'
 
 const MAX_BYTES = 1_000
 const NEEDED_FROM = 10
 const DURABLE_INDEX = 100
+const config = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
+const configOf = (voter: number) => ({ ...config, voters: [memberId(BigInt(voter))] })
+
+/** A recovered log whose term and configuration change at the indexes 1, 15 and 25. */
+function startWith(applied: number): RaftStart {
+  const changes = [1, 15, 25].map((at) => ({ index: logIndex(at), term: term(at) }))
+  return {
+    hardState: { term: term(25), vote: undefined, commit: logIndex(applied) },
+    snapshot: { index: logIndex(0), term: term(0), config },
+    configEntries: changes.map((at) => ({ ...at, type: 'config', data: encodeConfigEntry(configOf(at.index), EMPTY) })),
+    termRuns: changes.map((at) => ({ term: at.term, firstIndex: at.index })),
+    lastIndex: logIndex(DURABLE_INDEX),
+    applied: logIndex(applied),
+  }
+}
+
+test('a long recovered log is compacted to its retention, with the term and configuration of that index', () => {
+  const baseOf = (applied: number, neededFrom = Infinity) => {
+    const options = { group: groupId(1), keepEntries: 10, maxHeldLogBytes: MAX_BYTES }
+    const limits = { durableIndex: applied, neededFrom, firstIndex: logIndex(1), logBytes: 0, snapshotBytes: 0 }
+    return createLogCompaction(options, startWith(applied)).take(limits)
+  }
+  assert.equal(baseOf(20), undefined)
+  assert.deepEqual(baseOf(24), { index: 14, term: 1, config: encodeConfig(configOf(1)) })
+  assert.deepEqual(baseOf(25), { index: 15, term: 15, config: encodeConfig(configOf(15)) })
+  assert.equal(baseOf(25, 14), undefined, 'a follower needs entry 15')
+})
 
 /** Returns a function that says whether the entries that a follower needs are kept. */
 function open(
@@ -13,8 +41,7 @@ function open(
   shared = { group: groupId(1), logAllowances: new Map<GroupId, number>() },
 ): (logBytes: number, snapshotBytes: number, neededFrom?: number) => boolean {
   const options = { ...shared, keepEntries: 1, maxHeldLogBytes: MAX_BYTES, freeDiskBytes: () => freeBytes }
-  const compaction = createLogCompaction(options)
-  const config = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
+  const compaction = createLogCompaction(options, startWith(0))
   const point = { index: logIndex(DURABLE_INDEX / 2), term: term(1), config }
   return (logBytes, snapshotBytes, neededFrom = NEEDED_FROM) => {
     compaction.onApplied(point, 0)

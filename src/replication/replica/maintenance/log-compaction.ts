@@ -2,9 +2,9 @@
  * Chooses Raft log compaction points. Compacting needs the term and configuration at that index, so candidates are
  * recorded periodically as entries are applied.
  */
-import type { GroupId, LogIndex } from '../../../platform/base/index.ts'
+import { logIndex, type GroupId, type LogIndex } from '../../../platform/base/index.ts'
 import type { LogBase } from '../../../storage/wal/index.ts'
-import { encodeConfig, type Config, type Entry } from '../../../raft/index.ts'
+import { encodeConfig, recoveredPosition, type Config, type Entry, type RaftStart } from '../../../raft/index.ts'
 import type { ReplicaOptions } from '../types.ts'
 
 /** Spacing of compaction candidates, as a fraction of the log's retention in entries or bytes. */
@@ -36,12 +36,22 @@ export interface LogCompaction {
   take(limits: CompactionLimits): LogBase | undefined
 }
 
+/**
+ * A restart loses the candidates. Without one in the recovered log, a server that restarts before it has applied
+ * `keepEntries` more would never compact. As with CRDT replicas, that log may reach twice the retention first.
+ */
+function recoveredPoints(start: RaftStart, keepEntries: number): CompactionPoint[] {
+  const isLong = start.applied - start.snapshot.index > 2 * keepEntries
+  return isLong ? [recoveredPosition(start, logIndex(start.applied - keepEntries))] : []
+}
+
 export function createLogCompaction(
   options: Pick<ReplicaOptions, 'keepEntries' | 'group' | 'maxHeldLogBytes' | 'freeDiskBytes' | 'logAllowances'>,
+  start: RaftStart,
 ): LogCompaction {
   const { group, keepEntries, maxHeldLogBytes, freeDiskBytes } = options
   /** Log positions at which the Raft log could be compacted, oldest first. */
-  let points: CompactionPoint[] = []
+  let points = recoveredPoints(start, keepEntries)
   let bytesSinceLast = 0
   /**
    * How far the log may exceed its limit for a follower that receives a snapshot, and then catches up. Otherwise a large
