@@ -47,14 +47,14 @@ export const queues: Section = {
     const table = [[RATE_LEGEND, 'Skein', 'RabbitMQ', 'ratio']]
     for (const workers of WORKERS) {
       const [ordinary = [], batched = [], ...peers] = await measureRates(brokers, workers, effort)
+      table.push([`default queue, ${workers} workers`, ...rateCells([ordinary, ...peers])])
       table.push([`batched queue, ${workers} workers`, ...rateCells([batched, ...peers])])
-      table.push([`ordinary queue, ${workers} workers`, ...rateCells([ordinary, ...peers])])
     }
     return {
       peers: [`RabbitMQ ${rabbit.version}`],
       about: `Empty jobs, from push to start, with ${PUSHES_IN_FLIGHT} pushes in flight and one connection per worker. \
 RabbitMQ has equal guarantees: a quorum queue on three nodes, publisher confirms, manual acks (prefetch ${PREFETCH}). \
-Skein's workers take up to 64 jobs at a time.`,
+Skein's workers run one job at a time. They prefetch up to 15, or 64 from a batched queue.`,
       table,
     }
   },
@@ -72,7 +72,7 @@ async function compareBuilds(directory: string, effort: Effort): Promise<Result>
   ]
   const table = [[RATE_LEGEND, 'Skein', name, 'ratio']]
   for (const workers of WORKERS)
-    table.push([`ordinary queue, ${workers} workers`, ...rateCells(await measureRates(brokers, workers, effort))])
+    table.push([`default queue, ${workers} workers`, ...rateCells(await measureRates(brokers, workers, effort))])
   const idle = [...brokers, skeinSide(ours, { batched: true })].map((side, i) => ({ side, queue: `idle-${i}` }))
   const jobs = effort === 'smoke' ? 2 : IDLE_JOBS
   const delays = await inTurns(idle, ROUNDS[effort], async ({ side, queue }) => untilBegunMs(side, 50, jobs, queue))
