@@ -10,7 +10,7 @@ export type { SkeinBackend, SkeinConnection }
 const HOST = { applicationMs, loadBullmq: requireBullmq, borrow: poolClients(connect) } as const
 
 /**
- * Makes BullMQ keep its jobs in Skein. Experimental. `connection` has the options of `Skein.connect`, or a `client`.
+ * Makes BullMQ keep its jobs in Skein. `connection` has the options of `Skein.connect`, or a `client`.
  *
  * ```ts
  * const { Queue, Worker } = withBackend(createSkeinBackend)
@@ -26,7 +26,7 @@ export function createSkeinBackend(
 }
 
 /**
- * Binds `createSkeinBackend` to a connection, for libraries that pass none, or one to Redis. Experimental. An object
+ * Binds `createSkeinBackend` to a connection, for libraries that pass none, or one to Redis. An object
  * whose own `connection` is one to Skein keeps that.
  *
  * ```ts

@@ -25,7 +25,7 @@ import { beginSnapshot, openSnapshot, type PendingSnapshot, type ShardedSnapshot
 
 /** The option of `txn` and `getMany` in a sharded space. */
 export type PartitionOptions = {
-  /** Allows up to 16 partition keys, in any shards, and 128 keys. Experimental. Default: false. */
+  /** Allows up to 16 partition keys, in any shards, and 128 keys. Default: false. */
   readonly acrossPartitions?: boolean
 }
 

@@ -47,7 +47,7 @@ export type StoredSchedule<T> = {
   readonly nextMs: number
 }
 
-/** The stored schedules of a queue, which its workers fire. Experimental. */
+/** The stored schedules of a queue, which its workers fire. */
 export interface Schedules<T> {
   /**
    * Creates or replaces a schedule. Each tick pushes a job, unless the schedule's last job is still waiting, active or
