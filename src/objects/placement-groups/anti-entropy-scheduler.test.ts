@@ -205,8 +205,9 @@ test('the scrubber reads each committed local blob once a month, even if a respo
     check: ({ blob }, done) => (checked.push(blob), done()),
   })
   around.pass(30 * DAY_MS + 60_000)
-  const byGroup = (a: BlobName, b: BlobName): number => a.group - b.group
-  assert.deepEqual(checked.toSorted(byGroup), blobs.toSorted(byGroup))
+  // The wall clock decides where the cycle begins.
+  const first = blobs.findIndex(({ group }) => group === checked[0]?.group)
+  assert.deepEqual(checked, [...blobs.slice(first), ...blobs.slice(0, first)])
 })
 
 for (const uptimeMs of [DAY_MS / 48, DAY_MS])
