@@ -83,7 +83,8 @@ export const CROSS_SHARD: SoakWorkload = {
       for (const [, key] of steps) listKeys.add(key)
       await lists.run({ process: id, f: 'txn', value: steps }, async () => {
         const committed = await commitSteps(space, space.txn(ACROSS), steps)
-        if (committed !== undefined) recordCase(soak.cluster.directory, 'list transactions')
+        const isWorkload = own !== client
+        if (isWorkload && committed !== undefined) recordCase(soak.cluster.directory, 'list transactions')
         return committed
       })
     }
