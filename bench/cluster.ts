@@ -1,7 +1,7 @@
 /** Runs Skein and Debian's etcd as clusters of real processes for the benchmarks. */
 import type { ChildProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { killProcess, makeDirectory, removeDirectory, run, startProcess } from './cleanup.ts'
@@ -67,8 +67,11 @@ export async function startSkein(count: number, cli: string = SKEIN, more: reado
   )
 }
 
-/** The short hash of the commit that is checked out in `directory`. */
-export async function commitIn(directory: string): Promise<string> {
+/** The commit that is checked out in `directory`, or the version of a build without a checkout. */
+export async function buildName(directory: string): Promise<string> {
+  // Git would name an enclosing checkout.
+  if (!existsSync(join(directory, '.git')))
+    return (JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as { version: string }).version
   return (await run('git', ['-C', directory, 'rev-parse', '--short', 'HEAD'])).trim()
 }
 

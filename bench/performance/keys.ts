@@ -4,7 +4,7 @@ import { Skein } from '../../src/index.ts'
 import { PUT_REQUEST, RANGE_REQUEST, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../src/protocol/etcd/index.ts'
 import { openLoad, type GrpcLoad } from '../grpc-load.ts'
 import { keyOf, leaderOf, load } from '../operations/row.ts'
-import { commitIn, cpuMs, etcdVersion, startEtcd, startSkein, type Cluster } from '../cluster.ts'
+import { buildName, cpuMs, etcdVersion, startEtcd, startSkein, type Cluster } from '../cluster.ts'
 import type { Effort, Result, Sample, Section } from './section.ts'
 import {
   CHECKPOINT_WAIT_MS,
@@ -44,7 +44,7 @@ export const keys: Section = {
 }
 
 async function compareBuilds(directory: string, effort: Effort): Promise<Result> {
-  const name = await commitIn(directory)
+  const name = await buildName(directory)
   const cluster = await startSkein(3, join(directory, 'dist/src/cli/main.js'))
   return compare({ name, version: `Skein ${name}`, cluster }, effort)
 }

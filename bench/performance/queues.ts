@@ -6,7 +6,7 @@ import type { Side } from '../applications/side.ts'
 import { skeinSide, type Library } from '../applications/skein-side.ts'
 import { spentMs } from '../cpu-usage.ts'
 import { inParallel, medianOf } from '../operations/row.ts'
-import { commitIn, startSkein } from '../cluster.ts'
+import { buildName, startSkein } from '../cluster.ts'
 import { PREFETCH, startRabbitMq } from '../rabbitmq.ts'
 import type { Effort, Result, Sample, Section } from './section.ts'
 import {
@@ -63,7 +63,7 @@ Skein's workers run one job at a time. They prefetch up to 15, or 64 from a batc
 
 /** The other build may lack batched queues. */
 async function compareBuilds(directory: string, effort: Effort): Promise<Result> {
-  const name = await commitIn(directory)
+  const name = await buildName(directory)
   const library = (await import(pathToFileURL(join(directory, 'dist/src/index.js')).href)) as Library
   const [ours, theirs] = [await startSkein(3), await startSkein(3, join(directory, 'dist/src/cli/main.js'))]
   const brokers = [

@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url'
 import type { ShardedSpace } from '../../src/client/index.ts'
 import { Skein } from '../../src/index.ts'
 import type { Library } from '../applications/skein-side.ts'
-import { commitIn, cpuMs, startSkein, type Cluster } from '../cluster.ts'
+import { buildName, cpuMs, startSkein, type Cluster } from '../cluster.ts'
 import { inParallel, untilSuccess } from '../operations/row.ts'
 import type { Effort, Result, Sample, Section } from './section.ts'
 import { CHECKPOINT_WAIT_MS, inTurns, RATE_LEGEND, rateCells, ROUNDS, sample, WRITE_ROUND_MS } from './section.ts'
@@ -31,7 +31,7 @@ const CALLS: Readonly<Record<string, Call>> = {
 export const shards: Section = { name: 'shards', title: 'Calls within a shard', beside: compareBuilds }
 
 async function compareBuilds(directory: string, effort: Effort): Promise<Result> {
-  const name = await commitIn(directory)
+  const name = await buildName(directory)
   const other = (await import(pathToFileURL(join(directory, 'dist/src/index.js')).href)) as Library
   const sides = [
     await open(Skein, await startSkein(3)),
