@@ -46,7 +46,7 @@ sites [latency | blackout | loss | load | snapshot]
     A link between two clusters, against its targets.
 sizing [resources [WORD] | regions]
     Memory, disk and descriptors of a server; elections on a slow network.
-compare-build DIRECTORY [keys | queues | shards]
+compare-build DIRECTORY [keys | queues | objects | shards]
     This version against the one built in DIRECTORY.`
 
 /** Names that the manuals of earlier releases give. */
