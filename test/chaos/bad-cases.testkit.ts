@@ -4,6 +4,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { SkeinError, utf8 } from '../../src/platform/base/index.ts'
 import { connectClient, type Client } from '../../src/client/index.ts'
 import { type AcknowledgedWrite, checkWatches, problemsOf, type WatchSegment } from '../../src/lab/checkers/index.ts'
@@ -92,6 +93,9 @@ async function stage(
   }
 }
 
+/** Its timer must not keep the process alive once the case has passed. */
+const deadline = (): Promise<string> => sleep(TIMEOUT_MS, 'late', { ref: false })
+
 async function waitFor(condition: () => boolean | Promise<boolean>): Promise<void> {
   const end = performance.now() + TIMEOUT_MS
   while (!(await condition())) {
@@ -157,7 +161,7 @@ export function stoppedLeader(options: { readonly forMs: number; readonly grownM
     await background.stop()
     last = Math.max(...background.acknowledged.values())
     if ((watch.nextRevision ?? 0) > last) watch.close()
-    const late = pause(TIMEOUT_MS).then(() => 'late')
+    const late = deadline()
     if ((await Promise.race([watching, late])) === 'late') problems.push(`the watcher was not told revision ${last}`)
     pinned.close()
     const acknowledged = Array.from(background.acknowledged, ([key, revision]): AcknowledgedWrite => {
@@ -283,7 +287,7 @@ export function garbage(options: { readonly rounds: number; readonly grownMiB: n
         for (const socket of sockets)
           socket.write(Buffer.concat([begin, randomBytes(1 + Math.floor(Math.random() * 300_000))]))
         sent += sockets.length
-        const late = pause(TIMEOUT_MS).then(() => 'late')
+        const late = deadline()
         if ((await Promise.race([ends, late])) === 'late') problems.push(`${name}: it is not sent away`)
       }
       await serves(on, `after round ${round} of garbage`)
@@ -319,7 +323,7 @@ export function slowConnections(options: { readonly ofEach: number; readonly gro
       for (const { name, socket } of open) if (name.startsWith('drips')) socket.write('P')
     }, 1_000)
     await serves(on, `with ${open.length} slow connections`)
-    const late = pause(TIMEOUT_MS).then(() => 'late')
+    const late = deadline()
     for (const { name, ends } of open)
       if ((await Promise.race([ends, late])) === 'late' && !problems.includes(`${name}: it is not sent away`))
         problems.push(`${name}: it is not sent away`)
