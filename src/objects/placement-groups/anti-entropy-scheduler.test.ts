@@ -210,8 +210,8 @@ test('the scrubber reads each committed local blob once a month, even if a respo
   assert.deepEqual(checked, [...blobs.slice(first), ...blobs.slice(0, first)])
 })
 
-for (const uptimeMs of [DAY_MS / 48, DAY_MS])
-  test(`a server that restarts every ${uptimeMs / 60_000} minutes scrubs every placement group in a month`, () => {
+test('a server that restarts often scrubs every placement group in a month', () => {
+  for (const uptimeMs of [DAY_MS / 48, DAY_MS]) {
     const { around, metadata, record } = begin()
     const groups = Array.from({ length: PLACEMENT_GROUPS }, (_, group) => group)
     for (const group of groups) {
@@ -226,5 +226,6 @@ for (const uptimeMs of [DAY_MS / 48, DAY_MS])
       around.pass(uptimeMs)
       task.end()
     }
-    assert.deepEqual(checked, new Set(groups))
-  })
+    assert.deepEqual(checked, new Set(groups), `with an uptime of ${uptimeMs} ms`)
+  }
+})

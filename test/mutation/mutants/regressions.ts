@@ -199,4 +199,49 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
       name: 'moves to a server that cannot receive them do not hold up their replacements',
     },
   },
+  {
+    name: 'scrub-restarts-its-cycle',
+    bug: 'a server that restarts often scrubs only the first placement groups',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/scrubber.ts',
+        text: 'Math.floor(startMs / everyMs) % PLACEMENT_GROUPS',
+        replacement: '0',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/anti-entropy-scheduler.test.ts',
+      name: 'a server that restarts often scrubs every placement group in a month',
+    },
+  },
+  {
+    name: 'hash-check-waits-for-uptime',
+    bug: 'servers that restart within the interval of the hash check never compare their replicas',
+    edits: [
+      {
+        file: 'src/replication/replica/maintenance/hash-check.ts',
+        text: 'Math.min(everyMs, MAX_FIRST_DELAY_MS)',
+        replacement: 'Math.max(everyMs, MAX_FIRST_DELAY_MS)',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/groups/frequent-restarts.long.test.ts',
+      name: 'a daily hash check does not wait for a day of uptime',
+    },
+  },
+  {
+    name: 'instant-common-without-listing',
+    bug: 'a backup records a common instant although it could not look for new spaces',
+    edits: [
+      {
+        file: 'src/ops/backup/instant.ts',
+        text: 'return `the spaces could not be listed again, so a new one may be missing: ${error.message}`',
+        replacement: 'return undefined',
+      },
+    ],
+    test: {
+      file: 'src/ops/backup/instant.long.test.ts',
+      name: 'an instant of several spaces is common only if a second listing shows no new space',
+    },
+  },
 ]
