@@ -55,6 +55,7 @@ test('three empty servers get all replicated state from an encrypted bucket, des
   assert.equal((await last.ended()).code, 0, last.stderr())
   assert.match(last.stdout(), /The restore of the cluster is complete/)
   assert.doesNotMatch((await ends(0, 'status', ...at)).stdout, /unfinished/)
+  assert.match((await ends(0, 'restore', '--whole-cluster', '--abandon', ...at)).stdout, /nothing to abandon/)
   assert.deepEqual(await read(fresh.endpoints[0] ?? ''), before)
 })
 
@@ -74,7 +75,7 @@ test('a restore needs root’s password, reports a missing space, and can be aba
   await ends(1, ...restore, '--user', 'root:wrong')
   const backUp = ['backup', join(directory.path, 'new'), ...at, ...AS_ROOT]
   assert.match((await ends(1, ...backUp)).stderr, /until its restore is complete/)
-  await ends(0, 'restore', '--whole-cluster', '--abandon', ...at, ...AS_ROOT)
+  assert.match((await ends(0, 'restore', '--whole-cluster', '--abandon', ...at, ...AS_ROOT)).stdout, /is abandoned/)
   await ends(0, ...backUp)
 
   rmSync(join(directory.path, 'orders.skein'))

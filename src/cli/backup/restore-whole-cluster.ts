@@ -70,8 +70,11 @@ function printOutcome(output: Output, source: RestoreSource, failed: readonly st
 
 async function abandon(parsed: Parsed, output: Output): Promise<number> {
   return withClient(parsed, async (client) => {
-    await client.maintenance.restore({ type: 'abandon' })
+    const { cluster } = await client.maintenance.restore({ type: 'abandon' })
+    // Abandoning records every remaining step as failed.
+    const wasFinished = cluster?.failed.length === 0
     if (output.json) output.object({ event: 'abandoned' })
+    else if (wasFinished) output.print('The restore of the cluster had already finished: there is nothing to abandon.')
     else output.print('The restore is abandoned. The cluster keeps what it has, and can be backed up again.')
     return EXIT.ok
   })

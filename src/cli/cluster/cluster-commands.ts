@@ -120,7 +120,10 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
       ['every space except default, into a running cluster', 'restore /mnt/backup --all-spaces'],
       ['one bucket, into a running cluster', 'restore /mnt/backup --bucket photos'],
       ['a new local cluster, for skein up', 'restore monday.skein --up-data ./again --servers 3'],
-      ['one server of a new cluster', 'restore monday.skein --data ./data --name S1 --cluster S1=10.0.0.1:7701'],
+      [
+        'one server of a new cluster',
+        'restore monday.skein --data ./data --name S1 --cluster S1=10.0.0.1:7701 --cluster-token new',
+      ],
       ['give up an unfinished restore of a cluster', 'restore --whole-cluster --abandon'],
     ],
     examples: ['restore /mnt/backup --all-spaces --dry-run', 'restore etcd.db --up-data ./data'],
