@@ -65,6 +65,10 @@ const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit:
     ['Delay of a job', days(constant('client/queue/producer/push-options.ts', 'MAX_DELAY_MS'))],
     ['`timeLimitMs` of a job', days(constant('protocol/wire/queue-flow.ts', 'MAX_TIME_LIMIT_MS'))],
     ['Result of a job, as JSON', bytes(constant('client/queue/results.ts', 'MAX_RESULT_BYTES'))],
+    [
+      '`everyMs` of a schedule (at least a second)',
+      days(constant('client/queue/schedules/schedule.ts', 'MAX_INTERVAL_MS')),
+    ],
     ['Value of a stored schedule', bytes(constant('client/queue/schedules/stored.ts', 'MAX_VALUE_BYTES'))],
     ['Bytes in the name of a group', count(constant('protocol/wire/queue-flow.ts', 'MAX_GROUP_BYTES'))],
     ['Window of a queue’s or a group’s rate', days(constant('protocol/wire/queue-flow.ts', 'MAX_WINDOW_MS'))],

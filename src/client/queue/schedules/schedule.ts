@@ -11,7 +11,7 @@ import { nextTickIn } from './time-zone.ts'
  * - `'0 6 * * *'`: a cron expression in UTC.
  * - `{ cron: '0 9 * * mon-fri', zone: 'Europe/Berlin' }`: cron in a time zone. With fixed hours, a time that DST
  *   skips fires right after the gap, and a repeated time fires once.
- * - `{ everyMs: 90_000 }`: every multiple of an interval of at least a second.
+ * - `{ everyMs: 90_000 }`: every multiple of an interval from a second to a year.
  * - A function from the previous tick (at first, the start time) to the next one, or undefined to stop.
  */
 export type Schedule =
@@ -51,7 +51,7 @@ export function tickOf(schedule: Schedule, { zone }: Pick<World, 'zone'>): TickA
   }
   const { everyMs } = given
   if (given.cron !== undefined || typeof everyMs !== 'number')
-    return reject('a schedule is a cron expression, { cron, zone }, { everyMs } or a function')
+    return reject('a schedule is a cron expression, { cron, zone }, { everyMs } or, for queue.repeat, a function')
   if (!Number.isInteger(everyMs) || everyMs < MIN_INTERVAL_MS || everyMs > MAX_INTERVAL_MS)
     return reject(`everyMs is a whole number from ${MIN_INTERVAL_MS} to ${MAX_INTERVAL_MS} (a year), not ${everyMs}`)
   return (afterMs) => (Math.floor(afterMs / everyMs) + 1) * everyMs
