@@ -120,10 +120,10 @@ function score(target, again) {
   return mutants
 }
 
-const { values, positionals } = parseArgs({
-  options: { survivors: { type: 'boolean' }, again: { type: 'boolean' } },
-  allowPositionals: true,
-})
+const options = { survivors: { type: 'boolean' }, again: { type: 'boolean' } }
+const { values, positionals } = parseArgs({ options, strict: false })
+if (Object.entries(values).some(([name, value]) => !Object.hasOwn(options, name) || value !== true))
+  fail('usage: npm run test:stryker -- [PART OF A PATH]... [--survivors] [--again]')
 const all = Object.entries(TARGETS).flatMap(([folder, files]) =>
   Object.entries(files).map(([name, tests]) => ({
     file: `${folder}/${name}.ts`,
