@@ -52,10 +52,11 @@ export function missing(commit: string): string | false {
   }
 }
 
-/** For tests that take a minute with each release: by default they try only the oldest and the newest. */
-export function skipReason(release: Release): string | false {
-  const isBetween = release !== RELEASES[0] && release !== RELEASES.at(-1)
-  return (isBetween && EXTENDED_ONLY) || missing(release.commit)
+const OLDEST_AND_NEWEST = [...RELEASES.slice(0, 1), ...RELEASES.slice(-1)]
+
+/** For tests that take a minute with each release: without SKEIN_CHECKS they try only the `usual` ones. */
+export function skipReason(release: Release, usual: readonly Release[] = OLDEST_AND_NEWEST): string | false {
+  return (!usual.includes(release) && EXTENDED_ONLY) || missing(release.commit)
 }
 
 /** The paths that a build needs. Older releases may lack some. */

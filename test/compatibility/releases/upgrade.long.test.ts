@@ -18,6 +18,7 @@ import { s3Client } from '../../support/s3.testkit.ts'
 
 const SERVERS = [0, 1, 2] as const
 const SEED = 1
+const NEWEST = RELEASES.slice(-1)
 const CLI = fileURLToPath(new URL('../../../src/cli/main.js', import.meta.url))
 
 /** Retries, because on a busy machine a space's election may outlast the request's timeout. */
@@ -173,7 +174,7 @@ for (const release of RELEASES) {
   const { version, knowsSpaces, knowsFiles } = release
   test(
     `a cluster of ${version} under load is upgraded, goes back, and is upgraded for good`,
-    { skip: skipReason(release) },
+    { skip: skipReason(release, NEWEST) },
     async (t) => {
       const cluster = await startOlder(t, release)
       const { older, servers, client, restart } = cluster
@@ -213,7 +214,7 @@ for (const release of RELEASES) {
 
 for (const release of RELEASES.filter(({ knowsFiles }) => knowsFiles)) {
   const title = `files are written and read while their cluster of ${release.version} is upgraded, goes back, and is upgraded for good`
-  test(title, { skip: skipReason(release) }, async (t) => {
+  test(title, { skip: skipReason(release, NEWEST) }, async (t) => {
     const cluster = await startOlder(t, release)
     const { older, servers, client, restart } = cluster
     const { endpoints } = servers
