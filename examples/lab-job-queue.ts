@@ -29,12 +29,11 @@ const scenario = (isOneTransaction: boolean) => async (world: Scene) => {
   const workers = ['w1', 'w2'].map((name) => world.process(name, () => worker(endpoints, isOneTransaction)))
   for (const job of JOBS) {
     await queue.push(job)
-    await world.sleep(20 * Math.random())
-    const [one] = workers
-    one?.crash()
-    one?.restart()
+    await world.sleep(8 * Math.random())
+    for (const one of workers) one.crash()
+    for (const one of workers) one.restart()
+    while ((await queue.size()) > 0) await world.sleep(100)
   }
-  while ((await queue.size()) > 0) await world.sleep(100)
   const done: string[] = []
   for await (const { key } of client.with({ codec: codecs.text, prefix: 'done/' }).scan()) done.push(key.slice(0, 1))
   return done.join('')

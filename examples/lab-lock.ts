@@ -1,5 +1,5 @@
 /**
- * Simulates a lock service, first with a bug and then fixed. A lock lasts 300 ms, but its holder's write may take
+ * Simulates a lock service, first with a bug and then fixed. A lock lasts 100 ms, but its holder's write may take
  * longer. Only storage that checks fencing tokens keeps the writes in order.
  */
 import { createServer } from 'node:http'
@@ -11,7 +11,7 @@ function lockService(): void {
   let freeAt = 0
   createServer((_request, response) => {
     const isFree = Date.now() >= freeAt
-    if (isFree) freeAt = Date.now() + 300
+    if (isFree) freeAt = Date.now() + 100
     response.statusCode = isFree ? 200 : 409
     response.end(isFree ? String(++token) : '')
   }).listen(80)
