@@ -122,7 +122,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
       ['a new local cluster, for skein up', 'restore monday.skein --up-data ./again --servers 3'],
       [
         'one server of a new cluster',
-        'restore monday.skein --data ./data --name S1 --cluster S1=10.0.0.1:7701 --cluster-token new',
+        'restore monday.skein --data ./S1 --name S1 --cluster S1=10.0.0.1:7701 --cluster-token new',
       ],
       ['give up an unfinished restore of a cluster', 'restore --whole-cluster --abandon'],
     ],
