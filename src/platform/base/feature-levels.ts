@@ -131,6 +131,8 @@ const FEATURES = {
    * No call requires this level.
    */
   leavingReplicas: 40,
+  /** The stored uptime that maintenance counts: `uptime` commands. No call raises the cluster to this level. */
+  uptime: 41,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES
