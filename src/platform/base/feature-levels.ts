@@ -133,6 +133,11 @@ const FEATURES = {
   leavingReplicas: 40,
   /** The stored uptime that maintenance counts: `uptime` commands. No call raises the cluster to this level. */
   uptime: 41,
+  /**
+   * Lineage marks in the handshake, and the frames that announce marks and addresses. Sent to members whose handshake
+   * supports them; no call requires this level.
+   */
+  lineage: 42,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES
