@@ -138,6 +138,8 @@ const FEATURES = {
    * supports them; no call requires this level.
    */
   lineage: 42,
+  /** The target utilisation of a scaling policy. No call raises the cluster to this level. */
+  scalingTarget: 43,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES
