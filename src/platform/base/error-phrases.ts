@@ -35,6 +35,7 @@ export const PHRASE = {
   noObject: 'The object does not exist.',
   noObjectStorage: 'This cluster has no access keys yet.',
   noGrant: 'The user of this access key may not',
+  objectDamaged: 'is damaged or missing on every replica',
   presignExpired: 'Request has expired',
   overwritten: 'has been overwritten',
 } as const

@@ -65,6 +65,7 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
   'folder-full': 'One partition key nearly fills a shard’s quota. The shard accepts deletes and smaller values.',
   'data-corrupt': 'The replicas have diverged. Writes are rejected until an operator disarms the CORRUPT alarm.',
   'backup-damaged': 'The backup is truncated or corrupt.',
+  'object-damaged': 'Some of an object’s content is corrupt or missing on every replica.',
   'not-found': 'The file, object, bucket or job does not exist.',
   'already-exists': 'The file or directory already exists.',
   'precondition-failed': 'An object does not meet `ifMatch` or `ifNoneMatch`, or was replaced during its download.',

@@ -80,6 +80,7 @@ export type FailureCode =
   | 'folder-full'
   | 'data-corrupt'
   | 'backup-damaged'
+  | 'object-damaged'
   | 'not-found'
   | 'already-exists'
   | 'precondition-failed'
@@ -209,6 +210,10 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
     'Compare the servers (etcdctl endpoint hashkv). If a majority agrees, replace the others, then disarm the alarm.',
   ),
   'backup-damaged': kind(false, 'Use another backup. `skein backup verify FILE` checks whether one is complete.'),
+  'object-damaged': kind(
+    false,
+    'Upload the object again, or delete it and restore it from a backup. `skein bucket verify` lists the damaged objects.',
+  ),
   'not-found': kind(false, 'Check the name or path.'),
   'already-exists': kind(false, 'Choose another path.'),
   'precondition-failed': kind(false, 'Read the object again, and use its current ETag.'),
