@@ -47,7 +47,10 @@ const LONGEST = /\/(?:upgrade|deploy-scaling|package|bad-cases|patroni|kills)\.l
  */
 export function group(files, dist) {
   if (files.length <= FEWEST_GROUPS) return files
-  const shared = files.filter(canShare)
+  const isLong = (file) => file.endsWith('.long.test.js')
+  // Only a process of its own shows what a long test costs.
+  const isMeasured = (file) => isLong(file) && process.env.SKEIN_TEST_TIMES !== undefined
+  const shared = files.filter((file) => !isMeasured(file) && canShare(file))
   const longest = files.filter((file) => LONGEST.test(file))
   if (shared.length + longest.length === 0) return files
   const folder = mkdtempSync(join(dist, 'groups-'))
@@ -57,7 +60,6 @@ export function group(files, dist) {
     writeFileSync(path, urls.map((url) => `import '${url}'\n`).join(''))
     return path
   }
-  const isLong = (file) => file.endsWith('.long.test.js')
   const writeGroups = (name, members, most) => {
     const count = Math.min(most, members.length, Math.max(FEWEST_GROUPS, Math.ceil(members.length / FILES_FOR_A_GROUP)))
     // Adjacent files take similar time, so distribute them round-robin.
