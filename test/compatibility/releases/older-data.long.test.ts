@@ -11,6 +11,7 @@ import { test, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib'
+import { untilTrue } from '../../../src/cli/cli.testkit.ts'
 import { compareVersions, RELEASED, text, type Result } from '../../../src/platform/base/index.ts'
 import { type Client, codecs, type EmbeddedServer, Skein, type StartOptions } from '../../../src/index.ts'
 import { restoreServer } from '../../../src/cluster/member/index.ts'
@@ -139,9 +140,36 @@ async function writeJobOrder(client: Client, round: string): Promise<void> {
     .commit()
 }
 
+const knowsPacks = ({ version }: Release): boolean => compareVersions(version, '0.8.0') >= 0
+/** With this quota, servers pack small objects once they have 1 MiB of them. */
+const PACKING_QUOTA = ['--object-quota-bytes', `${4 * 2 ** 20}`]
+const PACKED = Array.from({ length: 60 }, (_, n) => Buffer.alloc(20_000, `object ${n} `))
+
+/** Writes what came with 0.8.0: automatically packed jobs with retry options, a debounced value, and packs of objects. */
+async function writePacks(client: Client, round: string, directory: string): Promise<void> {
+  const packed = client.space('jobs').queue(`packed ${round}`, codecs.text)
+  await packed.push('starts the packing')
+  await (await packed.take()).complete()
+  await packed.pushMany(BATCH, { attempts: 7 })
+
+  const debounced = client.space('jobs').queue(`debounced ${round}`, codecs.text)
+  const debounce = { id: 'index', replace: true, afterActive: true }
+  await debounced.push('active', debounce)
+  await debounced.take()
+  await debounced.push('next', debounce)
+
+  const hasPack = (): boolean =>
+    readdirSync(directory, { recursive: true, encoding: 'utf8' })
+      .filter((name) => /[0-9a-f]{32}-\d+$/.test(name))
+      .map((name) => readFileSync(join(directory, name)))
+      .some((blob) => PACKED.filter((content) => blob.includes(content.subarray(0, 100))).length > 1)
+  for (const [n, content] of PACKED.entries()) await client.bucket('photos').put(`packed ${round}/${n}`, content)
+  await untilTrue('a blob holds several objects', hasPack)
+}
+
 async function make(release: Release): Promise<void> {
   const older = buildOlder(release.commit)
-  const servers = await serverProcesses(1)
+  const servers = await serverProcesses(1, knowsPacks(release) ? PACKING_QUOTA : [])
   const client = Skein.connect({ endpoints: servers.endpoints })
   const start = async (): Promise<void> => {
     servers.start(0, { program: older })
@@ -157,6 +185,7 @@ async function make(release: Release): Promise<void> {
     if (knowsBatches(release)) await writeBatches(client, round)
     if (knowsFlowControl(release)) await writeFlowControl(client, round)
     if (knowsJobOrder(release)) await writeJobOrder(client, round)
+    if (knowsPacks(release)) await writePacks(client, round, servers.directory)
   }
   await writeAll('in the engine')
   await servers.stop(0)
@@ -348,6 +377,37 @@ async function assertJobOrder(client: Client): Promise<void> {
   }
 }
 
+async function assertPackedJobs(client: Client): Promise<void> {
+  for (const round of ['in the engine', 'in the log']) {
+    const packed = client.space('jobs').queue(`packed ${round}`, codecs.text)
+    for (const value of BATCH) {
+      const job = await packed.take()
+      assert.deepEqual([job.value, job.maxAttempts], [value, 7])
+      await job.complete()
+    }
+  }
+}
+
+/** Waits until the lease of the worker that held the active job has expired. */
+async function assertDebounced(client: Client): Promise<void> {
+  for (const round of ['in the engine', 'in the log']) {
+    const debounced = client.space('jobs').queue(`debounced ${round}`, codecs.text)
+    for (const value of ['active', 'next']) {
+      const job = await debounced.take()
+      assert.equal(job.value, value)
+      await job.complete()
+    }
+  }
+}
+
+async function assertPackedObjects(client: Client): Promise<void> {
+  for (const round of ['in the engine', 'in the log'])
+    for (const [n, content] of PACKED.entries()) {
+      const object = await client.bucket('photos').get(`packed ${round}/${n}`)
+      assert.ok(object !== undefined && content.equals(await object.bytes()), `${round} ${n}`)
+    }
+}
+
 async function assertPublicPrefixes(endpoint: string): Promise<void> {
   const isPublic = async (key: string): Promise<boolean> =>
     (await fetch(`http://${endpoint}/photos/${key}`, { method: 'HEAD' })).ok
@@ -385,6 +445,11 @@ for (const release of RELEASES) {
       await assertPublicPrefixes(options.listen)
     }
     if (knowsJobOrder(release)) await assertJobOrder(first.client)
+    if (knowsPacks(release)) {
+      await assertPackedJobs(first.client)
+      await assertPackedObjects(first.client)
+      await assertDebounced(first.client)
+    }
     if (knowsVersions) {
       await assertVersions(options.listen, accessKeyIn(directory))
       const rules = await s3Client(options.listen, accessKeyIn(directory))('GET', '/in-the-log?lifecycle')
@@ -446,6 +511,7 @@ for (const release of RELEASES) {
     if (knowsBatches(release)) await assertBatches(server.client)
     if (knowsFlowControl(release)) await assertGroups(server.client)
     if (knowsJobOrder(release)) await assertJobOrder(server.client)
+    if (knowsPacks(release)) await assertPackedJobs(server.client)
   })
 
   if (!knowsVersions) continue
@@ -472,5 +538,6 @@ for (const release of RELEASES) {
     if (!knowsFlowControl(release)) return
     await assertGroups(client)
     await assertPublicPrefixes(options.listen)
+    if (knowsPacks(release)) await assertPackedObjects(client)
   })
 }
