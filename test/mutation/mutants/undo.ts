@@ -222,9 +222,7 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
   {
     name: 'dead-job-replaced',
     bug: 'a dead job replaces an earlier one with the same id',
-    edits: [
-      { file: 'src/client/queue/commit/retry-backoff.ts', text: ', records.dead.when(id).missing()', replacement: '' },
-    ],
+    edits: [{ file: 'src/client/queue/state/claimed.ts', text: 'missing(dead, id)', replacement: '' }],
     test: {
       file: 'src/client/queue/reused-ids.long.test.ts',
       name: 'dead jobs with one id are all kept, and the id names the latest',

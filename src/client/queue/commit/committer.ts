@@ -8,8 +8,8 @@
 import { invariant, latin1, utf8 } from '../../../platform/base/index.ts'
 import { footprintOf, WriteSet, type Footprint } from '../../keys/footprint.ts'
 import { claimText, lost, type Claim, type ClaimRequest } from '../claims.ts'
-import { packedOperation } from '../packed.ts'
 import { commitFenced, hasCode, type Session } from '../session.ts'
+import { leaveBatch, rewriteClaim, rewriteValue } from '../state/claimed.ts'
 import type { Completion, Ending } from '../worker/attempt.ts'
 import {
   completeAlone,
@@ -73,7 +73,7 @@ export class ClaimWriter {
     const [session, claim] = [this.#session, this.#claim]
     return this.#inOrder(async () => {
       await this.#unpack()
-      const isHeld = await commitFenced(session, claim, [session.records.jobs.op.put(claim.job.key, bytes)])
+      const isHeld = await commitFenced(session, claim, [rewriteValue(session.records, claim, bytes)])
       // A retry, a delay and the records of a finished job write the value from here.
       if (isHeld) claim.job.bytes = bytes
       return isHeld
@@ -82,8 +82,8 @@ export class ClaimWriter {
 
   async #writeProgress(): Promise<boolean> {
     const { mark, records, warnSparingly } = this.#session
-    const { job, lease, sinceMs } = this.#claim
-    const put = records.claims.op.put(job.key, claimText(mark, sinceMs, this.#unsentProgress?.json), { lease })
+    const { sinceMs } = this.#claim
+    const put = rewriteClaim(records, this.#claim, claimText(mark, sinceMs, this.#unsentProgress?.json))
     this.#unsentProgress = undefined
     await this.#unpack()
     try {
@@ -106,7 +106,7 @@ export class ClaimWriter {
   async #unpack(): Promise<void> {
     const { client, records } = this.#session
     if (this.#packedIn === undefined) return
-    const unpack = packedOperation(records, 'unpack', { batch: this.#packedIn, ids: [this.#claim.job.key] })
+    const unpack = leaveBatch(records, 'unpack', this.#packedIn, [this.#claim.job.key])
     await client.txn().do(unpack).commit()
     this.#packedIn = undefined
   }

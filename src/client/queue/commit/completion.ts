@@ -6,25 +6,21 @@ import { isTransient } from '../../wait-scope.ts'
 import type { Claim } from '../claims.ts'
 import { doneRecordOf } from '../completed-jobs.ts'
 import { isKeyTooLong } from '../key-layout.ts'
-import { packedOperation } from '../packed.ts'
 import { resultRecordOf } from '../results.ts'
 import { withEarlierRecords } from '../reused-ids.ts'
 import { hasCode, type Session } from '../session.ts'
 import { secondsOf } from '../settings.ts'
+import { complete, leaveBatch, retain, type CompletedClaim } from '../state/claimed.ts'
 import type { Completion } from '../worker/attempt.ts'
 import { withSuccessor } from './successor.ts'
-import { removeMetadata } from './superseded.ts'
 
 /** A nested transaction may have only as many operations as its parent has left. */
 export const OPERATIONS_PER_NESTED_TXN = 16
 
 type KeptRecord = { readonly section: 'results' | 'done'; readonly value: Uint8Array; readonly ttlSeconds: number }
 
-export type FinishedJob = {
-  readonly claim: Claim
+export type FinishedJob = CompletedClaim & {
   readonly operations: readonly Operation<unknown>[]
-  /** If true, the operations replace or delete the job's metadata. */
-  readonly hasSuccessor: boolean
   /** The more important first. */
   readonly kept: readonly KeptRecord[]
 }
@@ -69,11 +65,7 @@ export async function writeCompletions(
   if (jobs.every(({ kept }) => kept.length === 0)) return commit([])
   const all = jobs.flatMap(({ claim, kept }) => kept.map((record) => ({ ...record, id: claim.job.key })))
   return ttlLeases.withLeases([...new Set(all.map(({ ttlSeconds }) => ttlSeconds))], async (leases) =>
-    commit(
-      all.map(({ section, id, value, ttlSeconds }) =>
-        records[section].op.put(id, value, { lease: leases.get(ttlSeconds) as Lease }),
-      ),
-    ),
+    commit(all.map((record) => retain(records, record, leases.get(record.ttlSeconds) as Lease))),
   )
 }
 
@@ -107,7 +99,7 @@ function batchRemovalsOf({ records }: Session, jobs: readonly FinishedJob[]): re
     if (batches.has(batch)) batches.get(batch)?.push(job.key)
     else batches.set(batch, [job.key])
   }
-  return Array.from(batches, ([batch, ids]) => packedOperation(records, 'complete', { batch, ids }))
+  return Array.from(batches, ([batch, ids]) => leaveBatch(records, 'complete', batch, ids))
 }
 
 /** The operations that remove completed jobs with keys of their own, and write their `retained` records. */
@@ -118,13 +110,8 @@ function removalsOf(
 ): readonly Operation<unknown>[] {
   const { client, records } = session
   const removals: Operation<unknown>[] = []
-  for (const { claim, hasSuccessor } of jobs) {
-    const { job, about, batch } = claim
-    if (batch !== undefined) continue
-    // The job goes before its claim, or the servers would index it as free in between.
-    removals.push(records.jobs.op.delete(job.key), records.claims.op.delete(job.key))
-    if (about !== undefined && !hasSuccessor) removals.push(removeMetadata(session, claim))
-  }
+  const nowMs = session.world.clock.wallMs()
+  for (const job of jobs) if (job.claim.batch === undefined) removals.push(...complete(records, job, nowMs))
   // Nest the records, the first ones with a removal, to leave the transaction's limit to the application.
   const nested = retained.length === 0 ? [] : [...removals.splice(0, 1), ...retained]
   for (let at = 0; at < nested.length; at += OPERATIONS_PER_NESTED_TXN) {

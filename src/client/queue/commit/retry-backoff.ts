@@ -1,13 +1,13 @@
 /** Handles a failed attempt at a job: a retry with exponential backoff, or the dead-letter queue after the last one. */
-import type { Operation } from '../../keys/transaction.ts'
 import { attemptOf, lost, metadataOf, pushTimeField, type Claim } from '../claims.ts'
 import { describeThrown } from '../job-failure.ts'
 import { delayedUntil, failed, freeStallsOf, type JobMetadata } from '../job-metadata.ts'
 import { isKeyTooLong } from '../key-layout.ts'
 import { renameDeadJob, withEarlierRecords } from '../reused-ids.ts'
 import { commitFenced, hasCode, type Session } from '../session.ts'
+import { deadLetter, releaseClaim, retryAt } from '../state/claimed.ts'
+import type { JobTransition } from '../state/transition.ts'
 import type { FailedEnding } from '../worker/attempt.ts'
-import { delayUnlessSuperseded, removeMetadata } from './superseded.ts'
 
 const MAX_BACKOFF_MS = 86_400_000
 
@@ -19,8 +19,7 @@ export async function writeFailure(
   failedMs: number,
 ): Promise<boolean> {
   const { world, records } = session
-  const { jobs, claims, about, dead, why } = records
-  const { key: id, bytes } = claim.job
+  const { key: id } = claim.job
   const known = metadataOf(claim)
   const attempt = attemptOf(claim)
   const counted = attempt - freeStallsOf(known, attempt)
@@ -30,31 +29,24 @@ export async function writeFailure(
   const trace = counted > tries ? {} : { failedMs, attempt, worker: world.name, ...details }
   const failures = known.maxStalls === undefined ? {} : { failures: (known.failures ?? 0) + 1 }
   const withError = { ...known, ...pushTimeField(claim), ...failures, error, failedMs, trace }
-  const removal = [jobs.op.delete(id), claims.op.delete(id)]
   if (tries >= known.attempts || ending.isFinal === true) {
-    const move = [
-      ...removal,
-      removeMetadata(session, claim),
-      dead.op.put(id, bytes),
-      why.op.put(id, { ...withError, tries }),
-    ]
-    if (!(await deadLetter(session, claim, move))) throw lost(id)
+    const move = deadLetter(records, claim, { ...withError, tries }, world.clock.wallMs())
+    if (!(await commitDeath(session, claim, move))) throw lost(id)
     return true
   }
 
   const atMs = failedMs + (ending.delayMs ?? retryDelayMs(session, known, tries))
   const again = failed(delayedUntil(withError, atMs), claim.about)
   const withoutDelay = async (rejection: unknown): Promise<boolean> => {
-    if (isKeyTooLong(rejection))
-      return commitFenced(session, claim, [claims.op.delete(id), about.op.put(id, { ...again, atMs: 0 })])
+    if (isKeyTooLong(rejection)) return commitFenced(session, claim, releaseClaim(records, id, { ...again, atMs: 0 }))
     // In a full store the claim stands in for the backoff. Deleting it retries the job, if the claim has counted the
     // attempt. A job that failed for lack of space would only use up its attempts.
     const isCounted = claim.about !== undefined && known.maxStalls === undefined
     const mayRetry = isCounted && atMs <= world.clock.wallMs() && !hasCode(ending.error, 'quota-exceeded')
     if (!hasCode(rejection, 'quota-exceeded') || !mayRetry) throw rejection
-    return commitFenced(session, claim, [claims.op.delete(id)])
+    return commitFenced(session, claim, releaseClaim(records, id))
   }
-  const retry = [...removal, ...delayUnlessSuperseded(session, claim, again, atMs)]
+  const retry = retryAt(records, claim, again, atMs, world.clock.wallMs())
   if (!(await commitFenced(session, claim, retry).catch(withoutDelay))) throw lost(id)
   return false
 }
@@ -68,14 +60,18 @@ function retryDelayMs({ world, settings }: Session, policy: JobMetadata, failure
 }
 
 /** Commits `written` without replacing an earlier dead job with the same id. Resolves with false if the claim is lost. */
-async function deadLetter(session: Session, claim: Claim, written: readonly Operation<unknown>[]): Promise<boolean> {
+async function commitDeath(
+  session: Session,
+  claim: Claim,
+  { guards, writes: written }: JobTransition,
+): Promise<boolean> {
   const { client, records } = session
   const { key: id } = claim.job
   for (;;) {
     const outcome = await withEarlierRecords(session, { ids: [id], written }, async (removals) =>
       client
         .txn()
-        .if(claim.held, records.dead.when(id).missing())
+        .if(claim.held, ...guards)
         .do(...written, ...removals)
         .else(records.dead.op.get(id))
         .commit(),

@@ -8,11 +8,10 @@ import type { PutRequest, RequestOp, TxnRequest } from '../../../protocol/etcd/i
 import { DEFAULT_NAMES, jsonObjectIn } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import type { Claim } from '../claims.ts'
-import { delayOperations } from '../delayed-jobs.ts'
-import { DEFAULT_METADATA, replaced, type JobMetadata } from '../job-metadata.ts'
+import { DEFAULT_METADATA, type JobMetadata } from '../job-metadata.ts'
 import { keyIn } from '../key-layout.ts'
 import type { Session } from '../session.ts'
-import { removeMetadata, unlessDebounced } from './superseded.ts'
+import { addSuccessor, releaseMetadata } from '../state/claimed.ts'
 
 /** Returns the rewritten operations, or undefined if they push no successor. */
 export function withSuccessor(
@@ -46,8 +45,8 @@ function rewriteTxn(session: Session, claim: Claim, txn: TxnRequest): TxnRequest
   const success = rewriteBranch(session, claim, txn.success)
   const failure = rewriteBranch(session, claim, txn.failure)
   if (success === undefined && failure === undefined) return undefined
-  const removal = removeMetadata(session, claim).request
-  return { ...txn, success: success ?? [...txn.success, removal], failure: failure ?? [...txn.failure, removal] }
+  const removal = releaseMetadata(session.records, claim, session.world.clock.wallMs()).map(({ request }) => request)
+  return { ...txn, success: success ?? [...txn.success, ...removal], failure: failure ?? [...txn.failure, ...removal] }
 }
 
 /** Recognises the push by its keys (producer/addition.ts), so it may come from any client or queue handle. */
@@ -56,8 +55,8 @@ function successorIn(
   claim: Claim,
   { compare: [first], success }: TxnRequest,
 ): readonly RequestOp[] | undefined {
-  const { client, records, world } = session
-  const { job, about, batch } = claim
+  const { records, world } = session
+  const { job } = claim
   if (first === undefined || !equalBytes(first.key, job.keyBytes)) return undefined
   const puts = success.flatMap((request) => (request.type === 'put' ? request.put : []))
   const putOf = (key: Uint8Array): PutRequest | undefined => puts.find((put) => equalBytes(put.key, key))
@@ -66,16 +65,7 @@ function successorIn(
   const options = putOf(keyIn(records.about, job.key))
   const given = options && (jsonObjectIn(options.value) as JobMetadata | undefined)
   const metadata = given ?? { ...DEFAULT_METADATA, fromDefaults: DEFAULT_NAMES }
-  const nowMs = Math.floor(world.clock.wallMs())
-  const atMs = metadata.atMs ?? nowMs
-  const over = (version: number): Operation<unknown> =>
-    records.about.op.put(job.key, replaced({ pushedMs: nowMs, ...metadata }, version, atMs))
-  // A packed job's metadata has a key only if the job was unpacked, which servers may do unasked.
-  const replacement =
-    batch === undefined || about === undefined
-      ? over(about?.version ?? 0)
-      : client.txn().if(records.about.when(job.key).missing()).do(over(0)).else(over(about.version)).nested()
-  const added = unlessDebounced(session, claim, [replacement, ...delayOperations(records, job.key, pushed.value, atMs)])
+  const added = addSuccessor(records, claim, { value: pushed.value, metadata }, Math.floor(world.clock.wallMs()))
   const featureChecks = success.filter(({ type }) => type === 'packed')
   return [...featureChecks, ...added.map(({ request }) => request)]
 }

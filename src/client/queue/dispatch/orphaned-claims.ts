@@ -7,11 +7,10 @@ import { leaseName } from '../../../protocol/wire/index.ts'
 import type { Lease } from '../../lease-types.ts'
 import { isTransient } from '../../wait-scope.ts'
 import { readClaim } from '../claims.ts'
-import { releaseClaim } from '../commit/requeue.ts'
 import { liveEntries } from '../inspection/from-index.ts'
 import { requeued } from '../job-metadata.ts'
-import { packedOperation } from '../packed.ts'
 import { backoffMs, commitFenced, pause, release, retain, type Session } from '../session.ts'
+import { leaveBatch, releaseClaim } from '../state/claimed.ts'
 
 /** How long a write with an unknown outcome may still be applied. */
 const IN_DOUBT_MS = 60_000
@@ -67,7 +66,7 @@ export class OrphanedClaims {
       } catch (error) {
         if (isTransient(error)) throw error
         // The store is full, or the job's metadata is damaged.
-        await commitFenced(session, fence, releaseClaim(records, claim.key, undefined))
+        await commitFenced(session, fence, releaseClaim(records, claim.key))
       }
       session.onJobFreed()
     }
@@ -78,7 +77,7 @@ export class OrphanedClaims {
       if (batch.startsWith(prefix) && marks.has(batch.slice(prefix.length)))
         await client
           .txn()
-          .do(packedOperation(records, 'release', { batch }))
+          .do(leaveBatch(records, 'release', batch))
           .commit()
     for (const [mark, untilMs] of marks) if (untilMs < beganMs) marks.delete(mark)
     release(session, marks)

@@ -84,7 +84,7 @@ export async function replaceJob(
   throw contended(`the job ${id}`)
 }
 
-/** Stores the value where it waits for the active job (`commit/superseded.ts`). False if that job has just ended. */
+/** Stores the value where it waits for the active job (`state/claimed.ts`). False if that job has just ended. */
 async function queueBehindActive(
   { client, records }: ReplaceHost,
   { id, value }: Replacement,

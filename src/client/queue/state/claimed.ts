@@ -1,0 +1,121 @@
+/**
+ * The transitions of an active job, which only its worker makes. The committer fences each with `claim.held`.
+ *
+ * A producer may add a follow-up at any time, so the server decides whether there is one. It waits in `later/ID`, which
+ * no version promotes as long as `jobs/ID` exists, and has no metadata until the active job has ended.
+ */
+import { isGeneratedId } from '../../../protocol/wire/index.ts'
+import type { Operation } from '../../keys/transaction.ts'
+import type { Lease } from '../../lease-types.ts'
+import { metadataOf, type Claim } from '../claims.ts'
+import { inherited, replaced, type DeadJobMetadata, type JobMetadata } from '../job-metadata.ts'
+import type { Records } from '../key-layout.ts'
+import { packedOperation } from '../packed.ts'
+import { branch, delay, exists, missing, removeJob, type JobTransition, type Writes } from './transition.ts'
+
+/** Only a job with a custom id can be replaced. */
+const mayHaveFollowUp = ({ job, batch }: Claim): boolean => batch === undefined && !isGeneratedId(job.key)
+
+const isDebounced = ({ about }: Claim): boolean => about?.value.afterActive === true
+
+/** Runs `otherwise`, unless a follow-up waits, which then gets the job's options after `before`. */
+function unlessFollowedUp(
+  records: Records,
+  claim: Claim,
+  nowMs: number,
+  otherwise: Writes,
+  before: Writes = [],
+): Writes {
+  if (!mayHaveFollowUp(claim)) return otherwise
+  const { key: id } = claim.job
+  const metadata = inherited(metadataOf(claim), claim.about?.version ?? 0, Math.round(nowMs))
+  return [branch(records, [exists(records.later, id)], [...before, records.about.op.put(id, metadata)], otherwise)]
+}
+
+/** Deletes the metadata of a job that has ended, or passes it to the follow-up. */
+export function releaseMetadata(records: Records, claim: Claim, nowMs: number): Writes {
+  const removal = [records.about.op.delete(claim.job.key)]
+  return isDebounced(claim) ? unlessFollowedUp(records, claim, nowMs, removal) : removal
+}
+
+export type CompletedClaim = {
+  readonly claim: Claim
+  /** If true, the handler's operations replace or delete the job's metadata. */
+  readonly hasSuccessor: boolean
+}
+
+/** Completes a job with keys of its own. */
+export function complete(records: Records, { claim, hasSuccessor }: CompletedClaim, nowMs: number): Writes {
+  // The job goes before its claim, or the servers would index it as free in between.
+  const removal = removeJob(records, claim.job.key, ['jobs', 'claims'])
+  if (claim.about === undefined || hasSuccessor) return removal
+  return [...removal, ...releaseMetadata(records, claim, nowMs)]
+}
+
+/** Keeps a record of a completed job until the lease expires. */
+export function retain(
+  records: Records,
+  { section, id, value }: { readonly section: 'results' | 'done'; readonly id: string; readonly value: Uint8Array },
+  lease: Lease,
+): Operation<unknown> {
+  return records[section].op.put(id, value, { lease })
+}
+
+/** Gives a completing job's id to its successor. That is written as a delayed job, and so joins the back. */
+export function addSuccessor(
+  records: Records,
+  claim: Claim,
+  { value, metadata }: { readonly value: Uint8Array; readonly metadata: JobMetadata },
+  nowMs: number,
+): Writes {
+  const { job, about, batch } = claim
+  const atMs = metadata.atMs ?? nowMs
+  const over = (version: number): Operation<unknown> =>
+    records.about.op.put(job.key, replaced({ pushedMs: nowMs, ...metadata }, version, atMs))
+  // A packed job's metadata has a key only if the job was unpacked, which servers may do unasked.
+  const replacement =
+    batch === undefined || about === undefined
+      ? over(about?.version ?? 0)
+      : branch(records, [missing(records.about, job.key)], [over(0)], [over(about.version)])
+  const writes = [replacement, ...delay(records, job.key, value, atMs)]
+  return isDebounced(claim) ? unlessFollowedUp(records, claim, nowMs, writes) : writes
+}
+
+/** Delays the job for another attempt at `atMs`. A follow-up takes the place of that attempt, which ends the job. */
+export function retryAt(records: Records, claim: Claim, metadata: JobMetadata, atMs: number, nowMs: number): Writes {
+  const { key: id, bytes } = claim.job
+  const retry = [records.about.op.put(id, metadata), ...delay(records, id, bytes, atMs)]
+  const next = unlessFollowedUp(records, claim, nowMs, retry, removeJob(records, id, []))
+  return [records.jobs.op.delete(id), records.claims.op.delete(id), ...next]
+}
+
+/** Moves the job to the dead-letter queue. The guard fails if an earlier dead job has its id. */
+export function deadLetter(records: Records, claim: Claim, reason: DeadJobMetadata, nowMs: number): JobTransition {
+  const { jobs, claims, dead, why } = records
+  const { key: id, bytes } = claim.job
+  const leaving = [jobs.op.delete(id), claims.op.delete(id), ...releaseMetadata(records, claim, nowMs)]
+  return { guards: [missing(dead, id)], writes: [...leaving, dead.op.put(id, bytes), why.op.put(id, reason)] }
+}
+
+/** The job waits again, in its old place. Without `metadata`, the attempt stays counted. */
+export function releaseClaim({ claims, about }: Records, id: string, metadata?: JobMetadata): Writes {
+  return [claims.op.delete(id), ...(metadata === undefined ? [] : [about.op.put(id, metadata)])]
+}
+
+export function rewriteValue({ jobs }: Records, { job }: Claim, value: Uint8Array): Operation<unknown> {
+  return jobs.op.put(job.key, value)
+}
+
+export function rewriteClaim({ claims }: Records, { job, lease }: Claim, text: string): Operation<unknown> {
+  return claims.op.put(job.key, text, { lease })
+}
+
+/** Completes jobs of a batch, gives them keys of their own, or lets all of its jobs wait again. */
+export function leaveBatch(
+  records: Records,
+  action: 'complete' | 'unpack' | 'release',
+  batch: string,
+  ids: readonly string[] = [],
+): Operation<unknown> {
+  return packedOperation(records, action, { batch, ids })
+}
