@@ -34,8 +34,8 @@ export type Operation<R> = {
   readonly space: string
   /** The queues of `default` to which it pushes. @internal */
   readonly queues?: readonly Uint8Array[]
-  /** Completes `request` before it is sent, with what was not known when it was built. @internal */
-  readonly prepare?: (options: CallOptions | undefined) => Promise<void>
+  /** Completes `request` before it is sent, with what is known only then, such as the `whole` transaction. @internal */
+  readonly prepare?: (options: CallOptions | undefined, whole?: TxnRequest) => Promise<void>
   /** What `prepare` has read. If these no longer hold, the commit prepares and tries again. @internal */
   readonly guards?: () => readonly Compare[]
 }
@@ -172,7 +172,7 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
         space,
         ...(queues.length > 0 && { queues }),
         ...(needsPreparation(steps) && {
-          prepare: async (options) => prepareAll(steps, options),
+          prepare: async (options, whole) => prepareAll(steps, options, whole),
           guards: () => guardsOf(steps),
         }),
       }
@@ -218,8 +218,12 @@ function queuesIn({ done, otherwise }: Steps): readonly Uint8Array[] {
 const needsPreparation = ({ done, otherwise }: Steps): boolean =>
   [done, otherwise].some((branch) => branch.some(({ prepare }) => prepare !== undefined))
 
-async function prepareAll({ done, otherwise }: Steps, options: CallOptions | undefined): Promise<void> {
-  for (const { prepare } of [...done, ...otherwise]) await prepare?.(options)
+async function prepareAll(
+  { done, otherwise }: Steps,
+  options: CallOptions | undefined,
+  whole?: TxnRequest,
+): Promise<void> {
+  for (const { prepare } of [...done, ...otherwise]) await prepare?.(options, whole)
 }
 
 const guardsOf = ({ done, otherwise }: Steps): readonly Compare[] =>
@@ -235,7 +239,7 @@ async function commitPrepared(
   options: CallOptions | undefined,
 ): Promise<TxnResponse> {
   for (let attempt = 1; attempt <= MAX_PREPARATIONS; attempt++) {
-    await prepareAll(steps, options)
+    await prepareAll(steps, options, request)
     const guards = guardsOf(steps)
     if (guards.length === 0) return call(request, options)
     const otherwise: RequestOp = { type: 'txn', txn: { compare: guards, success: request.failure, failure: [] } }
