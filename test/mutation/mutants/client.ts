@@ -246,7 +246,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/queue/commit/completion.ts',
-        text: '.if(...jobs.map(({ claim }) => claim.held))',
+        text: '.if(...completionGuards(records, jobs))',
         replacement: '.if()',
       },
     ],

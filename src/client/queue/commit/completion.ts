@@ -10,7 +10,14 @@ import { resultRecordOf } from '../results.ts'
 import { withEarlierRecords } from '../reused-ids.ts'
 import { hasCode, type Session } from '../session.ts'
 import { secondsOf } from '../settings.ts'
-import { complete, leaveBatch, retain, type CompletedClaim } from '../state/claimed.ts'
+import {
+  assumesNoFollowUp,
+  complete,
+  completionGuards,
+  leaveBatch,
+  retain,
+  type CompletedClaim,
+} from '../state/claimed.ts'
 import type { Completion } from '../worker/attempt.ts'
 import { withSuccessor } from './successor.ts'
 
@@ -39,10 +46,11 @@ export function finishedJobOf(session: Session, claim: Claim, { operations, resu
   if (doneSeconds !== undefined)
     kept.push({ section: 'done', value: doneRecordOf(claim, session.world.clock.wallMs()), ttlSeconds: doneSeconds })
   const rewritten = withSuccessor(session, claim, operations)
-  return { claim, operations: rewritten ?? operations, hasSuccessor: rewritten !== undefined, kept }
+  const expectsFollowUp = claim.about?.value.afterActive === true
+  return { claim, operations: rewritten ?? operations, hasSuccessor: rewritten !== undefined, expectsFollowUp, kept }
 }
 
-/** Writes nothing if any claim is lost. The results of `claiming` come last. */
+/** Writes nothing if any claim is lost, or a job has an unexpected follow-up. The results of `claiming` come last. */
 export async function writeCompletions(
   session: Session,
   jobs: readonly FinishedJob[],
@@ -53,7 +61,7 @@ export async function writeCompletions(
     withEarlierRecords(session, { ids: jobs.map(({ claim }) => claim.job.key), written }, async (stale) =>
       client
         .txn()
-        .if(...jobs.map(({ claim }) => claim.held))
+        .if(...completionGuards(records, jobs))
         .do(
           ...removalsOf(session, jobs, [...written, ...stale]),
           ...jobs.flatMap((job) => job.operations),
@@ -69,6 +77,12 @@ export async function writeCompletions(
   )
 }
 
+async function writeOne(session: Session, job: FinishedJob): Promise<CompletionOutcome> {
+  const outcome = await writeCompletions(session, [job])
+  if (outcome.succeeded || !assumesNoFollowUp(job)) return outcome
+  return writeCompletions(session, [{ ...job, expectsFollowUp: true }])
+}
+
 /**
  * Completes one job, without the records that cannot be kept: its side effects have happened, and completing jobs frees a
  * full store. Resolves with false if the claim is lost.
@@ -80,13 +94,13 @@ export async function completeAlone(session: Session, job: FinishedJob): Promise
     try {
       for (const { ttlSeconds } of kept) await session.ttlLeases.leaseFor(ttlSeconds)
       hasLeases = true
-      return (await writeCompletions(session, [{ ...job, kept }])).succeeded
+      return (await writeOne(session, { ...job, kept })).succeeded
     } catch (error) {
       const isRefused = hasCode(error, 'quota-exceeded', 'request-too-large', 'lease-not-found', 'permission-denied')
       if (!isRefused && !isKeyTooLong(error) && (hasLeases || isTransient(error))) throw error
     }
   }
-  return (await writeCompletions(session, [{ ...job, kept: [] }])).succeeded
+  return (await writeOne(session, { ...job, kept: [] })).succeeded
 }
 
 /** They follow the handlers' operations, so that the servers leave a successor's metadata alone. */

@@ -5,7 +5,7 @@
  * no version promotes as long as `jobs/ID` exists, and has no metadata until the active job has ended.
  */
 import { isGeneratedId } from '../../../protocol/wire/index.ts'
-import type { Operation } from '../../keys/transaction.ts'
+import type { Comparison, Operation } from '../../keys/transaction.ts'
 import type { Lease } from '../../lease-types.ts'
 import { metadataOf, type Claim } from '../claims.ts'
 import { inherited, replaced, type DeadJobMetadata, type JobMetadata } from '../job-metadata.ts'
@@ -15,8 +15,6 @@ import { branch, delay, exists, missing, removeJob, type JobTransition, type Wri
 
 /** Only a job with a custom id can be replaced. */
 const mayHaveFollowUp = ({ job, batch }: Claim): boolean => batch === undefined && !isGeneratedId(job.key)
-
-const isDebounced = ({ about }: Claim): boolean => about?.value.afterActive === true
 
 /** Runs `otherwise`, unless a follow-up waits, which then gets the job's options after `before`. */
 function unlessFollowedUp(
@@ -34,21 +32,35 @@ function unlessFollowedUp(
 
 /** Deletes the metadata of a job that has ended, or passes it to the follow-up. */
 export function releaseMetadata(records: Records, claim: Claim, nowMs: number): Writes {
-  const removal = [records.about.op.delete(claim.job.key)]
-  return isDebounced(claim) ? unlessFollowedUp(records, claim, nowMs, removal) : removal
+  return unlessFollowedUp(records, claim, nowMs, [records.about.op.delete(claim.job.key)])
 }
 
 export type CompletedClaim = {
   readonly claim: Claim
   /** If true, the handler's operations replace or delete the job's metadata. */
   readonly hasSuccessor: boolean
+  /** If false, the completion only compares that no follow-up waits, which is cheaper than providing for one. */
+  readonly expectsFollowUp: boolean
+}
+
+/** Whether the completion's guards can fail although the claim is held. */
+export function assumesNoFollowUp({ claim, hasSuccessor, expectsFollowUp }: CompletedClaim): boolean {
+  return claim.about !== undefined && !hasSuccessor && !expectsFollowUp && mayHaveFollowUp(claim)
+}
+
+export function completionGuards(records: Records, completed: readonly CompletedClaim[]): readonly Comparison[] {
+  const guards = completed.map(({ claim }) => claim.held)
+  for (const one of completed) if (assumesNoFollowUp(one)) guards.push(missing(records.later, one.claim.job.key))
+  return guards
 }
 
 /** Completes a job with keys of its own. */
-export function complete(records: Records, { claim, hasSuccessor }: CompletedClaim, nowMs: number): Writes {
+export function complete(records: Records, completed: CompletedClaim, nowMs: number): Writes {
+  const { claim, hasSuccessor, expectsFollowUp } = completed
   // The job goes before its claim, or the servers would index it as free in between.
   const removal = removeJob(records, claim.job.key, ['jobs', 'claims'])
   if (claim.about === undefined || hasSuccessor) return removal
+  if (!expectsFollowUp) return [...removal, records.about.op.delete(claim.job.key)]
   return [...removal, ...releaseMetadata(records, claim, nowMs)]
 }
 
@@ -78,7 +90,7 @@ export function addSuccessor(
       ? over(about?.version ?? 0)
       : branch(records, [missing(records.about, job.key)], [over(0)], [over(about.version)])
   const writes = [replacement, ...delay(records, job.key, value, atMs)]
-  return isDebounced(claim) ? unlessFollowedUp(records, claim, nowMs, writes) : writes
+  return unlessFollowedUp(records, claim, nowMs, writes)
 }
 
 /** Delays the job for another attempt at `atMs`. A follow-up takes the place of that attempt, which ends the job. */
