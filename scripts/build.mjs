@@ -128,7 +128,7 @@ function buildCommonJs(buildSync) {
   writeFileSync(join(from, 'index.cjs'), "module.exports = require('./commonjs.cjs').skein\n")
   for (const name of ['bullmq', 'client', 'edge', 'lab', 'proof'])
     writeFileSync(join(from, `${name}.cjs`), `module.exports = require('./commonjs.cjs').${name}\n`)
-  writeFileSync(join(dist, THREAD_SHIM), "import './server/embedded/server-thread.js'\n")
+  writeFileSync(join(dist, THREAD_SHIM), "import './server/embedded/node/server-thread.js'\n")
 }
 
 /** The page that every server serves at `/console/`, and those of `skein up --breakable` and `skein demo train`. */

@@ -8,12 +8,8 @@
  */
 import { connect } from './connect.ts'
 import type { ServerEvent } from './cluster/member/index.ts'
-import {
-  startEmbedded,
-  type EmbeddedServer,
-  type SingleServerOptions,
-  type StartOptions,
-} from './server/embedded/index.ts'
+import type { EmbeddedServer, SingleServerOptions, StartOptions } from './server/embedded/index.ts'
+import { startOnNode } from './server/embedded/node/index.ts'
 
 export type {
   AccessKeyInfo,
@@ -325,7 +321,7 @@ function start(
   options: StartOptions | SingleServerOptions,
   onEvent?: (event: ServerEvent) => void,
 ): Promise<EmbeddedServer> {
-  return startEmbedded(options, onEvent, connect)
+  return startOnNode(options, onEvent, connect)
 }
 
 /** Starts servers and connects to clusters. */

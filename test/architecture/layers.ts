@@ -134,7 +134,8 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
     'objects/placement-groups',
     ...PROTOCOL,
   ],
-  'server/embedded': ['server', 'cluster/member', 'client', 'ops/members', NODE_WORLD],
+  'server/embedded': ['server', 'cluster/member', 'client', 'ops/members'],
+  'server/embedded/node': ['server', 'server/embedded', 'cluster/member', NODE_WORLD],
   'lab/checkers': ['client', ...PROTOCOL],
   lab: 'any',
   'lab/real': ['lab', 'lab/checkers', 'client', NODE_WORLD, ...PROTOCOL],
@@ -145,6 +146,7 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
     'client/offline',
     'cluster/member',
     'server/embedded',
+    'server/embedded/node',
     'ops/proof',
     'lab/sandbox',
     NODE_WORLD,
@@ -180,5 +182,5 @@ export function mayImport(from: string, to: string): boolean {
   if (to === 'platform/base' || to === 'platform/world') return true
   if (allowed !== 'any') return allowed.includes(to)
   // The simulator also runs in a browser, so it cannot depend on Node.js.
-  return from === 'cli' || !(IMPURE_MODULES.includes(to) || to === 'server/embedded')
+  return from === 'cli' || !(IMPURE_MODULES.includes(to) || to === 'server/embedded/node')
 }

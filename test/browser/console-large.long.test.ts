@@ -41,7 +41,7 @@ test('each view loads and is readable with much data', { skip: missing('chromium
   const servers = await startCluster(
     LARGE.servers,
     { electionTimeoutMs: 5_000 },
-    readPageFiles(new URL('../../src/server/embedded/embedded.js', import.meta.url).href),
+    readPageFiles(new URL('../../src/server/embedded/node/start.js', import.meta.url).href),
   )
   const client = connectClient(openNodeWorld({ onFail: assert.fail }), {
     endpoints: servers.endpoints,

@@ -1,12 +1,13 @@
 /**
  * A server inside an application's process, for `Skein.start`. Start with `life-cycle.ts`.
  *
- * Guarantees: (1) a server that fails emits `failed` and closes; (2) one in a worker thread keeps sending heartbeats
- * while the application's event loop is blocked.
+ * Guarantees: (1) a server that fails emits `failed` and closes; (2) all I/O goes through `Runtime`, so the simulator
+ * runs the same life cycle.
  *
  * Never: exits the application's process.
  */
 export { startEmbedded } from './life-cycle.ts'
+export { CANCELLED, createLatch, startError, type Hosted, type Lost, type OnEvent, type Runtime } from './runtime.ts'
 export type {
   EmbeddedServer,
   Readiness,

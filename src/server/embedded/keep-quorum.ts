@@ -6,6 +6,7 @@ import { isTransient, type Client, type Lease, type WaitOptions } from '../../cl
 import type { ServerCondition } from '../../cluster/member/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { TlsOptions } from '../../platform/world/index.ts'
+import type { Runtime } from './runtime.ts'
 import { asRoot, listOf, waitFor, type Obstacle } from './waiting.ts'
 
 /** `skstop` in ASCII. */
@@ -16,6 +17,7 @@ const RETRY_MS = 200
 const OTHER_STOPS: Obstacle = { why: 'another server is stopping, or the cluster has no leader', hint: 'Wait longer.' }
 
 export type StopHost = {
+  readonly runtime: Runtime
   readonly tls: TlsOptions | undefined
   condition(): Promise<ServerCondition | undefined>
   stopNow(): Promise<void>
@@ -41,7 +43,7 @@ export async function stopKeepingQuorum(host: StopHost, options: WaitOptions): P
       if (lease !== undefined) await client.revokeLease(STOP_LEASE, { timeoutMs: CALL_MS }).catch(() => undefined)
     }
   }
-  await waitFor('waiting to stop without the loss of a quorum', options, async (wait) => {
+  await waitFor(host.runtime, 'waiting to stop without the loss of a quorum', options, async (wait) => {
     for (;;) {
       const condition = await host.condition()
       const needsLease = condition !== undefined && condition.hasQuorum && condition.peers.length > 0

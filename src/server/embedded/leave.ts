@@ -4,6 +4,7 @@ import type { ServerCondition } from '../../cluster/member/index.ts'
 import { removeMember } from '../../ops/members/index.ts'
 import { messageOf, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { TlsOptions } from '../../platform/world/index.ts'
+import type { Runtime } from './runtime.ts'
 import { asRoot, listOf, waitFor, type Wait } from './waiting.ts'
 
 const STAYS = 'This server stays a member, and keeps running.'
@@ -11,6 +12,7 @@ const STAYS = 'This server stays a member, and keeps running.'
 const NOTICE_MS = 5_000
 
 export type LeaveHost = {
+  readonly runtime: Runtime
   readonly tls: TlsOptions | undefined
   /** Undefined once the server is stopping, which it does by itself after its removal. */
   condition(): Promise<ServerCondition | undefined>
@@ -29,7 +31,7 @@ export async function leaveCluster(host: LeaveHost, options: WaitOptions): Promi
   }
   let mustUndrain = false
   try {
-    await waitFor('leaving the cluster', options, async (wait) => {
+    await waitFor(host.runtime, 'leaving the cluster', options, async (wait) => {
       const { spaces, drained } = await withRoot(wait, async (client) =>
         client.spaces.drain(undefined, { signal: wait.signal }),
       )
@@ -40,7 +42,7 @@ export async function leaveCluster(host: LeaveHost, options: WaitOptions): Promi
       while (!(await withRoot(wait, async (client) => tryRemove(wait, client, id, onRetry)))) continue
     })
   } catch (error) {
-    const hasLeft = await waitFor('undoing the drain', {}, async (wait) =>
+    const hasLeft = await waitFor(host.runtime, 'undoing the drain', {}, async (wait) =>
       withRoot(wait, async (client) => settle(client, id, mustUndrain)),
     ).catch((cause: unknown) => {
       if (host.isRemoved()) return true
@@ -48,7 +50,7 @@ export async function leaveCluster(host: LeaveHost, options: WaitOptions): Promi
     })
     if (!hasLeft) throw error
   }
-  await waitFor('the notice of the removal', { timeoutMs: NOTICE_MS }, async (wait) => {
+  await waitFor(host.runtime, 'the notice of the removal', { timeoutMs: NOTICE_MS }, async (wait) => {
     while (!host.isRemoved()) await wait.pause({ why: '', hint: '' })
   }).catch((error: unknown) => {
     // The member is removed, whether or not it has received that entry.

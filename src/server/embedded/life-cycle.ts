@@ -1,5 +1,5 @@
 /** An embedded server from its start to its stop. One that replaces its former self is restarted behind the same handle. */
-import type { Client, ClientOptions, WaitOptions } from '../../client/index.ts'
+import type { Client, WaitOptions } from '../../client/index.ts'
 import { peerTlsOf, type ServerCondition, type ServerEvent, type ServerOptions } from '../../cluster/member/index.ts'
 import {
   callback,
@@ -11,13 +11,12 @@ import {
   type Failure,
 } from '../../platform/base/index.ts'
 import { keepOutOfGit } from '../../platform/world/index.ts'
-import { currentSandbox, guardExitHandler, warn } from '../../platform/world/node/index.ts'
-import { startInProcess, startInThread, type Hosted, type OnEvent } from './embedded.ts'
 import { withLibraryWording } from './hints.ts'
 import { stopKeepingQuorum } from './keep-quorum.ts'
 import { leaveCluster } from './leave.ts'
 import { awaitReady, REPLACING } from './ready.ts'
 import { isReplaceable, prepareReplacement } from './replace-lost-disk.ts'
+import { startInProcess, type Hosted, type OnEvent, type Runtime } from './runtime.ts'
 import { serializable } from './serializable.ts'
 import { clientOptionsOf, resolveStartOptions, type ResolvedOptions } from './start-options.ts'
 import type { EmbeddedServer, Readiness, ServerStopOptions, SingleServerOptions, StartOptions } from './types.ts'
@@ -40,16 +39,17 @@ const stoppedError = (cause?: Error): SkeinError =>
   new SkeinError(failure('stopping', `the server has stopped${cause ? `: ${cause.message}` : ''}`), cause && { cause })
 
 export async function startEmbedded(
+  runtime: Runtime,
   given: StartOptions | SingleServerOptions,
   onEvent: OnEvent | undefined,
-  connect: (options: ClientOptions) => Client,
 ): Promise<EmbeddedServer> {
-  const options = resolveStartOptions(currentSandbox()?.adapt(given) ?? given, warn)
+  const options = resolveStartOptions(given, runtime.warn)
   // Invalid options of the client must not leave a server running. It does not connect before its first call.
-  if (given.client !== undefined) connect({ endpoints: ['127.0.0.1:1'], ...options.client }).close()
-  const server = new LifeCycle(options, onEvent)
-  const started = await server.start(connect)
+  if (given.client !== undefined) runtime.connect({ endpoints: ['127.0.0.1:1'], ...options.client }).close()
+  const server = new LifeCycle(runtime, options, onEvent)
+  const started = await server.start()
   await waitFor(
+    runtime,
     'writing .gitignore',
     {},
     ({ world }) => new Promise<void>((done) => keepOutOfGit(world.disk, given.dataDirectory, done)),
@@ -58,6 +58,7 @@ export async function startEmbedded(
 }
 
 class LifeCycle {
+  readonly #runtime: Runtime
   readonly #options: ResolvedOptions
   readonly #onEvent: OnEvent | undefined
   #state: State = { type: 'running' }
@@ -67,20 +68,22 @@ class LifeCycle {
   #lastRefusal: Failure | undefined
   #stopping: Promise<void> | undefined
 
-  constructor(options: ResolvedOptions, onEvent: OnEvent | undefined) {
+  constructor(runtime: Runtime, options: ResolvedOptions, onEvent: OnEvent | undefined) {
+    this.#runtime = runtime
     this.#options = options
     this.#onEvent = onEvent
   }
 
-  async start(connect: (options: ClientOptions) => Client): Promise<EmbeddedServer> {
+  async start(): Promise<EmbeddedServer> {
     const { server, replaceLostDisk, awaitRestore } = this.#options
     this.#hosted = await this.#launch(server).catch(async (error: unknown) => {
       if (!replaceLostDisk || !(error instanceof SkeinError) || !isReplaceable(error)) throw error
       return this.#launchReplacement()
     })
     const { address } = this.#hosted
-    const client = (this.#client = connect(clientOptionsOf(this.#options, address)))
+    const client = (this.#client = this.#runtime.connect(clientOptionsOf(this.#options, address)))
     const readyHost = {
+      runtime: this.#runtime,
       client,
       awaitsRestore: awaitRestore,
       condition: () => this.#condition(),
@@ -103,13 +106,15 @@ class LifeCycle {
     signal?.throwIfAborted()
     const { thread } = this.#options
     const onEvent: OnEvent = (event) => this.#onServerEvent(withLibraryWording(event))
-    const here = (): Promise<Hosted> => startInProcess(server, onEvent, signal)
-    return thread === false ? here() : startInThread(server, onEvent, thread ? undefined : here, signal)
+    const here = (): Promise<Hosted> => startInProcess(this.#runtime, server, onEvent, signal)
+    const { startInThread } = this.#runtime
+    if (thread === false || startInThread === undefined) return here()
+    return startInThread(server, onEvent, thread ? undefined : here, signal)
   }
 
   async #launchReplacement(signal?: AbortSignal): Promise<Hosted> {
     const { server } = this.#options
-    const joining = await prepareReplacement(server, signal)
+    const joining = await prepareReplacement(this.#runtime, server, signal)
     this.#emit({
       type: 'warning',
       message: `${server.name} has an empty data directory, and joins as a new member in the place of its former self`,
@@ -137,6 +142,7 @@ class LifeCycle {
 
   #emit(event: ServerEvent): void {
     if (this.#onEvent === undefined) return
+    const { guardExitHandler, warn } = this.#runtime
     const isFinal = event.type === 'failed' || event.type === 'removed'
     const guarded = isFinal ? guardExitHandler(this.#onEvent) : callback(warn, 'the function onEvent', this.#onEvent)
     guarded(serializable(event))
@@ -179,10 +185,13 @@ class LifeCycle {
     const isPlain =
       typeof options === 'object' && options !== null && Object.getPrototypeOf(options) === Object.prototype
     const unknown = isPlain ? unknownOption('server.stop', options, ['keepQuorum', 'timeoutMs', 'signal']) : undefined
-    if (unknown !== undefined) warn('unknown-option', unknown)
+    if (unknown !== undefined) this.#runtime.warn('unknown-option', unknown)
     if (options?.keepQuorum !== true) return this.#stopNow()
     const tls = peerTlsOf(this.#options.server)
-    return stopKeepingQuorum({ tls, condition: () => this.#condition(), stopNow: () => this.#stopNow() }, options)
+    return stopKeepingQuorum(
+      { runtime: this.#runtime, tls, condition: () => this.#condition(), stopNow: () => this.#stopNow() },
+      options,
+    )
   }
 
   #stopNow(hasLeft = false): Promise<void> {
@@ -202,7 +211,7 @@ class LifeCycle {
       if (lost.length === 0 || hasLeft) return
       const spaces = listOf(lost.map(({ space }) => space))
       const message = `the stop of ${this.#options.server.name} leaves ${spaces} without a quorum. In a deploy, call stop({ keepQuorum: true }); to scale down, call leave()`
-      if (this.#onEvent === undefined) warn('quorum-lost', message)
+      if (this.#onEvent === undefined) this.#runtime.warn('quorum-lost', message)
       else this.#emit({ type: 'warning', message })
     }
     return (this.#stopping ??= stop())
@@ -217,7 +226,7 @@ class LifeCycle {
     const tls = peerTlsOf(this.#options.server)
     const cancel = new AbortController()
     const signal = options.signal === undefined ? cancel.signal : AbortSignal.any([options.signal, cancel.signal])
-    const host = { tls, condition: () => this.#condition(), isRemoved: () => this.#hasLeft() }
+    const host = { runtime: this.#runtime, tls, condition: () => this.#condition(), isRemoved: () => this.#hasLeft() }
     const settled = leaveCluster(host, { ...options, signal })
     const leave = async (): Promise<void> => {
       try {

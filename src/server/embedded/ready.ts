@@ -2,10 +2,12 @@
 import { isTransient, type Client } from '../../client/index.ts'
 import type { ServerCondition } from '../../cluster/member/index.ts'
 import { refuse, SkeinError, unknownOption, type Failure } from '../../platform/base/index.ts'
+import type { Runtime } from './runtime.ts'
 import type { ReadyOptions } from './types.ts'
 import { listOf, waitFor, type Obstacle } from './waiting.ts'
 
 export type ReadyHost = {
+  readonly runtime: Runtime
   readonly client: Client
   readonly awaitsRestore: boolean
   /** Undefined while the server replaces its former self, or is stopping. */
@@ -40,7 +42,7 @@ export async function awaitReady(host: ReadyHost, options: ReadyOptions = {}): P
     const local = obstacleIn(condition, host) ?? (featureLevel ? levelObstacle(condition) : undefined)
     return local ?? ((await confirmQuorum(host.client, signal)) ? undefined : UNREACHED)
   }
-  const waiting = waitFor('waiting for the cluster', limits, async (wait) => {
+  const waiting = waitFor(host.runtime, 'waiting for the cluster', limits, async (wait) => {
     while (host.stopError() === undefined) {
       const obstacle = await obstacleNow(wait.signal)
       if (obstacle === undefined) return

@@ -9,6 +9,7 @@ import {
 } from '../../cluster/member/index.ts'
 import { replaceLostMember } from '../../ops/members/index.ts'
 import { failure, refuse, SkeinError, type Failure, type Result } from '../../platform/base/index.ts'
+import type { Runtime } from './runtime.ts'
 import { asRoot, listOf, waitFor, type Wait } from './waiting.ts'
 
 /** Long enough for an election, and for the peers to notice that the former machine is gone. */
@@ -19,7 +20,11 @@ const RETRY_MS = 500
 export const isReplaceable = ({ details }: Pick<Failure, 'details'>): boolean => details?.['isBlank'] === true
 
 /** Announces the replacement and empties the directory. Resolves with the options by which the server then joins. */
-export async function prepareReplacement(options: ServerOptions, signal?: AbortSignal): Promise<ServerOptions> {
+export async function prepareReplacement(
+  runtime: Runtime,
+  options: ServerOptions,
+  signal?: AbortSignal,
+): Promise<ServerOptions> {
   const { cluster = [], join = [], ...rest } = options
   const { name, clusterKey, dataDirectory } = options
   const address = advertisedBy(options) ?? options.listen
@@ -40,7 +45,7 @@ export async function prepareReplacement(options: ServerOptions, signal?: AbortS
       }
     }
   }
-  await waitFor('the replacement', { timeoutMs: TIMEOUT_MS, ...(signal && { signal }) }, async (wait) => {
+  await waitFor(runtime, 'the replacement', { timeoutMs: TIMEOUT_MS, ...(signal && { signal }) }, async (wait) => {
     await announce(wait)
     const discarded = await new Promise<Result<void>>((done) => discardBlankDirectory(wait.world, dataDirectory, done))
     if (!discarded.ok) throw new SkeinError(discarded.error)

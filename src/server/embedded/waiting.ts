@@ -2,7 +2,7 @@
 import { connectClient, createSignals, createWaitScope, type Client, type WaitOptions } from '../../client/index.ts'
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Address, TlsOptions, World } from '../../platform/world/index.ts'
-import { openNodeWorld, sandboxWorld } from '../../platform/world/node/index.ts'
+import type { Runtime } from './runtime.ts'
 
 const POLL_MS = 50
 
@@ -19,9 +19,14 @@ export type Wait = {
 }
 
 /** Runs `body` with a World of its own, whose timers end with it and are not affected by fake timers. */
-export async function waitFor<T>(what: string, options: WaitOptions, body: (wait: Wait) => Promise<T>): Promise<T> {
+export async function waitFor<T>(
+  runtime: Runtime,
+  what: string,
+  options: WaitOptions,
+  body: (wait: Wait) => Promise<T>,
+): Promise<T> {
   // Its callbacks only resolve promises, so it cannot fail.
-  const world = sandboxWorld() ?? openNodeWorld({ onFail: () => undefined })
+  const world = runtime.openWorld()
   const { clock, random } = world
   const scope = createWaitScope({ clock, random, signals: createSignals() }, what, options)
   let last: Obstacle | undefined

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 
 /** Matches the URLs of Skein's modules that serve web pages. The pages' assets are in `dist/`, beside `src`. */
 const CALLER_MODULES =
-  /^(file:.*\/dist\/)src\/(?:server\/embedded\/(?:embedded|server-thread)\.js|commonjs\.cjs|cli\/(?:server\/serving|up\/(?:up|break)|demo\/train-page)\.[jt]s)$/
+  /^(file:.*\/dist\/)src\/(?:server\/embedded\/node\/(?:start|server-thread)\.js|commonjs\.cjs|cli\/(?:server\/serving|up\/(?:up|break)|demo\/train-page)\.[jt]s)$/
 
 /**
  * Returns a web page's assets by file name, or undefined. `module` is the caller's URL. If a bundler has moved Skein's

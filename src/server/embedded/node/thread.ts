@@ -1,32 +1,9 @@
-/**
- * Runs an embedded server in the application's thread or a worker thread, behind one interface.
- *
- * Guarantees: (1) a failing server emits `failed` and closes without exiting the process, and `stop` still resolves;
- * (2) in a worker thread it keeps sending heartbeats while the application blocks its event loop.
- */
-import { err, failure, InvariantViolation, SkeinError } from '../../platform/base/index.ts'
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { startServer } from '../index.ts'
-import type { DependentSpace, ServerCondition } from '../../cluster/member/index.ts'
-import type { RunningServer, ServerEvent, ServerOptions, ServerStatus } from '../../cluster/member/index.ts'
-import {
-  loadTracing,
-  openNodeWorld,
-  readPageFiles,
-  sandboxWorld,
-  startThread,
-  type ThreadHandlers,
-} from '../../platform/world/node/index.ts'
-import { withLibraryHint } from './hints.ts'
-import type { ServerHandle } from './types.ts'
-
-/** A started server, in whichever thread. */
-export type Hosted = Pick<ServerHandle, 'address' | 'status'> & {
-  /** Undefined once the server is stopping, or has failed. */
-  condition(): Promise<ServerCondition | undefined>
-  /** Resolves with the spaces that have lost their quorum by it. */
-  stop(): Promise<readonly DependentSpace[]>
-}
+/** Runs an embedded server in a worker thread. `server-thread.ts` is the other side. */
+import { failure, InvariantViolation, SkeinError, type Failure } from '../../../platform/base/index.ts'
+import type { DependentSpace, ServerCondition } from '../../../cluster/member/index.ts'
+import type { ServerEvent, ServerOptions, ServerStatus } from '../../../cluster/member/index.ts'
+import { startThread, type ThreadHandlers } from '../../../platform/world/node/index.ts'
+import { CANCELLED, createLatch, startError, type Hosted, type Lost, type OnEvent } from '../index.ts'
 
 /** Messages from the worker thread. Errors are plain data, because structured cloning loses their class. */
 export type FromThread =
@@ -39,55 +16,6 @@ export type FromThread =
   | { readonly type: 'stopped'; readonly lost: readonly DependentSpace[] }
 
 export type ToThread = { readonly type: 'stop' | 'condition' }
-
-type Lost = readonly DependentSpace[]
-export type OnEvent = (event: ServerEvent) => void
-
-const startError = (error: Failure): SkeinError => new SkeinError(withLibraryHint(error))
-
-const CANCELLED = failure('cancelled', 'the server was stopped while it started')
-
-/** Starts a server in this thread. Rejects with `SkeinError`. `signal` ends a start, which may wait for a quorum to join. */
-export function startInProcess(options: ServerOptions, onEvent: OnEvent, signal?: AbortSignal): Promise<Hosted> {
-  return new Promise((resolve, reject) => {
-    const stopped = createLatch()
-    let hasFailed = false
-    const onFail = (violation: InvariantViolation): void => {
-      hasFailed = true
-      stopped.open([])
-      onEvent({ type: 'failed', violation })
-      reject(new SkeinError(failure('internal', violation.message), { cause: violation }))
-    }
-    const sandboxed = sandboxWorld()
-    const world = sandboxed ?? openNodeWorld({ tracing: loadTracing(), onFail })
-    const cancel = (): void => started(err(CANCELLED))
-    signal?.addEventListener('abort', cancel)
-    const started = (result: Result<RunningServer>): void => {
-      signal?.removeEventListener('abort', cancel)
-      if (!result.ok) {
-        world.stop()
-        return reject(startError(result.error))
-      }
-      const running = result.value
-      let lost: Lost = []
-      const onStopped = (): void => {
-        world.stop()
-        stopped.open(lost)
-      }
-      resolve({
-        address: running.address,
-        status: running.status,
-        condition: () => Promise.resolve(hasFailed ? undefined : running.condition()),
-        stop() {
-          running.stop(onStopped, (spaces) => void (lost = spaces))
-          return stopped.opened
-        },
-      })
-    }
-    // In a CommonJS bundle `import.meta.url` is undefined, so the console's static files cannot be located.
-    startServer(world, options, onEvent, started, sandboxed ? undefined : readPageFiles(import.meta.url))
-  })
-}
 
 /** Starts a server in a worker thread, or calls `otherwise` if the worker's code cannot be loaded. */
 export function startInThread(
@@ -182,13 +110,4 @@ function rejectWithoutThread(why: string): Promise<never> {
   const message = `cannot start the server in a worker thread: ${why}`
   const hint = 'If `skein` was bundled, leave it out of the bundle (`external`), or give the option `thread: false`.'
   return Promise.reject(new SkeinError({ ...failure('invalid-request', message), hint }))
-}
-
-/** A promise that can be resolved from outside. Only the first `open` counts. */
-function createLatch(): { readonly opened: Promise<Lost>; readonly open: (lost: Lost) => void } {
-  let open = (_lost: Lost): void => {}
-  const opened = new Promise<Lost>((resolve) => {
-    open = resolve
-  })
-  return { opened, open: (lost) => open(lost) }
 }

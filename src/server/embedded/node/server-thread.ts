@@ -1,8 +1,8 @@
-/** The entry point of an embedded server's worker thread. `embedded.ts` is the host's side. */
-import type { FromThread, ToThread } from './embedded.ts'
-import { startServer } from '../index.ts'
-import type { DependentSpace, ServerOptions, ServerStatus } from '../../cluster/member/index.ts'
-import { insideThread, loadTracing, openNodeWorld, readPageFiles } from '../../platform/world/node/index.ts'
+/** The entry point of an embedded server's worker thread. `thread.ts` is the host's side. */
+import type { FromThread, ToThread } from './thread.ts'
+import { startServer } from '../../index.ts'
+import type { DependentSpace, ServerOptions, ServerStatus } from '../../../cluster/member/index.ts'
+import { insideThread, loadTracing, openNodeWorld, readPageFiles } from '../../../platform/world/node/index.ts'
 
 /** How often status changes are sent to the host thread. */
 const STATUS_EVERY_MS = 100

@@ -1,0 +1,102 @@
+/** What an embedded server needs from its process. `node/` provides it for `Skein.start`, and the lab for a simulated one. */
+import type { Client, ClientOptions } from '../../client/index.ts'
+import type {
+  DependentSpace,
+  RunningServer,
+  ServerCondition,
+  ServerEvent,
+  ServerOptions,
+} from '../../cluster/member/index.ts'
+import { err, failure, SkeinError } from '../../platform/base/index.ts'
+import type { Failure, InvariantViolation, Result, Warn } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { startServer } from '../index.ts'
+import { withLibraryHint } from './hints.ts'
+import type { ServerHandle } from './types.ts'
+
+export type Runtime = {
+  /** Opens a World whose timers and connections end with `stop`. Only that of a server can fail. */
+  openWorld(onFail?: (violation: InvariantViolation) => void): World & { stop(): void }
+  /** Starts a server in a worker thread, or calls `fallback` if its code cannot be loaded. Absent without threads. */
+  readonly startInThread?: (
+    options: ServerOptions,
+    onEvent: OnEvent,
+    fallback?: () => Promise<Hosted>,
+    signal?: AbortSignal,
+  ) => Promise<Hosted>
+  /** The console's static files. */
+  readonly pageFiles?: () => ReadonlyMap<string, Uint8Array> | undefined
+  readonly connect: (options: ClientOptions) => Client
+  readonly warn: Warn
+  /** Wraps the handler of a final event, so that its exception is left uncaught. */
+  readonly guardExitHandler: (handler: OnEvent) => OnEvent
+}
+
+/** A started server, in whichever thread. */
+export type Hosted = Pick<ServerHandle, 'address' | 'status'> & {
+  /** Undefined once the server is stopping, or has failed. */
+  condition(): Promise<ServerCondition | undefined>
+  /** Resolves with the spaces that have lost their quorum by it. */
+  stop(): Promise<readonly DependentSpace[]>
+}
+
+export type Lost = readonly DependentSpace[]
+export type OnEvent = (event: ServerEvent) => void
+
+export const startError = (error: Failure): SkeinError => new SkeinError(withLibraryHint(error))
+
+export const CANCELLED = failure('cancelled', 'the server was stopped while it started')
+
+/** Starts a server in this thread. Rejects with `SkeinError`. `signal` ends a start, which may wait for a quorum to join. */
+export function startInProcess(
+  runtime: Runtime,
+  options: ServerOptions,
+  onEvent: OnEvent,
+  signal?: AbortSignal,
+): Promise<Hosted> {
+  return new Promise((resolve, reject) => {
+    const stopped = createLatch()
+    let hasFailed = false
+    const onFail = (violation: InvariantViolation): void => {
+      hasFailed = true
+      stopped.open([])
+      onEvent({ type: 'failed', violation })
+      reject(new SkeinError(failure('internal', violation.message), { cause: violation }))
+    }
+    const world = runtime.openWorld(onFail)
+    const cancel = (): void => started(err(CANCELLED))
+    signal?.addEventListener('abort', cancel)
+    const started = (result: Result<RunningServer>): void => {
+      signal?.removeEventListener('abort', cancel)
+      if (!result.ok) {
+        world.stop()
+        return reject(startError(result.error))
+      }
+      const running = result.value
+      let lost: Lost = []
+      const onStopped = (): void => {
+        world.stop()
+        stopped.open(lost)
+      }
+      resolve({
+        address: running.address,
+        status: running.status,
+        condition: () => Promise.resolve(hasFailed ? undefined : running.condition()),
+        stop() {
+          running.stop(onStopped, (spaces) => void (lost = spaces))
+          return stopped.opened
+        },
+      })
+    }
+    startServer(world, options, onEvent, started, runtime.pageFiles?.())
+  })
+}
+
+/** A promise that can be resolved from outside. Only the first `open` counts. */
+export function createLatch(): { readonly opened: Promise<Lost>; readonly open: (lost: Lost) => void } {
+  let open = (_lost: Lost): void => {}
+  const opened = new Promise<Lost>((resolve) => {
+    open = resolve
+  })
+  return { opened, open: (lost) => open(lost) }
+}
