@@ -28,6 +28,8 @@ const METADATA: Readonly<Record<RecordKind, string>> = {
   sessionForgotten: OF_OLD_CLIENTS,
   sessionBody: OF_OLD_CLIENTS,
   time: 'the new leader keeps its own time',
+  uptime: 'the waiting periods of maintenance start again',
+  timer: 'the waiting periods of maintenance start again',
   alarm: OF_OLD_SERVERS,
   member: OF_OLD_SERVERS,
   memberRemoved: OF_OLD_SERVERS,

@@ -313,6 +313,7 @@ function startAutoCompaction(
   const isShard = hasFullPartitionKey !== undefined
   const arePinsEnforced = (): boolean => levels.current >= LEVELS.historyPins
   const host: CompactorHost = {
+    uptime: replica.uptime,
     leads: () => replica.status().role === 'leader',
     revision: () => replica.store.revision,
     compactedRevision: () => replica.store.compactedRevision,

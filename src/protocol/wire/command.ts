@@ -39,7 +39,8 @@ const HEADER_BYTES = 37
 const TIME_BYTES = 8
 
 /**
- * On-disk tags of log commands, never reused. Only the leader proposes lease expiries, lease checkpoints and `clock`.
+ * On-disk tags of log commands, never reused. Only the leader proposes lease expiries, lease checkpoints, `clock`
+ * and `uptime`.
  */
 const KIND = {
   put: 1,
@@ -65,6 +66,7 @@ const KIND = {
   alarm: 16,
   /** A step by which the leader unpacks a queue's backlog. The body is the queue's name. */
   doUnpack: 17,
+  uptime: 18,
   member: 32,
   space: 33,
   bounds: 34,
@@ -109,6 +111,7 @@ export const COMMAND_LEVELS: Partial<Readonly<Record<CommandKind, number>>> = {
   doUnpack: LEVELS.jobPacking,
   autoCompact: LEVELS.historyPins,
   clock: LEVELS.revisionTimes,
+  uptime: LEVELS.uptime,
   bounds: LEVELS.sharding,
   cut: LEVELS.shardSplits,
   follow: LEVELS.follow,
@@ -141,7 +144,7 @@ export type Command = {
    */
   readonly timeMs?: number
   /**
-   * The etcd request for `kind`, or a format from lease-command.ts, clock-command.ts, member-change.ts,
+   * The etcd request for `kind`, or a format from lease-command.ts, clock-command.ts, uptime-command.ts, member-change.ts,
    * space-change.ts, shard-bounds.ts, shard-split.ts, cross-shard.ts, etcd-migration.ts or auth-change.ts.
    */
   readonly body: Uint8Array

@@ -64,6 +64,7 @@ import { decodeClusterIdentity, encodeClusterIdentity } from './cluster-identity
 import { decodeScalingRecord, encodeScalingRecord } from './scaling.ts'
 import { decodeSpaceChange, decodeSpaceRecord, encodeSpaceChange, encodeSpaceRecord } from './space-change.ts'
 import type { ReplicaPhase, ReplicaReason, SpaceChange, SpaceReplica, SpaceRecord } from './space-change.ts'
+import { TIMER_RECORD, UPTIME_COMMAND } from './uptime-command.ts'
 
 export type Sample = {
   readonly name: string
@@ -435,6 +436,13 @@ export const SAMPLES: readonly Sample[] = [
     hold: { type: 'hold', index: txn.index },
     'partition intent': { type: 'partitionIntent', index: vote.index, txn, request: deletion },
     fence: { type: 'fence', index: txn.index, child: G },
+  }),
+  ...samplesOf('uptime', UPTIME_COMMAND.encode, UPTIME_COMMAND.decode, {
+    tick: { term: term(3), uptimeMs: 5_000, changes: [] },
+    stop: { term: term(3), uptimeMs: 5_000, changes: [{ task: 'pins', key: '7', timer: undefined }] },
+  }),
+  ...samplesOf('timer', TIMER_RECORD.encode, TIMER_RECORD.decode, {
+    one: { task: 'pins', key: '7', timer: { dueMs: 9_000, durationMs: 4_000, note: 'a' } },
   }),
   ...samplesOf('entry of following', encodeFollowEntry, decodeFollowEntry, followEntries),
   ...samplesOf('record of following', encodeFollowRecord, decodeFollowRecord, { one: following }),

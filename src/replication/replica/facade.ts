@@ -63,6 +63,7 @@ export function replicaInterface(replica: ReplicaState): Replica {
     },
     metadataSince: applier.metadataSince,
     timeMs: () => timeOf(replica),
+    uptime: replica.uptime,
     watches: applier.watches,
     whenWhole: applier.whenWhole,
     ifWhole: applier.ifWhole,
@@ -178,5 +179,6 @@ function close(replica: ReplicaState): void {
   closeReceiver(replica.snapshotReceiver)
   replica.consistency.close()
   replica.revisionTimestamps.close()
+  replica.uptime.turn(undefined)
   for (const requests of replica.waiting) requests.failAll(STOPPING)
 }

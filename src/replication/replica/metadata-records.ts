@@ -1,7 +1,7 @@
 /**
  * A replica's metadata records, stored in the space's key interval so that snapshots include them: deduplication
  * windows (`dedup-window.ts`), client sessions (`sessions.ts`), term and configuration at the applied index, cluster
- * time (`cluster-time.ts`), members, users and roles, shard bounds, splits and locks, etcd mirroring progress and, in the home
+ * time (`cluster-time.ts`), uptime, members, users and roles, shard bounds, splits and locks, etcd mirroring progress and, in the home
  * group, the catalogue.
  */
 import type { Result, SpaceId, Term } from '../../platform/base/index.ts'
@@ -29,6 +29,8 @@ const KIND = {
   sessionForgotten: 5,
   sessionBody: 6,
   time: 8,
+  uptime: 9,
+  timer: 10,
   alarm: 16,
   member: 32,
   memberRemoved: 33,

@@ -33,6 +33,8 @@ import { runTurn } from './turn.ts'
 import type { Replica, ReplicaEnvironment, ReplicaOptions } from './types.ts'
 import { withSharedShape } from './proposals/pending-requests.ts'
 import { replicaInterface } from './facade.ts'
+import { createStoredUptime, type StoredUptime } from '../../platform/tasks/index.ts'
+import { UPTIME_COMMAND } from '../../protocol/wire/index.ts'
 
 /** Timeout for the leader's own lease and timestamp proposals, after which it proposes them again. */
 const LEASE_PROPOSAL_MS = 10_000
@@ -139,6 +141,7 @@ function createState(
       step(state, { type: 'message', message }),
     ),
     consistency: openConsistency(() => state, { world, options, environment, raft, applier }),
+    uptime: openUptime(() => state, { world, environment, applier }),
     revisionTimestamps: openRevisionTimestamps(() => state, { world, environment, applier }),
     writability: openWritability(world, options, environment),
     logWrites: createDiskStalls(world.clock, electionTimeoutMs),
@@ -240,6 +243,7 @@ function openConsistency(
     transport: environment.transport,
     store: () => applier.store,
     scope: () => hashScope(applier),
+    uptime: { timers: (task) => replica().uptime.timers(task) },
     leads: () => replica().role === 'leader',
     config: () => raft.status().config,
     propose: (request) => propose(replica(), request, () => undefined),
@@ -268,6 +272,21 @@ function openRevisionTimestamps(
     append: (bytes, time) => replica().routing.appendClock(bytes, time),
     propose: (bytes, done) =>
       propose(replica(), { kind: 'clock', bytes, session: undefined, deadlineMs: nowMs() + LEASE_PROPOSAL_MS }, done),
+  })
+}
+
+function openUptime(
+  replica: () => ReplicaState,
+  { world: { clock }, environment, applier }: Pick<ReplicaState, 'world' | 'environment' | 'applier'>,
+): StoredUptime {
+  return createStoredUptime(clock, {
+    isEnabled: () => environment.mayLogUptime?.() === true,
+    read: applier.readUptime,
+    append(checkpoint, leaderTerm, done) {
+      const bytes = UPTIME_COMMAND.encode({ term: leaderTerm, ...checkpoint })
+      const deadlineMs = clock.monotonicMs() + LEASE_PROPOSAL_MS
+      propose(replica(), { kind: 'uptime', bytes, session: undefined, deadlineMs }, (result) => done(result.ok))
+    },
   })
 }
 

@@ -21,6 +21,7 @@ import type { Transfers } from './members/leader-transfers.ts'
 import type { Writability } from './maintenance/write-availability.ts'
 import type { ReplicaEnvironment, ReplicaOptions } from './types.ts'
 import type { PendingRequests } from './proposals/pending-requests.ts'
+import type { StoredUptime } from '../../platform/tasks/index.ts'
 
 export type ReplicaState = {
   readonly world: World
@@ -47,6 +48,7 @@ export type ReplicaState = {
   readonly snapshotReceiver: SnapshotReceiver
   readonly consistency: Consistency
   readonly revisionTimestamps: RevisionTimestamps
+  readonly uptime: StoredUptime
   readonly writability: Writability
   /** Detect stalled WAL writes and reads. A leader with a stalled disk must transfer leadership. */
   readonly logWrites: DiskStalls

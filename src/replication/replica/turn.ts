@@ -10,6 +10,7 @@ import { isLeaderless, noLeader } from './requests.ts'
 import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
 import type { WriteBlockReason } from './maintenance/write-availability.ts'
 import { step, type ReplicaState } from './state.ts'
+import { isRestoring } from './spaces/restoring.ts'
 
 /** Minimum interval between deadline checks, and the pause before retrying a rejected request. */
 const CHECK_INTERVAL_MS = 20
@@ -43,6 +44,7 @@ export function runTurn(replica: ReplicaState): void {
   const isEstablishedLeader = replica.role === 'leader' && applier.appliedTerm === replica.term
   replica.leases.turn(isEstablishedLeader ? replica.term : undefined)
   replica.revisionTimestamps.turn(isEstablishedLeader ? replica.term : undefined)
+  replica.uptime.turn(isEstablishedLeader && !isRestoring(applier.restoreRecord) ? replica.term : undefined)
   if (isEstablishedLeader) trackWriteAvailability(replica)
   if (replica.reads.release(READS_PER_TURN)) replica.schedule()
   if (replica.leader !== undefined && replica.proposals.hasWindowOpened()) replica.schedule()

@@ -43,7 +43,7 @@ import type {
   ScalingRecord,
   SpaceRecord,
 } from '../../protocol/wire/index.ts'
-import type { Tasks } from '../../platform/tasks/index.ts'
+import type { Tasks, Uptime } from '../../platform/tasks/index.ts'
 import type { Membership } from './members/members.ts'
 import type { WriteAvailabilityEvent } from './maintenance/write-availability.ts'
 
@@ -151,6 +151,8 @@ export type ReplicaEnvironment = {
   readonly clocks?: () => Clocks
   /** Whether all members support the `clock` command, so that the leader may timestamp revisions. Default: no. */
   readonly mayLogTime?: () => boolean
+  /** Whether all members support the `uptime` command. Default: no. */
+  readonly mayLogUptime?: () => boolean
   /** Whether all members support leader leases. If omitted, every linearizable read uses ReadIndex. */
   readonly mayRequestLeases?: () => boolean
   /**
@@ -319,6 +321,8 @@ export interface Replica {
   metadataSince(since: number, done: (update: MetadataUpdate) => void): void
   /** The cluster's time as this server knows it, or 0 if there is none yet. */
   timeMs(): number
+  /** The group's uptime, which its maintenance counts. */
+  readonly uptime: Uptime
   /** Delivers every applied change to watchers, including changes that arrived in a snapshot. */
   readonly watches: WatchHub
   /**

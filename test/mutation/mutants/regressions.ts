@@ -220,8 +220,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/maintenance/hash-check.ts',
-        text: 'Math.min(everyMs, MAX_FIRST_DELAY_MS)',
-        replacement: 'Math.max(everyMs, MAX_FIRST_DELAY_MS)',
+        text: 'Math.min(intervalMs, MAX_FIRST_DELAY_MS)',
+        replacement: 'Math.max(intervalMs, MAX_FIRST_DELAY_MS)',
       },
     ],
     test: {

@@ -5,10 +5,11 @@ import { failure } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
 import { startCompactor, type AutoCompaction } from './compactor.ts'
+import { processUptime } from '../../../platform/tasks/index.ts'
 
 const MINUTE_MS = 60_000
 
-type Compaction = { readonly atMin: number; readonly revision: number }
+type Compaction = { readonly atMin: number; readonly revision: number; readonly ageMin: number }
 
 /** Writes one revision per second for the given minutes, and returns the compactions. */
 async function run(
@@ -27,6 +28,7 @@ async function run(
   await simulation.runAsync(
     async () => {
       const stop = startCompactor(world, options, {
+        uptime: processUptime(world.clock),
         leads: () => how.leads?.(simulation.nowMs) ?? true,
         revision: () => 1 + Math.floor(simulation.nowMs / 1_000),
         compactedRevision: () =>
@@ -34,7 +36,8 @@ async function run(
         arePinsEnforced: () => how.isOlderLevel !== true,
         compact(revision, done) {
           if (how.fails?.(simulation.nowMs) === true) return done(failure('no-leader', 'nobody leads'))
-          compacted.push({ atMin: Math.round(simulation.nowMs / MINUTE_MS), revision })
+          const atMin = simulation.nowMs / MINUTE_MS
+          compacted.push({ atMin: Math.round(atMin), revision, ageMin: atMin - (revision - 1) / 60 })
           done(undefined)
         },
       })
@@ -52,9 +55,8 @@ test('periodic: keeps the retention period and compacts at that interval', async
     compactions.map(({ atMin }) => atMin),
     [10, 20, 30],
   )
-  for (const { atMin, revision } of compactions) {
+  for (const { atMin, ageMin } of compactions) {
     // The compacted revision is at least as old as the retention, and at most one sample older.
-    const ageMin = atMin - (revision - 1) / 60
     assert.ok(ageMin >= 9.99 && ageMin <= 11.1, `at ${atMin} min: ${ageMin} min`)
   }
 })
@@ -65,7 +67,7 @@ test('periodic: with a retention above an hour, compacts hourly', async () => {
     compactions.map(({ atMin }) => atMin),
     [150, 210, 270],
   )
-  for (const { atMin, revision } of compactions) assert.ok(atMin - (revision - 1) / 60 >= 149.9, `at ${atMin} min`)
+  for (const { atMin, ageMin } of compactions) assert.ok(ageMin >= 149.9, `at ${atMin} min`)
 })
 
 test('periodic: a follower leaves compaction to a punctual leader, and catches up once it leads', async () => {
@@ -86,11 +88,11 @@ test('periodic: a follower leaves compaction to a punctual leader, and catches u
 test('periodic: a follower compacts if the leader does not, and keeps the retention period', async () => {
   const compactions = await run({ mode: 'periodic', retentionMs: 10 * MINUTE_MS }, 55, { leads: () => false })
   assert.deepEqual(
-    compactions.map(({ atMin, revision }) => [atMin, atMin - (revision - 1) / 60]),
+    compactions.map(({ atMin, ageMin }) => [atMin, Math.floor(ageMin + 0.001)]),
     [
-      [23, 11],
-      [36, 11],
-      [49, 11],
+      [22, 10],
+      [35, 10],
+      [48, 10],
     ],
   )
 })
@@ -111,9 +113,8 @@ test('periodic: a failed compaction is retried at the next sample', async () => 
 
 test('revision: keeps the given number of revisions, checking every five minutes', async () => {
   const compactions = await run({ mode: 'revision', revisions: 400 }, 21)
-  assert.deepEqual(compactions, [
-    { atMin: 10, revision: 1 + 600 - 400 },
-    { atMin: 15, revision: 1 + 900 - 400 },
-    { atMin: 20, revision: 1 + 1200 - 400 },
-  ])
+  assert.deepEqual(
+    compactions.map(({ atMin, ageMin }) => [atMin, Math.round(ageMin * 60)]),
+    [7, 12, 17].map((atMin) => [atMin, 400]),
+  )
 })

@@ -1,14 +1,15 @@
 /**
  * Auto-compaction. `periodic` retains `retentionMs` of history: it samples the revision ten times per interval, and
  * compacts every `retentionMs` or every hour if that is shorter. `revision` retains the last `revisions`, checked every
- * five minutes. It uses the monotonic clock, so wall clock jumps compact nothing.
+ * five minutes. Both count the space's uptime, so a wrong clock compacts nothing, and a restart delays nothing.
  *
- * All servers sample, and the leader proposes. A restart loses the samples, so a follower proposes a periodic compaction
- * that is overdue: otherwise a leader that restarts more often than `retentionMs` would let the history grow for ever.
+ * Below the feature level of the stored uptime, a restart loses a server's samples. A follower then proposes a periodic
+ * compaction that is overdue, or a leader that restarts more often than `retentionMs` would let the history grow for ever.
  * Source: etcd 3.4 `etcdserver/api/v3compactor` (periodic.go, revision.go).
  */
 import type { Failure } from '../../../platform/base/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
+import { revisionOlderThan, sampleRevision, type Uptime } from '../../../platform/tasks/index.ts'
 
 /** How much history is retained: a period, or a number of revisions. */
 export type AutoCompaction =
@@ -16,6 +17,7 @@ export type AutoCompaction =
   | { readonly mode: 'revision'; readonly revisions: number }
 
 export type CompactorHost = {
+  readonly uptime: Uptime
   readonly leads: () => boolean
   readonly revision: () => number
   readonly compactedRevision: () => number
@@ -32,17 +34,18 @@ export type CompactorHost = {
 const HOUR_MS = 3_600_000
 /** How often periodic compaction samples the current revision within one compaction interval. */
 const SAMPLES_PER_INTERVAL = 10
-/** A leader that compacts on time is never this many samples behind the retention. */
-const OVERDUE_SAMPLES = SAMPLES_PER_INTERVAL + 2
+/** Samples are stored, so a retention of more than two days has fewer for each interval. */
+const MAX_SAMPLES = 500
+/** The first poll is early, for a process that does not run for long. */
+const POLL_MS = { first: 10_000, later: 30_000 } as const
 const REVISION_CHECK_MS = 300_000
 
 /** Compacts regularly until the returned function is called. */
 export function startCompactor(world: World, options: AutoCompaction, host: CompactorHost): () => void {
-  const policy =
-    options.mode === 'periodic' ? periodic(world, options.retentionMs, host) : byRevision(options.revisions, host)
+  const policy = options.mode === 'periodic' ? periodic(options.retentionMs, host) : byRevision(options.revisions, host)
   let timer: Timer | undefined
-  const scheduleNext = (): void => {
-    timer = world.clock.setTimer(policy.everyMs, () => {
+  const scheduleNext = (pollMs: number): void => {
+    timer = world.clock.setTimer(Math.min(policy.everyMs, pollMs), () => {
       policy.compactIfDue((revision, kept) => {
         // The compaction stays due, and so follows soon after the pin's release.
         if (revision > (host.pinned?.() ?? revision)) return
@@ -56,10 +59,10 @@ export function startCompactor(world: World, options: AutoCompaction, host: Comp
           if (problem === undefined) kept()
         })
       })
-      scheduleNext()
+      scheduleNext(POLL_MS.later)
     })
   }
-  scheduleNext()
+  scheduleNext(POLL_MS.first)
   return () => timer?.cancel()
 }
 
@@ -69,45 +72,43 @@ type CompactionPolicy = {
   readonly compactIfDue: (compact: (revision: number, done: () => void) => void) => void
 }
 
-function periodic(world: World, retentionMs: number, host: CompactorHost): CompactionPolicy {
-  const { leads, revision, compactedRevision, arePinsEnforced } = host
+function periodic(retentionMs: number, host: CompactorHost): CompactionPolicy {
+  const { uptime, leads, revision, compactedRevision, arePinsEnforced } = host
   const intervalMs = Math.min(retentionMs, HOUR_MS)
-  const everyMs = intervalMs / SAMPLES_PER_INTERVAL
-  /** Number of revision samples that span `retentionMs`. */
-  const kept = Math.floor(retentionMs / everyMs) + 1
-  let revisions: number[] = [revision()]
-  let lastMs = world.clock.monotonicMs()
-  /** The first compaction waits for a full retention period. */
-  let waitMs = retentionMs
+  const everyMs = Math.max(intervalMs / SAMPLES_PER_INTERVAL, retentionMs / MAX_SAMPLES)
+  /** A leader that compacts on time leaves no history of this age. */
+  const overdueMs = retentionMs + intervalMs + 2 * everyMs
+  /** A poll that comes slightly early must not postpone a sample or a compaction until the next one. */
+  const slackMs = Math.min(everyMs, POLL_MS.later) / 2
   return {
     everyMs,
     compactIfDue(compact) {
-      const target = revisions.at(-kept) ?? revisions[0] ?? 0
-      const overdue = revisions.at(-kept - OVERDUE_SAMPLES)
-      const isOverdue = overdue !== undefined && compactedRevision() < overdue && arePinsEnforced()
-      const nowMs = world.clock.monotonicMs()
-      // Allow half a sampling period of slack, so that a timer firing slightly early does not postpone the compaction.
-      const isDue = nowMs - lastMs >= waitMs - everyMs / 2
-      revisions = [...revisions, revision()].slice(-kept - OVERDUE_SAMPLES)
+      const samples = uptime.timers('retention')
+      const pacing = uptime.timers('compaction')
+      if (samples === undefined || pacing === undefined) return
+      // An empty space is at revision 1.
+      const oldestKept = Math.max(1, compactedRevision())
+      if (revision() > oldestKept)
+        sampleRevision(samples, revision(), { everyMs: everyMs - slackMs, maxAgeMs: overdueMs })
+      const target = revisionOlderThan(samples, retentionMs)
+      const isDue = target > oldestKept && (pacing.ageMs('periodic') ?? Infinity) >= intervalMs - slackMs
+      const isOverdue = revisionOlderThan(samples, overdueMs) > oldestKept && arePinsEnforced()
       if (!isDue || !(leads() || isOverdue)) return
-      compact(target, () => {
-        lastMs = nowMs
-        waitMs = intervalMs
-      })
+      compact(target, () => pacing.start('periodic', intervalMs))
     },
   }
 }
 
-function byRevision(retainedRevisions: number, { leads, revision }: CompactorHost): CompactionPolicy {
-  let lastCompacted = 0
+function byRevision(retainedRevisions: number, host: CompactorHost): CompactionPolicy {
+  const { uptime, leads, revision, compactedRevision } = host
   return {
     everyMs: REVISION_CHECK_MS,
     compactIfDue(compact) {
+      const pacing = uptime.timers('compaction')
+      if (pacing === undefined || pacing.wait('revision', REVISION_CHECK_MS) < REVISION_CHECK_MS) return
       const target = revision() - retainedRevisions
-      if (!leads() || target <= 0 || target === lastCompacted) return
-      compact(target, () => {
-        lastCompacted = target
-      })
+      if (!leads() || target <= Math.max(0, compactedRevision())) return
+      compact(target, () => pacing.start('revision', REVISION_CHECK_MS))
     },
   }
 }

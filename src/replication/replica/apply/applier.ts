@@ -48,6 +48,7 @@ import type {
   WholeState,
 } from '../types.ts'
 import { createDedupWindows, type DedupWindows } from '../proposals/dedup-window.ts'
+import { openUptimeRecords, type UptimeRecords } from '../maintenance/uptime-records.ts'
 
 /** Time budget for applying entries: half of the maximum turn duration. */
 const SLICE_MS = 10
@@ -102,6 +103,7 @@ export interface Applier {
   readonly follow: FollowRecord | undefined
   readonly restoreRecord: RestoreRecord | undefined
   readonly time: ClusterTime
+  readonly readUptime: UptimeRecords['read']
   /** The Raft group's key range, if it is a shard. */
   readonly bounds: ShardBounds | undefined
   /** The shard's split state. Immutable: each change creates a new object. */
@@ -211,6 +213,7 @@ export function createApplier(
     get appliedTerm() {
       return state.position.term
     },
+    readUptime: () => state.uptime.read(),
     watches: state.watches,
     members: state.members,
     oldVersions: state.oldVersions,
@@ -329,6 +332,7 @@ function loadState(
     auth: openAuth(engine, space),
     follow: loadFollow(engine, space),
     time: createClusterTime(readTime(engine, space), clock.monotonicMs()),
+    uptime: openUptimeRecords(engine, space, clock),
     windows: loadWindows(environment, options),
   }
 }

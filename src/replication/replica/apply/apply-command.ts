@@ -37,6 +37,7 @@ import type { WriteHolds } from '../spaces/write-holds.ts'
 import type { ClusterTime } from '../cluster-time.ts'
 import type { Answer, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
 import type { DedupWindows } from '../proposals/dedup-window.ts'
+import type { UptimeRecords } from '../maintenance/uptime-records.ts'
 
 /** The replicated state that is read from the engine at startup, and replaced as a whole by a snapshot install. */
 export type LoadedState = {
@@ -47,6 +48,7 @@ export type LoadedState = {
   /** The users and roles of the space. */
   auth: Auth
   time: ClusterTime
+  uptime: UptimeRecords
   /** Migration progress, if this cluster mirrors or has mirrored an etcd. */
   follow: FollowRecord | undefined
   /** Progress of a restore from backup into this space, if there has been one. */
@@ -283,6 +285,10 @@ function applyOperation(
     const result = auth.apply(operation.request, slice.writer)
     if (result.ok && type === 'userDelete') catalogue.forgetUser(changedUser, slice.writer)
     return result.ok ? ok({ body: EMPTY, revision: store.revision }) : result
+  }
+  if (operation.type === 'uptime') {
+    state.uptime.apply(operation.request, slice.writer)
+    return ok({ body: EMPTY, revision: store.revision })
   }
   if (operation.type === 'bounds') {
     writeBounds(slice.writer, state.options.space, operation.request)

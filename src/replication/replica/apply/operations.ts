@@ -32,11 +32,14 @@ import {
   type ShardStep,
   type RestoreEntry,
   type SpaceChange,
+  UPTIME_COMMAND,
+  type UptimeCommand,
 } from '../../../protocol/wire/index.ts'
 
 export type Operation =
   | MvccOperation
   | { readonly type: 'alarm'; readonly request: AlarmRequest }
+  | { readonly type: 'uptime'; readonly request: UptimeCommand }
   | { readonly type: 'space'; readonly request: SpaceChange }
   | { readonly type: 'auth'; readonly request: AuthChange }
   | { readonly type: 'bounds'; readonly request: ShardBounds }
@@ -74,6 +77,8 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
       const request = decodeClockNote(command.body)
       return request.ok ? ok({ type: 'clock', request: request.value, timeMs: command.timeMs ?? 0 }) : request
     }
+    case 'uptime':
+      return toOperation('uptime', UPTIME_COMMAND.decode(command.body))
     case 'compact':
       return toOperation('compact', COMPACTION_REQUEST.decode(command.body))
     case 'autoCompact': {

@@ -51,6 +51,7 @@ export function authorizeWrite(
     case 'leaseExpiry':
     case 'leaseCheckpoints':
     case 'clock':
+    case 'uptime':
     case 'compact':
     case 'alarm':
     case 'space':

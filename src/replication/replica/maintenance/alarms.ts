@@ -82,6 +82,7 @@ const ALWAYS_ALLOWED: ReadonlySet<Operation['type']> = new Set([
   'alarm',
   'leaseCheckpoints',
   'clock',
+  'uptime',
   'auth',
   'bounds',
   'cut',

@@ -4,7 +4,7 @@ import type { HashScope } from '../../../storage/mvcc/index.ts'
 import type { Config } from '../../../raft/index.ts'
 import type { PeerFrame } from '../../../protocol/wire/index.ts'
 import { ALARM_ACTION, ALARM_TYPE, ALARM_REQUEST } from '../../../protocol/etcd/index.ts'
-import type { Tasks } from '../../../platform/tasks/index.ts'
+import type { Tasks, Uptime } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { createHashCheck } from './hash-check.ts'
 import { createHashes } from './hash-queue.ts'
@@ -12,6 +12,7 @@ import type { ProposalRequest, Replica, ReplicaOptions, StoreView, Transport } f
 
 export type ConsistencyHost = {
   readonly tasks: Tasks | undefined
+  readonly uptime: Uptime
   readonly transport: Pick<Transport, 'sendControl'>
   readonly store: () => StoreView
   /** The keys and revisions that a consistency hash may cover after a shard split; undefined for all. */
@@ -41,6 +42,7 @@ export function createConsistency(world: World, options: ReplicaOptions, host: C
       group,
       self,
       leads: host.leads,
+      uptime: host.uptime,
       others: () => membersOf(host.config()).filter((member) => member !== self),
       hash: (revision, done) => hashes.compute('own', revision, done),
       send: (to, frame) => void host.transport.sendControl(to, frame),

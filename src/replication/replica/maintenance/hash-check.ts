@@ -8,19 +8,21 @@
  */
 import { failure, type GroupId, type MemberId, type Result } from '../../../platform/base/index.ts'
 import type { KeysHash } from '../../../storage/mvcc/index.ts'
-import type { StepDone, Tasks } from '../../../platform/tasks/index.ts'
+import type { StepDone, Tasks, Uptime } from '../../../platform/tasks/index.ts'
 import type { PeerFrame } from '../../../protocol/wire/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
 /** How long the leader waits for members' hashes; hashing a large store is slow. */
 const RESPONSE_TIMEOUT_MS = 60_000
-/** Servers may restart more often than the check's interval. */
+const POLL_MS = 10_000
+/** Below the feature level of the stored uptime, servers may restart more often than the check's interval. */
 const MAX_FIRST_DELAY_MS = 300_000
 
 export type HashCheckHost = {
   readonly group: GroupId
   readonly self: MemberId
   readonly leads: () => boolean
+  readonly uptime: Uptime
   readonly others: () => readonly MemberId[]
   readonly hash: (revision: number, done: (result: Result<KeysHash>) => void) => void
   readonly send: (to: MemberId, frame: PeerFrame) => void
@@ -71,6 +73,7 @@ export function createHashCheck(
     const { own, members, replies, timer, ended } = round
     round = undefined
     timer.cancel()
+    if (everyMs !== undefined && everyMs > POLL_MS) host.uptime.timers('hash-check')?.start('interval', everyMs)
     ended()
     if (isClosed || !host.leads()) return
     const compared = new Map<MemberId, number>([[host.self, own.hash]])
@@ -89,14 +92,23 @@ export function createHashCheck(
     }
   }
 
+  const isDue = (intervalMs: number): boolean => {
+    if (intervalMs <= POLL_MS) return true
+    const timers = host.uptime.timers('hash-check')
+    if (timers === undefined) return false
+    const firstDelayMs = Math.min(intervalMs, MAX_FIRST_DELAY_MS)
+    if (timers.ageMs('interval') === undefined)
+      timers.start('interval', intervalMs, intervalMs - firstDelayMs + POLL_MS)
+    return timers.wait('interval', intervalMs) >= intervalMs
+  }
+
   const task =
     everyMs === undefined
       ? undefined
       : tasks?.begin({
           name: 'compare-replicas',
-          everyMs,
-          firstDelayMs: Math.min(everyMs, MAX_FIRST_DELAY_MS),
-          step: startRound,
+          everyMs: Math.min(everyMs, POLL_MS),
+          step: (ended) => (isDue(everyMs) ? startRound(ended) : ended()),
         })
   return {
     onRequest(from, { id, revision }) {
