@@ -99,7 +99,8 @@ export class OrderedMap<V> implements MapReader<V> {
     return this.lookup(key, undefined)
   }
 
-  set(key: Uint8Array, value: V): void {
+  /** Returns the map's own instance of the key, which is the same for all equal keys. */
+  set(key: Uint8Array, value: V): Uint8Array {
     this.version++
     let leaf = this.locate(key)
     const slot = this.slotOf(key)
@@ -110,17 +111,18 @@ export class OrderedMap<V> implements MapReader<V> {
     const found = leaf.keys[slot]
     if (found !== undefined && compareBytes(found, key) === 0) {
       leaf.values[slot] = value
-      return
+      return found
     }
     leaf.keys.splice(slot, 0, key)
     leaf.values.splice(slot, 0, value)
     this.size++
-    if (leaf.keys.length <= LEAF_SIZE) return
+    if (leaf.keys.length <= LEAF_SIZE) return key
     const at = this.leafFor(key)
     // Keys are often inserted in order, so split the last leaf at its end instead of in half.
     const splitAt = at === this.leaves.length - 1 && slot === leaf.keys.length - 1 ? LEAF_SIZE - 1 : LEAF_SIZE >> 1
     const right = { keys: leaf.keys.splice(splitAt), values: leaf.values.splice(splitAt), epoch: this.epoch }
     this.leaves.splice(at + 1, 0, right)
+    return key
   }
 
   delete(key: Uint8Array): boolean {

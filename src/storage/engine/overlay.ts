@@ -24,19 +24,33 @@ export type Segment = {
   sizeBytes: number
 }
 
+/** Takes the position of a put that is not committed. It never gets a key, because the superseding write follows it. */
+const SUPERSEDED = new DiscardedKeys()
+
 export class Overlay {
   readonly map: OrderedMap<Uint8Array | undefined> = new OrderedMap()
   readonly segments: Segment[] = []
   sizeBytes = 0
+  /** The position of each key's latest write in the last segment. Earlier segments stay whole: each is a crash point. */
+  private readonly positions = new Map<Uint8Array, number>()
   private last: Segment = this.open()
 
   get isEmpty(): boolean {
     return this.segments.length === 1 && this.last.keys.length === 0 && this.last.indexes.size === 0
   }
 
+  /** A superseded put still counts in `sizeBytes`, which thereby also bounds the log that a restart must replay. */
   write(key: Uint8Array, value: Uint8Array | undefined): void {
-    this.map.set(key, value)
-    this.commit(key, value)
+    const { keys, values } = this.last
+    const ownKey = this.map.set(key, value)
+    const position = this.positions.get(ownKey)
+    // An earlier deletion stays, because LMDB would keep the pages of a large value for a smaller one.
+    if (position !== undefined && values[position] !== undefined) {
+      keys[position] = SUPERSEDED
+      values[position] = undefined
+    }
+    this.positions.set(ownKey, keys.length)
+    this.commit(ownKey, value)
   }
 
   /** Queues a write for the next checkpoint only. Reads from the memtable do not see it. */
@@ -79,6 +93,7 @@ export class Overlay {
   private open(): Segment {
     const segment: Segment = { keys: [], values: [], indexes: new Map(), entries: 0, sizeBytes: 0 }
     this.segments.push(segment)
+    this.positions.clear()
     return segment
   }
 }

@@ -3,6 +3,12 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 export const ENGINE_MUTANTS: readonly Mutant[] = [
   {
+    name: 'superseded-across-commits',
+    bug: 'a write drops the put at the position that its key had in an earlier commit',
+    edits: [{ file: 'src/storage/engine/overlay.ts', text: '    this.positions.clear()\n', replacement: '' }],
+    test: { file: 'src/storage/engine/overlay.test.ts', name: 'a write replaces none of another commit' },
+  },
+  {
     name: 'checkpoint-index-ahead-of-data',
     bug: 'a checkpoint commits the applied indexes before the data that they cover',
     edits: [
