@@ -7,6 +7,7 @@ import type { Done } from '../../base/index.ts'
 import { EMPTY, err, invariant, ok, uninitializedBytes, type Failure, type Result } from '../../base/index.ts'
 import type { DiskFile } from '../index.ts'
 import { diskFailure, syncFailure } from './failures.ts'
+import type { FileCalls } from './file-thread.ts'
 import { time } from './time.ts'
 
 /** Completes a disk operation: decrements the in-flight count and delivers the result in a turn. */
@@ -23,7 +24,13 @@ const MAX_READ_BYTES = 2 ** 30
 export type Settled = (error: NodeJS.ErrnoException | null) => void
 
 /** Writes all of `parts`, beginning at byte `offset`. Calls back once, with the first error. */
-export function writeAll(fd: number, offset: number, parts: readonly Uint8Array[], settled: Settled): void {
+export function writeAll(
+  calls: FileCalls,
+  fd: number,
+  offset: number,
+  parts: readonly Uint8Array[],
+  settled: Settled,
+): void {
   let part = 0
   let skip = 0
   let position = offset
@@ -39,7 +46,7 @@ export function writeAll(fd: number, offset: number, parts: readonly Uint8Array[
     }
     const batch = parts.slice(part, part + IOV_MAX)
     if (skip > 0) batch[0] = (batch[0] as Uint8Array).subarray(skip)
-    fs.writev(fd, batch, position, advance)
+    calls.writev(fd, batch, position, advance)
   }
 
   function advance(error: NodeJS.ErrnoException | null, written: number): void {
@@ -94,10 +101,13 @@ export type Opened = {
    */
   readonly durable: boolean
   readonly syncsItself: boolean
+  /** What has opened the file. Reads always use the pool, so that they never delay a write. */
+  readonly calls: FileCalls
   readonly onClosed: () => void
 }
 
 export function createDiskFile(path: string, fd: number, opened: Opened, begin: Begin, finish: Finish): DiskFile {
+  const { calls } = opened
   let writing = false
   let open = true
   let inFlight = 0
@@ -133,9 +143,9 @@ export function createDiskFile(path: string, fd: number, opened: Opened, begin: 
    * of the disk unknown.
    */
   function writeThenSync(offset: number, parts: readonly Uint8Array[], settled: Settled, done: Done<void>): void {
-    writeAll(fd, offset, parts, (error) => {
+    writeAll(calls, fd, offset, parts, (error) => {
       if (error) return settled(error)
-      return fs.fdatasync(fd, (failed) => {
+      return calls.fdatasync(fd, (failed) => {
         if (!failed) return settled(null)
         writing = false
         return end(done, err(syncFailure('fdatasync', path, failed)))
@@ -149,7 +159,7 @@ export function createDiskFile(path: string, fd: number, opened: Opened, begin: 
       const settled = exclusively('write', done)
       if (settled === undefined) return
       if (parts.every((part) => part.length === 0)) time().setImmediate(() => settled(null))
-      else if (!opened.durable || opened.syncsItself) writeAll(fd, offset, parts, settled)
+      else if (!opened.durable || opened.syncsItself) writeAll(calls, fd, offset, parts, settled)
       else writeThenSync(offset, parts, settled, done)
     },
     read(offset, length, done) {
@@ -164,11 +174,11 @@ export function createDiskFile(path: string, fd: number, opened: Opened, begin: 
     },
     datasync(done) {
       const settled = exclusively('fdatasync', done, syncFailure)
-      if (settled !== undefined) fs.fdatasync(fd, settled)
+      if (settled !== undefined) calls.fdatasync(fd, settled)
     },
     truncate(sizeBytes, done) {
       const settled = exclusively('truncate', done)
-      if (settled !== undefined) fs.ftruncate(fd, sizeBytes, settled)
+      if (settled !== undefined) calls.ftruncate(fd, sizeBytes, settled)
     },
     size(done) {
       if (!issue()) return
@@ -182,7 +192,7 @@ export function createDiskFile(path: string, fd: number, opened: Opened, begin: 
       open = false
       closing = () => {
         opened.onClosed()
-        fs.close(fd, (error) => finish(done, error ? err(diskFailure('close', path, error)) : ok()))
+        calls.close(fd, (error) => finish(done, error ? err(diskFailure('close', path, error)) : ok()))
       }
       if (inFlight === 0) closing()
     },

@@ -8,6 +8,7 @@ import { err, failure, ok, type Done, type Result } from '../../base/index.ts'
 import type { Disk } from '../index.ts'
 import { createDiskFile, readAll, writeAll, type Settled } from './disk-file.ts'
 import { diskFailure, syncFailure } from './failures.ts'
+import type { FileCalls, FileThread } from './file-thread.ts'
 import { isLockFile, takeLock } from './lock.ts'
 import { platformProblem } from './platform.ts'
 import type { Turns } from './turns.ts'
@@ -27,52 +28,75 @@ function isListed(name: string): boolean {
  */
 const WRITES_SYNC = process.platform === 'linux'
 
-function syncDirectory(path: string, settled: Settled): void {
-  fs.open(path, fs.constants.O_RDONLY, (error, fd) => {
+function syncDirectory(calls: FileCalls, path: string, settled: Settled): void {
+  calls.open(path, fs.constants.O_RDONLY, 0, (error, fd) => {
     if (error) {
       settled(error)
       return
     }
-    fs.fsync(fd, (syncError) => {
-      fs.close(fd, (closeError) => settled(syncError ?? closeError))
+    calls.fsync(fd, (syncError) => {
+      calls.close(fd, (closeError) => settled(syncError ?? closeError))
+    })
+  })
+}
+
+function readWhole(where: string, limitBytes: number, done: Done<Uint8Array>): void {
+  fs.open(where, fs.constants.O_RDONLY, (error, fd) => {
+    if (error) {
+      done(err(diskFailure('open', where, error)))
+      return
+    }
+    const end = (result: Result<Uint8Array>): void => fs.close(fd, () => done(result))
+    fs.fstat(fd, (statError, stats) => {
+      if (statError) end(err(diskFailure('size', where, statError)))
+      else if (stats.size > limitBytes) {
+        const sizes = { path: where, sizeBytes: stats.size, limitBytes }
+        end(err(failure('request-too-large', `${where} is larger than ${limitBytes} bytes`, sizes)))
+      } else {
+        readAll(fd, 0, stats.size, (readError, bytes) => {
+          end(readError ? err(diskFailure('read', where, readError)) : ok(bytes))
+        })
+      }
     })
   })
 }
 
 /** Writes a new file durably. The file is closed even if that fails. */
-function writeNew(path: string, parts: readonly Uint8Array[], settled: Settled): void {
-  fs.open(path, 'w', FILE_MODE, (error, fd) => {
+function writeNew(calls: FileCalls, path: string, parts: readonly Uint8Array[], settled: Settled): void {
+  calls.open(path, 'w', FILE_MODE, (error, fd) => {
     if (error) {
       settled(error)
       return
     }
-    const close: Settled = (failed) => fs.close(fd, (closeError) => settled(failed ?? closeError))
-    writeAll(fd, 0, parts, (failed) => {
-      if (!failed) fs.fdatasync(fd, close)
+    const close: Settled = (failed) => calls.close(fd, (closeError) => settled(failed ?? closeError))
+    writeAll(calls, fd, 0, parts, (failed) => {
+      if (!failed) calls.fdatasync(fd, close)
       else close(failed)
     })
   })
 }
 
-function replaceFile(path: string, parts: readonly Uint8Array[], settled: Settled): void {
+function replaceFile(calls: FileCalls, path: string, parts: readonly Uint8Array[], settled: Settled): void {
   const unfinished = path + TEMP_SUFFIX
-  writeNew(unfinished, parts, (error) => {
+  writeNew(calls, unfinished, parts, (error) => {
     if (error) {
       fs.unlink(unfinished, () => settled(error))
       return
     }
-    fs.rename(unfinished, path, (renameError) => {
+    calls.rename(unfinished, path, (renameError) => {
       if (renameError) return settled(renameError)
       // The rename has succeeded, but may not survive a crash. So a failed directory sync is EIO, never `disk-full`,
       // which would imply that nothing has changed.
-      return syncDirectory(dirname(path), (error) => settled(error ? Object.assign(error, { code: 'EIO' }) : null))
+      return syncDirectory(calls, dirname(path), (error) =>
+        settled(error ? Object.assign(error, { code: 'EIO' }) : null),
+      )
     })
   })
 }
 
 /** Syncs `path` and its parents, up to and including the parent of `highest`. */
 function syncUpwards(path: string, highest: string, settled: Settled): void {
-  syncDirectory(path, (error) => {
+  syncDirectory(fs, path, (error) => {
     if (error || path === dirname(highest)) settled(error)
     else syncUpwards(dirname(path), highest, settled)
   })
@@ -114,12 +138,15 @@ function makeDirectories(path: string, settled: Settled): void {
     if (error) settled(error)
     else if (highest !== undefined) syncUpwards(path, highest, settled)
     // The directory exists, but an earlier process may have created it and died before its name was durable.
-    else syncDirectory(dirname(path), (syncError) => settled(mayNotRead(syncError) ? null : syncError))
+    else syncDirectory(fs, dirname(path), (syncError) => settled(mayNotRead(syncError) ? null : syncError))
   })
 }
 
-/** Creates the Node.js `Disk`. Relative paths are resolved against `directory`. */
-export function createDisk(turns: Turns, directory: string): Disk {
+/**
+ * Creates the Node.js `Disk`. Relative paths are resolved against `directory`. A `thread` takes over from the pool for
+ * files that are opened as `durable`, which are the WAL's, and for what a rotation does in their directory.
+ */
+export function createDisk(turns: Turns, directory: string, thread?: FileThread): Disk {
   const root = resolve(directory)
   let inFlight = 0
   /** Functions that release the open files and locks. */
@@ -128,6 +155,8 @@ export function createDisk(turns: Turns, directory: string): Disk {
   const replacing = new Map<string, (() => void)[]>()
 
   const absolute = (path: string): string => (isAbsolute(path) ? path : join(root, path))
+  const logDirectories = new Set<string>()
+  const callsIn = (path: string): FileCalls => (thread !== undefined && logDirectories.has(resolve(path)) ? thread : fs)
 
   function begin(): boolean {
     if (turns.stopped) return false
@@ -138,6 +167,7 @@ export function createDisk(turns: Turns, directory: string): Disk {
     if (inFlight > 0 || !turns.stopped) return
     for (const release of held) release()
     held.clear()
+    thread?.stop()
   }
   function finish<T>(done: Done<T>, result: Result<T>): void {
     inFlight--
@@ -158,39 +188,23 @@ export function createDisk(turns: Turns, directory: string): Disk {
         fs.constants.O_RDWR |
         (options.create ? fs.constants.O_CREAT : 0) |
         (syncs && WRITES_SYNC ? fs.constants.O_DSYNC : 0)
-      fs.open(where, flags, FILE_MODE, (error, fd) => {
+      if (syncs) logDirectories.add(resolve(dirname(where)))
+      const calls = syncs ? callsIn(dirname(where)) : fs
+      calls.open(where, flags, FILE_MODE, (error, fd) => {
         if (error) {
           finish(done, err(diskFailure('open', where, error)))
           return
         }
-        const releaseHandle = (): void => fs.close(fd, () => {})
+        const releaseHandle = (): void => calls.close(fd, () => {})
         held.add(releaseHandle)
-        const opened = { durable: syncs, syncsItself: WRITES_SYNC, onClosed: () => void held.delete(releaseHandle) }
+        const onClosed = (): void => void held.delete(releaseHandle)
+        const opened = { durable: syncs, syncsItself: WRITES_SYNC, calls, onClosed }
         finish(done, ok(createDiskFile(where, fd, opened, begin, finish)))
       })
     },
 
     readWhole(path, limitBytes, done) {
-      if (!begin()) return
-      const where = absolute(path)
-      fs.open(where, fs.constants.O_RDONLY, (error, fd) => {
-        if (error) {
-          finish(done, err(diskFailure('open', where, error)))
-          return
-        }
-        const end = (result: Result<Uint8Array>): void => fs.close(fd, () => finish(done, result))
-        fs.fstat(fd, (statError, stats) => {
-          if (statError) end(err(diskFailure('size', where, statError)))
-          else if (stats.size > limitBytes) {
-            const sizes = { path: where, sizeBytes: stats.size, limitBytes }
-            end(err(failure('request-too-large', `${where} is larger than ${limitBytes} bytes`, sizes)))
-          } else {
-            readAll(fd, 0, stats.size, (readError, bytes) => {
-              end(readError ? err(diskFailure('read', where, readError)) : ok(bytes))
-            })
-          }
-        })
-      })
+      if (begin()) readWhole(absolute(path), limitBytes, (result) => finish(done, result))
     },
 
     replace(path, parts, done) {
@@ -198,7 +212,7 @@ export function createDisk(turns: Turns, directory: string): Disk {
       const where = absolute(path)
       const settled = settle('replace', where, done)
       const run = (): void => {
-        replaceFile(where, parts, (error) => {
+        replaceFile(callsIn(dirname(where)), where, parts, (error) => {
           const next = replacing.get(where)?.shift()
           if (next === undefined) replacing.delete(where)
           else next()
@@ -247,7 +261,9 @@ export function createDisk(turns: Turns, directory: string): Disk {
     syncDirectory(path, done) {
       if (!begin()) return
       const where = absolute(path)
-      syncDirectory(where, (error) => finish(done, error ? err(syncFailure('sync directory', where, error)) : ok()))
+      syncDirectory(callsIn(where), where, (error) =>
+        finish(done, error ? err(syncFailure('sync directory', where, error)) : ok()),
+      )
     },
 
     lock(path, done) {

@@ -18,6 +18,7 @@ import { createCpu } from './cpu.ts'
 import { silentDiagnostics } from './diagnostics.ts'
 import { createDisk } from './disk.ts'
 import { createDiskSpace } from './disk-space.ts'
+import { startFileThread } from './file-thread.ts'
 import { createAuthenticator } from './hmac.ts'
 import { createNetwork } from './network.ts'
 import { createPasswordHashes } from './passwords.ts'
@@ -55,6 +56,8 @@ export type NodeWorldOptions = {
   readonly diagnostics?: Diagnostics
   /** Records OpenTelemetry spans of calls. Default: no tracing. */
   readonly tracing?: Tracing | undefined
+  /** Writes the WAL on a thread of its own, for a server that shares libuv's pool with an application. */
+  readonly walThread?: boolean
   /** Reports that the server fail-stopped. Called at most once; no other callback runs after it. */
   readonly onFail: (violation: InvariantViolation) => void
 }
@@ -71,7 +74,7 @@ export function openNodeWorld(options: NodeWorldOptions): NodeWorld {
   return {
     clock: createClock(turns),
     network: createNetwork(turns, diagnostics),
-    disk: createDisk(turns, options.directory ?? '.'),
+    disk: createDisk(turns, options.directory ?? '.', options.walThread === true ? startFileThread() : undefined),
     random: {
       fraction: () => Math.random(),
       bytes: (count) => randomFillSync(new Uint8Array(count)),

@@ -270,7 +270,7 @@ test('where the system has no such operation, a sync follows each durable write'
   const directory = temporary()
   const path = join(directory.path, 'f')
   const fd = openSync(path, 'w+')
-  const options = { durable: true, syncsItself: false, onClosed: () => closeSync(fd) }
+  const options = { durable: true, syncsItself: false, calls: fs, onClosed: () => closeSync(fd) }
   const file = createDiskFile(
     path,
     fd,

@@ -14,6 +14,7 @@ function run(port: NonNullable<typeof host>): void {
   const send = (message: FromThread): void => port.send(message)
   const world = openNodeWorld({
     tracing: loadTracing(),
+    walThread: true,
     onFail(violation) {
       send({ type: 'failed', invariant: violation.invariant, message: violation.message })
       port.close()

@@ -19,7 +19,8 @@ export async function startOnNode(
 ): Promise<EmbeddedServer> {
   const runtime: Runtime = {
     openWorld: (onFail) =>
-      sandboxWorld() ?? openNodeWorld(onFail ? { tracing: loadTracing(), onFail } : { onFail: () => undefined }),
+      sandboxWorld() ??
+      openNodeWorld(onFail ? { tracing: loadTracing(), walThread: true, onFail } : { onFail: () => undefined }),
     startInThread,
     // In a CommonJS bundle `import.meta.url` is undefined, so the files cannot be located.
     pageFiles: () => (currentSandbox() ? undefined : readPageFiles(import.meta.url)),
