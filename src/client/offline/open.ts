@@ -80,7 +80,8 @@ export async function openOn(platform: Platform, { url, person, keep, token }: D
 const nameOf = (value: unknown): string =>
   value === undefined || value === null ? String(value) : `another ${typeof value}`
 
-function cachedToken(fetchToken: DeviceOptions['token']): Parameters<typeof createHttpRemote>[0]['token'] {
+/** Calls the application for a token only at first, and when the transport asks for a new one. */
+export function cachedToken(fetchToken: DeviceOptions['token']): Parameters<typeof createHttpRemote>[0]['token'] {
   let last: string | undefined
   return (isRefused, done) => {
     if (last !== undefined && !isRefused) return done(last)

@@ -24,8 +24,9 @@ export function askSimulated(
       onEnd(status, why)
     }
     const address = addressOf()
-    if (address === undefined) {
-      const later = clock.setTimer(1, () => end(undefined, 'in a tunnel'))
+    // `fetch` fails on a header with a line break just as it does without a network.
+    if (address === undefined || /[\r\n]/.test(token)) {
+      const later = clock.setTimer(1, () => end(undefined, 'no server was reached'))
       return () => {
         isOver = true
         later.cancel()

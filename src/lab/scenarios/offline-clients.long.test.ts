@@ -17,6 +17,7 @@ test('offline clients under server faults: no write is lost or duplicated, and a
     shows: ({ tally: { written = 0 } }, seed) => assert.ok(written > 0, `seed ${seed}: no device has written`),
   })
   assert.ok((tally['written'] ?? 0) >= WRITES * seeds, `${tally['written']} writes in ${seeds} runs`)
+  assert.ok((tally['proxyFaults'] ?? 0) >= seeds, 'the proxy has hardly failed')
 })
 
 test('offline clients resend writes that were only on a lost disk', async () => {

@@ -1,15 +1,17 @@
 /**
  * Offline sync scenario: clients use an available space over HTTP, going offline and restarting from local storage,
- * while servers fail. In the end all outboxes are empty, counters are exact, a value is gone only if a write that
- * observed it overwrote it, and clients match the servers. `offline-client-model.ts` models what disk losses excuse.
+ * while servers and a proxy fail. In the end all outboxes are empty, counters are exact, a value is gone only if a
+ * write that observed it overwrote it, and clients match the servers. `offline-client-model.ts` models what disk losses
+ * excuse.
  */
 import { EMPTY, fromBase64, SkeinError, text, toBase64, utf8 } from '../../platform/base/index.ts'
 import { type AvailableSpace, type Client, connectClient } from '../../client/index.ts'
 import type { OfflineClient, Store } from '../../client/offline/index.ts'
-import { createHttpRemote, createMemoryStore, keyOf, openOfflineClient } from '../../client/offline/index.ts'
+import { cachedToken, createHttpRemote, createMemoryStore, keyOf, openOfflineClient } from '../../client/offline/index.ts'
 import { drawTopology } from '../topologies.ts'
 import type { Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
+import { createFaultyProxy, type FaultyProxy } from './offline-client-proxy.ts'
 import { askSimulated } from './offline-client-transport.ts'
 import { createDeviceWrites, disksOf, type DeviceWrites } from './offline-client-model.ts'
 import { deadlineAfter } from './deadline.ts'
@@ -37,6 +39,7 @@ type State = {
   readonly stage: Stage
   readonly people: Map<string, Person>
   readonly writes: DeviceWrites
+  readonly proxy: FaultyProxy
   readonly problems: string[]
   /** The application backend's client, which issues tokens to offline clients. */
   client: Client | undefined
@@ -54,23 +57,21 @@ const registerValuesOf = (device: OfflineClient, name: string): readonly string[
 const textOf = (value: string): string => text(fromBase64(value) ?? EMPTY)
 
 function open(state: State, turn: OperationContext, store: Store, person: () => Person | undefined): OfflineClient {
-  const { stage } = state
+  const { stage, proxy } = state
   const { world } = stage.simulation.process(personOf(turn))
+  const transport = askSimulated(world, () => {
+    const at = person()?.at
+    return at === undefined ? undefined : state.endpoints[at % state.endpoints.length]
+  })
   const remote = createHttpRemote({
     url: `/skein/${OFFLINE_SPACE}`,
     person: personOf(turn),
-    ask: askSimulated(world, () => {
-      const at = person()?.at
-      return at === undefined ? undefined : state.endpoints[at % state.endpoints.length]
+    ask: proxy.wrap(world, transport),
+    // As in the guide, the token function returns the body of any response.
+    token: cachedToken(async () => {
+      const request = { person: personOf(turn), write: ['a/'], ttlSeconds: TOKEN_TTL_SECONDS }
+      return proxy.tokenResponse(world, await spaceOf(state.client ?? turn.client).deviceToken(request))
     }),
-    token(_isRefused, done) {
-      const { client } = state
-      if (client === undefined) return done(undefined)
-      spaceOf(client)
-        .deviceToken({ person: personOf(turn), write: ['a/'], ttlSeconds: TOKEN_TTL_SECONDS })
-        .then(done, () => done(undefined))
-      return undefined
-    },
   })
   let opened: OfflineClient | undefined
   const { clock, random } = world
@@ -141,6 +142,7 @@ export const OFFLINE_CLIENTS: ScenarioTemplate<State, readonly [stage: Stage]> =
     stage,
     people: new Map(),
     writes: createDeviceWrites(disksOf(stage.cluster, OFFLINE_SPACE)),
+    proxy: createFaultyProxy(),
     problems: [],
     client: undefined,
     endpoints: stage.cluster.endpoints,
@@ -156,6 +158,7 @@ export const OFFLINE_CLIENTS: ScenarioTemplate<State, readonly [stage: Stage]> =
     // Servers that are not running by now were removed or are permanently down.
     state.endpoints = servers.flatMap(({ address, running }) => (running === undefined ? [] : [address]))
     state.client = client
+    state.proxy.heal()
     const people = Array.from(state.people.values())
     for (const person of people) {
       person.at ??= 0
@@ -171,10 +174,11 @@ export const OFFLINE_CLIENTS: ScenarioTemplate<State, readonly [stage: Stage]> =
     for (const { device } of people) device.close(() => undefined)
   },
   check: ({ problems }) => problems,
-  tally: ({ added, written, tunnels, writes }) => ({
+  tally: ({ added, written, tunnels, writes, proxy }) => ({
     added,
     written,
     tunnels,
+    proxyFaults: proxy.faults(),
     lost: writes.lost,
     resent: writes.resent,
   }),
