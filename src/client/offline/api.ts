@@ -85,7 +85,7 @@ export type EdgeRefusal = {
 export type EdgeState = {
   /** Whether the client is connected. */
   readonly online: boolean
-  /** Why the client is offline, if it is. */
+  /** Why the client is offline, or cannot send its writes. */
   readonly trouble?: string
   /** The number of writes that no server has accepted yet. */
   readonly unsent: number

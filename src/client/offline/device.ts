@@ -75,7 +75,7 @@ function createOfflineClient(state: OfflineState): OfflineClient {
   return {
     state,
     get trouble() {
-      return pullStream.trouble
+      return pullStream.trouble ?? (state.writes.size > 0 ? pushLoop.trouble() : undefined)
     },
     get unsent() {
       let count = 0

@@ -53,11 +53,10 @@ test('a push encodes each write’s type, name and action, and a set element as 
 })
 
 test('every push response is decoded, also with omitted fields, and anything else fails', () => {
-  const failed = { type: 'failed', why: 'over' }
+  const failed = { type: 'failed', why: 'the response is not from a Skein server' }
   const name = { run: '5', number: '2' }
   const none = { name: undefined, refusal: undefined }
   const answers: readonly (readonly [line: unknown, meaning: unknown])[] = [
-    [{}, { type: 'taken', results: [], isAlone: false }],
     [
       { results: [name, {}, { refusal: 'no' }], alone: true },
       { type: 'taken', results: [{ ...none, name: '5/2' }, none, { ...none, refusal: 'no' }], isAlone: true },
@@ -69,7 +68,7 @@ test('every push response is decoded, also with omitted fields, and anything els
     ],
     [{ outcome: 'COPIED' }, { type: 'copied' }],
     [{ outcome: 'OTHER_LIFE' }, { type: 'other-life' }],
-    ...[{ outcome: 'NEWER' }, { code: 14 }, null, 7, 'text', undefined].map((line) => [line, failed] as const),
+    ...[{}, { results: [] }, { outcome: 'NEWER' }, { code: 14 }, null, 7, 'text', undefined].map((line) => [line, failed] as const),
   ]
   for (const [line, meaning] of answers) {
     const { remote, last } = begin()
@@ -93,7 +92,7 @@ test('a pull requests the subscribed prefixes and decodes each line, also with o
   const values = [{ ...name, value: 'dg==', time_ms: '8', sum: '-3' }, name]
   const head = { life: '1', server: '7', door: '9', reset: true, whole: true }
   const cells = [{ type: 'SET', name: 'YQ==', map: 'bQ==', element: 'ZQ==', values }, { name: 'Yg==' }]
-  for (const result of [{}, { ...head, cells, seen: [name] }]) call.onLine(JSON.stringify({ result }))
+  for (const result of [{ life: '1' }, { ...head, cells, seen: [name] }]) call.onLine(JSON.stringify({ result }))
   call.onEnd(undefined, 'cut off')
   const held = [
     { name: '5/2', value: 'dg==', timeMs: 8, sum: -3n },
@@ -104,7 +103,7 @@ test('a pull requests the subscribed prefixes and decodes each line, also with o
     { cell: 'REGISTER:Yg==::', values: [] },
   ]
   assert.deepEqual(told, [
-    { life: '0', server: '0', door: '0', cells: [], seen: [], reset: false, whole: false },
+    { life: '1', server: '0', door: '0', cells: [], seen: [], reset: false, whole: false },
     { ...head, cells: news, seen: [{ run: '5', number: 2 }] },
     'cut off',
   ])
@@ -121,6 +120,8 @@ test('a pull closes once with a reason, and refreshes the token only if it may b
   for (const [end, why, token] of ends) {
     const scene = begin()
     const told = pull(scene)
+    scene.last().onLine('{"result":{"life":"1"}}')
+    told.length = 0
     end(scene.last())
     scene.last().onEnd(undefined, 'cut off')
     assert.deepEqual([told, scene.last().isEnded], [[why], true])

@@ -1,6 +1,9 @@
 /**
  * Push and pull over HTTP with JSON, which works in every browser and proxy. Streams are newline-delimited. 64-bit
  * integers are strings, and zero or empty fields are omitted.
+ *
+ * A proxy or middleware may answer in the server's place, with any status and body. So a response counts only if it has
+ * the fields that a server always sends, and anything else is a failure to retry.
  */
 import { toBase64, utf8 } from '../../platform/base/index.ts'
 import { joinKey, splitKey } from './keys.ts'
@@ -26,28 +29,34 @@ export type HttpRemoteOptions = {
   readonly url: string
   readonly person: string
   readonly ask: RequestLines
-  /** Supplies the offline client's auth token. `isRefused` is true if a server rejected the previous token. */
+  /** Supplies the offline client's auth token. `isRefused` is true if the previous token may be invalid. */
   readonly token: (isRefused: boolean, done: (token: string | undefined, why?: string) => void) => void
 }
 
-const UNAUTHENTICATED = 401
 const OK = 200
+/** Statuses with which a server, or middleware in front of it, rejects a token. */
+const TOKEN_REJECTIONS: readonly (number | undefined)[] = [401, 403]
+const FOREIGN_RESPONSE = 'the response is not from a Skein server'
+
+type CallHandlers = {
+  /** Returns whether the line is a server's regular response. */
+  readonly onLine: (line: string) => boolean
+  readonly onEnd: (why: string, status?: number) => void
+}
 
 export function createHttpRemote({ url, person, ask, token }: HttpRemoteOptions): Remote {
   let isRefused = false
+  /** The last token that a server accepted. Any other may be an error page, which no server ever gets to reject. */
+  let provenToken: string | undefined
 
-  const open = (
-    call: 'push' | 'pull',
-    body: object,
-    onLine: (line: string) => void,
-    onEnd: (why: string) => void,
-  ): (() => void) => {
+  const open = (call: 'push' | 'pull', body: object, { onLine, onEnd }: CallHandlers): (() => void) => {
     let cancel: (() => void) | undefined
     let isFinished = false
     token(isRefused, (fresh, why = '') => {
       if (isFinished) return undefined
       if (fresh === undefined) return onEnd(`the token function gave no token${why === '' ? '' : `: ${why}`}`)
       isRefused = false
+      let isProven = fresh === provenToken
       cancel = ask(
         {
           url: `${url.replace(/\/$/, '')}/${call}`,
@@ -55,10 +64,14 @@ export function createHttpRemote({ url, person, ask, token }: HttpRemoteOptions)
           body: JSON.stringify({ person, ...body }),
         },
         {
-          onLine,
+          onLine(line) {
+            if (line.trim() === '' || !onLine(line) || isProven) return
+            isProven = true
+            provenToken = fresh
+          },
           onEnd(status, why) {
-            if (status === UNAUTHENTICATED) isRefused = true
-            onEnd(status === undefined || status === OK ? why : `${status}: ${why}`)
+            if (!isProven || TOKEN_REJECTIONS.includes(status)) isRefused = true
+            onEnd(status === undefined || status === OK ? why : `${status}: ${why}`, status)
           },
         },
       )
@@ -71,24 +84,27 @@ export function createHttpRemote({ url, person, ask, token }: HttpRemoteOptions)
   }
 
   return {
-    pull({ keep, seen }, handlers, ended) {
+    pull({ keep, seen }, onUpdate, ended) {
       let isFinished = false
-      const end = (why: string): void => {
+      const onEnd = (why: string): void => {
         if (isFinished) return
         isFinished = true
         stop()
         ended(why)
       }
-      const onMessage = (line: string): void => {
-        const parsed: PullLine | undefined = parse(line)
-        if (parsed?.result !== undefined) handlers(decodeUpdate(parsed.result))
-        else {
-          // Refresh the auth token after a pull error: it may have expired, or grant less than a new one would.
-          isRefused = true
-          end(parsed?.error?.message ?? 'the response is not from a Skein server')
+      const onLine = (line: string): boolean => {
+        const { result, error }: PullLine = parse(line) ?? {}
+        // An update without its generation would pass for that of a recreated space.
+        if (typeof result?.life === 'string') {
+          onUpdate(decodeUpdate(result))
+          return true
         }
+        // Refresh the auth token after a pull error: it may have expired, or grant less than a new one would.
+        isRefused = true
+        onEnd(typeof error?.message === 'string' ? error.message : FOREIGN_RESPONSE)
+        return false
       }
-      const stop = open('pull', { prefixes: keep.map((prefix) => toBase64(utf8(prefix))), seen }, onMessage, end)
+      const stop = open('pull', { prefixes: keep.map((prefix) => toBase64(utf8(prefix))), seen }, { onLine, onEnd })
       return () => {
         isFinished = true
         stop()
@@ -96,10 +112,16 @@ export function createHttpRemote({ url, person, ask, token }: HttpRemoteOptions)
     },
     push(request, done) {
       let response: PushResponse | undefined
-      const onMessage = (line: string): void => {
-        response = decodePushResponse(parse(line))
-      }
-      return open('push', encodePush(request), onMessage, (why) => done(response ?? { type: 'failed', why }))
+      return open('push', encodePush(request), {
+        onLine(line) {
+          response = decodePushResponse(parse(line) ?? {}, request)
+          return response !== undefined
+        },
+        onEnd(why, status) {
+          if (status === OK) done(response ?? { type: 'failed', why: FOREIGN_RESPONSE })
+          else done({ type: 'failed', why })
+        },
+      })
     },
   }
 }
@@ -142,8 +164,6 @@ type PushJson = {
   readonly whole?: boolean
   readonly lacking?: readonly NameJson[]
   readonly alone?: boolean
-  /** The gRPC status code, set only in error responses. */
-  readonly code?: number
 }
 
 const writeName = ({ run = '0', number = '0' }: NameJson): WriteDot => ({ run, number: Number(number) })
@@ -181,10 +201,22 @@ function encodePush({ life, server, door, attempt, device, number, writes }: Pus
   }
 }
 
-function decodePushResponse(parsed: PushJson | undefined): PushResponse | undefined {
-  if (parsed === undefined || parsed.code !== undefined) return undefined
+/** Whether a response has a result for each write. That of a durability probe has those of the last batch. */
+function hasAllResults({ results }: PushJson, { writes }: PushRequest): boolean {
+  if (!Array.isArray(results) || results.length === 0) return false
+  if (writes.length > 0 && results.length !== writes.length) return false
+  return results.every((result: unknown, index) => {
+    if (typeof result !== 'object' || result === null) return false
+    if ('run' in result || 'refusal' in result) return true
+    // Only a removal or an increment can have no effect.
+    return writes[index]?.kind !== 'put' && Object.keys(result).length === 0
+  })
+}
+
+function decodePushResponse(parsed: PushJson, request: PushRequest): PushResponse | undefined {
   switch (parsed.outcome ?? 'TAKEN') {
     case 'TAKEN':
+      if (!hasAllResults(parsed, request)) return undefined
       return {
         type: 'taken',
         results: (parsed.results ?? []).map(({ refusal, ...name }) => ({

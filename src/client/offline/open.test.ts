@@ -236,3 +236,43 @@ test('close keeps unsent writes, forget needs force to drop them, and both block
     assert.deepEqual([isClosed, calls[0]?.isEnded, store.records.size > 0], [true, true, end === 'close'])
   }
 })
+
+const listRefused = ({ state }: Edge): readonly string[] => state.refused.map(({ name, value }) => `${name} ${value}`)
+
+test('a write stays unsent until a server gives its result, and `trouble` says why', async () => {
+  const result = { run: '5', number: '1' }
+  const bodies = [{}, { message: 'Slow down' }, [], { results: [result] }, { results: [{}, {}] }, { results: [1, null] }]
+  const responses = bodies.flatMap((body) => [200, 401, 429].map((status) => [status, body] as const))
+  for (const [status, body] of [...responses, [503, { results: [result, result] }] as const]) {
+    const { edge, calls, tell } = await open()
+    edge.register('a').put('text')
+    edge.counter('a').add()
+    tell()
+    calls[1]?.onLine(JSON.stringify(body))
+    calls[1]?.onEnd(status, 'refused')
+    assert.deepEqual([edge.state.unsent, listRefused(edge)], [2, []], `${status} ${JSON.stringify(body)}`)
+    assert.match(edge.state.trouble ?? '', status === 200 ? /not from a Skein server/ : /^\d+: refused/)
+  }
+})
+
+test('foreign JSON in the pull stream changes nothing', async () => {
+  for (const result of [{}, null, 'error', false, [], { whole: true, reset: true }]) {
+    const { edge, calls, tell } = await open()
+    tell({ a: ['text'] })
+    edge.counter('a').add()
+    calls[0]?.onLine(JSON.stringify({ result }))
+    assert.deepEqual([edge.register('a').value, edge.state.unsent, edge.state.online], ['text', 1, false])
+  }
+})
+
+test('a token that no server has accepted is replaced after any failure', async () => {
+  for (const page of ['<html>\r\n</html>', 'Bad gateway', '服务不可用'])
+    for (const status of [undefined, 200, 431, 502]) {
+      const tokens = [page, 'valid\n']
+      const { edge, calls } = await open({}, { token: () => tokens.shift() ?? '' })
+      calls[0]?.onEnd(status, 'failed')
+      edge.connect()
+      await turn()
+      assert.equal(calls.at(-1)?.token, 'valid')
+    }
+})

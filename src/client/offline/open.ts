@@ -80,6 +80,8 @@ export async function openOn(platform: Platform, { url, person, keep, token }: D
 const nameOf = (value: unknown): string =>
   value === undefined || value === null ? String(value) : `another ${typeof value}`
 
+const NOT_IN_HEADER = /[^ -~]/
+
 /** Calls the application for a token only at first, and when the transport asks for a new one. */
 export function cachedToken(fetchToken: DeviceOptions['token']): Parameters<typeof createHttpRemote>[0]['token'] {
   let last: string | undefined
@@ -89,8 +91,9 @@ export function cachedToken(fetchToken: DeviceOptions['token']): Parameters<type
     requestToken().then(
       (token: unknown) => {
         if (typeof token !== 'string') return done(undefined, `it returned ${nameOf(token)}, not a string`)
-        last = token
-        return done(token)
+        if (NOT_IN_HEADER.test(token.trim())) return done(undefined, 'it returned other text, such as an error page')
+        last = token.trim()
+        return done(last)
       },
       (error: unknown) => done(undefined, messageOf(error)),
     )

@@ -9,13 +9,17 @@ export interface TimedPush {
   readonly push: (request: PushRequest, done: (response: PushResponse) => void) => void
   /** Aborts the push in flight and reports it as failed. */
   readonly giveUp: () => void
+  /** Why the last push failed, if it did. */
+  readonly trouble: () => string | undefined
 }
 
 /** Adds a timeout to push requests. `onTimeout` gets the time at which the timed-out request started. */
 export function createTimedPush(
   { clock, remote }: Pick<OfflineEnvironment, 'clock' | 'remote'>,
   onTimeout: (sinceMs: number) => void,
+  onTroubleChanged: () => void,
 ): TimedPush {
+  let trouble: string | undefined
   let timeoutMs = PUSH_TIMEOUT_MS
   let giveUp = (): void => undefined
   return {
@@ -27,7 +31,10 @@ export function createTimedPush(
         if (isFinished) return
         isFinished = true
         timer.cancel()
+        const before = trouble
+        trouble = response.type === 'failed' ? response.why : undefined
         done(response)
+        if (trouble !== before) onTroubleChanged()
       }
       giveUp = () => {
         if (isFinished) return
@@ -45,5 +52,6 @@ export function createTimedPush(
       })
     },
     giveUp: () => giveUp(),
+    trouble: () => trouble,
   }
 }

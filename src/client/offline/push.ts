@@ -29,6 +29,8 @@ export interface PushLoop {
   onUpdate(from: Target & Pick<PullUpdate, 'whole'>, isReconnected: boolean): void
   /** Aborts and retries the push in flight, after a network change. */
   again(): void
+  /** Why the last push failed, if it did. */
+  trouble(): string | undefined
   close(): void
 }
 
@@ -47,7 +49,7 @@ export function createPushLoop(state: OfflineState, { refresh, onTimeout }: Link
   let retryMs = 0
   /** How many startup recovery queries were inconclusive because a replica was unreachable. */
   let inconclusive = 0
-  const { push, giveUp } = createTimedPush(state.environment, onTimeout)
+  const { push, giveUp, trouble } = createTimedPush(state.environment, onTimeout, state.changed)
 
   /** Pushes the next batch. With `isProbe`, sends a durability probe if there are no pending writes. */
   const pump = (isProbe = false): void => {
@@ -156,6 +158,7 @@ export function createPushLoop(state: OfflineState, { refresh, onTimeout }: Link
 
   return {
     pump,
+    trouble,
     onUpdate(from, isReconnected) {
       const isOther = target?.server !== from.server || target.door !== from.door
       const { life, server, door } = from
