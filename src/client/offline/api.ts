@@ -3,12 +3,10 @@ import type { Warn } from '../../platform/base/index.ts'
 import {
   assertNotPromise,
   describeLoss,
-  failure,
   fromBase64,
   isWellFormedText,
   jsonLossIn,
   refuse,
-  SkeinError,
   text,
   toBase64,
   utf8,
@@ -16,6 +14,7 @@ import {
 import type { SharedOfflineClient } from './device.ts'
 import { keyOf, splitKey, setKey } from './keys.ts'
 import type { EntryKey, RejectedWrite, Store } from './types.ts'
+import { createWriteHandles, type EdgeWrite } from './write-handles.ts'
 
 /** Converts values to and from strings. `JSON` is a valid codec. */
 export type TextCodec<T> = {
@@ -23,14 +22,6 @@ export type TextCodec<T> = {
   stringify(value: T): string
   /** Returns the value of a stored string. */
   parse(text: string): T
-}
-
-/** The handle of an offline write, which is visible locally at once. Its promises report the write's durability. */
-export interface EdgeWrite {
-  /** Resolves when the write is in local storage. Rejects if that storage has failed or is full. */
-  readonly kept: Promise<void>
-  /** Resolves when a server has the write on disk. Rejects if the write was rejected. */
-  readonly sent: Promise<void>
 }
 
 /** A multi-value register of an offline client. */
@@ -152,9 +143,12 @@ export function createEdge(
   listeners: Set<() => void>,
   warn?: Warn,
 ): Edge {
+  const handles = createWriteHandles(client)
+  listeners.add(handles.settle)
   let isClosed = false
   const close = async (isForgotten: boolean): Promise<void> => {
     isClosed = true
+    handles.close()
     return new Promise((resolve) => {
       client.close(resolve, isForgotten)
     })
@@ -168,38 +162,7 @@ export function createEdge(
     if (kind !== 'remove') for (const name of names) rejectLoneSurrogate(name)
     // A write after close would be visible, but never stored or sent.
     if (isClosed) refuse('invalid-request', 'this offline client was closed')
-    let isPersisted: boolean | undefined
-    const waiting: (() => void)[] = []
-    const id = client.write({ cell: entryKey, kind, ...what }, (isStored) => {
-      isPersisted = isStored
-      for (const settle of waiting) settle()
-    })
-    return {
-      // Create a write's `kept` and `sent` promises lazily, so that an ignored failure is not an unhandled rejection.
-      get kept() {
-        return new Promise<void>((resolve, reject) => {
-          const settle = (): void => {
-            if (isPersisted === true) resolve()
-            else reject(new SkeinError(failure('disk-failed', 'the write could not be saved: local storage failed')))
-          }
-          if (isPersisted === undefined) waiting.push(settle)
-          else settle()
-        })
-      },
-      get sent() {
-        return new Promise<void>((resolve, reject) => {
-          const checkOutcome = (): void => {
-            const outcome = client.outcomeOf(id)
-            if (outcome === undefined) return
-            listeners.delete(checkOutcome)
-            if (outcome === true) resolve()
-            else reject(new SkeinError(failure('permission-denied', outcome.why)))
-          }
-          listeners.add(checkOutcome)
-          checkOutcome()
-        })
-      },
-    }
+    return handles.write({ cell: entryKey, kind, ...what })
   }
   const named = (name: string): string => {
     if (typeof name === 'string' && name !== '') return name

@@ -31,8 +31,11 @@ export interface SharedOfflineClient {
   keysOf(prefix: EntryKey): readonly EntryKey[]
   /** Applies the write locally at once, and calls back when persisting it succeeds or fails. */
   write(request: WriteRequest, kept: (isStored: boolean) => void): number
-  /** A write's outcome: undefined while it is pending, true once a server accepted it, or else its rejection. */
-  outcomeOf(id: number): true | RejectedWrite | undefined
+  /**
+   * A write's outcome: undefined while it is pending, true once a server accepted it, its rejection, or `unknown` if it
+   * has left no trace. Ask after each change: a dismissed rejection is forgotten.
+   */
+  outcomeOf(id: number): true | Pick<RejectedWrite, 'id' | 'why'> | 'unknown' | undefined
   /** Discards a rejected write that the application has handled. */
   dismiss(id: number): void
   /** Reconnects now. Pass `isOther` if the network changed, so that requests in flight may never complete. */
@@ -43,7 +46,7 @@ export interface SharedOfflineClient {
 
 /** An offline client that talks to the servers itself, unlike a follower tab, which goes through the leader tab. */
 export interface OfflineClient extends SharedOfflineClient {
-  readonly state: SharedOfflineClient['state'] & Pick<OfflineState, 'cache' | 'writes'>
+  readonly state: SharedOfflineClient['state'] & Pick<OfflineState, 'cache' | 'writes' | 'formerNames'>
   /**
    * Unsent writes that exist only in memory, plus those in `ids`, whose commit is pending. Their causal contexts refer
    * to writes by tab and sequence number, because the next leader tab assigns new write ids.
@@ -136,7 +139,7 @@ function createOfflineClient(state: OfflineState): OfflineClient {
   }
 }
 
-export function outcomeIn(
+function outcomeIn(
   { writes, rejected }: Pick<OfflineState, 'writes' | 'rejected'>,
   id: number,
 ): ReturnType<SharedOfflineClient['outcomeOf']> {

@@ -6,7 +6,7 @@ import type { OfflineClient } from './device.ts'
 import { createEntryCache, localName } from './cache.ts'
 import { readRecords } from './records.ts'
 import { messageOf, sharedName, type BroadcastChanges, type TabMessage, type PendingWrite } from './tab-messages.ts'
-import type { Name, LocalWrite, RejectedWrite } from './types.ts'
+import type { FormerName, Name, LocalWrite, RejectedWrite } from './types.ts'
 
 export type Status = { isOnline: boolean; hasFailed: boolean; trouble: string | undefined }
 
@@ -45,6 +45,7 @@ export function createFollower({
   const cache = createEntryCache()
   const writes = new Map<number, LocalWrite>()
   const rejected = new Map<number, RejectedWrite>()
+  const formerNames = new Map<Name, FormerName>()
 
   const store = (name: string, text: string | undefined, isStored = true): void => {
     const [kind = '', id = ''] = name.split(' ')
@@ -53,6 +54,9 @@ export function createFollower({
     else if (kind === 'refused') {
       rejected.delete(Number(id))
       for (const item of stored.refused) rejected.set(item.id, item)
+    } else if (kind === 'renamed') {
+      formerNames.delete(id)
+      for (const [before, now] of stored.formerNames) formerNames.set(before, now)
     } else if (kind === 'write') {
       const before = writes.get(Number(id))
       if (before !== undefined) cache.removePending(before)
@@ -99,7 +103,7 @@ export function createFollower({
   for (const [name, text] of records) store(name, text)
   for (const write of waiting.values()) add(write)
   return {
-    state: Object.assign(status, { rejected, cache, writes }),
+    state: Object.assign(status, { rejected, cache, writes, formerNames }),
     get trouble() {
       return status.trouble
     },

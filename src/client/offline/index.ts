@@ -8,7 +8,7 @@
  * Never: acts as a replica or assigns dots; depends on a platform: storage, requests and time are injected.
  * Source: Zawirski et al., "Write Fast, Read in the Past: Causal Consistency for Client-Side Applications" (2015).
  */
-export type { Edge, EdgeCounter, EdgeRefusal, EdgeRegister, EdgeSet, EdgeState, EdgeWrite, TextCodec } from './api.ts'
+export type { Edge, EdgeCounter, EdgeRefusal, EdgeRegister, EdgeSet, EdgeState, TextCodec } from './api.ts'
 export { openOfflineClient, type OfflineClient } from './device.ts'
 export { createHttpRemote, type RequestLines } from './http-remote.ts'
 export { keyOf } from './keys.ts'
@@ -16,3 +16,4 @@ export { createMemoryStore } from './memory-store.ts'
 export { cachedToken, validateOfflineOptions, openOn, type DeviceOptions } from './open.ts'
 export { openRecordFile } from './file-store.ts'
 export type { Store } from './types.ts'
+export type { EdgeWrite } from './write-handles.ts'

@@ -276,3 +276,18 @@ test('a token that no server has accepted is replaced after any failure', async 
       assert.equal(calls.at(-1)?.token, 'valid')
     }
 })
+
+test('`sent` rejects although the refusal is dismissed first, and if the client is closed first', async () => {
+  for (const end of [(edge: Edge) => edge.close(), (edge: Edge) => edge.forget({ force: true })]) {
+    const { edge, tell, answer } = await open()
+    edge.subscribe(() => edge.state.refused[0]?.dismiss())
+    const [accepted, refused] = [edge.register('a1').put('text'), edge.register('a2').put('text')]
+    tell()
+    await answer({ results: [{ run: '5', number: '1' }, { refusal: 'not yours' }] })
+    const unsent = edge.register('a3').put('text')
+    await end(edge)
+    await accepted.sent
+    await assert.rejects(refused.sent, { code: 'permission-denied' })
+    await assert.rejects(unsent.sent, { code: 'outcome-unknown' })
+  }
+})

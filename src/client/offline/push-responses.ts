@@ -70,9 +70,9 @@ function applyWriteResult(
   // Also drop the unsent writes that this write overwrites, even if the servers had nothing to remove.
   if (write.kind !== 'add')
     for (const { id: before } of causalContextOf(state, write, ids).waiting) drop(state, before, records)
-  if (name === undefined)
-    return write.kind === 'add' ? rejectWrite(state, id, REJECTION_REASONS.deleted, records) : drop(state, id, records)
-  rename(state, write, [localName(id), [name]], records)
+  if (name === undefined && write.kind === 'add') return rejectWrite(state, id, REJECTION_REASONS.deleted, records)
+  rename(state, write, [localName(id), name === undefined ? [] : [name]], records)
+  if (name === undefined) return drop(state, id, records)
   const named = { ...write, name, batch: number }
   return state.cache.includes(name) ? confirmWrite(state, named, records) : change(state, named, records)
 }
@@ -112,7 +112,8 @@ function rename(
 ): void {
   // Persist the write's former id, which other tabs may still use, even after a change of leader tab.
   if (from !== undefined) {
-    recordRename(state, id, before === localName(id) ? { from, names } : undefined, records)
+    const refusal = state.rejected.get(id)?.why
+    recordRename(state, id, before === localName(id) ? { from, names, refusal } : undefined, records)
     recordRename(state, id - MAX_FORMER_NAMES, undefined, records)
   }
   for (const write of Array.from(state.cache.pendingWrites(cell))) {
@@ -148,10 +149,10 @@ function rejectWrite(state: OfflineState, id: number, why: string, records: Reco
   const write = state.writes.get(id)
   if (write === undefined) return
   drop(state, id, records)
-  rename(state, write, [localName(id), write.seen], records)
   const rejected = { id, write, why }
   state.rejected.set(id, rejected)
   stage.refused(records, rejected)
+  rename(state, write, [localName(id), write.seen], records)
 }
 
 /** Resends the acknowledged writes of batches after number `known`, which no replica has after a disk loss. */

@@ -83,6 +83,22 @@ test('a rejected write appears in all tabs, and any of them can dismiss it', () 
     assert.equal(browser.tabs[place]?.device.state.rejected.size, 0)
     settle(browser)
     assert.deepEqual([second.device.state.rejected.size, second.device.visibleEntry(TITLE).values], [0, []])
+    assert.deepEqual(second.device.outcomeOf(number), { id: outcome.id, why: 'not yours' })
+  }
+})
+
+test('a write that vanishes with the store, or with the leader tab’s memory, does not count as sent', () => {
+  for (const isForgotten of [true, false]) {
+    const [browser, first, second] = begin()
+    loseNetwork(browser)
+    browser.storage.isFull = !isForgotten
+    const number = put(second, 'YQ==')
+    browser.run(100)
+    assert.equal(second.device.outcomeOf(number), undefined)
+    if (isForgotten) first.device.close(() => undefined, true)
+    else first.kill()
+    browser.run(1_000)
+    assert.equal(second.device.outcomeOf(number), 'unknown')
   }
 })
 

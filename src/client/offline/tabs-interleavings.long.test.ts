@@ -80,16 +80,19 @@ function tell(seed: number): readonly string[] {
     [3, () => void Object.assign(at() ?? {}, { isVisible: random() < 0.7 })],
     [2, () => void (network.at = random() < 0.5 ? undefined : 0)],
   ]
-  const isSent = ({ tab, id }: Written): boolean =>
-    tabs.includes(tab) && !tab.isFrozen && !closed.has(tab) && tab.device.outcomeOf(id) === true
+  const outcomeOf = ({ tab, id }: Written): unknown =>
+    tabs.includes(tab) && !tab.isFrozen && !closed.has(tab) ? tab.device.outcomeOf(id) : undefined
   const problems: string[] = []
   const total = steps.reduce((sum, [weight]) => sum + weight, 0)
   for (let i = 0; i < STEPS; i++) {
     let drawn = random() * total
     const step = steps.find(([weight]) => (drawn -= weight) < 0)
     step?.[1]()
-    for (const [value, one] of written)
-      if (!one.isText && !arrived.has(value) && isSent(one)) problems.push(`${value} is said to be sent too early`)
+    for (const [value, one] of written) {
+      const outcome = outcomeOf(one)
+      if (outcome === 'unknown') problems.push(`${value} has left no trace`)
+      if (outcome === true && !arrived.has(value)) problems.push(`${value} is said to be sent too early`)
+    }
     for (const arrive of network.late.splice(0)) arrive()
   }
   network.at = 0

@@ -8,7 +8,8 @@
  * Guarantees: (1) each tab's write is stored exactly once; (2) a tab that lost the lock stores nothing more; (3) a tab
  * closes only after its writes are stored.
  */
-import { outcomeIn, visibleContext, type OfflineClient, type SharedOfflineClient } from './device.ts'
+import { localName } from './cache.ts'
+import { visibleContext, type OfflineClient, type SharedOfflineClient } from './device.ts'
 import { createFollower, type Follower } from './follower-tab.ts'
 import { endLeadership, startLeadership, acceptWrite, type Leadership } from './leader-tab.ts'
 import type { TabsOptions } from './tabs-platform.ts'
@@ -16,7 +17,7 @@ import type { OfflineSettings } from './state.ts'
 import type { Changed, LeaderStatus, TabMessage, PendingWrite } from './tab-messages.ts'
 import { messageOf, sharedName } from './tab-messages.ts'
 import { newTabs, type Tabs } from './tabs-state.ts'
-import type { Name, LocalWrite } from './types.ts'
+import type { Name } from './types.ts'
 
 /** How often a visible tab checks that the leader tab is alive. */
 const LEADER_CHECK_INTERVAL_MS = 5_000
@@ -328,9 +329,36 @@ function end(tabs: Tabs, isForgotten: boolean): void {
   else close()
 }
 
+/**
+ * The outcome of one of this tab's writes. Its absence proves nothing: another tab may have cleared the store, or a
+ * leader tab may have had it only in memory, and the next one reuses its id.
+ */
+function findOutcome(tabs: Tabs, number: number): ReturnType<SharedOfflineClient['outcomeOf']> {
+  const { state } = roleOf(tabs)
+  const from = `${tabs.tab}:${number}`
+  // A leader tab may have stored the write and closed before broadcasting its id.
+  const id = tabs.ids.get(number) ?? findWriteId(state, from)
+  if (id === undefined) return 'unknown'
+  tabs.ids.set(number, id)
+  const write = state.writes.get(id)
+  if (write?.from === from) return write.name === undefined ? undefined : true
+  const rejected = state.rejected.get(id)
+  if (rejected?.write.from === from) return rejected
+  const former = state.formerNames.get(localName(id))
+  if (former?.from !== from) return 'unknown'
+  return former.refusal === undefined ? true : { id, why: former.refusal }
+}
+
+function findWriteId({ writes, rejected, formerNames }: OfflineClient['state'], from: string): number | undefined {
+  for (const write of writes.values()) if (write.from === from) return write.id
+  for (const { write } of rejected.values()) if (write.from === from) return write.id
+  for (const [name, former] of formerNames) if (former.from === from) return Number(name.slice(1))
+  return undefined
+}
+
 /** The offline client's interface, delegating to this tab's current role (leader or follower). */
 function sharedClientOf(tabs: Tabs): SharedOfflineClient {
-  const { tab, waiting, ids } = tabs
+  const { waiting, ids } = tabs
   return {
     get state() {
       return roleOf(tabs).state
@@ -359,17 +387,8 @@ function sharedClientOf(tabs: Tabs): SharedOfflineClient {
       return number
     },
     outcomeOf(number) {
-      if (waiting.has(number)) return undefined
-      const { state } = roleOf(tabs)
-      // Also search by originating tab: a leader tab may have stored the write and closed before broadcasting its id.
-      const all = (): LocalWrite[] => [
-        ...state.writes.values(),
-        ...Array.from(state.rejected.values(), ({ write }) => write),
-      ]
-      const id = ids.get(number) ?? all().find(({ from }) => from === `${tab}:${number}`)?.id ?? 0
-      const outcome = outcomeIn(state, id)
-      if (outcome === true) ids.delete(number)
-      else ids.set(number, id)
+      const outcome = waiting.has(number) ? undefined : findOutcome(tabs, number)
+      if (outcome !== undefined) ids.delete(number)
       return outcome
     },
     dismiss: (id) => roleOf(tabs).dismiss(id),

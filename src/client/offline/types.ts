@@ -36,7 +36,12 @@ export type LocalWrite = {
 }
 
 /** The ids that replaced a write's local id, and the tab that made the write, as `TAB:NUMBER`. */
-export type FormerName = { readonly from: string; readonly names: readonly Name[] }
+export type FormerName = {
+  readonly from: string
+  readonly names: readonly Name[]
+  /** Why the write was rejected. Another tab may dismiss the rejection while the write's own tab is frozen. */
+  readonly refusal?: string | undefined
+}
 
 /** The batch of writes being pushed. It is persisted with its target server, which alone knows the outcome. */
 export type Batch = {
