@@ -58,7 +58,10 @@ export interface EdgeSet {
   delete(element: string): EdgeWrite
 }
 
-/** A rejected write. The application should show it to the user, retry it if appropriate, and call `dismiss`. */
+/**
+ * A rejected write, or a value that the servers have lost. The application should show it to the user, and call `retry`
+ * or `dismiss`.
+ */
 export type EdgeRefusal = {
   /** The type of the value that was written. */
   readonly type: 'register' | 'counter' | 'set'
@@ -68,6 +71,10 @@ export type EdgeRefusal = {
   readonly value: string | undefined
   /** Why the write was rejected. */
   readonly why: string
+  /** True if this device had the value from a server, and its server now lacks it, as after a restore. */
+  readonly lost: boolean
+  /** Makes the write again, over the current value, and dismisses it. Does nothing if it is no longer listed. */
+  retry(): EdgeWrite | undefined
   /** Removes this write from `state.refused`. */
   dismiss(): void
 }
@@ -114,6 +121,7 @@ export interface Edge {
   close(): Promise<void>
 }
 
+const CLOSED = 'this offline client was closed'
 const TEXT: TextCodec<string> = { stringify: (value) => value, parse: (value) => value }
 const decoded = (value: string): string => text(fromBase64(value) ?? new Uint8Array(0))
 
@@ -137,6 +145,28 @@ function encodeValue<T>(codec: TextCodec<T>, value: T, warn: Warn | undefined): 
   return written
 }
 
+/**
+ * Notifies a subscriber of its own writes only once it has returned. One that goes through `state.refused` would
+ * otherwise recurse for each entry, and handle some twice.
+ */
+function withoutReentry(subscriber: () => unknown): () => unknown {
+  let calls = 0
+  const notify = (): unknown => {
+    if (calls++ > 0) return undefined
+    let result: unknown
+    let hasMissed: boolean
+    try {
+      result = subscriber()
+    } finally {
+      hasMissed = calls > 1
+      calls = 0
+    }
+    // The caller reports the rejection of an async subscriber.
+    return hasMissed ? Promise.all([result, notify()]) : result
+  }
+  return notify
+}
+
 export function createEdge(
   client: SharedOfflineClient,
   store: Pick<Store, 'kept'>,
@@ -145,6 +175,7 @@ export function createEdge(
 ): Edge {
   const handles = createWriteHandles(client)
   listeners.add(handles.settle)
+  const subscribers = new WeakMap<() => void, () => void>()
   let isClosed = false
   const close = async (isForgotten: boolean): Promise<void> => {
     isClosed = true
@@ -161,8 +192,15 @@ export function createEdge(
   ): EdgeWrite => {
     if (kind !== 'remove') for (const name of names) rejectLoneSurrogate(name)
     // A write after close would be visible, but never stored or sent.
-    if (isClosed) refuse('invalid-request', 'this offline client was closed')
+    if (isClosed) refuse('invalid-request', CLOSED)
     return handles.write({ cell: entryKey, kind, ...what })
+  }
+  const retry = (id: number): EdgeWrite | undefined => {
+    const rejected = client.state.rejected.get(id)
+    if (rejected === undefined) return undefined
+    if (isClosed) refuse('invalid-request', CLOSED)
+    const { cell, kind, value, amount } = rejected.write
+    return handles.write({ cell, kind, value, amount: BigInt(amount), retries: id })
   }
   const named = (name: string): string => {
     if (typeof name === 'string' && name !== '') return name
@@ -222,13 +260,15 @@ export function createEdge(
         online: state.isOnline,
         ...(trouble !== undefined && { trouble }),
         unsent,
-        refused: Array.from(state.rejected.values(), (item) => rejectionOf(client, item)),
+        refused: Array.from(state.rejected.values(), (item) => rejectionOf(client, item, retry)),
         storage: state.hasFailed ? 'memory' : store.kept,
       }
     },
     subscribe(changed) {
-      listeners.add(changed)
-      return () => void listeners.delete(changed)
+      const listener = subscribers.get(changed) ?? withoutReentry(changed)
+      subscribers.set(changed, listener)
+      listeners.add(listener)
+      return () => void listeners.delete(listener)
     },
     connect: () => client.connect(),
     async forget({ force = false } = {}) {
@@ -241,7 +281,7 @@ export function createEdge(
   }
 }
 
-function rejectionOf(client: SharedOfflineClient, { id, write, why }: RejectedWrite): EdgeRefusal {
+function rejectionOf(client: SharedOfflineClient, { id, write, why, loss }: RejectedWrite, retry: (id: number) => EdgeWrite | undefined): EdgeRefusal {
   const { type, name, element } = splitKey(write.cell)
   const value = type === 'COUNTER' ? write.amount : decoded(type === 'SET' ? element : write.value)
   return {
@@ -249,6 +289,8 @@ function rejectionOf(client: SharedOfflineClient, { id, write, why }: RejectedWr
     name: decoded(name),
     value: write.kind === 'remove' ? undefined : value,
     why,
+    lost: loss !== undefined,
+    retry: () => retry(id),
     dismiss: () => client.dismiss(id),
   }
 }

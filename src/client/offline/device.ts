@@ -1,9 +1,10 @@
 /** The offline client's core: joins its state, the push loop and the pull stream. All reads are served from memory. */
 import { withCommitQueue } from './commit-queue.ts'
 import { localName, createEntryCache, type EntryCache, type VisibleEntry } from './cache.ts'
+import { isUnder } from './keys.ts'
 import { knownTo, markUnstored, currentNames } from './push-responses.ts'
 import { createPullStream, type PullStream } from './pull.ts'
-import { stage, readRecords, type Records } from './records.ts'
+import { stage, readRecords, type Records, type Stored } from './records.ts'
 import { createPushLoop } from './push.ts'
 import type { OfflineSettings, OfflineState } from './state.ts'
 import { commit } from './persistence.ts'
@@ -19,6 +20,8 @@ export type WriteRequest = {
   readonly from?: string
   /** The write's causal context in the tab that made it. Defaults to the values visible in this tab. */
   readonly seen?: readonly Name[]
+  /** The id of the rejected write that this one repeats, which is dismissed in the same commit. */
+  readonly retries?: number | undefined
 }
 
 /** The offline client's internal interface, the same in the leader browser tab and in follower tabs. */
@@ -93,7 +96,7 @@ function createOfflineClient(state: OfflineState): OfflineClient {
       const own = left.flatMap((id) => state.writes.get(id) ?? [])
       return own.filter(({ name }) => name === undefined).map((write) => withTabNames(state, write))
     },
-    write({ cell: entryKey, kind, value = '', amount = 0n, from, seen: shown }, kept) {
+    write({ cell: entryKey, kind, value = '', amount = 0n, from, seen: shown, retries }, kept) {
       const id = state.identity.nextId
       state.identity = { ...state.identity, nextId: id + 1 }
       const names =
@@ -107,6 +110,7 @@ function createOfflineClient(state: OfflineState): OfflineClient {
       const records: Records = new Map()
       stage.identity(records, state.identity)
       stage.write(records, write)
+      if (retries !== undefined && state.rejected.delete(retries)) stage.notRefused(records, retries)
       if (from !== undefined) stage.taken(records, from)
       commit(state, records, (isStored) => {
         if (isStored !== true) markUnstored(state, id, isStored === undefined)
@@ -202,23 +206,35 @@ function openState(
       isClosed: false,
       changed,
     }
-    const isSame = identity.keep.length === keep.length && keep.every((prefix) => identity.keep.includes(prefix))
-    if (isSame) state.cache.applyUpdate(stored.cells, stored.seen, false)
-    for (const write of stored.writes) state.cache.addPending(write)
     const fresh: Records = new Map()
+    loadCache(state, stored, keep, fresh)
     const oldestMs = environment.clock.wallMs() - MAX_RETENTION_MS
     for (const { id, timeMs } of stored.kept) {
       if (timeMs >= oldestMs) continue
       state.retained.delete(id)
       stage.notKept(fresh, id)
     }
-    if (!isSame) {
-      // The subscribed name prefixes changed: drop the cache, and pull everything again.
-      for (const entryKey of stored.cells.keys()) stage.cell(fresh, entryKey, [])
-      stage.seen(fresh, new Map())
-    }
     state.identity = { ...identity, keep }
     stage.identity(fresh, state.identity)
     return commit(state, fresh, () => done(state))
   })
+}
+
+const isSubset = (some: readonly string[], all: readonly string[]): boolean => some.every((item) => all.includes(item))
+
+/** Loads the stored values that `keep` still covers, and deletes the others. */
+function loadCache({ cache, identity }: OfflineState, stored: Stored, keep: readonly string[], records: Records): void {
+  const isSame = isSubset(keep, identity.keep) && isSubset(identity.keep, keep)
+  const cells = new Map(stored.cells)
+  if (!isSame) {
+    for (const entryKey of stored.cells.keys()) {
+      if (isUnder(keep, entryKey)) continue
+      cells.delete(entryKey)
+      stage.cell(records, entryKey, [])
+    }
+    // The version vector holds only for the old prefixes. Without one, the next pull gets the full state.
+    stage.seen(records, new Map())
+  }
+  cache.applyUpdate(cells, isSame ? stored.seen : [], false)
+  for (const write of stored.writes) cache.addPending(write)
 }

@@ -94,7 +94,7 @@ function write({ machines, random, writes }: Told, { name: person, device }: Per
 function problemsOf({ machines, writes }: Told, people: readonly Person[]): readonly string[] {
   const problems = people.flatMap(({ device }) => [
     ...(device.unsent > 0 ? [`${device.unsent} writes were never sent: ${device.trouble}`] : []),
-    ...Array.from(device.state.rejected.values(), ({ why }) => `refused: ${why}`),
+    ...Array.from(device.state.rejected.values()).flatMap(({ why, loss }) => (loss ? [] : `refused: ${why}`)),
   ])
   for (const name of NAMES) {
     const [counter, register] = [keyOf('COUNTER', name), keyOf('REGISTER', name)]

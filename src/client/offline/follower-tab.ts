@@ -96,6 +96,7 @@ export function createFollower({
     name: sharedName(tab, write.number),
   })
   const add = (write: PendingWrite): void => {
+    if (write.asked.retries !== undefined) rejected.delete(write.asked.retries)
     cache.addPending(overlay(write))
     send(messageOf(tab, write, waiting))
   }

@@ -4,7 +4,7 @@
  *
  * Guarantees: (1) a write is persisted with its target server before it is sent, and takes effect exactly once; (2) a
  * write replaces only the values that its client had seen; (3) the cache and its version vector change atomically; (4)
- * a rejected write is returned to the application.
+ * a rejected write, or a value that the servers have lost, is returned to the application.
  * Never: acts as a replica or assigns dots; depends on a platform: storage, requests and time are injected.
  * Source: Zawirski et al., "Write Fast, Read in the Past: Causal Consistency for Client-Side Applications" (2015).
  */

@@ -1,5 +1,5 @@
 /** Local keys of CRDT entries: `TYPE:NAME:MAP:ELEMENT`, the last three in base64. */
-import { toBase64, utf8 } from '../../platform/base/index.ts'
+import { fromBase64, startsWith, toBase64, utf8 } from '../../platform/base/index.ts'
 import type { EntryKey } from './types.ts'
 
 export const TYPES = ['REGISTER', 'COUNTER', 'SET'] as const
@@ -23,4 +23,10 @@ export function splitKey(key: EntryKey): KeyParts {
 
 export function joinKey({ type, name, map, element }: KeyParts): EntryKey {
   return `${type}:${name}:${map}:${element}`
+}
+
+/** Whether the entry's name starts with one of the prefixes. */
+export function isUnder(prefixes: readonly string[], entryKey: EntryKey): boolean {
+  const name = fromBase64(splitKey(entryKey).name)
+  return name !== undefined && prefixes.some((prefix) => startsWith(name, utf8(prefix)))
 }

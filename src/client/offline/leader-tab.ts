@@ -110,7 +110,7 @@ export function endLeadership(leadership: Leadership): void {
 /** Applies a tab's write in the leader tab. Returns its id, or undefined if it is a duplicate or out of order. */
 export function acceptWrite(
   { device: client, taken, names }: Leadership,
-  { type, tab, number, write }: SharedWrite,
+  { type, tab, number, write, retries }: SharedWrite,
   kept: (isStored: boolean) => void = () => undefined,
 ): number | undefined {
   const last = taken.get(tab) ?? 0
@@ -118,7 +118,7 @@ export function acceptWrite(
   taken.set(tab, number)
   const { cell, kind, value, amount } = write
   const seen = write.seen.map((name) => names.get(name) ?? name)
-  const id = client.write({ cell, kind, value, amount: BigInt(amount), from: `${tab}:${number}`, seen }, kept)
+  const id = client.write({ cell, kind, value, amount: BigInt(amount), from: `${tab}:${number}`, seen, retries }, kept)
   names.set(sharedName(tab, number), localName(id))
   const [oldest] = names.keys()
   if (names.size > MAX_NAMES && oldest !== undefined) names.delete(oldest)

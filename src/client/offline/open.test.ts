@@ -73,7 +73,7 @@ test('another user’s store, or an unreadable one, is rejected, left unchanged 
   assert.deepEqual([closed, store.records], [2, before])
 })
 
-test('changing the subscribed prefixes drops the cache and pulls everything', async () => {
+test('changing the subscribed prefixes keeps the values that they cover, and pulls everything', async () => {
   for (const keep of [['b', 'a'], ['a'], ['a', 'c'], ['a', 'b', 'c']]) {
     const store = createTestStore()
     const first = await open({ store }, { keep: ['a', 'b'] })
@@ -84,7 +84,7 @@ test('changing the subscribed prefixes drops the cache and pulls everything', as
       const { edge, calls } = await open({ store }, { keep })
       const { prefixes, seen } = JSON.parse(calls[0]?.body ?? '') as Record<string, readonly unknown[]>
       assert.deepEqual([prefixes?.length, seen?.length], [keep.length, isSame ? 1 : 0])
-      assert.deepEqual([edge.register('a').value, edge.register('b').value], ['own', isSame ? 'old' : undefined])
+      assert.deepEqual([edge.register('a').value, edge.register('b').value], ['own', keep.includes('b') ? 'old' : undefined])
     }
   }
 })
@@ -290,4 +290,17 @@ test('`sent` rejects although the refusal is dismissed first, and if the client 
     await assert.rejects(refused.sent, { code: 'permission-denied' })
     await assert.rejects(unsent.sent, { code: 'outcome-unknown' })
   }
+})
+
+test('a subscriber can retry all refused writes, each once', async () => {
+  const { edge, tell, answer } = await open()
+  for (const amount of [1, 10, 100]) edge.counter('a').add(amount)
+  const listed: number[] = []
+  tell()
+  edge.subscribe(() => {
+    listed.push(edge.state.refused.length)
+    for (const refusal of edge.state.refused) refusal.retry()
+  })
+  await answer({ results: Array.from({ length: 3 }, () => ({ refusal: 'the space is full' })) })
+  assert.deepEqual([listed, edge.counter('a').value, edge.state.unsent], [[3, 0], 111, 3])
 })

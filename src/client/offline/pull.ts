@@ -2,6 +2,7 @@
  * The pull stream of server changes. The cache and its version vector change atomically, in memory and in the store.
  */
 import type { Timer } from '../../platform/world/index.ts'
+import { reportLostValues, reviseLostValues, snapshotOf } from './lost-values.ts'
 import { reconcileWrites } from './retained-writes.ts'
 import { stage, type Records } from './records.ts'
 import { rejectAll } from './push-responses.ts'
@@ -120,10 +121,13 @@ export function createPullStream(
     const records: Records = new Map()
     const { cells, seen, isReset } = partial
     partial = emptyUpdate()
+    const replaced = isReset ? snapshotOf(state.cache) : undefined
     for (const entryKey of state.cache.applyUpdate(cells, seen, isReset)) stage.cell(records, entryKey, [])
     for (const [entryKey, values] of cells) stage.cell(records, entryKey, values)
     if (seen.length > 0 || isReset) stage.seen(records, state.cache.seen)
     reconcileWrites(state, records)
+    reviseLostValues(state, records)
+    if (replaced !== undefined) reportLostValues(state, replaced, records)
     if (state.identity.life === undefined) {
       state.identity = { ...state.identity, life: generation }
       stage.identity(records, state.identity)
@@ -133,7 +137,8 @@ export function createPullStream(
   const resetForGeneration = (generation: string): void => {
     const records: Records = new Map()
     rejectAll(state, records)
-    for (const entryKey of state.cache.applyUpdate(new Map(), [], true)) stage.cell(records, entryKey, [])
+    // Only the version vector is reset. The values stay until the full state shows which of them the new space lacks.
+    state.cache.applyUpdate(state.cache.cells, [], true)
     stage.seen(records, state.cache.seen)
     // The new space may be another site's, which has this client's record: it would take a reused number for a duplicate.
     state.identity = { ...state.identity, ...renewedIdentity(state, false), life: generation }

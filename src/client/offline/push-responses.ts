@@ -2,6 +2,7 @@
 import { causalContextOf } from './batches.ts'
 import { confirmWrite, requeueRetained, dropRetained, removePending } from './retained-writes.ts'
 import { localName, writeNameOf } from './cache.ts'
+import { isUnder } from './keys.ts'
 import { stage, type Records } from './records.ts'
 import type { OfflineState } from './state.ts'
 import { isFallback, newSender, renewedIdentity, senderOf, setSender, fallbackSenderOf } from './client-ids.ts'
@@ -212,6 +213,17 @@ export function resolveEarlierSession(state: OfflineState, records: Records): vo
 /** Rejects all pending writes: they must not reach a recreated space of the same name. */
 export function rejectAll(state: OfflineState, records: Records): void {
   state.batch = undefined
+  const { cache, retained, identity } = state
+  // Retained writes under the prefixes are in the cache, from which `lost-values.ts` returns them.
+  const uncached = Array.from(retained.values()).filter(({ cell }) => !isUnder(identity.keep, cell))
+  requeueRetained(state, uncached, records)
+  // What the pending writes replace must not be returned after them, as if it were newer.
+  for (const { cell, kind, seen } of state.writes.values()) {
+    if (kind === 'add') continue
+    const values = cache.cells.get(cell)?.filter(({ name }) => !seen.includes(name)) ?? []
+    cache.applyUpdate(new Map([[cell, values]]), [], false)
+    stage.cell(records, cell, values)
+  }
   for (const id of Array.from(state.writes.keys())) rejectWrite(state, id, REJECTION_REASONS.otherLife, records)
   dropRetained(state, records)
   stage.batch(records, undefined)

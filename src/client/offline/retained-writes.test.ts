@@ -68,7 +68,7 @@ test('an update is applied only once complete, and dropped if its stream breaks'
   assert.deepEqual([cells(), [...stage.streams][0]?.seen], [[TITLE], upTo(1)])
 })
 
-test('a recreated space resets the cache and batch numbers, whether a push or pull reveals it', () => {
+test('a recreated space resets the version vector and batch numbers, whether a push or pull reveals it', () => {
   for (const isAnswered of [false, true]) {
     const stage = play()
     put(stage, 'b25l')
@@ -82,7 +82,7 @@ test('a recreated space resets the cache and batch numbers, whether a push or pu
     assert.deepEqual(refusals(stage), ['put dHdv the space was deleted and recreated'])
     if (isAnswered) stage.hear({ life: '2' })
     else stage.answer(taken('5/3'))
-    assert.deepEqual([stage.device.keysOf(''), [...stage.streams][0]?.seen], [[], []])
+    assert.deepEqual([stage.device.keysOf(''), [...stage.streams][0]?.seen], [[LIKES], []])
     stage.hear({ life: '2' })
     stage.run(10_000)
     put(stage, 'bmV3')

@@ -2,11 +2,10 @@
  * Retains acknowledged writes while only one replica is known to have them, and resends them if its disk is lost.
  * Resending does not resurrect values that others have since deleted or replaced.
  */
-import { fromBase64, startsWith, utf8 } from '../../platform/base/index.ts'
-import { splitKey } from './keys.ts'
+import { isUnder } from './keys.ts'
 import { stage, type Records } from './records.ts'
 import type { OfflineState } from './state.ts'
-import type { EntryKey, Name, LocalWrite } from './types.ts'
+import type { Name, LocalWrite } from './types.ts'
 
 /**
  * Caps the writes retained for resending, which each cache update scans. Older ones then depend on one replica's disk.
@@ -67,7 +66,8 @@ function keep(state: OfflineState, write: LocalWrite, records: Records): void {
   const { retained, cache } = state
   const { id, cell: entryKey } = write
   const held = new Set(cache.cells.get(entryKey)?.map(({ name }) => name))
-  const now = isSubscribed(state, entryKey) ? residualWrite(write, held) : write
+  // A client may also write outside its prefixes.
+  const now = isUnder(state.identity.keep, entryKey) ? residualWrite(write, held) : write
   if (now === retained.get(id)) return
   if (now === undefined) {
     retained.delete(id)
@@ -80,12 +80,6 @@ function keep(state: OfflineState, write: LocalWrite, records: Records): void {
     retained.delete(oldest)
     stage.notKept(records, oldest)
   }
-}
-
-/** Whether the entry is under a subscribed prefix. A client may also write outside its prefixes. */
-function isSubscribed({ identity }: OfflineState, entryKey: EntryKey): boolean {
-  const name = fromBase64(splitKey(entryKey).name)
-  return name !== undefined && identity.keep.some((prefix) => startsWith(name, utf8(prefix)))
 }
 
 /** Binds an increment to its counter generation, so that deleting the counter also discards the increment. */

@@ -22,6 +22,7 @@ export type SharedWrite = {
   readonly tab: string
   readonly number: number
   readonly write: Pick<LocalWrite, 'cell' | 'kind' | 'value' | 'amount' | 'seen'>
+  readonly retries?: number
 }
 
 export type BroadcastChanges = readonly (readonly [string, string | undefined])[]
@@ -62,7 +63,8 @@ export function messageOf(
   { asked, number, seen }: PendingWrite,
   waiting: ReadonlyMap<number, PendingWrite>,
 ): SharedWrite {
-  const { cell, kind, value = '', amount = 0n } = asked
+  const { cell, kind, value = '', amount = 0n, retries } = asked
   const type = waiting.has(number - 1) ? 'later' : 'write'
-  return { type, tab, number, write: { cell, kind, value, amount: String(amount), seen } }
+  const write = { cell, kind, value, amount: String(amount), seen }
+  return { type, tab, number, write, ...(retries !== undefined && { retries }) }
 }

@@ -55,8 +55,11 @@ export type Batch = {
   readonly ids: readonly number[]
 }
 
-/** A permanently rejected write. */
-export type RejectedWrite = { readonly id: number; readonly write: LocalWrite; readonly why: string }
+/** The evidence for a lost value: the writes that the server lacks, and for a counter the sum that the client had. */
+export type Loss = { readonly dots: readonly Name[]; readonly sum?: string }
+
+/** A permanently rejected write or, with `loss`, the write that would bring back a value that the servers lost. */
+export type RejectedWrite = { readonly id: number; readonly write: LocalWrite; readonly why: string; readonly loss?: Loss }
 
 /** A client id with its sequence numbers, as servers track it. */
 export type Sender = {

@@ -45,6 +45,8 @@ export interface DeviceWrites {
   listen<Remote extends { readonly push: Push }>(person: string, remote: Remote): Remote
   /** Samples the replicas' version vectors. Call often, since a disk may be lost at any time. */
   look(): void
+  /** Whether an intact disk has the write with this dot. */
+  readonly isOwed: (name: string) => boolean
   /** Checks a register's final values against the recorded writes. Returns what is wrong, or undefined. */
   checkRegister(name: string, values: readonly string[]): string | undefined
   /** Returns the increments that the named CRDT counter's final value must include. */
@@ -118,6 +120,7 @@ export function createDeviceWrites(disks: Disks): DeviceWrites {
       },
     }),
     look,
+    isOwed,
     checkRegister(register, values) {
       const isHere = ({ kind, name }: DeviceWrite): boolean => kind !== 'add' && name === register
       const there = left().filter(isHere)

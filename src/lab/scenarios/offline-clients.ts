@@ -221,8 +221,8 @@ async function pullOnce({ simulation, access }: Stage, issuer: string, server: s
 /** Lists the current differences between servers, offline clients and the expected state. */
 async function differences(client: Client, state: State): Promise<readonly string[]> {
   const space = spaceOf(client)
-  const found = Array.from(state.people).flatMap(([person, { device }]) => troubleOf(person, device))
   state.writes.look()
+  const found = Array.from(state.people).flatMap(([person, { device }]) => troubleOf(person, device, state.writes))
   for (const name of NAMES) {
     const values = await fresh(async () => space.register(name).all({ atMostStaleMs: 0 }))
     const sum = await fresh(async () => space.counter(name).get({ atMostStaleMs: 0 }))
@@ -249,8 +249,11 @@ async function differences(client: Client, state: State): Promise<readonly strin
   return found
 }
 
-function troubleOf(person: string, { unsent, trouble = 'connected', state }: OfflineClient): readonly string[] {
-  const refused = Array.from(state.rejected.values(), ({ why }) => `refused: ${person}: ${why}`)
+function troubleOf(person: string, { unsent, trouble = 'connected', state }: OfflineClient, { isOwed }: DeviceWrites): readonly string[] {
+  // A value may stay reported as lost only if it is. A counter's report may also wait for dots outside the prefixes.
+  const refused = Array.from(state.rejected.values())
+    .filter(({ write, loss }) => loss === undefined || (write.kind === 'put' && loss.dots.every(isOwed)))
+    .map(({ why }) => `refused: ${person}: ${why}`)
   return unsent === 0 ? refused : [`unsent: ${person} has ${unsent} writes: ${trouble}`, ...refused]
 }
 
