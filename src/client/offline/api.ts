@@ -12,7 +12,8 @@ import {
   utf8,
 } from '../../platform/base/index.ts'
 import type { SharedOfflineClient } from './device.ts'
-import { keyOf, splitKey, setKey } from './keys.ts'
+import { keyOf, splitKey, setKey, TYPES } from './keys.ts'
+import { createStableReads } from './stable-reads.ts'
 import type { EntryKey, RejectedWrite, Store } from './types.ts'
 import { createWriteHandles, type EdgeWrite } from './write-handles.ts'
 
@@ -93,7 +94,10 @@ export type EdgeState = {
   readonly storage: 'kept' | 'may-be-deleted' | 'memory'
 }
 
-/** An offline client: a local replica of some values of an available space. Reads are synchronous. */
+/**
+ * An offline client: a local replica of some values of an available space. Reads are synchronous, and return the same
+ * object until the value changes.
+ */
 export interface Edge {
   /** Returns the register of this name, with string values. */
   register(name: string): EdgeRegister<string>
@@ -109,6 +113,14 @@ export interface Edge {
   counter(name: string): EdgeCounter
   /** Returns the set of this name. */
   set(name: string): EdgeSet
+  /**
+   * Lists the names that have a value on this device, sorted, optionally of one type. Unsent writes count.
+   *
+   * ```ts
+   * const titles = notes.names('user/ann/notes/', 'register').map((name) => notes.register(name).value)
+   * ```
+   */
+  names(prefix?: string, type?: 'register' | 'counter' | 'set'): readonly string[]
   /** The current state of the connection and of unsent writes. */
   readonly state: EdgeState
   /** Calls back after each change of a value or of `state`. Returns a function that unsubscribes. */
@@ -121,6 +133,7 @@ export interface Edge {
   close(): Promise<void>
 }
 
+const STATE_FIELDS = ['online', 'trouble', 'unsent', 'refused', 'storage'] as const
 const CLOSED = 'this offline client was closed'
 const TEXT: TextCodec<string> = { stringify: (value) => value, parse: (value) => value }
 const decoded = (value: string): string => text(fromBase64(value) ?? new Uint8Array(0))
@@ -176,6 +189,8 @@ export function createEdge(
   const handles = createWriteHandles(client)
   listeners.add(handles.settle)
   const subscribers = new WeakMap<() => void, () => void>()
+  const reads = createStableReads()
+  let lastState: EdgeState | undefined
   let isClosed = false
   const close = async (isForgotten: boolean): Promise<void> => {
     isClosed = true
@@ -211,16 +226,21 @@ export function createEdge(
   return {
     register: <T>(name: string, codec: TextCodec<T> = TEXT as unknown as TextCodec<T>) => {
       const entryKey = keyOf('REGISTER', named(name))
-      const read = ({ value }: { readonly value: string }): T => codec.parse(decoded(value))
+      const parse = (value: string): T => codec.parse(decoded(value))
+      const siblings = (): readonly string[] => client.visibleEntry(entryKey).values.map(({ value }) => value)
+      const latestKey = `latest ${entryKey}`
       return {
         get value() {
-          const [latest] = client.visibleEntry(entryKey).values
-          return latest && read(latest)
+          return reads.read(latestKey, () => siblings().slice(0, 1), parse, codec)[0]
         },
         get values() {
-          return client.visibleEntry(entryKey).values.map(read)
+          return reads.read(entryKey, siblings, parse, codec)
         },
-        put: (value: T) => write(entryKey, 'put', { value: toBase64(utf8(encodeValue(codec, value, warn))) }, [name]),
+        put(value: T) {
+          // The application may have modified the object that it read, which must not reappear if the write fails.
+          for (const key of [latestKey, entryKey]) reads.forget(key)
+          return write(entryKey, 'put', { value: toBase64(utf8(encodeValue(codec, value, warn))) }, [name])
+        },
         delete: () => write(entryKey, 'remove', {}),
       }
     },
@@ -240,29 +260,28 @@ export function createEdge(
     },
     set(name) {
       const entryKeyOf = (element: string): EntryKey => keyOf('SET', named(name), named(element))
-      const has = (entryKey: EntryKey): boolean => client.visibleEntry(entryKey).values.length > 0
       return {
         get values() {
-          return client
-            .keysOf(setKey(named(name)))
-            .filter(has)
-            .map((entryKey) => decoded(splitKey(entryKey).element))
-            .toSorted()
+          return reads.read(setKey(named(name)), () => elementsOf(client, name), String)
         },
-        has: (element) => has(entryKeyOf(element)),
+        has: (element) => client.visibleEntry(entryKeyOf(element)).exists,
         add: (element) => write(entryKeyOf(element), 'put', {}, [name, element]),
         delete: (element) => write(entryKeyOf(element), 'remove', {}),
       }
     },
+    names: (prefix = '', type) => reads.read(`names ${type} ${prefix}`, () => namesOf(client, prefix, type), String),
     get state() {
       const { state, trouble, unsent } = client
-      return {
+      const rejected = (): readonly RejectedWrite[] => Array.from(client.state.rejected.values())
+      const now: EdgeState = {
         online: state.isOnline,
         ...(trouble !== undefined && { trouble }),
         unsent,
-        refused: Array.from(state.rejected.values(), (item) => rejectionOf(client, item, retry)),
+        refused: reads.read('refused', rejected, (item) => rejectionOf(client, item, retry)),
         storage: state.hasFailed ? 'memory' : store.kept,
       }
+      if (lastState === undefined || STATE_FIELDS.some((field) => lastState?.[field] !== now[field])) lastState = now
+      return lastState
     },
     subscribe(changed) {
       const listener = subscribers.get(changed) ?? withoutReentry(changed)
@@ -281,7 +300,29 @@ export function createEdge(
   }
 }
 
-function rejectionOf(client: SharedOfflineClient, { id, write, why, loss }: RejectedWrite, retry: (id: number) => EdgeWrite | undefined): EdgeRefusal {
+function elementsOf(client: SharedOfflineClient, name: string): readonly string[] {
+  const entryKeys = client.keysOf(setKey(name)).filter((entryKey) => client.visibleEntry(entryKey).exists)
+  return entryKeys.map((entryKey) => decoded(splitKey(entryKey).element)).toSorted()
+}
+
+function namesOf(client: SharedOfflineClient, prefix: string, type: string | undefined): readonly string[] {
+  const keyPrefix = type === undefined ? '' : TYPES.find((known) => known.toLowerCase() === type)
+  if (typeof prefix !== 'string' || keyPrefix === undefined)
+    return refuse('invalid-request', "names takes a string as prefix, and 'register', 'counter' or 'set'")
+  const names = new Set<string>()
+  for (const entryKey of client.keysOf(keyPrefix)) {
+    const parts = splitKey(entryKey)
+    const name = decoded(parts.name)
+    if (parts.map === '' && name.startsWith(prefix) && client.visibleEntry(entryKey).exists) names.add(name)
+  }
+  return Array.from(names).toSorted()
+}
+
+function rejectionOf(
+  client: SharedOfflineClient,
+  { id, write, why, loss }: RejectedWrite,
+  retry: (id: number) => EdgeWrite | undefined,
+): EdgeRefusal {
   const { type, name, element } = splitKey(write.cell)
   const value = type === 'COUNTER' ? write.amount : decoded(type === 'SET' ? element : write.value)
   return {

@@ -2,7 +2,12 @@
 import type { EntryKey, EntryUpdate, EntryValue, Name, LocalWrite, WriteDot } from './types.ts'
 
 /** A CRDT entry's values as the application sees them, each with the id of the write that produced it. */
-export type VisibleEntry = { readonly values: readonly EntryValue[]; readonly sum: bigint }
+export type VisibleEntry = {
+  readonly values: readonly EntryValue[]
+  readonly sum: bigint
+  /** Also true for a counter that has only pending increments, and so no values. */
+  readonly exists: boolean
+}
 
 export interface EntryCache {
   readonly cells: ReadonlyMap<EntryKey, readonly EntryValue[]>
@@ -46,19 +51,20 @@ export function createEntryCache(): EntryCache {
       Array.from(new Set([...cells.keys(), ...own.keys()])).filter((entryKey) => entryKey.startsWith(prefix)),
     visibleEntry(entryKey) {
       let values = cells.get(entryKey) ?? []
-      let added = 0n
+      let added: bigint | undefined
       for (const write of withPendingWrites(entryKey)) {
         if (write.kind === 'add') {
-          added += BigInt(write.amount)
+          added = (added ?? 0n) + BigInt(write.amount)
           continue
         }
         const name = write.name ?? localName(write.id)
         values = values.filter((item) => !write.seen.includes(item.name))
         if (write.kind === 'put') values = [{ name, value: write.value, timeMs: write.timeMs, sum: 0n }, ...values]
         // Deleting a counter discards earlier increments.
-        else added = 0n
+        else added = undefined
       }
-      return { values, sum: values.reduce((sum, item) => sum + item.sum, added) }
+      const sum = values.reduce((total, item) => total + item.sum, added ?? 0n)
+      return { values, sum, exists: values.length > 0 || added !== undefined }
     },
     pendingWrites: withPendingWrites,
     includes(name) {

@@ -68,7 +68,9 @@ test('every push response is decoded, also with omitted fields, and anything els
     ],
     [{ outcome: 'COPIED' }, { type: 'copied' }],
     [{ outcome: 'OTHER_LIFE' }, { type: 'other-life' }],
-    ...[{}, { results: [] }, { outcome: 'NEWER' }, { code: 14 }, null, 7, 'text', undefined].map((line) => [line, failed] as const),
+    ...[{}, { results: [] }, { outcome: 'NEWER' }, { code: 14 }, null, 7, 'text', undefined].map(
+      (line) => [line, failed] as const,
+    ),
   ]
   for (const [line, meaning] of answers) {
     const { remote, last } = begin()

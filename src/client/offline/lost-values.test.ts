@@ -17,7 +17,12 @@ const likes = (dot: string, sum: bigint): EntryUpdate => entry(LIKES, dot, '', s
 const listed = ({ state }: Edge): readonly string[] => state.refused.map(({ name, value }) => `${name} ${value}`)
 
 const TODAY = {
-  cells: [note('same', '5/1', 'a'), likes('5/2', 10n), note('edited', '5/7', 'new'), entry(keyOf('SET', 'tags', 'x'), '5/8', '')],
+  cells: [
+    note('same', '5/1', 'a'),
+    likes('5/2', 10n),
+    note('edited', '5/7', 'new'),
+    entry(keyOf('SET', 'tags', 'x'), '5/8', ''),
+  ],
   seen: [{ run: '5', number: 9 }],
 }
 const LOST = ['likes 3', 'edited new', 'tags x']

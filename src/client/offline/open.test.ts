@@ -84,7 +84,10 @@ test('changing the subscribed prefixes keeps the values that they cover, and pul
       const { edge, calls } = await open({ store }, { keep })
       const { prefixes, seen } = JSON.parse(calls[0]?.body ?? '') as Record<string, readonly unknown[]>
       assert.deepEqual([prefixes?.length, seen?.length], [keep.length, isSame ? 1 : 0])
-      assert.deepEqual([edge.register('a').value, edge.register('b').value], ['own', keep.includes('b') ? 'old' : undefined])
+      assert.deepEqual(
+        [edge.register('a').value, edge.register('b').value],
+        ['own', keep.includes('b') ? 'old' : undefined],
+      )
     }
   }
 })
@@ -241,7 +244,14 @@ const listRefused = ({ state }: Edge): readonly string[] => state.refused.map(({
 
 test('a write stays unsent until a server gives its result, and `trouble` says why', async () => {
   const result = { run: '5', number: '1' }
-  const bodies = [{}, { message: 'Slow down' }, [], { results: [result] }, { results: [{}, {}] }, { results: [1, null] }]
+  const bodies = [
+    {},
+    { message: 'Slow down' },
+    [],
+    { results: [result] },
+    { results: [{}, {}] },
+    { results: [1, null] },
+  ]
   const responses = bodies.flatMap((body) => [200, 401, 429].map((status) => [status, body] as const))
   for (const [status, body] of [...responses, [503, { results: [result, result] }] as const]) {
     const { edge, calls, tell } = await open()
@@ -303,4 +313,56 @@ test('a subscriber can retry all refused writes, each once', async () => {
   })
   await answer({ results: Array.from({ length: 3 }, () => ({ refusal: 'the space is full' })) })
   assert.deepEqual([listed, edge.counter('a').value, edge.state.unsent], [[3, 0], 111, 3])
+})
+
+test('a read returns the same object until its value changes', async () => {
+  const { edge, tell, answer } = await open()
+  const readAll = (): readonly unknown[] => {
+    const plan = edge.register('a1', JSON)
+    return [
+      plan.value,
+      plan.values,
+      edge.register('a1').values,
+      edge.set('a2').values,
+      edge.names(),
+      edge.state.refused,
+      edge.state,
+    ]
+  }
+  const changedBy = async (act: () => unknown): Promise<readonly number[]> => {
+    const before = readAll()
+    await act()
+    return readAll().flatMap((result, index) => (result === before[index] ? [] : index))
+  }
+  assert.deepEqual(await changedBy(() => undefined), [])
+  assert.deepEqual(await changedBy(() => tell({ a1: ['{"days":3}'] })), [0, 1, 2, 4, 6])
+  assert.deepEqual(await changedBy(() => edge.set('a2').add('north')), [3, 4, 6])
+  assert.deepEqual(await changedBy(tell), [])
+  assert.deepEqual(await changedBy(() => answer({ results: [{ refusal: 'no' }] })), [3, 4, 5, 6])
+  const many = Array.from({ length: 2_000 }, (_, i) => `a/${i}`)
+  tell(Object.fromEntries(many.map((name) => [name, ['text']])))
+  assert.deepEqual(await changedBy(() => many.map((name) => edge.register(name).value)), [])
+})
+
+test('an object that was modified for a refused write is not read again', async () => {
+  const { edge, tell, answer } = await open()
+  tell({ a: ['{"days":3}'] })
+  const plan = edge.register<object>('a', JSON)
+  plan.put(Object.assign(plan.value ?? {}, { days: 4 }))
+  await answer({ results: [{ refusal: 'no' }] })
+  assert.deepEqual(plan.value, { days: 3 })
+})
+
+test('names lists what has a value, with unsent writes, by prefix and type', async () => {
+  const { edge, tell } = await open()
+  tell({ 'a/é': ['text'], 'a/deleted': ['text'], ab: ['text'] })
+  edge.register('a/deleted').delete()
+  edge.counter('a/count').add(0)
+  for (const element of ['x', 'y']) edge.set('a/é').add(element)
+  assert.deepEqual(
+    [edge.names(), edge.names('a/'), edge.names('', 'set'), edge.names('b')],
+    [['a/count', 'a/é', 'ab'], ['a/count', 'a/é'], ['a/é'], []],
+  )
+  for (const act of [() => edge.names({ prefix: 'a' } as never), () => edge.names('', 'map' as never)])
+    assert.throws(act, INVALID)
 })

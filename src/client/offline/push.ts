@@ -49,7 +49,9 @@ export function createPushLoop(state: OfflineState, { refresh, onTimeout }: Link
   let retryMs = 0
   /** How many startup recovery queries were inconclusive because a replica was unreachable. */
   let inconclusive = 0
-  const { push, giveUp, trouble } = createTimedPush(state.environment, onTimeout, state.changed)
+  const { push, giveUp, trouble } = createTimedPush(state.environment, onTimeout, () => {
+    if (!state.isClosed) state.changed()
+  })
 
   /** Pushes the next batch. With `isProbe`, sends a durability probe if there are no pending writes. */
   const pump = (isProbe = false): void => {

@@ -59,7 +59,12 @@ export type Batch = {
 export type Loss = { readonly dots: readonly Name[]; readonly sum?: string }
 
 /** A permanently rejected write or, with `loss`, the write that would bring back a value that the servers lost. */
-export type RejectedWrite = { readonly id: number; readonly write: LocalWrite; readonly why: string; readonly loss?: Loss }
+export type RejectedWrite = {
+  readonly id: number
+  readonly write: LocalWrite
+  readonly why: string
+  readonly loss?: Loss
+}
 
 /** A client id with its sequence numbers, as servers track it. */
 export type Sender = {

@@ -7,7 +7,13 @@
 import { EMPTY, fromBase64, SkeinError, text, toBase64, utf8 } from '../../platform/base/index.ts'
 import { type AvailableSpace, type Client, connectClient } from '../../client/index.ts'
 import type { OfflineClient, Store } from '../../client/offline/index.ts'
-import { cachedToken, createHttpRemote, createMemoryStore, keyOf, openOfflineClient } from '../../client/offline/index.ts'
+import {
+  cachedToken,
+  createHttpRemote,
+  createMemoryStore,
+  keyOf,
+  openOfflineClient,
+} from '../../client/offline/index.ts'
 import { drawTopology } from '../topologies.ts'
 import type { Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
@@ -249,7 +255,11 @@ async function differences(client: Client, state: State): Promise<readonly strin
   return found
 }
 
-function troubleOf(person: string, { unsent, trouble = 'connected', state }: OfflineClient, { isOwed }: DeviceWrites): readonly string[] {
+function troubleOf(
+  person: string,
+  { unsent, trouble = 'connected', state }: OfflineClient,
+  { isOwed }: DeviceWrites,
+): readonly string[] {
   // A value may stay reported as lost only if it is. A counter's report may also wait for dots outside the prefixes.
   const refused = Array.from(state.rejected.values())
     .filter(({ write, loss }) => loss === undefined || (write.kind === 'put' && loss.dots.every(isOwed)))
