@@ -6,9 +6,9 @@ import { gzipSync } from 'node:zlib'
 import { build } from 'esbuild'
 import { repository } from './sources.ts'
 
-const MAX_BYTES = 22_500
+const MAX_BYTES = 23_000
 
-test('a device in a browser has less than 22.5 kB with gzip', async () => {
+test('a device in a browser has less than 23 kB with gzip', async () => {
   const resolveDir = join(repository(), 'dist', 'src')
   const { outputFiles } = await build({
     stdin: { contents: "export { openEdge } from './edge-web.js'", resolveDir },

@@ -13,6 +13,7 @@ import {
 } from '../../platform/base/index.ts'
 import type { SharedOfflineClient } from './device.ts'
 import { keyOf, splitKey, setKey, TYPES } from './keys.ts'
+import { isSuspect } from './lost-values.ts'
 import { createStableReads } from './stable-reads.ts'
 import type { EntryKey, RejectedWrite, Store } from './types.ts'
 import { createWriteHandles, type EdgeWrite } from './write-handles.ts'
@@ -72,7 +73,7 @@ export type EdgeRefusal = {
   readonly value: string | undefined
   /** Why the write was rejected. */
   readonly why: string
-  /** True if this device had the value from a server, and its server now lacks it, as after a restore. */
+  /** True if this device had the value from a server, and the servers now lack it, as after a restore. */
   readonly lost: boolean
   /** Makes the write again, over the current value, and dismisses it. Does nothing if it is no longer listed. */
   retry(): EdgeWrite | undefined
@@ -272,7 +273,8 @@ export function createEdge(
     names: (prefix = '', type) => reads.read(`names ${type} ${prefix}`, () => namesOf(client, prefix, type), String),
     get state() {
       const { state, trouble, unsent } = client
-      const rejected = (): readonly RejectedWrite[] => Array.from(client.state.rejected.values())
+      const rejected = (): readonly RejectedWrite[] =>
+        Array.from(client.state.rejected.values()).filter((item) => !isSuspect(item))
       const now: EdgeState = {
         online: state.isOnline,
         ...(trouble !== undefined && { trouble }),

@@ -63,7 +63,8 @@ function openPerson(
     const environment = { clock, random: machines.random, store: watch.store, remote }
     const changed = (): void => {
       if (isWatched) watch.changed()
-      for (const { write } of opened?.state.rejected.values() ?? []) handedBack.add(write.value)
+      for (const { write, loss } of opened?.state.rejected.values() ?? [])
+        if (loss?.isSuspected !== true) handedBack.add(write.value)
     }
     openOfflineClient(environment, { person: 'ann', keep: [keep], changed }, (device) => {
       assert.ok(typeof device !== 'string')

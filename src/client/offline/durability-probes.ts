@@ -4,13 +4,14 @@
  */
 import { jitteredBackoffMs } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
+import { isSuspect } from './lost-values.ts'
 import type { OfflineState } from './state.ts'
 
 /** Backoff between durability probes. The cap is high because a replica may be down for days. */
 const PROBE_BACKOFF = { firstMs: 3_000, longestMs: 600_000 } as const
 
 export interface DurabilityProbes {
-  /** Schedules the next durability probe if any write may exist on only one server's disk. */
+  /** Schedules the next durability probe if any write may exist on only one server's disk, or may be lost. */
   schedule(): void
   reset(): void
   close(): void
@@ -22,8 +23,9 @@ export function createDurabilityProbes(state: OfflineState, probe: () => void): 
   let checks = 0
   return {
     schedule() {
-      if (!hasWritesAtRisk(state)) checks = 0
-      if (check !== undefined || !hasWritesAtRisk(state)) return
+      const isNeeded = hasWritesAtRisk(state) || Array.from(state.rejected.values()).some(isSuspect)
+      if (!isNeeded) checks = 0
+      if (check !== undefined || !isNeeded) return
       check = clock.setTimer(jitteredBackoffMs(PROBE_BACKOFF, checks++, random.fraction()), () => {
         check = undefined
         probe()

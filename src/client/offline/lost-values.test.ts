@@ -78,18 +78,27 @@ test('reports shrink while a restore proceeds, and go once another device has re
   assert.deepEqual(listed(edge), ['tags x'])
 })
 
-test('values are returned if a server goes back in time, until it has their writes', () => {
-  const { stage, edge } = open()
-  stage.hear(TODAY)
-  stage.hear(backup('5'))
-  assert.deepEqual(listed(edge), LOST)
-  stage.hear({ seen: TODAY.seen })
-  assert.deepEqual(listed(edge), [])
+test('if a server goes back in time, values are returned once it is certain that no replica has them', () => {
+  for (const lacking of [[], ['5/7', '5/8', '5/9']]) {
+    const { stage, edge } = open()
+    stage.hear(TODAY)
+    stage.hear(backup('5'))
+    stage.until(() => stage.sent.length === 1)
+    assert.deepEqual(
+      stage.sent[0]?.writes[0]?.seen.map(({ number }) => number),
+      [9, 7, 8],
+    )
+    stage.answer({ type: 'behind', known: 0, isWhole: false, lacking })
+    assert.deepEqual(listed(edge), [])
+    stage.until(() => stage.sent.length === 2)
+    stage.answer({ type: 'behind', known: 0, isWhole: true, lacking })
+    assert.deepEqual([listed(edge), stage.device.state.rejected.size], [lacking.length > 0 ? LOST : [], lacking.length])
+  }
 })
 
 test('what was overwritten or deleted is not returned', () => {
-  const { stage, edge } = open()
+  const { stage } = open()
   stage.hear(TODAY)
   stage.hear({ cells: [likes('5/2', 4n), note('edited', '5/11', 'b')], seen: [{ run: '5', number: 20 }], reset: true })
-  assert.deepEqual(listed(edge), [])
+  assert.equal(stage.device.state.rejected.size, 0)
 })

@@ -2,16 +2,18 @@
  * Returns values that the servers have lost, as by a restore, to the application: this client may have the only copy.
  *
  * A value that is missing from a server's full state was overwritten or deleted if the server's version vector includes
- * its dot. Otherwise that server never had it. It may merely lag, so the report is withdrawn if the write turns up.
+ * its dot. Otherwise that server never had it. It may merely lag, so within one generation of the space the loss is
+ * only suspected until a server confirms that no replica has the write.
  * The client does not rewrite such values itself: the restore may have been meant to remove them.
  */
-import { nameOf, type EntryCache, type VisibleEntry } from './cache.ts'
+import { nameOf, writeNameOf, type EntryCache, type VisibleEntry } from './cache.ts'
 import { splitKey } from './keys.ts'
 import { stage, type Records } from './records.ts'
 import type { OfflineState } from './state.ts'
-import type { EntryKey, LocalWrite, Loss, Name, RejectedWrite } from './types.ts'
+import type { EntryKey, LocalWrite, Loss, Name, PushWrite, RejectedWrite } from './types.ts'
 
-const LOST = 'lost: the server lacks this value, as after a restore'
+const MAX_SUSPECTS_PER_QUERY = 1_000
+const LOST = 'lost: the servers lack this value, as after a restore'
 
 /** What the application saw before a full state replaced the cache, and the cache's version vector. */
 export type CacheSnapshot = { readonly entries: ReadonlyMap<EntryKey, VisibleEntry>; readonly vector: readonly Name[] }
@@ -28,12 +30,14 @@ export function reportLostValues(state: OfflineState, { entries, vector }: Cache
   const { cache, rejected } = state
   const isMissing = (dot: Name): boolean => !cache.includes(dot)
   const missingDots = vector.filter(isMissing)
+  // The client drops its version vector when the generation changes.
+  const isSuspected = vector.length > 0
   const reported = new Set(Array.from(rejected.values(), ({ write, loss }) => loss && write.cell))
   const report = (write: Omit<LocalWrite, 'id' | 'seen'>, loss: Loss): void => {
     const id = state.identity.nextId
     state.identity = { ...state.identity, nextId: id + 1 }
     stage.identity(records, state.identity)
-    save(state, { id, write: { ...write, id, seen: [] }, why: LOST, loss }, records)
+    save(state, { id, write: { ...write, id, seen: [] }, why: LOST, loss: { ...loss, isSuspected } }, records)
   }
   for (const [cell, before] of entries) {
     const { type, map } = splitKey(cell)
@@ -71,6 +75,35 @@ export function reviseLostValues(state: OfflineState, records: Records): void {
       stage.notRefused(records, id)
     } else if (amount ** 2n < reportedAmount ** 2n)
       save(state, { ...item, write: { ...write, amount: String(amount) } }, records)
+  }
+}
+
+export const isSuspect = ({ loss }: RejectedWrite): boolean => loss?.isSuspected === true
+
+export type LossQuery = {
+  /** A write that depends on the missing dots. In a batch that it cannot take, a server lists those that it lacks. */
+  readonly write: PushWrite
+  /** Confirms or withdraws the reports, given the dots that no replica has. */
+  resolve(lacking: readonly Name[], records: Records): void
+}
+
+/** Builds the query for the next suspected losses, if there are any. */
+export function nextLossQuery(state: OfflineState): LossQuery | undefined {
+  const suspects = Array.from(state.rejected.values()).filter(isSuspect).slice(0, MAX_SUSPECTS_PER_QUERY)
+  const cell = suspects[0]?.write.cell
+  if (cell === undefined) return undefined
+  const dots = new Set(suspects.flatMap(({ loss }) => loss?.dots ?? []))
+  const seen = Array.from(dots).flatMap((dot) => writeNameOf(dot) ?? [])
+  return {
+    write: { cell, kind: 'remove', value: '', amount: '0', timeMs: 0, seen, own: [] },
+    resolve(lacking, records) {
+      for (const { id } of suspects) {
+        const item = state.rejected.get(id)
+        if (item?.loss?.dots.some((dot) => lacking.includes(dot)) === true)
+          save(state, { ...item, loss: { ...item.loss, isSuspected: false } }, records)
+        else if (state.rejected.delete(id)) stage.notRefused(records, id)
+      }
+    },
   }
 }
 

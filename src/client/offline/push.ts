@@ -4,12 +4,13 @@
  */
 import { nextBatch, requestOf, type Target } from './batches.ts'
 import { createDurabilityProbes, hasWritesAtRisk, hasUnconfirmedWrites } from './durability-probes.ts'
+import { nextLossQuery } from './lost-values.ts'
 import { resolveEarlierSession, applyPushResponse } from './push-responses.ts'
-import { createTimedPush } from './push-timeout.ts'
+import { createTimedPush, type TimedPush } from './push-timeout.ts'
 import { createBackoff } from './backoff.ts'
 import { stage, type Records } from './records.ts'
 import type { OfflineState, SessionRecovery } from './state.ts'
-import { isFallback, senderOf } from './client-ids.ts'
+import { isFallback, newSender, senderOf } from './client-ids.ts'
 import { commit, recover } from './persistence.ts'
 import type { Batch, PullUpdate, PushResponse } from './types.ts'
 
@@ -156,7 +157,14 @@ export function createPushLoop(state: OfflineState, { refresh, onTimeout }: Link
     pump()
   }
 
-  const checks = createDurabilityProbes(state, () => pump(hasWritesAtRisk(state)))
+  const checks = createDurabilityProbes(state, () => {
+    if (isBusy || !state.isOnline || target === undefined) return pump()
+    isBusy = true
+    return querySuspectedLosses(state, target, push, () => {
+      isBusy = false
+      pump(hasWritesAtRisk(state))
+    })
+  })
 
   return {
     pump,
@@ -191,6 +199,22 @@ export function createPushLoop(state: OfflineState, { refresh, onTimeout }: Link
       checks.close()
     },
   }
+}
+
+/** Asks whether any replica has the values that a full state lacked. An inconclusive query is repeated later. */
+function querySuspectedLosses(state: OfflineState, target: Target, push: TimedPush['push'], done: () => void): void {
+  const query = nextLossQuery(state)
+  if (query === undefined) return done()
+  const { device } = newSender(state.environment)
+  return push({ ...target, device, attempt: 1, number: NEVER_REACHED, writes: [query.write] }, (response) => {
+    if (!state.isClosed && response.type === 'behind' && response.isWhole) {
+      const records: Records = new Map()
+      query.resolve(response.lacking, records)
+      commit(state, records)
+      state.changed()
+    }
+    done()
+  })
 }
 
 /** Applies and persists a push response. Returns whether the pull stream must restart. */

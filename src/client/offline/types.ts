@@ -56,7 +56,12 @@ export type Batch = {
 }
 
 /** The evidence for a lost value: the writes that the server lacks, and for a counter the sum that the client had. */
-export type Loss = { readonly dots: readonly Name[]; readonly sum?: string }
+export type Loss = {
+  readonly dots: readonly Name[]
+  readonly sum?: string
+  /** True while another replica may have the writes. The application does not see the report yet. */
+  readonly isSuspected?: boolean
+}
 
 /** A permanently rejected write or, with `loss`, the write that would bring back a value that the servers lost. */
 export type RejectedWrite = {

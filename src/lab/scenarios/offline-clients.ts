@@ -260,9 +260,9 @@ function troubleOf(
   { unsent, trouble = 'connected', state }: OfflineClient,
   { isOwed }: DeviceWrites,
 ): readonly string[] {
-  // A value may stay reported as lost only if it is. A counter's report may also wait for dots outside the prefixes.
+  // A value may be returned as lost only if it is.
   const refused = Array.from(state.rejected.values())
-    .filter(({ write, loss }) => loss === undefined || (write.kind === 'put' && loss.dots.every(isOwed)))
+    .filter(({ loss }) => loss === undefined || (loss.isSuspected !== true && loss.dots.every(isOwed)))
     .map(({ why }) => `refused: ${person}: ${why}`)
   return unsent === 0 ? refused : [`unsent: ${person} has ${unsent} writes: ${trouble}`, ...refused]
 }
