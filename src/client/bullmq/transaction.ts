@@ -20,7 +20,8 @@ import type {
   RequestOp,
   ResponseOp,
 } from '../../protocol/etcd/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS, SORT_ORDER } from '../../protocol/etcd/index.ts'
+import { COMPARE_RESULT, PUT_DEFAULTS, RANGE_DEFAULTS, SORT_ORDER } from '../../protocol/etcd/index.ts'
+import { compareOf, deletion, hasModRevision } from '../index.ts'
 import { encodeWritableName, expected, isTransient, keyAfter, merged, prefixEnd, type Client } from '../index.ts'
 import type { QueueKeys } from './keys.ts'
 import type { Session, Snapshot, Stored } from './session.ts'
@@ -69,18 +70,9 @@ export const rangeOf = (prefix: string, options: Partial<RangeRequest> = {}): Ra
   ...options,
 })
 
-function compareOf(key: Uint8Array, rangeEnd: Uint8Array, type: 'mod' | 'create', result: number, revision: number) {
-  return { key, rangeEnd, result, target: COMPARE_TARGET[type], operand: { type, revision } } satisfies Compare
-}
-
 const nested = (success: readonly RequestOp[], compare: readonly Compare[] = []): RequestOp => ({
   type: 'txn',
   txn: { compare, success, failure: [] },
-})
-
-const deletion = (key: Uint8Array, rangeEnd: Uint8Array): RequestOp => ({
-  type: 'deleteRange',
-  deleteRange: { key, rangeEnd, prevKv: false },
 })
 
 function chunksOf<T>(items: readonly T[], size: number): readonly (readonly T[])[] {
@@ -359,7 +351,7 @@ export class Transaction {
   }
 
   #unchanged(key: string): Compare {
-    return compareOf(utf8(key), EMPTY, 'mod', COMPARE_RESULT.equal, this.#seen.get(key)?.modRevision ?? 0)
+    return hasModRevision(utf8(key), this.#seen.get(key)?.modRevision ?? 0)
   }
 
   #isInDeletedPrefix(key: string): boolean {

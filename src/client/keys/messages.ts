@@ -1,0 +1,23 @@
+/** The parts of etcd's transactions from which optimistic transactions build their commits. */
+import { EMPTY } from '../../platform/base/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET, type Compare, type RequestOp } from '../../protocol/etcd/index.ts'
+
+/** Holds if it does for every key of the range. An empty range has the revision 0. */
+export function compareOf(
+  key: Uint8Array,
+  rangeEnd: Uint8Array,
+  type: 'mod' | 'create',
+  result: number,
+  revision: number,
+): Compare {
+  return { key, rangeEnd, result, target: COMPARE_TARGET[type], operand: { type, revision } }
+}
+
+/** With 0, it holds if the key is missing. */
+export const hasModRevision = (key: Uint8Array, modRevision: number): Compare =>
+  compareOf(key, EMPTY, 'mod', COMPARE_RESULT.equal, modRevision)
+
+export const deletion = (key: Uint8Array, rangeEnd: Uint8Array): RequestOp => ({
+  type: 'deleteRange',
+  deleteRange: { key, rangeEnd, prevKv: false },
+})
