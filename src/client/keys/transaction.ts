@@ -9,7 +9,7 @@
  * The method is `do` rather than etcd's `then`, which would make the builder a thenable.
  */
 import { EMPTY, refuse, text } from '../../platform/base/index.ts'
-import type { Compare, RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
+import type { Compare, PutRequest, RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 import { encodeValue, type Codec } from '../codec.ts'
 import type { Entry } from './entry.ts'
@@ -32,6 +32,8 @@ export type Operation<R> = {
   readonly read: (response: ResponseOp | undefined) => R
   /** The space of the view that built it. @internal */
   readonly space: string
+  /** The put that `request` wraps in a transaction because of `keepTtl`. @internal */
+  readonly putKeepingTtl?: PutRequest
   /** The queues of `default` to which it pushes. @internal */
   readonly queues?: readonly Uint8Array[]
   /** Completes `request` before it is sent, with what is known only then, such as the `whole` transaction. @internal */
@@ -120,7 +122,8 @@ export function createTransaction(call: TxnCall, { space, warnOnce, hasQueue }: 
   return transactionOf(host, { compare: [], done: [], otherwise: [] }, () => undefined) as Transaction
 }
 
-const IS_COMMITTED: unique symbol = Symbol('isCommitted')
+/** Registered, so that a worker also recognises the transactions of a second copy of this package. */
+const IS_COMMITTED: unique symbol = Symbol.for('skein.isCommitted')
 type Tracked = { readonly [IS_COMMITTED]: () => boolean }
 
 type TransactionHost = SpaceContext & { readonly call: TxnCall }
@@ -191,12 +194,12 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
   return transaction
 }
 
-/** If `given` is a transaction on which `commit` was not called, returns it as an operation. Never throws. */
-export function uncommittedOperation(given: object): Operation<unknown> | undefined {
+/** Whether `given` is a transaction that has not been sent, valid or not. Never throws, even for a strict proxy. */
+export function isUncommitted(given: unknown): given is Transaction {
   try {
-    return (given as Partial<Tracked>)[IS_COMMITTED]?.() === false ? (given as Transaction).nested() : undefined
+    return (given as Partial<Tracked> | undefined)?.[IS_COMMITTED]?.() === false
   } catch {
-    return undefined
+    return false
   }
 }
 

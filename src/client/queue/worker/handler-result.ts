@@ -1,7 +1,7 @@
 /** Reads what a handler has returned. Each operation in it commits, or the attempt fails: none is dropped. */
 import { failure, SkeinError } from '../../../platform/base/index.ts'
 import { footprintOf } from '../../keys/footprint.ts'
-import { isOperation, uncommittedOperation, type Operation } from '../../keys/transaction.ts'
+import { isOperation, isUncommitted, type Operation, type Transaction } from '../../keys/transaction.ts'
 import type { Completion, FailedEnding } from './attempt.ts'
 
 /** More than any transaction may have. An iterator may be endless. */
@@ -31,24 +31,32 @@ export async function endingOf(returned: unknown, onDropped: () => void): Promis
     if (isObject(item)) await flatten(item, found)
     if (found.operations.length === before) results.push(item)
   }
-  const { operations, others } = found
-  const error = misplacedOperationIn(others, onDropped) ?? unreadable(operations)
+  const operations = operationsOf(found.operations)
+  if (operations instanceof SkeinError) return { type: 'fail', error: operations, isFinal: true }
+  const error = misplacedOperationIn(found.others, onDropped)
   if (error !== undefined) return { type: 'fail', error, isFinal: true }
   return { type: 'complete', operations, result: isList && operations.length === 0 ? items : results[0] }
 }
 
-/** The committer must be able to inspect the operations, but `txn().if(…)` accepts anything from JavaScript. */
-function unreadable(operations: readonly Operation<unknown>[]): SkeinError | undefined {
+/** Returns the error for a transaction that `commit` would refuse, such as one that spans spaces. */
+function operationsOf(returned: Flattened['operations']): readonly Operation<unknown>[] | SkeinError {
   try {
+    const operations = returned.map((item) => (isOperation(item) ? item : item.nested()))
+    // The committer must be able to inspect them, but `txn().if(…)` accepts anything from JavaScript.
     footprintOf(operations.map(({ request }) => request))
-    return undefined
+    return operations
   } catch (cause) {
+    if (cause instanceof SkeinError) return cause
     const message = 'the handler’s operations are invalid: build them with view.op, and conditions with view.when'
     return new SkeinError(failure('invalid-request', message), { cause })
   }
 }
 
-type Flattened = { readonly operations: Operation<unknown>[]; readonly others: object[]; readonly lists: Set<object> }
+type Flattened = {
+  readonly operations: (Operation<unknown> | Transaction)[]
+  readonly others: object[]
+  readonly lists: Set<object>
+}
 
 /** Other thenables are left alone: awaiting a query builder would run it. */
 async function resolved(items: readonly unknown[]): Promise<readonly unknown[]> {
@@ -59,8 +67,7 @@ async function resolved(items: readonly unknown[]): Promise<readonly unknown[]> 
 }
 
 async function flatten(value: object, found: Flattened): Promise<void> {
-  const operation = isOperation(value) ? value : uncommittedOperation(value)
-  if (operation !== undefined) return void found.operations.push(operation)
+  if (isOperation(value) || isUncommitted(value)) return void found.operations.push(value)
   if (found.lists.has(value)) return undefined
   const items = await itemsOf(value)
   if (items === undefined) return void found.others.push(value)
@@ -91,7 +98,7 @@ export function misplacedOperationIn(
   const checkLate = (late: unknown): void => misplacedOperationIn([late], onDropped, promises) && onDropped()
   for (const value of values) {
     if (!isObject(value)) continue
-    if (isOperation(value) || uncommittedOperation(value) !== undefined) {
+    if (isOperation(value) || isUncommitted(value)) {
       const message =
         'an operation is inside the job’s result, where it cannot commit: list both, as in [operation, result]'
       return new SkeinError(failure('invalid-request', message))
