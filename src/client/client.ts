@@ -28,6 +28,8 @@ import { attachInternals, type Persist } from './internals.ts'
 import { createKeyCalls } from './keys/key-calls.ts'
 import type { KeyCalls } from './keys/key-types.ts'
 import { mergeCalls } from './keys/coalescing.ts'
+import { storeOf } from './keys/transact/store.ts'
+import { transact, transactHostOf } from './keys/transact/transact.ts'
 import { createLeases } from './leases/leases.ts'
 import { createMemberCalls } from './members.ts'
 import { availableWithNameChecks, shardedWithNameChecks, withNameChecks } from './option-table.ts'
@@ -163,13 +165,20 @@ export function createCore(world: World, options: ClientOptions): Core {
     ...(normalizeStack && { normalizeStack }),
   }
   const time = createClusterTime(clock, calls, inOwnSpace.space)
+  const transactions = transactHostOf(
+    calls,
+    closing.signal,
+    views.space,
+    storeOf(() => client, views.space),
+  )
   const client: CoreCalls = {
     ...leases.calls,
     ...createMemberCalls(call),
     ...createKeyCalls(call, { ttlLeases, foreignLeases }, views, () => client),
     undo: async (given) =>
       undo({ call, client, cluster: calls.cluster, pinHistory: leases.pinHistory, warn: warnThrottled }, given),
-    with: (view) => createView({ ...views, client }, scopeOf(view)),
+    with: (view) => createView({ ...views, client, transactions }, scopeOf(view)),
+    transact: async (body, given) => transact(transactions, body, given),
     ...createServerCalls(calls),
     users: createUserCalls(call),
     watch: watches.watch,

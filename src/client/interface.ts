@@ -4,6 +4,7 @@ import type { AvailableSpace } from './available/available.ts'
 import type { CoordinationCalls } from './coordination-calls.ts'
 import type { BucketCalls } from './buckets.ts'
 import type { ObjectCalls } from './objects/types.ts'
+import type { TransactCalls } from './keys/transact/types.ts'
 import type { MemberCalls } from './members.ts'
 import type { ScalingCalls } from './scaling.ts'
 import type { ServerCalls } from './server-calls.ts'
@@ -27,7 +28,7 @@ import type { ShardedSpace } from './sharded/sharded-space.ts'
  * ```
  */
 export interface Client
-  extends StoreCalls, CoordinationCalls, MemberCalls, ServerCalls, SpaceCalls, BucketCalls, ObjectCalls {
+  extends StoreCalls, TransactCalls, CoordinationCalls, MemberCalls, ServerCalls, SpaceCalls, BucketCalls, ObjectCalls {
   /**
    * Returns the client for a strong space, which closes with this one. Its calls reject with `space-unknown` if the
    * space does not exist.

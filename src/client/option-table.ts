@@ -116,6 +116,7 @@ const CLIENT: Table<Client> = {
   delete: [1, CALL],
   deleteRange: [1, CALL],
   txn: [1, CALL],
+  transact: [1, CALL, 'rejects'],
   compact: [1, { ...CALL, physical: true }],
   watch: [0, { ...KEYS, ...WATCH }],
   grantLease: [1, { ...CALL, id: true, keepAlive: true, holder: true }],
@@ -150,6 +151,7 @@ const VIEW: Table<View<unknown>> = {
   follow: [1, { onError: true }],
   followAll: [1, { onError: true }],
   update: [2, { ...CALL, ...EXPIRY, attempts: true }],
+  transact: CLIENT.transact,
   with: [0, WITH],
 }
 const OPERATIONS: Table<View<unknown>['op']> = {
@@ -241,6 +243,7 @@ const SHARDED_SPACE: Table<ShardedSpace> = {
   put: VIEW.put,
   getMany: [1, { ...READ, acrossPartitions: true }],
   txn: [0, { acrossPartitions: true }],
+  transact: [1, { ...CALL, acrossPartitions: true }, 'rejects'],
   delete: VIEW.delete,
   deleteRange: VIEW.deleteRange,
   update: VIEW.update,

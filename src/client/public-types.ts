@@ -78,6 +78,7 @@ export type {
   Transaction,
   When,
 } from './keys/transaction.ts'
+export type { TransactCalls, TransactionFunction, Tx, TxRange, TxView } from './keys/transact/types.ts'
 export type { GrantOptions, Lease, LeaseCalls, LeaseName, LeaseTimes } from './lease-types.ts'
 export type { TtlOptions } from './leases/ttl-leases.ts'
 export type { Barrier, BarrierParticipant, DoubleBarrier } from './locks/barrier.ts'

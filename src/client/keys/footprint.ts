@@ -9,6 +9,13 @@ import type { RequestOp } from '../../protocol/etcd/index.ts'
 /** A key or a range as in etcd, in Latin-1. `end` is empty for one key, and `\0` if there is no upper bound. */
 type KeySpan = { readonly key: string; readonly end: string }
 
+type Keys = { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array }
+
+export const spanOf = ({ key, rangeEnd }: Keys): KeySpan => ({
+  key: latin1(key),
+  end: rangeEnd === undefined ? '' : latin1(rangeEnd),
+})
+
 /** What operations may read and write, in either branch, and their size. */
 export type Footprint = { readonly reads: KeySpan[]; readonly writes: KeySpan[]; operations: number; sizeBytes: number }
 
@@ -19,9 +26,9 @@ export function footprintOf(requests: readonly RequestOp[]): Footprint {
 }
 
 function collect(request: RequestOp, footprint: Footprint): void {
-  const add = (spans: KeySpan[], { key, rangeEnd }: { key: Uint8Array; rangeEnd?: Uint8Array }): void => {
-    spans.push({ key: latin1(key), end: rangeEnd === undefined ? '' : latin1(rangeEnd) })
-    footprint.sizeBytes += key.length
+  const add = (spans: KeySpan[], keys: Keys): void => {
+    spans.push(spanOf(keys))
+    footprint.sizeBytes += keys.key.length
   }
   footprint.operations++
   switch (request.type) {
@@ -64,10 +71,10 @@ export class WriteSet {
 
   /** Whether an operation must wait for a later transaction. */
   conflictsWith({ reads, writes }: Footprint): boolean {
-    return reads.some((span) => this.#overlaps(span)) || writes.some((span) => this.#overlaps(span))
+    return reads.some((span) => this.overlaps(span)) || writes.some((span) => this.overlaps(span))
   }
 
-  #overlaps(span: KeySpan): boolean {
+  overlaps(span: KeySpan): boolean {
     if (this.#ranges.some((range) => contains(range, span.key) || contains(span, range.key))) return true
     if (span.end === '') return this.#keys.has(span.key)
     for (const key of this.#keys) if (contains(span, key)) return true
@@ -75,6 +82,6 @@ export class WriteSet {
   }
 }
 
-function contains({ key: start, end }: KeySpan, key: string): boolean {
+export function contains({ key: start, end }: KeySpan, key: string): boolean {
   return end === '' ? key === start : key >= start && (end === '\0' || key < end)
 }

@@ -86,6 +86,7 @@ export function createOperations<T>(codec: Codec<T>, naming: Naming, { space, wa
       return {
         space,
         request: { type: 'txn', txn: keepingTtl(put) },
+        putKeepingTtl: put,
         read: (response) => resultOf(putResponseIn(expected(response, 'txn').txn)),
       }
     },

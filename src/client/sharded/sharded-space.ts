@@ -10,6 +10,8 @@ import { codecs } from '../codec.ts'
 import { createConflictBackoff } from '../conflict-backoff.ts'
 import { entryOf, type Entry } from '../keys/entry.ts'
 import type { ViewRange } from '../keys/operations.ts'
+import { transact, transactHostOf } from '../keys/transact/transact.ts'
+import type { TransactionFunction } from '../keys/transact/types.ts'
 import { createTransaction, type Transaction } from '../keys/transaction.ts'
 import type { ViewEvent, ViewOptions } from '../watches/view-types.ts'
 import { createPartitionView, defined, viewBatch, type PartitionView } from '../watches/views.ts'
@@ -22,8 +24,9 @@ import { createRouting } from './routing.ts'
 import { createShardedScan, currentShards, type ShardedScan, type ShardedScanOptions } from './sharded-scan.ts'
 import { openShardedWatch, type ShardedWatch, type ShardedWatchOptions } from './sharded-watch.ts'
 import { beginSnapshot, openSnapshot, type PendingSnapshot, type ShardedSnapshot } from './snapshot.ts'
+import { storeAcrossPartitions, storeOfPartition } from './transact-stores.ts'
 
-/** The option of `txn` and `getMany` in a sharded space. */
+/** The option of `transact`, `txn` and `getMany` in a sharded space. */
 export type PartitionOptions = {
   /** Allows up to 16 partition keys, in any shards, and 128 keys. Default: false. */
   readonly acrossPartitions?: boolean
@@ -32,7 +35,7 @@ export type PartitionOptions = {
 /**
  * A sharded space. Each key is linearizable. A transaction or range deletion must stay within one partition key, the
  * prefix through the first `/` (`ann/profile` and `ann/orders/7` share one), or it rejects with `folders-apart`.
- * `txn` and `getMany` lift that rule with `acrossPartitions`. Revisions are per shard, so compare them only for the same key.
+ * `transact`, `txn` and `getMany` lift that rule with `acrossPartitions`. Revisions are per shard, so compare them only for the same key.
  *
  * ```ts
  * const users = client.space('users', { kind: 'sharded' })
@@ -56,6 +59,11 @@ export interface ShardedSpace<T = string> extends PartitionView<T> {
    * ```
    */
   txn(options?: PartitionOptions): Transaction
+  /**
+   * Like `Client.transact`, within one partition key. With `acrossPartitions` it reads, puts and deletes single keys in
+   * any shards. A run may then see keys at different instants, but its result or error counts only once it is validated.
+   */
+  transact<R>(body: TransactionFunction<R>, options?: CallOptions & PartitionOptions): Promise<R>
   /**
    * Reads keys at one instant. Results are in the order given, with undefined for missing keys. With `acrossPartitions`
    * it takes no locks, and rejects with `contended` if the keys keep changing until the deadline.
@@ -115,14 +123,19 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
   const warnOnce = createWarnOnce(calls.world.warn)
   const routing = createRouting(calls, map, onCall, { space: name, warnOnce })
   const context = { calls, map, routing }
-  const onClose = new Set([routing.close])
+  const closing = new AbortController()
+  const onClose = new Set([() => closing.abort(), routing.close])
   const dependencies = {
     client: routing.keys,
     pause: createConflictBackoff(calls.world),
     warn: throttleWarnings(calls.world.warn),
     warnOnce,
     space: name,
+    transactions: transactHostOf(calls, closing.signal, name, storeOfPartition(context, name)),
   }
+  const txnAcross = (): Transaction =>
+    createTransaction(async (request, given) => commitAcrossPartitions(context, request, given), dependencies)
+  const across = { ...dependencies.transactions, store: storeAcrossPartitions(context, txnAcross) }
 
   const root: ViewScope<unknown> = scopeOf({ codec: codecs.text })
 
@@ -135,13 +148,9 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
     const inPartition = createPartitionView(dependencies, scope)
     return {
       ...inPartition,
-      txn(options) {
-        if (options?.acrossPartitions !== true) return inPartition.txn()
-        return createTransaction(
-          async (request, given) => commitAcrossPartitions(context, request, given),
-          dependencies,
-        )
-      },
+      txn: (options) => (options?.acrossPartitions === true ? txnAcross() : inPartition.txn()),
+      transact: async (body, options) =>
+        options?.acrossPartitions === true ? transact(across, body, options) : inPartition.transact(body, options),
       async getMany(keys, options) {
         if (options?.acrossPartitions !== true) return inPartition.getMany(keys, options)
         const found = await readAcrossPartitions(context, keys.map(keyOf), options)

@@ -4,6 +4,7 @@ import type { Codec } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Operations, PutOptions, ViewRange } from '../keys/operations.ts'
 import type { Scan, ScanOptions } from '../keys/scan.ts'
+import type { TransactCalls } from '../keys/transact/types.ts'
 import type { Transaction, When } from '../keys/transaction.ts'
 import type { TouchOptions } from '../keys/key-types.ts'
 import type { CallOptions, ReadOptions } from '../rpc/index.ts'
@@ -87,7 +88,7 @@ export type FollowOptions = {
  * console.log(ada?.value.name)
  * ```
  */
-export interface View<T> {
+export interface View<T> extends TransactCalls {
   /** Reads one key, or resolves with undefined. For `serializable`, see `Client.get`. */
   get(key: Bytes, options?: ReadOptions & { readonly serializable?: boolean }): Promise<Entry<T> | undefined>
   /**
@@ -132,6 +133,7 @@ export interface View<T> {
   followAll(range?: ViewRange, options?: FollowOptions): Following<ReadonlyMap<string, T>>
   /**
    * Read-modify-write with compare-and-swap. Tries up to `attempts` times (default 16), then rejects with `contended`.
+   * One client's updates of a key take turns, so only other clients use up attempts.
    *
    * `change` gets undefined for a missing key, and returns undefined to write nothing. Resolves with the resulting
    * value and revision. Rejects with `outcome-unknown` if the write may have been applied.

@@ -1,23 +1,22 @@
 /** Implements typed views on top of the client's raw KV and watch calls. */
-import { failure, handleRejection, isAwaitable, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
-import { checkedCodec, checkWriteBack } from '../codec.ts'
+import { checkedCodec } from '../codec.ts'
 import type { WarnOnce } from '../pitfalls.ts'
 import { entryOf, type Entry } from '../keys/entry.ts'
 import { followKey, followRange, type FollowDependencies } from './follow.ts'
 import { getMany } from '../keys/bulk.ts'
 import { deletedInterval } from '../keys/deleted-range.ts'
-import { createOperations, putRequest, type PutOptions, type ViewRange } from '../keys/operations.ts'
+import { createOperations, putRequest, type ViewRange } from '../keys/operations.ts'
 import type { KeyCalls } from '../keys/key-types.ts'
 import { createScan } from '../keys/scan.ts'
+import { withViewParts } from '../keys/transact/run.ts'
+import { transact, type TransactHost } from '../keys/transact/transact.ts'
 import { when } from '../keys/transaction.ts'
+import { update } from './update.ts'
 import { scopeOf, type ViewScope } from './view-scope.ts'
-import type { UpdateOptions, View, ViewEvent, ViewWatch } from './view-types.ts'
+import type { View, ViewEvent, ViewWatch } from './view-types.ts'
 import type { Watch, WatchBatch, WatchCalls } from '../types.ts'
-
-/** The number of attempts after which `update` rejects with `contended`. */
-const UPDATE_ATTEMPTS = 16
 
 export type ViewDependencies = PartitionViewDependencies & { readonly client: KeyCalls & WatchCalls }
 
@@ -44,17 +43,18 @@ export function createView<T>(dependencies: ViewDependencies, of: ViewScope<T>):
 /** The view methods that sharded spaces support too: those that can stay within one partition key. */
 export type PartitionView<T> = Pick<
   View<T>,
-  'get' | 'getMany' | 'put' | 'delete' | 'deleteRange' | 'update' | 'when' | 'op' | 'txn'
+  'get' | 'getMany' | 'put' | 'delete' | 'deleteRange' | 'update' | 'when' | 'op' | 'txn' | 'transact'
 >
 
 type PartitionViewDependencies = FollowDependencies & {
   readonly client: Pick<KeyCalls, 'range' | 'put' | 'deleteRange' | 'txn'>
   readonly warnOnce: WarnOnce
   readonly space: string
+  readonly transactions: TransactHost
 }
 
 export function createPartitionView<T>(
-  { client, pause, warn, warnOnce, space }: PartitionViewDependencies,
+  { client, pause, warn, warnOnce, space, transactions }: PartitionViewDependencies,
   of: ViewScope<T>,
 ): PartitionView<T> {
   const codec = checkedCodec('a view', of.codec, warn)
@@ -83,54 +83,14 @@ export function createPartitionView<T>(
     async deleteRange(range, options) {
       return (await client.deleteRange(deletedInterval(intervalOf, range), options)).deleted
     },
-    async update(key, change, options) {
-      const attempts = options?.attempts ?? UPDATE_ATTEMPTS
-      let current = await view.get(key, options)
-      for (let attempt = 1; ; attempt++) {
-        const value = change(current?.value)
-        if (isAwaitable(value)) throw asyncChange(value)
-        if (value === undefined) return { value: current?.value, revision: current?.modRevision ?? 0 }
-        if (current !== undefined) checkWriteBack(of.codec, current, value, warnOnce)
-        const outcome = await client
-          .txn()
-          .if(view.when(key).unchangedSince(current))
-          .do(op.put(key, value, putOptionsOf(current, options)))
-          .else(op.get(key))
-          .commit(options)
-        if (outcome.succeeded) {
-          if (current !== undefined && current.lease !== 0n && !decidesTtl(options)) warnOnce('updateRemovesTtl')
-          return { value, revision: outcome.revision }
-        }
-        if (attempt >= attempts) {
-          const name = JSON.stringify(typeof key === 'string' ? key : Array.from(key))
-          refuse('contended', `cannot update ${name}: another client changed it during each of ${attempts} attempts`)
-        }
-        const [found] = outcome.results
-        current = found
-        await pause(attempt)
-      }
-    },
+    update: async (key, change, options) =>
+      update({ transactions, pause, warnOnce, view, scope: of, codec, key, change, options }),
     when: (key) => when(codec, keyOf(key), space),
     op,
     txn: () => client.txn(),
+    transact: async (body, options) => transact(transactions, body, options),
   }
-  return view
-}
-
-/** The compare-and-swap fixes whether the key exists, so `keepTtl` needs no condition of its own. */
-function putOptionsOf(current: Entry<unknown> | undefined, options: UpdateOptions | undefined): PutOptions {
-  return options?.keepTtl === true && current !== undefined ? { ignoreLease: true } : { ...options, keepTtl: false }
-}
-
-/** Whether the caller has said what becomes of the key's TTL. */
-function decidesTtl(options: UpdateOptions | undefined): boolean {
-  return (options?.keepTtl ?? options?.ttlSeconds ?? options?.lease ?? options?.ignoreLease) !== undefined
-}
-
-function asyncChange(value: unknown): SkeinError {
-  handleRejection(value)
-  const error = failure('invalid-request', 'the function given to update returned a promise, and must return the value')
-  return new SkeinError({ ...error, hint: 'Await what the function needs before the update, not inside it.' })
+  return withViewParts(view, { space, codec, naming })
 }
 
 /** Removes fields that are undefined, which TypeScript's exact optional types do not allow. */

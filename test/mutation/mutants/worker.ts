@@ -9,7 +9,7 @@ export const WORKER_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/keys/footprint.ts',
-        text: 'reads.some((span) => this.#overlaps(span))',
+        text: 'reads.some((span) => this.overlaps(span))',
         replacement: 'reads.length < 0',
       },
     ],

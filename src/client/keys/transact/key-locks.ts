@@ -1,0 +1,144 @@
+/**
+ * Lets a client's transactions take turns on a hot key, and pass on its latest value. Otherwise, all but one of the
+ * concurrent commits would fail.
+ *
+ * These are FIFO read-write locks in the client's memory. A transaction queues for all of its keys at once, so they
+ * cannot deadlock. They are only an optimisation: the compares of the commit decide, so a lock may be released at any time.
+ */
+import type { Clock } from '../../../platform/world/index.ts'
+import type { KeyValue } from '../../../protocol/etcd/index.ts'
+
+/** A key as it was at `revision`. A missing key has no value, and the mod revision 0. */
+export type KeyState = {
+  readonly key: Uint8Array
+  readonly value: Uint8Array | undefined
+  readonly modRevision: number
+  readonly hasLease: boolean
+  readonly revision: number
+}
+
+export function keyStateOf(
+  key: Uint8Array,
+  found: Pick<KeyValue, 'value' | 'modRevision' | 'lease'> | undefined,
+  revision: number,
+): KeyState {
+  const { value, modRevision = 0, lease = 0n } = found ?? {}
+  return { key, value, modRevision, hasLease: lease !== 0n, revision }
+}
+
+type KeyLock = {
+  users: number
+  commits: number
+  latest: KeyState | undefined
+  /** The end of the queue: its last writer, and the readers behind that. Each resolves when it has released the lock. */
+  writer: Promise<void> | undefined
+  readers: Set<Promise<void>> | undefined
+}
+
+/** By key in Latin-1. A lock exists only while a transaction uses its key. */
+export type KeyLocks = Map<string, KeyLock>
+
+const REST_LATENCIES = 4
+const MAX_REST_MS = 500
+
+/** One transaction's use of the locks. It must be closed. */
+export class LockHolder {
+  readonly #all: KeyLocks
+  readonly #clock: Clock
+  readonly #used: KeyLocks = new Map()
+  #unlock: (() => void) | undefined
+  #restMs = 0
+
+  constructor(all: KeyLocks, clock: Clock) {
+    this.#all = all
+    this.#clock = clock
+  }
+
+  /** Whether it has acquired its locks, or waits for them. */
+  isHolding(): boolean {
+    return this.#unlock !== undefined
+  }
+
+  /** Keeps what other transactions learn about this key from now on. */
+  track(name: string): void {
+    this.#lockOf(name)
+  }
+
+  /** The newest state of the key that this client knows. Another may have changed it. */
+  latest(name: string): KeyState | undefined {
+    return this.#used.get(name)?.latest
+  }
+
+  learn(name: string, state: KeyState): void {
+    const lock = this.#lockOf(name)
+    if (state.revision >= (lock.latest?.revision ?? 0)) lock.latest = state
+  }
+
+  /** After a conflict, which does not say what is stale. */
+  forget(): void {
+    for (const lock of this.#used.values()) lock.latest = undefined
+  }
+
+  /**
+   * Back-to-back commits would starve other clients, which need a gap for a read and a commit. So a busy key regularly
+   * rests for a few commit latencies.
+   */
+  onCommitted(name: string, latencyMs: number, commitsPerRest: number): void {
+    const lock = this.#lockOf(name)
+    if (++lock.commits % commitsPerRest === 0 && lock.users > 1)
+      this.#restMs = Math.min(MAX_REST_MS, REST_LATENCIES * latencyMs)
+  }
+
+  /** Queues for the locks. Returns undefined if they were free. */
+  acquire(shared: Iterable<string>, exclusive: ReadonlySet<string>): Promise<unknown> | undefined {
+    const written = Array.from(exclusive, (name) => this.#lockOf(name))
+    const read = [...shared].filter((name) => !exclusive.has(name)).map((name) => this.#lockOf(name))
+    const locks = [...written, ...read]
+    const ahead = [
+      ...locks.flatMap(({ writer }) => writer ?? []),
+      ...written.flatMap(({ readers }) => [...(readers ?? [])]),
+    ]
+    const acquired = ahead.length === 0 ? undefined : Promise.all(ahead)
+    const released: Promise<void> = new Promise<unknown>((resolve) => {
+      // One that gives up in the queue must not let its successors overtake the holder.
+      this.#unlock = () => resolve(acquired)
+    }).then(() => {
+      for (const lock of locks) {
+        if (lock.writer === released) lock.writer = undefined
+        lock.readers?.delete(released)
+      }
+    })
+    for (const lock of written) Object.assign(lock, { writer: released, readers: undefined })
+    for (const lock of read) (lock.readers ??= new Set()).add(released)
+    return acquired
+  }
+
+  release(): void {
+    const unlock = this.#unlock
+    this.#unlock = undefined
+    if (unlock !== undefined && this.#restMs > 0) this.#clock.setTimer(this.#restMs, unlock)
+    else unlock?.()
+  }
+
+  close(): void {
+    this.release()
+    for (const [name, lock] of this.#used) if (--lock.users === 0) this.#all.delete(name)
+    this.#used.clear()
+  }
+
+  #lockOf(name: string): KeyLock {
+    const used = this.#used.get(name)
+    if (used !== undefined) return used
+    const lock = this.#all.get(name) ?? {
+      users: 0,
+      commits: 0,
+      latest: undefined,
+      writer: undefined,
+      readers: undefined,
+    }
+    lock.users++
+    this.#all.set(name, lock)
+    this.#used.set(name, lock)
+    return lock
+  }
+}

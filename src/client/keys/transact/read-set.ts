@@ -1,0 +1,146 @@
+/** The reads of one run: it makes them at one revision, and turns them into the compares of the commit. */
+import { compareBytes, EMPTY, latin1, SkeinError } from '../../../platform/base/index.ts'
+import { COMPARE_RESULT, type Compare, type KeyValue } from '../../../protocol/etcd/index.ts'
+import { keyAfter, type Interval } from '../../bytes.ts'
+import { isTransient } from '../../wait-scope.ts'
+import { createBatcher } from '../batcher.ts'
+import type { Deadline } from '../deadline.ts'
+import { contains, spanOf } from '../footprint.ts'
+import { compareOf, hasModRevision } from '../messages.ts'
+import { createScan, type RangeCall } from '../scan.ts'
+import { keyStateOf, type KeyState } from './key-locks.ts'
+import { MAX_TXN_ITEMS, type Store } from './store.ts'
+import type { Overlay } from './write-buffer.ts'
+
+/** The keys of the previous run. This one takes their states on trust, or reads them all again in one request. */
+export type Hint = { readonly type: 'assume' | 'prefetch'; readonly keys: ReadonlyMap<string, KeyState> }
+
+export const NO_HINT: Hint = { type: 'prefetch', keys: new Map() }
+
+/** `covered` is the part of `requested` that a limit has not cut off. */
+type RangeRead = { readonly requested: Interval; readonly covered: Interval; readonly found: readonly KeyValue[] }
+type Pair = Pick<KeyValue, 'key' | 'value'> & { readonly modRevision?: number }
+
+/** A run's revision may be compacted, or lost in a restore. */
+export const isReadRetryable = (error: unknown): error is SkeinError =>
+  isTransient(error) || (error instanceof SkeinError && error.code === 'future-revision')
+
+export class ReadSet {
+  /** The single keys that the function has got, by key in Latin-1. */
+  readonly keys: Map<string, KeyState> = new Map()
+  readonly ranges: RangeRead[] = []
+  /** Voids the run, even if the function has caught it. */
+  outage: SkeinError | undefined
+  readonly #store: Store
+  readonly #deadline: Deadline
+  readonly #hint: Hint
+  readonly #requested = new Map<string, Promise<KeyState>>()
+  readonly #intervals: Interval[] = []
+  readonly #readBatched = createBatcher(async (keys: readonly Uint8Array[]) => this.#read(keys), MAX_TXN_ITEMS)
+  #prefetched: Promise<ReadonlyMap<string, KeyState>> | undefined
+  #firstRequest: Promise<unknown> | undefined
+  #revision = 0
+  #requests = 0
+  #hasAssumed = false
+
+  constructor(store: Store, deadline: Deadline, hint: Hint) {
+    this.#store = store
+    this.#deadline = deadline
+    this.#hint = hint
+  }
+
+  async get(key: Uint8Array, name: string): Promise<KeyState> {
+    const requested = this.#requested.get(name) ?? this.#find(key, name)
+    this.#requested.set(name, requested)
+    const state = await requested
+    this.keys.set(name, state)
+    return state
+  }
+
+  /** Reads up to `limit` pairs, as the run's own writes have left them. */
+  async range(requested: Interval, own: Overlay, limit: number, reverse: boolean): Promise<readonly Pair[]> {
+    this.#check(requested)
+    const readPage: RangeCall = async (request) =>
+      this.#atRevision(async (revision) => this.#store.range({ ...request, revision }, this.#deadline.limits() ?? {}))
+    const stored: KeyValue[] = []
+    const options = { reverse, ...(limit < MAX_TXN_ITEMS && { pageSize: limit }) }
+    for await (const kv of createScan(readPage, requested, options, (found) => found))
+      if (!own.hides(latin1(kv.key)) && stored.push(kv) === limit) break
+    const direction = reverse ? -1 : 1
+    const pairs = [...stored, ...own.puts].toSorted((a, b) => direction * compareBytes(a.key, b.key)).slice(0, limit)
+    const last = pairs.length === limit ? pairs.at(-1) : undefined
+    const covered = { ...requested, ...(last && (reverse ? { key: last.key } : { rangeEnd: keyAfter(last.key) })) }
+    const span = spanOf(covered)
+    this.ranges.push({ requested, covered, found: stored.filter(({ key }) => contains(span, latin1(key))) })
+    return pairs
+  }
+
+  /** They hold as long as every read would give the same result. */
+  compares(): readonly Compare[] {
+    // A range's compare finds insertions and updates. It cannot see a deleted key, so each needs its own.
+    const inRanges = this.ranges.flatMap(({ found }) => found)
+    const versions = new Map(
+      [...this.keys.values(), ...inRanges].map((read) => [`${read.modRevision} ${latin1(read.key)}`, read]),
+    )
+    return [
+      ...Array.from(versions.values(), ({ key, modRevision }) => hasModRevision(key, modRevision)),
+      ...this.ranges.map(({ covered: { key, rangeEnd } }) =>
+        compareOf(key, rangeEnd, 'mod', COMPARE_RESULT.less, this.#revision + 1),
+      ),
+    ]
+  }
+
+  /** Whether all reads are known to have held at one instant during the call. Asks the store if it must. */
+  async validate(): Promise<boolean> {
+    const isSnapshot = !this.#hasAssumed && (this.#store.hasRevisions || this.#requests <= 1)
+    if (isSnapshot) return true
+    if (this.ranges.length > 0 || this.keys.size > MAX_TXN_ITEMS) return false
+    const states = [...this.keys.values()]
+    const { found } = await this.#store.read(
+      states.map(({ key }) => key),
+      0,
+      this.#deadline.limits(),
+    )
+    return states.every(({ modRevision }, i) => modRevision === (found[i]?.modRevision ?? 0))
+  }
+
+  async #find(key: Uint8Array, name: string): Promise<KeyState> {
+    this.#check({ key, rangeEnd: EMPTY })
+    const { type, keys } = this.#hint
+    const hinted = keys.get(name)
+    if (hinted === undefined || keys.size > MAX_TXN_ITEMS) return this.#readBatched(key)
+    if (type === 'assume') {
+      this.#hasAssumed = true
+      return hinted
+    }
+    this.#prefetched ??= this.#read(Array.from(keys.values(), (state) => state.key)).then(
+      (states) => new Map(states.map((state) => [latin1(state.key), state])),
+    )
+    return (await this.#prefetched).get(name) as KeyState
+  }
+
+  #check(interval: Interval): void {
+    this.#store.checkReads?.([...this.#intervals, interval])
+    // Where reads share a revision, the first fixes the partition key for all.
+    if (!this.#store.hasRevisions || this.#intervals.length === 0) this.#intervals.push(interval)
+  }
+
+  async #read(keys: readonly Uint8Array[]): Promise<readonly KeyState[]> {
+    const { found } = await this.#atRevision(async (at) => this.#store.read(keys, at, this.#deadline.limits()))
+    return keys.map((key, i) => keyStateOf(key, found[i], this.#revision))
+  }
+
+  /** The first response fixes the revision, so other requests wait for it. */
+  async #atRevision<T extends { readonly revision: number }>(send: (revision: number) => Promise<T>): Promise<T> {
+    while (this.#firstRequest !== undefined) await this.#firstRequest
+    this.#requests++
+    const sent = send(this.#revision)
+    const settled = sent.then(
+      ({ revision }) => void (this.#revision ||= revision),
+      (error: unknown) => void (this.outage ??= isReadRetryable(error) ? error : undefined),
+    )
+    if (this.#revision === 0) this.#firstRequest = settled.then(() => (this.#firstRequest = undefined))
+    await settled
+    return sent
+  }
+}

@@ -1,0 +1,160 @@
+/** One run of a transaction function, and the `Tx` that it gets. */
+import { handleRejection, latin1, refuse, text, unknownOption } from '../../../platform/base/index.ts'
+import type { Bytes } from '../../bytes.ts'
+import { decodeValue, type Codec } from '../../codec.ts'
+import type { Naming } from '../operations.ts'
+import { checkOperations, isOperation, isUncommitted, type Operation } from '../transaction.ts'
+import type { LockHolder } from './key-locks.ts'
+import type { ReadSet } from './read-set.ts'
+import type { TransactionFunction, Tx, TxRange, TxView } from './types.ts'
+import { WriteBuffer } from './write-buffer.ts'
+
+type ViewParts<T> = { readonly space: string; readonly codec: Codec<T>; readonly naming: Naming }
+
+/** Enumerable, so that shallow copies of a view keep it. */
+const VIEW_PARTS: unique symbol = Symbol('viewParts')
+const RANGE_OPTIONS: readonly (keyof TxRange)[] = ['prefix', 'from', 'to', 'limit', 'reverse']
+
+/** Lets transaction functions read through this view. */
+export function withViewParts<View extends object, T>(view: View, parts: ViewParts<T>): View {
+  return Object.assign(view, { [VIEW_PARTS]: parts })
+}
+
+export type RunOutcome<R> =
+  | { readonly type: 'returned'; readonly result: R }
+  | { readonly type: 'threw'; readonly error: unknown }
+
+export class Run {
+  readonly reads: ReadSet
+  readonly writes: WriteBuffer = new WriteBuffer()
+  readonly #space: string
+  readonly #locks: LockHolder
+  #pendingReads = 0
+  #isOver = false
+  /** Why `tx.do` has thrown. The function must not commit the rest by catching that. */
+  #refusal: RunOutcome<never> | undefined
+
+  constructor(space: string, reads: ReadSet, locks: LockHolder) {
+    this.#space = space
+    this.reads = reads
+    this.#locks = locks
+  }
+
+  /** Never rejects. */
+  async call<R>(body: TransactionFunction<R>): Promise<RunOutcome<R>> {
+    const tx: Tx = {
+      get: (view, key) => this.#reading(async () => this.#get(this.#partsOf(view), key)),
+      getMany: (view, keys) => this.#reading(async () => this.#getMany(this.#partsOf(view), keys)),
+      range: (view, range) => this.#reading(async () => this.#range(this.#partsOf(view), range ?? {})),
+      do: (...operations) => this.#do(operations),
+    }
+    try {
+      const result = await body(tx)
+      this.#checkReturn(result)
+      return this.#refusal ?? { type: 'returned', result }
+    } catch (error) {
+      return { type: 'threw', error }
+    } finally {
+      this.end()
+    }
+  }
+
+  end(): void {
+    this.#isOver = true
+  }
+
+  #checkReturn(result: unknown): void {
+    // As with `forEach(async …)`, whose writes would come after the commit.
+    if (this.#pendingReads > 0)
+      refuse('invalid-request', 'the transaction function returned before one of its reads: await them all')
+    if ([result].flat().some((item) => isOperation(item) || isUncommitted(item)))
+      refuse('invalid-request', 'the transaction function returned an operation, which commits only through tx.do')
+  }
+
+  #reading<T>(read: () => Promise<T>): Promise<T> {
+    this.#pendingReads++
+    const reading = read().finally(() => this.#pendingReads--)
+    // An outage rejects all reads, of which the function may get to await only the first.
+    if (!this.#isOver) handleRejection(reading)
+    return reading
+  }
+
+  async #get<T>({ codec, naming }: ViewParts<T>, given: Bytes): Promise<T | undefined> {
+    const key = naming.keyOf(given)
+    const own = this.writes.get(key)
+    if (own !== undefined) return own.put && decodeCopy(codec, key, 0, own.put.value)
+    const name = latin1(key)
+    this.#locks.track(name)
+    const { value, modRevision } = await this.reads.get(key, name)
+    return value && decodeCopy(codec, key, modRevision, value)
+  }
+
+  async #getMany<T>(parts: ViewParts<T>, keys: readonly Bytes[]): Promise<(T | undefined)[]> {
+    if (!Array.isArray(keys)) refuse('invalid-request', 'tx.getMany takes a view and an array of keys')
+    return Promise.all(keys.map(async (key: Bytes) => this.#get(parts, key)))
+  }
+
+  async #range<T>({ codec, naming }: ViewParts<T>, range: TxRange): Promise<{ key: string; value: T }[]> {
+    checkRange(range)
+    const limit = range.limit ?? Infinity
+    const interval = naming.intervalOf(range)
+    // An empty end would mean a single key.
+    if (limit === 0 || interval.rangeEnd.length === 0) return []
+    const pairs = await this.reads.range(interval, this.writes.overlay(interval), limit, range.reverse === true)
+    return pairs.map(({ key, value, modRevision = 0 }) => ({
+      key: text(key.subarray(naming.prefix.length)),
+      value: decodeCopy(codec, key, modRevision, value),
+    }))
+  }
+
+  #do(operations: readonly Operation<unknown>[]): void {
+    this.#checkOpen()
+    try {
+      checkOperations(operations)
+      for (const operation of operations) {
+        this.#checkSpace(operation.space ?? this.#space, 'an operation')
+        if (operation.request.type === 'range')
+          refuse('invalid-request', 'tx.do returns no results: read with tx.get or tx.range')
+        this.writes.add(operation)
+      }
+    } catch (error) {
+      this.#refusal ??= { type: 'threw', error }
+      throw error
+    }
+  }
+
+  #partsOf<T>(view: TxView<T>): ViewParts<T> {
+    this.#checkOpen()
+    const parts = (view as { readonly [VIEW_PARTS]?: ViewParts<T> } | undefined)?.[VIEW_PARTS]
+    if (parts === undefined)
+      refuse('invalid-request', 'a read of tx takes a view first, as in tx.get(client.with({ prefix }), key)')
+    this.#checkSpace(parts.space, 'a view')
+    return parts
+  }
+
+  #checkSpace(origin: string, what: string): void {
+    if (origin === this.#space) return
+    refuse(
+      'invalid-request',
+      `a transaction cannot span spaces: this one is in ${this.#space}, and has ${what} from ${origin}`,
+    )
+  }
+
+  #checkOpen(): void {
+    if (this.#isOver) refuse('invalid-request', 'tx was used after its transaction function had returned or timed out')
+  }
+}
+
+function checkRange(range: TxRange): void {
+  if (typeof range !== 'object') refuse('invalid-request', "tx.range takes a view and a range, such as { prefix: 'a' }")
+  const problem = unknownOption('tx.range', range, RANGE_OPTIONS)
+  if (problem !== undefined) refuse('invalid-request', problem)
+  const limit = range.limit ?? Infinity
+  if (limit !== Infinity && !(Number.isInteger(limit) && limit >= 0))
+    refuse('invalid-request', `limit must be a whole number from 0, not ${limit}`)
+  if (typeof (range.reverse ?? false) !== 'boolean') refuse('invalid-request', 'reverse must be true or false')
+}
+
+/** A codec may return the bytes themselves, which the function may change while other runs still start from them. */
+export const decodeCopy = <T>(codec: Codec<T>, key: Uint8Array, modRevision: number, value: Uint8Array): T =>
+  decodeValue(codec, key, modRevision, new Uint8Array(value))

@@ -1,0 +1,94 @@
+/** What transaction functions need of a space, and its implementation on etcd's calls. */
+import { RANGE_DEFAULTS, type KeyValue, type RangeResponse } from '../../../protocol/etcd/index.ts'
+import type { Interval } from '../../bytes.ts'
+import type { CallOptions } from '../../rpc/index.ts'
+import { keysIfMergeable, merged } from '../coalescing.ts'
+import type { KeyCalls } from '../key-types.ts'
+import type { RangeCall } from '../scan.ts'
+import { expected, type Comparison, type Operation, type Transaction } from '../transaction.ts'
+
+/** The limit of a transaction's compares, and that of its operations. */
+export const MAX_TXN_ITEMS = 128
+/** Larger requests gain little from coalescing. */
+const MAX_COALESCED_ITEMS = 16
+
+/** What one run wants to commit. */
+export type Proposal<R> = {
+  readonly compares: readonly Comparison[]
+  readonly operations: readonly Operation<unknown>[]
+  readonly result: R
+  /** Undefined if the client's defaults will do. */
+  readonly limits: CallOptions | undefined
+}
+
+/**
+ * Commits the operations if the compares hold, and resolves with the revision, or else with undefined. It may reject with
+ * a `retryable` error only if it has had no effect, because the function then runs again.
+ */
+export type Commit<R> = (proposal: Proposal<R>) => Promise<number | undefined>
+
+export type Store = {
+  /** False across partition keys, where each request has its own instant. */
+  readonly hasRevisions: boolean
+  /** Throws unless one transaction may read all of these. */
+  readonly checkReads?: (intervals: readonly Interval[]) => void
+  /** Reads up to `MAX_TXN_ITEMS` keys at one instant: at `revision`, or now if that is 0. */
+  readonly read: (
+    keys: readonly Uint8Array[],
+    revision: number,
+    limits: CallOptions | undefined,
+  ) => Promise<{ readonly found: readonly (KeyValue | undefined)[]; readonly revision: number }>
+  readonly range: (...call: Parameters<RangeCall>) => Promise<RangeResponse & { readonly revision: number }>
+  readonly commit: Commit<unknown>
+}
+
+export async function commitIn(
+  txn: Transaction,
+  { compares, operations, limits }: Proposal<unknown>,
+): Promise<number | undefined> {
+  const { succeeded, revision } = await txn
+    .if(...compares)
+    .do(...operations)
+    .commit(limits)
+  return succeeded ? revision : undefined
+}
+
+/** Small requests without limits of their own are coalesced, so concurrent functions share round trips and log entries. */
+export function storeOf(clientOf: () => Pick<KeyCalls, 'range' | 'txn'>, space: string): Store {
+  const get = (key: Uint8Array, revision: number): Operation<KeyValue | undefined> => ({
+    space,
+    request: { type: 'range', range: { ...RANGE_DEFAULTS, key, revision } },
+    read: (response) => expected(response, 'range').range.kvs[0],
+  })
+  return {
+    hasRevisions: true,
+    async range(request, limits) {
+      const response = await clientOf().range(request, limits)
+      return { ...response, revision: response.header?.revision ?? 0 }
+    },
+    async read(keys, at, limits) {
+      const client = clientOf()
+      const reads = client.txn().do(...keys.map((key) => get(key, at)))
+      // An earlier revision may be compacted, which would fail the other calls too.
+      if (limits === undefined && at === 0 && keys.length <= MAX_COALESCED_ITEMS) {
+        const { result, revision } = await merged(client).read(reads.nested())
+        return { found: result.results, revision }
+      }
+      const { results, revision } = await reads.commit(limits)
+      return { found: results, revision }
+    },
+    async commit(proposal) {
+      const client = clientOf()
+      if (!mayCoalesce(proposal)) return commitIn(client.txn(), proposal)
+      const guarded = client.txn().if(...proposal.compares)
+      const { result, revision } = await merged(client).write(guarded.do(...proposal.operations).nested())
+      return result.succeeded ? revision : undefined
+    },
+  }
+}
+
+const mayCoalesce = ({ compares, operations, limits }: Proposal<unknown>): boolean =>
+  limits === undefined &&
+  compares.length + operations.length <= MAX_COALESCED_ITEMS &&
+  operations.every(({ prepare }) => prepare === undefined) &&
+  keysIfMergeable(operations.map(({ request }) => request)) !== undefined

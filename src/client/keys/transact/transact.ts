@@ -1,0 +1,253 @@
+/**
+ * Transaction functions, by optimistic concurrency control. A run reads one revision (`read-set.ts`) and buffers its
+ * writes (`write-buffer.ts`). It then waits for this client's other commits on its keys (`key-locks.ts`). If those have
+ * changed what it read, the function runs again on their values, without a round trip.
+ *
+ * Guarantees: (1) a commit compares everything that its run has read; (2) a result or an error without a commit reaches
+ * the caller only if its reads held at one instant during the call; (3) the function runs again only if no commit can
+ * have taken effect. Source: Kung and Robinson (TODS 1981); FoundationDB's retry loop.
+ */
+import { failure, jitteredBackoffMs, latin1, PHRASE, refuse, SkeinError } from '../../../platform/base/index.ts'
+import { createConflictBackoff } from '../../conflict-backoff.ts'
+import type { CallOptions, Calls } from '../../rpc/index.ts'
+import { Deadline, type DeadlineHost } from '../deadline.ts'
+import { LockHolder, type KeyLocks } from './key-locks.ts'
+import { isReadRetryable, NO_HINT, ReadSet, type Hint } from './read-set.ts'
+import { Run, type RunOutcome } from './run.ts'
+import { MAX_TXN_ITEMS, type Commit, type Proposal, type Store } from './store.ts'
+import type { TransactionFunction } from './types.ts'
+
+/** What the transaction functions of one client and space share. */
+export type TransactHost = DeadlineHost & { readonly space: string; readonly locks: KeyLocks; readonly store: Store }
+
+export function transactHostOf(calls: Calls, closed: AbortSignal, space: string, store: Store): TransactHost {
+  const { world, signals, deadlineOf } = calls
+  return { world, signals, deadlineOf, closed, space, store, locks: new Map() }
+}
+
+/** How long a function may run while others wait for it. It doubles with each overrun, or a slow one would starve. */
+const HOLD_MS = { first: 250, longest: 2_000 } as const
+/** After this many conflicts with other clients, the next function of this client gets the locks. */
+const CONFLICTS_PER_HOLD = 8
+/** Only one function per client contends for a key, so the backoff stays short. */
+const MAX_BACKOFF_STEPS = 5
+const COMMITS_PER_REST = 64
+const OUTAGE_BACKOFF = { firstMs: 20, longestMs: 500 } as const
+
+type Verdict<R> =
+  | RunOutcome<R>
+  /** This client has changed what the run read. */
+  | { readonly type: 'stale'; readonly hint: Hint }
+  | { readonly type: 'conflict' }
+  | { readonly type: 'outage'; readonly error: SkeinError }
+
+/**
+ * Runs `body` until one run commits. A caller that adds writes of its own, such as a job's completion, passes `commit`,
+ * which is then called even if the function writes nothing.
+ */
+export async function transact<R>(
+  host: TransactHost,
+  body: TransactionFunction<R>,
+  options: CallOptions | undefined,
+  commit?: Commit<R>,
+): Promise<R> {
+  if (typeof body !== 'function') refuse('invalid-request', 'transact takes a function, such as async (tx) => { … }')
+  return new RetryLoop(host, body, new Deadline(host, options), commit).run()
+}
+
+class RetryLoop<R> {
+  readonly #host: TransactHost
+  readonly #body: TransactionFunction<R>
+  readonly #deadline: Deadline
+  readonly #customCommit: Commit<R> | undefined
+  readonly #locks: LockHolder
+  #holdMs: number = HOLD_MS.first
+  #conflicts = 0
+  #outages = 0
+  /** What has last held the call up. */
+  #obstacle: SkeinError | 'contention' | undefined
+
+  constructor(host: TransactHost, body: TransactionFunction<R>, deadline: Deadline, commit: Commit<R> | undefined) {
+    this.#host = host
+    this.#body = body
+    this.#deadline = deadline
+    this.#customCommit = commit
+    this.#locks = new LockHolder(host.locks, host.world.clock)
+  }
+
+  async run(): Promise<R> {
+    const { space, store } = this.#host
+    try {
+      for (let hint = NO_HINT; ;) {
+        this.#checkTime()
+        const run = new Run(space, new ReadSet(store, this.#deadline, hint), this.#locks)
+        const verdict = await this.#conclude(run, await this.#call(run))
+        if (verdict.type === 'returned') return verdict.result
+        if (verdict.type === 'threw') throw verdict.error
+        this.#obstacle = verdict.type === 'outage' ? verdict.error : 'contention'
+        hint = verdict.type === 'stale' ? verdict.hint : { type: 'prefetch', keys: run.reads.keys }
+        if (verdict.type === 'conflict') await this.#afterConflict()
+        if (verdict.type === 'outage') await this.#afterOutage()
+      }
+    } finally {
+      this.#locks.close()
+    }
+  }
+
+  /** A function that hangs, or awaits a transaction that is queued behind it, loses its locks. */
+  async #call(run: Run): Promise<RunOutcome<R>> {
+    const onOverrun = (): void => {
+      this.#holdMs = Math.min(HOLD_MS.longest, 2 * this.#holdMs)
+      this.#locks.release()
+    }
+    const timer = this.#locks.isHolding() ? this.#host.world.clock.setTimer(this.#holdMs, onOverrun) : undefined
+    try {
+      return await this.#wait(run.call(this.#body))
+    } finally {
+      timer?.cancel()
+      run.end()
+    }
+  }
+
+  async #conclude(run: Run, outcome: RunOutcome<R>): Promise<Verdict<R>> {
+    const { space, store } = this.#host
+    const { reads, writes } = run
+    if (reads.outage !== undefined) return { type: 'outage', error: reads.outage }
+    if (store.hasRevisions) for (const [name, state] of reads.keys) this.#locks.learn(name, state)
+    const operations = writes.operations(space)
+    const isReadOnly = operations.length === 0 && this.#customCommit === undefined
+    if (outcome.type === 'threw' || isReadOnly) return this.#validated(run, outcome)
+
+    const hint = this.#locks.isHolding() ? undefined : await this.#acquireLocks(run)
+    if (hint !== undefined) return { type: 'stale', hint }
+    this.#checkTime()
+    const compares = reads.compares().map((compare) => ({ compare, space }))
+    return this.#commit(run, { compares, operations, result: outcome.result, limits: this.#deadline.limits() })
+  }
+
+  /** If the run is stale by then, resolves with a hint for the next. */
+  async #acquireLocks({ reads, writes }: Run): Promise<Hint | undefined> {
+    // Functions that insert different keys into the range that they have read meet at its start.
+    const changedRanges = reads.ranges.filter(({ requested }) => writes.changes(requested))
+    const exclusive = new Set([...writes.keys.keys(), ...changedRanges.map(({ requested }) => latin1(requested.key))])
+    const acquired = this.#locks.acquire(reads.keys.keys(), exclusive)
+    if (acquired !== undefined) {
+      this.#obstacle ??= 'contention'
+      await this.#wait(acquired)
+    }
+    const mayAssume = this.#host.store.hasRevisions && reads.ranges.length === 0
+    if (!mayAssume) return acquired && { type: 'prefetch', keys: reads.keys }
+    const keys = new Map(Array.from(reads.keys, ([name, read]) => [name, this.#locks.latest(name) ?? read]))
+    const isStale = [...reads.keys].some(([name, read]) => keys.get(name)?.modRevision !== read.modRevision)
+    return isStale ? { type: 'assume', keys } : undefined
+  }
+
+  async #commit(run: Run, proposal: Proposal<R>): Promise<Verdict<R>> {
+    const { store, world } = this.#host
+    if (Math.max(proposal.compares.length, proposal.operations.length) > MAX_TXN_ITEMS)
+      return this.#validated(run, { type: 'threw', error: overLimit(proposal, 'invalid-request') })
+    const startMs = world.clock.monotonicMs()
+    let revision: number | undefined
+    try {
+      revision = await (this.#customCommit ?? store.commit)(proposal)
+    } catch (error) {
+      if (!(error instanceof SkeinError)) throw error
+      if (error.retryable) return { type: 'outage', error }
+      if (!REFUSALS.includes(error.code)) throw error
+      return this.#validated(run, {
+        type: 'threw',
+        error: isOversized(error) ? overLimit(proposal, error.code, error) : error,
+      })
+    }
+    if (revision === undefined) return { type: 'conflict' }
+    this.#publish(run, revision, world.clock.monotonicMs() - startMs)
+    return { type: 'returned', result: proposal.result }
+  }
+
+  #publish({ writes }: Run, revision: number, latencyMs: number): void {
+    for (const [name, { key, put, keepsTtl }] of writes.keys) {
+      this.#locks.onCommitted(name, latencyMs, COMMITS_PER_REST)
+      if (!this.#host.store.hasRevisions) continue
+      const keepsLease = (keepsTtl || put?.ignoreLease === true) && this.#locks.latest(name)?.hasLease === true
+      const hasLease = put !== undefined && (keepsLease || put.lease !== 0n || put.ttlSeconds !== undefined)
+      this.#locks.learn(name, { key, value: put?.value, modRevision: put ? revision : 0, hasLease, revision })
+    }
+  }
+
+  async #validated({ reads }: Run, outcome: RunOutcome<R>): Promise<Verdict<R>> {
+    this.#locks.release()
+    try {
+      return (await reads.validate()) ? outcome : { type: 'conflict' }
+    } catch (error) {
+      if (!isReadRetryable(error)) throw error
+      return { type: 'outage', error }
+    }
+  }
+
+  async #afterConflict(): Promise<void> {
+    this.#locks.forget()
+    if (++this.#conflicts % CONFLICTS_PER_HOLD === 0) this.#locks.release()
+    await this.#wait(createConflictBackoff(this.#host.world)(Math.min(this.#conflicts, MAX_BACKOFF_STEPS)))
+  }
+
+  async #afterOutage(): Promise<void> {
+    const { clock, random } = this.#host.world
+    this.#locks.release()
+    const delayMs = jitteredBackoffMs(OUTAGE_BACKOFF, this.#outages++, random.fraction())
+    await this.#wait(new Promise<void>((resolve) => void clock.setTimer(delayMs, resolve)))
+  }
+
+  #wait<T>(waiting: Promise<T>): Promise<T> {
+    return this.#deadline.race(waiting, () => this.#timeoutError())
+  }
+
+  #checkTime(): void {
+    this.#deadline.throwIfAborted()
+    if (this.#obstacle !== undefined && this.#deadline.isNear()) throw this.#timeoutError()
+  }
+
+  #timeoutError(): SkeinError {
+    const obstacle = this.#obstacle
+    if (obstacle === 'contention')
+      return new SkeinError(
+        failure('contended', 'the transaction conflicted with others until its timeout, and wrote nothing'),
+      )
+    if (obstacle?.retryable === true) return obstacle
+    const timedOut = failure(
+      'timed-out',
+      'the transaction function did not finish before its timeout, and wrote nothing',
+    )
+    const hint = 'Check that the cluster responds, and do slow work before the transaction, or raise timeoutMs.'
+    return new SkeinError({ ...timedOut, retryable: true, hint }, { cause: obstacle })
+  }
+}
+
+/** Rejections without effect that depend on what the run has written, and so on what it has read. */
+const REFUSALS: readonly string[] = [
+  'invalid-request',
+  'request-too-large',
+  'folders-apart',
+  'permission-denied',
+  'lease-not-found',
+]
+
+function isOversized({ code, message, cause }: SkeinError): boolean {
+  const isTooMany = message.includes(PHRASE.tooManyOperations) || message.includes(PHRASE.operationListTooLong)
+  return code === 'request-too-large' || isTooMany || (cause instanceof SkeinError && isOversized(cause))
+}
+
+function overLimit(
+  { compares, operations }: Proposal<unknown>,
+  code: SkeinError['code'],
+  cause?: SkeinError,
+): SkeinError {
+  const message =
+    `the function read ${compares.length} keys and ranges and has ${operations.length} operations, which exceed one transaction: ` +
+    `it has room for ${MAX_TXN_ITEMS} of each, a few less with jobs, and for 1.5 MiB, or 1 MiB across partition keys`
+  const hint = 'Give ranges a limit, and split the work into several transactions.'
+  return new SkeinError({ ...failure(code, message, { maxItems: MAX_TXN_ITEMS }), hint }, { cause })
+}
+
+/** Whether `transact` has rejected because the function exceeds the limits of a transaction. */
+export const isOverLimit = (error: unknown): error is SkeinError =>
+  error instanceof SkeinError && error.details?.['maxItems'] === MAX_TXN_ITEMS

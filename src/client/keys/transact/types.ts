@@ -1,0 +1,59 @@
+/** The public types of transaction functions. */
+import type { Bytes } from '../../bytes.ts'
+import type { CallOptions } from '../../rpc/index.ts'
+import type { Operations, ViewRange } from '../operations.ts'
+import type { Operation } from '../transaction.ts'
+
+/** A view of the transaction's space, strong or sharded. */
+export type TxView<T> = {
+  /** The view's operation builders, which give it its type. */
+  readonly op: Operations<T>
+}
+
+/** The keys that `tx.range` reads. `{}` is the whole view. */
+export type TxRange = ViewRange & {
+  /** The maximum number of entries. Keys beyond the last one cause no conflict. Default: no limit. */
+  readonly limit?: number
+  /** Reads in descending key order. Default: false. */
+  readonly reverse?: boolean
+}
+
+/** What a transaction function reads and writes through. Its reads see its own puts and deletes. */
+export interface Tx {
+  /** Reads a key's value, or resolves with undefined. */
+  get<T>(view: TxView<T>, key: Bytes): Promise<T | undefined>
+  /** Reads values in the order given, with undefined for missing keys. */
+  getMany<T>(view: TxView<T>, keys: readonly Bytes[]): Promise<(T | undefined)[]>
+  /**
+   * Reads a range in key order. An insertion into it is a conflict too.
+   *
+   * ```ts
+   * const firstTen = await client.transact(async (tx) => tx.range(users, { prefix: 'a', limit: 10 }))
+   * ```
+   */
+  range<T>(view: TxView<T>, range?: TxRange): Promise<{ readonly key: string; readonly value: T }[]>
+  /** Adds operations of views and queues to the commit. The last put or delete of a key wins. */
+  do(...operations: readonly Operation<unknown>[]): void
+}
+
+/** It may run several times, so it should have no effects but those of `tx.do`. */
+export type TransactionFunction<R> = (tx: Tx) => R | Promise<R>
+
+/** Transactions that read before they write. */
+export interface TransactCalls {
+  /**
+   * Runs a function as a strictly serializable transaction, and resolves with its value. If it throws, nothing is
+   * written. Conflicts and outages run it again until `timeoutMs`, and at most one run commits. Only after
+   * `outcome-unknown`, or a `timed-out` that is not `retryable`, may a rejected call have committed.
+   *
+   * ```ts
+   * const left = await client.transact(async (tx) => {
+   *   const count = (await tx.get(stock, 'apples')) ?? 0
+   *   if (count < 1) throw new Error('sold out')
+   *   tx.do(stock.op.put('apples', count - 1))
+   *   return count - 1
+   * })
+   * ```
+   */
+  transact<R>(body: TransactionFunction<R>, options?: CallOptions): Promise<R>
+}

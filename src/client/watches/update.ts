@@ -1,0 +1,155 @@
+/**
+ * `view.update`: a compare-and-swap loop. It takes turns on its key with the client's other updates and transaction
+ * functions, and starts from the value that the last one has left.
+ */
+import { failure, handleRejection, isAwaitable, latin1, SkeinError } from '../../platform/base/index.ts'
+import type { Bytes } from '../bytes.ts'
+import { checkWriteBack, type Codec } from '../codec.ts'
+import { Deadline } from '../keys/deadline.ts'
+import type { Entry } from '../keys/entry.ts'
+import type { ExpiringPut } from '../keys/expiring-puts.ts'
+import type { PutOptions } from '../keys/operations.ts'
+import { keyStateOf, LockHolder, type KeyState } from '../keys/transact/key-locks.ts'
+import { decodeCopy } from '../keys/transact/run.ts'
+import type { TransactHost } from '../keys/transact/transact.ts'
+import type { Operation } from '../keys/transaction.ts'
+import type { WarnOnce } from '../pitfalls.ts'
+import type { ViewScope } from './view-scope.ts'
+import type { UpdateOptions, View } from './view-types.ts'
+
+/** The number of attempts after which `update` rejects with `contended`. */
+const UPDATE_ATTEMPTS = 16
+/** Another client's update must find a gap within so few attempts. */
+const COMMITS_PER_REST = 4
+
+type Update<T> = {
+  readonly transactions: TransactHost
+  readonly pause: (attempt: number) => Promise<void>
+  readonly warnOnce: WarnOnce
+  readonly view: Pick<View<T>, 'get' | 'when' | 'op' | 'txn'>
+  readonly scope: ViewScope<T>
+  readonly codec: Codec<T>
+  readonly key: Bytes
+  readonly change: (current: T | undefined) => T | undefined
+  readonly options: UpdateOptions | undefined
+}
+type Updated<T> = Awaited<ReturnType<View<T>['update']>>
+/** Without `put`, the value stays. */
+type Decision<T> = { readonly value: T | undefined; readonly put?: Operation<unknown> }
+
+export async function update<T>(call: Update<T>): Promise<Updated<T>> {
+  const { transactions, scope, key, options } = call
+  const deadline = new Deadline(transactions, options)
+  const name = latin1(scope.naming.keyOf(key))
+  const locks = new LockHolder(transactions.locks, transactions.world.clock)
+  try {
+    const acquired = locks.acquire([], new Set([name]))
+    if (acquired === undefined) return await compareAndSwap(call, locks, name, undefined)
+    const gaveUp = (): SkeinError => contended(key, 'this client’s earlier writes to it took until the timeout')
+    await deadline.race(acquired, gaveUp)
+    if (deadline.isNear()) throw gaveUp()
+    return await compareAndSwap(
+      { ...call, options: { ...options, ...deadline.limits() } },
+      locks,
+      name,
+      locks.latest(name),
+    )
+  } finally {
+    locks.close()
+  }
+}
+
+async function compareAndSwap<T>(
+  call: Update<T>,
+  locks: LockHolder,
+  name: string,
+  known: KeyState | undefined,
+): Promise<Updated<T>> {
+  const { view, key, options } = call
+  const { clock } = call.transactions.world
+  const attempts = options?.attempts ?? UPDATE_ATTEMPTS
+  const stateOf = (entry: Entry<T> | undefined): KeyState => {
+    const whole = call.scope.naming.keyOf(key)
+    const found = entry && { value: entry.bytes, modRevision: entry.modRevision, lease: entry.lease }
+    return keyStateOf(whole, found, entry?.modRevision ?? 0)
+  }
+  // A caller that allows one attempt must not lose it to a stale value.
+  let isAssumed = known !== undefined && attempts > 1
+  let current = known !== undefined && isAssumed ? known : stateOf(await view.get(key, options))
+  /** Only a commit checks an assumed value. Any other outcome needs a read, for which the next update need not wait. */
+  const wasStale = async (): Promise<boolean> => {
+    if (!isAssumed) return false
+    const assumed = current
+    isAssumed = false
+    locks.release()
+    current = stateOf(await view.get(key, options))
+    return current.modRevision !== assumed.modRevision
+  }
+  for (let attempt = 1; ; attempt++) {
+    locks.learn(name, current)
+    let decision: Decision<T>
+    try {
+      decision = decide(call, current)
+    } catch (error) {
+      if (await wasStale()) continue
+      throw error
+    }
+    const { value, put } = decision
+    if (put === undefined && (await wasStale())) continue
+    if (put === undefined) return { value, revision: current.modRevision }
+    const written = stateAfter(current, put)
+    const startMs = clock.monotonicMs()
+    const unchanged = view.when(key).modRevision.equals(current.modRevision)
+    const outcome = await view.txn().if(unchanged).do(put).commit(options)
+    if (outcome.succeeded) {
+      const { revision } = outcome
+      if (current.hasLease && !decidesTtl(options)) call.warnOnce('updateRemovesTtl')
+      locks.learn(name, { ...written, modRevision: revision, revision })
+      locks.onCommitted(name, clock.monotonicMs() - startMs, COMMITS_PER_REST)
+      return { value, revision }
+    }
+    locks.forget()
+    if (attempt >= attempts) throw contended(key, `another client changed it during each of ${attempts} attempts`)
+    await call.pause(attempt)
+    current = stateOf(await view.get(key, options))
+    isAssumed = false
+  }
+}
+
+function decide<T>({ view, scope, codec, key, change, options, warnOnce }: Update<T>, current: KeyState): Decision<T> {
+  const { key: keyBytes, value: bytes, modRevision } = current
+  const before = bytes && decodeCopy(codec, keyBytes, modRevision, bytes)
+  const value = change(before)
+  if (isAwaitable(value)) throw asyncChange(value)
+  if (value === undefined) return { value: before }
+  if (bytes !== undefined) checkWriteBack(scope.codec, { keyBytes, bytes }, value, warnOnce)
+  return { value, put: view.op.put(key, value, putOptionsOf(bytes !== undefined, options)) }
+}
+
+/** The key after the put, except for its revisions. */
+function stateAfter(before: KeyState, { request }: Operation<unknown>): KeyState {
+  const { value, lease, ignoreLease, ttlSeconds } = (request as { readonly put: ExpiringPut }).put
+  const hasLease = ignoreLease ? before.hasLease : lease !== 0n || ttlSeconds !== undefined
+  return { ...before, value: new Uint8Array(value), hasLease }
+}
+
+/** The compare-and-swap fixes whether the key exists, so `keepTtl` needs no condition of its own. */
+function putOptionsOf(exists: boolean, options: UpdateOptions | undefined): PutOptions {
+  return options?.keepTtl === true && exists ? { ignoreLease: true } : { ...options, keepTtl: false }
+}
+
+function contended(key: Bytes, reason: string): SkeinError {
+  const name = JSON.stringify(typeof key === 'string' ? key : Array.from(key))
+  return new SkeinError(failure('contended', `cannot update ${name}: ${reason}`))
+}
+
+/** Whether the caller has said what becomes of the key's TTL. */
+function decidesTtl(options: UpdateOptions | undefined): boolean {
+  return (options?.keepTtl ?? options?.ttlSeconds ?? options?.lease ?? options?.ignoreLease) !== undefined
+}
+
+function asyncChange(value: unknown): SkeinError {
+  handleRejection(value)
+  const error = failure('invalid-request', 'the function given to update returned a promise, and must return the value')
+  return new SkeinError({ ...error, hint: 'Await what the function needs before the update, not inside it.' })
+}
