@@ -185,8 +185,11 @@ export type {
   StoredObject,
   StoredSchedule,
   TouchOptions,
+  TransactCalls,
   Transaction,
+  TransactionFunction,
   TtlOptions,
+  Tx,
   UndeleteOptions,
   UndoneKey,
   UndoOptions,
@@ -259,6 +262,8 @@ export type {
   TakeResponse,
   TxnRequest,
   TxnResponse,
+  TxRange,
+  TxView,
 } from './client/index.ts'
 export { codecs, networkOf, serveDevices, sessionStore } from './client/index.ts'
 

@@ -28,8 +28,9 @@ import { attachInternals, type Persist } from './internals.ts'
 import { createKeyCalls } from './keys/key-calls.ts'
 import type { KeyCalls } from './keys/key-types.ts'
 import { mergeCalls } from './keys/coalescing.ts'
+import { DeferredWrites } from './keys/deferred-writes.ts'
 import { storeOf } from './keys/transact/store.ts'
-import { transact, transactHostOf } from './keys/transact/transact.ts'
+import { transact, transactHostOf, type TransactHost } from './keys/transact/transact.ts'
 import { createLeases } from './leases/leases.ts'
 import { createMemberCalls } from './members.ts'
 import { availableWithNameChecks, shardedWithNameChecks, withNameChecks } from './option-table.ts'
@@ -83,6 +84,8 @@ export function connectClient(world: World, options: ClientOptions): Client {
       closed,
       time: core.time,
       lastObserved: core.lastObserved,
+      transactions: core.transactions,
+      deferredWrites: core.deferredWrites,
       awaitJob,
     }),
     bucket: (bucket: string) => openBucket(objects, bucket),
@@ -129,6 +132,8 @@ type Core = {
   readonly ttlLeases: TtlLeases
   readonly time: ClusterTime
   readonly keyCallsWith: (persist: Persist) => KeyCalls
+  readonly transactions: TransactHost
+  readonly deferredWrites: DeferredWrites
   readonly warnThrottled: Warn
   readonly closed: AbortSignal
   readonly lastObserved: () => ObservedRevision
@@ -154,7 +159,16 @@ export function createCore(world: World, options: ClientOptions): Core {
   const warnThrottled = throttleWarnings(warn)
   const warnOnce = createWarnOnce(warn)
   const inOwnSpace = { warnOnce, space: spaceOf(options.metadata), hasQueue: createHasQueue(() => client) }
-  const views = { ...inOwnSpace, pause: createConflictBackoff(world), warn: warnThrottled }
+  const store = storeOf(() => client, inOwnSpace.space)
+  const transactions = transactHostOf(calls, closing.signal, inOwnSpace.space, store)
+  const deferredWrites = new DeferredWrites(transactions)
+  const views = {
+    ...inOwnSpace,
+    transactions,
+    deferredWrites,
+    pause: createConflictBackoff(world),
+    warn: warnThrottled,
+  }
   const environment = {
     clock,
     random,
@@ -165,19 +179,13 @@ export function createCore(world: World, options: ClientOptions): Core {
     ...(normalizeStack && { normalizeStack }),
   }
   const time = createClusterTime(clock, calls, inOwnSpace.space)
-  const transactions = transactHostOf(
-    calls,
-    closing.signal,
-    views.space,
-    storeOf(() => client, views.space),
-  )
   const client: CoreCalls = {
     ...leases.calls,
     ...createMemberCalls(call),
     ...createKeyCalls(call, { ttlLeases, foreignLeases }, views, () => client),
     undo: async (given) =>
       undo({ call, client, cluster: calls.cluster, pinHistory: leases.pinHistory, warn: warnThrottled }, given),
-    with: (view) => createView({ ...views, client, transactions }, scopeOf(view)),
+    with: (view) => createView({ ...views, client }, scopeOf(view)),
     transact: async (body, given) => transact(transactions, body, given),
     ...createServerCalls(calls),
     users: createUserCalls(call),
@@ -206,6 +214,8 @@ export function createCore(world: World, options: ClientOptions): Core {
   return {
     client,
     keyCallsWith,
+    transactions,
+    deferredWrites,
     calls,
     environment,
     ttlLeases,

@@ -10,6 +10,8 @@ import { createNames } from './primitives/name-collisions.ts'
 import type { RateLimit } from './primitives/rate-limit-algorithms.ts'
 import { createRateLimiter, type RateLimiter } from './primitives/rate-limiter.ts'
 import { createCasUpdater, type CasUpdater } from './primitives/cas-updates.ts'
+import type { DeferredWrites } from './keys/deferred-writes.ts'
+import type { TransactHost } from './keys/transact/transact.ts'
 import type { TtlLeases } from './leases/ttl-leases.ts'
 import { createElection, type Election } from './locks/election.ts'
 import type { AwaitJob } from './queue/dispatch/await-job.ts'
@@ -108,12 +110,14 @@ type CoordinationDependencies = {
   /** Returns the latest revision that this client has seen in a response, and when. */
   readonly lastObserved: () => ObservedRevision
   readonly awaitJob: AwaitJob
+  readonly transactions: TransactHost
+  readonly deferredWrites: DeferredWrites
 }
 
 export function createCoordination(
   world: ClientEnvironment,
   clientOf: () => StoreCalls,
-  { ttlLeases, warnSparingly, closed, time, lastObserved, awaitJob }: CoordinationDependencies,
+  { ttlLeases, warnSparingly, closed, time, ...forQueues }: CoordinationDependencies,
 ): CoordinationCalls {
   const keyCleanup = createKeyCleanup(world)
   const leasePool = createLeasePool(world)
@@ -165,7 +169,7 @@ export function createCoordination(
       return rejectWritesIfMalformed([name], created, ['take'])
     },
     queue<T, R>(name: Bytes, codec?: Codec<T>): JobQueue<T, R> {
-      const dependencies = { ttlLeases, warnSparingly, closed, time, lastObserved, awaitJob }
+      const dependencies = { ttlLeases, warnSparingly, closed, time, ...forQueues }
       queues ??= createQueues({ ...dependencies, world, client: clientOf(), names })
       // A queue with a malformed name rejects writes, but its existing jobs can still be processed.
       const created = rejectWritesIfMalformed([name], queues<T, R>(name, codec), [

@@ -9,9 +9,9 @@ import type { RequestOp } from '../../protocol/etcd/index.ts'
 /** A key or a range as in etcd, in Latin-1. `end` is empty for one key, and `\0` if there is no upper bound. */
 type KeySpan = { readonly key: string; readonly end: string }
 
-type Keys = { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array }
+type KeyOrRange = { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array }
 
-export const spanOf = ({ key, rangeEnd }: Keys): KeySpan => ({
+export const spanOf = ({ key, rangeEnd }: KeyOrRange): KeySpan => ({
   key: latin1(key),
   end: rangeEnd === undefined ? '' : latin1(rangeEnd),
 })
@@ -26,7 +26,7 @@ export function footprintOf(requests: readonly RequestOp[]): Footprint {
 }
 
 function collect(request: RequestOp, footprint: Footprint): void {
-  const add = (spans: KeySpan[], keys: Keys): void => {
+  const add = (spans: KeySpan[], keys: KeyOrRange): void => {
     spans.push(spanOf(keys))
     footprint.sizeBytes += keys.key.length
   }

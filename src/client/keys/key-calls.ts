@@ -1,5 +1,5 @@
 /** The client's KV calls: each encodes an etcd request, sends it and decodes the response. */
-import type { ResponseHeader, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
+import type { RequestOp, ResponseHeader, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import {
   COMPACTION_RESPONSE,
   DELETE_RANGE_RESPONSE,
@@ -18,8 +18,9 @@ import {
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH } from '../../protocol/wire/index.ts'
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
-import type { Call, CallOptions } from '../rpc/index.ts'
+import type { Call, CallOptions, ReadOptions, Rpc } from '../rpc/index.ts'
 import { leaseId } from '../lease-types.ts'
+import type { DeferredWrites } from './deferred-writes.ts'
 import { checkDeletedRange } from './deleted-range.ts'
 import { writeMany } from './bulk.ts'
 import { commitWithLeases, keepingTtl, putResponseIn } from './expiring-puts.ts'
@@ -32,23 +33,40 @@ import type { KeyCalls } from './key-types.ts'
 import type { WriteResponse } from '../types.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 
+type KeyContext = SpaceContext & { readonly deferredWrites?: DeferredWrites }
+
+/** A `Call` that also gets the request's keys, as an operation. */
+type KeyCall = <T>(keys: RequestOp, rpc: Rpc<T>, options: ReadOptions | undefined) => Promise<T>
+
+function afterDeferredWrites(call: Call, { deferredWrites }: KeyContext): KeyCall {
+  return (keys, rpc, options) =>
+    deferredWrites?.before(keys, options)?.then((left) => call(rpc, left)) ?? call(rpc, options)
+}
+
 export function createKeyCalls(
   call: Call,
   leases: LeaseCaches,
-  context: SpaceContext,
+  context: KeyContext,
   clientOf: () => KeyCalls,
 ): KeyCalls {
+  const send = afterDeferredWrites(call, context)
   const range: KeyCalls['range'] = async (request, options) => {
-    const message = RANGE_REQUEST.encode({ ...RANGE_DEFAULTS, ...request, ...keysOf(request) })
+    const whole = { ...RANGE_DEFAULTS, ...request, ...keysOf(request) }
+    const message = RANGE_REQUEST.encode(whole)
     const rpc = { path: '/etcdserverpb.KV/Range', message, writes: false, decode: RANGE_RESPONSE.decode }
     // Any server can serve a serializable read, so do not route it to the leader.
-    return call(rpc, request.serializable === true ? { ...options, trustClocks: false } : options)
+    return send(
+      { type: 'range', range: whole },
+      rpc,
+      request.serializable === true ? { ...options, trustClocks: false } : options,
+    )
   }
   const deleteRange: KeyCalls['deleteRange'] = async (request, options) => {
     checkDeletedRange(request, ['key', 'rangeEnd', 'prefix'])
-    const message = DELETE_RANGE_REQUEST.encode({ prevKv: request.prevKv ?? false, ...keysOf(request) })
+    const whole = { prevKv: request.prevKv ?? false, ...keysOf(request) }
+    const message = DELETE_RANGE_REQUEST.encode(whole)
     const rpc = { path: '/etcdserverpb.KV/DeleteRange', message, writes: true, decode: DELETE_RANGE_RESPONSE.decode }
-    return written(await call(rpc, options))
+    return written(await send({ type: 'deleteRange', deleteRange: whole }, rpc, options))
   }
   return {
     range,
@@ -83,7 +101,7 @@ export function createKeyCalls(
       }
       const message = PUT_REQUEST.encode(request)
       const rpc = { path: '/etcdserverpb.KV/Put', message, writes: true, decode: PUT_RESPONSE.decode }
-      return written(await call(rpc, options))
+      return written(await send({ type: 'put', put: request }, rpc, options))
     },
     touch: async (key, ttlSeconds, options) => touch(clientOf(), leases, toBytes('the key', key), ttlSeconds, options),
     writeMany: async (operations, options) => writeMany(clientOf(), operations, options),
@@ -91,7 +109,7 @@ export function createKeyCalls(
       return (await deleteRange({ key }, options)).deleted > 0
     },
     deleteRange,
-    txn: transactionsOf(call, leases.ttlLeases, context),
+    txn: transactionsOf(send, leases.ttlLeases, context),
     async compact(revision, options) {
       const message = COMPACTION_REQUEST.encode({ revision, physical: options?.physical ?? false })
       const rpc = { path: '/etcdserverpb.KV/Compact', message, writes: true, decode: COMPACTION_RESPONSE.decode }
@@ -101,12 +119,13 @@ export function createKeyCalls(
 }
 
 /** `txn()` returns a builder; `txn(request)` commits a raw etcd `TxnRequest`. */
-function transactionsOf(call: Call, ttlLeases: TtlLeases, context: SpaceContext): KeyCalls['txn'] {
+function transactionsOf(call: KeyCall, ttlLeases: TtlLeases, context: SpaceContext): KeyCalls['txn'] {
   const send = (request: TxnRequest, options: CallOptions | undefined): Promise<TxnResponse> => {
     const isOwn = takesJobs(request) || usesBatches(request)
     const message = isOwn ? DO_REQUEST.encode(request) : TXN_REQUEST.encode(request)
     const path = isOwn ? DO_PATH : '/etcdserverpb.KV/Txn'
-    return call({ path, message, writes: !isReadOnlyTxn(request), decode: TXN_RESPONSE.decode }, options)
+    const rpc = { path, message, writes: !isReadOnlyTxn(request), decode: TXN_RESPONSE.decode }
+    return call({ type: 'txn', txn: request }, rpc, options)
   }
   const commit: typeof send = (request, options) =>
     commitWithLeases(ttlLeases, request, (leased) => send(leased, options))

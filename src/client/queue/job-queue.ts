@@ -12,6 +12,8 @@ import { toBytes, type Bytes } from '../bytes.ts'
 import { codecs, encodeValue, checkedCodec, type Codec } from '../codec.ts'
 import type { ClusterTime } from '../primitives/cluster-time.ts'
 import type { AwaitJob } from './dispatch/await-job.ts'
+import type { DeferredWrites } from '../keys/deferred-writes.ts'
+import type { TransactHost } from '../keys/transact/transact.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { Names } from '../primitives/name-collisions.ts'
 import { warnUnknownOptions } from '../unknown-options.ts'
@@ -76,6 +78,8 @@ export type QueueDependencies = {
   /** Returns the latest revision that this client has seen in a response, and when. */
   readonly lastObserved: () => ObservedRevision
   readonly awaitJob: AwaitJob
+  readonly transactions: TransactHost
+  readonly deferredWrites: DeferredWrites
 }
 
 /** Cached per-queue state, shared by all handles for the same queue name. */

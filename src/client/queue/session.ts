@@ -8,6 +8,8 @@ import type { Timer } from '../../platform/world/index.ts'
 import { MAX_PARKED_JOBS } from '../../protocol/wire/index.ts'
 import type { ErrorReporter } from '../background-errors.ts'
 import type { Operation } from '../keys/transaction.ts'
+import type { DeferredWrites } from '../keys/deferred-writes.ts'
+import type { TransactHost } from '../keys/transact/transact.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { ClusterTime } from '../primitives/cluster-time.ts'
 import type { StoreCalls } from '../store-calls.ts'
@@ -38,6 +40,8 @@ type SessionParts = {
   readonly batching: Batching
   readonly options: HoldOptions
   readonly awaitJob: AwaitJob
+  readonly transactions: TransactHost
+  readonly deferredWrites: DeferredWrites
   readonly pacer: Pacer
   /** Tells this session's claims from others on the same lease. */
   readonly mark: string

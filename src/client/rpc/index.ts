@@ -9,7 +9,15 @@
  */
 export { cancelled, CLOSED, createSignals, type Signals } from './cancellation.ts'
 export { withCallReports } from './call-reporting.ts'
-export { createCalls, streamServersOf, type Call, type Calls, type BorrowedConnection, type CallAt } from './calls.ts'
+export {
+  createCalls,
+  streamServersOf,
+  type Call,
+  type Calls,
+  type Rpc,
+  type BorrowedConnection,
+  type CallAt,
+} from './calls.ts'
 export { classifyFailure } from './classify-error.ts'
 export { isOtherCluster, otherCluster, earlierRevision, otherIdentity, type KnownCluster } from './cluster-identity.ts'
 export {

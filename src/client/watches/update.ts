@@ -22,7 +22,7 @@ const UPDATE_ATTEMPTS = 16
 /** Another client's update must find a gap within so few attempts. */
 const COMMITS_PER_REST = 4
 
-type Update<T> = {
+type UpdateCall<T> = {
   readonly transactions: TransactHost
   readonly pause: (attempt: number) => Promise<void>
   readonly warnOnce: WarnOnce
@@ -37,7 +37,7 @@ type Updated<T> = Awaited<ReturnType<View<T>['update']>>
 /** Without `put`, the value stays. */
 type Decision<T> = { readonly value: T | undefined; readonly put?: Operation<unknown> }
 
-export async function update<T>(call: Update<T>): Promise<Updated<T>> {
+export async function update<T>(call: UpdateCall<T>): Promise<Updated<T>> {
   const { transactions, scope, key, options } = call
   const deadline = new Deadline(transactions, options)
   const name = latin1(scope.naming.keyOf(key))
@@ -60,7 +60,7 @@ export async function update<T>(call: Update<T>): Promise<Updated<T>> {
 }
 
 async function compareAndSwap<T>(
-  call: Update<T>,
+  call: UpdateCall<T>,
   locks: LockHolder,
   name: string,
   known: KeyState | undefined,
@@ -116,7 +116,10 @@ async function compareAndSwap<T>(
   }
 }
 
-function decide<T>({ view, scope, codec, key, change, options, warnOnce }: Update<T>, current: KeyState): Decision<T> {
+function decide<T>(
+  { view, scope, codec, key, change, options, warnOnce }: UpdateCall<T>,
+  current: KeyState,
+): Decision<T> {
   const { key: keyBytes, value: bytes, modRevision } = current
   const before = bytes && decodeCopy(codec, keyBytes, modRevision, bytes)
   const value = change(before)

@@ -47,9 +47,10 @@ export class ClaimWriter {
   }
 
   /** Resolves with whether the job was dead-lettered. Rejects with `lease-lost`, writing nothing, if the claim is lost. */
-  async end(ending: Ending): Promise<boolean> {
+  async end(ending: Ending, earlierJobs?: Promise<unknown>): Promise<boolean> {
     const [session, claim] = [this.#session, this.#claim]
     return this.#inOrder(async () => {
+      if (earlierJobs !== undefined) await earlierJobs
       if (ending.type === 'complete') {
         if (!(await completeAlone(session, finishedJobOf(session, claim, ending)))) throw lost(claim.job.key)
         return false

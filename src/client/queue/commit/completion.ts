@@ -1,6 +1,7 @@
 /** The transaction that completes jobs: it removes them, keeps their records, and commits their handlers' operations. */
-import { EMPTY, fromHex, PHRASE, SkeinError, text } from '../../../platform/base/index.ts'
-import type { Operation } from '../../keys/transaction.ts'
+import { EMPTY, fromHex, invariant, PHRASE, refuse, SkeinError, text } from '../../../platform/base/index.ts'
+import { FLUSHING } from '../../keys/deferred-writes.ts'
+import type { Operation, Transaction } from '../../keys/transaction.ts'
 import type { Lease } from '../../lease-types.ts'
 import { isTransient } from '../../wait-scope.ts'
 import type { Claim } from '../claims.ts'
@@ -18,7 +19,8 @@ import {
   retain,
   type CompletedClaim,
 } from '../state/claimed.ts'
-import type { Completion } from '../worker/attempt.ts'
+import type { Completion, Condition } from '../worker/attempt.ts'
+import { warningOfLostUpdate } from './lost-update.ts'
 import { withSuccessor } from './successor.ts'
 
 /** A nested transaction may have only as many operations as its parent has left. */
@@ -28,6 +30,7 @@ type KeptRecord = { readonly section: 'results' | 'done'; readonly value: Uint8A
 
 export type FinishedJob = CompletedClaim & {
   readonly operations: readonly Operation<unknown>[]
+  readonly condition: Condition | undefined
   /** The more important first. */
   readonly kept: readonly KeptRecord[]
 }
@@ -38,7 +41,11 @@ type CompletionOutcome = {
   readonly results: readonly unknown[]
 }
 
-export function finishedJobOf(session: Session, claim: Claim, { operations, result }: Completion): FinishedJob {
+export function finishedJobOf(
+  session: Session,
+  claim: Claim,
+  { operations, result, condition }: Completion,
+): FinishedJob {
   const kept: KeptRecord[] = []
   const [resultSeconds, doneSeconds] = [secondsOf(claim.about?.value.keepResult), secondsOf(session.settings.keepDone)]
   if (resultSeconds !== undefined)
@@ -47,7 +54,8 @@ export function finishedJobOf(session: Session, claim: Claim, { operations, resu
     kept.push({ section: 'done', value: doneRecordOf(claim, session.world.clock.wallMs()), ttlSeconds: doneSeconds })
   const rewritten = withSuccessor(session, claim, operations)
   const expectsFollowUp = claim.about?.value.afterActive === true
-  return { claim, operations: rewritten ?? operations, hasSuccessor: rewritten !== undefined, expectsFollowUp, kept }
+  const sent = operations.map((given, i) => warningOfLostUpdate(session, given, rewritten?.[i] ?? given))
+  return { claim, operations: sent, condition, hasSuccessor: rewritten !== undefined, expectsFollowUp, kept }
 }
 
 /** Writes nothing if any claim is lost, or a job has an unexpected follow-up. The results of `claiming` come last. */
@@ -56,25 +64,39 @@ export async function writeCompletions(
   jobs: readonly FinishedJob[],
   claiming: readonly Operation<unknown>[] = [],
 ): Promise<CompletionOutcome> {
-  const { client, records, ttlLeases } = session
+  const { records, ttlLeases } = session
   const commit = async (written: readonly Operation<unknown>[]): Promise<CompletionOutcome> =>
     withEarlierRecords(session, { ids: jobs.map(({ claim }) => claim.job.key), written }, async (stale) =>
-      client
-        .txn()
-        .if(...completionGuards(records, jobs))
-        .do(
-          ...removalsOf(session, jobs, [...written, ...stale]),
-          ...jobs.flatMap((job) => job.operations),
-          ...batchRemovalsOf(session, jobs),
-          ...claiming,
-        )
-        .commit(),
+      commitGuarded(session, jobs, [
+        ...removalsOf(session, jobs, [...written, ...stale]),
+        ...jobs.flatMap((job) => job.operations),
+        ...batchRemovalsOf(session, jobs),
+        ...claiming,
+      ]),
     )
   if (jobs.every(({ kept }) => kept.length === 0)) return commit([])
   const all = jobs.flatMap(({ claim, kept }) => kept.map((record) => ({ ...record, id: claim.job.key })))
   return ttlLeases.withLeases([...new Set(all.map(({ ttlSeconds }) => ttlSeconds))], async (leases) =>
     commit(all.map((record) => retain(records, record, leases.get(record.ttlSeconds) as Lease))),
   )
+}
+
+async function commitGuarded(
+  { client, records }: Session,
+  jobs: readonly FinishedJob[],
+  operations: readonly Operation<unknown>[],
+): Promise<CompletionOutcome> {
+  const guarded = (): Transaction => client.txn().if(...completionGuards(records, jobs))
+  const completion = guarded().do(...operations)
+  const condition = jobs.find((job) => job.condition !== undefined)?.condition
+  if (condition === undefined) return completion.commit(FLUSHING)
+  invariant(jobs.length === 1, 'conditional-completion-is-alone')
+  // The second branch tells a conflict from a lost claim.
+  const conditional = completion.if(...condition.compares).else(guarded().nested())
+  const outcome = await conditional.commit({ ...condition.limits, ...FLUSHING })
+  if (outcome.succeeded) condition.onCommitted(outcome.revision)
+  else if (outcome.results[0].succeeded) refuse('contended', 'what the job’s transaction has read has changed')
+  return outcome
 }
 
 async function writeOne(session: Session, job: FinishedJob): Promise<CompletionOutcome> {
@@ -159,5 +181,5 @@ export function explainMalformed({ operations }: Completion, error: unknown): Sk
     ? 'Write them inside the handler, jobs by pushMany with ids, or return a job that continues with the rest.'
     : 'Correct the handler, and retry the dead job.'
   const message = `the handler’s operations (${operations.length}) ${problem}. ${hint}`
-  return new SkeinError({ code, message, hint, retryable: false })
+  return new SkeinError({ code, message, hint, retryable: false }, { cause: error })
 }

@@ -20,6 +20,8 @@ export interface AttemptOwner {
   onHandlerChange(attempt: AttemptDriver): void
   /** Takes over a completion, which may then share a transaction. */
   defer(completion: PendingCompletion): void
+  /** Commits the operations that it has taken over, if there are any. */
+  flushWrites(): Promise<unknown> | undefined
 }
 
 /** How long a handler has to react to its signal before it counts as hung. */
@@ -33,6 +35,8 @@ export class AttemptDriver {
   owner: AttemptOwner | undefined
   /** Why the store has rejected the handler's own `complete` for good. Another attempt would meet the same. */
   malformed: SkeinError | undefined
+  /** The call of `job.transact` that is under way. */
+  transaction: Promise<unknown> | undefined
   #state: AttemptState = CLAIMED
   /** Hears of an attempt that ends before any slot has it, because lost workers have used up the job's attempts. */
   #standIn: OutcomeListener | undefined
@@ -229,7 +233,9 @@ export class AttemptDriver {
   }
 
   #write(ending: Ending): void {
-    const written = this.writer.end(ending)
+    // A handler's own completion must not overtake the writes that earlier handlers have returned.
+    const isOwnCompletion = this.#state.type === 'requested' && ending.type === 'complete'
+    const written = this.writer.end(ending, isOwnCompletion ? this.owner?.flushWrites() : undefined)
     this.#lastWrite = written
     written.then(
       (isDead) => this.dispatch({ type: 'committed', isDead }),

@@ -19,12 +19,18 @@
  * `started` and `grace-expired` change only `handler`. A failure or requeue that is being retried is `parked`.
  */
 import { invariant } from '../../../platform/base/index.ts'
+import type { Proposal } from '../../keys/transact/store.ts'
 import type { Operation } from '../../keys/transaction.ts'
 
 export type Completion = {
   readonly type: 'complete'
   readonly operations: readonly Operation<unknown>[]
   readonly result?: unknown
+  readonly condition?: Condition
+}
+/** What `job.transact` has read. If that has changed, the write is rejected with `contended`. It shares no transaction. */
+export type Condition = Pick<Proposal<unknown>, 'compares' | 'limits'> & {
+  readonly onCommitted: (revision: number) => void
 }
 /** With `isFinal`, the job is dead-lettered whatever attempts it has left. `delayMs` replaces its backoff. */
 export type FailedEnding = {

@@ -1,6 +1,8 @@
 /** The public types of what a handler gets and returns. */
 import type { Duration } from '../../durations.ts'
+import type { TransactionFunction } from '../../keys/transact/types.ts'
 import type { Comparison, Operation } from '../../keys/transaction.ts'
+import type { CallOptions } from '../../rpc/index.ts'
 
 /** A job that a worker has claimed. `T` is the type of its value, and `R` that of its result. */
 export interface Job<T, R = unknown> {
@@ -35,6 +37,17 @@ export interface Job<T, R = unknown> {
   complete(...operations: readonly Operation<unknown>[]): Promise<void>
   /** Like `complete`, and keeps `result` if the job was pushed with `keepResult`. */
   completeWith(result: R, ...operations: readonly Operation<unknown>[]): Promise<void>
+  /**
+   * Like `Client.transact`, and completes the job in the same commit, with the function's value as its result. A conflict
+   * repeats only the function: the job keeps its claim and its attempt. Also rejects like `complete`.
+   *
+   * ```ts
+   * client.queue<number>('deliveries').work(async (job) =>
+   *   job.transact(async (tx) => tx.do(stock.op.put('apples', ((await tx.get(stock, 'apples')) ?? 0) + job.value))),
+   * )
+   * ```
+   */
+  transact<Result extends R>(body: TransactionFunction<Result>, options?: CallOptions): Promise<Result>
   /**
    * Requeues the job at its current position, without counting an attempt. With `delayMs` it waits that long and then
    * goes to the back of the queue.

@@ -12,6 +12,7 @@ import type { Job } from './job-types.ts'
 import type { AttemptDriver } from './attempt-driver.ts'
 import type { WorkerEvent } from './events.ts'
 import { misplacedOperationIn } from './handler-result.ts'
+import { transactJob } from './job-transact.ts'
 import { keepUnknownFields } from './unknown-fields.ts'
 import type { Work } from './slot.ts'
 
@@ -54,6 +55,7 @@ export function jobOf<T>(attempt: AttemptDriver, codec: Codec<T>): Job<T> {
     held,
     complete: async (...operations) => complete(attempt, undefined, operations),
     completeWith: async (result, ...operations) => complete(attempt, result, operations),
+    transact: (body, options) => transactJob(attempt, body, options),
     requeue: async (options = {}) => requeue(attempt, 'job.requeue', options),
     giveBack: async (options = {}) => requeue(attempt, 'job.giveBack', options),
     fail: async (error, options) => fail(attempt, error, options ?? {}),

@@ -6,7 +6,7 @@ import { allowsPrefetch } from '../../../protocol/wire/index.ts'
 import type { ErrorReporter } from '../../background-errors.ts'
 import { isTransient } from '../../wait-scope.ts'
 import { attemptOf, mayPrefetch } from '../claims.ts'
-import { commitInOrder, type PendingCompletion } from '../commit/committer.ts'
+import { DeferredCompletions } from '../commit/deferred-completions.ts'
 import type { GroupCommit } from '../commit/group-commit.ts'
 import { PREFETCH_THRESHOLD, type Dispatcher } from '../dispatch/dispatcher.ts'
 import { backoffMs, mayParkMore, pause } from '../session.ts'
@@ -85,13 +85,14 @@ async function runBatch(
   const { stopping, onNotice, onOutcome, hung } = work
   const { session } = dispatcher
   const { clock } = session.world
-  const finished: PendingCompletion[] = []
+  const deferred = new DeferredCompletions(session, batch)
   const owner: AttemptOwner = {
     stopping,
     onNotice,
     onOutcome,
     onHandlerChange: (attempt) => hung.update(attempt),
-    defer: (completion) => void finished.push(completion),
+    defer: (completion) => deferred.add(completion),
+    flushWrites: () => deferred.flushWrites(),
   }
   for (const attempt of batch) attempt.owner = owner
   if (stopping.aborted) for (const attempt of batch) attempt.dispatch(DECLINED)
@@ -104,10 +105,9 @@ async function runBatch(
   }
 
   const beganMs = clock.monotonicMs()
-  let earlyCommit: Promise<unknown> | undefined
   const onTooLong = (): void => {
     requeuePrefetched()
-    earlyCommit = commitInOrder(session, finished.splice(0))
+    void deferred.flush()
   }
   const timer = prefetched.length > 0 ? clock.setTimer(BATCH_TIME_LIMIT_MS, onTooLong) : undefined
   for (const attempt of batch) {
@@ -116,7 +116,9 @@ async function runBatch(
     if (mayReadWrites(work) || clock.monotonicMs() - beganMs > BATCH_TIME_LIMIT_MS) requeuePrefetched()
   }
   timer?.cancel()
-  if (earlyCommit !== undefined) await earlyCommit
+  deferred.close()
+  if (deferred.flushed !== undefined) await deferred.flushed
+  const finished = deferred.pending
   if (finished.length === 0) return []
 
   const operations = finished.reduce((sum, { completion }) => sum + completion.operations.length, 0)
@@ -144,7 +146,7 @@ function prefetchCount(work: Work, dispatcher: Dispatcher, last: AttemptDriver, 
   return Math.max(work.quickJobs, Math.min(share, within(PREFETCH_MS)))
 }
 
-/** A handler that waits for I/O may read what the one before it has returned, so that must commit before it starts. */
+/** A handler that waits for I/O may read, through another client, what the one before it has returned. */
 const mayReadWrites = ({ hasWaited, hasWritten }: Work): boolean => hasWaited && hasWritten
 
 /** Runs the handler if it may start. Resolves once the slot is free, or has the job's completion to commit. */
@@ -167,7 +169,10 @@ async function runHandler(work: Work, attempt: AttemptDriver): Promise<void> {
   lease.renewIfBlocked?.()
   let ending: Completion | FailedEnding
   try {
-    ending = await endingOf(await work.handle(attempt), () => attempt.notify({ type: 'operations-dropped' }))
+    const returned = await work.handle(attempt)
+    // Completing the job would drop the writes of a `job.transact` that the handler has not awaited.
+    while (attempt.transaction !== undefined) await attempt.transaction
+    ending = await endingOf(returned, () => attempt.notify({ type: 'operations-dropped' }))
   } catch (error) {
     ending = { type: 'fail', error, isFinal: error !== undefined && error === attempt.malformed }
   }

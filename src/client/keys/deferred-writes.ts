@@ -1,0 +1,46 @@
+/**
+ * Read-your-writes for operations that a client has accepted but not sent: a worker collects the completions of
+ * prefetched jobs. A request that uses their keys commits them first.
+ */
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { RequestOp } from '../../protocol/etcd/index.ts'
+import type { CallOptions } from '../rpc/index.ts'
+import { Deadline, type DeadlineHost } from './deadline.ts'
+import { footprintOf, type WriteSet } from './footprint.ts'
+
+export type DeferredBatch = {
+  readonly written: WriteSet
+  /** Resolves once all writes so far have been committed or given up. Never rejects. */
+  flush(): Promise<unknown>
+}
+
+const IS_FLUSH: unique symbol = Symbol('isFlush')
+type MarkedOptions = CallOptions & { readonly [IS_FLUSH]?: true }
+
+/** The options of the requests that commit deferred writes, which would otherwise wait for themselves. */
+export const FLUSHING: MarkedOptions = { [IS_FLUSH]: true }
+
+export class DeferredWrites {
+  readonly batches: Set<DeferredBatch> = new Set()
+  readonly #host: DeadlineHost
+
+  constructor(host: DeadlineHost) {
+    this.#host = host
+  }
+
+  /** If the request must wait, resolves with its options for the time that is left. */
+  before(request: RequestOp, options: MarkedOptions | undefined): Promise<CallOptions> | undefined {
+    if (this.batches.size === 0 || options?.[IS_FLUSH] === true) return undefined
+    const footprint = footprintOf([request])
+    const earlier = [...this.batches].filter(({ written }) => written.conflictsWith(footprint))
+    if (earlier.length === 0) return undefined
+    const deadline = new Deadline(this.#host, options)
+    const message = 'the call was not sent: an earlier job’s writes to its keys did not commit in time'
+    return deadline
+      .race(
+        Promise.all(earlier.map(async (batch) => batch.flush())),
+        () => new SkeinError(failure('unreachable', message)),
+      )
+      .then(() => ({ ...options, ...deadline.limits() }))
+  }
+}
