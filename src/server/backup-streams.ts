@@ -1,5 +1,5 @@
 /** The root-only streaming RPCs for backing up and restoring objects. */
-import { guardedStream } from '../api/etcd/index.ts'
+import { guardedStream, toStatus } from '../api/etcd/index.ts'
 import { overrideStream, type StreamHandler } from '../api/listener/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import {
@@ -7,13 +7,16 @@ import {
   FORMAT_METADATA,
   OBJECT_BACKUP_PATHS,
   PACKS_METADATA,
+  SERIALIZABLE_METADATA,
   SPACE_METADATA,
 } from '../protocol/wire/index.ts'
+import { failure } from '../platform/base/index.ts'
 import type { World } from '../platform/world/index.ts'
 import type { SpaceServices } from './space-lookup.ts'
 import { unpackedSnapshot, type UnpackContext } from './unpacked-snapshot.ts'
 
 const SNAPSHOT_PATH = '/etcdserverpb.Maintenance/Snapshot'
+const NO_OBJECTS = failure('not-found', 'this server knows of no object metadata')
 
 /**
  * Builds the object backup RPCs. Only servers may access the object metadata space, so its snapshot is requested with a
@@ -27,6 +30,11 @@ export function backupStreams(
   objects: Omit<UnpackContext, 'world'>,
 ): ReadonlyMap<string, StreamHandler> {
   const storedSnapshot: StreamHandler = (call) => {
+    // The route would ask a quorum whether the space is new.
+    if (call.metadata.has(SERIALIZABLE_METADATA) && spaces.locate(OBJECT_METADATA_SPACE).type === 'unknown') {
+      world.endOfTurn(() => call.finish(toStatus(NO_OBJECTS)))
+      return { onMessage() {}, onHalfClose() {}, onWritable() {}, onCancel() {} }
+    }
     const metadata = new Map([
       [SPACE_METADATA, OBJECT_METADATA_SPACE],
       [FORMAT_METADATA, 'skein'],

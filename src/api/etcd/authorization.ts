@@ -4,7 +4,7 @@
  *
  * Source: etcd 3.5 `server/etcdserver/api/v3rpc`.
  */
-import type { Failure } from '../../platform/base/index.ts'
+import { ok, type Failure, type Result } from '../../platform/base/index.ts'
 import type { StreamHandler, StreamHandlers, UnaryHandler } from '../listener/index.ts'
 import type { Credentials, Requests, Users } from '../../cluster/member/index.ts'
 import type { ValueAccess, ValueUsers } from '../../cluster/spaces/index.ts'
@@ -13,6 +13,7 @@ import {
   AVAILABLE_PATHS,
   DESCRIBE_PATH,
   DO_PATH,
+  OBJECT_BACKUP_PATHS,
   OBJECT_PATHS,
   FINISH_UPGRADE_PATH,
   SET_VOTERS_PATH,
@@ -21,6 +22,7 @@ import {
   IDENTIFY_PATH,
   PROVE_KEY_PATH,
   SCALING_PATHS,
+  SERIALIZABLE_METADATA,
   SPACE_PATHS,
 } from '../../protocol/wire/index.ts'
 import { GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
@@ -127,6 +129,9 @@ const SELF_SERVICE_PATHS: ReadonlySet<string> = new Set([
   OBJECT_PATHS.deleteObjects,
 ])
 
+/** What a rescue backup reads beside snapshots. Like those, it is open to root as this server last knew it. */
+const RESCUE_PATHS: ReadonlySet<string> = new Set([SPACE_PATHS.users, OBJECT_BACKUP_PATHS.readBlob])
+
 /**
  * Authorizes RPCs that change spaces. They are not checked at apply time, so a linearizable read first picks up any
  * revoked permission.
@@ -138,14 +143,17 @@ export function guardedSpaces(
   const { clusterUsers } = requests
   const guard =
     (path: string, handler: UnaryHandler): UnaryHandler =>
-    (message, call) =>
-      clusterUsers.readAuth(call, call.deadlineMs, (refreshed) => {
+    (message, call) => {
+      const serve = (refreshed: Result<unknown>): void => {
         const refusal = refreshed.ok
           ? clusterUsers.refusal(SELF_SERVICE_PATHS.has(path) ? 'user' : 'root', call)
           : refreshed.error
         if (refusal === undefined) handler(message, call)
         else call.fail(toStatus(refusal))
-      })
+      }
+      if (RESCUE_PATHS.has(path) && call.metadata.has(SERIALIZABLE_METADATA)) serve(ok())
+      else clusterUsers.readAuth(call, call.deadlineMs, serve)
+    }
   return new Map(
     Array.from(handlers, ([path, handler]) => [
       path,

@@ -1,5 +1,5 @@
 /** The verbs of `skein backup`. */
-import { CLIENT_OPTIONS, DATA_OPTIONS, withSpaceAndCluster } from '../client-session.ts'
+import { CLIENT_OPTIONS, DATA_OPTIONS } from '../client-session.ts'
 import type { Command, Translation } from '../command.ts'
 import { usage } from '../exit.ts'
 import { noun } from '../noun.ts'
@@ -13,7 +13,7 @@ const CREATE_OPTIONS: OptionSpecs = {
   files: flag('with --all-spaces: also back up objects, buckets, permissions and access keys, incrementally'),
   as: option('etcd', 'write an etcd snapshot, with everything that etcd can represent (default: Skein’s format)'),
   force: flag('replace an existing file once the new backup is complete'),
-  serializable: flag('back up one server’s local state, which may lack the latest writes; works without a quorum'),
+  serializable: flag('back up what the given servers hold, which may lack the latest writes; works without a quorum'),
   ...DATA_OPTIONS,
 }
 const IGNORED: readonly string[] = [...Object.keys(CREATE_OPTIONS), 'at', 'keep']
@@ -51,8 +51,7 @@ export const BACKUP_COMMAND: Command = noun({
         'create /mnt/backup --all-spaces --files --encryption-key-file backup-key',
         'create s3://backups/skein --all-spaces --files --endpoint-url https://minio:9000',
       ],
-      run: async ([location = ''], parsed, output) =>
-        createBackup(location, parsed, output, (use) => withSpaceAndCluster(parsed, use)),
+      run: async ([location = ''], parsed, output) => createBackup(location, parsed, output),
     },
     {
       name: 'list',

@@ -4,8 +4,11 @@ import {
   clusterSource,
   describeNoInstant,
   describeStale,
+  rescueSource,
   saveCluster,
   storedName,
+  withSurvivors,
+  type BackupSource,
   type SaveReport,
 } from '../../ops/backup/index.ts'
 import { openTemporarySorter } from '../../ops/node/backup/index.ts'
@@ -25,15 +28,21 @@ export async function saveWithObjects(parsed: Parsed, output: Output, location: 
   const inS3 = s3 && { s3Prefix: storedName(`${s3.bucket}/${s3.prefix}`) }
   return withClient(parsed, async (client, { world, endpoints, options }) => {
     const target = await openTarget(world)
-    const source = await clusterSource(client, sourceOptions(parsed, output))
-    const objectCalls = connectObjectBackup(world, { ...options, endpoints: endpoints.addresses })
+    const save = async (source: Omit<BackupSource, 'owner'>): Promise<SaveReport> => {
+      const backup = { ...source, ...lockHolder(output), ...inS3 }
+      return saveCluster({ world, target, openSorter: openTemporarySorter }, backup).catch((error: unknown) => {
+        throw withAdoptCommand(error, parsed, location)
+      })
+    }
+    const readOptions = sourceOptions(parsed, output)
+    const clientOptions = { ...options, endpoints: endpoints.addresses }
+    const objectCalls = connectObjectBackup(world, clientOptions)
     try {
-      const backup = { ...source, files: objectCalls, ...lockHolder(output), ...inS3 }
-      const report = await saveCluster({ world, target, openSorter: openTemporarySorter }, backup).catch(
-        (error: unknown) => {
-          throw withAdoptCommand(error, parsed, location)
-        },
-      )
+      const report = readOptions.serializable
+        ? await withSurvivors(world, clientOptions, async (survivors) =>
+            save(await rescueSource(survivors, readOptions)),
+          )
+        : await save({ ...(await clusterSource(client, readOptions)), files: objectCalls })
       printReport(output, report)
       if (report.isInsideCluster)
         output.progress(

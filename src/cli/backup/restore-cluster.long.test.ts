@@ -86,7 +86,7 @@ test('a directory of --all-spaces restores a cluster, and the advice raises an o
   assert.equal(restored?.version, 2)
 })
 
-test('after a lost quorum, a survivor’s backup restores every strong space, and the last backup the rest', async (t) => {
+test('after a lost quorum, a survivor’s directory restores every space, and the last backup the objects', async (t) => {
   const { saved, root } = pathsOf(t)
   const old = await startCluster(3)
   t.after(async () => old.close())
@@ -109,14 +109,14 @@ test('after a lost quorum, a survivor’s backup restores every strong space, an
   })
   for (const { running } of old.servers.slice(1)) await new Promise<void>((resolve) => running.stop(resolve))
   const rescue = ['backup', 'create', rescued, '--all-spaces', '--serializable', '--timeout', '3s']
-  assert.match((await skein([...rescue, '--endpoints', ...survivor])).stderr, /carts\.skein was not written/)
+  assert.match((await skein([...rescue, '--endpoints', ...survivor])).stderr, /lacks the objects\. Add --files/)
 
   const fresh = await startCluster(3)
   t.after(async () => fresh.close())
   const at = ['--endpoints', fresh.endpoints.join(',')]
   assert.match(
     (await skein(['restore', rescued, '--whole-cluster', ...at])).stdout,
-    /incomplete: space carts, space users\./,
+    /missing:\n {2}objects\n[^]*--whole-cluster --abandon/,
   )
   await run(['restore', saved, '--all-spaces', ...at])
   await withClient(fresh.endpoints, async (client) => {

@@ -1,10 +1,17 @@
 /** `skein restore BACKUP --whole-cluster`: restores everything into a running, empty cluster. */
-import { inspectCluster, previewWholeCluster, restoreWholeCluster } from '../../ops/restore/index.ts'
+import {
+  abandonRestore,
+  inspectCluster,
+  previewWholeCluster,
+  readAwaitedParts,
+  restoreWholeCluster,
+} from '../../ops/restore/index.ts'
 import { withClient } from '../client-session.ts'
 import { EXIT, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { resumeBackups } from './adopt.ts'
+import { printMissing } from './restore-missing.ts'
 import { printNoObjects, printObjects } from './restore-objects.ts'
 import { printPlan } from './restore-plan.ts'
 import { showProgress } from './restore-progress.ts'
@@ -44,7 +51,10 @@ export async function restoreCluster(parsed: Parsed, output: Output): Promise<nu
         ...display,
         onObjects: (restored) => void printObjects(display.output, restored, restore.objects?.saved),
       }).finally(display.close)
-      const code = printOutcome(output, source, failed, isExact)
+      const awaited = source.saved.rescue && (await readAwaitedParts(client))
+      const code = awaited
+        ? printMissing(output, restore, awaited.parts)
+        : printOutcome(output, source, failed, isExact)
       await resumeBackups(parsed, output, source, session)
       return code
     })
@@ -70,7 +80,7 @@ function printOutcome(output: Output, source: RestoreSource, failed: readonly st
 
 async function abandon(parsed: Parsed, output: Output): Promise<number> {
   return withClient(parsed, async (client) => {
-    const { cluster } = await client.maintenance.restore({ type: 'abandon' })
+    const cluster = await abandonRestore(client)
     // Abandoning records every remaining step as failed.
     const wasFinished = cluster?.failed.length === 0
     if (output.json) output.object({ event: 'abandoned' })

@@ -1,5 +1,5 @@
 /** The blob store: writes each blob to the replicas of its placement group, and reads it from them. */
-import type { Failure, MemberId } from '../../platform/base/index.ts'
+import { err, failure, type Failure, type MemberId } from '../../platform/base/index.ts'
 import type { ChunkStore, BlobName, BlobReader, Blobs, WrittenBlob } from '../../storage/blobs/index.ts'
 import { copyBlob } from '../../storage/blobs/index.ts'
 import type { AddressedServer } from '../../cluster/placement/index.ts'
@@ -12,7 +12,7 @@ import { isDurable, type GroupReplica, type PlacementGroupRecord } from './recor
 import { createGroupChooser, writableServers } from './group-chooser.ts'
 import type { PlacementMap } from './placement-map.ts'
 import { groupIn } from './group-scan.ts'
-import { repairSources, remoteReplicas } from './read-sources.ts'
+import { repairSources, remoteReplicas, survivingSources } from './read-sources.ts'
 import { targetsOf } from './write-targets.ts'
 import { blobKey, range, placementGroupKey, type MetadataSpace, type BlobLeases } from '../metadata/index.ts'
 
@@ -65,6 +65,24 @@ const durabilityCheck =
     const tried = targets.map(({ id }) => id)
     return group !== undefined && isDurableIn(context, group, holders, candidates, tried)
   }
+
+function readSurviving(context: BlobsContext, blob: BlobName, from: number, to: number): BlobReader {
+  let reading: BlobReader | undefined
+  let isClosed = false
+  return {
+    next: (done) =>
+      context.open((chunks) => {
+        if (isClosed) return undefined
+        if (chunks === undefined) return done(err(failure('no-leader', 'this server cannot open its blobs yet')))
+        reading ??= readReplicas(blob, from, to, survivingSources(context, chunks))
+        return reading.next(done)
+      }),
+    close() {
+      isClosed = true
+      reading?.close()
+    },
+  }
+}
 
 export function createBlobs(context: BlobsContext): Blobs {
   const { world, self, metadata, map, leases, open, onDamage } = context
@@ -150,7 +168,8 @@ export function createBlobs(context: BlobsContext): Blobs {
   }
 
   /** Reads a blob, preferring the local replica. */
-  const read: Blobs['read'] = (blob, from, to) => {
+  const read: Blobs['read'] = (blob, from, to, options) => {
+    if (options?.serializable === true) return readSurviving(context, blob, from, to)
     let reading: BlobReader | undefined
     let isClosed = false
     return {

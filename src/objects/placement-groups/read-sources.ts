@@ -72,6 +72,16 @@ export function repairSources(
   return [...[...listed, ...others].map(({ source }) => source), localSource, ...awaited]
 }
 
+/** This server and all that it reaches, whatever the placement map says: that cannot be loaded without a quorum. */
+export function survivingSources({ self, places, peers }: SourcesContext, chunks: ChunkStore): readonly Source[] {
+  const others = places().flatMap(({ server, address, awayMs }) =>
+    server !== self && address !== undefined && awayMs === 0 ? [address] : [],
+  )
+  const remote = (address: string): Source =>
+    sourceOf(failureAsNotFound((name, from, to) => peers.read(address, name, from, to)))
+  return [sourceOf(chunks.read), ...others.map(remote)]
+}
+
 const sourceOf = (read: Source['read']): Source => ({ read, onFailure() {} })
 
 /** Whether an unreachable replica is likely to return. */

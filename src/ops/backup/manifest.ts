@@ -74,6 +74,8 @@ export type Manifest = {
   readonly staleSpaces?: readonly StaleSpace[]
   /** Whether the spaces and the object metadata were saved at one instant. Absent before 0.8.0. */
   readonly instant?: InstantRecord
+  /** Made with `--serializable`. The restore of a cluster then waits for what the snapshot lacks. */
+  readonly isRescue?: boolean
   /** How far the clock that gave `beganMs` was ahead of the servers'. Absent if by less than a minute, and before 0.8.0. */
   readonly clockAheadMs?: number
   /** The snapshot's S3 objects. Absent if only spaces were backed up. */

@@ -14,7 +14,14 @@ import { BATCH_LIMITS } from '../../protocol/wire/index.ts'
 import { forEach, type BackupContext } from './context.ts'
 import type { SavedObjects } from './manifest.ts'
 import { bucketOf, readPolicies } from './public-objects.ts'
-import { requireInBackup, savedValue, shownName, type RestoreOptions, type RestoreReport } from './restore.ts'
+import {
+  isSelected,
+  requireInBackup,
+  savedValue,
+  shownName,
+  type RestoreOptions,
+  type RestoreReport,
+} from './restore.ts'
 import { LOST_CONTENT, mergeBuckets, mergeObjects, type SavedObject } from './saved-objects.ts'
 
 export type ObjectCounts = Pick<RestoreReport, 'files' | 'kept' | 'damaged' | 'wasDeleted'>
@@ -34,6 +41,7 @@ export async function bucketsToRestore(
   saved: SavedObjects,
   options: RestoreOptions,
 ): Promise<readonly PlannedBucket[]> {
+  if (options.only !== undefined) return []
   await requireInBackup(context, saved, options)
   const [selectedBucket = ''] = options.start.split('/', 1)
   const policies = await readPolicies(context, saved.listings)
@@ -55,15 +63,16 @@ export async function countObjects(
   context: BackupContext,
   calls: ObjectBackupCalls | undefined,
   { listings }: SavedObjects,
-  { start, isExactName = false, replaces = false, to }: RestoreOptions,
+  options: RestoreOptions,
 ): Promise<ObjectCounts> {
+  const { start, isExactName = false, replaces = false, to } = options
   const kept: string[] = []
   const damaged = new Map<string, string>()
   let objectCount = 0
   let wasDeleted = false
   const objects = mergeObjects(context, listings, start, (names, reason) => void damaged.set(names, reason))
   await forEach(objects, MAX_CONCURRENT, async (object) => {
-    if (isExactName && object.name !== start) return
+    if (!isSelected(options, object.name)) return
     wasDeleted ||= isExactName && object.isMarker && !object.isOld
     if (object.content === undefined) damaged.set(object.name, LOST_CONTENT)
     else if (object.isOld || object.isMarker) return
@@ -87,14 +96,14 @@ const BLOB_KEY_BYTES = 37
 export async function metadataBytesOf(
   context: BackupContext,
   { listings }: SavedObjects,
-  { start, isExactName = false }: RestoreOptions,
+  { start, isExactName = false, only }: RestoreOptions,
   hasPacks: boolean,
 ): Promise<number> {
   const storedBytes = (keyBytes: number, valueBytes: number): number => KEY_OVERHEAD_BYTES + 2 * keyBytes + valueBytes
   let totalBytes = 0
   for await (const { name, head, isMarker, content } of mergeObjects(context, listings, start, () => {})) {
     if (isExactName && name !== start) break
-    if (content === undefined) continue
+    if (content === undefined || only?.has(name) === false) continue
     totalBytes += storedBytes(name.length, head.length)
     if (isMarker) continue
     const decoded = decodeObjectHead(head)
@@ -113,14 +122,15 @@ export async function findPublished(
   context: BackupContext,
   calls: ObjectBackupCalls,
   { listings }: SavedObjects,
-  { start, isExactName = false, replaces = false, to, publicPrefixes }: RestoreOptions,
+  options: RestoreOptions,
 ): Promise<{ readonly total: number; readonly examples: readonly string[] }> {
+  const { start, replaces = false, to, publicPrefixes } = options
   const found = { total: 0, examples: [] as string[] }
   if (publicPrefixes === undefined || publicPrefixes.size === 0) return found
   const policies = await readPolicies(context, listings)
   const objects = mergeObjects(context, listings, start, () => {})
   await forEach(objects, MAX_CONCURRENT, async (object) => {
-    if (isExactName && object.name !== start) return
+    if (!isSelected(options, object.name)) return
     if (!policies.wouldPublish(object, publicPrefixes.get(to ?? bucketOf(object)))) return
     if (!replaces && (await exists(calls, object, to))) return
     if (found.total++ < MAX_EXAMPLES) found.examples.push(shownName(object.name))

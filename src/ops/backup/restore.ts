@@ -28,6 +28,8 @@ export type RestoreOptions = {
   readonly start: string
   /** Treat `start` as an exact object name. */
   readonly isExactName?: boolean
+  /** Restores only the objects of these names, in Latin-1, and creates no bucket. */
+  readonly only?: ReadonlySet<string>
   /** Whether objects that already exist in the cluster are overwritten. */
   readonly replaces?: boolean
   /** An existing bucket to restore the objects into, instead of their original bucket. */
@@ -37,6 +39,8 @@ export type RestoreOptions = {
   readonly withKeys?: boolean
   /** Called for each current object, once it is restored or skipped. */
   readonly onObject?: () => void
+  /** The same with its name and outcome, and for each damaged part of the listing. */
+  readonly onCurrent?: (name: string, outcome: 'new' | 'kept' | 'damaged' | 'unlisted') => void
   /** Called for each new bucket, which is closed until its objects are restored. */
   readonly onClosed?: (bucket: string) => Promise<void>
 }
@@ -67,6 +71,10 @@ export type RestoreReport = {
   /** Whether the single requested object had a delete marker as its current version. */
   readonly wasDeleted: boolean
 }
+
+/** Whether the options select an object whose name has their prefix. */
+export const isSelected = ({ start, isExactName, only }: RestoreOptions, name: string): boolean =>
+  (isExactName !== true || name === start) && only?.has(name) !== false
 
 type PublicBucket = { readonly name: string; readonly publicPrefixes: readonly string[]; readonly isRestored: boolean }
 
@@ -99,7 +107,7 @@ export async function restoreObjects(
   const closed: string[] = []
   const staysClosed: string[] = []
   const coversBuckets = options.isExactName !== true && (options.start === '' || options.start === `${selectedBucket}/`)
-  if (options.to === undefined)
+  if (options.to === undefined && options.only === undefined)
     for await (const { name: bucket, record, listing: bucketListing } of mergeBuckets(
       context,
       saved.listings,
@@ -124,15 +132,7 @@ export async function restoreObjects(
     }
   const accessKeys = options.withKeys === true ? await restoreAccessKeys(context, calls, saved, onDamage) : []
 
-  const tally: Tally = {
-    files: 0,
-    bytes: 0,
-    kept: [],
-    damaged: [],
-    lackingVersions: new Set(),
-    expiring: new Map(),
-    wasDeleted: false,
-  }
+  const tally = emptyTally()
   const finalReport = ({ lackingVersions, expiring, damaged, ...counts }: Tally): RestoreReport => ({
     ...counts,
     damaged: [...damaged, ...Array.from(damagedObjects, ([name, reason]) => ({ name, reason }))],
@@ -157,6 +157,7 @@ export async function restoreObjects(
     const objects = mergeObjects(context, saved.listings, options.start, onDamage)
     const isListingDamaged = (): boolean => damagedObjects.size > 0
     await restoreSelected({ context, pin, options, policies, publicNow, opener, tally, isListingDamaged }, objects)
+    for (const names of damagedObjects.keys()) options.onCurrent?.(names, 'unlisted')
     await opener.openAll()
   } finally {
     await pin.end()
@@ -174,6 +175,16 @@ type Tally = {
   readonly lackingVersions: Set<string>
   readonly expiring: Map<string, Expiring>
 }
+
+const emptyTally = (): Tally => ({
+  files: 0,
+  bytes: 0,
+  kept: [],
+  damaged: [],
+  lackingVersions: new Set(),
+  expiring: new Map(),
+  wasDeleted: false,
+})
 
 type ObjectRestore = {
   readonly context: BackupContext
@@ -207,13 +218,16 @@ async function restoreSelected(restore: ObjectRestore, objects: AsyncIterable<Sa
   const publicPrefixesOf = (object: SavedObject) => publicNow.get(options.to ?? bucketOf(object))
   const end = async (object: SavedObject, outcome: ObjectOutcome | undefined): Promise<void> => {
     if (outcome !== undefined) count(restore, object, outcome)
-    if (!object.isOld && !object.isMarker) options.onObject?.()
+    if (!object.isOld && !object.isMarker) {
+      options.onObject?.()
+      options.onCurrent?.(shownName(object.name), outcome === undefined ? 'damaged' : outcome.isNew ? 'new' : 'kept')
+    }
     await opener.end(object)
   }
   const selected = async function* (): AsyncGenerator<SavedObject> {
     let previousName = ''
     for await (const object of objects) {
-      if (options.isExactName === true && object.name !== options.start) continue
+      if (!isSelected(options, object.name)) continue
       tally.wasDeleted ||= options.isExactName === true && object.isMarker && !object.isOld
       // Its current version was in a damaged part of the listing.
       if (object.isOld && object.name !== previousName) lacksCurrent.add(object.name)

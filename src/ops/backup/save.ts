@@ -114,6 +114,7 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
       endedMs: Math.floor(clock.wallMs()),
       ...(clockAheadMs !== undefined && { clockAheadMs }),
       instant: instant.record(),
+      ...(input.isSerializable === true && { isRescue: true }),
       spaces,
       ...(staleSpaces.length > 0 && { staleSpaces }),
       ...(saved !== undefined && { files: saved }),

@@ -22,27 +22,25 @@ export type SourceOptions = {
 export const NO_QUORUM_HINT: string =
   'Use servers that have a leader. If the quorum is permanently lost, add --serializable to save what this server has.'
 
-/** All spaces of a cluster, for `saveCluster`. */
+/** All spaces of a cluster that has a quorum, for `saveCluster`. */
 export async function clusterSource(
   client: Client,
   options: SourceOptions,
-): Promise<
-  Pick<BackupSource, keyof TargetOwner | 'history' | 'spaces' | 'serversMs' | 'isSerializable' | 'spaceNames'>
-> {
-  const { serializable } = options
-  const found = await listSpaces(client, serializable)
+): Promise<Pick<BackupSource, keyof TargetOwner | 'history' | 'spaces' | 'serversMs' | 'spaceNames'>> {
+  const found = await listSpaces(client)
   return {
-    ...(await ownerOf(client, found, serializable)),
-    ...(!serializable && { history: historyOf(client, found) }),
-    isSerializable: serializable,
+    ...(await ownerOf(client, found, false)),
+    history: historyOf(client, found),
     spaceNames: async () => spaceNamesOf(client),
     spaces: sourcesOf(client, found, options),
-    async serversMs() {
-      const time = internalsOf(client)?.time
-      await time?.synced()
-      return time?.wallMs()
-    },
+    serversMs: async () => serversMsOf(client),
   }
+}
+
+export async function serversMsOf(client: Client): Promise<number | undefined> {
+  const time = internalsOf(client)?.time
+  await time?.synced()
+  return time?.wallMs()
 }
 
 /** With `serializable` the cluster may have no quorum, without which an older one cannot confirm that it has no identity. */
@@ -114,8 +112,8 @@ async function revisionNow(client: Client): Promise<number> {
   return (await client.range({ key: '/', countOnly: true }).catch(adviseSerializable)).header?.revision ?? 0
 }
 
-export const listSpaces = (client: Client, serializable: boolean): Promise<readonly SpaceInfo[]> =>
-  client.spaces.list({ serializable }).catch(adviseSerializable)
+export const listSpaces = (client: Client): Promise<readonly SpaceInfo[]> =>
+  client.spaces.list().catch(adviseSerializable)
 
 function adviseSerializable(error: unknown): never {
   if (!(error instanceof SkeinError) || error.code !== 'no-leader') throw error

@@ -4,6 +4,9 @@
  */
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import {
+  decodeMissingParts,
+  describeMissingPart,
+  MISSING_PARTS_KEY,
   intentName,
   intentOfLease,
   isPinLeaseId,
@@ -11,7 +14,7 @@ import {
   RESTORE_MARKER_KEY,
   RESTORE_USER,
 } from '../../protocol/wire/index.ts'
-import type { Commands, Finding } from '../health/index.ts'
+import { count, type Commands, type Finding } from '../health/index.ts'
 import { fanOut } from './fan-out.ts'
 import { skip } from './lifecycle.ts'
 
@@ -42,11 +45,30 @@ export async function examineUnfinishedCommands(
       ...(pins.length === 0 ? [] : [unfinishedUndo(name, pins, line)]),
     ]
   }
-  const [ofSpaces, buckets = []] = await Promise.all([
+  const [ofSpaces, buckets = [], missing = []] = await Promise.all([
     fanOut([...kinds], examine, CONCURRENCY),
     client.buckets.restoring(LIMIT).catch(skip),
+    kinds.has('default') ? missingParts(client, line).catch(skip) : undefined,
   ])
-  return [...ofSpaces.flat(), ...buckets.map((bucket) => closedBucket(bucket, line))]
+  return [...missing, ...ofSpaces.flat(), ...buckets.map((bucket) => closedBucket(bucket, line))]
+}
+
+const MAX_LISTED_PARTS = 10
+
+async function missingParts(client: Client, line: Commands['line']): Promise<readonly Finding[]> {
+  const [stored] = (await client.range({ key: MISSING_PARTS_KEY }, LIMIT)).kvs
+  const decoded = stored && decodeMissingParts(stored.value)
+  if (decoded?.ok !== true) return []
+  const { parts } = decoded.value
+  return [
+    {
+      code: 'restore-unfinished',
+      severity: 'error',
+      what: `The cluster was restored from a rescue backup, and still lacks ${count(parts.length, 'part')}.`,
+      evidence: parts.slice(0, MAX_LISTED_PARTS).map((part) => `missing: ${describeMissingPart(part)}`),
+      fix: `Restore them from an older backup with --all-spaces, or continue without them: ${line('restore --whole-cluster --abandon')}`,
+    },
+  ]
 }
 
 const strongSpace = (client: Client, name: string): Client => (name === 'default' ? client : client.space(name))

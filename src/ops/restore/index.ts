@@ -8,6 +8,8 @@
  */
 export { isComplete, previewObjects, restoreBucket } from './objects.ts'
 export type { ObjectsPlan, ObjectsSource, RestoredObjects } from './objects.ts'
+export { awaitedSpaces, previewMissing, restoreMissing, type Filling } from './fill-missing.ts'
+export { abandonRestore, readAwaitedParts } from './missing-parts.ts'
 export { anyStatus } from './destination.ts'
 export { KIND_NAMES } from './plan.ts'
 export { spacesInSnapshot } from './saved-spaces.ts'

@@ -172,7 +172,10 @@ export async function restoreAllObjects(
     readonly onProgress?: OnProgress
   },
   { context, calls, saved }: ObjectsSource,
-  { wasEmpty = false, ...options }: Pick<RestoreOptions, 'replaces' | 'onClosed'> & { readonly wasEmpty?: boolean },
+  {
+    wasEmpty = false,
+    ...options
+  }: Pick<RestoreOptions, 'replaces' | 'onClosed' | 'only' | 'onCurrent'> & { readonly wasEmpty?: boolean },
 ): Promise<RestoredObjects> {
   const { client, catalogue, onProgress } = restore
   const settings = (await catalogue()).get(OBJECT_METADATA_SPACE)?.[0]

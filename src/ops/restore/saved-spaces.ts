@@ -1,7 +1,8 @@
 /** How a restore reads a backup: one interface to a file, a directory of files, and a snapshot of a target. */
 import { refuse } from '../../platform/base/index.ts'
+import type { MissingPart } from '../../protocol/wire/index.ts'
 import type { EtcdSummary } from '../../replication/replica/index.ts'
-import { readSpace, type BackupContext, type ChosenSnapshot } from '../backup/index.ts'
+import { readSpace, type BackupContext, type ChosenSnapshot, type Manifest } from '../backup/index.ts'
 import type { OnProgress } from './space-backup.ts'
 
 /** The summary of an etcd snapshot or data directory. */
@@ -11,6 +12,8 @@ export type EtcdFileSummary = EtcdSummary & { readonly kind: 'snapshot' | 'data 
 export type UseFile<T> = (file: string, etcd?: EtcdFileSummary) => Promise<T>
 
 export interface SavedSpaces {
+  /** Set for a rescue backup, with the parts of the cluster that it does not even list. */
+  readonly rescue?: { readonly lacks: readonly MissingPart[] }
   /** The names of the saved spaces except `default`. */
   others(warn: (line: string) => void): readonly string[]
   /** Whether the backup has a separate file for the space. */
@@ -31,6 +34,7 @@ export function spacesInSnapshot(
 ): SavedSpaces {
   const names = manifest.spaces.map(({ name }) => name)
   return {
+    ...(manifest.isRescue === true && { rescue: { lacks: partsMissingFrom(manifest) } }),
     others: () => names.filter((name) => name !== 'default').toSorted(),
     has: (name) => names.includes(name),
     placeOf: () => `the snapshot ${snapshot}`,
@@ -49,4 +53,10 @@ export function spacesInSnapshot(
       return withScratchFile(download(), use)
     },
   }
+}
+
+function partsMissingFrom({ staleSpaces = [], files }: Manifest): readonly MissingPart[] {
+  const lost = new Set(staleSpaces.filter(({ from }) => from === 'nowhere').map(({ name }) => name))
+  const spaces = Array.from(lost, (name): MissingPart => ({ type: 'space', name }))
+  return files === undefined ? [...spaces, { type: 'objects' }] : spaces
 }

@@ -13,10 +13,11 @@ import {
   withSizeIn,
 } from '../../replication/replica/index.ts'
 import { isBackupOfDefault, readBackup, type BackupSummary } from '../../cluster/member/index.ts'
-import type { BackupHeader, BackupPair, SpaceSettings } from '../../protocol/wire/index.ts'
+import type { BackupHeader, BackupPair, ShardBounds, SpaceSettings } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { SavedShards } from '../backup/formats/index.ts'
 import {
+  gapIn,
   isShardedKey,
   tearIn,
   shardsIn,
@@ -40,6 +41,8 @@ export type SpaceBackup = {
   readonly isPartial: boolean
   /** Why a sharded space may have half of a transaction across shards. */
   readonly tear: string | undefined
+  /** The key ranges of the shards that a rescue backup lacks. */
+  readonly gaps: readonly ShardBounds[]
   /** The number of keys in the backup. 0 for an available space. */
   readonly keys: number
   /** Set for a sharded space. */
@@ -71,6 +74,7 @@ const kindOf = (header: BackupHeader): SpaceInfo['kind'] =>
 export async function describeBackup(world: World, path: string): Promise<SpaceBackup> {
   const users: UserOrRole[] = []
   const queues: RestrictedQueue[] = []
+  const gaps: ShardBounds[] = []
   const catalogue = new Map<string, SpaceSettings[]>()
   let settings: SpaceBackup['settings']
   let shards: SavedShards | undefined
@@ -88,6 +92,8 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
       settings = unwrap(SETTINGS_IN[kind](pair)) ?? settings
       if (kind === 'wide') shards ??= shardsIn(pair)
       if (kind === 'wide' && isShardedKey(pair)) keys++
+      const gap = kind === 'wide' ? gapIn(pair) : undefined
+      if (gap !== undefined) gaps.push(gap)
       if (kind !== 'strong') continue
       const live = liveRecordOf(pair.key, pair.value)
       if (live?.type === 'pair') keys++
@@ -110,6 +116,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
     isOfDefault: isBackupOfDefault(summary),
     isPartial,
     tear,
+    gaps,
     keys,
     shards,
     users,

@@ -65,7 +65,7 @@ function catalogueReader(world: World, saved: SavedSpaces, output: Reporter): ()
   return async () => (catalogue ??= read())
 }
 
-const withCatalogue = (restore: Restore, isOneOfSeveral: boolean): SpacesRestore => ({
+export const withCatalogue = (restore: Restore, isOneOfSeveral: boolean): SpacesRestore => ({
   ...restore,
   isOneOfSeveral,
   catalogue: catalogueReader(restore.world, restore.saved, restore.output),
@@ -74,7 +74,11 @@ const withCatalogue = (restore: Restore, isOneOfSeveral: boolean): SpacesRestore
 const spaceIntent = (restore: Restore, name: string): Intent => intentOf(restore, { kind: 'space', name })
 
 /** Calls `use` while the verified backup of a space is on the disk. */
-async function withSpace<T>(restore: SpacesRestore, name: string, use: (one: SpaceRestore) => Promise<T>): Promise<T> {
+export async function withSpace<T>(
+  restore: SpacesRestore,
+  name: string,
+  use: (one: SpaceRestore) => Promise<T>,
+): Promise<T> {
   const { world, saved } = restore
   if (restore.isOneOfSeveral === true && !saved.has(name))
     refuse('backup-damaged', `cannot restore the space ${name}: ${saved.placeOf(name)} is missing`)

@@ -1,17 +1,19 @@
 /**
  * Restores a whole backup into a running, empty cluster, in steps: `default` with its users, each other space, and the
- * objects. `default` comes first, so that authentication protects the rest as it arrives.
+ * objects. `default` comes first, so that authentication protects the rest as it arrives. A rescue backup has one more
+ * step (`missing-parts.ts`).
  *
  * The cluster records the finished steps, and each step is idempotent. So the command can be killed at any point and
  * repeated from any machine.
  */
 import { LEVELS, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { StatusResponse } from '../../protocol/etcd/index.ts'
-import type { ClusterRestore, RestoreEntry, RestoreProgress } from '../../protocol/wire/index.ts'
-import { restoreSize, sleep } from '../backup/index.ts'
+import type { ClusterRestore, MissingPart, RestoreEntry, RestoreProgress } from '../../protocol/wire/index.ts'
+import { restoreSize, sleep, type RestoreOptions } from '../backup/index.ts'
 import { count } from '../health/index.ts'
 import { HOOK_LEASE } from '../scale/index.ts'
 import type { Cluster } from './destination.ts'
+import { awaitParts, missingObjectsOf, readAwaitedParts } from './missing-parts.ts'
 import { checkObjectQuota } from './object-quota.ts'
 import { isComplete, previewObjects, restoreAllObjects, type RestoredObjects } from './objects.ts'
 import {
@@ -29,7 +31,7 @@ import { completeRestore, probeRestore } from './revisions.ts'
 import { describeBackup, type SpaceBackup } from './space-backup.ts'
 import { previewSpace, requestOf, type SpaceRestore } from './space.ts'
 import type { PlannedSpace, Restore, RestorePlan, SpacesRestore } from './spaces.ts'
-import { firstRefusal, planSpaces, tryRestoreSpace } from './spaces.ts'
+import { firstRefusal, planSpaces, tryRestoreSpace, withSpace } from './spaces.ts'
 import { hasAuthEnabled } from './users.ts'
 
 /** Returns the status of the most up-to-date server. Rejects unless the cluster is empty or a restore has begun in it. */
@@ -81,10 +83,13 @@ export type WholeClusterRestore = WholeCluster & {
   readonly onObjects: (restored: RestoredObjects) => void
 }
 
+const MISSING_STEP = 'missing parts'
+
 /** The saved spaces except `default`, and the names of all steps. */
 function stepsOf({ saved, output, objects }: Restore): { spaces: readonly string[]; steps: readonly string[] } {
   const spaces = saved.others((line) => output.progress(line)).toSorted()
-  return { spaces, steps: [...['default', ...spaces].map((name) => `space ${name}`), ...(objects ? ['objects'] : [])] }
+  const others = [...(objects ? ['objects'] : []), ...(saved.rescue ? [MISSING_STEP] : [])]
+  return { spaces, steps: [...['default', ...spaces].map((name) => `space ${name}`), ...others] }
 }
 
 const spacesRestoreOf = (whole: Restore, home: SpaceBackup, bumpRevision: number): SpacesRestore => ({
@@ -145,7 +150,7 @@ async function planSteps(
     spaces: done === 0 ? [first, ...others] : others,
     objects: undefined,
     refusal: firstRefusal(others),
-    lacksSpaces: others.some(isLeftOut) || (begun?.failed.length ?? 0) > 0,
+    lacksSpaces: others.some(isLeftOut) || (begun?.failed.length ?? 0) > 0 || (saved.rescue?.lacks.length ?? 0) > 0,
   }
 }
 
@@ -177,6 +182,12 @@ export async function restoreWholeCluster(whole: WholeClusterRestore): Promise<r
   }
   const [home, begun] = await saved.withFile('default', useDefault, whole.onProgress)
   const restore = spacesRestoreOf(whole, home, begun.bumpRevision)
+  /** Undefined if an earlier run has restored the objects, or their listing is damaged. */
+  let lostObjects: string[] | undefined
+  const onCurrent: RestoreOptions['onCurrent'] = (name, outcome) => {
+    if (outcome === 'damaged') lostObjects?.push(name)
+    if (outcome === 'unlisted') lostObjects = undefined
+  }
   const run = async (step: number): Promise<boolean> => {
     const name = spaces[step - 1]
     if (name !== undefined) {
@@ -184,7 +195,8 @@ export async function restoreWholeCluster(whole: WholeClusterRestore): Promise<r
       return outcome.type === 'in-use' ? isOwnData(whole, step, outcome.wasRestored) : outcome.type === 'restored'
     }
     if (objects === undefined) return false
-    const restored = await restoreAllObjects(restore, objects, { wasEmpty: true })
+    lostObjects = []
+    const restored = await restoreAllObjects(restore, objects, { wasEmpty: true, onCurrent })
     whole.onObjects(restored)
     return isComplete(restored.report)
   }
@@ -193,12 +205,36 @@ export async function restoreWholeCluster(whole: WholeClusterRestore): Promise<r
     const step = progress.done
     if (step > 0) begin(step)
     else await applySize(whole, home)
+    if (steps[step] === MISSING_STEP) {
+      const parts =
+        (await readAwaitedParts(client))?.parts ?? (await findMissing(restore, spaces, progress, lostObjects))
+      await awaitParts(client, { backup: home.summary.sha256, parts, step })
+      break
+    }
     const isFailed = step > 0 && !(await run(step))
     progress = clusterOf(
       await client.maintenance.restore({ type: 'step', backup: home.summary.sha256, step, isFailed }),
     )
   }
   return progress.failed.map((step) => steps[step] ?? '')
+}
+
+async function findMissing(
+  restore: SpacesRestore,
+  spaces: readonly string[],
+  { failed }: ClusterRestore,
+  lostObjects: readonly string[] | undefined,
+): Promise<readonly MissingPart[]> {
+  const sharded = new Set((await restore.client.spaces.list()).map(({ part }) => part?.of))
+  const parts = [...(restore.saved.rescue?.lacks ?? [])]
+  for (const [index, name] of spaces.entries()) {
+    if (failed.includes(index + 1)) parts.push({ type: 'space', name })
+    else if (sharded.has(name)) {
+      const gaps = await withSpace(restore, name, async ({ file }) => Promise.resolve(file.gaps))
+      if (gaps.length > 0) parts.push({ type: 'shards', name, gaps })
+    }
+  }
+  return failed.includes(spaces.length + 1) ? [...parts, ...missingObjectsOf(lostObjects)] : parts
 }
 
 function applySize({ world, client, output, commandLine }: WholeClusterRestore, { size }: SpaceBackup): Promise<void> {

@@ -38,6 +38,12 @@ export const OBJECT_BACKUP_PATHS = {
  */
 export const PACKS_METADATA = 'skein-packs'
 
+/**
+ * gRPC metadata of a rescue backup. Its reads of blobs and permissions then need no quorum, and `snapshot` fails with
+ * `not-found` if this server knows of no object metadata. Servers before 0.9.0 ignore it.
+ */
+export const SERIALIZABLE_METADATA = 'skein-serializable'
+
 /** A backup pin: while it lasts, the cluster keeps the blobs of objects deleted after it was taken. */
 export type PinRequest = {
   /** The backup pin's id, chosen at random by the caller: 32 hex digits. */
@@ -239,3 +245,4 @@ export const RESTORE_RESPONSE: MessageCodec<CompleteResponse> = message('Restore
 })
 export const encodeRestoreResponse = (response: RestoreResponse): Uint8Array =>
   RESTORE_RESPONSE.encode({ ...OPTIONAL, ...response })
+export * from './missing-parts.ts'

@@ -27,6 +27,14 @@ const UNREACHED: Obstacle = {
   hint: 'The server knows a leader: check that this process reaches the addresses in `advertise` and `cluster`.',
 }
 const UNCHECKED: Obstacle = { why: 'this new server is asking its peers whether they know it', hint: 'Wait longer.' }
+const NO_RESTORE: Obstacle = {
+  why: 'no restore has begun',
+  hint: 'Run `skein restore BACKUP --whole-cluster`, or leave out `awaitRestore`.',
+}
+const UNFINISHED_RESTORE: Obstacle = {
+  why: 'the restore has not finished',
+  hint: '`skein doctor` says what is missing. To continue without it, run `skein restore --whole-cluster --abandon`.',
+}
 export const REPLACING: Obstacle = {
   why: 'this server is replacing its former self',
   hint: 'That needs a quorum of servers that have kept their disks.',
@@ -69,10 +77,7 @@ function obstacleIn(condition: ServerCondition, host: ReadyHost): Obstacle | und
       'cannot wait for a restore: the cluster has been written to, so it would refuse one',
       'Leave out `awaitRestore` to use this cluster. To restore, start every instance with it, on an empty directory.',
     )
-  return {
-    why: restore === 'none' ? 'no restore has begun' : 'the restore has not finished',
-    hint: 'Run `skein restore BACKUP --whole-cluster`, or leave out `awaitRestore`.',
-  }
+  return restore === 'none' ? NO_RESTORE : UNFINISHED_RESTORE
 }
 
 function levelObstacle({ levelAwaits }: ServerCondition): Obstacle | undefined {

@@ -75,8 +75,8 @@ export interface Blobs {
   ensureReplicated(blob: WrittenBlob, done: (blob: WrittenBlob | undefined) => void): void
   /** Abandons an uploaded blob. A no-op if a transaction has committed it. */
   abandon(blob: BlobName): void
-  /** Reads the byte range `[from, to)` of a blob, from any server that has it. */
-  read(blob: BlobName, from: number, to: number): BlobReader
+  /** Reads the byte range `[from, to)` of a blob, from any server that has it. A serializable read needs no quorum. */
+  read(blob: BlobName, from: number, to: number, options?: { readonly serializable: boolean }): BlobReader
 }
 
 /** The blobs on one server's disk. */

@@ -14,6 +14,7 @@ import {
   encodeRestoreResponse,
   NOTE_BACKUP_REQUEST,
   OBJECT_BACKUP_PATHS,
+  SERIALIZABLE_METADATA,
 } from '../../../protocol/wire/index.ts'
 import type { BackupRpcContext } from './context.ts'
 import { restoreViewOf, dryRunRestore } from './restoring-bucket.ts'
@@ -49,7 +50,7 @@ export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, U
     if (!range.ok) return call.fail(toStatus(range.error))
     const { group, id, from, to } = range.value
     if (group >= PLACEMENT_GROUPS || !isRandomId(id)) return call.fail(toStatus(NO_SUCH_BLOB))
-    const reading = blobs.read({ group, id }, from, to)
+    const reading = blobs.read({ group, id }, from, to, { serializable: call.metadata.has(SERIALIZABLE_METADATA) })
     return reading.next((read) => {
       reading.close()
       if (!read.ok) return call.fail(toStatus(read.error))

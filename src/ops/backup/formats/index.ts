@@ -14,6 +14,9 @@ export { RESTORE_MARKER_KEY as MARKER_KEY } from '../../../protocol/wire/index.t
 export { putMissing } from './missing-keys.ts'
 export { missingValuesOf } from './missing-values.ts'
 export {
+  encodeShardedSpace,
+  gapIn,
+  type ShardedSpaceInfo,
   isShardedBackup,
   isShardedKey,
   restoreShardedPairs,

@@ -15,7 +15,13 @@ import {
 } from '../../../platform/base/index.ts'
 import { codecs, type Client, type Entry, type SpaceInfo, type ShardedSpace } from '../../../client/index.ts'
 import type { CallOptions, InstantSource, ShardedSnapshot } from '../../../client/index.ts'
-import type { BackupHeader, BackupPair, HashFunctions, SpaceSettings } from '../../../protocol/wire/index.ts'
+import type {
+  BackupHeader,
+  BackupPair,
+  HashFunctions,
+  ShardBounds,
+  SpaceSettings,
+} from '../../../protocol/wire/index.ts'
 import {
   createBackupEncoder,
   CREATE_SHARDED_REQUEST,
@@ -34,7 +40,7 @@ const SPACE = 0xffff
 const GROUP = 1
 
 const MARKER = utf8(RESTORE_MARKER_KEY)
-const RECORD = { parts: 0, key: 1, users: 2, settings: 3, tear: 4 } as const
+const RECORD = { parts: 0, key: 1, users: 2, settings: 3, tear: 4, gap: 5 } as const
 
 /** Keys are gathered into blocks of at least this size in the backup file, to amortise block headers. */
 const BLOCK_BYTES = 262_144
@@ -56,7 +62,12 @@ export function tearIn(header: BackupHeader, pairs: readonly BackupPair[]): stri
   return found && text(found.value)
 }
 
-type SavedSpace = { readonly name: string; readonly shards: readonly SpaceInfo[] }
+/** A key range that a rescue backup lacks. Such a backup also has a tear, of which versions before 0.9.0 warn. */
+export function gapIn({ key, value }: BackupPair): ShardBounds | undefined {
+  return key[0] === RECORD.gap ? { start: key.slice(1), end: value.slice() } : undefined
+}
+
+export type ShardedSpaceInfo = { readonly name: string; readonly shards: readonly SpaceInfo[] }
 
 export function saveShardedSpace(
   checksums: HashFunctions,
@@ -76,7 +87,7 @@ const withoutSnapshot = (name: string, { message }: SkeinError): string =>
 export function shardedCapture(
   checksums: HashFunctions,
   client: Client,
-  space: SavedSpace,
+  space: ShardedSpaceInfo,
   warn: (message: string) => void,
 ): {
   prepare(options: CallOptions): Promise<readonly InstantSource[] | undefined>
@@ -119,12 +130,58 @@ export function shardedCapture(
   }
 }
 
-async function* save(
+function save(
   checksums: HashFunctions,
   client: Client,
-  { name, shards }: SavedSpace,
+  info: ShardedSpaceInfo,
   openSnapshot: () => Promise<ShardedSnapshot<Uint8Array>>,
   reportNoSnapshot: (cause: SkeinError) => void,
+): AsyncGenerator<Uint8Array> {
+  let tear: string | undefined
+  const onNoSnapshot = (cause: SkeinError): void => {
+    // A cluster without snapshots has no transactions across shards either.
+    if (cause.code !== 'unimplemented') tear = cause.message
+    reportNoSnapshot(cause)
+  }
+  const space = bytesOf(client, info.name)
+  const pairs = withMarker(space, entriesOf(space, openSnapshot, onNoSnapshot))
+  return encodeShardedSpace(checksums, client, info, { pairs, tear: () => tear, gaps: [] })
+}
+
+/** A scan without a snapshot could miss the marker of a restore that completes or begins meanwhile. */
+async function* withMarker(
+  space: ShardedSpace<Uint8Array>,
+  entries: AsyncIterable<Entry<Uint8Array>>,
+): AsyncGenerator<BackupPair> {
+  const markerAtStart = await space.get(RESTORE_MARKER_KEY)
+  const missedMarker = async (): Promise<readonly BackupPair[]> => {
+    const marker = markerAtStart ?? (await space.get(RESTORE_MARKER_KEY))
+    return marker === undefined ? [] : [{ key: MARKER, value: marker.bytes }]
+  }
+  let isPastMarker = false
+  for await (const { keyBytes, bytes } of entries) {
+    // A backup's keys must ascend.
+    if (!isPastMarker && compareBytes(keyBytes, MARKER) >= 0) {
+      isPastMarker = true
+      if (!equalBytes(keyBytes, MARKER)) yield* await missedMarker()
+    }
+    yield { key: keyBytes, value: bytes }
+  }
+  if (!isPastMarker) yield* await missedMarker()
+}
+
+/** `pairs` and `gaps` ascend. `tear` is called after the last pair. */
+type ShardedContent = {
+  readonly pairs: AsyncIterable<BackupPair>
+  readonly tear: () => string | undefined
+  readonly gaps: readonly ShardBounds[]
+}
+
+export async function* encodeShardedSpace(
+  checksums: HashFunctions,
+  client: Client,
+  { name, shards }: ShardedSpaceInfo,
+  content: ShardedContent,
 ): AsyncGenerator<Uint8Array> {
   const encoder = createBackupEncoder(checksums)
   const record = (kind: number, key: Uint8Array, value: Uint8Array): BackupPair => ({
@@ -136,41 +193,23 @@ async function* save(
   const splitKeys = shards.flatMap(({ part }) => part?.from ?? [])
   const createRequest = CREATE_SHARDED_REQUEST.encode({ name, copies: shards[0]?.wanted ?? 0, cuts: splitKeys })
   yield encoder.block([record(RECORD.parts, EMPTY, createRequest)])
-  const space = bytesOf(client, name)
-  // A scan without a snapshot could miss the marker of a restore that completes or begins meanwhile.
-  const markerAtStart = await space.get(RESTORE_MARKER_KEY)
-  const missedMarker = async (): Promise<readonly BackupPair[]> => {
-    const marker = markerAtStart ?? (await space.get(RESTORE_MARKER_KEY))
-    return marker === undefined ? [] : [record(RECORD.key, MARKER, marker.bytes)]
-  }
-  let tear: string | undefined
-  const onNoSnapshot = (cause: SkeinError): void => {
-    // A cluster without snapshots has no transactions across shards either.
-    if (cause.code !== 'unimplemented') tear = cause.message
-    reportNoSnapshot(cause)
-  }
-  let isPastMarker = false
   let block: BackupPair[] = []
   let sizeBytes = 0
-  for await (const { keyBytes, bytes } of entriesOf(space, openSnapshot, onNoSnapshot)) {
-    // A backup's keys must ascend.
-    if (!isPastMarker && compareBytes(keyBytes, MARKER) >= 0) {
-      isPastMarker = true
-      if (!equalBytes(keyBytes, MARKER)) block.push(...(await missedMarker()))
-    }
-    block.push(record(RECORD.key, keyBytes, bytes))
-    sizeBytes += keyBytes.length + bytes.length
+  for await (const { key, value } of content.pairs) {
+    block.push(record(RECORD.key, key, value))
+    sizeBytes += key.length + value.length
     if (sizeBytes < BLOCK_BYTES) continue
     yield encoder.block(block)
     block = []
     sizeBytes = 0
   }
-  if (!isPastMarker) block.push(...(await missedMarker()))
   if (block.length > 0) yield encoder.block(block)
   const users = await usersOf(client, name)
   if (users.length > 0) yield encoder.block([record(RECORD.users, EMPTY, SPACE_USERS_RESPONSE.encode({ users }))])
   yield encoder.block([record(RECORD.settings, EMPTY, encodeSpaceSettings(shards.map(settingsOfInfo)))])
+  const tear = content.tear()
   if (tear !== undefined) yield encoder.block([record(RECORD.tear, EMPTY, utf8(tear))])
+  for (const { start, end } of content.gaps) yield encoder.block([record(RECORD.gap, start, end)])
   yield encoder.end()
 }
 

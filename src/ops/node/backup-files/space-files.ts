@@ -26,6 +26,8 @@ type Manifest = {
   readonly spaces: readonly string[]
   /** Whether the spaces were saved at one instant. Absent before 0.8.0, and until all are saved. */
   readonly instant?: { readonly isCommon: boolean; readonly reason?: string }
+  /** Set with `--serializable`. `lacksObjects`: the cluster had lost its quorum, and had objects. */
+  readonly rescue?: { readonly lacksObjects: boolean }
   /** If the files are encrypted: the key's id, and a random id of this backup. */
   readonly encryption?: { readonly key: string; readonly backup: string }
 }

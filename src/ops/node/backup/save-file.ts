@@ -203,14 +203,14 @@ function onDisk<T>(path: string, action: () => T): T {
 export async function saveDirectory(
   { sources, record }: Pick<Instant, 'sources' | 'record'>,
   directory: string,
-  options: SaveFileOptions,
+  options: SaveFileOptions & { readonly rescue?: { readonly lacksObjects: boolean } | undefined },
   report: (file: string, result: VerifiedFile | SkeinError) => void,
 ): Promise<void> {
   await makeDirectoryDurably(directory)
   const fileOf = (name: string): string => join(directory, `${name}${SUFFIX}`)
-  const { cipher } = options
+  const { cipher, rescue } = options
   const encryption = cipher && { encryption: { key: cipher.keyId, backup: randomUUID() } }
-  const manifest = { spaces: Array.from(sources.keys()), ...encryption }
+  const manifest = { spaces: Array.from(sources.keys()), ...encryption, ...(rescue && { rescue }) }
   writeManifest(directory, manifest)
   const keyOf = keysOfDirectory(directory, cipher)
   let firstError: SkeinError | undefined

@@ -3,7 +3,7 @@ import { createWriteStream, existsSync, openSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import type { SavedSpaces, UseFile } from '../../restore/index.ts'
-import { allSpaceFilesIn, fileOfSpace, requireFile, spaceFilesIn, SUFFIX } from '../backup-files/index.ts'
+import { allSpaceFilesIn, fileOfSpace, readManifest, requireFile, spaceFilesIn, SUFFIX } from '../backup-files/index.ts'
 import { unwritable, withTemporaryDirectory } from '../index.ts'
 import type { FileCipher } from './cipher.ts'
 import { decrypted, keysOfDirectory } from './encrypted-files.ts'
@@ -15,7 +15,9 @@ export function spacesInFiles(path: string, cipher: FileCipher | undefined): Sav
   requireFile(path)
   const keyOf = keysOfDirectory(path, cipher)
   const fileOf = (name: string): string => join(path, `${name}${SUFFIX}`)
+  const rescue = allSpaceFilesIn(path).length > 0 ? readManifest(path)?.rescue : undefined
   return {
+    ...(rescue && { rescue: { lacks: rescue.lacksObjects ? [{ type: 'objects' }] : [] } }),
     others: (warn) => spaceFilesIn(path, warn).map(({ name }) => name),
     has: (name) => existsSync(fileOf(name)),
     placeOf: (name) => (allSpaceFilesIn(path).length > 0 ? fileOf(name) : path),

@@ -1,0 +1,91 @@
+/** `skein backup create` without `--files`: one space into a file, or all into a directory. */
+import { join } from 'node:path'
+import type { Client } from '../../client/index.ts'
+import {
+  describeNoInstant,
+  listSpaces,
+  openInstant,
+  PARTLY_RESTORED,
+  rescueSpaces,
+  sourcesOf,
+  spaceNamesOf,
+  stateOf,
+  strandsObjects,
+  withSurvivors,
+  type SpaceSource,
+} from '../../ops/backup/index.ts'
+import { SUFFIX } from '../../ops/node/backup-files/index.ts'
+import { rejectExisting, saveDirectory, saveFile, type VerifiedFile } from '../../ops/node/backup/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { spaceName, withClient } from '../client-session.ts'
+import { EXIT } from '../exit.ts'
+import type { Parsed } from '../options.ts'
+import type { Output } from '../output.ts'
+import { cipherOf } from './encryption-key.ts'
+import { printEtcdSummary, printSummary } from './print-summary.ts'
+import { isForEtcd, sourceOptions } from './sources.ts'
+
+type Sources = ReadonlyMap<string, SpaceSource>
+type Saving = { readonly world: World; readonly client: Client; readonly path: string; readonly output: Output }
+
+export async function saveToFiles(path: string, parsed: Parsed, output: Output): Promise<number> {
+  const readOptions = sourceOptions(parsed, output)
+  const options = { replaces: parsed.flag('force'), isForEtcd: isForEtcd(parsed), cipher: await cipherOf(parsed) }
+  const isAll = parsed.flag('all-spaces')
+  if (!isAll) rejectExisting(path, options)
+  const name = spaceName(parsed)
+  return withClient(parsed, async (client, { world, endpoints, options: clientOptions }) => {
+    const saving = { world, client, path, output }
+    const saveOne = async (sources: Sources): Promise<number> => {
+      const source = sources.get(name ?? '') ?? stateOf(name === undefined ? client : client.space(name), readOptions)
+      return printSaved(output, path, await saveFile(source, path, options))
+    }
+    if (!isAll && name === undefined) return saveOne(new Map())
+    if (readOptions.serializable)
+      return withSurvivors(world, { ...clientOptions, endpoints: endpoints.addresses }, async (survivors) => {
+        const sources = await rescueSpaces(survivors, readOptions)
+        if (!isAll) return saveOne(sources)
+        const lacksObjects = await strandsObjects(survivors, readOptions)
+        if (lacksObjects) output.progress('warning: this backup lacks the objects. Add --files to save them too.')
+        return saveAll(saving, sources, { ...options, rescue: { lacksObjects } })
+      })
+    if (isAll) return saveAll(saving, sourcesOf(client, await listSpaces(client), readOptions), options)
+    return saveOne(sourcesOf(client, await client.spaces.list({ serializable: true }), readOptions))
+  })
+}
+
+async function saveAll(
+  { world, client, path, output }: Saving,
+  sources: Sources,
+  options: Parameters<typeof saveDirectory>[2],
+): Promise<number> {
+  // Before any write is held.
+  for (const name of sources.keys()) rejectExisting(join(path, `${name}${SUFFIX}`), options)
+  const instant = await openInstant(world, sources, {
+    isSerializable: options.rescue !== undefined,
+    spaceNames: async () => spaceNamesOf(client),
+  })
+  let code: number = EXIT.ok
+  try {
+    await saveDirectory(instant, path, options, (file, result) => {
+      if (result instanceof SkeinError) output.progress(`${file} was not written: ${result.message}`)
+      else code = Math.max(code, printSaved(output, file, result))
+    })
+  } finally {
+    await instant.close()
+  }
+  const record = instant.record()
+  if (!record.isCommon) output.progress(describeNoInstant(record.reason))
+  return code
+}
+
+function printSaved(output: Output, file: string, saved: VerifiedFile): number {
+  const code =
+    saved.type === 'etcd'
+      ? printEtcdSummary(output, file, 'written for etcd', saved.summary)
+      : printSummary(output, file, saved.summary, 'written')
+  if (saved.isPartial !== true) return saved.tear === undefined ? code : EXIT.withoutSome
+  output.progress(`warning: ${file} has only a part of the space: ${PARTLY_RESTORED}`)
+  return EXIT.withoutSome
+}

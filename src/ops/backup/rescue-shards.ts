@@ -1,0 +1,92 @@
+/** Saves a sharded space from the survivors' replicas of its shards, and records the key ranges that none has. */
+import type { Client, SpaceInfo } from '../../client/index.ts'
+import { compareBytes, concatBytes, EMPTY, refuse, SkeinError } from '../../platform/base/index.ts'
+import { describeKeyRange, type BackupPair, type ShardBounds } from '../../protocol/wire/index.ts'
+import { encodeShardedSpace, type ShardedSpaceInfo } from './formats/index.ts'
+import { isUnavailable, TORN } from './save-spaces.ts'
+import type { SourceOptions } from './sources.ts'
+import { newestFirst, type Survivors } from './survivors.ts'
+
+/** As a key the lowest one, and as the end of a range no end. */
+const UNBOUNDED = Uint8Array.of(0)
+
+/** A replica that has a key range at the revision `position`. */
+type Replica = { readonly shard: Client; readonly position: number }
+type KeyRange = ShardBounds & { readonly replica: Replica | undefined }
+
+export async function* rescueShards(
+  survivors: Survivors,
+  space: ShardedSpaceInfo,
+  { checksums, warn }: SourceOptions,
+): AsyncGenerator<Uint8Array> {
+  const ranges = await locateRanges(survivors, space.shards)
+  const gaps = ranges.filter(({ replica }) => replica === undefined)
+  if (gaps.length === ranges.length) refuse('space-elsewhere', `no survivor has a shard of the space ${space.name}`)
+  const lost = gaps.length === 0 ? '' : `, and no survivor has the keys ${gaps.map(describeKeyRange).join(', ')}`
+  const tear = ranges.length === 1 ? undefined : `its shards were read without a quorum${lost}`
+  if (tear !== undefined) warn(`the backup of ${space.name} ${TORN}: ${tear}`)
+  yield* encodeShardedSpace(checksums, survivors[0].client, space, { pairs: pairsOf(ranges), tear: () => tear, gaps })
+}
+
+async function* pairsOf(ranges: readonly KeyRange[]): AsyncGenerator<BackupPair> {
+  for (const { replica, ...bounds } of ranges) {
+    if (replica === undefined) continue
+    const page = {
+      ...intervalOf(bounds),
+      serializable: true,
+      revision: replica.position,
+      limit: 32,
+      withoutCount: true,
+    }
+    for (;;) {
+      const { kvs, more } = await replica.shard.range(page)
+      yield* kvs
+      const last = kvs.at(-1)
+      if (!more || last === undefined) break
+      page.key = concatBytes([last.key, UNBOUNDED])
+    }
+  }
+}
+
+const intervalOf = ({ start, end }: ShardBounds) => ({
+  key: start.length === 0 ? UNBOUNDED : start,
+  rangeEnd: end.length === 0 ? UNBOUNDED : end,
+})
+
+const startOf = (shard: SpaceInfo | undefined): Uint8Array => shard?.part?.from ?? EMPTY
+
+async function locateRanges(survivors: Survivors, shards: readonly SpaceInfo[]): Promise<readonly KeyRange[]> {
+  const sorted = shards.toSorted((a, b) => compareBytes(startOf(a), startOf(b)))
+  const locate = async (shard: SpaceInfo, index: number): Promise<KeyRange> => {
+    const bounds = { start: startOf(shard), end: startOf(sorted[index + 1]) }
+    const own = await findReplica(survivors, shard.name, bounds)
+    // During a split, the keys stay in the parent until the child is open.
+    const parent = shard.part?.cutFrom ?? sorted[index - 1]?.name
+    if (own !== undefined || parent === undefined) return { ...bounds, replica: own }
+    return { ...bounds, replica: await findReplica(survivors, parent, bounds) }
+  }
+  return Promise.all(sorted.map(locate))
+}
+
+async function findReplica(survivors: Survivors, name: string, bounds: ShardBounds): Promise<Replica | undefined> {
+  try {
+    return (await newestFirst(survivors, async ({ client }) => probe(client.space(name), bounds)))[0]
+  } catch (error) {
+    const isReceiving = error instanceof SkeinError && error.code === 'transfer-in-progress'
+    if (isReceiving || isUnavailable(error)) return undefined
+    throw error
+  }
+}
+
+async function probe(shard: Client, bounds: ShardBounds): Promise<Replica> {
+  const read = { ...intervalOf(bounds), serializable: true, limit: 1, keysOnly: true }
+  try {
+    return { shard, position: (await shard.range(read)).header?.revision ?? 0 }
+  } catch (error) {
+    // A parent serves the keys that it has handed over at the revision of the split, until it discards them.
+    const revision = error instanceof SkeinError && error.code === 'part-moved' ? Number(error.details['revision']) : 0
+    if (!(revision > 0)) throw error
+    await shard.range({ ...read, revision })
+    return { shard, position: revision }
+  }
+}

@@ -1,0 +1,76 @@
+/**
+ * A rescue backup (`--serializable`): all that the survivors of a lost quorum hold. Each space and shard comes from the
+ * survivor with its highest revision. The survivors' replicas of an available space converge by anti-entropy.
+ */
+import type { SpaceInfo } from '../../client/index.ts'
+import { shardedSpacesIn } from './formats/index.ts'
+import { findObjectMetadata, rescueObjectCalls } from './rescue-objects.ts'
+import { rescueShards } from './rescue-shards.ts'
+import type { BackupSource } from './save.ts'
+import { ownerOf, serversMsOf, sourcesOf, stateOf, type SourceOptions } from './sources.ts'
+import type { SpaceSource } from './spaces.ts'
+import { ignoreRejection, newestFirst, type Survivors } from './survivors.ts'
+
+/** The spaces and objects, for `saveCluster`. */
+export async function rescueSource(survivors: Survivors, options: SourceOptions): Promise<Omit<BackupSource, 'owner'>> {
+  const [{ client }] = survivors
+  return {
+    ...(await ownerOf(client, await client.spaces.list({ serializable: true }), true)),
+    isSerializable: true,
+    spaces: await rescueSpaces(survivors, options),
+    files: rescueObjectCalls(survivors, options.checksums),
+    serversMs: async () => serversMsOf(client).catch(ignoreRejection),
+  }
+}
+
+export async function rescueSpaces(
+  survivors: Survivors,
+  options: SourceOptions,
+): Promise<ReadonlyMap<string, SpaceSource>> {
+  const [{ client }] = survivors
+  const spaces = await client.spaces.list({ serializable: true })
+  const sharded = shardedSpacesIn(spaces)
+  const strong = new Set(spaces.flatMap(({ name, kind }) => (kind === 'strong' && name !== 'default' ? [name] : [])))
+
+  async function* chunksOf(name: string, usual: SpaceSource): AsyncGenerator<Uint8Array> {
+    const shards = sharded.get(name)
+    if (strong.has(name)) yield* newestReplica(survivors, name, options)
+    else if (shards === undefined || (await hasQuorums(survivors, shards))) yield* usual.chunks()
+    else yield* rescueShards(survivors, { name, shards }, options)
+  }
+  const sources = new Map<string, SpaceSource>()
+  for (const [name, usual] of sourcesOf(client, spaces, options))
+    sources.set(name, { ...usual, chunks: () => chunksOf(name, usual) })
+  return sources
+}
+
+async function* newestReplica(survivors: Survivors, name: string, options: SourceOptions): AsyncGenerator<Uint8Array> {
+  const [{ space }] = await newestFirst(survivors, async ({ client }) => {
+    const replica = client.space(name)
+    // A replica that rejects reads, as under a CORRUPT alarm, can still be saved.
+    const read = await replica.range({ key: '/', countOnly: true, serializable: true }).catch(ignoreRejection)
+    return { space: replica, position: read?.header?.revision ?? 0 }
+  })
+  yield* stateOf(space, options).chunks()
+}
+
+const hasHomeQuorum = async ([{ client }]: Survivors): Promise<boolean> =>
+  (await client.spaces.list().catch(ignoreRejection)) !== undefined
+
+/** Whether the shards can still be saved from a snapshot, which tears no transaction. */
+async function hasQuorums(survivors: Survivors, shards: readonly SpaceInfo[]): Promise<boolean> {
+  const [{ client }] = survivors
+  const isReadable = async ({ name, part }: SpaceInfo): Promise<boolean> => {
+    const read = client.space(name).range({ key: part?.from ?? Uint8Array.of(0), countOnly: true })
+    return (await read.catch(ignoreRejection)) !== undefined
+  }
+  const open = shards.filter(({ part }) => part?.cutFrom === undefined)
+  return (await Promise.all([hasHomeQuorum(survivors), ...open.map(isReadable)])).every(Boolean)
+}
+
+/** Whether a backup of only the spaces leaves buckets or access keys behind in a cluster that has lost its quorum. */
+export async function strandsObjects(survivors: Survivors, { checksums }: SourceOptions): Promise<boolean> {
+  if (await hasHomeQuorum(survivors)) return false
+  const metadata = await findObjectMetadata(survivors, checksums).catch(ignoreRejection)
+  return metadata?.isEmpty !== true
+}
