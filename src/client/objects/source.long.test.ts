@@ -99,6 +99,9 @@ bucketTest('a waiting upload reads nothing, and loses neither data nor an error'
   const observed = new PassThrough().on('data', (chunk: Buffer) => (observedBytes += chunk.length))
   const broken = new PassThrough()
   const waiting = [photos.put('observed', observed), assert.rejects(photos.put('broken', broken), /no such file/)]
+  const half = new PassThrough()
+  waiting.push(assert.rejects(photos.put('half', half), /it broke/))
+  half.end('half').emit('error', new Error('it broke'))
   observed.end('all of it')
   broken.destroy(new Error('no such file'))
   await simulation.sleep(1_000)

@@ -2,7 +2,8 @@
  * The application's stream that an upload reads: a web stream, a Node.js stream or any async iterable.
  *
  * Guarantees: (1) a stream that was read before is refused, because its rest would be stored as the whole object;
- * (2) nothing is read before the first `read`; (3) `close` cancels the source, even while a read is pending.
+ * (2) nothing is consumed before the first `read`; (3) `close` cancels the source, even while a read is pending;
+ * (4) `read` reports the end only if the source has neither failed nor lost a chunk to another reader.
  */
 import { failure, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
@@ -23,9 +24,11 @@ type NodeStream = AsyncIterable<unknown> & {
   readonly readableDidRead?: boolean
   readonly readableEnded?: boolean
   readonly readableFlowing?: boolean | null
-  readonly errored?: unknown
+  readonly readableLength?: number
+  readonly readable?: boolean
+  readonly destroyed?: boolean
   readonly method?: unknown
-  on(event: string, listener: () => void): unknown
+  on(event: string, listener: (value: unknown) => void): unknown
   listenerCount(event: string): number
   destroy(): unknown
 }
@@ -82,32 +85,76 @@ function isDisturbed(stream: ReadableStream<unknown>): boolean {
   }
 }
 
+type StreamOutcome = { readonly type: 'open' | 'ended' } | { readonly type: 'failed'; readonly error: unknown }
+
+/**
+ * Follows a stream's events from the start. Its iterator misses those before the first read, and that of
+ * readable-stream 3 takes a destroyed stream for a complete one.
+ */
+function observeOutcome(stream: NodeStream): () => StreamOutcome {
+  const hasEnded = stream.readableEnded ?? stream.readable === false
+  let outcome: StreamOutcome = { type: hasEnded ? 'ended' : 'open' }
+  const settle = (next: StreamOutcome): void => {
+    if (outcome.type === 'open') outcome = next
+  }
+  stream.on('error', (error) => settle({ type: 'failed', error }))
+  stream.on('end', () => settle({ type: 'ended' }))
+  return () => outcome
+}
+
 function openNodeStream(stream: NodeStream): UploadSource {
-  const wasRead = (): boolean => stream.readableDidRead === true || stream.readableEnded === true
-  // An error while the upload waits would crash the process. The first read reports it.
-  stream.on('error', ignore)
+  const outcome = observeOutcome(stream)
   const hasReader = stream.listenerCount('data') + stream.listenerCount('readable') > 0
-  if (wasRead()) {
+  if (stream.readableDidRead === true || outcome().type === 'ended') {
     if (!hasReader) destroy(stream)
     refuseUsed()
   }
-  // A `data` listener, as of a progress bar, would drain the stream while the upload waits. This one stops the flow.
-  if (hasReader || stream.readableFlowing === true) stream.on('readable', ignore)
+  let phase: 'waiting' | 'held' | 'reading' = 'waiting'
+  const counts = { emitted: 0, received: 0 }
+  // A `readable` listener stops the flow. It also fills the stream's buffer, so it is added only when needed.
+  const hold = (): void => {
+    if (phase !== 'waiting') return
+    phase = 'held'
+    stream.on('readable', ignore)
+    stream.on('data', () => counts.emitted++)
+  }
+  const hidesReads = stream.readableDidRead === undefined && stream.readableFlowing !== undefined
+  const isUnderWay = stream.readableFlowing === true || (stream.readableLength ?? 0) > 0
+  if (hasReader || hidesReads || isUnderWay) hold()
+  // A progress bar would drain the stream while the upload waits. So would Node.js, when a child process exits.
+  stream.on('newListener', (event) => event === 'data' && hold())
+  stream.on('resume', hold)
+
+  const checkIntact = (): void => {
+    const current = outcome()
+    if (current.type === 'failed') throw current.error
+  }
   const chunks = openIterable(stream)
-  let hasBegun = false
   return {
     async read() {
-      // An empty stream may have ended by itself meanwhile, so only data counts.
-      if (!hasBegun && stream.readableDidRead === true) refuseUsed()
-      hasBegun = true
-      return chunks.read()
+      checkIntact()
+      const isFirst = phase !== 'reading'
+      phase = 'reading'
+      if (isFirst && stream.readableDidRead === true) refuseUsed()
+      // An empty stream may have ended during the wait.
+      const next = isFirst && outcome().type === 'ended' ? { done: true } : await chunks.read()
+      checkIntact()
+      if (next.done !== true) counts.received++
+      else if (counts.emitted > counts.received) refuseUsed()
+      else if (outcome().type === 'open' && stream.destroyed === true) refuseDestroyed()
+      return next
     },
     close() {
       // At its end the iterator has cleaned up, as far as the stream wants that.
-      if (stream.readableEnded !== true) destroy(stream)
+      if (outcome().type !== 'ended') destroy(stream)
       chunks.close()
     },
   }
+}
+
+function refuseDestroyed(): never {
+  const hint = 'Nothing was stored. Open the stream again.'
+  return refuse('invalid-request', 'the body is a stream that was destroyed before its end', hint)
 }
 
 function destroy(stream: NodeStream): void {
