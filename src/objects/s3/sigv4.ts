@@ -194,12 +194,8 @@ export function checkSignature(
   )
   if (unsigned.length > 0)
     return s3Error('AccessDenied', `The request has headers that are not signed: ${unsigned.join(', ')}`)
-  const isValid = (path: string): boolean =>
-    [byNameAndValue, byName].some((queryOrder) =>
-      constantTimeEqual(signature.signature, signRequest(request, { ...target, path }, signature, key, queryOrder)),
-    )
-  // Most clients sign the raw path. Some sign a percent-encoded form of it, so accept both.
-  if (isValid(target.path) || isValid(percentEncoded(percentDecoded(target.path), true))) return ok()
+  for (const canonical of canonicalRequests(request, target, signature))
+    if (constantTimeEqual(signature.signature, signCanonical(canonical, signature, key))) return ok()
   const proxied = signedFields.includes('accept-encoding')
     ? ' The header accept-encoding is signed, and a proxy on the way may have changed it.'
     : ''
@@ -212,7 +208,8 @@ export function checkSignature(
 
 /** Computes the expected SigV4 signature of a request. */
 export function signatureFor(request: HttpRequest, target: Target, signature: Signature, secret: string): string {
-  return signRequest(request, target, signature, signingKey(signature, secret), byNameAndValue)
+  const [standard = ''] = canonicalRequests(request, target, signature)
+  return signCanonical(standard, signature, signingKey(signature, secret))
 }
 
 type QueryOrder = (a: readonly [string, string], b: readonly [string, string]) => number
@@ -220,34 +217,55 @@ const byNameAndValue: QueryOrder = ([a, x], [b, y]) => order(a, b) || order(x, y
 /** MinIO's clients sign the values of a repeated parameter in the order in which they send them. */
 const byName: QueryOrder = ([a], [b]) => order(a, b)
 
-function signRequest(
-  request: HttpRequest,
-  target: Target,
-  signature: Signature,
-  key: Uint8Array,
-  queryOrder: QueryOrder,
-): string {
-  const hash = toHex(sha256(fromLatin1(canonicalRequest(request, target, signature, queryOrder))))
-  return sign(key, [ALGORITHM, signature.time, signature.scope, hash])
+type HeaderForm = (value: string, name: string) => string
+const foldingWhitespace = (value: string): string => value.replaceAll(/[ \t]+/g, ' ')
+/** Some signers fold only spaces, and keep tabs. */
+const foldingSpaces: HeaderForm = (value) => value.replaceAll(/ +/g, ' ')
+/**
+ * The AWS SDK for JavaScript signs `é` as UTF-8, and Node.js may send it as Latin-1. Two values then share a signature,
+ * so this is only for headers that describe the object.
+ */
+const sentAsLatin1: HeaderForm = (value, name) =>
+  foldingWhitespace(/^(?:x-amz-meta-|content-)/.test(name) ? latin1(utf8(value)) : value)
+
+function signCanonical(canonical: string, { time, scope }: Signature, key: Uint8Array): string {
+  return sign(key, [ALGORITHM, time, scope, toHex(sha256(fromLatin1(canonical)))])
 }
 
-function canonicalRequest(
+/** Yields the distinct canonical forms that signers give a request, the standard one first. */
+function* canonicalRequests(
   { method, fields }: HttpRequest,
-  { path, parameters }: Target,
+  target: Target,
   { signedFields, payload }: Signature,
-  queryOrder: QueryOrder,
-): string {
-  const query = parameters
+): Generator<string> {
+  const parameters = target.parameters
     .filter(([name]) => latin1(name) !== 'X-Amz-Signature')
     .map(([name, value]) => [percentEncoded(name), percentEncoded(value)] as const)
-    .sort(queryOrder)
-    .map(([name, value]) => `${name}=${value}`)
-    .join('&')
+  const queryIn = (queryOrder: QueryOrder): string =>
+    parameters
+      .toSorted(queryOrder)
+      .map(([name, value]) => `${name}=${value}`)
+      .join('&')
   // Values are Latin-1, so `trim` would take the last byte of a UTF-8 `à` for a no-break space.
-  const headers = signedFields.map(
-    (name) => `${name}:${trimWhitespace(fields.get(name) ?? '').replaceAll(/ +/g, ' ')}\n`,
-  )
-  return [method, path, query, headers.join(''), signedFields.join(';'), payload].join('\n')
+  const headersIn = (form: HeaderForm): string =>
+    signedFields.map((name) => `${name}:${form(trimWhitespace(fields.get(name) ?? ''), name)}\n`).join('')
+  // Most clients sign the raw path, and some a percent-encoded form of it.
+  const pathIn = (form: string): string =>
+    form === 'raw' ? target.path : percentEncoded(percentDecoded(target.path), true)
+  for (const headers of distinct([foldingWhitespace, foldingSpaces, sentAsLatin1], headersIn))
+    for (const path of distinct(['raw', 'encoded'], pathIn))
+      for (const query of distinct([byNameAndValue, byName], queryIn))
+        yield [method, path, query, headers, signedFields.join(';'), payload].join('\n')
+}
+
+/** Lazy, because the first form nearly always matches. */
+function* distinct<Form>(forms: readonly Form[], render: (form: Form) => string): Generator<string> {
+  const seen: string[] = []
+  for (const form of forms) {
+    const rendered = render(form)
+    if (!seen.includes(rendered)) yield rendered
+    seen.push(rendered)
+  }
 }
 
 function order(a: string, b: string): number {
