@@ -109,7 +109,7 @@ clusterTest(
     for (const server of having) await remove(b, server, path)
     // Read through a non-replica, so that the replicas learn of their missing chunks only from its requests.
     const without = b.cluster.servers.findIndex((server) => !having.includes(server))
-    assert.equal((await b.ask(without, { method: 'GET', path: '/photos/lost' })).isWhole, false)
+    assert.equal((await b.ask(without, { method: 'GET', path: '/photos/lost' })).status, 500)
     await until(b, 'the loss is said', () => b.events.includes('files-lost'))
     assert.deepEqual((await checked(b)).files, [
       { bucket: 'photos', key: 'lost', sizeBytes: 40_000, lostBytes: bytes.length - 64 },

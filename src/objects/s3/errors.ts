@@ -1,5 +1,6 @@
 /** S3 error codes and their HTTP statuses. */
 import { PHRASE, type Failure, type Result } from '../../platform/base/index.ts'
+import { isDataLoss } from '../../storage/blobs/index.ts'
 
 export const STATUS_OF = {
   AccessDenied: 403,
@@ -72,6 +73,12 @@ export function blobWriteError({ code, message }: Failure): Result<never, S3Erro
   if (code === 'disk-full')
     return s3Error('InsufficientStorage', `${PHRASE.blobDiskFull}: delete objects, or add a disk.`)
   return s3Error('ServiceUnavailable', 'The content could not be stored on enough disks: try again.')
+}
+
+/** Converts the failure of a blob read into an S3 error. */
+export function blobReadError(reason: Failure): ReturnType<typeof s3Error> {
+  if (isDataLoss(reason)) return s3Error('InternalError', `The content of the object ${PHRASE.objectDamaged}.`)
+  return s3Error('ServiceUnavailable', 'No intact replica of the content can be reached: try again.')
 }
 
 /** Converts a failed feature level check into an S3 error. */

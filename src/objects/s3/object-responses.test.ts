@@ -290,7 +290,7 @@ test('disk errors are reported and counted, and never look like a complete objec
   }
   assert.deepEqual(outcomes('full'), ['507 InsufficientStorage', '200', '507 InsufficientStorage'])
   assert.deepEqual(outcomes('gone'), ['503 ServiceUnavailable', '200', '503 ServiceUnavailable'])
-  assert.deepEqual(outcomes('unreadable'), ['500 InternalError', '0', '200'])
+  assert.deepEqual(outcomes('unreadable'), ['500 InternalError', '503 ServiceUnavailable', '200'])
   assert.deepEqual(service.refusedUploads, ['InsufficientStorage', 'ServiceUnavailable'])
   service.must('PUT /photos/small', { body: '01234567' })
   service.plant(utf8('d/photos/small'), utf8('0123'))

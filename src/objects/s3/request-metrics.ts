@@ -2,6 +2,9 @@
  * S3 request metrics, by operation and result. Latency runs from the end of the request body to the start of the
  * response, so that slow clients do not inflate it.
  */
+import { ok } from '../../platform/base/index.ts'
+import type { BlobReader } from '../../storage/blobs/index.ts'
+import { blobReadError } from './errors.ts'
 import { exponentialBounds, Histogram } from '../../platform/base/index.ts'
 import type { HttpExchange } from '../../protocol/http/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
@@ -84,8 +87,10 @@ export function createRequestCounts(clock: Clock): RequestCounts {
       answering: ({ reply, ...rest }) => ({
         ...rest,
         reply(response) {
+          if (response.ok && response.value.content !== undefined)
+            return reply(ok({ ...response.value, content: reportingCode(response.value.content, end) }))
           end(response.ok ? SERVED : response.error.code)
-          reply(response)
+          return reply(response)
         },
       }),
       exchange: (taker) => ({
@@ -106,4 +111,16 @@ export function createRequestCounts(clock: Clock): RequestCounts {
     }
   }
   return { metrics: () => ({ operations, open, receivedBytes, sentBytes }), begin }
+}
+
+/** The first read of the content decides the response's status. */
+function reportingCode(content: BlobReader, report: (code: string) => void): BlobReader {
+  return {
+    next: (done) =>
+      content.next((read) => {
+        report(read.ok ? SERVED : blobReadError(read.error).error.code)
+        done(read)
+      }),
+    close: () => content.close(),
+  }
 }

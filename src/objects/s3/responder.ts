@@ -5,6 +5,7 @@ import type { HttpOutput } from '../../api/listener/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { errorResponse, type S3Response, type Reply } from './response.ts'
 import { corsHeaders } from './cors.ts'
+import { blobReadError } from './errors.ts'
 import { sendContent, type ContentSender } from './send-content.ts'
 
 export type Responder = ContentSender & { readonly reply: Reply }
@@ -30,7 +31,7 @@ export function createResponder(world: World, { method, path }: HttpRequest, out
   const requestId = toHex(world.random.bytes(8)).toUpperCase()
   let sending: ContentSender | undefined
   let isStopped = false
-  return {
+  const responder: Responder = {
     reply(response) {
       const reply: S3Response = response.ok
         ? response.value
@@ -46,8 +47,11 @@ export function createResponder(world: World, { method, path }: HttpRequest, out
       if (reply.content !== undefined) {
         // The client disconnected before the response: do not read the content.
         if (isStopped) return reply.content.close()
-        out.begin({ ...reply, fields })
-        sending = sendContent(world, reply.content, out)
+        sending = sendContent(world, reply.content, {
+          ...out,
+          begin: () => out.begin({ ...reply, fields }),
+          refuse: (reason) => responder.reply(blobReadError(reason)),
+        })
         return
       }
       out.reply({
@@ -62,6 +66,7 @@ export function createResponder(world: World, { method, path }: HttpRequest, out
       sending?.stop()
     },
   }
+  return responder
 }
 
 const lengthOf = ({ lengthBytes, body }: HttpReply): number => lengthBytes ?? body.length

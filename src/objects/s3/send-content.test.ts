@@ -18,6 +18,8 @@ test('a client that reads faster than the disk gets every byte once', () => {
       return hasRoom
     },
     end: () => void sent.push('end'),
+    begin() {},
+    refuse: () => assert.fail('the content can be read'),
     abort: () => assert.fail('the content can be read'),
   }
   const sending = sendContent(world, { next: (done: Done<Uint8Array>) => void asked.push(done), close() {} }, out)

@@ -1,9 +1,10 @@
 /**
- * Streams object content with backpressure. On a read error the connection is reset short of `Content-Length`, so that
- * the client notices.
+ * Streams object content with backpressure. The status waits for the first bytes, so that unreadable content gets an
+ * error response. After a later read error the connection is reset short of `Content-Length`, so that the client notices.
  */
 import type { BlobReader } from '../../storage/blobs/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
+import type { Failure } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
 /** A client that does not drain one buffer within this time is disconnected. */
@@ -14,11 +15,14 @@ export type ContentSender = {
   readonly stop: () => void
 }
 
-export function sendContent(
-  world: World,
-  reading: BlobReader,
-  out: Pick<HttpOutput, 'write' | 'end' | 'abort'>,
-): ContentSender {
+/** Either `begin` or `refuse` is called first. */
+type ContentOutput = Pick<HttpOutput, 'write' | 'end' | 'abort'> & {
+  readonly begin: () => void
+  readonly refuse: (reason: Failure) => void
+}
+
+export function sendContent(world: World, reading: BlobReader, out: ContentOutput): ContentSender {
+  let hasBegun = false
   let isFinished = false
   /** Whether sending is paused until the client drains the output buffer. */
   let isFull = false
@@ -36,8 +40,10 @@ export function sendContent(
       if (isFinished) return undefined
       if (!read.ok) {
         world.diagnostics.log('warn', 'content-unreadable', { reason: read.error.message })
-        return end(out.abort)
+        return end(hasBegun ? out.abort : () => out.refuse(read.error))
       }
+      if (!hasBegun) out.begin()
+      hasBegun = true
       if (read.value.length === 0) return end(out.end)
       if (out.write(read.value)) return next()
       isFull = true
