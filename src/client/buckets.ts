@@ -242,7 +242,7 @@ export interface BucketCalls {
     ): Promise<BucketVersions>
     /** Restores the deleted objects that existed `withinMs` ago, and resolves with their keys. */
     undelete(name: string, withinMs: number, options?: UndeleteOptions): Promise<readonly string[]>
-    /** Lists one page of the objects and folders directly under a prefix. */
+    /** Lists one page of the objects and folders directly under a prefix. To list objects, use `bucket(name).list`. */
     listObjects(name: string, options?: ListObjectsOptions): Promise<ObjectList>
     /** @deprecated Use `listObjects`. */
     files(name: string, options?: ListObjectsOptions): Promise<ObjectList>

@@ -14,6 +14,7 @@ import { cancelled } from '../rpc/index.ts'
 import { describeHeaders, unquotedEtag, versionField } from './headers.ts'
 import type { HttpConnection } from './http-connection.ts'
 import { send, type ObjectName, type ObjectRequests } from './requests.ts'
+import { isContent, notAResult } from './responses.ts'
 import type { ByteRange, GetObjectOptions, ObjectInfo, StoredObject } from './types.ts'
 
 type Download = { readonly requests: ObjectRequests; readonly name: ObjectName; readonly options: GetObjectOptions }
@@ -34,7 +35,7 @@ export async function getObject(
   const range = options.range ?? undefined
   let response: OpenResponse
   try {
-    response = await open(download, new Map(range === undefined ? [] : [['range', rangeHeader(range)]]))
+    response = await open(download, range)
   } catch (error) {
     if (error instanceof SkeinError && error.details['s3Code'] === 'NoSuchKey') return undefined
     throw error
@@ -62,8 +63,17 @@ function rangeHeader(range: ByteRange): string {
 }
 
 /** Also waits for the first bytes, so that a download that keeps failing without progress times out. */
-function open({ requests, name, options }: Download, headers: ReadonlyMap<string, string>): Promise<OpenResponse> {
+function open(
+  { requests, name, options }: Download,
+  range: ByteRange | undefined,
+  etag?: string,
+): Promise<OpenResponse> {
+  const headers = new Map<string, string>()
+  if (range !== undefined) headers.set('range', rangeHeader(range))
+  if (etag !== undefined) headers.set('if-match', `"${etag}"`)
   return send(requests, { ...name, operation: 'GetObject', headers }, options, async (head, connection) => {
+    const isSameObject = etag === undefined || unquotedEtag(head.fields.get('etag')) === etag
+    if (!isContent(head, range) || !isSameObject) throw notAResult(connection.address, 'GetObject', head)
     const first = await connection.read()
     const rest = connection.takeRest()
     if (rest !== undefined) requests.pool.release(connection)
@@ -92,7 +102,8 @@ type ContentSource = {
 
 function sourceOf(download: Download, { key, etag, sizeBytes }: ObjectInfo, first: OpenResponse): ContentSource {
   const { requests, options } = download
-  const { signal, range } = options
+  const { signal } = options
+  const range = options.range ?? undefined
   const { signals, world } = requests.calls
   let response = first
   let offset = range?.offset ?? 0
@@ -115,13 +126,10 @@ function sourceOf(download: Download, { key, etag, sizeBytes }: ObjectInfo, firs
   }
   const resume = async (): Promise<void> => {
     release()
-    const rest = rangeHeader({ offset, length: end - offset })
-    const headers = new Map(Object.entries({ range: rest, 'if-match': `"${etag}"` }))
-    response = await open(download, headers).catch((error: unknown) => {
+    response = await open(download, { offset, length: end - offset }, etag).catch((error: unknown) => {
       if (!(error instanceof SkeinError) || error.code !== 'precondition-failed') throw error
       return refuse('precondition-failed', `${JSON.stringify(key)} was changed while it was read`, 'Read it again.')
     })
-    if (response.head.status !== 206) refuse('protocol-error', 'the server ignored the range of a resumed download')
   }
   const pull: ContentSource['pull'] = async (controller) => {
     if (signal?.aborted === true) throw cancelled('the download', signal)

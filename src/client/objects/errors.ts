@@ -1,6 +1,8 @@
 /** Converts the errors of the S3 API and of the object RPCs to the same `SkeinError`s. */
 import { failure, insufficientStorageCode, PHRASE, SkeinError, type FailureCode } from '../../platform/base/index.ts'
 
+export const PROXY_HINT = 'This is no response of the S3 API. Check any proxy in front of the servers.'
+
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
 
 /** Returns the text of the first element with this name. A server's responses need no more of XML. */
@@ -20,19 +22,31 @@ const CODE_OF_S3_ERROR: ReadonlyMap<string, FailureCode> = new Map([
 ])
 const CODE_OF_STATUS: ReadonlyMap<number, FailureCode> = new Map([
   [403, 'permission-denied'],
+  [408, 'connection-lost'],
   [412, 'precondition-failed'],
+  [429, 'too-many-requests'],
   [501, 'unimplemented'],
+  [504, 'timed-out'],
 ])
 
 /** The error of an HTTP response. `details.s3Code` is its S3 error code, which is empty if a proxy responded. */
-export function errorOfResponse(bucket: string, status: number, body: string): SkeinError {
+export function errorOfResponse(
+  { bucket, key }: { readonly bucket: string; readonly key: string },
+  status: number,
+  body: string,
+): SkeinError {
   const s3Code = elementText(body, 'Code') ?? ''
   const message = elementText(body, 'Message') ?? `HTTP status ${status}: ${body.slice(0, 200).trim()}`
   // The cluster's clock has jumped since the request was presigned.
   if (message === PHRASE.presignExpired) return new SkeinError(failure('connection-lost', message))
+  if (s3Code === 'InternalError' && message.includes(PHRASE.objectDamaged)) {
+    const damage = `the content of ${JSON.stringify(key)} in the bucket ${bucket} ${PHRASE.objectDamaged}`
+    return new SkeinError(failure('object-damaged', damage, { s3Code }))
+  }
   if (status === 507) return new SkeinError(failure(insufficientStorageCode(message), message, { s3Code }))
   const code =
     CODE_OF_S3_ERROR.get(s3Code) ?? CODE_OF_STATUS.get(status) ?? (status >= 500 ? 'unreachable' : 'invalid-request')
+  if (s3Code === '') return new SkeinError({ ...failure(code, message, { s3Code }), hint: PROXY_HINT })
   const error = new SkeinError(failure(code, message, { s3Code }))
   return s3Code === 'AccessDenied' ? denied(bucket, message) : explained(bucket, error)
 }

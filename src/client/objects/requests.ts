@@ -9,7 +9,8 @@
  * | --- | --- |
  * | failed before its last byte was sent | retry: it cannot commit |
  * | the server responded with 5xx, or the connection broke | retry, as S3 SDKs do: the server has stopped trying |
- * | the server is silent | report the outcome as unknown: it may yet commit, even over the caller's next write |
+ * | a 2xx response that is not the result (`responses.ts`) | the same |
+ * | the server is silent, also to a proxy (504) | report the outcome as unknown: it may yet commit, even over the caller's next write |
  * | rejected, after an attempt that may have committed | report the outcome as unknown |
  */
 import {
@@ -28,8 +29,9 @@ import type { Http1ResponseHead } from '../../protocol/http/index.ts'
 import { OBJECT_PATHS, PRESIGN_REQUEST, PRESIGN_RESPONSE } from '../../protocol/wire/index.ts'
 import { cancelled, CLOSED, type Call, type CallOptions, type Calls } from '../rpc/index.ts'
 import { untilAborted } from './cancellation.ts'
-import { errorOfResponse, errorOfRpc, tooOld } from './errors.ts'
+import { elementText, errorOfResponse, errorOfRpc, tooOld } from './errors.ts'
 import { createHttpPool, type HttpConnection, type HttpPool } from './http-connection.ts'
+import { EMPTY_MD5, hasMd5Etag, isResultOf, notAResult } from './responses.ts'
 import { Slots } from './slots.ts'
 import type { SignRequest } from './types.ts'
 
@@ -38,6 +40,8 @@ const MAX_CONCURRENT_REQUESTS = 64
 const BACKOFF = { firstMs: 50, longestMs: 1_000 } as const
 /** A server responds within 15 s, unless it has to replicate the content again. */
 const MAX_SILENCE_MS = 60_000
+/** A server also finds no content if that has just been moved or overwritten, so one report is no proof. */
+const DAMAGE_REPORTS = 5
 /** Enough for a listing of 1,000 percent-encoded keys. */
 const MAX_XML_BYTES = 4_194_304
 /** Servers presign an upload for one `Origin`. No web page can have this one. */
@@ -167,6 +171,7 @@ async function sendWithRetries<T>(transfer: Transfer, read: ReadResponse<T>): Pr
   /** Servers that are too old or have a full disk. */
   const refusing = new Set<number>()
   let mayHaveCommitted = false
+  let damageReports = 0
   try {
     for (let failures = 0; ; failures++) {
       if (new Set([...tried, ...refusing]).size === connections.length) tried.clear()
@@ -186,7 +191,9 @@ async function sendWithRetries<T>(transfer: Transfer, read: ReadResponse<T>): Pr
         const isRefusing = error.code === 'unimplemented' || error.code === 'disk-full'
         if (isRefusing && refusing.add(server).size < connections.length) continue
         const pauseMs = pauseMsOf(world, failures)
-        if (!(isTransient(error) || isSilent) || world.clock.monotonicMs() + pauseMs >= transfer.deadlineMs) throw error
+        const isUnconfirmed = error.code === 'object-damaged' && ++damageReports < DAMAGE_REPORTS
+        const mayRetry = isTransient(error) || isSilent || isUnconfirmed
+        if (!mayRetry || world.clock.monotonicMs() + pauseMs >= transfer.deadlineMs) throw error
         await backOff(requests, options, pauseMs)
       }
     }
@@ -208,7 +215,7 @@ function unknownOutcome({ key }: ObjectName, cause: unknown): SkeinError {
 
 async function attempt<T>(transfer: Transfer, address: Address, read: ReadResponse<T>): Promise<T> {
   const { requests, request, options, silenceMs } = transfer
-  const { operation, body, bucket } = request
+  const { operation, body } = request
   const { pool, calls } = requests
   const path = await untilAborted(requests, options, presign(transfer, address))
   const fields = new Map([['host', address], ...(request.headers ?? [])])
@@ -226,16 +233,21 @@ async function attempt<T>(transfer: Transfer, address: Address, read: ReadRespon
   const unsubscribe = calls.signals.on(options.signal, () => connection.abort(cancelled('the call', options.signal)))
   try {
     await connection.begin({ method: METHODS[operation], path, fields }, silenceMs)
-    const sent = hasBody ? await sendBody(transfer, connection, body) : { isWhole: true, md5: undefined }
+    const sent = hasBody ? await sendBody(transfer, connection, body) : { isWhole: true, md5: EMPTY_MD5 }
     transfer.isCommitting = commits && sent.isWhole
     const leftMs = Math.min(MAX_SILENCE_MS, transfer.deadlineMs - calls.world.clock.monotonicMs())
     const mustWait = transfer.isCommitting && operation === 'PutObject'
     const head = await connection.response(mustWait ? Math.max(silenceMs, leftMs) : silenceMs)
     if (head.status >= 300) {
-      if (head.status < 500 || head.status === 507) transfer.isCommitting = false
-      throw errorOfResponse(bucket, head.status, await readText(connection))
+      const xml = await readText(connection)
+      // A proxy's error does not say what the server has done.
+      const isRefusal = elementText(xml, 'Code') !== undefined && (head.status < 500 || head.status === 507)
+      if (isRefusal) transfer.isCommitting = false
+      throw errorOfResponse(request, head.status, xml)
     }
-    if (METHODS[operation] === 'PUT' && sent.md5 !== undefined && head.fields.get('etag') !== `"${sent.md5}"`)
+    if (!sent.isWhole) throw notAResult(address, operation, head)
+    const isComparable = METHODS[operation] === 'PUT' && sent.md5 !== undefined && hasMd5Etag(head)
+    if (isComparable && head.fields.get('etag') !== `"${sent.md5}"`)
       throw new SkeinError(failure('connection-lost', `the upload to ${address} was corrupted in transit`))
     return await read(head, connection)
   } catch (error) {
@@ -314,10 +326,11 @@ export function sendForXml(
   request: ObjectRequest,
   options: CallOptions,
 ): Promise<{ readonly fields: ReadonlyMap<string, string>; readonly xml: string }> {
-  return send(requests, request, options, async ({ fields }, connection) => {
+  return send(requests, request, options, async (head, connection) => {
     const xml = await readText(connection)
+    if (!isResultOf(request.operation, head, xml)) throw notAResult(connection.address, request.operation, head)
     requests.pool.release(connection)
-    return { fields, xml }
+    return { fields: head.fields, xml }
   })
 }
 

@@ -37,7 +37,7 @@ export const BUCKET_CLIENT_MUTANTS: readonly Mutant[] = [
   {
     name: 'bucket-resumes-other-object',
     bug: 'a resumed download continues with the bytes of the object that has replaced its own',
-    edits: [{ file: DOWNLOAD, text: ', \'if-match\': `"${etag}"`', replacement: '' }],
+    edits: [{ file: DOWNLOAD, text: "headers.set('if-match',", replacement: "headers.set('x-match'," }],
     test: { file: FAILOVER_TESTS, name: RESUMES },
   },
   {
@@ -73,6 +73,24 @@ export const BUCKET_CLIENT_MUTANTS: readonly Mutant[] = [
     test: {
       file: 'src/client/objects/bucket.long.test.ts',
       name: 'calls have the permissions that the user has at the time',
+    },
+  },
+  {
+    name: 'bucket-stores-failed-stream',
+    bug: 'a stream that fails while its upload waits is stored as complete',
+    edits: [{ file: 'src/client/objects/source.ts', text: 'throw current.error', replacement: 'return' }],
+    test: {
+      file: 'src/client/objects/source.test.ts',
+      name: 'a stream that emits an error and ends during the wait fails with that error',
+    },
+  },
+  {
+    name: 'bucket-trusts-status',
+    bug: 'a proxy’s empty 200 acknowledges a put',
+    edits: [{ file: 'src/client/objects/responses.ts', text: 'return hasMd5Etag(head)', replacement: 'return true' }],
+    test: {
+      file: 'src/client/objects/responses.long.test.ts',
+      name: 'no response of a proxy passes for a stored, a missing or a downloaded object',
     },
   },
 ]
