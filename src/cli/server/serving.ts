@@ -7,7 +7,7 @@ import {
   type ServerEvent,
   type ServerOptions,
 } from '../../cluster/member/index.ts'
-import type { Diagnostics } from '../../platform/world/index.ts'
+import { keepOutOfGit, type Diagnostics } from '../../platform/world/index.ts'
 import { openNodeWorld, readPageFiles } from '../../platform/world/node/index.ts'
 import { shortReason } from '../../ops/doctor/index.ts'
 import { tlsHint } from '../client-session.ts'
@@ -72,6 +72,8 @@ export function serve(
       (result) => {
         if (!result.ok) return reject(notStarted(result.error, options))
         running = result.value
+        // The supervisor's own `.gitignore` covers its servers.
+        if (!supervised) keepOutOfGit(world.disk, options.dataDirectory, () => {})
         if (output.json) output.object({ event: 'serving', name: options.name, address: running.address })
         else output.print(`serving ${options.name} at ${running.address}`)
         if (ending) running.stop(() => finish(EXIT.ok))
