@@ -50,7 +50,9 @@ export async function runImportBullmq(parsed: Parsed, output: Output): Promise<n
       output.print(`${moved} jobs ${dryRun ? 'would be moved' : 'moved'}`)
       const { timeZone } = Intl.DateTimeFormat().resolvedOptions()
       for (const scheduler of schedulers) {
-        const { call, differences } = toBackend ? adviseUpsert(scheduler) : adviseSchedule(scheduler, timeZone)
+        const { call, differences } = toBackend
+          ? adviseUpsert(scheduler, Date.now())
+          : adviseSchedule(scheduler, timeZone)
         output.print(inOneLine(`recreate this job scheduler with queue.${call}`))
         for (const difference of differences) output.print(`  ${inOneLine(difference)}`)
       }

@@ -45,7 +45,13 @@ export type JobHistory = Readonly<
   readonly deduplicatesMs: number | undefined
 }
 
-export type BullmqScheduler = { readonly key: string; readonly fields: ReadonlyMap<string, string> }
+export type BullmqScheduler = {
+  readonly key: string
+  readonly fields: ReadonlyMap<string, string>
+  /** The tick of its latest job, and that job's options as JSON. */
+  readonly nextMs: number
+  readonly nextOpts: string | undefined
+}
 
 const PAGE = 500
 /** BullMQ Pro lists each group in one of these sorted sets, and keeps its jobs outside `wait`. */
@@ -276,11 +282,15 @@ export class BullmqQueue {
         await this.#redis.call('ZRANGE', `${this.#base}repeat`, schedulers.length, schedulers.length + PAGE - 1),
       )
       const keys = page.map((key) => replyText(key) ?? '')
-      schedulers.push(
-        ...(await Promise.all(keys.map(async (key) => ({ key, fields: await this.#hash(`repeat:${key}`) })))),
-      )
+      schedulers.push(...(await Promise.all(keys.map(async (key) => this.#scheduler(key)))))
       if (keys.length < PAGE) return schedulers
     }
+  }
+
+  async #scheduler(key: string): Promise<BullmqScheduler> {
+    const nextMs = Number(replyText(await this.#redis.call('ZSCORE', `${this.#base}repeat`, key)))
+    const nextOpts = replyText(await this.#redis.call('HGET', `${this.#base}repeat:${key}:${nextMs}`, 'opts'))
+    return { key, fields: await this.#hash(`repeat:${key}`), nextMs, nextOpts }
   }
 
   async #hash(name: string): Promise<ReadonlyMap<string, string>> {

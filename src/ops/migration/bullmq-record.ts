@@ -44,7 +44,14 @@ export function translateRecord(job: BullmqJob, history: JobHistory): Translated
 }
 
 /** Redis stores some options under short names. A scheduler stays there, so its job loses the link to it. */
-function expandOptions({ de, kl, tm, omc, repeat: _repeat, ...others }: Readonly<Record<string, unknown>>): object {
+export function expandOptions({
+  de,
+  kl,
+  tm,
+  omc,
+  repeat: _repeat,
+  ...others
+}: Readonly<Record<string, unknown>>): object {
   return {
     ...others,
     ...(de !== undefined && { deduplication: de }),

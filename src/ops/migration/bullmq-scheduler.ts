@@ -1,4 +1,5 @@
 /** Words the call that recreates a BullMQ job scheduler in Skein, with the same ticks as far as possible. Pure. */
+import { expandOptions } from './bullmq-record.ts'
 import type { BullmqScheduler } from './bullmq-queue.ts'
 import { parseJson, retryOptions, type JobOpts } from './bullmq-job.ts'
 
@@ -33,18 +34,40 @@ export function adviseSchedule(scheduler: BullmqScheduler, localZone: string): S
   return { call: `schedules.set(${words.join(', ')})`, differences }
 }
 
-/** For `skein/bullmq`, where BullMQ itself reads the pattern. */
-export function adviseUpsert(scheduler: BullmqScheduler): SchedulerAdvice {
+/** For `skein/bullmq`, where BullMQ itself reads the pattern. The call has the scheduler's ticks after `nowMs`. */
+export function adviseUpsert(scheduler: BullmqScheduler, nowMs: number): SchedulerAdvice {
+  const { key, nextMs, nextOpts = '{}' } = scheduler
   const fields = fieldsOf(scheduler)
   const numberOf = (name: string): number | undefined => (fields.has(name) ? Number(fields.get(name)) : undefined)
   const [every, startDate, endDate, limit] = ['every', 'startDate', 'endDate', 'limit'].map(numberOf)
-  const repeat = { pattern: fields.get('pattern'), tz: fields.get('tz'), every, startDate, endDate, limit }
+  const isDue = nextMs <= nowMs
+  // The limit applies to the job's count, which an upsert restarts, unlike the scheduler's.
+  const count =
+    (parseJson(nextOpts) as { repeat?: { count?: number } } | undefined)?.repeat?.count ?? numberOf('ic') ?? 1
+  const pastTicks = isDue ? count : count - 1
+  const ticks =
+    every === undefined ? { pattern: fields.get('pattern'), startDate } : intervalThrough(nextMs, every, nowMs)
+  const repeat = { ...ticks, tz: fields.get('tz'), endDate, limit: limit && Math.max(0, limit - pastTicks) }
   const name = JSON.stringify(fields.get('name') ?? '')
-  const template = `{"name":${name},"data":${fields.get('data') ?? '{}'},"opts":${fields.get('opts') ?? '{}'}}`
-  return {
-    call: `upsertJobScheduler(${JSON.stringify(scheduler.key)}, ${JSON.stringify(repeat)}, ${template})`,
-    differences: limit === undefined ? [] : ['its limit counts from 0 again'],
-  }
+  const opts = JSON.stringify(expandOptions({ ...(parseJson(fields.get('opts') ?? '{}') as JobOpts) }))
+  const template = `{"name":${name},"data":${fields.get('data') ?? '{}'},"opts":${opts}}`
+  const differences = [
+    ...(isDue ? ['its latest tick is past: if that job has not run, add it yourself'] : []),
+    ...(every !== undefined && ticks.startDate !== undefined
+      ? ['after its startDate, leave that out, or the ticks shift']
+      : []),
+    ...(repeat.limit === limit ? [] : [`its limit is what remains of ${limit}`]),
+  ]
+  return { call: `upsertJobScheduler(${JSON.stringify(key)}, ${JSON.stringify(repeat)}, ${template})`, differences }
+}
+
+/** BullMQ starts an interval at once if its `offset` is 0 or its `startDate` is past, and counts from there. */
+function intervalThrough(
+  tickMs: number,
+  every: number,
+  nowMs: number,
+): Readonly<Record<'every' | 'offset' | 'startDate', number | undefined>> {
+  return { every, offset: tickMs % every || every, startDate: tickMs > nowMs + every ? tickMs : undefined }
 }
 
 /** A legacy repeatable job has no hash. Its key is `NAME:JOB_ID:END_DATE:TZ:PATTERN`, with an interval as the pattern. */
