@@ -1,9 +1,9 @@
 /** The `skein/bullmq` entry point: a back end for BullMQ 6. It loads the client only. */
 import type { QueueBaseOptions } from 'bullmq'
-import { isSkeinConnection, openBackend, poolClients } from './client/bullmq/index.ts'
+import { createMergeCheck, isSkeinConnection, openBackend, poolClients } from './client/bullmq/index.ts'
 import type { BackendRole, SkeinBackend, SkeinConnection } from './client/bullmq/index.ts'
 import { connect } from './connect.ts'
-import { applicationMs, requireBullmq } from './platform/world/node/index.ts'
+import { applicationMs, requireBullmq, warn } from './platform/world/node/index.ts'
 
 export type { SkeinBackend, SkeinConnection }
 
@@ -27,7 +27,7 @@ export function createSkeinBackend(
 
 /**
  * Binds `createSkeinBackend` to a connection, for libraries that pass none, or one to Redis. An object
- * whose own `connection` is one to Skein keeps that.
+ * whose own `connection` is one to Skein keeps that. It warns if queues of different Redis databases may become one.
  *
  * ```ts
  * setDefaultBackendFactory(createSkeinBackendFactory({ endpoints: ['127.0.0.1:7701'] }))
@@ -36,8 +36,10 @@ export function createSkeinBackend(
 export function createSkeinBackendFactory(
   connection: SkeinConnection,
 ): (name: string, options: QueueBaseOptions<unknown>, role?: BackendRole) => SkeinBackend {
+  const checkMerge = createMergeCheck((message) => warn('invalid-request', message))
   return (name, options, role) => {
     const own = options.connection
+    if (!isSkeinConnection(own)) checkMerge(name, options)
     return createSkeinBackend(name, { ...options, connection: isSkeinConnection(own) ? own : connection }, role)
   }
 }

@@ -43,6 +43,14 @@ test('a bound factory serves a library that passes no connection or a Redis clie
   assert.match(String(await warned), /maxLen has no effect/)
 })
 
+test('a bound factory warns that it ignores the Redis database', async (context) => {
+  const warned = once(process, 'warning')
+  const factory = createSkeinBackendFactory({ endpoints: cluster.endpoints })
+  const queue = new Queue('tenant', { connection: { db: 1 } }, factory as never)
+  context.after(async () => queue.close())
+  assert.match(String(await warned), /db 1.*prefix/)
+})
+
 test('QueueEvents follows its address to another cluster, and misses nothing there', async (context) => {
   const old = await startCluster(1)
   let target = old
