@@ -51,3 +51,21 @@ export function backendTest(
   }
   clusterTest(name, play, servers)
 }
+
+export const idsUpTo = (count: number): string[] => Array.from({ length: count }, (_, i) => `child-${i}`)
+
+/** The parent is in the queue `wholes`, and its children in `q`. */
+export function flowOf(
+  on: Machine,
+  parent: string,
+  children: readonly string[],
+): Parameters<SkeinBackend['addFlow']>[0] {
+  const entryOf = (jobId: string) => ({
+    prefix: 'bull',
+    queueName: jobId === parent ? 'wholes' : 'q',
+    jobId,
+    jobData: { ...on.job({ jobId }), ...(jobId !== parent && { parent: { queueKey: 'bull:wholes', id: parent } }) },
+    parentKeyOpts: { addToWaitingChildren: jobId === parent },
+  })
+  return [parent, ...children].map(entryOf)
+}

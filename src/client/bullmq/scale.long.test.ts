@@ -3,22 +3,8 @@ import assert from 'node:assert/strict'
 import type { JobJson } from 'bullmq'
 import { refuse, text } from '../../platform/base/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
-import { backendTest, named, start, type Machine } from './backend.testkit.ts'
+import { backendTest, flowOf, idsUpTo, named, start, type Machine } from './backend.testkit.ts'
 import type { SkeinBackend } from './index.ts'
-
-const idsUpTo = (count: number): string[] => Array.from({ length: count }, (_, i) => `child-${i}`)
-
-/** The parent is in the queue `wholes`, and its children in `q`. */
-function flowOf(on: Machine, parent: string, children: readonly string[]): Parameters<SkeinBackend['addFlow']>[0] {
-  const entryOf = (jobId: string) => ({
-    prefix: 'bull',
-    queueName: jobId === parent ? 'wholes' : 'q',
-    jobId,
-    jobData: { ...on.job({ jobId }), ...(jobId !== parent && { parent: { queueKey: 'bull:wholes', id: parent } }) },
-    parentKeyOpts: { addToWaitingChildren: jobId === parent },
-  })
-  return [parent, ...children].map(entryOf)
-}
 
 backendTest(
   'a flow with ids is added beside a busy producer, is whole before it runs, and can be repeated',
