@@ -8,15 +8,14 @@ import { ANY_TOKEN, awaitChildren, delayJob, finishJob, requeueActive, retryAtOn
 import type { Attempt, FailureFields, Outcome } from './attempts.ts'
 import { EVENTS_HINT } from './backend-core.ts'
 import { BackendReads, stateNamed } from './backend-reads.ts'
-import { addBulk, addFlow } from './bulk.ts'
+import { addBulk, addFlow, finishInterrupted } from './bulk.ts'
 import { Connection, type BackendOptions, type BackendRole, type ConnectingHost } from './connection.ts'
 import { removeHolder } from './deduplication.ts'
 import type { Fetched } from './fetcher.ts'
 import { skipIfFull } from './full-store.ts'
-import { changeJob, requireJob, updateJob } from './job-store.ts'
 import { QueueKeys } from './keys.ts'
 import { blockFor, removeWindow, windowTtlMs } from './limiter.ts'
-import { addLog, clearLogs } from './logs.ts'
+import { clearLogs } from './logs.ts'
 import { numeric, withNumbers } from './numbers.ts'
 import { newRecord } from './record.ts'
 import {
@@ -28,6 +27,7 @@ import {
   removeOrphans,
   removePendingChildren,
 } from './removal.ts'
+import type { Report } from './reports.ts'
 import {
   changeDelay,
   changePriority,
@@ -239,10 +239,9 @@ class Backend extends BackendReads implements IQueueBackend {
     return stalled.splice(0)
   }
 
+  /** A renewal has a deadline, so it overtakes the job's calls that still wait. */
   async extendLock(id: string, token: string, duration: number): Promise<number> {
-    return Number(
-      await this.onJob(id, async (bound) => extendLock(bound, id, token, numeric('the duration', duration))),
-    )
+    return Number(await this.call(async (bound) => extendLock(bound, id, token, numeric('the duration', duration))))
   }
 
   async extendLocks(ids: string[], tokens: string[], duration: number): Promise<string[]> {
@@ -252,28 +251,16 @@ class Backend extends BackendReads implements IQueueBackend {
 
   async updateData({ id = '' }: Named, data: unknown): Promise<void> {
     checkSize(data)
-    const copy: unknown = JSON.parse(JSON.stringify(data) ?? '{}')
-    await this.onJob(id, async (bound) =>
-      changeJob(bound, id, async (tx) =>
-        updateJob(tx, await requireJob(tx, bound.queue, id, 'updateData'), { data: copy }),
-      ),
-    )
+    await this.#addReport(id, { type: 'updateData', json: JSON.stringify(data) ?? '{}' })
   }
 
-  async updateProgress(jobId: string, progress: JobProgress): Promise<void> {
-    const data = JSON.stringify(progress) ?? '0'
-    await this.onJob(jobId, async (bound) =>
-      changeJob(bound, jobId, async (tx) => {
-        updateJob(tx, await requireJob(tx, bound.queue, jobId, 'updateProgress'), {
-          progress: JSON.parse(data) as JobProgress,
-        })
-        tx.emit(bound.queue, { event: 'progress', jobId, data })
-      }),
-    ).catch(skipIfFull(this.bound.session, 'drops the progress of jobs'))
+  async updateProgress(id: string, progress: JobProgress): Promise<void> {
+    const updating = this.#addReport(id, { type: 'updateProgress', json: JSON.stringify(progress) ?? '0' })
+    await updating.catch(skipIfFull(this.bound.session, 'drops the progress of jobs'))
   }
 
-  async addLog(id: string, row: string, keepLogs?: number): Promise<number> {
-    const adding = this.onJob(id, async (bound) => addLog(bound, id, row, keepLogs))
+  async addLog(id: string, row: unknown, keepLogs?: number): Promise<number> {
+    const adding = this.#addReport(id, { type: 'addLog', row: String(row), keepLogs })
     return (await adding.catch(skipIfFull(this.bound.session, 'drops the log rows of jobs'))) ?? 0
   }
 
@@ -316,7 +303,10 @@ class Backend extends BackendReads implements IQueueBackend {
   }
 
   async drain(delayed: boolean): Promise<void> {
-    return this.#changeQueue('all jobs', async (bound) => drain(bound, delayed))
+    return this.#changeQueue('all jobs', async (bound) => {
+      await finishInterrupted(bound)
+      await drain(bound, delayed)
+    })
   }
 
   async cleanJobsByState(name: string, timestamp: number, limit: number = 0): Promise<string[]> {
@@ -361,6 +351,10 @@ class Backend extends BackendReads implements IQueueBackend {
 
   async #changeQueue<T>(affects: 'all jobs' | 'existing jobs', run: (bound: BoundQueue) => Promise<T>): Promise<T> {
     return this.call(async (bound) => this.setup.connection.order.changeQueue(affects, async () => run(bound)))
+  }
+
+  async #addReport(id: string, report: Report): Promise<number> {
+    return this.call(async (bound) => this.setup.connection.reports.add(bound, id, report))
   }
 
   #tick(id: string, nextMs: number, jobOptions: JobsOptions): Tick {

@@ -3,7 +3,12 @@
  * Redis connection does. Only calls that could affect each other wait: those that share a key, such as a job's.
  */
 
-type Pending = { readonly settled: Promise<void>; readonly isAdd: boolean }
+type Pending = {
+  readonly settled: Promise<void>
+  readonly result: Promise<unknown>
+  readonly isAdd: boolean
+  readonly number: number
+}
 
 /** Held by a change of the whole queue. No real key is this short. */
 const ALL_JOBS = 'all'
@@ -15,6 +20,7 @@ export class CallOrder {
   readonly #pending = new Set<Promise<void>>()
   /** Resolves when the last `add` that had to wait has started. */
   #admission: Promise<unknown> | undefined
+  #calls = 0
 
   onKeys<T>(keys: readonly string[], call: () => Promise<T>): Promise<T> {
     return this.#hold(keys, after(this.#holders([...keys, ALL_JOBS], false), call), false)
@@ -42,6 +48,12 @@ export class CallOrder {
     return after([...this.#pending], call)
   }
 
+  /** Whether no later call waits for the one on `key` that has returned `result`. */
+  isLast(key: string, result: Promise<unknown>): boolean {
+    const last = this.#last.get(key)
+    return last?.result === result && last.number > (this.#last.get(ALL_JOBS)?.number ?? 0)
+  }
+
   #holders(keys: readonly string[], skipsAdds: boolean): Promise<unknown>[] {
     const holders = keys.flatMap((key) => this.#last.get(key) ?? [])
     return holders.filter(({ isAdd }) => !(isAdd && skipsAdds)).map(({ settled }) => settled)
@@ -52,7 +64,7 @@ export class CallOrder {
       this.#pending.delete(pending.settled)
       for (const key of keys) if (this.#last.get(key) === pending) this.#last.delete(key)
     }
-    const pending: Pending = { settled: result.then(release, release), isAdd }
+    const pending: Pending = { settled: result.then(release, release), result, isAdd, number: ++this.#calls }
     this.#pending.add(pending.settled)
     for (const key of keys) this.#last.set(key, pending)
     return result

@@ -6,6 +6,7 @@ import { CallOrder } from './call-order.ts'
 import type { BorrowedClient } from './client-pool.ts'
 import { isStoreFull, skipIfFull } from './full-store.ts'
 import type { QueueKeys } from './keys.ts'
+import { Reports } from './reports.ts'
 import { sessionOf, type BoundQueue, type Host, type Session } from './session.ts'
 
 /** The options of `Skein.connect`, or a client or strong space to share. A shared client is never closed. */
@@ -44,6 +45,7 @@ function clientOf({ borrow }: ConnectingHost, connection: unknown): BorrowedClie
 export class Connection {
   readonly session: Session
   readonly order: CallOrder = new CallOrder()
+  readonly reports: Reports = new Reports(this.order)
   closing: Promise<void> | undefined
   readonly #releases: readonly (() => void)[]
   readonly #leaseSeconds: number

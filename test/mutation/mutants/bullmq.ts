@@ -144,4 +144,45 @@ export const BULLMQ_MUTANTS: readonly Mutant[] = [
       name: 'the counters of a BullMQ queue stay exact through a backfill beside writes, rollbacks and crashes',
     },
   },
+  {
+    name: 'bullmq-renewal-waits-in-line',
+    bug: 'a lock’s renewal waits behind the job’s reports',
+    edits: [
+      {
+        file: 'src/client/bullmq/backend.ts',
+        text: 'this.call(async (bound) => extendLock',
+        replacement: 'this.onJob(id, async (bound) => extendLock',
+      },
+    ],
+    test: {
+      file: 'src/client/bullmq/reports.long.test.ts',
+      name: 'a renewal overtakes thousands of reports, which take few commits and keep their events',
+    },
+  },
+  {
+    name: 'bullmq-report-overtakes',
+    bug: 'a report joins a commit ahead of an earlier call',
+    edits: [
+      { file: 'src/client/bullmq/reports.ts', text: ' || !this.#order.isLast(key, batch.committed)', replacement: '' },
+    ],
+    test: {
+      file: 'src/client/bullmq/reports.long.test.ts',
+      name: 'reports have the same results whether they are awaited or not',
+    },
+  },
+  {
+    name: 'bullmq-overlooks-staged-jobs',
+    bug: 'a call does not see an interrupted one, whose jobs appear later',
+    edits: [
+      {
+        file: 'src/client/bullmq/bulk.ts',
+        text: 'header?.isCommitted !== true',
+        replacement: 'header?.isCommitted !== false',
+      },
+    ],
+    test: {
+      file: 'src/client/bullmq/interrupted.long.test.ts',
+      name: 'the jobs of an interrupted bulk do not appear after a drain',
+    },
+  },
 ]
