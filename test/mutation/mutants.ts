@@ -38,6 +38,7 @@ import { REGRESSION_MUTANTS } from './mutants/regressions.ts'
 import { REPLICA_MUTANTS } from './mutants/replica.ts'
 import { RESTORE_MUTANTS } from './mutants/restore.ts'
 import { SAME_DATA_MUTANTS } from './mutants/same-data.ts'
+import { ZONE_PLACEMENT_MUTANTS } from './mutants/zone-placement.ts'
 import { BULLMQ_MUTANTS } from './mutants/bullmq.ts'
 import { SCHEDULE_MUTANTS } from './mutants/schedules.ts'
 import { SITE_MUTANTS } from './mutants/sites.ts'
@@ -72,6 +73,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...QUEUE_FLOW_MUTANTS,
   ...SCHEDULE_MUTANTS,
   ...BULLMQ_MUTANTS,
+  ...ZONE_PLACEMENT_MUTANTS,
   ...UNDO_MUTANTS,
   ...TRANSPORT_MUTANTS,
   ...CLIENT_MUTANTS,

@@ -3,8 +3,9 @@
  * and `plan.ts` (the next moves). `load-planner.ts` rebalances by load.
  *
  * Guarantees: (1) the functions are pure: the same input gives the same plan on every server; (2) rebalancing converges
- * and no replica oscillates; (3) two replicas of a space never share a server. Never: removes a replica from the
- * catalogue, or knows how a move is executed.
+ * and no replica oscillates; (3) two replicas of a space never share a server; (4) a space keeps or regains a replica
+ * in its leader zone, unless that would put two on one machine. Never: removes a replica from the catalogue,
+ * or knows how a move is executed.
  */
 export type { AddressedServer, PlacementServer } from './server-selection.ts'
 export { createPlacer, randomReplicaId, placeNew } from './server-selection.ts'

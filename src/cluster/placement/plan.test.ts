@@ -1,6 +1,7 @@
 /** Replica placement and rebalancing, on cluster descriptions without running servers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import fc from 'fast-check'
 import { groupId, memberId, type MemberId } from '../../platform/base/index.ts'
 import type { SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { placeNew, type PlacementServer } from './server-selection.ts'
@@ -33,7 +34,10 @@ function context(sites: readonly PlacementServer[], spaces: readonly SpaceRecord
 }
 
 /** Applies each plan as if it were carried out at once. Returns the moves as `from>to reason`. */
-function settle(first: PlacementContext): {
+function settle(
+  first: PlacementContext,
+  check?: (plan: Plan) => void,
+): {
   readonly moves: readonly string[]
   readonly spaces: readonly SpaceRecord[]
 } {
@@ -43,6 +47,7 @@ function settle(first: PlacementContext): {
     const plan = planMove({ ...first, spaces })
     if (plan === undefined) return { moves, spaces }
     assert.ok(moves.length < 1_000, 'the moves come to an end')
+    check?.(plan)
     const serversOf = (state: string): readonly MemberId[] =>
       plan.copies.flatMap((copy) => (copy.state === state ? [copy.server] : []))
     moves.push(`${serversOf('leaving').join()}>${serversOf('joining').join()} ${plan.copies.at(-1)?.reason}`)
@@ -342,4 +347,58 @@ test('a server with twelve partners prefers them to a stranger that has as many 
 
 test('no replica moves between servers that have equally many', () => {
   assert.equal(planMove(context([site(1), site(2)], [space(2, [1]), space(3, [2])])), undefined)
+})
+
+const zonedClusters = fc.record({
+  servers: fc.array(
+    fc.record({
+      zone: fc.constantFrom('eu', 'us', 'asia', 'brazil'),
+      isDrained: fc.constantFrom(false, false, false, true),
+      awayMs: fc.constantFrom(0, 0, 0, 0, 700_000),
+    }),
+    { minLength: 8, maxLength: 8 },
+  ),
+  layouts: fc.array(
+    fc.record({
+      on: fc.shuffledSubarray([1, 2, 3, 4, 5, 6, 7, 8], { minLength: 1, maxLength: 4 }),
+      wanted: fc.integer({ min: 1, max: 3 }),
+    }),
+    { minLength: 1, maxLength: 6 },
+  ),
+})
+
+test('no drain, repair, resize or rebalancing takes a space out of its leader zone, and one outside returns', () => {
+  const property = fc.property(zonedClusters, ({ servers, layouts }) => {
+    const sites = servers.map((more, i) => site(i + 1, more))
+    const usable = sites.filter(({ awayMs, isDrained }) => awayMs === 0 && !isDrained)
+    const isInZone = ({ copies }: Pick<Plan, 'copies'>, among: readonly PlacementServer[]): boolean =>
+      copies.some(
+        (copy) => copy.state !== 'leaving' && among.some(({ server, zone }) => server === copy.server && zone === 'eu'),
+      )
+    fc.pre(usable.length >= 3 && usable.some(({ zone }) => zone === 'eu'))
+    const spaces = layouts.map(({ on, wanted }, i) => space(i + 1, on, { wanted, leadZone: 'eu' }))
+    const settled = settle(context(sites, spaces), (plan) =>
+      assert.ok(isInZone(plan, sites) || !isInZone(plan.space, sites)),
+    )
+    for (const one of settled.spaces) assert.ok(isInZone(one, usable) && one.copies.length === one.wanted)
+  })
+  fc.assert(property, { seed: Number(process.env['SKEIN_SEED'] ?? 1), numRuns: 300 })
+})
+
+test('the leader zone puts no two replicas on one machine, and of two there the other one moves', () => {
+  const sites = [
+    site(1, { zone: 'eu', machine: 'a' }),
+    site(2, { zone: 'us', machine: 'a' }),
+    site(3, { zone: 'asia' }),
+  ]
+  const movesFrom = (on: readonly number[]): readonly string[] =>
+    settle(context(sites, [space(1, on, { leadZone: 'eu' })])).moves
+  assert.deepEqual([movesFrom([1, 2]), movesFrom([3, 2])], [['2>3 apart'], ['2>1 balance']])
+})
+
+test('a replica that an operator has moved out of the leader zone returns only after an hour', () => {
+  const led = space(1, [2], { leadZone: 'eu' })
+  const moved = { ...led, copies: led.copies.map((copy): SpaceReplica => Object.assign({}, copy, { reason: 'asked' })) }
+  const now = context([site(1, { zone: 'eu' }), site(2, { zone: 'us' })], [moved])
+  assert.deepEqual([settle(now).moves, settle({ ...now, ageMs: () => 3_600_001 }).moves], [[], ['2>1 balance']])
 })

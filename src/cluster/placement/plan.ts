@@ -9,6 +9,7 @@ import {
   compareIds,
   failureDomainOverlap,
   canHostReplica,
+  isZoneOpen,
   leastOverlap,
   siteOf,
   sitesOf,
@@ -160,11 +161,13 @@ export function planMoves(context: PlacementContext, limit: number): readonly Pl
     else if (isSettled) settled.push({ space, holders })
   }
   const spreading = spreadMoves(context, settled, loads, gate)
+  const returning = leaderZoneMoves(context, settled, loads, gate, plans)
   const unplannedOn: SpacesOn = (site) =>
     (spacesBySite(settled).get(site) ?? []).filter(({ space }) => !plans.has(space) && gate.canStart(space, 'balance'))
   while (plans.size < limit && gate.canRebalance()) {
     const next =
       spreading.next().value ??
+      returning.next().value ??
       planFullDiskMove(context, unplannedOn, loads, gate) ??
       planBalance(context, unplannedOn, loads, gate)
     if (next === undefined) break
@@ -227,10 +230,13 @@ function planRepair(space: SpaceRecord, context: PlacementContext, loads: Loads,
   }
   if (staying.length > wanted) {
     const isUnreachable = ({ server }: SpaceReplica): boolean => (siteOf(sites, server)?.awayMs ?? 0) > 0
+    const holders = sitesOf(sites, staying).filter(isUsable)
+    const onlyLeader = holders.find((site) => isLastInLeaderZone(space, site, holders))
     const rank = (replica: SpaceReplica): number =>
       (evictionReason(replica, context) === undefined ? 0 : 4e6) +
       (isUnreachable(replica) ? 2e6 : 0) +
       (replica.state === 'joining' ? 1e6 : 0) +
+      (replica.server === onlyLeader?.server ? 0 : 5e5) +
       loads.of(replica.server)
     const [surplus] = [...staying].sort((a, b) => rank(b) - rank(a))
     if (surplus !== undefined) return markLeaving(copies, surplus, 'number')
@@ -372,7 +378,47 @@ function* spreadMoves(
       // Do not move the replica to a server that has not reported its zone yet: it would wrongly look like a separate
       // failure domain.
       if (next.zone === '' && site.zone !== '') continue
+      if (next.zone !== site.zone && isLastInLeaderZone(space, site, holders)) continue
       yield { space, copies: moveReplica(space.copies, old, next.server, 'apart', drawId) }
+      break
+    }
+  }
+}
+
+/** Whether the space could not be led from its leader zone without the replica on `site`. */
+const isLastInLeaderZone = (
+  { leadZone }: SpaceRecord,
+  site: PlacementServer,
+  holders: SettledSpace['holders'],
+): boolean => site.zone === leadZone && holders.every((other) => other === site || other.zone !== leadZone)
+
+/** Moves a replica into the leader zone of each space that has none there, as after an outage of that zone. */
+function* leaderZoneMoves(
+  { sites, drawId, ageMs }: PlacementContext,
+  settled: readonly SettledSpace[],
+  loads: Loads,
+  gate: Gate,
+  planned: ReadonlyMap<SpaceRecord, Plan>,
+): Generator<Plan, undefined> {
+  for (const { space, holders } of settled) {
+    const { leadZone } = space
+    if (leadZone === undefined || planned.has(space) || !isZoneOpen(sites, leadZone)) continue
+    // An unreachable server may not have reported its zone.
+    if (holders.some((site) => site.zone === leadZone || !isUsable(site))) continue
+    const overlapOf = (site: PlacementServer): number => failureDomainOverlap(site, holders, site)
+    const sources = holders.toSorted((a, b) => overlapOf(b) - overlapOf(a) || loads.of(b.server) - loads.of(a.server))
+    for (const from of sources) {
+      const old = replicaOn(space, from.server)
+      // To change the leader zone, an operator first moves a replica to the new one.
+      const isPinned = old.reason === 'asked' && ageMs(old.id) <= REBALANCE_COOLDOWN_MS
+      if (isPinned || !gate.canStart(space, 'balance')) continue
+      const staying = space.copies.filter((replica) => replica !== old)
+      const target = chooseServerFor(space, staying, { sites, canReceive: gate.canReceive }, loads)
+      gate.searched()
+      const to = target === undefined ? undefined : siteOf(sites, target)
+      if (to?.zone !== leadZone || isMoreCrowded(to, from, holders)) continue
+      if (gate.canReceive(to.server) && loads.fits(to.server, space.number, HEADROOM_FACTOR))
+        yield { space, copies: moveReplica(space.copies, old, to.server, 'balance', drawId) }
       break
     }
   }
@@ -445,10 +491,6 @@ function movableToZone(
     if (isMoreCrowded(target, from, holders)) return false
     const { id, reason } = replicaOn(space, from.server)
     if (reason === 'balance' && ageMs(id) <= REBALANCE_COOLDOWN_MS) return false
-    // Keep the last replica in the preferred leader zone, or the space could not be led from there.
-    const { leadZone } = space
-    return (
-      from.zone !== leadZone || zone === leadZone || holders.some((site) => site !== from && site.zone === leadZone)
-    )
+    return zone === from.zone || !isLastInLeaderZone(space, from, holders)
   })
 }

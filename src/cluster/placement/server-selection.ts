@@ -1,6 +1,6 @@
 /**
- * Chooses servers for replicas: prefers a zone and machine that the space's other replicas do not use, then the server
- * with the fewest replicas, among their partners if they have enough.
+ * Chooses servers for replicas: prefers a zone and machine that the space's other replicas do not use, then its leader
+ * zone if they are all outside it, then the server with the fewest replicas, among their partners if they have enough.
  */
 import { memberId, memoize, type MemberId } from '../../platform/base/index.ts'
 import { MAX_LISTED_REPLICAS, type SpaceRecord } from '../../protocol/wire/index.ts'
@@ -135,6 +135,10 @@ const openDomains = memoize((sites: readonly PlacementServer[]) => ({
   machine: [...new Set(openSites(sites).map(({ machine }) => machine))],
 }))
 
+/** Whether a server in the zone can take a new replica now. */
+export const isZoneOpen = (sites: readonly PlacementServer[], zone: string): boolean =>
+  openDomains(sites).zone.includes(zone)
+
 /**
  * A lower bound of `failureDomainOverlap` over the servers that can take a replica. It spares a search of all servers
  * for each space, if there are fewer zones or machines than replicas.
@@ -162,10 +166,10 @@ export const canHostReplica = (server: MemberId, copies: ReplicaList, mayReturn:
 /**
  * Returns the best server for another replica. A server that can take back its leaving replica already has the data and
  * counts as unloaded, unless that replica left a full disk and so was never complete. Of equally safe servers, one that
- * `canReceive` wins; the caller waits if the result cannot.
+ * keeps the space in its leader zone wins, then one that `canReceive`; the caller waits if the result cannot.
  */
 export function chooseServerFor(
-  { number, copies }: SpaceRecord,
+  { number, copies, leadZone }: SpaceRecord,
   staying: ReplicaList,
   { sites, mayReturn = false, canReceive }: Choice,
   loads: Loads,
@@ -174,14 +178,16 @@ export function chooseServerFor(
   const workOf = partnerCost(others, loads.listsOn)
   const hasData = (server: MemberId): boolean =>
     copies.some((replica) => replica.server === server && replica.state === 'leaving' && replica.reason !== 'full')
+  const needsLeaderZone = leadZone !== undefined && others.every(({ zone }) => zone !== leadZone)
   let best: MemberId | undefined
   let [bestCost, bestWork] = [Infinity, Infinity]
   for (const site of openSites(sites)) {
     const { server } = site
-    const overlap = 2 * failureDomainOverlap(site, others)
-    if (overlap > bestCost || !canHostReplica(server, copies, mayReturn)) continue
+    const missesLeaderZone = needsLeaderZone && site.zone !== leadZone
+    const misfit = 4 * failureDomainOverlap(site, others) + 2 * Number(missesLeaderZone)
+    if (misfit > bestCost || !canHostReplica(server, copies, mayReturn)) continue
     const isReturning = mayReturn && hasData(server)
-    const cost = canReceive?.(server) === false ? overlap + 1 : overlap
+    const cost = canReceive?.(server) === false ? misfit + 1 : misfit
     const work = isReturning ? 0 : workOf(server, loads.of(server))
     const isBetter = best === undefined || (cost - bestCost || work - bestWork || compareIds(server, best)) < 0
     if (!isBetter || !(isReturning || loads.fits(server, number))) continue

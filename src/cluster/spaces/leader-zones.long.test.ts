@@ -1,7 +1,7 @@
 /** Preferred leader zones: after failures, and across regions. */
 import assert from 'node:assert/strict'
 import { SkeinError } from '../../platform/base/index.ts'
-import { connectClient, type Client } from '../../client/index.ts'
+import { connectClient, type Client, type SpaceInfo } from '../../client/index.ts'
 import { settleOn, type SimServer } from '../../lab/index.ts'
 import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
@@ -102,4 +102,21 @@ clusterTest('writes from the leader’s zone save the cross-region round trip', 
   const [far, near] = [await writeMs('oregon'), await writeMs('ireland')]
   // Round trips: 137 ms between Ireland and Oregon, 80 to 90 ms from either to Virginia.
   assert.ok(near < 110 && far - near > 110, `${near} ms instead of ${far} ms`)
+})
+
+clusterTest('a space returns to its leader zone after the only server there was drained', EU, async (it) => {
+  await it.leader()
+  for (const [name, zone] of Object.entries({ S2: 'us', S3: 'ap' })) it.cluster.join(name, { zone })
+  const client = clientOf(it)
+  await createOrders(it, client, 3)
+  await client.spaces.lead('orders', 'eu')
+  await client.spaces.resize('orders', 2)
+  const { running } = await untilLedBy(it, client, it.cluster.servers.slice(0, 1))
+  await client.spaces.drain(running?.memberId ?? 0n)
+  const isOutside = ({ name, copies }: SpaceInfo): boolean =>
+    name === 'orders' && copies.every(({ zone }) => zone !== 'eu')
+  await it.simulation.sleep(30_000)
+  assert.ok((await client.spaces.list()).some(isOutside))
+  await client.spaces.drain(running?.memberId ?? 0n, { undo: true })
+  await untilLedBy(it, client, it.cluster.servers.slice(0, 1))
 })
