@@ -84,7 +84,7 @@ const REASONS: Readonly<Record<string, string>> = {
   balance: 'rebalancing',
   load: 'a server is overloaded',
   number: 'the replication factor has changed',
-  probes: 'requested by an operator',
+  asked: 'requested by an operator',
   full: 'a disk is full',
   apart: 'two replicas were in one zone or on one machine',
 }
