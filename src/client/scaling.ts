@@ -1,6 +1,6 @@
 /** The client's calls about the cluster's size. */
-import { refuse } from '../platform/base/index.ts'
-import type { ScalingStatus, SetPolicyRequest } from '../protocol/wire/index.ts'
+import { refuse, SkeinError } from '../platform/base/index.ts'
+import { checkTargetUtilization, type ScalingStatus, type SetPolicyRequest } from '../protocol/wire/index.ts'
 import { SCALING_PATHS, SCALING_STATUS, SCALING_STATUS_REQUEST, SET_POLICY_REQUEST } from '../protocol/wire/index.ts'
 import type { Call, CallOptions } from './rpc/index.ts'
 
@@ -17,14 +17,20 @@ export interface ScalingCalls {
   status(options?: CallOptions & { readonly serializable?: boolean }): Promise<ScalingStatus>
   /**
    * Lets the cluster size itself between `min` and `max` servers. It shrinks once fewer servers have been enough for
-   * `shrinkAfterMs` (default: 15 minutes). A hook must start and stop the servers. Root only.
+   * `shrinkAfterMs` (default: 15 minutes). `targetUtilizationPercent` (10 to 80, default: 50) is how busy they may be
+   * for that. A hook must start and stop the servers. Root only.
    *
    * ```ts
    * await client.scaling.setPolicy({ min: 3, max: 50 })
    * ```
    */
   setPolicy(
-    policy: { readonly min: number; readonly max: number; readonly shrinkAfterMs?: number },
+    policy: {
+      readonly min: number
+      readonly max: number
+      readonly shrinkAfterMs?: number
+      readonly targetUtilizationPercent?: number
+    },
     options?: CallOptions,
   ): Promise<ScalingStatus>
   /** Ends the policy: the cluster keeps its members, and only advises. Root only. */
@@ -40,13 +46,20 @@ export function createScalingCalls(call: Call): ScalingCalls {
       const message = SCALING_STATUS_REQUEST.encode({ serializable: options?.serializable === true })
       return call({ path: SCALING_PATHS.status, message, writes: false, decode }, options)
     },
-    async setPolicy({ min, max, shrinkAfterMs = 0 }, options) {
+    async setPolicy({ min, max, shrinkAfterMs = 0, targetUtilizationPercent }, options) {
       if (![min, max, shrinkAfterMs].every((value) => Number.isSafeInteger(value) && value >= 0))
         refuse(
           'invalid-request',
           `min, max and shrinkAfterMs must be whole numbers, not ${min}, ${max} and ${shrinkAfterMs}`,
         )
-      return change({ policy: { min, max, shrinkAfterMs } }, options)
+      if (targetUtilizationPercent === undefined) return change({ policy: { min, max, shrinkAfterMs } }, options)
+      const refusal = checkTargetUtilization(targetUtilizationPercent)
+      if (refusal !== undefined) throw new SkeinError(refusal)
+      const status = await change({ policy: { min, max, shrinkAfterMs, targetUtilizationPercent } }, options)
+      // An older server ignores the field.
+      if (status.policy !== undefined && status.policy.targetUtilizationPercent === undefined)
+        refuse('unimplemented', 'the policy was set without its target utilisation, which needs servers of 0.9.0')
+      return status
     },
     clearPolicy: async (options) => change({}, options),
   }

@@ -9,6 +9,8 @@ autoscale:
   max: 0
   # How long fewer servers must have been enough.
   shrinkAfter: 15m
+  # The mean CPU utilisation to size for, from 10 to 80. If null, the policy keeps its own, at first 50.
+  targetUtilizationPercent: null
   # Leaves spec.replicas out of the StatefulSet, so that no rollback or sync resets the size. If null, helm install and helm
   # upgrade do so wherever that is safe. Set it to true for a new installation with Argo CD.
   omitReplicas: null

@@ -9,7 +9,7 @@ import { listenForStop } from '../../ops/node/index.ts'
 import { kubernetesHook, runCommand, SERVICE_ACCOUNT } from '../../ops/node/scale/index.ts'
 import { MAX_SERVERS } from '../../ops/node/supervisor/index.ts'
 import { followSize, underLock, type Hook } from '../../ops/scale/index.ts'
-import { MIN_SCALING_VOTERS, type ScalingStatus } from '../../protocol/wire/index.ts'
+import { MIN_SCALING_VOTERS, TARGET_UTILIZATION_PERCENT, type ScalingStatus } from '../../protocol/wire/index.ts'
 import { CLIENT_OPTIONS, withClient, type CommandSession } from '../client-session.ts'
 import type { Command, Translation } from '../command.ts'
 import { durationMs } from '../duration.ts'
@@ -23,6 +23,7 @@ const BOUND_OPTIONS: OptionSpecs = {
   min: option('N', 'minimum number of servers (default: as before, else 3)'),
   max: option('N', 'maximum number of servers (required for a new policy)'),
   'shrink-after': option('DURATION', 'how long fewer servers must have been enough (default: as before, else 15m)'),
+  'target-utilization': option('PERCENT', 'mean CPU utilisation to size for, 10 to 80 (default: as before, else 50)'),
 }
 
 const RUN_OPTIONS: OptionSpecs = {
@@ -51,13 +52,13 @@ export const SCALE_COMMAND: Command = noun({
     {
       name: 'set',
       summary: 'set the scaling policy',
-      usage: '[--min N] [--max N] [--shrink-after DURATION]',
+      usage: '[--min N] [--max N] [--shrink-after DURATION] [--target-utilization PERCENT]',
       options: BOUND_OPTIONS,
       details: [
         'The cluster then drains and removes its last servers, or asks for more. Its servers must be numbered, such as db-0, db-1, db-2.',
       ],
       async run(_words, parsed, output) {
-        if (boundsOf(parsed) === undefined) usage('give --min, --max or --shrink-after')
+        if (boundsOf(parsed) === undefined) usage('give --min, --max, --shrink-after or --target-utilization')
         return scale({}, parsed, output)
       },
     },
@@ -98,7 +99,7 @@ function translateOptions(parsed: Parsed): Translation | undefined {
 const KUBERNETES_REPEAT_MS = 5_000
 const RETRY_MS = 1_000
 
-type Bounds = Readonly<Record<'min' | 'max' | 'shrinkAfterMs', number | undefined>>
+type Bounds = Readonly<Partial<Record<'min' | 'max' | 'shrinkAfterMs' | 'target', number | undefined>>>
 type HookFactory = (client: Client, stopped: AbortSignal) => { readonly hook: Hook; readonly repeatMs?: number }
 
 type Action = { readonly clearsPolicy?: true; readonly program?: string | undefined }
@@ -125,7 +126,9 @@ function boundsOf(parsed: Parsed): Bounds | undefined {
   const afterMs = after === undefined ? undefined : durationMs(after)
   if (after !== undefined && (afterMs ?? 0) < 1_000)
     usage(`--shrink-after must be a time like 15m or 1h, at least 1s, not ${JSON.stringify(after)}`)
-  return (min ?? max ?? after) === undefined ? undefined : { min, max, shrinkAfterMs: afterMs && Math.round(afterMs) }
+  const target = parsed.number('target-utilization', TARGET_UTILIZATION_PERCENT.min, TARGET_UTILIZATION_PERCENT.max)
+  if ((min ?? max ?? after ?? target) === undefined) return undefined
+  return { min, max, target, shrinkAfterMs: afterMs && Math.round(afterMs) }
 }
 
 /** Changes the given bounds, keeps the others, and returns the status. */
@@ -139,8 +142,15 @@ export async function applyBounds({ scaling }: Client, bounds: Bounds | undefine
     bounds[name] === undefined ? `the policy’s --${name} ${value}` : `--${name} ${value}`
   if (min > max) usage(`${describeBound('min', min)} is above ${describeBound('max', max)}`)
   const shrinkAfterMs = bounds.shrinkAfterMs ?? policy?.shrinkAfterMs
-  if (min === policy?.min && max === policy.max && shrinkAfterMs === policy.shrinkAfterMs) return status
-  return scaling.setPolicy({ min, max, ...(shrinkAfterMs !== undefined && { shrinkAfterMs }) })
+  const target = bounds.target ?? policy?.targetUtilizationPercent
+  const hasSameBounds = min === policy?.min && max === policy.max && shrinkAfterMs === policy.shrinkAfterMs
+  if (hasSameBounds && target === policy.targetUtilizationPercent) return status
+  return scaling.setPolicy({
+    min,
+    max,
+    ...(shrinkAfterMs !== undefined && { shrinkAfterMs }),
+    ...(target !== undefined && { targetUtilizationPercent: target }),
+  })
 }
 
 function hookFactory(program: string | undefined, parsed: Parsed, output: Output): HookFactory | undefined {

@@ -218,3 +218,20 @@ test('a shrink is not blamed on disks whose sizes were unknown at its start', ()
   const observation = { nowMs: 0, present: 3, draining: 0, busy: 0, busyLimit: 1, probationMs: HOUR_MS }
   assert.equal(observeShrink({ attempt }, { ...observation, disks }).failed, undefined)
 })
+
+test('the target utilisation decides how far the cluster shrinks, and from where and how far it grows', () => {
+  const neededAt = (loads: readonly SizingLoad[]): number[] =>
+    [25, undefined, 75].map((targetUtilizationPercent) => after(HOUR_MS, loads, { targetUtilizationPercent }).needed)
+  assert.deepEqual(neededAt(times(48, { ...IDLE, busyShare: 0.125 })), [24, 12, 8])
+  assert.deepEqual(
+    neededAt([{ ...OVERLOADED, busyShare: 0.75 }, ...times(7, { ...IDLE, busyShare: 0.75 })]),
+    [24, 12, 8],
+  )
+})
+
+test('a shrink that failed under one target is tried again under another', () => {
+  const failed = { servers: 9, busy: 6, fill: 0, cause: 'load' } as const
+  const input = { ...QUIET, nowMs: 0, size: 12, loads: times(12, { ...IDLE, busyShare: 0.5 }) }
+  assert.equal(planSize({ failed }, input).memory.failed, failed)
+  assert.equal(planSize({ failed }, { ...input, targetUtilizationPercent: 75 }).memory.failed, undefined)
+})

@@ -4,7 +4,7 @@
  * CPU time alone misleads, because servers batch: one that is 90 % busy may take ten times its load. So the cluster
  * grows only while requests wait, and shrinks by CPU time, which overestimates what fewer servers would need.
  */
-import type { ScalingAdvice, ScalingNote } from '../../protocol/wire/index.ts'
+import { TARGET_UTILIZATION_PERCENT, type ScalingAdvice, type ScalingNote } from '../../protocol/wire/index.ts'
 import { WAITING_MS } from './cluster-load.ts'
 import { serversForDisks, sharesOf, type DiskUse } from './disk-sizing.ts'
 import { observeShrink, type ShrinkMemory } from './failed-shrink.ts'
@@ -42,6 +42,7 @@ export type SizingInput = {
   /** True if only the operator can end that, by finishing the upgrade. */
   readonly isUpgradeUnfinished?: boolean
   readonly shrinkAfterMs: number
+  readonly targetUtilizationPercent?: number | undefined
   /** Shortens the periods of growth in the simulator. Default: 1. */
   readonly timeFactor?: number
 }
@@ -49,6 +50,7 @@ export type SizingInput = {
 /** What the leader remembers between observations. A new leader starts afresh, which only delays. */
 export type SizingMemory = ShrinkMemory & {
   readonly size?: number
+  readonly targetUtilizationPercent?: number | undefined
   readonly grewMs?: number | undefined
   readonly shrankMs?: number | undefined
   readonly highSinceMs?: number | undefined
@@ -72,8 +74,8 @@ const GROW_AFTER_MS = MINUTE_MS
 /** The planner first spreads the load over the present servers, but a shifting load may keep it busy for ever. */
 const PLANNER_QUIET_MS = 30_000
 const PLANNER_LIMIT_MS = 2 * MINUTE_MS
-/** Mean busy shares above which the cluster may grow, and up to which it may shrink. */
-const BUSY = { grow: 0.6, shrink: 0.5 } as const
+/** The cluster grows only this far above its target utilisation, so that growth does not follow a shrink. */
+const HYSTERESIS_PERCENT = 10
 const REPLICAS_PER_SERVER = { grow: 100, shrink: 80 } as const
 const MAX_SHRINK = 0.25
 /** The pause between two steps down, as a share of `shrinkAfterMs`: two minutes by default. */
@@ -94,6 +96,12 @@ const percent = (share: number): string => `${Math.round(share * 100)} %`
 const isWaiting = ({ waitMs, isSpreadable }: SizingLoad): boolean => waitMs > WAITING_MS && isSpreadable
 const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, number) => sum + number, 0)
 
+/** Mean busy shares above which the cluster may grow, and up to which it may shrink. */
+function busyLimits(input: SizingInput): { readonly grow: number; readonly shrink: number } {
+  const target = input.targetUtilizationPercent ?? TARGET_UTILIZATION_PERCENT.default
+  return { grow: (target + HYSTERESIS_PERCENT) / 100, shrink: target / 100 }
+}
+
 /** What one observation says about the load and the data. Every size includes the `lost` members. */
 type Demand = {
   /** The sum of the reported busy shares: the load, in fully busy servers. */
@@ -113,8 +121,11 @@ type Demand = {
 
 type Target = Pick<Sizing, 'needed' | 'reasons'>
 
-export function planSize(before: SizingMemory, input: SizingInput): Sizing {
-  const { size, lost } = input
+export function planSize(remembered: SizingMemory, input: SizingInput): Sizing {
+  const { size, lost, targetUtilizationPercent } = input
+  // A size that was too small for another target may do for this one.
+  const before =
+    remembered.targetUtilizationPercent === targetUtilizationPercent ? remembered : { targetUtilizationPercent }
   const demand = assessDemand(before, input)
   const memory = updateMemory(before, input, demand)
 
@@ -123,7 +134,7 @@ export function planSize(before: SizingMemory, input: SizingInput): Sizing {
 
   // Below this size the cluster would have to grow again.
   const leastForData = sizeForData(input, 'grow').needed
-  const leastForLoad = Math.ceil(demand.busyServers / BUSY.grow) + lost
+  const leastForLoad = Math.ceil(demand.busyServers / busyLimits(input).grow) + lost
   const least = Math.max(leastForData, Math.min(size, leastForLoad))
   return { ...planShrink(memory, input, demand), least, memory }
 }
@@ -134,7 +145,7 @@ function assessDemand(before: SizingMemory, input: SizingInput): Demand {
   const waiting = loads.filter(isWaiting)
   const isLoadKnown = loads.length > 0 && loads.length >= MIN_REPORTED * (loads.length + unreported)
 
-  const sizeForLoad = Math.ceil(busyServers / BUSY.shrink) + lost
+  const sizeForLoad = Math.ceil(busyServers / busyLimits(input).shrink) + lost
   const estimatedSize = Math.max(sizeForData(input, 'shrink').needed, sizeForLoad)
   const shrinks = trackShrinks(before, input, busyServers)
   const { failed } = shrinks
@@ -142,7 +153,7 @@ function assessDemand(before: SizingMemory, input: SizingInput): Demand {
   const sizeAfterFailure = failed === undefined ? 0 : Math.min(size, failed.servers + 1 + lost)
   const sufficientSize = Math.max(estimatedSize, sizeAfterFailure)
 
-  const isHigh = isLoadKnown && waiting.length > 0 && busyServers > BUSY.grow * loads.length
+  const isHigh = isLoadKnown && waiting.length > 0 && busyServers > busyLimits(input).grow * loads.length
   const isLow = isLoadKnown && unreported === 0 && !isFragile && sufficientSize < size
   return { busyServers, waiting, isLoadKnown, isHigh, isLow, estimatedSize, sufficientSize, shrinks }
 }
@@ -151,7 +162,7 @@ function trackShrinks(before: ShrinkMemory, input: SizingInput, busy: number): S
   const { nowMs, size, lost, draining, disks, unreported, timeFactor = 1 } = input
   // A missing report would look like less load and less data.
   if (unreported > 0) return before
-  const limits = { busyLimit: BUSY.grow, probationMs: PROBATION_MS * timeFactor }
+  const limits = { busyLimit: busyLimits(input).grow, probationMs: PROBATION_MS * timeFactor }
   return observeShrink(before, { nowMs, present: size - lost, draining, busy, disks, ...limits })
 }
 
@@ -217,7 +228,7 @@ function planShrink(memory: SizingMemory, input: SizingInput, demand: Demand): T
   if (!isDue) return { needed: size, reasons: whyIdleServersStay(input, demand), next: size }
 
   const needed = demand.sufficientSize
-  const reasons = [{ kind: 'idle', text: `that many would be under ${percent(BUSY.shrink)} busy` }]
+  const reasons = [{ kind: 'idle', text: `that many would be under ${percent(busyLimits(input).shrink)} busy` }]
   const isPausing = shrankMs !== undefined && nowMs - shrankMs < SHRINK_PAUSE * shrinkAfterMs
   if (isPausing) return { needed, reasons, next: size }
   const maxStep = Math.max(1, Math.floor(size * MAX_SHRINK))
@@ -232,7 +243,7 @@ function whyIdleServersStay(input: SizingInput, demand: Demand): readonly Scalin
     const what = failed.cause === 'load' ? 'load' : 'data'
     return [{ kind: 'failed-shrink', text: `${failed.servers} servers have proved too few for this much ${what}` }]
   }
-  const isIdle = Math.max(min, Math.ceil(demand.busyServers / BUSY.shrink)) + lost < size
+  const isIdle = Math.max(min, Math.ceil(demand.busyServers / busyLimits(input).shrink)) + lost < size
   const needsAllDisks = serversForDisks(disks, 'shrink') + lost >= size
   return isIdle && needsAllDisks ? [DISKS_TOO_SMALL] : []
 }

@@ -2,7 +2,13 @@
 import { err, failure, LEVELS, ok, type Done, type Failure, type Result } from '../../platform/base/index.ts'
 import { MAX_SERVERS, type MemberView } from '../../replication/replica/index.ts'
 import type { ClientSession, ScalingPolicy, ScalingStatus, Slots } from '../../protocol/wire/index.ts'
-import { DEFAULT_SHRINK_AFTER_MS, encodeSpaceChange, MIN_SCALING_VOTERS, slotName } from '../../protocol/wire/index.ts'
+import {
+  checkTargetUtilization,
+  DEFAULT_SHRINK_AFTER_MS,
+  encodeSpaceChange,
+  MIN_SCALING_VOTERS,
+  slotName,
+} from '../../protocol/wire/index.ts'
 import { createSessionCheck, type MemberState, type Metadata } from '../member/index.ts'
 
 export interface Scaling {
@@ -45,13 +51,22 @@ export function createScaling(member: MemberState, home: Metadata): Scaling {
       // Only a new cluster or `skein upgrade finish` reaches the level, so a policy never rules out a rollback.
       return status(deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
+        if (policy?.targetUtilizationPercent !== undefined && levels.current < LEVELS.scalingTarget)
+          return done(err(levels.missingFeatureError('scalingTarget')))
         return checkSession(session, limit(deadlineMs), (stale) => (stale === undefined ? propose() : done(err(stale))))
       })
     },
   }
 }
 
-function checkPolicy({ min, max, shrinkAfterMs }: ScalingPolicy): Failure | undefined {
+function checkPolicy({
+  min,
+  max,
+  shrinkAfterMs,
+  targetUtilizationPercent: target,
+}: ScalingPolicy): Failure | undefined {
+  const refusal = target === undefined ? undefined : checkTargetUtilization(target)
+  if (refusal !== undefined) return refusal
   if (shrinkAfterMs > MAX_SHRINK_AFTER_MS)
     return failure(
       'invalid-request',

@@ -185,6 +185,7 @@ function sizeOf(
     isFragile: isUpgradeUnfinished || present.some(({ awayMs }) => awayMs > 0) || spaces.some(isRepairing),
     isUpgradeUnfinished,
     shrinkAfterMs: slots?.shrinkAfterMs ?? DEFAULT_SHRINK_AFTER_MS,
+    targetUtilizationPercent: slots?.targetUtilizationPercent,
     timeFactor: loadTuningOf(options).timeFactor,
   })
 }

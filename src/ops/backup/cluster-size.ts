@@ -14,8 +14,9 @@ const votersOf = ({ wantedVoters, voters, dataServers }: ClusterSize): number | 
   wantedVoters ?? (dataServers > 0 && voters > 0 ? voters : undefined)
 
 const votersCommand = (voters: number): string => `member voters ${voters}`
-const policyCommand = ({ min, max, shrinkAfterMs }: ScalingPolicy): string =>
-  `scale set --min ${min} --max ${max} --shrink-after ${Math.ceil(shrinkAfterMs / 1_000)}s`
+const policyCommand = ({ min, max, shrinkAfterMs, targetUtilizationPercent: target }: ScalingPolicy): string =>
+  `scale set --min ${min} --max ${max} --shrink-after ${Math.ceil(shrinkAfterMs / 1_000)}s` +
+  (target === undefined ? '' : ` --target-utilization ${target}`)
 
 /** The arguments of the commands that do what `restoreSize` does. */
 export function sizeCommands(size: ClusterSize): readonly string[] {

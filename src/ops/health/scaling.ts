@@ -13,6 +13,7 @@ export function describeScaling(status: ScalingStatus): readonly string[] {
   const { members, needed, policy, reasons, bottlenecks, draining, emptySlots } = status
   const sizeText = `The cluster has ${members} ${members === 1 ? 'server' : 'servers'}`
   const reason = reasons.map(({ text }) => text).join('; ')
+  const target = policy?.targetUtilizationPercent
   return [
     `${sizeText} and needs ${needed === members ? 'no more' : needed}${reason && `: ${reason}`}.`,
     ...bottlenecks.map(({ text }) => `More servers would not help ${text}.`),
@@ -20,7 +21,7 @@ export function describeScaling(status: ScalingStatus): readonly string[] {
     ...(draining.length > 0 ? [`Draining ${listOf(draining)}.`] : []),
     policy === undefined
       ? 'This is only advice: there is no scaling policy.'
-      : `Policy: ${policy.min} to ${policy.max} servers, shrinking after ${formatDuration(policy.shrinkAfterMs)}.`,
+      : `Policy: ${policy.min} to ${policy.max} servers${target === undefined ? '' : ` at ${target} % utilisation`}, shrinking after ${formatDuration(policy.shrinkAfterMs)}.`,
   ]
 }
 

@@ -217,7 +217,7 @@ clusterTest(
   async (it) => {
     const old = connectClient(worldOf(it), { endpoints: it.cluster.endpoints })
     await it.until('all servers run', () => it.cluster.servers.every(({ running }) => running !== undefined))
-    const policy = { min: 3, max: 5, shrinkAfterMs: 86_400_000 }
+    const policy = { min: 3, max: 5, shrinkAfterMs: 86_400_000, targetUtilizationPercent: 70 }
     await old.scaling.setPolicy(policy)
     await save(it, old, ['default'])
     const fresh = createSimCluster(it.simulation, 5, { ...SMALL, ...FAST_LOGINS.server }, [], 6)

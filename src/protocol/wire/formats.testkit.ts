@@ -122,6 +122,7 @@ const spaceChanges: Readonly<Record<string, SpaceChange>> = {
   'create the space for files': { type: 'create', name: '.files', ...one },
   reserve: { type: 'reserve', name: 'orders', ...one },
   setPolicy: { type: 'setPolicy', policy },
+  'setPolicy with a target': { type: 'setPolicy', policy: { ...policy, targetUtilizationPercent: 70 } },
   resize: { type: 'resize', version: 2, servers: 5, draining: [A] },
   advise: { type: 'advise', ...advice },
   delete: { type: 'delete', name: 'orders', number: G },
@@ -403,6 +404,11 @@ export const SAMPLES: readonly Sample[] = [
   }),
   ...samplesOf('record of scaling', encodeScalingRecord, decodeScalingRecord, {
     policy: { version: 2, slots: { ...policy, prefix: 'db-', first: 0, servers: 5, draining: [A] }, advice },
+    target: {
+      version: 2,
+      slots: { ...policy, targetUtilizationPercent: 70, prefix: 'db-', first: 0, servers: 5, draining: [] },
+      advice,
+    },
   }),
   ...samplesOf('identity of the cluster', encodeClusterIdentity, decodeClusterIdentity, {
     one: { id: 0x1122_3344_5566_7788n, lastSpace: groupId(3) },

@@ -1,6 +1,15 @@
 /** Messages of `skein.v1.Scaling`. Any server accepts these calls. Field numbers never change; fields may be added. */
 import type { MessageCodec } from '../etcd/index.ts'
-import { boolField, message, messageField, repeatedField, STRING, stringField, uint64Field } from '../etcd/index.ts'
+import {
+  boolField,
+  message,
+  messageField,
+  optional,
+  repeatedField,
+  STRING,
+  stringField,
+  uint64Field,
+} from '../etcd/index.ts'
 import type { ScalingNote, ScalingPolicy, SlotNames } from './scaling.ts'
 
 export const SCALING_PATHS = {
@@ -34,7 +43,12 @@ export type ScalingStatus = {
   readonly emptySlots: readonly string[]
 }
 
-const BOUNDS = { min: uint64Field(1), max: uint64Field(2), shrinkAfterMs: uint64Field(3) } as const
+const BOUNDS = {
+  min: uint64Field(1),
+  max: uint64Field(2),
+  shrinkAfterMs: uint64Field(3),
+  targetUtilizationPercent: optional(uint64Field(6)),
+} as const
 const POLICY = message<ScalingPolicy>('ScalingPolicy', BOUNDS)
 const SLOTS = message<ScalingPolicy & SlotNames>('ScalingSlots', {
   ...BOUNDS,

@@ -2,8 +2,9 @@
  * The cluster's size: the scaling policy, the number of servers that shall run, and the leader's advice. The record and
  * the changes are persisted and frozen; a change needs a new version number.
  */
-import type { MemberId, Result } from '../../platform/base/index.ts'
-import { count, format, list, member, optional, record, text, u16, u32, u8, type Codec, type Fields } from './codec.ts'
+import { failure, type Failure, type MemberId, type Result } from '../../platform/base/index.ts'
+import type { Codec, Fields } from './codec.ts'
+import { count, elsewhere, format, list, member, record, text, u16, u32, u8, word } from './codec.ts'
 
 /** The operator's bounds. With a policy the cluster acts on its advice. */
 export type ScalingPolicy = {
@@ -13,6 +14,8 @@ export type ScalingPolicy = {
   readonly max: number
   /** How long fewer servers must have been enough before the cluster shrinks. */
   readonly shrinkAfterMs: number
+  /** The mean CPU utilisation that the cluster is sized for, from 10 to 80. Default: 50. */
+  readonly targetUtilizationPercent?: number
 }
 
 /** Servers are named `prefix` and a number, counted from `first` (0 or 1), as in a StatefulSet. Each name is a slot. */
@@ -72,11 +75,48 @@ export const NO_SCALING: ScalingRecord = {
 /** A policy needs a home group that survives the loss of one server. */
 export const MIN_SCALING_VOTERS = 3
 export const DEFAULT_SHRINK_AFTER_MS = 900_000
+export const TARGET_UTILIZATION_PERCENT = { min: 10, default: 50, max: 80 } as const
 
-const POLICY: Fields<ScalingPolicy> = { min: u16, max: u16, shrinkAfterMs: count }
+export function checkTargetUtilization(percent: number): Failure | undefined {
+  const { min, max } = TARGET_UTILIZATION_PERCENT
+  if (Number.isInteger(percent) && percent >= min && percent <= max) return undefined
+  return failure(
+    'invalid-request',
+    `the target utilisation is a whole percentage from ${min} to ${max}, not ${percent}`,
+  )
+}
+
+const POLICY: Fields<ScalingPolicy> = {
+  min: u16,
+  max: u16,
+  shrinkAfterMs: count,
+  targetUtilizationPercent: elsewhere(),
+}
 const SIZE: Fields<Pick<Slots, 'servers' | 'draining'>> = { servers: u16, draining: list(member) }
 const notes: Codec<readonly ScalingNote[]> = list(record<ScalingNote>({ kind: text(), text: text() }))
 const ADVICE: Fields<ScalingAdvice> = { needed: u32, reasons: notes, bottlenecks: notes }
+
+const POLICY_FORM = word('form of a policy', ['none', 'plain', 'with target'])
+
+/** Like `optional`. From the feature level `scalingTarget`, a third value of the presence flag announces a target. */
+function optionalPolicy<Policy extends ScalingPolicy>(codec: Codec<Policy>): Codec<Policy | undefined> {
+  return {
+    put(writer, policy) {
+      if (policy === undefined) return POLICY_FORM.put(writer, 'none')
+      const target = policy.targetUtilizationPercent
+      POLICY_FORM.put(writer, target === undefined ? 'plain' : 'with target')
+      if (target !== undefined) u8.put(writer, target)
+      return codec.put(writer, policy)
+    },
+    get(reader) {
+      const form = POLICY_FORM.get(reader)
+      if (form === 'none') return undefined
+      const target = form === 'with target' && { targetUtilizationPercent: u8.get(reader) }
+      return { ...codec.get(reader), ...target }
+    },
+    leastBytes: 1,
+  }
+}
 
 /** The tags and fields of these changes among the catalogue's. */
 export const SCALING_CHANGES: {
@@ -85,7 +125,7 @@ export const SCALING_CHANGES: {
     fields: Fields<Omit<Extract<ScalingChange, { type: Type }>, 'type'>>,
   ]
 } = {
-  setPolicy: [28, { policy: optional(record(POLICY)) }],
+  setPolicy: [28, { policy: optionalPolicy(record(POLICY)) }],
   resize: [29, { version: u32, ...SIZE }],
   advise: [30, ADVICE],
 }
@@ -95,7 +135,7 @@ const RECORD = format(
   1,
   record<ScalingRecord>({
     version: u32,
-    slots: optional(record<Slots>({ ...POLICY, prefix: text(), first: u8, ...SIZE })),
+    slots: optionalPolicy(record<Slots>({ ...POLICY, prefix: text(), first: u8, ...SIZE })),
     advice: record(ADVICE),
   }),
 )

@@ -82,6 +82,9 @@ spec:
             - --min={{ .Values.replicas }}
             - --max={{ include "skein.autoscaleMax" . }}
             - --shrink-after={{ .Values.autoscale.shrinkAfter | default "15m" }}
+            {{- with .Values.autoscale.targetUtilizationPercent }}
+            - --target-utilization={{ . }}
+            {{- end }}
             - --endpoints={{ join "," $endpoints }}
             {{- range compact (splitList " " (include "skein.trust" .)) }}
             - {{ . }}

@@ -22,9 +22,12 @@ export function withSizeIn(size: ClusterSize, { key, value }: BackupPair): Clust
   if (kind === 'member' && decoded(decodeMemberRecord(value))?.kind === 'data')
     return { ...size, dataServers: size.dataServers + 1 }
   const slots = kind === 'scaling' ? decoded(decodeScalingRecord(value))?.slots : undefined
-  return slots === undefined
-    ? size
-    : { ...size, policy: { min: slots.min, max: slots.max, shrinkAfterMs: slots.shrinkAfterMs } }
+  if (slots === undefined) return size
+  const { min, max, shrinkAfterMs, targetUtilizationPercent } = slots
+  return {
+    ...size,
+    policy: { min, max, shrinkAfterMs, ...(targetUtilizationPercent !== undefined && { targetUtilizationPercent }) },
+  }
 }
 
 /** A record of a newer version must not keep the data from being restored. */
