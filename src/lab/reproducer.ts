@@ -8,6 +8,7 @@ import { parsePlan } from './faults/plan.ts'
 import { TOPOLOGIES } from './topologies.ts'
 import type { Case, Workload } from './scenario.ts'
 import { scenarioOf } from './scenario-registry.ts'
+import { STEPS } from './scenarios/deploys/steps.ts'
 import { validateMix } from './scenarios/mixed/validate.ts'
 
 /** What is needed to replay a run. */
@@ -124,10 +125,8 @@ function isSearch(value: unknown): value is ShrinkProgress {
 /** Returns why the workload is invalid, or undefined. */
 function validateWorkload(workload: unknown): string | undefined {
   if (typeof workload !== 'object' || workload === null) return 'workload must be an object'
-  const { servers, dataServers, clients, durationMs, isHopeless, trustsClocks, planet, only } = workload as Record<
-    string,
-    unknown
-  >
+  const { servers, dataServers, clients, durationMs, isHopeless, trustsClocks, planet, only, steps } =
+    workload as Record<string, unknown>
   if (!isCount(servers, 1, MAX_SERVERS)) return `workload.servers must be a whole number from 1 to ${MAX_SERVERS}`
   if (dataServers !== undefined && !isCount(dataServers, 0, MAX_SERVERS))
     return `workload.dataServers must be a whole number from 0 to ${MAX_SERVERS}`
@@ -139,6 +138,8 @@ function validateWorkload(workload: unknown): string | undefined {
     return 'workload.trustsClocks must be true or false'
   if (planet !== undefined && !Object.keys(TOPOLOGIES).some((name) => name === planet))
     return `workload.planet must be one of ${Object.keys(TOPOLOGIES).join(', ')}`
+  if (steps !== undefined && !(Array.isArray(steps) && steps.every((step) => Object.hasOwn(STEPS, String(step)))))
+    return `workload.steps must be a list of ${Object.keys(STEPS).join(', ')}`
   const isList =
     Array.isArray(only) && (only as readonly unknown[]).every((one) => typeof one === 'string' && /:\d+$/.test(one))
   return only === undefined || isList ? undefined : 'workload.only must be a list of operations, each `client:number`'

@@ -44,6 +44,8 @@ export type Workload = {
   readonly trustsClocks?: boolean
   /** What runs in the scenario `mixed`. */
   readonly mix?: Mix
+  /** What the platform does in the scenario `deploys`, in order. */
+  readonly steps?: readonly string[]
   /** Restricts the run to these operations, each as `client:number`. Default: all. */
   readonly only?: readonly string[]
 }

@@ -202,6 +202,20 @@ export function imageOf(disk: DiskState, directory?: string): () => void {
   }
 }
 
+/** Durably replaces all files. */
+export function replaceFiles(disk: DiskState, contents: ReadonlyMap<string, Uint8Array>): void {
+  for (const paths of [disk.files, disk.durableFiles, disk.unsyncedNames]) paths.clear()
+  for (const [path, content] of contents) {
+    const inode = new SimInode(false)
+    inode.write(0, [content])
+    inode.sync()
+    disk.files.set(path, inode)
+    disk.durableFiles.set(path, inode)
+    for (let end = path.lastIndexOf('/'); end > 0; end = path.lastIndexOf('/', end - 1))
+      disk.directories.add(path.slice(0, end))
+  }
+}
+
 /** Durably deletes every file below the directory. */
 export function removeAll(disk: DiskState, directory: string): void {
   const { files, durableFiles } = disk

@@ -2,7 +2,7 @@
  * A simulated disk, which outlives its process. A crash preserves what `platform/world/disk.ts` guarantees, and randomly keeps
  * or drops the rest, including unsynced directory entries and a `replace` in progress.
  */
-import { equalBytes, type FailureCode } from '../../platform/base/index.ts'
+import { EMPTY, equalBytes, type FailureCode } from '../../platform/base/index.ts'
 import type { Disk } from '../../platform/world/index.ts'
 import type { DiskEffect, DiskOperation } from './disk-effects.ts'
 import { joinDisk } from './disk-api.ts'
@@ -15,6 +15,7 @@ import {
   normalizePath,
   removeAll,
   removeNewest,
+  replaceFiles,
   setDurable,
   usedBytes,
 } from './disk-state.ts'
@@ -69,6 +70,8 @@ export interface SimDisk {
    * is down.
    */
   image(directory?: string): () => void
+  /** @internal Replaces all files with those of another disk. No server may be using this one. */
+  copyFrom(other: SimDisk): void
   /**
    * Makes fsync a no-op, so a power loss reverts the disk to its current contents. The returned function ends the fault
    * and makes synced data durable.
@@ -145,6 +148,8 @@ export function createSimDisk(core: SimCore, seed: Seed, owner: Traced, start: D
     },
     damage: (how, directory) => damage(state, how, directory),
     image: (directory) => imageOf(state, directory),
+    copyFrom: (other) =>
+      replaceFiles(state, new Map(other.files().map(({ path }) => [path, other.peek(path) ?? EMPTY]))),
     lie() {
       const restore = imageOf(state)
       lies.add(restore)

@@ -1,0 +1,103 @@
+/** The application's data: what it writes, and the check that every acknowledged write is still there (`durable`). */
+import { codecs, type Client } from '../../../client/index.ts'
+import { EMPTY, equalBytes, latin1, SkeinError, utf8 } from '../../../platform/base/index.ts'
+import type { SimDisk } from '../../sim/disk.ts'
+
+/** Small enough for a cheap run. Objects above `inlineBytes` are blobs, and the others are packed at once. */
+export const OBJECT_TUNING = { inlineBytes: 2_000, packFromBytes: 0, packBytes: 3_000 } as const
+const PACKED_BYTES = 900
+const LARGE_BYTES = 8_000
+const BUCKET = 'documents'
+/** Written before any step, so only another cluster lacks it. */
+const FIRST_KEY = 'founded'
+
+type DataKind = {
+  /** `servers` is the size of the cluster. */
+  write(client: Client, id: string, servers: number): Promise<unknown>
+  has(client: Client, id: string): Promise<boolean>
+}
+
+type Keys = { put(key: string, value: string): Promise<unknown>; get(key: string): Promise<unknown> }
+
+const keysIn = (space: (client: Client) => Keys): DataKind => ({
+  write: async (client, id) => space(client).put(id, id),
+  has: async (client, id) => (await space(client).get(id)) !== undefined,
+})
+
+function objectsOf(sizeBytes: number): DataKind {
+  const contentOf = (id: string): Uint8Array => utf8(''.padEnd(sizeBytes, `${id} `))
+  return {
+    write: async (client, id) => client.bucket(BUCKET).put(id, contentOf(id)),
+    async has(client, id) {
+      const object = await client.bucket(BUCKET).get(id)
+      return object !== undefined && equalBytes(await object.bytes(), contentOf(id))
+    },
+  }
+}
+
+const mails = (client: Client) => client.queue('mails', codecs.text)
+const cart = (client: Client) => client.space('carts', { kind: 'available' }).set('cart')
+
+const KINDS = {
+  key: keysIn((client) => client),
+  order: keysIn((client) => client.space('orders')),
+  customer: keysIn((client) => client.space('customers', { kind: 'sharded' })),
+  job: {
+    write: async (client, id) => mails(client).push(id, { id }),
+    // In this order, because a worker may complete the job between the two reads.
+    has: async (client, id) => (await mails(client).get(id)) !== undefined || (await client.get(id)) !== undefined,
+  },
+  crdt: {
+    // A write on one replica may be lost with its disk.
+    write: async (client, id, servers) => cart(client).add(id, { replicas: Math.min(2, servers) }),
+    has: async (client, id) => cart(client).has(id),
+  },
+  large: objectsOf(LARGE_BYTES),
+  packed: objectsOf(PACKED_BYTES),
+} as const satisfies Readonly<Record<string, DataKind>>
+
+export type KindName = keyof typeof KINDS
+export const KIND_NAMES = Object.keys(KINDS) as readonly KindName[]
+type Write = { readonly kind: KindName; readonly id: string }
+
+export async function setUp(client: Client): Promise<void> {
+  const options = { replicas: 3, ifNotExists: true }
+  await client.spaces.create('orders', options)
+  await client.spaces.create('carts', { ...options, kind: 'available' })
+  await client.spaces.createSharded('customers', { ...options, splits: ['5/'] })
+  await client.buckets.create(BUCKET)
+  await client.put(FIRST_KEY, '')
+}
+
+export const startWorker = (client: Client): ReturnType<ReturnType<typeof mails>['work']> =>
+  mails(client).work(({ value }) => client.with({ codec: codecs.text }).op.put(value, 'sent'), { onError: () => undefined })
+
+export const isFirstCluster = async (client: Client): Promise<boolean> => (await client.get(FIRST_KEY)) !== undefined
+
+/** Whether the content of a small object is in a blob. */
+export const holdsPack = (disk: SimDisk): boolean =>
+  disk.files().some(({ path }) => path.includes('/files/') && latin1(disk.peek(path) ?? EMPTY).includes('/packed-'))
+
+/** Resolves with a call's `SkeinError`. Any other error is a bug. */
+export async function orError<T>(call: Promise<T>): Promise<T | SkeinError> {
+  return call.catch((error: unknown) => (error instanceof SkeinError ? error : Promise.reject(error as Error)))
+}
+
+export class Ledger {
+  readonly acknowledged: Write[] = []
+  #writes = 0
+
+  async write(client: Client, kind: KindName, servers: number): Promise<void> {
+    const number = this.#writes++
+    const id = `${number % 10}/${kind}-${number}`
+    await KINDS[kind].write(client, id, servers)
+    this.acknowledged.push({ kind, id })
+  }
+}
+
+/** Why a write cannot be read, or undefined if it can. */
+export async function whyMissing(client: Client, { kind, id }: Write): Promise<string | undefined> {
+  const found = await orError(KINDS[kind].has(client, id))
+  if (found instanceof SkeinError) return `${id}: ${found.message}`
+  return found ? undefined : `${id} is missing`
+}

@@ -1,0 +1,144 @@
+/** The platform that runs the instances. It knows machines, disks and the readiness probe, and nothing of the cluster. */
+import type { Client } from '../../../client/index.ts'
+import type { StartOptions } from '../../../server/embedded/index.ts'
+import type { Draws } from '../../sim/keyed-random.ts'
+import type { SimProcess, Simulation } from '../../sim/simulation.ts'
+import { Instance } from './instance.ts'
+import { OBJECT_TUNING } from './ledger.ts'
+
+export const DATA = 'data'
+export const RETENTION_MS = 180_000
+const PROBE_MS = 250
+const READY_WITHIN_MS = 180_000
+/** Copying a server's objects over it outlasts the timeout of the SIGTERM handler. */
+const SLOW_LINK = { bytesPerMs: 60, addedMs: 10 } as const
+
+/** Ends a run at a problem after which no further step makes sense. */
+export class Halt extends Error {}
+
+export const addressOf = ({ name }: SimProcess): string => `${name}:7701`
+
+export class Platform {
+  readonly simulation: Simulation
+  /** The machine of each instance that should run, by the instance's name. */
+  readonly slots = new Map<string, SimProcess>()
+  /** The option that lists the instances' addresses. */
+  peersIn: 'cluster' | 'join' = 'cluster'
+  /** Whether users send no requests. */
+  isIdle = true
+  readonly #instances = new Map<string, Instance>()
+  readonly #machines: SimProcess[] = []
+  readonly #hasSlowLinks: boolean
+  readonly #onBug: (error: unknown) => void
+  readonly #draws: Draws
+  #drawn = 0
+  #names = 0
+
+  constructor(simulation: Simulation, hasSlowLinks: boolean, onBug: (error: unknown) => void) {
+    this.simulation = simulation
+    this.#hasSlowLinks = hasSlowLinks
+    this.#onBug = onBug
+    this.#draws = simulation.draws('deploys', 'platform')
+  }
+
+  draw(below: number): number {
+    return this.#draws.integer(this.#drawn++, below)
+  }
+
+  /** The instances that have been started, in a random order. */
+  shuffled(): readonly Instance[] {
+    const shuffled: Instance[] = []
+    for (const instance of this.instances()) shuffled.splice(this.draw(shuffled.length + 1), 0, instance)
+    return shuffled
+  }
+
+  instances(): readonly Instance[] {
+    return Array.from(this.slots.keys()).flatMap((name) => this.#instances.get(name) ?? [])
+  }
+
+  elections(): number {
+    return Math.max(0, ...this.instances().map(({ term }) => term))
+  }
+
+  newMachine(): SimProcess {
+    const { simulation } = this
+    const machine = simulation.process(`m${this.#machines.length + 1}`)
+    for (const other of this.#hasSlowLinks ? this.#machines : []) {
+      simulation.link(machine.name, other.name).impair(SLOW_LINK)
+      simulation.link(other.name, machine.name).impair(SLOW_LINK)
+    }
+    this.#machines.push(machine)
+    return machine
+  }
+
+  /** Adds slots until there are `size`, and returns their names. */
+  addSlots(size: number): readonly string[] {
+    const names = Array.from({ length: size - this.slots.size }, () => `S${++this.#names}`)
+    for (const name of names) this.slots.set(name, this.newMachine())
+    return names
+  }
+
+  start(name: string): Instance {
+    const instance = this.startOn(this.slots.get(name) as SimProcess, name)
+    this.#instances.set(name, instance)
+    return instance
+  }
+
+  /** Starts a process with the configuration of `name`. It gets no requests. */
+  startOn(machine: SimProcess, name: string): Instance {
+    const slots = new Map([...this.slots, [name, machine]])
+    const cluster = Array.from(slots, ([member, host]) => ({ name: member, address: addressOf(host) }))
+    const peers = this.peersIn === 'cluster' ? { cluster } : { join: cluster.map(({ address }) => address) }
+    const options: StartOptions = {
+      name,
+      listen: addressOf(machine),
+      dataDirectory: DATA,
+      ...(cluster.length > 1 && peers),
+      clusterKey: new Uint8Array(32).fill(7),
+      insecure: true,
+      replaceLostDisk: true,
+      autoCompaction: { mode: 'periodic', retentionMs: RETENTION_MS },
+      tuning: { files: OBJECT_TUNING },
+    }
+    const instance = new Instance(machine, options)
+    instance.started.catch(this.#onBug)
+    return instance
+  }
+
+  /** Polls until `obstacle` returns undefined. Halts the run with the last obstacle if that takes too long. */
+  async poll(obstacle: () => Promise<string | undefined>, withinMs = READY_WITHIN_MS): Promise<void> {
+    const { simulation } = this
+    const endMs = simulation.nowMs + withinMs
+    for (let problem = await obstacle(); problem !== undefined; problem = await obstacle()) {
+      if (simulation.nowMs >= endMs || simulation.findings.length > 0) throw new Halt(problem)
+      await simulation.sleep(PROBE_MS)
+    }
+  }
+
+  async awaitReadyOrExit(instance: Instance): Promise<void> {
+    await this.poll(async () => (instance.exitCause() === undefined ? whyUnready(instance) : undefined))
+  }
+
+  /** Waits until all instances pass the same round of probes. */
+  async awaitAllReady(): Promise<void> {
+    await this.poll(async () => {
+      const exited = this.instances().find((instance) => instance.exitCause() !== undefined)
+      if (exited !== undefined)
+        throw new Halt(`becomes-ready: ${exited.name} has stopped: ${exited.exitCause()?.message}`)
+      return (await Promise.all(this.instances().map(whyUnready))).find((why) => why !== undefined)
+    })
+  }
+
+  /** The client of a ready instance. */
+  async client(): Promise<Client> {
+    await this.awaitAllReady()
+    const [instance] = this.shuffled()
+    await instance?.started
+    return instance?.client() ?? Promise.reject(new Halt(`becomes-ready: ready() of ${instance?.name} has rejected`))
+  }
+}
+
+async function whyUnready(instance: Instance): Promise<string | undefined> {
+  const { isReady, reason } = await instance.readiness()
+  return isReady ? undefined : `becomes-ready: ${instance.name} is neither ready nor has it stopped: ${reason}`
+}

@@ -1,0 +1,168 @@
+/**
+ * The scenario `deploys`: a platform grows, restarts, moves and copies an application that embeds its servers. Unlike
+ * the operators of other scenarios, it waits for nothing but `readiness()`. `steps.ts` has what it does.
+ */
+import { connectClient } from '../../../client/index.ts'
+import { SkeinError } from '../../../platform/base/index.ts'
+import { describeAbortedRun, inPart, unexpectedCrashes } from '../../problems.ts'
+import type { Case, Scenario, ScenarioRun } from '../../scenario.ts'
+import { drawsOf } from '../../sim/keyed-random.ts'
+import { simulationOf, type ScenarioRunOptions } from '../../sim/simulation.ts'
+import { holdsPack, isFirstCluster, KIND_NAMES, Ledger, orError, setUp, whyMissing, type KindName } from './ledger.ts'
+import { addressOf, Halt, Platform } from './platform.ts'
+import { COMPACTED_WITHIN_MS, STEPS } from './steps.ts'
+
+const STEPS_PER_SEED = 3
+/** One seed in this many restarts its instances for hours, which takes minutes to simulate. */
+const HOURS_ODDS = 50
+const HOURS_MS = 7_200_000
+const MAX_STEP_MS = 1_800_000
+const REQUEST_EVERY_MS = 400
+const FIRST_OBJECTS = 24
+/** After the last step, elections and anti-entropy may take this long. */
+const REST_MS = 30_000
+
+export const DEPLOYS: Scenario = {
+  name: 'deploys',
+  summary: 'a platform grows, moves, restarts and copies embedded servers: nothing is lost, and ready ones work',
+  draw(seed, changes = {}) {
+    const draws = drawsOf(seed, 'deploys', 'shape')
+    const { servers = draws.integer(0, 2) === 0 ? 1 : 3 } = changes
+    const durationMs = draws.integer(1, HOURS_ODDS) === 0 ? HOURS_MS : COMPACTED_WITHIN_MS
+    return {
+      seed,
+      plan: [],
+      workload: { servers, clients: 1, durationMs, steps: drawSteps(seed, servers), ...changes },
+    }
+  },
+  run,
+}
+
+function drawSteps(seed: number, servers: number): readonly string[] {
+  const draws = drawsOf(seed, 'deploys', 'steps')
+  const steps: string[] = []
+  for (let size = servers; steps.length < STEPS_PER_SEED;) {
+    const possible = Object.keys(STEPS).filter(
+      (name) => !steps.includes(name) && STEPS[name]?.sizeAfter(size) !== undefined,
+    )
+    const name = possible[draws.integer(steps.length, possible.length)] as string
+    steps.push(name)
+    size = STEPS[name]?.sizeAfter(size) ?? size
+  }
+  return steps
+}
+
+type Run = {
+  readonly platform: Platform
+  readonly ledger: Ledger
+  readonly report: (problem: string) => void
+  readonly onBug: (error: unknown) => void
+}
+
+/** Odd seeds have slow links. Seeds 2 and 3 of every four replace `cluster` with `join` after the first deploy. */
+async function run({ seed, workload }: Case, runOptions: ScenarioRunOptions): Promise<ScenarioRun> {
+  const { servers, steps = [], durationMs, only } = workload
+  const simulation = simulationOf({ seed, ...runOptions })
+  const problems = new Set<string>()
+  const operations: string[] = []
+  const tally: Record<string, number> = {}
+  let phase = 'first-deploy'
+  const report = (problem: string): void => {
+    simulation.announce(problem)
+    problems.add(inPart(phase, problem))
+  }
+  const onBug = (error: unknown): void => report(error instanceof Halt ? error.message : describeAbortedRun(error))
+  const platform = new Platform(simulation, seed % 2 === 1, onBug)
+  const context = { platform, ledger: new Ledger(), report, onBug }
+  const play = async (): Promise<void> => {
+    await deployFirst(context, servers)
+    if (seed % 4 >= 2) platform.peersIn = 'join'
+    platform.isIdle = false
+    sendRequests(context, 0)
+    for (const [number, name] of steps.entries()) {
+      if (only?.includes(`platform:${number}`) === false) continue
+      const size = STEPS[name]?.sizeAfter(platform.slots.size)
+      if (size === undefined) throw new Halt(`coverage: there is no step ${name} for ${platform.slots.size} instances`)
+      phase = name
+      operations.push(`platform:${number}`)
+      await STEPS[name]?.run(platform, { size, durationMs })
+      await platform.awaitAllReady()
+      tally[name] = (tally[name] ?? 0) + 1
+    }
+    phase = 'at-rest'
+    platform.isIdle = true
+    await checkDurable(context)
+    await checkWritable(context)
+  }
+  await simulation.runAsync(play, { untilMs: (steps.length + 1) * (MAX_STEP_MS + 2 * durationMs) }).catch(onBug)
+  return {
+    traceHash: simulation.traceHash(),
+    problems: [...unexpectedCrashes(simulation), ...problems],
+    operations,
+    faults: {},
+    answered: context.ledger.acknowledged.length,
+    tally,
+    engine: 'lmdb',
+    elections: platform.elections(),
+    events: simulation.events,
+    simulatedMs: simulation.nowMs,
+  }
+}
+
+/** Repeats a call until it succeeds. */
+async function insist(platform: Platform, problem: string, call: () => Promise<void>): Promise<void> {
+  await platform.poll(async () => {
+    const error = await orError(call())
+    return error instanceof SkeinError ? `${problem}: ${error.message}` : undefined
+  }, REST_MS)
+}
+
+async function deployFirst({ platform, ledger }: Run, servers: number): Promise<void> {
+  for (const name of platform.addSlots(servers)) platform.start(name)
+  const client = await platform.client()
+  await insist(platform, 'set-up', async () => setUp(client))
+  const objects = Array.from({ length: FIRST_OBJECTS }, (): KindName[] => ['large', 'packed']).flat()
+  for (const kind of [...objects, ...KIND_NAMES])
+    await insist(platform, 'set-up', async () => ledger.write(client, kind, servers))
+  const hasPack = (): boolean => platform.instances().some(({ machine }) => holdsPack(machine.disk))
+  await platform.poll(async () => (hasPack() ? undefined : 'coverage: no object was packed'))
+}
+
+/** An open loop, because the request of a killed process never returns. */
+function sendRequests(context: Run, number: number): void {
+  const { platform, ledger, report, onBug } = context
+  const { simulation } = platform
+  simulation.at(simulation.nowMs + REQUEST_EVERY_MS, () => sendRequests(context, number + 1))
+  const instances = platform.instances()
+  const instance = instances[number % instances.length]
+  const client = instance?.client()
+  if (platform.isIdle || client === undefined) return
+  const request = async (): Promise<void> => {
+    if (!(await isFirstCluster(client)))
+      return report(`one-cluster: the client of ${instance?.name} reads another cluster`)
+    return ledger.write(client, KIND_NAMES[number % KIND_NAMES.length] as KindName, platform.slots.size)
+  }
+  orError(request()).catch(onBug)
+}
+
+async function checkDurable({ platform, ledger }: Run): Promise<void> {
+  const client = await platform.client()
+  for (const write of ledger.acknowledged)
+    await platform.poll(async () => {
+      const why = await whyMissing(client, write)
+      return why && `durable: the acknowledged write ${why}`
+    }, REST_MS)
+}
+
+/** `server.client` would fail over, and so hide a server that drops writes. */
+async function checkWritable({ platform, ledger, report }: Run): Promise<void> {
+  for (const { name, machine } of platform.instances()) {
+    const client = connectClient(machine.world, { endpoints: [addressOf(machine)], dialLeaders: false })
+    for (const kind of KIND_NAMES)
+      await insist(platform, `writable: ${name} is ready, but takes no ${kind}`, async () =>
+        ledger.write(client, kind, 1),
+      )
+    if (!(await isFirstCluster(client))) report(`one-cluster: ${name} serves another cluster`)
+    client.close()
+  }
+}
