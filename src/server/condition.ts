@@ -3,19 +3,50 @@ import { NEWEST_FEATURE } from '../platform/base/index.ts'
 import { whyNotReady } from '../api/etcd/index.ts'
 import { rootToken, type ServerCondition } from '../cluster/member/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
+import type { BlobReplicaSets } from '../objects/placement-groups/index.ts'
+import type { World } from '../platform/world/index.ts'
+import { startBackfill, type Backfill } from './backfill.ts'
+import { createDataRisks, dependentsIn, type DataRisks } from './data-risks.ts'
 
-export function conditionOf(server: Server, isChecked: boolean): ServerCondition {
+/** What keeps a deploy from losing data. */
+export type Guards = { readonly risks: DataRisks; readonly backfill: Backfill }
+
+export function startGuards(
+  world: World,
+  dataDirectory: string,
+  server: Server,
+  blobs: BlobReplicaSets,
+  warn: (message: string) => void,
+): Guards {
+  const { memberId: self, tasks, requests } = server
+  const risks = createDataRisks(self, server.replicaView, blobs)
+  if (!server.hasJoined) return { risks, backfill: { problem: () => undefined, close: (done) => done() } }
+  const backfill = startBackfill({
+    world,
+    tasks,
+    self,
+    dataDirectory,
+    risks: () => (requests.problem() === undefined ? risks.withoutReplaced() : undefined),
+    pollJoining: (done) => blobs.pollJoining(done),
+    warn,
+  })
+  return { risks, backfill }
+}
+
+export function conditionOf(server: Server, guards: Guards, isChecked: boolean): ServerCondition {
   const { requests, levels } = server
   const restore = requests.clusterRestore()
   const awaitsLevel = levels.awaitsInitialLevel() || levels.staleLevelError(NEWEST_FEATURE) !== undefined
+  const risks = guards.risks.withoutSelf()
   return {
     status: server.status(),
-    unready: whyNotReady(requests),
+    unready: whyNotReady(requests, guards.backfill.problem),
     isUnchecked: !isChecked,
     levelAwaits: awaitsLevel ? levels.unreported() : undefined,
     restore: restore === undefined ? 'none' : restore.done < restore.steps ? 'running' : 'finished',
     hasQuorum: server.spaces.margins().some(({ space, margin }) => space === 'default' && margin >= 0),
-    dependents: server.dependentSpaces(),
+    dependents: dependentsIn(risks),
+    immovable: risks.filter(({ isHosted, canMove }) => isHosted && !canMove).map(({ name }) => name),
     peers: server.homePeers(),
     rootToken: rootToken(server, server.keys.signing),
   }

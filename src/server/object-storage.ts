@@ -57,7 +57,7 @@ export type ObjectStorageMetrics = BlobMetrics & {
 }
 
 export type ObjectStorage = S3Api &
-  Pick<BlobStorage, 'services' | 'look' | 'close'> &
+  Pick<BlobStorage, 'services' | 'look' | 'replicaSets' | 'close'> &
   Pick<MetadataReplicas, 'resize'> & { readonly metrics: () => ObjectStorageMetrics }
 
 export type ObjectRoutes = {
@@ -135,6 +135,7 @@ export function startObjectStorage(
     resize: replicas.resize,
     streaming: backupStreams(world, server, routes, s3.streaming, { store, blobs: blobStorage.blobs }),
     services: blobStorage.services,
+    replicaSets: blobStorage.replicaSets,
     look: blobStorage.look,
     metrics: () => ({
       ...blobStorage.metrics(),

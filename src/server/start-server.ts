@@ -19,7 +19,8 @@ import { EVENT_HISTORY_PATH } from '../protocol/wire/index.ts'
 import type { Address, Vitals, World } from '../platform/world/index.ts'
 import { addInfo, addPort, addScaling, addStorage, addValidities, addVitals } from './metrics.ts'
 import { createAvailableServices } from './available-services.ts'
-import { conditionOf } from './condition.ts'
+import { conditionOf, startGuards, type Guards } from './condition.ts'
+import { dependentsIn } from './data-risks.ts'
 import { watchForFormerSelf } from './former-self.ts'
 import type { PageFiles } from './console.ts'
 import { startObjectStorage } from './object-storage.ts'
@@ -62,7 +63,8 @@ export function startServer(
     done(result)
     if (reportRemoval !== undefined) runningServer?.stop(reportRemoval)
   }
-  const admission = admissionOf(world, options, (message) => onEvent({ type: 'warning', message }))
+  const warn = (message: string): void => onEvent({ type: 'warning', message })
+  const admission = admissionOf(world, options, warn)
   const opened = (opened: Result<Server>): void => {
     if (!opened.ok) return started(opened)
     const server = opened.value
@@ -78,6 +80,7 @@ export function startServer(
       version: VERSION,
       backups,
       ...progress,
+      backfill: () => guards.backfill.problem(),
       metrics: () => metricsOf(world, options, server, { ports: ownPorts, objectStorage, vitals: vitals() }),
     })
     const http = withHttpRules(local, options, server.requests)
@@ -105,6 +108,7 @@ export function startServer(
       routes: services,
       supportsChecksums,
     })
+    const guards: Guards = startGuards(world, options.dataDirectory, server, objectStorage.replicaSets, warn)
     const portOptions = {
       tls: clientTlsOf(options),
       ignoresCommonNames: options.access?.ignoresCommonNames === true,
@@ -145,7 +149,7 @@ export function startServer(
           }
           const shutdown = { stop, close }
           objectStorage.look()
-          return started(ok(createRunningServer({ world, options, server }, shutdown, main.address, ports)))
+          return started(ok(createRunningServer({ world, options, server }, guards, shutdown, main.address, ports)))
         },
       )
     const allServices: Services = {
@@ -252,12 +256,14 @@ type ServicesShutdown = {
 
 function createRunningServer(
   { world, options, server }: { readonly world: World; readonly options: ServerOptions; readonly server: Server },
+  guards: Guards,
   services: ServicesShutdown,
   address: Address,
   ports: () => readonly Port[],
 ): RunningServer {
   let stopCallbacks: (() => void)[] | undefined
   let isStopped = false
+  const closeStorage = (done: () => void): void => guards.backfill.close(() => server.close(done))
   const isChecked = watchForFormerSelf(world, server, peerTlsOf(options))
   return {
     memberId: server.memberId,
@@ -265,7 +271,7 @@ function createRunningServer(
     status: () => server.status(),
     need: server.need,
     historyView: server.historyView,
-    condition: () => (stopCallbacks === undefined ? conditionOf(server, isChecked()) : undefined),
+    condition: () => (stopCallbacks === undefined ? conditionOf(server, guards, isChecked()) : undefined),
     stop(done, onQuorumLoss) {
       if (isStopped) return world.endOfTurn(done)
       if (stopCallbacks !== undefined) {
@@ -277,13 +283,14 @@ function createRunningServer(
       server.eventHistory.record({ type: 'stopping' })
       server.handOver(() => {
         // By now, the peers that stop at the same time have said so.
-        const dependents = onQuorumLoss === undefined ? [] : server.dependentSpaces()
-        if (dependents.length > 0) onQuorumLoss?.(dependents)
+        const dependents = onQuorumLoss === undefined ? [] : dependentsIn(guards.risks.withoutSelf())
+        const lost = dependents.filter(({ loses }) => loses === 'quorum')
+        if (lost.length > 0) onQuorumLoss?.(lost)
         services.stop()
         drainAll(ports(), LIMITS.drainMs, () =>
           server.handOverWrites(() => {
             services.close()
-            server.close(() =>
+            closeStorage(() =>
               closeAll(ports(), () => {
                 isStopped = true
                 world.diagnostics.log('info', 'stopped')

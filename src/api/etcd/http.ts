@@ -3,7 +3,7 @@ import { utf8, type Metric } from '../../platform/base/index.ts'
 import type { HttpResponse } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { exposition } from './prometheus.ts'
-import { createProbes } from './probes.ts'
+import { createProbes, type Backfill } from './probes.ts'
 import { clusterVersion, ETCD_VERSION } from './version.ts'
 
 /** The probes that `mc ready` and health checks written for MinIO use. */
@@ -26,8 +26,9 @@ export function httpResponses(
   requests: Requests,
   version: string,
   metrics: () => readonly Metric[],
+  backfill: Backfill = () => undefined,
 ): (method: string, path: string, query: string) => HttpResponse | undefined {
-  const probes = createProbes(requests)
+  const probes = createProbes(requests, backfill)
   return (method, path, query) => {
     if (method !== 'GET' && method !== 'HEAD')
       return json(405, { error: `${method} is not served here, only GET and HEAD, and S3 for signed requests` })

@@ -55,6 +55,8 @@ export function etcdServices(
     readonly version: string
     /** Supplies the metrics served at `/metrics`. Default: `requests.metrics()`. */
     readonly metrics?: () => readonly Metric[]
+    /** A further reason for `/readyz` to fail. */
+    readonly backfill?: () => string | undefined
     /** The backups in progress. Shared by all spaces, because the limit on concurrent backups is per server. */
     readonly backups: OpenBackups
   } & WatchOptions,
@@ -109,7 +111,7 @@ export function etcdServices(
   return {
     unary,
     streaming,
-    http: httpResponses(requests, options.version, options.metrics ?? (() => requests.metrics())),
+    http: httpResponses(requests, options.version, options.metrics ?? (() => requests.metrics()), options.backfill),
     gateway(path, commonName = '') {
       const route = deviceRoute(path)
       if (route !== undefined || !isGatewayPath(path)) return route

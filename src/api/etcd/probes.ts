@@ -9,7 +9,9 @@ import { alarmName } from './maintenance.ts'
 import { ProbeResults } from './probe-metrics.ts'
 
 type ProbedRequests = Pick<Requests, 'alarms' | 'problem' | 'status'>
-type Check = (requests: ProbedRequests) => string | undefined
+/** Why a server that has joined still waits for replicas, if it does. */
+export type Backfill = () => string | undefined
+type Check = (requests: ProbedRequests, backfill: Backfill) => string | undefined
 
 const CHECKS = {
   data_corruption: (requests) => (alarmsOf(requests).includes('CORRUPT') ? 'alarm activated: CORRUPT' : undefined),
@@ -17,7 +19,7 @@ const CHECKS = {
   serializable_read: () => undefined,
   linearizable_read: (requests) => requests.problem('data'),
   // A permanent learner passes the `non_learner` check, because Skein's learners serve all RPCs.
-  non_learner: (requests) => requests.problem('vote'),
+  non_learner: (requests, backfill) => requests.problem('vote') ?? backfill(),
 } as const satisfies Readonly<Record<string, Check>>
 type CheckName = keyof typeof CHECKS
 /** The result of one health check. `why` is the reason for failure, or undefined if it passed. */
@@ -29,9 +31,9 @@ const PROBES: ReadonlyMap<string, readonly CheckName[]> = new Map([
 ])
 
 /** Why `/readyz` fails, or undefined if it passes. */
-export const whyNotReady = (requests: ProbedRequests): string | undefined =>
+export const whyNotReady = (requests: ProbedRequests, backfill: Backfill): string | undefined =>
   PROBES.get('readyz')
-    ?.map((name) => CHECKS[name](requests))
+    ?.map((name) => CHECKS[name](requests, backfill))
     .find((reason) => reason !== undefined)
 
 export type Probes = {
@@ -40,11 +42,11 @@ export type Probes = {
   readonly metrics: () => readonly Metric[]
 }
 
-export function createProbes(requests: ProbedRequests): Probes {
+export function createProbes(requests: ProbedRequests, backfill: Backfill): Probes {
   const results = new ProbeResults()
   const check = (probe: string, names: readonly CheckName[]): readonly Checked[] =>
     names.map((name) => {
-      const reason = CHECKS[name](requests)
+      const reason = CHECKS[name](requests, backfill)
       results.count(probe, name, reason === undefined)
       return { name, why: reason }
     })
@@ -110,7 +112,7 @@ function probeResponse(
   const failed = checked.filter(({ why: reason }) => reason !== undefined)
   if (failed.length === 0) return text(200, `${isVerbose ? lines.join('') : ''}ok\n`)
   const isOnlyUnready = failed.every(({ name }) => name === 'linearizable_read' || name === 'non_learner')
-  return text(503, isOld && isOnlyUnready ? `${requests.problem()}\n` : lines.join(''))
+  return text(503, isOld && isOnlyUnready ? `${requests.problem() ?? failed[0]?.why}\n` : lines.join(''))
 }
 
 function alarmsOf(requests: ProbedRequests): readonly string[] {

@@ -311,9 +311,11 @@ export interface RunningServer {
   stop(done: () => void, onQuorumLoss?: (spaces: readonly DependentSpace[]) => void): void
 }
 
-/** A space or shard that has a quorum, but none without this server. */
+/** A space, a shard or the content of objects, which this server's absence would put at risk. */
 export type DependentSpace = {
   readonly space: string
+  /** Its quorum or last replica, or its second replica. */
+  readonly loses: 'quorum' | 'redundancy'
   /** Whether it could spare this server if all its other replicas were up. */
   readonly isAvoidable: boolean
 }
@@ -332,6 +334,8 @@ export type ServerCondition = {
   /** Whether this server is connected to a quorum of the home group. */
   readonly hasQuorum: boolean
   readonly dependents: readonly DependentSpace[]
+  /** What cannot move off this server, for lack of a quorum. */
+  readonly immovable: readonly string[]
   /** The addresses of the other home servers. */
   readonly peers: readonly Address[]
   /** Valid for some minutes. */

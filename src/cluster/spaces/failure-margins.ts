@@ -1,50 +1,68 @@
-/**
- * Each space's failure margin (how many more servers it can lose) as this server sees it, including spaces with no
- * local replica.
- */
+/** The replicas and failure margin of each space as this server sees them, including spaces with no local replica. */
 import type { MemberId } from '../../platform/base/index.ts'
-import { isConnected, type DependentSpace } from '../member/index.ts'
-import { failureMargin } from '../../protocol/wire/index.ts'
+import { hasPartialView, isConnected } from '../member/index.ts'
+import type { PlacementServer, ReplicaSet, Servers } from '../placement/index.ts'
+import { failureMargin, type SpaceRecord } from '../../protocol/wire/index.ts'
 import type { SpacesContext } from './context.ts'
 
+/** `margin`: how many more servers the space can lose. */
 export type SpaceMargin = { readonly space: string; readonly margin: number }
 
-type Replicas = {
-  readonly space: string
-  readonly needs: 'quorum' | 'one'
-  readonly count: number
-  readonly usable: readonly MemberId[]
+export type ReplicaView = Servers & {
+  readonly spaces: readonly ReplicaSet[]
+  /** Whether this server is the only member. */
+  readonly isAlone: boolean
+  readonly isStopping: (server: MemberId) => boolean
+  /** Whether the server is being replaced, or has been removed. */
+  readonly isReplaced: (server: MemberId) => boolean
 }
 
-function replicasOfSpaces({ member, home, served }: SpacesContext): readonly Replicas[] {
-  const replicasOf = (space: string, needs: Replicas['needs'], servers: readonly MemberId[]): Replicas => {
-    const usable = servers.filter((server) => isConnected(member, server) && !served.isFull(server))
-    return { space, needs, count: servers.length, usable }
+function replicaSets({ member, home, served }: SpacesContext): readonly ReplicaSet[] {
+  const { voters, votersOutgoing } = home.status().config
+  const knowsLeaders = !hasPartialView(member)
+  const setOf = (space: SpaceRecord): ReplicaSet => {
+    const serversIn = (...states: readonly string[]): readonly MemberId[] =>
+      space.copies.filter(({ state }) => states.includes(state)).map(({ server }) => server)
+    const kind = space.kind === 'available' ? 'available' : 'strong'
+    const isLeaderless = kind === 'strong' && knowsLeaders && served.leaderOf(space) === undefined
+    return {
+      name: space.name,
+      kind,
+      wanted: space.wanted,
+      complete: serversIn('stays', 'leaving'),
+      leaving: serversIn('leaving'),
+      joining: serversIn('joining'),
+      blocker: isLeaderless ? 'no-quorum' : undefined,
+    }
   }
+  const leaving = votersOutgoing.filter((voter) => !voters.includes(voter))
+  // Membership changes, not the rebalancer, decide the number of voters.
   return [
-    replicasOf('default', 'quorum', home.status().config.voters),
-    ...home.spaces().map(({ name, kind, copies }) => {
-      const servers = copies.flatMap(({ server, state }) => (state === 'joining' ? [] : [server]))
-      return replicasOf(name, kind === 'available' ? 'one' : 'quorum', servers)
-    }),
+    { name: 'default', kind: 'strong', wanted: 1, complete: voters, leaving, joining: [] },
+    ...home.spaces().map(setOf),
   ]
 }
 
 export function spaceMargins(context: SpacesContext): readonly SpaceMargin[] {
-  return replicasOfSpaces(context).map(({ space, needs, count, usable }) => ({
-    space,
-    margin: failureMargin(needs, count, usable.length),
+  const isUsable = (server: MemberId): boolean => isConnected(context.member, server) && !context.served.isFull(server)
+  return replicaSets(context).map(({ name, kind, complete }) => ({
+    space: name,
+    margin: failureMargin(kind === 'strong' ? 'quorum' : 'one', complete.length, complete.filter(isUsable).length),
   }))
 }
 
-/** The spaces that become unavailable without this server and the peers that are stopping. None for a single server. */
-export function dependentSpaces(context: SpacesContext): readonly DependentSpace[] {
-  const { self, gracefulShutdown, directory } = context.member
-  if (directory.known.length === 0) return []
-  return replicasOfSpaces(context).flatMap(({ space, needs, count, usable }) => {
-    const staying = usable.filter((server) => server !== self && !gracefulShutdown.isStopping(server))
-    const worksWith = (replicas: number): boolean => failureMargin(needs, count, replicas) >= 0
-    const isDependent = usable.includes(self) && worksWith(usable.length) && !worksWith(staying.length)
-    return isDependent ? [{ space, isAvoidable: worksWith(count - 1) }] : []
-  })
+export function replicaView(context: SpacesContext, sites: readonly PlacementServer[]): ReplicaView {
+  const { member, home, served } = context
+  const { members } = home.status().membership
+  const withSuccessor = new Set(members.map(({ replaces }) => replaces))
+  const staying = new Set(members.filter(({ id, leaves }) => !leaves && !withSuccessor.has(id)).map(({ id }) => id))
+  return {
+    spaces: replicaSets(context),
+    eligible: sites.filter(({ isDrained }) => !isDrained).map(({ server }) => server),
+    isAlone: member.directory.known.length === 0,
+    isUp: (server) => isConnected(member, server),
+    isFull: (server) => served.isFull(server),
+    isStopping: (server) => member.gracefulShutdown.isStopping(server),
+    isReplaced: (server) => !staying.has(server),
+  }
 }

@@ -14,7 +14,6 @@ import {
   historyViewOf,
   type JoinCluster,
   type Closings,
-  type DependentSpace,
   type FetchKey,
   type FormerSelfCheck,
   type DailyDowntime,
@@ -31,7 +30,7 @@ import {
   type Traffic,
   type Keyring,
 } from '../member/index.ts'
-import { dependentSpaces } from './failure-margins.ts'
+import { replicaView, type ReplicaView } from './failure-margins.ts'
 import { moveAvailableReplicas } from './available-moves.ts'
 import type { SpacesContext } from './context.ts'
 import { createReplicaReconciler } from './replica-reconciler.ts'
@@ -102,7 +101,9 @@ export interface Server {
   readonly formerSelf: FormerSelfCheck
   /** The addresses of the other home servers. */
   homePeers(): readonly Address[]
-  dependentSpaces(): readonly DependentSpace[]
+  /** Whether this server joined a running cluster, rather than founding one. */
+  readonly hasJoined: boolean
+  readonly replicaView: () => ReplicaView
   /** Graceful shutdown, step 1: notifies peers and transfers leadership where possible. */
   handOver(done: () => void): void
   /**
@@ -129,14 +130,16 @@ export function openServer(
 
 function lifeCycleOf(
   context: SpacesContext,
-): Pick<Server, 'need' | 'levels' | 'formerSelf' | 'homePeers' | 'dependentSpaces'> {
+  spaces: Spaces,
+): Pick<Server, 'need' | 'levels' | 'formerSelf' | 'homePeers' | 'hasJoined' | 'replicaView'> {
   const { levels, directory } = context.member
   return {
     need: levels.need,
     levels,
     formerSelf: createFormerSelfCheck(context.member),
     homePeers: () => directory.homeServers().flatMap((id) => directory.addressOf(id) ?? []),
-    dependentSpaces: () => dependentSpaces(context),
+    hasJoined: context.member.identity.current.joined,
+    replicaView: () => replicaView(context, spaces.servers()),
   }
 }
 
@@ -220,7 +223,7 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
     closings: createClosings(member, home),
     acceptPeer: member.acceptPeer,
     status: () => api.requests.status(),
-    ...lifeCycleOf(context),
+    ...lifeCycleOf(context, spaces),
     handOver: (then) => member.gracefulShutdown.handOver(then),
     handOverWrites: (then) => available.handOver(then),
     close(then) {

@@ -21,6 +21,7 @@ import { createPeers, type PeersContext } from './peer-client.ts'
 import { chunkServices, type ChunkServices } from './peer-handlers.ts'
 import { createCapacityTracker } from './capacity.ts'
 import { createPlacementMap, type PlacementMap } from './placement-map.ts'
+import { createReplicaSets, type BlobReplicaSets } from './replica-sets.ts'
 import { repairSources } from './read-sources.ts'
 import type { InspectBlobs, MetadataSpace, MetadataSpaceContext, PrefixWatcher } from '../metadata/index.ts'
 import { createMetadataSpace, createBlobLeases } from '../metadata/index.ts'
@@ -60,6 +61,7 @@ export type BlobStorage = {
   readonly follow: MetadataSpace['follow']
   readonly services: ChunkServices
   readonly inspect: InspectBlobs
+  readonly replicaSets: BlobReplicaSets
   readonly metrics: () => BlobMetrics
   /** Whether the cached placement map puts any blob replica on the given server. */
   readonly hasBlobs: (server: MemberId) => boolean
@@ -177,6 +179,7 @@ export function createBlobStorage(options: BlobStorageContext): BlobStorage {
     follow: metadata.follow,
     services: chunkServices({ ...context, open, localStats, onDamage, onMissing }),
     inspect: createInspection({ ...survey, world, metadata, expected: context.expected }),
+    replicaSets: createReplicaSets(world, map, survey),
     metrics: () => collectMetrics(map, reconciler, context),
     hasBlobs: map.isOn,
     mayHaveBlobs: map.mayBeOn,

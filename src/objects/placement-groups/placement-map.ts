@@ -34,6 +34,8 @@ export interface PlacementMap {
   start(): void
   get(group: number): PlacementGroup | undefined
   all(): readonly PlacementGroup[]
+  /** The same, or undefined while the map's watch is down. */
+  current(): readonly PlacementGroup[] | undefined
   /**
    * Whether the cached placement map has a replica on the given server. Conservatively true while the map's watch is
    * down.
@@ -185,16 +187,19 @@ export function createPlacementMap({
 
   const all = (): readonly PlacementGroup[] => Array.from(groups.values())
 
-  const isOn = (server: MemberId): boolean => {
-    if (isRead && isWatching) return all().some((group) => hasReplicaOn(group, server))
+  const current: PlacementMap['current'] = () => {
+    if (isRead && isWatching) return all()
     world.endOfTurn(startWatching)
-    return metadata.exists()
+    return undefined
   }
+  const isOn = (server: MemberId): boolean =>
+    current()?.some((group) => hasReplicaOn(group, server)) ?? metadata.exists()
 
   return {
     start: startWatching,
     get: (group) => groups.get(group),
     all,
+    current,
     isOn,
     mayBeOn: createDrainCheck(world, metadata, isOn),
     whenCreated(done) {

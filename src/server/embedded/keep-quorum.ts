@@ -56,12 +56,14 @@ export async function stopKeepingQuorum(host: StopHost, options: WaitOptions): P
   })
 }
 
-/** A space with fewer than three replicas can never spare one, so it is not waited for. */
+/** What can never spare a server, such as a strong space with two replicas, is not waited for. */
 function obstacleIn(condition: ServerCondition | undefined): Obstacle | undefined {
-  const spaces = condition?.dependents.filter(({ isAvoidable }) => isAvoidable) ?? []
-  if (spaces.length === 0) return undefined
+  const dependents = condition?.dependents.filter(({ isAvoidable }) => isAvoidable) ?? []
+  if (dependents.length === 0) return undefined
+  const unavailable = dependents.filter(({ loses }) => loses === 'quorum')
+  const [worst, lack] = unavailable.length > 0 ? [unavailable, 'no quorum'] : [dependents, 'no second replica']
   return {
-    why: `${listOf(spaces.map(({ space }) => space))} would have no quorum without this server`,
-    hint: 'The server still runs. Start those that are down, or call `stop` without `keepQuorum`.',
+    why: `${listOf(worst.map(({ space }) => space))} would have ${lack} without this server`,
+    hint: 'The server still runs. Start those that are down and wait until all are ready, or call `stop` without `keepQuorum`.',
   }
 }

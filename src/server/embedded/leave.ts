@@ -1,5 +1,5 @@
 /** `server.leave()`: removes this member through its peers, which drain it first. A failure undoes the drain. */
-import { isTransient, type Client, type SpaceInfo, type WaitOptions } from '../../client/index.ts'
+import { isTransient, type Client, type WaitOptions } from '../../client/index.ts'
 import type { ServerCondition } from '../../cluster/member/index.ts'
 import { removeMember } from '../../ops/members/index.ts'
 import { messageOf, refuse, SkeinError } from '../../platform/base/index.ts'
@@ -10,6 +10,8 @@ import { asRoot, listOf, waitFor, type Wait } from './waiting.ts'
 const STAYS = 'This server stays a member, and keeps running.'
 /** How long a removed server may take to learn of its removal, and to record it. */
 const NOTICE_MS = 5_000
+/** A server that has just started may not have reached its peers yet. */
+const CONNECT_MS = 2_000
 
 export type LeaveHost = {
   readonly runtime: Runtime
@@ -32,10 +34,10 @@ export async function leaveCluster(host: LeaveHost, options: WaitOptions): Promi
   let mustUndrain = false
   try {
     await waitFor(host.runtime, 'leaving the cluster', options, async (wait) => {
-      const { spaces, drained } = await withRoot(wait, async (client) =>
+      const { drained } = await withRoot(wait, async (client) =>
         client.spaces.drain(undefined, { signal: wait.signal }),
       )
-      refuseWithoutQuorum(spaces, first)
+      await refuseWithoutQuorum(host, wait, name)
       mustUndrain = !drained.some(({ memberId }) => memberId === id)
       const onRetry = ({ message }: SkeinError): void => wait.blockedBy({ why: message, hint: STAYS })
       // Each round has a new token.
@@ -68,16 +70,17 @@ function stillDrained(error: unknown, cause: unknown, name: string): unknown {
 }
 
 /** Such a replica cannot move, so the drain would only move the others. */
-function refuseWithoutQuorum(spaces: readonly SpaceInfo[], { status }: ServerCondition): void {
-  const stuck = spaces.filter(({ kind, copies }) => {
-    const voters = copies.filter(({ state }) => state !== 'joining')
-    const reachable = voters.filter(({ isAway }) => isAway !== true)
-    const isHosted = copies.some(({ memberId }) => memberId === status.memberId)
-    return kind !== 'available' && isHosted && 2 * reachable.length <= voters.length
-  })
-  if (stuck.length === 0) return
-  const why = `${status.name} cannot leave: there is no quorum in ${listOf(stuck.map(({ name }) => name))}`
-  refuse('unhealthy-cluster', why, `${STAYS} Start the servers that are down.`)
+async function refuseWithoutQuorum(host: LeaveHost, wait: Wait, name: string): Promise<void> {
+  const { clock } = wait.world
+  const endMs = clock.monotonicMs() + CONNECT_MS
+  for (;;) {
+    const { immovable = [] } = (await host.condition()) ?? {}
+    if (immovable.length === 0) return
+    const why = `${name} cannot leave: there is no quorum in ${listOf(immovable)}`
+    const hint = `${STAYS} Start the servers that are down.`
+    if (clock.monotonicMs() >= endMs) refuse('unhealthy-cluster', why, hint)
+    await wait.pause({ why, hint })
+  }
 }
 
 /** Resolves with false if the replicas are still moving. */

@@ -9,6 +9,7 @@ import {
 } from '../../cluster/member/index.ts'
 import { replaceLostMember } from '../../ops/members/index.ts'
 import { failure, refuse, SkeinError, type Failure, type Result } from '../../platform/base/index.ts'
+import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import type { Runtime } from './runtime.ts'
 import { asRoot, listOf, waitFor, type Wait } from './waiting.ts'
 
@@ -51,8 +52,7 @@ export async function prepareReplacement(
     if (!discarded.ok) throw new SkeinError(discarded.error)
   }).catch((error: unknown) => {
     if (!(error instanceof SkeinError) || error.code !== 'timed-out') throw error
-    const hint =
-      'Stop any other server of this name, and start those that have kept their disks. If they are no quorum, restore a backup.'
+    const hint = `Stop any other server of this name, and start those that have kept their disks. If they are no quorum, restore a backup. To give up what only its old directory has: skein member replace ${name} HOST:PORT --disk-lost`
     throw new SkeinError({ ...failure('wrong-instance', `${name} has lost its disk, and ${error.message}`), hint })
   })
   return { ...rest, advertise: address, join: peers }
@@ -90,9 +90,17 @@ async function replaceNamesake(client: Client, name: string, url: string): Promi
   )
   if (unconfirmed.length > 0 && !isAnnounced)
     refuse('config-change-refused', `no replica of ${listOf(unconfirmed.map((space) => space.name))} is reachable`)
+  if (!isAnnounced && hosted.some((space) => space.name === OBJECT_METADATA_SPACE)) await checkObjects(client)
   const givesUpReplicas = stranded.length === 0 && hosted.some(({ kind }) => kind === 'available')
   if (givesUpReplicas) await replaceLostMember(client, former.id, url, () => undefined)
   else if (!isAnnounced) await client.memberAdd({ peerUrls: [url], replaces: former.id })
+}
+
+/** Blobs are placed apart from their metadata, so the former member may have had their only replica. */
+async function checkObjects(client: Client): Promise<void> {
+  const { files } = await client.buckets.check()
+  const unreachable = files.filter(({ lostBytes }) => lostBytes === 0).map(({ bucket, key }) => `${bucket}/${key}`)
+  if (unreachable.length > 0) refuse('config-change-refused', `no replica of ${listOf(unreachable)} is reachable`)
 }
 
 /** The peers may need a moment to notice that a machine is gone. */

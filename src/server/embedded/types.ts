@@ -53,7 +53,7 @@ export interface EmbeddedServer extends ServerHandle {
   ready(options?: ReadyOptions): Promise<void>
   /**
    * Checks what `/readyz` checks, for the application's own readiness probe: the server has a leader and its vote, and
-   * has caught up.
+   * has caught up. One that has joined also waits until spaces and objects have their replicas.
    *
    * ```ts
    * const server = await Skein.start({ dataDirectory: 'data' })
@@ -102,8 +102,8 @@ export type Readiness = {
 /** The options of `server.stop`. */
 export type ServerStopOptions = WaitOptions & {
   /**
-   * First waits until every space keeps its quorum without this server. Servers that wait like this stop one at a time.
-   * After `timeoutMs` or an abort, `stop` rejects and the server keeps running. Default: false.
+   * First waits until every space keeps its quorum, and objects two replicas, without this server. Servers that wait like
+   * this stop one at a time. After `timeoutMs` or an abort, `stop` rejects and the server keeps running. Default: false.
    */
   readonly keepQuorum?: boolean
 }

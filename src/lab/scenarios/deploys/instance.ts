@@ -50,16 +50,16 @@ export class Instance {
     }
     this.#state = { type: 'running', server }
     const refusal = await orError(server.ready({ featureLevel: true }))
-    if (refusal === undefined && this.#server() !== undefined) this.#worker = startWorker(server.client)
+    if (refusal === undefined && this.server() !== undefined) this.#worker = startWorker(server.client)
   }
 
-  #server(): EmbeddedServer | undefined {
+  server(): EmbeddedServer | undefined {
     return this.#state.type === 'running' && this.machine.running ? this.#state.server : undefined
   }
 
   /** `server.client`, once `ready()` has resolved. */
   client(): Client | undefined {
-    return this.#worker && this.#server()?.client
+    return this.#worker && this.server()?.client
   }
 
   exitCause(): Failure | undefined {
@@ -67,7 +67,7 @@ export class Instance {
   }
 
   async readiness(): Promise<Readiness> {
-    return this.#server()?.readiness() ?? { isReady: false, reason: this.exitCause()?.message ?? this.#state.type }
+    return this.server()?.readiness() ?? { isReady: false, reason: this.exitCause()?.message ?? this.#state.type }
   }
 
   /** SIGTERM. */
@@ -82,7 +82,7 @@ export class Instance {
   }
 
   async #exit(stop: (server: EmbeddedServer) => Promise<void>): Promise<void> {
-    const server = this.#server()
+    const server = this.server()
     if (server !== undefined) {
       await this.#worker?.stop({ withinMs: 10_000 })
       await stop(server)

@@ -70,7 +70,9 @@ export async function setUp(client: Client): Promise<void> {
 }
 
 export const startWorker = (client: Client): ReturnType<ReturnType<typeof mails>['work']> =>
-  mails(client).work(({ value }) => client.with({ codec: codecs.text }).op.put(value, 'sent'), { onError: () => undefined })
+  mails(client).work(async ({ value }) => client.with({ codec: codecs.text }).op.put(value, 'sent'), {
+    onError: () => undefined,
+  })
 
 export const isFirstCluster = async (client: Client): Promise<boolean> => (await client.get(FIRST_KEY)) !== undefined
 

@@ -1,0 +1,132 @@
+/** The guards of a deploy when something else goes wrong meanwhile, which the platform of `deploys` rules out. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Client } from '../../../client/index.ts'
+import { yieldMacrotask } from '../../../platform/world/node/index.ts'
+import { httpGet, type HttpReply } from '../../http-get.ts'
+import { createSimulation } from '../../sim/simulation.ts'
+import type { Instance } from './instance.ts'
+import { Ledger, whyMissing } from './ledger.ts'
+import { addressOf, DATA, Platform } from './platform.ts'
+
+type Rig = {
+  readonly platform: Platform
+  readonly client: Client
+  readonly ledger: Ledger
+  readonly warnings: readonly string[]
+  readonly instance: (name: string) => Instance
+  /** Kills an instance, and starts it on an empty disk. */
+  readonly replace: (name: string) => Instance
+  readonly untilReason: (name: string, reason: RegExp) => Promise<void>
+}
+
+function deployed(title: string, servers: number, body: (rig: Rig) => Promise<void>): void {
+  test(title, async () => {
+    const warnings: string[] = []
+    const simulation = createSimulation({
+      seed: 1,
+      yieldMacrotask,
+      onLog: (_process, _atMs, _level, event, fields) =>
+        void (event === 'warning' && warnings.push(String(fields?.['message']))),
+    })
+    const platform = new Platform(simulation, false, assert.ifError)
+    const instance: Rig['instance'] = (name) => platform.instances().find((one) => one.name === name) ?? assert.fail()
+    const replace: Rig['replace'] = (name) => {
+      instance(name).kill()
+      instance(name).machine.disk.lose(DATA)
+      return platform.start(name)
+    }
+    const untilReason: Rig['untilReason'] = async (name, pattern) =>
+      platform.poll(async () => {
+        const { reason = 'ready' } = await instance(name).readiness()
+        return pattern.test(reason) ? undefined : `${name}: ${reason}`
+      }, 60_000)
+    const play = async (): Promise<void> => {
+      for (const name of platform.addSlots(servers)) platform.start(name)
+      const client = await platform.client()
+      const ledger = new Ledger()
+      await client.buckets.create('documents')
+      for (let count = 0; count < 8; count++) await ledger.write(client, 'large', servers)
+      platform.peersIn = 'join'
+      await body({ platform, client, ledger, warnings, instance, replace, untilReason })
+    }
+    await simulation.runAsync(play, { untilMs: 600_000 })
+    assert.deepEqual(simulation.findings, [])
+  })
+}
+
+/** Keeps a machine from storing blobs, until the returned function is called. */
+function stallBlobs({ machine: { disk } }: Instance): () => void {
+  disk.fault = (operation, path) => (operation === 'write' && path.includes('/files/') ? 'disk-failed' : undefined)
+  return () => void (disk.fault = undefined)
+}
+
+const ONLY_OBJECTS = /^copying replicas: waiting for object content in \d placement groups/
+
+deployed('a replacement is unready while it copies objects, across a restart, and only once', 3, async (rig) => {
+  const { platform, instance, replace, untilReason } = rig
+  const resume = stallBlobs(replace('S3'))
+  await untilReason('S3', ONLY_OBJECTS)
+  instance('S3').kill()
+  const { machine } = platform.start('S3')
+  await untilReason('S3', ONLY_OBJECTS)
+  const reply = await new Promise<HttpReply | undefined>((done) =>
+    httpGet(machine.world, addressOf(machine), '/readyz', done),
+  )
+  assert.equal(reply?.status, 503)
+  assert.match(reply.body, ONLY_OBJECTS)
+  await assert.rejects(
+    async () => instance('S1').server()?.stop({ keepQuorum: true, timeoutMs: 2_000 }),
+    /object content would have no second replica/,
+  )
+  resume()
+  await platform.awaitAllReady()
+
+  await instance('S3').terminate()
+  platform.start('S3')
+  await platform.awaitAllReady()
+  stallBlobs(replace('S2'))
+  await untilReason('S2', ONLY_OBJECTS)
+  assert.deepEqual(await instance('S3').readiness(), { isReady: true })
+  instance('S3').kill()
+  platform.start('S3')
+  await untilReason('S3', /^ready$/)
+})
+
+deployed('a space that cannot move is reported, and does not hold a replacement back', 3, async (rig) => {
+  const { copies } = await rig.client.spaces.create('pair', { replicas: 2 })
+  await rig.client.space('pair').put('a', 'b')
+  const [lost = '', survivor = ''] = copies.map(({ name }) => name)
+  rig.replace(lost)
+  await rig.platform.awaitAllReady()
+  assert.match(rig.warnings.join('\n'), /cannot restore the replicas of pair: there is no quorum. Start/)
+  await assert.rejects(rig.instance(survivor).leave(), /cannot leave: there is no quorum in pair/)
+})
+
+deployed('blobs that only a stopped server has do not hold a new server back', 3, async (rig) => {
+  const { platform, instance, ledger } = rig
+  stallBlobs(instance('S1'))
+  await ledger.write(rig.client, 'large', 3)
+  const resume = stallBlobs(rig.replace('S3'))
+  await rig.untilReason('S3', ONLY_OBJECTS)
+  instance('S2').kill()
+  resume()
+  await rig.untilReason('S3', /^ready$/)
+  assert.match(rig.warnings.join('\n'), /object content.*: no reachable server has all the data/)
+  platform.start('S2')
+  await rig.untilReason('S3', /^copying replicas/)
+})
+
+deployed('an empty directory does not replace the only holder of objects', 1, async (rig) => {
+  const { platform, instance } = rig
+  const resumes = platform.addSlots(3).map((name) => stallBlobs(platform.start(name)))
+  for (const name of ['S2', 'S3']) await rig.untilReason(name, ONLY_OBJECTS)
+  instance('S1').kill()
+  const unmounted = platform.startOn(platform.newMachine(), 'S1')
+  await platform.awaitReadyOrExit(unmounted)
+  assert.match(unmounted.exitCause()?.message ?? '', /no replica of documents\/.* is reachable/)
+  for (const resume of resumes) resume()
+  platform.start('S1')
+  const client = await platform.client()
+  for (const write of rig.ledger.acknowledged) assert.equal(await whyMissing(client, write), undefined)
+})

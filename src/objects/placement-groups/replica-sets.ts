@@ -1,0 +1,69 @@
+/** The placement groups as replica sets, for the guards that ask what a server's absence puts at risk. */
+import type { Blocker, ReplicaSet } from '../../cluster/placement/index.ts'
+import { DEFAULT_REPLICAS, type MemberId } from '../../platform/base/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { PlacementMap } from './placement-map.ts'
+import { pollAll, type Survey, type SurveyContext } from './poll-servers.ts'
+import { completeReplicas, type GroupReplica, type PlacementGroup } from './records.ts'
+
+/** What messages call the placement groups. It is no valid name of a space. */
+export const BLOBS_NAME = 'object content'
+const TIMEOUT_MS = 3_000
+
+export interface BlobReplicaSets {
+  /** Undefined while the placement map is not current. */
+  list(): readonly ReplicaSet[] | undefined
+  /** Asks the servers with joining replicas whether they are stuck, which `list` then reports. */
+  pollJoining(done: () => void): void
+}
+
+const serversIn = (replicas: readonly GroupReplica[], state: GroupReplica['state']): readonly MemberId[] =>
+  replicas.filter((replica) => replica.state === state).map(({ server }) => server)
+
+export function createReplicaSets(
+  { clock }: Pick<World, 'clock'>,
+  map: Pick<PlacementMap, 'all' | 'current'>,
+  context: SurveyContext,
+): BlobReplicaSets {
+  let survey: Survey = new Map()
+  return {
+    list() {
+      const down = new Set(context.places().flatMap(({ server, awayMs }) => (awayMs > 0 ? [server] : [])))
+      return map.current()?.map((group) => {
+        const complete = completeReplicas(group)
+        const blocker = blockerOf(group, survey, down)
+        return {
+          name: BLOBS_NAME,
+          kind: 'blobs',
+          wanted: DEFAULT_REPLICAS,
+          complete: complete.map(({ server }) => server),
+          leaving: serversIn(complete, 'leaving'),
+          joining: serversIn(group.copies, 'joining'),
+          blocker,
+        }
+      })
+    },
+    pollJoining(done) {
+      const joining = new Set(map.all().flatMap(({ copies }) => serversIn(copies, 'joining')))
+      const places: SurveyContext['places'] = () => context.places().filter(({ server }) => joining.has(server))
+      pollAll({ ...context, places }, clock.monotonicMs() + TIMEOUT_MS, (responses) => {
+        survey = responses
+        done()
+      })
+    },
+  }
+}
+
+function blockerOf(
+  { number, copies }: PlacementGroup,
+  survey: Survey,
+  down: ReadonlySet<MemberId>,
+): Blocker | undefined {
+  const joining = serversIn(copies, 'joining').map((server) => survey.get(server))
+  if (joining.length === 0) return undefined
+  if (joining.every((stats) => stats?.roomAndOne === 1)) return 'no-target'
+  if (!serversIn(copies, 'stays').some((server) => down.has(server))) return undefined
+  // Anti-entropy has fetched what the reachable replicas hold, and the rest may be on the one that is down.
+  const lacksBlobs = joining.every((stats) => stats?.groups.some(({ group, late }) => group === number && late > 0))
+  return lacksBlobs ? 'no-source' : undefined
+}

@@ -1,0 +1,141 @@
+/**
+ * Keeps a server that has joined unready until the cluster's data has its wanted replicas. A platform takes readiness as
+ * permission to discard the next disk. The new replicas need not be on this server, so all data counts.
+ *
+ * The backfill happens once, and a file records its end: otherwise any later repair would make every server unready.
+ */
+import { createSaver } from '../cluster/member/index.ts'
+import type { Blocker } from '../cluster/placement/index.ts'
+import { equalBytes, groupBy, ok, utf8, type MemberId } from '../platform/base/index.ts'
+import { UNTIL_WOKEN, type StepDone, type Tasks } from '../platform/tasks/index.ts'
+import type { World } from '../platform/world/index.ts'
+import type { DataRisk } from './data-risks.ts'
+
+const FILE = 'backfilled'
+const MAX_FILE_BYTES = 64
+const EVERY_MS = 1_000
+const MAX_NAMES = 5
+
+type Phase = 'copying' | 'waiting' | 'blocked'
+
+/** How long a phase holds the server back. An election or a reconnect must not pass for data that cannot move. */
+const PATIENCE_MS: Readonly<Record<Phase, number>> = { copying: Infinity, waiting: 30_000, blocked: 10_000 }
+
+const REMEDIES: Readonly<Record<Blocker | 'waiting', string>> = {
+  'no-quorum':
+    'there is no quorum. Start the servers that are down. If their disks are lost, see "Quorum lost" in the troubleshooting guide',
+  'no-source':
+    'no reachable server has all the data. Start the servers that are down. If their disks are lost, restore a backup',
+  'no-target': 'no server can take a replica. Start the servers that are down, free disk space, or add a server',
+  waiting: 'no move has started. Check the free disk space, and run skein doctor',
+}
+
+export type Pending = Pick<DataRisk, 'name' | 'kind' | 'repair' | 'isMoving'>
+
+export type BackfillState =
+  | { readonly type: 'starting' | 'finished' }
+  | {
+      /** `released`: the server is ready, because what remains cannot move. It holds again if that changes. */
+      readonly type: 'holding' | 'released'
+      readonly phase: Phase
+      readonly sinceMs: number
+      readonly pending: readonly Pending[]
+      /** After a release, the only data that still counts. */
+      readonly only: ReadonlySet<string> | undefined
+    }
+
+export function nextBackfill(state: BackfillState, all: readonly Pending[], nowMs: number): BackfillState {
+  if (state.type === 'finished') return state
+  const before = 'phase' in state ? state : undefined
+  const pending = all.filter(({ name, repair }) => repair !== 'complete' && before?.only?.has(name) !== false)
+  if (pending.length === 0) return { type: 'finished' }
+  const phase = phaseOf(pending, before?.only === undefined && all.some(({ isMoving }) => isMoving))
+  const sinceMs = before?.phase === phase ? before.sinceMs : nowMs
+  const isReleased = nowMs - sinceMs >= PATIENCE_MS[phase] || (state.type === 'released' && phase === 'blocked')
+  if (!isReleased) return { type: 'holding', phase, sinceMs, pending, only: before?.only }
+  return { type: 'released', phase, sinceMs, pending, only: new Set(pending.map(({ name }) => name)) }
+}
+
+/** Few replicas move at once, so a move that has not started may be queued behind others. */
+function phaseOf(pending: readonly Pending[], mayBeQueued: boolean): Phase {
+  if (pending.some(({ repair }) => repair === 'copying')) return 'copying'
+  if (pending.some(({ repair }) => repair === 'waiting')) return mayBeQueued ? 'copying' : 'waiting'
+  return 'blocked'
+}
+
+export type Backfill = {
+  /** Why the server is not ready, if its backfill is the reason. */
+  readonly problem: () => string | undefined
+  /** Calls back once the data directory is no longer written. */
+  readonly close: (done: () => void) => void
+}
+
+type BackfillContext = {
+  readonly world: Pick<World, 'clock' | 'disk' | 'diagnostics' | 'endOfTurn'>
+  readonly tasks: Tasks
+  readonly self: MemberId
+  readonly dataDirectory: string
+  /** Undefined until this server knows the current members and spaces. */
+  readonly risks: () => readonly Pending[] | undefined
+  readonly pollJoining: (done: () => void) => void
+  readonly warn: (message: string) => void
+}
+
+export function startBackfill(context: BackfillContext): Backfill {
+  const { clock, disk, diagnostics } = context.world
+  const path = `${context.dataDirectory}/${FILE}`
+  // A directory may be used again by another member.
+  const content = utf8(`${context.self.toString(16)}\n`)
+  let state: BackfillState = { type: 'starting' }
+  const saver = createSaver((done) => disk.replace(path, [content], done))
+
+  const advance = (): void => {
+    if (state.type === 'finished') return
+    const risks = context.risks()
+    const before = state
+    if (risks !== undefined) state = nextBackfill(state, risks, clock.monotonicMs())
+    else if (state.type === 'holding') state = { ...state, sinceMs: clock.monotonicMs() }
+    if (state.type !== 'released' || before.type === 'released') return
+    for (const [repair, stuck] of groupBy(state.pending, (one) => one.repair))
+      if (repair !== 'complete' && repair !== 'copying')
+        context.warn(`this server is ready, but cannot restore the replicas of ${describe(stuck)}: ${REMEDIES[repair]}`)
+  }
+
+  const step = (ended: StepDone): void => {
+    advance()
+    if (state.type !== 'finished') return context.pollJoining(() => ended(ok()))
+    diagnostics.log('info', 'backfilled')
+    return saver.request((saved) => ended(saved, UNTIL_WOKEN))
+  }
+
+  const task = context.tasks.begin({ name: 'backfill', everyMs: EVERY_MS, step })
+  // A file that cannot be read only costs another check.
+  disk.readWhole(path, MAX_FILE_BYTES, (read) => {
+    if (!read.ok || !equalBytes(read.value, content)) return
+    state = { type: 'finished' }
+    task.end()
+  })
+
+  return {
+    problem() {
+      const before = state
+      advance()
+      if (state.type === 'finished' && before !== state) context.world.endOfTurn(task.wake)
+      return state.type === 'holding' ? `copying replicas: waiting for ${describe(state.pending)}` : undefined
+    },
+    close(done) {
+      task.end()
+      saver.whenIdle(done)
+    },
+  }
+}
+
+function describe(pending: readonly Pending[]): string {
+  const spaces = pending.filter(({ kind }) => kind !== 'blobs').map(({ name }) => name)
+  const groups = pending.filter(({ kind }) => kind === 'blobs')
+  const parts = spaces.slice(0, MAX_NAMES)
+  if (spaces.length > MAX_NAMES) parts.push(`${spaces.length - MAX_NAMES} more spaces`)
+  if (groups[0] !== undefined)
+    parts.push(`${groups[0].name}${groups.length > 1 ? ` in ${groups.length} placement groups` : ''}`)
+  return parts.join(', ')
+}

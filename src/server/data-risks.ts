@@ -1,0 +1,71 @@
+/** Applies `riskOf` to all data of the cluster, as this server sees it: for its stop, its leave and its backfill. */
+import type { DependentSpace } from '../cluster/member/index.ts'
+import { MIN_SERVERS_TO_SPARE, riskOf, type ReplicaSet, type Risk } from '../cluster/placement/index.ts'
+import type { ReplicaView } from '../cluster/spaces/index.ts'
+import { BLOBS_NAME, type BlobReplicaSets } from '../objects/placement-groups/index.ts'
+import type { MemberId } from '../platform/base/index.ts'
+import { OBJECT_METADATA_SPACE } from '../protocol/wire/index.ts'
+
+export type DataRisk = Risk & Pick<ReplicaSet, 'name' | 'kind'> & { readonly isHosted: boolean }
+
+export type DataRisks = {
+  /** Without this server, and the peers that are stopping. */
+  withoutSelf(): readonly DataRisk[]
+  /** Without the members that are being replaced, or have been removed. */
+  withoutReplaced(): readonly DataRisk[]
+}
+
+export function createDataRisks(
+  self: MemberId,
+  viewOf: () => ReplicaView,
+  blobs: Pick<BlobReplicaSets, 'list'>,
+): DataRisks {
+  const risksWithout = (view: ReplicaView, isAbsent: (server: MemberId) => boolean): readonly DataRisk[] => {
+    const assess = (set: ReplicaSet): DataRisk => {
+      const { name, kind, complete } = set
+      return { name, kind, isHosted: complete.includes(self), ...riskOf(set, view, isAbsent) }
+    }
+    const spaces = view.spaces.map(assess)
+    const metadata = spaces.find(({ name }) => name === OBJECT_METADATA_SPACE)
+    if (metadata === undefined) return spaces
+    if (!metadata.isServing)
+      return [
+        ...spaces,
+        { ...UNKNOWN_BLOBS, isServing: false, canMove: metadata.canMove, loses: undefined, repair: 'no-quorum' },
+      ]
+    const canSpare = view.eligible.length >= MIN_SERVERS_TO_SPARE
+    return [...spaces, ...(blobs.list()?.map(assess) ?? [{ ...UNKNOWN_BLOBS, canSpare }])]
+  }
+  return {
+    withoutSelf() {
+      const view = viewOf()
+      return view.isAlone ? [] : risksWithout(view, (server) => server === self || view.isStopping(server))
+    },
+    withoutReplaced() {
+      const view = viewOf()
+      return risksWithout(view, view.isReplaced)
+    },
+  }
+}
+
+/** Stands for the placement groups until this server has read them. */
+const UNKNOWN_BLOBS: DataRisk = {
+  name: BLOBS_NAME,
+  kind: 'blobs',
+  isHosted: true,
+  isServing: true,
+  canMove: true,
+  isMoving: false,
+  loses: 'redundancy',
+  canSpare: false,
+  repair: 'waiting',
+}
+
+/** What depends on this server. Placement groups with the same risk are one entry. */
+export function dependentsIn(risks: readonly DataRisk[]): readonly DependentSpace[] {
+  const dependents = new Map<string, DependentSpace>()
+  for (const { name, isHosted, loses, canSpare } of risks)
+    if (isHosted && loses !== undefined)
+      dependents.set(`${name} ${loses} ${canSpare}`, { space: name, loses, isAvoidable: canSpare })
+  return Array.from(dependents.values())
+}
