@@ -108,6 +108,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # A pod on a new volume is unready until the data is copied, so rollouts and the disruption budget wait for that.
           # It has caught up, and votes. Alarms are left out: they concern all servers at once, and if all were unready nobody
           # could reach one to mend that.
           readinessProbe:

@@ -1,0 +1,109 @@
+/** Follows the embedding guide's sections on growing, moving and staging, with the code and commands of the page. */
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { compileFunction } from 'node:vm'
+import { freePortRange, runHere, temporaryDirectory, untilTrue } from '../../src/cli/cli.testkit.ts'
+import { Skein, type Client, type EmbeddedServer, type StartOptions } from '../../src/index.ts'
+import { repository } from '../architecture/sources.ts'
+import { commandsOf } from './runbooks.testkit.ts'
+
+const GUIDE = readFileSync(join(repository(), 'docs/guides/embedding.md'), 'utf8')
+const INVOICE = new Uint8Array(randomBytes(100_000))
+const PATIENT = { thread: false, client: { timeoutMs: 60_000 } } as const
+
+async function fill(server: EmbeddedServer): Promise<void> {
+  const { client } = server
+  await server.ready({ featureLevel: true })
+  await client.spaces.create('orders')
+  await client.space('orders').put('7', 'paid')
+  await client.buckets.create('documents')
+  await client.bucket('documents').put('invoice', INVOICE)
+}
+
+async function assertFilled(client: Client): Promise<void> {
+  assert.notEqual(await client.space('orders').get('7'), undefined)
+  const invoice = (await client.bucket('documents').get('invoice')) ?? assert.fail('the object is missing')
+  assert.equal(Buffer.compare(await invoice.bytes(), INVOICE), 0)
+}
+
+test('one instance grows to three, which then move to new machines', async (t) => {
+  const directory = temporaryDirectory()
+  const servers: EmbeddedServer[] = []
+  t.after(async () => {
+    await Promise.all(servers.map(async (server) => server.stop()))
+    await directory.remove()
+  })
+  const firstPort = await freePortRange(7)
+  const addressOf = (machine: number): string => `127.0.0.1:${firstPort + machine}`
+  const diskOf = (machine: number): string => join(directory.path, String(machine))
+  const machines = [0, 1, 2]
+  const [, code = ''] = /## From one instance to three[^]*?```js\n([^]*?)```/.exec(GUIDE) ?? []
+  const deploy = async (slot: number, machine: number): Promise<void> => {
+    machines[slot] = machine
+    const start = async (options: StartOptions): Promise<EmbeddedServer> =>
+      (servers[slot] = await Skein.start({
+        ...options,
+        ...PATIENT,
+        dataDirectory: diskOf(machine),
+        join: machines.map(addressOf),
+      }))
+    const scope = {
+      Skein: { start },
+      name: `S${slot + 1}`,
+      listen: addressOf(machine),
+      tls: undefined,
+      readFileSync: (name: string) => readFileSync(join(diskOf(0), name)),
+    }
+    const program = compileFunction(`return (async () => {${code}})()`, [], { contextExtensions: [scope] })
+    await (program as () => Promise<void>)()
+  }
+  const allReady = async (): Promise<void> =>
+    untilTrue('all are ready', async () =>
+      (await Promise.all(servers.map(async (one) => one.readiness()))).every(({ isReady }) => isReady),
+    )
+
+  servers[0] = await Skein.start({ ...PATIENT, dataDirectory: diskOf(0), listen: addressOf(6) })
+  await fill(servers[0])
+  await servers[0].stop()
+  for (const slot of [0, 1, 2]) await deploy(slot, slot)
+  for (const slot of [0, 1, 2]) {
+    await allReady()
+    await servers[slot]?.stop()
+    await deploy(slot, slot + 3)
+  }
+  await allReady()
+  for (const { client } of servers) await assertFilled(client)
+})
+
+test('a staging copy has production’s data, and disturbs neither production nor its backups', async (t) => {
+  const directory = temporaryDirectory()
+  const start = async (name: string, awaitRestore: boolean): Promise<EmbeddedServer> =>
+    Skein.start({
+      ...PATIENT,
+      dataDirectory: join(directory.path, name),
+      listen: `127.0.0.1:${await freePortRange(1)}`,
+      awaitRestore,
+    })
+  const [production, staging] = [await start('production', false), await start('staging', true)]
+  t.after(async () => {
+    await Promise.all([production.stop(), staging.stop()])
+    await directory.remove()
+  })
+  const runFirstOf = async (heading: string, { address }: EmbeddedServer): Promise<void> => {
+    const [words = []] = commandsOf('../guides/embedding', heading)
+    const args = words.map((word) => (word === '/mnt/backup' ? join(directory.path, 'backup') : word))
+    const { code, stdout, stderr } = await runHere([...args, '--endpoints', address])
+    assert.equal(code, 0, stdout + stderr)
+  }
+  await fill(production)
+  await runFirstOf('Backup and restore', production)
+  await runFirstOf('A staging copy', staging)
+  await staging.ready()
+  await assertFilled(staging.client)
+  await staging.client.space('orders').delete('7')
+  await assertFilled(production.client)
+  await runFirstOf('Backup and restore', production)
+})
