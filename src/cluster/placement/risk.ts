@@ -22,7 +22,7 @@ export type ReplicaSet = {
 
 export type Blocker = 'no-quorum' | 'no-source' | 'no-target'
 
-export type Servers = {
+export type ServerStates = {
   /** The servers that may hold replicas, reachable or not. */
   readonly eligible: readonly MemberId[]
   isUp(server: MemberId): boolean
@@ -47,7 +47,7 @@ export type Risk = {
 /** Fewer servers have no failure margin, so waiting for one would never end. */
 export const MIN_SERVERS_TO_SPARE = 3
 
-export function riskOf(set: ReplicaSet, servers: Servers, isAbsent: (server: MemberId) => boolean): Risk {
+export function riskOf(set: ReplicaSet, servers: ServerStates, isAbsent: (server: MemberId) => boolean): Risk {
   const { kind, complete } = set
   const needs = kind === 'strong' ? 'quorum' : 'one'
   const achievable = Math.min(set.wanted, servers.eligible.length)
@@ -73,13 +73,13 @@ export function riskOf(set: ReplicaSet, servers: Servers, isAbsent: (server: Mem
   }
 }
 
-const canMove = ({ kind, complete }: ReplicaSet, servers: Servers): boolean =>
+const canMove = ({ kind, complete }: ReplicaSet, servers: ServerStates): boolean =>
   kind !== 'strong' ||
   failureMargin('quorum', complete.length, complete.filter((server) => servers.isUp(server)).length) >= 0
 
-const canReceive = (servers: Servers, server: MemberId): boolean => servers.isUp(server) && !servers.isFull(server)
+const canReceive = (servers: ServerStates, server: MemberId): boolean => servers.isUp(server) && !servers.isFull(server)
 
-const isMoving = (set: ReplicaSet, servers: Servers): boolean =>
+const isMoving = (set: ReplicaSet, servers: ServerStates): boolean =>
   set.blocker === undefined &&
   canMove(set, servers) &&
   set.complete.some((server) => servers.isUp(server)) &&
@@ -87,7 +87,7 @@ const isMoving = (set: ReplicaSet, servers: Servers): boolean =>
 
 function repairOf(
   set: ReplicaSet,
-  servers: Servers,
+  servers: ServerStates,
   isAbsent: (server: MemberId) => boolean,
   achievable: number,
 ): Risk['repair'] {

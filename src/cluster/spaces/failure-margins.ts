@@ -1,14 +1,14 @@
 /** The replicas and failure margin of each space as this server sees them, including spaces with no local replica. */
 import type { MemberId } from '../../platform/base/index.ts'
 import { hasPartialView, isConnected } from '../member/index.ts'
-import type { PlacementServer, ReplicaSet, Servers } from '../placement/index.ts'
+import type { PlacementServer, ReplicaSet, ServerStates } from '../placement/index.ts'
 import { failureMargin, type SpaceRecord } from '../../protocol/wire/index.ts'
 import type { SpacesContext } from './context.ts'
 
 /** `margin`: how many more servers the space can lose. */
 export type SpaceMargin = { readonly space: string; readonly margin: number }
 
-export type ReplicaView = Servers & {
+export type ReplicaView = ServerStates & {
   readonly spaces: readonly ReplicaSet[]
   /** Whether this server is the only member. */
   readonly isAlone: boolean

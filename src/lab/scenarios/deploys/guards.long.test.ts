@@ -13,7 +13,6 @@ type Rig = {
   readonly platform: Platform
   readonly client: Client
   readonly ledger: Ledger
-  readonly warnings: readonly string[]
   readonly instance: (name: string) => Instance
   /** Kills an instance, and starts it on an empty disk. */
   readonly replace: (name: string) => Instance
@@ -22,13 +21,7 @@ type Rig = {
 
 function deployed(title: string, servers: number, body: (rig: Rig) => Promise<void>): void {
   test(title, async () => {
-    const warnings: string[] = []
-    const simulation = createSimulation({
-      seed: 1,
-      yieldMacrotask,
-      onLog: (_process, _atMs, _level, event, fields) =>
-        void (event === 'warning' && warnings.push(String(fields?.['message']))),
-    })
+    const simulation = createSimulation({ seed: 1, yieldMacrotask })
     const platform = new Platform(simulation, false, assert.ifError)
     const instance: Rig['instance'] = (name) => platform.instances().find((one) => one.name === name) ?? assert.fail()
     const replace: Rig['replace'] = (name) => {
@@ -48,7 +41,7 @@ function deployed(title: string, servers: number, body: (rig: Rig) => Promise<vo
       await client.buckets.create('documents')
       for (let count = 0; count < 8; count++) await ledger.write(client, 'large', servers)
       platform.peersIn = 'join'
-      await body({ platform, client, ledger, warnings, instance, replace, untilReason })
+      await body({ platform, client, ledger, instance, replace, untilReason })
     }
     await simulation.runAsync(play, { untilMs: 600_000 })
     assert.deepEqual(simulation.findings, [])
@@ -99,7 +92,7 @@ deployed('a space that cannot move is reported, and does not hold a replacement 
   const [lost = '', survivor = ''] = copies.map(({ name }) => name)
   rig.replace(lost)
   await rig.platform.awaitAllReady()
-  assert.match(rig.warnings.join('\n'), /cannot restore the replicas of pair: there is no quorum. Start/)
+  assert.match(rig.platform.warnings.join('\n'), /cannot restore the replicas of pair: there is no quorum. Start/)
   await assert.rejects(rig.instance(survivor).leave(), /cannot leave: there is no quorum in pair/)
 })
 
@@ -112,7 +105,7 @@ deployed('blobs that only a stopped server has do not hold a new server back', 3
   instance('S2').kill()
   resume()
   await rig.untilReason('S3', /^ready$/)
-  assert.match(rig.warnings.join('\n'), /object content.*: no reachable server has all the data/)
+  assert.match(rig.platform.warnings.join('\n'), /object content.*: no reachable server has all the data/)
   platform.start('S2')
   await rig.untilReason('S3', /^copying replicas/)
 })

@@ -29,17 +29,17 @@ export class Instance {
   /** Resolves once the application serves requests, or never will. Rejects on a bug. */
   readonly started: Promise<void>
 
-  constructor(machine: SimProcess, options: StartOptions) {
+  constructor(machine: SimProcess, options: StartOptions, warn: (message: string) => void) {
     this.name = options.name
     this.machine = machine
     if (!machine.running) machine.restart()
-    this.started = this.#start(options)
+    this.started = this.#start(options, warn)
   }
 
-  async #start(options: StartOptions): Promise<void> {
+  async #start(options: StartOptions, warn: (message: string) => void): Promise<void> {
     const onEvent: OnEvent = (event) => {
       if (event.type === 'leader') this.term = event.term
-      if (event.type === 'warning') this.machine.world.diagnostics.log('warn', 'warning', { message: event.message })
+      if (event.type === 'warning') warn(event.message)
       if (event.type === 'removed') this.#state = { type: 'exited', cause: event.reason }
     }
     const server = await orError(startEmbedded(runtimeOf(this.machine), options, onEvent))

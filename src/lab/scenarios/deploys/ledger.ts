@@ -58,7 +58,7 @@ const KINDS = {
 
 export type KindName = keyof typeof KINDS
 export const KIND_NAMES = Object.keys(KINDS) as readonly KindName[]
-type Write = { readonly kind: KindName; readonly id: string }
+type LedgerEntry = { readonly kind: KindName; readonly id: string }
 
 export async function setUp(client: Client): Promise<void> {
   const options = { replicas: 3, ifNotExists: true }
@@ -86,7 +86,7 @@ export async function orError<T>(call: Promise<T>): Promise<T | SkeinError> {
 }
 
 export class Ledger {
-  readonly acknowledged: Write[] = []
+  readonly acknowledged: LedgerEntry[] = []
   #writes = 0
 
   async write(client: Client, kind: KindName, servers: number): Promise<void> {
@@ -98,7 +98,7 @@ export class Ledger {
 }
 
 /** Why a write cannot be read, or undefined if it can. */
-export async function whyMissing(client: Client, { kind, id }: Write): Promise<string | undefined> {
+export async function whyMissing(client: Client, { kind, id }: LedgerEntry): Promise<string | undefined> {
   const found = await orError(KINDS[kind].has(client, id))
   if (found instanceof SkeinError) return `${id}: ${found.message}`
   return found ? undefined : `${id} is missing`

@@ -26,6 +26,8 @@ export class Platform {
   peersIn: 'cluster' | 'join' = 'cluster'
   /** Whether users send no requests. */
   isIdle = true
+  /** The log of the instances, which the platform never reads. */
+  readonly warnings: string[] = []
   readonly #instances = new Map<string, Instance>()
   readonly #machines: SimProcess[] = []
   readonly #hasSlowLinks: boolean
@@ -100,7 +102,7 @@ export class Platform {
       autoCompaction: { mode: 'periodic', retentionMs: RETENTION_MS },
       tuning: { files: OBJECT_TUNING },
     }
-    const instance = new Instance(machine, options)
+    const instance = new Instance(machine, options, (message) => void this.warnings.push(`${name}: ${message}`))
     instance.started.catch(this.#onBug)
     return instance
   }

@@ -52,7 +52,7 @@ function drawSteps(seed: number, servers: number): readonly string[] {
   return steps
 }
 
-type Run = {
+type Deployment = {
   readonly platform: Platform
   readonly ledger: Ledger
   readonly report: (problem: string) => void
@@ -87,6 +87,8 @@ async function run({ seed, workload }: Case, runOptions: ScenarioRunOptions): Pr
       operations.push(`platform:${number}`)
       await STEPS[name]?.run(platform, { size, durationMs })
       await platform.awaitAllReady()
+      // With all instances up, nothing is immovable.
+      for (const warning of platform.warnings.splice(0)) if (warning.includes('cannot restore')) report(`repairs: ${warning}`)
       tally[name] = (tally[name] ?? 0) + 1
     }
     phase = 'at-rest'
@@ -117,7 +119,7 @@ async function insist(platform: Platform, problem: string, call: () => Promise<v
   }, REST_MS)
 }
 
-async function deployFirst({ platform, ledger }: Run, servers: number): Promise<void> {
+async function deployFirst({ platform, ledger }: Deployment, servers: number): Promise<void> {
   for (const name of platform.addSlots(servers)) platform.start(name)
   const client = await platform.client()
   await insist(platform, 'set-up', async () => setUp(client))
@@ -129,7 +131,7 @@ async function deployFirst({ platform, ledger }: Run, servers: number): Promise<
 }
 
 /** An open loop, because the request of a killed process never returns. */
-function sendRequests(context: Run, number: number): void {
+function sendRequests(context: Deployment, number: number): void {
   const { platform, ledger, report, onBug } = context
   const { simulation } = platform
   simulation.at(simulation.nowMs + REQUEST_EVERY_MS, () => sendRequests(context, number + 1))
@@ -145,7 +147,7 @@ function sendRequests(context: Run, number: number): void {
   orError(request()).catch(onBug)
 }
 
-async function checkDurable({ platform, ledger }: Run): Promise<void> {
+async function checkDurable({ platform, ledger }: Deployment): Promise<void> {
   const client = await platform.client()
   for (const write of ledger.acknowledged)
     await platform.poll(async () => {
@@ -155,7 +157,7 @@ async function checkDurable({ platform, ledger }: Run): Promise<void> {
 }
 
 /** `server.client` would fail over, and so hide a server that drops writes. */
-async function checkWritable({ platform, ledger, report }: Run): Promise<void> {
+async function checkWritable({ platform, ledger, report }: Deployment): Promise<void> {
   for (const { name, machine } of platform.instances()) {
     const client = connectClient(machine.world, { endpoints: [addressOf(machine)], dialLeaders: false })
     for (const kind of KIND_NAMES)

@@ -5,7 +5,7 @@ import type { Instance } from './instance.ts'
 import { orError } from './ledger.ts'
 import { DATA, Halt, RETENTION_MS, type Platform } from './platform.ts'
 
-export type Step = {
+export type PlatformStep = {
   /** The number of instances after the step, or undefined if it is impossible with `size`. */
   sizeAfter(size: number): number | undefined
   run(platform: Platform, given: { readonly size: number; readonly durationMs: number }): Promise<void>
@@ -17,18 +17,18 @@ export const COMPACTED_WITHIN_MS = 2 * RETENTION_MS + RESTART_EVERY_MS
 /** Long enough for several writes. */
 const AGEING_MS = 3_000
 
-const anySize: Step['sizeAfter'] = (size) => size
-const fromThree: Step['sizeAfter'] = (size) => (size >= 3 ? size : undefined)
+const anySize: PlatformStep['sizeAfter'] = (size) => size
+const fromThree: PlatformStep['sizeAfter'] = (size) => (size >= 3 ? size : undefined)
 const upTo =
-  (target: number): Step['sizeAfter'] =>
+  (target: number): PlatformStep['sizeAfter'] =>
   (size) =>
     size < target ? target : undefined
 const downTo =
-  (target: number): Step['sizeAfter'] =>
+  (target: number): PlatformStep['sizeAfter'] =>
   (size) =>
     size > target ? target : undefined
 
-export const STEPS: Readonly<Record<string, Step>> = {
+export const STEPS: Readonly<Record<string, PlatformStep>> = {
   'join-to-three': { sizeAfter: upTo(3), run: growByJoin },
   'join-to-six': { sizeAfter: upTo(6), run: growByJoin },
   'list-to-three': { sizeAfter: upTo(3), run: growByList },
