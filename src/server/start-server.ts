@@ -109,14 +109,7 @@ export function startServer(
       supportsChecksums,
     })
     const guards: Guards = startGuards(world, options.dataDirectory, server, objectStorage.replicaSets, warn)
-    const portOptions = {
-      tls: clientTlsOf(options),
-      ignoresCommonNames: options.access?.ignoresCommonNames === true,
-      grpc: LIMITS.grpc,
-      maxConnections: LIMITS.maxConnections,
-      maxUnreadBytes: LIMITS.maxUnreadBytes,
-      recogniseTimeoutMs: LIMITS.recogniseTimeoutMs,
-    }
+    const portOptions = portOptionsOf(options)
     const refuse = (error: Failure): void => server.close(() => started(err(error)))
     const listening = ([main, ...extraPorts]: readonly [Port, ...Port[]]): void =>
       openSpacePorts(
@@ -183,6 +176,15 @@ export function startServer(
   }
   openServer(world, options, handleEvent, opened, admission)
 }
+
+const portOptionsOf = (options: ServerOptions) => ({
+  tls: clientTlsOf(options),
+  ignoresCommonNames: options.access?.ignoresCommonNames === true,
+  grpc: LIMITS.grpc,
+  maxConnections: LIMITS.maxConnections,
+  maxUnreadBytes: LIMITS.maxUnreadBytes,
+  recogniseTimeoutMs: LIMITS.recogniseTimeoutMs,
+})
 
 type MetricSources = {
   readonly ports: readonly Port[]

@@ -88,7 +88,8 @@ async function run({ seed, workload }: Case, runOptions: ScenarioRunOptions): Pr
       await STEPS[name]?.run(platform, { size, durationMs })
       await platform.awaitAllReady()
       // With all instances up, nothing is immovable.
-      for (const warning of platform.warnings.splice(0)) if (warning.includes('cannot restore')) report(`repairs: ${warning}`)
+      for (const warning of platform.warnings.splice(0))
+        if (warning.includes('cannot restore')) report(`repairs: ${warning}`)
       tally[name] = (tally[name] ?? 0) + 1
     }
     phase = 'at-rest'

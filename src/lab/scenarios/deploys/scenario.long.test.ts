@@ -1,0 +1,23 @@
+/** Directed runs of `deploys`, which together take every step. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { yieldMacrotask } from '../../../platform/world/node/index.ts'
+import { DEPLOYS } from './scenario.ts'
+import { COMPACTED_WITHIN_MS } from './steps.ts'
+
+/** The seed's remainder chooses the links and the option that lists the peers. */
+const [CLUSTER, SLOW_LINKS, JOIN] = [0, 1, 2]
+
+function passes(title: string, seed: number, servers: number, ...steps: readonly string[]): void {
+  test(title, async () => {
+    const given = DEPLOYS.draw(seed, { servers, steps, durationMs: COMPACTED_WITHIN_MS })
+    const { problems, operations } = await DEPLOYS.run(given, { yieldMacrotask })
+    assert.deepEqual(problems, [])
+    assert.equal(operations.length, steps.length)
+  })
+}
+
+passes('a rolling move to empty disks over slow links loses nothing', SLOW_LINKS, 3, 'empty-disks')
+passes('one instance grows, moves and shrinks again', JOIN, 1, 'join-to-three', 'new-machines', 'leave-to-one')
+passes('six instances are redeployed, and shrink to three', CLUSTER, 3, 'join-to-six', 'redeploy', 'leave-to-three')
+passes('frequent restarts do not stop compaction', CLUSTER, 1, 'new-addresses', 'frequent-restarts')
