@@ -85,7 +85,7 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
       await verifyPieces(snapshot, 'the object metadata', Array.from(new Set(listings.flat().map(({ id }) => id))))
       // Verify the content of every object in the snapshot's listing. Damaged parts of the listing were reported above.
       await forEach(
-        mergeObjects(context, listings, '', () => {}),
+        mergeObjects(context, files ?? { listings }, '', () => {}),
         MAX_CONCURRENT,
         async ({ name, content }) => {
           if (content === undefined) damage.push({ moment: snapshot, what: shownName(name), reason: LOST_CONTENT })

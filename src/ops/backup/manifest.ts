@@ -47,6 +47,8 @@ export type SavedObjects = {
   readonly bytes: number
   /** The object listing that counts, then one that only adds objects, from the other end of the backup. */
   readonly listings: readonly Listing[]
+  /** Whether the first of two listings is of the backup's instant, and the second a later one. */
+  readonly isAtInstant?: boolean
   /** User names, by the numbers used in grants and access keys. */
   readonly users: Readonly<Record<string, string>>
   /** Absent in backups of versions before 0.5.0, which did not save lifecycle rules. */
@@ -172,7 +174,8 @@ export async function readManifest({ target }: BackupContext, name: string): Pro
   let manifest: Manifest
   try {
     manifest = JSON.parse(text(bytes)) as Manifest
-    if ((manifest.format <= FORMAT || manifest.format === PACKED_FORMAT) && isWellFormed(manifest)) return manifest
+    if ((manifest.format <= FORMAT || manifest.format === PACKED_FORMAT) && isWellFormed(manifest))
+      return withInstant(manifest)
   } catch {
     throw damaged()
   }
@@ -184,6 +187,13 @@ export async function readManifest({ target }: BackupContext, name: string): Pro
       `the snapshot ${name} has format ${manifest.format}; this version knows up to ${PACKED_FORMAT}`,
     ),
   )
+}
+
+/** 0.8.0 recorded the instant, but not beside the listings. */
+function withInstant(manifest: Manifest): Manifest {
+  const { files, instant } = manifest
+  if (files === undefined || files.listings.length < 2 || instant?.isCommon !== true) return manifest
+  return { ...manifest, files: { ...files, isAtInstant: true } }
 }
 
 const isPieceId = (id: string): boolean => /^[0-9a-f]{64}$/.test(id)

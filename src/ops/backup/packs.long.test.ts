@@ -44,7 +44,7 @@ async function assertHas(
 
 async function objectsOf({ context }: Stage, { manifest }: SaveReport): Promise<readonly SavedObject[]> {
   const objects: SavedObject[] = []
-  for await (const object of mergeObjects(context, manifest.files?.listings ?? [], '')) objects.push(object)
+  for await (const object of mergeObjects(context, manifest.files ?? assert.fail(), '')) objects.push(object)
   return objects
 }
 

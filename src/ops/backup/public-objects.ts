@@ -4,7 +4,7 @@ import { policyFor } from '../../objects/s3/index.ts'
 import { EMPTY, latin1, utf8 } from '../../platform/base/index.ts'
 import type { BackupContext } from './context.ts'
 import { readListing, type Listing } from './listing.ts'
-import { mergeObjects, type SavedObject } from './saved-objects.ts'
+import { mergeObjects, type SavedListings, type SavedObject } from './saved-objects.ts'
 
 /** The public prefixes of buckets, by bucket name. */
 export type PublicPrefixes = ReadonlyMap<string, readonly string[]>
@@ -27,7 +27,8 @@ export const isUnder = ({ name }: SavedObject, prefixes: readonly string[] = [])
 /** A damaged policy counts as private. The restore itself reports the damage. */
 const ignoreDamage = (): void => {}
 
-export async function readPolicies(context: BackupContext, listings: readonly Listing[]): Promise<SavedPolicies> {
+export async function readPolicies(context: BackupContext, objects: SavedListings): Promise<SavedPolicies> {
+  const { listings } = objects
   const saved = new Map<Listing, PublicPrefixes>()
   for (const listing of listings) {
     const policies = new Map<string, readonly string[]>()
@@ -44,7 +45,7 @@ export async function readPolicies(context: BackupContext, listings: readonly Li
 
   const hasPrivateObject = async (bucket: string, prefix: string): Promise<boolean> => {
     if (listings.every((listing) => saved.get(listing)?.get(bucket)?.includes(prefix) === true)) return false
-    for await (const object of mergeObjects(context, listings, `${bucket}/${latin1(utf8(prefix))}`, ignoreDamage))
+    for await (const object of mergeObjects(context, objects, `${bucket}/${latin1(utf8(prefix))}`, ignoreDamage))
       if (wouldPublish(object, [prefix])) return true
     return false
   }

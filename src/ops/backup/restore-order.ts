@@ -77,6 +77,7 @@ type SortedRecord = Pick<DeferredObject, 'head' | 'isOld' | 'isMarker' | 'positi
   readonly name: Uint8Array
   readonly kind: number
   readonly content: Uint8Array
+  readonly currentHead: Uint8Array
 }
 
 const SORTED_RECORD: MessageCodec<SortedRecord> = message('DeferredObject', {
@@ -87,6 +88,7 @@ const SORTED_RECORD: MessageCodec<SortedRecord> = message('DeferredObject', {
   position: uint64Field(5),
   kind: uint64Field(6),
   content: bytesField(7),
+  currentHead: bytesField(8),
 })
 
 function encodeContent(content: SavedObject['content']): Pick<SortedRecord, 'kind' | 'content'> {
@@ -113,7 +115,7 @@ function createDeferral({ openSorter = openMemorySorter }: BackupContext): Defer
     add({ name, content, ...object }) {
       const position = count++
       const pack = content !== undefined && 'packed' in content ? content.packed.pack.id : ''
-      const record = { ...object, name: fromLatin1(name), position, ...encodeContent(content) }
+      const record = { currentHead: EMPTY, ...object, name: fromLatin1(name), position, ...encodeContent(content) }
       sorter ??= openSorter()
       sorter.add(fromLatin1(`${pack} ${position.toString(16).padStart(14, '0')}`), SORTED_RECORD.encode(record))
     },
@@ -121,9 +123,9 @@ function createDeferral({ openSorter = openMemorySorter }: BackupContext): Defer
       for (const { value } of sorter?.sorted() ?? []) {
         const record = SORTED_RECORD.decode(value)
         if (!record.ok) throw new SkeinError(record.error)
-        const { name, head, isOld, isMarker, position } = record.value
+        const { name, head, currentHead, isOld, isMarker, position } = record.value
         const content = decodeContent(record.value)
-        yield { name: latin1(name), head, isOld, isMarker, position, content, policiesFrom: [] }
+        yield { name: latin1(name), head, currentHead, isOld, isMarker, position, content, policiesFrom: [] }
       }
     },
     close: () => sorter?.close(),

@@ -44,7 +44,7 @@ export async function bucketsToRestore(
   if (options.only !== undefined) return []
   await requireInBackup(context, saved, options)
   const [selectedBucket = ''] = options.start.split('/', 1)
-  const policies = await readPolicies(context, saved.listings)
+  const policies = await readPolicies(context, saved)
   const buckets = []
   // The restore itself reports damage.
   for await (const { name, record, listing } of mergeBuckets(context, saved.listings, selectedBucket, () => {})) {
@@ -62,7 +62,7 @@ export async function bucketsToRestore(
 export async function countObjects(
   context: BackupContext,
   calls: ObjectBackupCalls | undefined,
-  { listings }: SavedObjects,
+  saved: SavedObjects,
   options: RestoreOptions,
 ): Promise<ObjectCounts> {
   const { start, isExactName = false, replaces = false, to } = options
@@ -70,7 +70,7 @@ export async function countObjects(
   const damaged = new Map<string, string>()
   let objectCount = 0
   let wasDeleted = false
-  const objects = mergeObjects(context, listings, start, (names, reason) => void damaged.set(names, reason))
+  const objects = mergeObjects(context, saved, start, (names, reason) => void damaged.set(names, reason))
   await forEach(objects, MAX_CONCURRENT, async (object) => {
     if (!isSelected(options, object.name)) return
     wasDeleted ||= isExactName && object.isMarker && !object.isOld
@@ -95,13 +95,13 @@ const BLOB_KEY_BYTES = 37
 /** A lower bound on the object metadata that the selected objects take once restored. */
 export async function metadataBytesOf(
   context: BackupContext,
-  { listings }: SavedObjects,
+  saved: SavedObjects,
   { start, isExactName = false, only }: RestoreOptions,
   hasPacks: boolean,
 ): Promise<number> {
   const storedBytes = (keyBytes: number, valueBytes: number): number => KEY_OVERHEAD_BYTES + 2 * keyBytes + valueBytes
   let totalBytes = 0
-  for await (const { name, head, isMarker, content } of mergeObjects(context, listings, start, () => {})) {
+  for await (const { name, head, isMarker, content } of mergeObjects(context, saved, start, () => {})) {
     if (isExactName && name !== start) break
     if (content === undefined || only?.has(name) === false) continue
     totalBytes += storedBytes(name.length, head.length)
@@ -121,14 +121,14 @@ export async function metadataBytesOf(
 export async function findPublished(
   context: BackupContext,
   calls: ObjectBackupCalls,
-  { listings }: SavedObjects,
+  saved: SavedObjects,
   options: RestoreOptions,
 ): Promise<{ readonly total: number; readonly examples: readonly string[] }> {
   const { start, replaces = false, to, publicPrefixes } = options
   const found = { total: 0, examples: [] as string[] }
   if (publicPrefixes === undefined || publicPrefixes.size === 0) return found
-  const policies = await readPolicies(context, listings)
-  const objects = mergeObjects(context, listings, start, () => {})
+  const policies = await readPolicies(context, saved)
+  const objects = mergeObjects(context, saved, start, () => {})
   await forEach(objects, MAX_CONCURRENT, async (object) => {
     if (!isSelected(options, object.name)) return
     if (!policies.wouldPublish(object, publicPrefixes.get(to ?? bucketOf(object)))) return

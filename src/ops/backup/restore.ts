@@ -98,7 +98,7 @@ export async function restoreObjects(
   const onDamage = (names: string, reason: string): void => void damagedObjects.set(shownName(names), reason)
   const [selectedBucket = ''] = options.start.split('/', 1)
   await requireInBackup(context, saved, options)
-  const policies = await readPolicies(context, saved.listings)
+  const policies = await readPolicies(context, saved)
   const publicNow = new Map(options.publicPrefixes)
   const buckets: string[] = []
   const withoutRules: string[] = []
@@ -154,7 +154,7 @@ export async function restoreObjects(
     const opener = createBucketOpener(closed, async (bucket) => {
       await calls.restoreBucket({ bucket, record: EMPTY, readers: [], writers: [], opens: true })
     })
-    const objects = mergeObjects(context, saved.listings, options.start, onDamage)
+    const objects = mergeObjects(context, saved, options.start, onDamage)
     const isListingDamaged = (): boolean => damagedObjects.size > 0
     await restoreSelected({ context, pin, options, policies, publicNow, opener, tally, isListingDamaged }, objects)
     for (const names of damagedObjects.keys()) options.onCurrent?.(names, 'unlisted')
@@ -226,16 +226,18 @@ async function restoreSelected(restore: ObjectRestore, objects: AsyncIterable<Sa
   }
   const selected = async function* (): AsyncGenerator<SavedObject> {
     let previousName = ''
+    let currentHead: Uint8Array = EMPTY
     for await (const object of objects) {
       if (!isSelected(options, object.name)) continue
       tally.wasDeleted ||= options.isExactName === true && object.isMarker && !object.isOld
       // Its current version was in a damaged part of the listing.
       if (object.isOld && object.name !== previousName) lacksCurrent.add(object.name)
       previousName = object.name
+      if (!object.isOld) currentHead = object.head
       await opener.begin(object)
       // The plan has seen an object of this name, or it would have refused. It may have been deleted since.
       if (policies.wouldPublish(object, publicPrefixesOf(object))) await end(object, { isNew: false, bytes: 0 })
-      else yield object
+      else yield object.isOld ? { ...object, currentHead } : object
     }
   }
   /** Resolves with undefined if the object is damaged. */
@@ -244,7 +246,8 @@ async function restoreSelected(restore: ObjectRestore, objects: AsyncIterable<Sa
     const wouldSurface = lacksCurrent.has(object.name) && isUnder(object, publicPrefixesOf(object))
     if (wouldSurface) return { isNew: false, isLeftOut: true, bytes: 0 }
     try {
-      return await restoreObject(context, pin, object, options)
+      const version = lacksCurrent.has(object.name) ? { ...object, currentHead: EMPTY } : object
+      return await restoreObject(context, pin, version, options)
     } catch (error) {
       // A bucket is missing if its metadata was in a damaged part of the backup. Skip its objects, and restore the other
       // buckets.
@@ -301,7 +304,7 @@ async function restoreAccessKeys(
 
 export async function requireInBackup(
   context: BackupContext,
-  { listings }: SavedObjects,
+  saved: SavedObjects,
   { start, isExactName }: RestoreOptions,
 ): Promise<void> {
   if (start === '') return
@@ -311,11 +314,11 @@ export async function requireInBackup(
   const onDamage = (): void => void (isDamaged = true)
   const [bucket = ''] = start.split('/', 1)
   let hasBucket = false
-  for await (const { name } of mergeBuckets(context, listings, bucket, onDamage)) hasBucket ||= name === bucket
+  for await (const { name } of mergeBuckets(context, saved.listings, bucket, onDamage)) hasBucket ||= name === bucket
   const key = shownName(start.slice(bucket.length + 1))
   if (hasBucket && key === '' && isExactName !== true) return
   // Objects are sorted by name, so the first one with the prefix is the exact match, if there is one.
-  const first = await mergeObjects(context, listings, start, onDamage).next()
+  const first = await mergeObjects(context, saved, start, onDamage).next()
   if (isDamaged || (first.done !== true && (isExactName !== true || first.value.name === start))) return
   const subject = hasBucket
     ? `object ${isExactName === true ? '' : 'with the prefix '}${JSON.stringify(key)} in the bucket ${bucket}`
@@ -378,6 +381,7 @@ async function restoreObject(
     head: saved.head,
     replaces: options.replaces === true,
     isOld: saved.isOld,
+    currentHead: saved.currentHead ?? EMPTY,
     asks: false,
   }
   const { content } = saved

@@ -97,9 +97,9 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
     const sent = { chunks: 0, sentChunks: 0, sentBytes: 0, lostChunks: 0 }
     let saved: SavedObjects | undefined
     if (pin !== undefined && liveObjects !== undefined && first !== undefined) {
-      const { listings, count, bytes } = await allListings(context, pieces, instant, { first, liveObjects })
-      await saveContent(context, pin, listings, sent)
-      saved = { listings, users, count, bytes, withRules: true }
+      const listed = await allListings(context, pieces, instant, { first, liveObjects })
+      await saveContent(context, pin, listed.listings, sent)
+      saved = { ...listed, users, withRules: true }
       await pin.confirm()
     } else if (objectCalls !== undefined && lacksObjects === undefined)
       saved = { listings: [], users, count: 0, bytes: 0 }
@@ -180,13 +180,15 @@ async function allListings(
   pieces: Pieces,
   instant: Instant,
   { first, liveObjects }: { readonly first: ListingResult; readonly liveObjects: SpaceSource },
-): Promise<Pick<SavedObjects, 'listings' | 'count' | 'bytes'>> {
+): Promise<Pick<SavedObjects, 'listings' | 'isAtInstant' | 'count' | 'bytes'>> {
   const { isCommon } = instant.record()
   const hasAvailableSpaces = Array.from(instant.sources.values()).some(({ capture }) => capture === undefined)
   const last = isCommon && !hasAvailableSpaces ? first : await saveListing(context, pieces, liveObjects)
   const isSame = JSON.stringify(first.listing) === JSON.stringify(last.listing)
-  if (isCommon) return { ...first, listings: isSame ? [first.listing] : [first.listing, last.listing] }
-  return { ...last, listings: isSame ? [last.listing] : [last.listing, first.listing] }
+  const { count, bytes } = isCommon ? first : last
+  if (isSame) return { count, bytes, listings: [first.listing] }
+  if (isCommon) return { count, bytes, listings: [first.listing, last.listing], isAtInstant: true }
+  return { count, bytes, listings: [last.listing, first.listing] }
 }
 
 /**
@@ -200,7 +202,7 @@ async function holdsLock(
   lock: TargetLock,
 ): Promise<boolean> {
   if (s3Prefix === undefined) return false
-  for await (const { content } of mergeObjects(context, [listing], s3Prefix + lock.name))
+  for await (const { content } of mergeObjects(context, { listings: [listing] }, s3Prefix + lock.name))
     if (content !== undefined && 'value' in content && text(content.value).includes(lock.id)) return true
   return false
 }

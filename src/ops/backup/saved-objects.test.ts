@@ -20,7 +20,7 @@ import { checkTarget } from './check.ts'
 import { mergeObjects, type SavedObject } from './saved-objects.ts'
 import type { BackupContext } from './context.ts'
 import { writeListing, type Listing } from './listing.ts'
-import { writeManifest } from './manifest.ts'
+import { readManifest, writeManifest } from './manifest.ts'
 import { openPieces } from './pieces.ts'
 
 type Records = readonly (readonly [key: Uint8Array, value: Uint8Array])[]
@@ -52,7 +52,7 @@ async function withListings(
 async function filesIn(moments: readonly Records[]): Promise<readonly SavedObject[]> {
   const found: SavedObject[] = []
   await withListings(moments, async (context, listings) => {
-    for await (const file of mergeObjects(context, listings, '')) found.push(file)
+    for await (const file of mergeObjects(context, { listings }, '')) found.push(file)
   })
   return found
 }
@@ -123,4 +123,39 @@ test('an object changed during a backup has one current version, and is not dele
       name,
     )
   }
+})
+
+test('after the instant of a backup, only the creation of an object counts', async () => {
+  const cases = [
+    { name: 'created', before: [], after: ['2', '1'], saved: ['2', '1'] },
+    { name: 'created-again', before: ['2x', '1'], after: ['3', '2x', '1'], saved: ['3', '2x', '1'] },
+    { name: 'created-and-deleted', before: [], after: ['2x', '1'], saved: [] },
+    { name: 'deleted', before: ['1'], after: ['2x', '1'], saved: ['1'] },
+    { name: 'deleted-again', before: ['2x', '1'], after: ['4x', '3', '2x', '1'], saved: ['2x', '1'] },
+    { name: 'null-replaced', before: ['2n', '1'], after: ['3n', '1'], saved: ['2n', '1'] },
+    { name: 'replaced', before: ['1'], after: ['2', '1'], saved: ['1'] },
+    { name: 'replaced-and-deleted', before: ['1'], after: ['3x', '2', '1'], saved: ['1'] },
+  ]
+  const at = (when: 'before' | 'after'): Records => cases.flatMap((one) => versionsIn(one.name, one[when]))
+  await withListings([at('before'), at('after')], async (context, listings) => {
+    const asOf080 = { instant: { isCommon: true }, files: { count: 0, bytes: 0, listings, users: {} } } as const
+    const snapshot = await writeManifest(context, {
+      cluster: 'c',
+      owner: 'o',
+      beganMs: 0,
+      endedMs: 0,
+      spaces: [],
+      ...asOf080,
+    })
+    const { files = assert.fail() } = await readManifest(context, snapshot)
+    const found: unknown[] = []
+    for await (const { name, head, isOld } of mergeObjects(context, files, '')) {
+      const decoded = decodeObjectHead(head)
+      found.push([name, decoded.ok && decoded.value.etag, isOld])
+    }
+    assert.deepEqual(
+      found,
+      cases.flatMap(({ name, saved }) => saved.map((etag, age) => [`photos/${name}`, etag, age > 0])),
+    )
+  })
 })

@@ -104,6 +104,8 @@ export type SavedObject = {
   readonly policiesFrom: readonly Listing[]
   /** The version's encoded metadata: size, ETag, date and HTTP headers. */
   readonly head: Uint8Array
+  /** For a noncurrent version that is being restored: the `head` of the object's current version or delete marker. */
+  readonly currentHead?: Uint8Array
   /** Inline content, an encoded blob list or a pointer. Undefined if it is missing from the backup. */
   readonly content:
     | { readonly value: Uint8Array }
@@ -194,6 +196,8 @@ type MergeState = {
    * are dropped.
    */
   readonly exists: boolean
+  /** Whether the object is as it was at the backup's instant, so that a later listing adds nothing to it. */
+  readonly isFixed: boolean
   /** Whether the object's latest delete marker was dropped, so that the version below it becomes current again. */
   isRevived: boolean
   /** True until the first version of this object has been yielded. */
@@ -201,24 +205,31 @@ type MergeState = {
   hasNull: boolean
 }
 
+export type SavedListings = { readonly listings: readonly Listing[]; readonly isAtInstant?: boolean }
+
 /**
  * Merges the object versions of several listings, by key and then newest first. An object deleted during the backup is
- * kept, from the listing taken at its start.
+ * kept, from the listing taken at its start. After the backup's instant, only an object that was created counts.
  */
 export async function* mergeObjects(
   context: BackupContext,
-  listings: readonly Listing[],
+  { listings, isAtInstant = false }: SavedListings,
   start: string,
   onDamage?: OnDamage,
 ): AsyncGenerator<SavedObject> {
   const sources = listings.map((listing) => objectsIn(context, listing, start, onDamage))
-  let merge: MergeState = { name: '', exists: false, isRevived: false, isFirst: true, hasNull: false }
+  let merge: MergeState = { name: '', exists: false, isFixed: false, isRevived: false, isFirst: true, hasNull: false }
   for await (const { item, heads, sourceIndex } of mergeSorted(sources, ({ sortKey }) => sortKey)) {
     if (item.name !== merge.name) {
-      const newest = heads.flatMap((head) => (head.done !== true && head.value.name === item.name ? [head.value] : []))
-      const exists = newest.some(({ isOld, isMarker }) => !isOld && !isMarker)
-      merge = { name: item.name, exists, isRevived: false, isFirst: true, hasNull: false }
+      const existsIn = heads.map(
+        ({ done, value }) => done !== true && value.name === item.name && !value.isOld && !value.isMarker,
+      )
+      const exists = existsIn.includes(true)
+      const isCreatedLater = exists && existsIn[0] !== true
+      const isFixed = isAtInstant && !isCreatedLater
+      merge = { name: item.name, exists, isFixed, isRevived: false, isFirst: true, hasNull: false }
     }
+    if (merge.isFixed && sourceIndex > 0) continue
     const { exists, isFirst, isRevived, hasNull } = merge
     if (isFirst && exists && item.isMarker) {
       merge.isRevived = true

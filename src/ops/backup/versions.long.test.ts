@@ -60,3 +60,33 @@ test(
     for (const name of names) assert.deepEqual(await s3('GET', `/photos/${name}`), [200, LARGE])
   }),
 )
+
+test(
+  'a noncurrent version stays so if what was restored above it is deleted in between',
+  withCluster(
+    async ({ simulation, cluster, client, calls, s3, save, restore }) => {
+      await client.buckets.create('other')
+      for (const bucket of ['photos', 'other']) await s3('PUT', `/${bucket}?versioning`, ENABLED)
+      const sizes = Object.entries({ inline: 9, large: 5_000, packed: 1_000, replaced: 1_000 })
+      for (const [key, sizeBytes] of sizes) await s3('PUT', `/photos/${key}`, contentOf(sizeBytes, 1))
+      while (cluster.packCounts.pointers < 2) await simulation.sleep(200)
+      for (const key of ['inline', 'large', 'packed']) await s3('DELETE', `/photos/${key}`)
+      await s3('PUT', '/photos/replaced', SMALL)
+      const idsIn = async (bucket: string, key: string): Promise<readonly string[]> =>
+        text((await s3('GET', `/${bucket}?versions&prefix=${key}`))[1]).match(/(?<=<VersionId>)[^<]+/g) ?? []
+      const restoreFile: ObjectBackupCalls['restoreFile'] = async (request) => {
+        const key = text(request.key)
+        if (request.isOld)
+          for (const id of await idsIn('other', key)) await s3('DELETE', `/other/${key}?versionId=${id}`)
+        return calls.restoreFile(request)
+      }
+      const report = await restore(await save(), { start: 'photos/', to: 'other' }, { ...calls, restoreFile })
+      assert.deepEqual(report.lackOldVersions, ['photos/replaced'])
+      for (const [key] of sizes) {
+        assert.equal((await s3('GET', `/other/${key}`))[0], 404, key)
+        assert.deepEqual(await idsIn('other', key), key === 'replaced' ? [] : await idsIn('photos', key))
+      }
+    },
+    { packFromBytes: 0, packBytes: 2_000 },
+  ),
+)

@@ -3,7 +3,16 @@
  * require root. Field numbers never change; fields may be added.
  */
 import type { MessageCodec } from '../etcd/index.ts'
-import { boolField, bytesField, message, repeatedField, STRING, stringField, uint64Field } from '../etcd/index.ts'
+import {
+  boolField,
+  bytesField,
+  message,
+  optional,
+  repeatedField,
+  STRING,
+  stringField,
+  uint64Field,
+} from '../etcd/index.ts'
 
 export const OBJECT_BACKUP_PATHS = {
   /** Creates, renews or releases a backup pin, which keeps deleted objects' blobs: `PinRequest` → `PinResponse`. */
@@ -98,6 +107,11 @@ export type RestoreObjectRequest = ObjectBlob & {
   readonly isOld: boolean
   /** A dry run before the upload: only reports whether the restore would write this object. */
   readonly asks: boolean
+  /**
+   * For a noncurrent version: the record of the backup's current version or delete marker. Without it, and on servers
+   * before 0.9.0, the version becomes current if the object has none.
+   */
+  readonly currentHead?: Uint8Array
 }
 export const RESTORE_OBJECT_REQUEST: MessageCodec<RestoreObjectRequest> = message('RestoreFileRequest', {
   hold: stringField(1),
@@ -110,6 +124,7 @@ export const RESTORE_OBJECT_REQUEST: MessageCodec<RestoreObjectRequest> = messag
   replaces: boolField(8),
   isOld: boolField(9),
   asks: boolField(10),
+  currentHead: optional(bytesField(11)),
 })
 
 export const BATCH_LIMITS = {

@@ -2,7 +2,7 @@
  * Restores an object with its original date, ETag and headers. Its blobs were uploaded earlier and listed as garbage
  * under a backup pin, so an interrupted restore leaks nothing.
  */
-import { equalBytes, err, failure, ok, type Done } from '../../../platform/base/index.ts'
+import { EMPTY, equalBytes, err, failure, ok, type Done } from '../../../platform/base/index.ts'
 import {
   bucketExists,
   bucketRange,
@@ -50,12 +50,21 @@ export function restoreObject(
 ): void {
   const head = decodeObjectHead(restored.head)
   const list = restored.blobs.length === 0 ? undefined : decodeBlobList(restored.blobs)
+  const { currentHead = EMPTY } = restored
+  const current = currentHead.length === 0 ? ok(undefined) : decodeObjectHead(currentHead)
   if (!head.ok) return done(head)
+  if (!current.ok) return done(current)
   if (list?.ok === false) return done(list)
   if (!isRandomId(restored.hold) || !isRandomId(restored.file))
     return done(err(failure('invalid-request', 'the request to restore an object names no valid backup pin')))
   const content = list === undefined ? { bytes: restored.content } : list.value
-  const version = { ...restored, head: head.value, content, writtenUnder: writtenPrefix(restored) }
+  const version = {
+    ...restored,
+    head: head.value,
+    savedCurrent: current.value,
+    content,
+    writtenUnder: writtenPrefix(restored),
+  }
   const plan = planRestore(world.random, version)
   return runPlan({ store, clock: world.clock }, { untilMs }, plan, done, ({ error }) => done(err(failureOf(error))))
 }

@@ -36,6 +36,8 @@ export type RestoredVersion = ObjectName & {
   readonly head: ObjectHead
   readonly content: ObjectContent
   readonly isOld: boolean
+  /** What is above a noncurrent version in the backup, unless that is damaged. */
+  readonly savedCurrent: ObjectHead | undefined
   readonly replaces: boolean
   /** Dry run: reports whether the version would be restored, before its content is uploaded. */
   readonly asks: boolean
@@ -151,7 +153,7 @@ function restoreOps(
   seen: SeenVersion,
   random: string,
 ): readonly RequestOp[] | RestoreOutcome {
-  const { isOld, replaces } = restored
+  const { isOld, replaces, savedCurrent } = restored
   const head = isOld ? restored.head : { ...restored.head, replacedMs: 0 }
   const { current, oldNull } = seen.state
   const content = head.isMarker ? undefined : restored.content
@@ -160,6 +162,12 @@ function restoreOps(
   if (isStored && isOld === !seen.isCurrent) {
     if (!replaces || content === undefined) return 'kept'
     return (isOld ? putNoncurrentOps : putCurrentOps)(restored, head, content, seen.blobs)
+  }
+  if (current === undefined && isOld && savedCurrent !== undefined) {
+    // It was restored earlier, and has been deleted since. A lifecycle rule does that to a delete marker that is alone.
+    if (!savedCurrent.isMarker) return 'left-out'
+    const below = restoreOps(restored, { ...seen, state: { ...seen.state, current: savedCurrent } }, random)
+    return typeof below === 'string' ? below : [...putCurrentOps(restored, savedCurrent, undefined, []), ...below]
   }
   if (current === undefined) return putCurrentOps(restored, { ...head, replacedMs: 0 }, content, seen.blobs)
   if (isOld) {

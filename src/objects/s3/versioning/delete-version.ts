@@ -48,7 +48,10 @@ function readAndRemove(req: S3Request, target: Removed): WritePlan {
   }
 }
 
-/** The object version to delete. With `isOld`, it is deleted only if it is still noncurrent. */
+/**
+ * The object version to delete. A lifecycle rule sets `isOld` to what it has seen, and never promotes a version: it deletes
+ * this one only if it is still noncurrent, or still alone. A restore may have added versions below it.
+ */
 type Removed = { readonly version: string; readonly isOld?: boolean }
 
 /** Reads both the object's current and noncurrent records: the version id may match either. */
@@ -79,6 +82,11 @@ function commitRemoval(req: S3Request, target: Removed, { written, conditions, o
   }
 }
 
+function hasNoNoncurrent({ bucket, key }: S3Request): Compare {
+  const versions = prefixRange(objectVersionsPrefix(bucket, key))
+  return { ...unchanged(versions.key, 0), rangeEnd: versions.rangeEnd }
+}
+
 function planRemoval(req: S3Request, target: Removed, responses: readonly RangeResponse[]): WritePlan {
   const { version, isOld } = target
   const records = checkGuards(req, responses)
@@ -94,10 +102,12 @@ function planRemoval(req: S3Request, target: Removed, responses: readonly RangeR
   if (!listed.ok) return finish(listed)
   if (current !== undefined && (version === idOf(current) || version === current.version)) {
     if (isOld === true) return finish(ok({ isNew: false }))
+    if (isOld === false && newest !== undefined) return finish(ok({ isNew: false }))
     const promoted = newest === undefined ? ok(undefined) : headOf(newest)
     if (!promoted.ok) return finish(promoted)
     const blobs = isNullVersion(current) ? nullBlobs : listed.value.blobs
-    const promotedUnchanged = newest === undefined ? [] : [unchanged(newest.key, newest.modRevision)]
+    const promotedUnchanged =
+      newest === undefined ? [hasNoNoncurrent(req)] : [unchanged(newest.key, newest.modRevision)]
     return commitRemoval(req, target, {
       written: { isNew: true, version: idOf(current), isMarker: current.isMarker },
       conditions: [...stateUnchanged(req, state.value), ...promotedUnchanged],
