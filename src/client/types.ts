@@ -63,6 +63,8 @@ export interface Watch extends AsyncIterable<WatchBatch> {
   readonly started: Promise<number>
   /** The `startRevision` with which to resume after the consumed batches. Undefined until the watch is established. */
   readonly nextRevision: number | undefined
+  /** Makes the watch throw `connection-lost` if its stream breaks once it is established. @internal */
+  disableFailover(): void
   /** Closes the watch; its iterator finishes without an error. */
   close(): void
   /** The same as `close`. */

@@ -61,9 +61,14 @@ export const NOTARY_COMMAND: Command = noun({
     },
     {
       name: 'audit',
-      summary: 'compare the cluster’s retained history with the signed tree',
+      summary: 'compare the cluster’s retained history and live keys with the signed tree',
       usage: '--dir DIR [--space NAME]',
-      options: { ...DIR, ...DATA_OPTIONS },
+      options: {
+        ...DIR,
+        'allow-unsigned': flag('pass although the newest changes are not being signed, as in a copy of DIR'),
+        ...DATA_OPTIONS,
+      },
+      details: ['Exits with 1 if anything differs, if the tree is closed, or if the notary has stopped signing.'],
       run: async (_words, parsed, output) => (await import('./index.ts')).auditHistory(parsed, output),
     },
   ],

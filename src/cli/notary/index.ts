@@ -1,6 +1,9 @@
 /** `skein notary prove`, `verify` and `audit`: the uses of a space's transparency log. */
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import { text, utf8 } from '../../platform/base/index.ts'
-import { audit, openJournal, readTreeMetadata } from '../../ops/notary/index.ts'
+import { audit, openJournal, readTreeMetadata, type Audit, type Journal } from '../../ops/notary/index.ts'
 import { openNotary, verifyProof, type Change } from '../../ops/proof/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
 import { spaceName, withSpace } from '../client-session.ts'
@@ -11,6 +14,11 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { printable } from '../printable.ts'
 import { DEFAULT_LISTEN } from './defaults.ts'
+
+/** How long an audit waits for the notary to sign something, if the space has unsigned changes. */
+const SIGNING_WAIT_MS = 10_000
+const POLL_MS = 100
+const ATTEMPTS = 5
 
 export async function prove(words: readonly string[], parsed: Parsed, output: Output): Promise<number> {
   const change = changeOf(parsed, words, 'prove')
@@ -58,7 +66,7 @@ function changeOf(parsed: Parsed, words: readonly string[], subcommand: string):
   return isDeleted ? { key, revision } : { key, value, revision }
 }
 
-/** Audits the cluster's uncompacted history against the notary's Merkle tree. Exits with 1 if they differ. */
+/** Audits the space against the notary's Merkle tree. Exits with 1 if they differ, or the tree no longer follows it. */
 export async function auditHistory(parsed: Parsed, output: Output): Promise<number> {
   const directory = parsed.text('dir') ?? usage('name the directory of the notary’s tree: --dir DIR')
   const world = openNodeWorld({
@@ -76,27 +84,63 @@ export async function auditHistory(parsed: Parsed, output: Output): Promise<numb
         `${directory} has the tree of the space ${note.space}, not of ${space}`,
         `Add --space ${note.space}`,
       )
-    const journal = await openJournal(world.disk, directory, note)
+    let journal = await openJournal(world.disk, directory, note)
     return await withSpace(parsed, async (client) => {
-      const { from, to, equal, differences } = await audit(client, journal)
-      const found = differences.map(({ revision, key }) => ({ revision, key: key && text(key) }))
-      if (output.json) output.object({ from, to, equal, differences: found })
-      else {
-        for (const { revision, key } of found)
-          output.print(
-            key === undefined
-              ? `revision ${revision}: a signed change is missing`
-              : `revision ${revision}: ${printable(key)} is not as it was signed`,
-          )
-        output.print(
-          from > to
-            ? `nothing could be compared: the history before revision ${from} is compacted`
-            : `compared revisions ${from} to ${to}: ${equal} changes are as they were signed`,
-        )
+      let result = await audit(client, journal)
+      // A running notary may have signed the compacted changes since its tree was read.
+      for (let attempt = 1; attempt < ATTEMPTS && result.hasGap && (await hasGrown(journal, directory)); attempt++) {
+        await journal.close()
+        journal = await openJournal(world.disk, directory, note)
+        result = await audit(client, journal)
       }
-      return found.length === 0 ? EXIT.ok : EXIT.refused
+      const problem = await whyIncomplete(result, journal, directory, parsed)
+      const differences = result.differences.map(({ revision, key }) => ({ revision, key: key && text(key) }))
+      if (output.json) output.object({ ...result, differences, problem })
+      else {
+        printAudit(result, output)
+        if (problem !== undefined) output.print(printable(problem))
+      }
+      return differences.length === 0 && problem === undefined ? EXIT.ok : EXIT.refused
     })
   } finally {
     world.stop()
   }
+}
+
+const hasGrown = async ({ checkpoint }: Journal, directory: string): Promise<boolean> =>
+  (await readFile(join(directory, 'checkpoint'), 'utf8')) !== checkpoint
+
+async function whyIncomplete(
+  { hasGap, unsigned, to, differences }: Audit,
+  journal: Journal,
+  directory: string,
+  parsed: Parsed,
+): Promise<string | undefined> {
+  const { note } = journal
+  if (note.ended !== undefined) return `the tree has ended: ${note.ended}`
+  if (hasGap) return `changes after revision ${to} were compacted before they were signed`
+  if (unsigned === 0 || differences.length > 0 || parsed.flag('allow-unsigned')) return undefined
+  for (let waitedMs = 0; waitedMs < SIGNING_WAIT_MS; waitedMs += POLL_MS) {
+    if (await hasGrown(journal, directory)) return undefined
+    await setTimeout(POLL_MS)
+  }
+  return 'the notary is not signing new changes: check that it runs, or give --allow-unsigned'
+}
+
+function printAudit({ from, to, equal, differences, ...counts }: Audit, output: Output): void {
+  const { equalKeys, olderKeys, unindexed, unsigned } = counts
+  for (const { revision, key } of differences) {
+    const what = key === undefined ? 'a signed change is missing' : `${printable(text(key))} is not as it was signed`
+    output.print(`revision ${revision}: ${what}`)
+  }
+  if (olderKeys > 0) output.print(`not compared: ${olderKeys} live keys that are older than the tree`)
+  if (unsigned > 0) output.print(`not compared: ${unsigned} revisions that are not signed yet`)
+  if (unindexed > 0)
+    output.print(
+      `${unindexed} signed changes have no record of their key: once compacted, their removal goes unnoticed`,
+    )
+  if (equalKeys > 0 || differences.length === 0) output.print(`${equalKeys} live keys are as they were signed`)
+  if (to === 0) output.print('no history could be compared: nothing is signed yet')
+  else if (from > to) output.print(`no history could be compared: it is compacted before revision ${from}`)
+  else output.print(`compared revisions ${from} to ${to}: ${equal} changes are as they were signed`)
 }

@@ -66,6 +66,10 @@ describe('skein notary', () => {
     assert.match((await skein(['notary', 'check', ...at])).stdout, /: 6 changes are as they were signed\n$/)
     running.child.kill('SIGTERM')
     assert.equal((await running.ended()).code, 0)
+    await client.put('unsigned', 'value')
+    const stopped = await skein(['notary', 'audit', ...at])
+    assert.deepEqual([stopped.code, /is not signing/.test(stopped.stdout)], [1, true])
+    assert.equal((await skein(['notary', 'audit', '--allow-unsigned', ...at])).code, 0)
   })
 
   test('recreating the space closes the tree, and existing proofs stay valid', async () => {

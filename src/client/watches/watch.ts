@@ -53,6 +53,7 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
   let subscription: Subscription | undefined
   const readAhead = createReadAhead({ park: () => subscription?.park(), resume: () => subscription?.resume() })
   let isClosed = false
+  let failsOver = true
   let unsubscribe: (() => void) | undefined
   /** The events received so far of a watch response that the server split into fragments. */
   let parts: WatchedEvent[] = []
@@ -144,7 +145,11 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
         start = undefined
       },
       onResponse: take,
-      onLost: () => (parts = []),
+      onLost() {
+        parts = []
+        if (!failsOver && start === undefined)
+          end(new SkeinError(failure('connection-lost', 'the watch lost its server')))
+      },
       onRejected: (why: Failure) => end(new SkeinError(why)),
       onClosed: close,
     })
@@ -154,6 +159,7 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
     get nextRevision() {
       return readAhead.nextRevision
     },
+    disableFailover: () => void (failsOver = false),
     close,
     [Symbol.asyncIterator]: () => ({
       next: () => readAhead.take(),

@@ -26,7 +26,7 @@ test('a change is signed, however soon it comes after the one before', async () 
     }
     const client = {
       range: async () => ({ header: { revision: 3 } }),
-      watch: () => ({ [Symbol.asyncIterator]: batches, close: () => onClose() }),
+      watch: () => ({ [Symbol.asyncIterator]: batches, disableFailover() {}, close: () => onClose() }),
     } as unknown as Client
     const signed: number[] = []
     const journal = {

@@ -1,16 +1,16 @@
 /**
  * Watches a space and appends its changes to the Merkle tree.
  *
- * A watch cannot detect that the cluster was restored or recreated while the notary was down. So it resumes at the last
- * signed revision, whose changes must match, and the remaining history is audited in the background.
+ * A watch cannot detect that the space was rewritten while it was disconnected. So this one does not fail over, and on
+ * each connection the notary audits the space before it signs anything.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
-import type { Client, Watch, WatchBatch } from '../../client/index.ts'
-import { hashOfChange } from '../proof/index.ts'
+import type { Client, Watch } from '../../client/index.ts'
 import type { Clock } from '../../platform/world/index.ts'
 import { audit } from './audit.ts'
+import { revisionNow } from './revisions.ts'
 import type { Journal } from './tree-store.ts'
-import { areEqual, type Leaf } from './leaves.ts'
+import { leafOf, type ObservedLeaf } from './leaves.ts'
 
 /** Backpressure: stop reading the space's watch while this many changes are waiting to be signed. */
 const MAX_UNSIGNED = 10_000
@@ -28,28 +28,10 @@ export type FollowOptions = {
   readonly signal: AbortSignal
 }
 
-/** Returns a space's oldest uncompacted revision. A new Merkle tree starts there, and has that revision in its name. */
-export async function oldestRevision(client: Client): Promise<number> {
-  // A new space is at revision 1 and has no changes, so probing it with a watch would wait forever.
-  if ((await revisionNow(client)) <= 1) return 1
-  const watched = client.watch({ prefix: '', startRevision: 1 })
-  try {
-    await watched[Symbol.asyncIterator]().next()
-    return 1
-  } catch (error) {
-    const oldest =
-      error instanceof SkeinError && error.code === 'compacted' ? error.details['compactRevision'] : undefined
-    if (typeof oldest === 'number') return oldest
-    throw error
-  } finally {
-    watched.close()
-  }
-}
-
 /**
  * Signs the space's changes until `signal` aborts. Rejects with `history-changed` once the log is closed because the
- * history diverged, or with a client or disk error. After `wrong-cluster`, retry with a new client: the cluster may
- * have been restored intact.
+ * history diverged, or with a client or disk error. After `connection-lost` or `wrong-cluster`, retry with a new
+ * client: the cluster may have been restored intact.
  */
 export async function follow(options: FollowOptions): Promise<void> {
   const { client, journal, signal } = options
@@ -58,69 +40,34 @@ export async function follow(options: FollowOptions): Promise<void> {
   const currentRevision = await revisionNow(client)
   if (currentRevision < last)
     return endTree(journal, `revision ${last} was signed, and now the space has only revision ${currentRevision}`)
-  const watched = client.watch({ prefix: '', startRevision: Math.max(last, note.first), signal })
+  const watched = client.watch({ prefix: '', startRevision: Math.max(last + 1, note.first), signal })
+  watched.disableFailover()
   const writer = createWriter(options, watched)
-  let auditError: unknown
-  const compared = last === 0 ? Promise.resolve() : compareAll(client, journal)
-  compared.catch((error: unknown) => {
-    auditError = error
-    watched.close()
-  })
   try {
-    let hasCaughtUp = last === 0
-    for await (const batch of watched) {
-      const observed = leavesOf(batch)
-      const firstNew = hasCaughtUp ? 0 : observed.findIndex(({ revision }) => revision !== last)
-      const added = firstNew === -1 ? [] : observed.slice(firstNew)
-      if (!hasCaughtUp && !(await isSigned(journal, observed.slice(0, observed.length - added.length))))
-        return await endTree(journal, `the changes of revision ${last} are not the ones that were signed`)
-      hasCaughtUp = true
-      await writer.add(added)
-    }
+    // The watch comes first: if the server is replaced during the audit or after it, the watch fails.
+    await watched.started
+    if (last > 0) await requireUnchanged(options)
+    for await (const { events } of watched) await writer.add(events.map(leafOf))
   } catch (error) {
     if (writer.failed() !== undefined) throw writer.failed()
     if (signal.aborted) return
-    if (error instanceof SkeinError && error.code === 'compacted')
-      return await endTree(
-        journal,
-        `changes after revision ${journal.revision} were compacted before the notary saw them`,
-      )
+    if (error instanceof SkeinError && error.code === 'compacted') return await endTree(journal, gapAfter(journal))
     throw error
   } finally {
     watched.close()
     await writer.idle()
   }
   if (writer.failed() !== undefined) throw writer.failed()
-  if (signal.aborted || auditError === undefined) return
-  if (auditError instanceof HistoryDiverged) return endTree(journal, auditError.message)
-  throw auditError
 }
 
-/** Thrown if the history of the space differs from the signed one. The message says from which revision on. */
-class HistoryDiverged extends Error {}
+const gapAfter = ({ revision }: Journal): string =>
+  `changes after revision ${revision} were compacted before the notary saw them`
 
-async function compareAll(client: Client, journal: Journal): Promise<void> {
-  const { differences } = await audit(client, journal)
+async function requireUnchanged({ client, journal, signal }: FollowOptions): Promise<void> {
+  const { differences, hasGap } = await audit(client, journal, signal)
   const [first] = differences
-  if (first !== undefined) throw new HistoryDiverged(`revision ${first.revision} of the space is not as it was signed`)
-}
-
-async function revisionNow(client: Client): Promise<number> {
-  const { header } = await client.range({ key: '/', countOnly: true })
-  return header?.revision ?? 0
-}
-
-function leavesOf({ events }: WatchBatch): Leaf[] {
-  return events.map(({ type, kv: { key, value, modRevision: revision } }) => ({
-    revision,
-    hash: hashOfChange(type === 'put' ? { key, value, revision } : { key, revision }),
-  }))
-}
-
-async function isSigned(journal: Journal, observed: readonly Leaf[]): Promise<boolean> {
-  const signedLeaves: Leaf[] = []
-  for await (const leaf of journal.between(journal.revision, journal.revision)) signedLeaves.push(leaf)
-  return areEqual(signedLeaves, observed)
+  if (first !== undefined) await endTree(journal, `revision ${first.revision} of the space is not as it was signed`)
+  if (hasGap) await endTree(journal, gapAfter(journal))
 }
 
 async function endTree(journal: Journal, reason: string): Promise<never> {
@@ -138,14 +85,14 @@ export function treeEndedError(reason: string): SkeinError {
 function createWriter(
   { journal, clock, onSigned, onDiskFull, signal }: FollowOptions,
   watched: Watch,
-): { add(leaves: readonly Leaf[]): Promise<void>; failed(): unknown; idle(): Promise<void> } {
-  let waiting: Leaf[] = []
+): { add(leaves: readonly ObservedLeaf[]): Promise<void>; failed(): unknown; idle(): Promise<void> } {
+  let waiting: ObservedLeaf[] = []
   let writing: Promise<void> = Promise.resolve()
   let isWriting = false
   let failed: unknown
 
   /** Appends leaves to the Merkle tree and signs it, retrying while the disk is full. */
-  const addAll = async (leaves: readonly Leaf[]): Promise<void> => {
+  const addAll = async (leaves: readonly ObservedLeaf[]): Promise<void> => {
     for (let isFull = false; ;) {
       const error = await journal
         .add(leaves)

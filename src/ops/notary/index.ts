@@ -4,12 +4,13 @@
  *
  * Guarantees: (1) two notaries that started at the same revision have equal roots at equal tree sizes; (2) a notary
  * never signs two roots for one size, even across crashes; (3) if the observed history diverges from the signed one,
- * the tree is closed with a reason; (4) it stores 40 bytes per change, and no keys or values.
+ * the tree is closed with a reason; (4) it stores 60 bytes per change, and no keys or values.
  * Never: starts a new tree under an old name; writes to the cluster.
  * Source: RFC 6962, section 3, for what a log may sign.
  */
-export { audit } from './audit.ts'
-export { follow, oldestRevision } from './follow.ts'
+export { audit, type Audit } from './audit.ts'
+export { follow } from './follow.ts'
+export { oldestRevision } from './revisions.ts'
 export type { Journal, Signer, TreeMetadata } from './tree-store.ts'
 export { beginTree, openJournal, readTreeMetadata } from './tree-store.ts'
 export { promisify } from './promisify.ts'

@@ -2,8 +2,8 @@
  * The file of the notary's Merkle tree leaves, 40 bytes each: the change's revision and its hash. Leaves are read in
  * blocks of 256, as needed for proofs.
  */
-import { equalBytes } from '../../platform/base/index.ts'
-import { BLOCK_LEAVES, HASH_BYTES } from '../proof/index.ts'
+import type { WatchBatch } from '../../client/index.ts'
+import { BLOCK_LEAVES, HASH_BYTES, hashOfChange } from '../proof/index.ts'
 import type { DiskFile } from '../../platform/world/index.ts'
 import { promisify } from './promisify.ts'
 
@@ -11,6 +11,9 @@ const REVISION_BYTES = 8
 const LEAF_BYTES = REVISION_BYTES + HASH_BYTES
 
 export type Leaf = { readonly revision: number; readonly hash: Uint8Array }
+
+/** The leaf of a change that a watch has reported. */
+export type ObservedLeaf = Leaf & { readonly key: Uint8Array; readonly isDelete: boolean }
 
 export interface Leaves {
   /** Writes `leaves` after the first `size` leaves of the file, and resolves once they are fsynced. */
@@ -46,13 +49,10 @@ export function openLeaves(file: DiskFile): Leaves {
   }
 }
 
-/** Whether two lists of Merkle leaves have the same revisions and hashes, in the same order. */
-export function areEqual(expected: readonly Leaf[], others: readonly Leaf[]): boolean {
-  return (
-    expected.length === others.length &&
-    expected.every(({ revision, hash }, i) => {
-      const other = others[i]
-      return other !== undefined && other.revision === revision && equalBytes(other.hash, hash)
-    })
-  )
+export function leafOf({ type, kv }: WatchBatch['events'][number]): ObservedLeaf {
+  const { key, value, modRevision: revision } = kv
+  const isDelete = type === 'delete'
+  const hash = hashOfChange(isDelete ? { key, revision } : { key, value, revision })
+  // Copy the key, which would keep the values of its whole response in memory.
+  return { key: Uint8Array.from(key), isDelete, revision, hash }
 }

@@ -168,6 +168,7 @@ test('changes signed during an audit are not reported as differences', async () 
       await signAll(world, client, journal)
       const busy = {
         watch: (probes: Parameters<Client['watch']>[0]) => client.watch(probes),
+        scan: (probes: Parameters<Client['scan']>[0]) => client.scan(probes),
         async range(probes: Parameters<Client['range']>[0]) {
           const response = await client.range(probes)
           await fill(client, ['three'])
@@ -175,7 +176,8 @@ test('changes signed during an audit are not reported as differences', async () 
           return response
         },
       } as Client
-      assert.deepEqual(await audit(busy, journal), { from: 1, to: 3, equal: 2, differences: [] })
+      const { to, equal, equalKeys, differences } = await audit(busy, journal)
+      assert.deepEqual([to, equal, equalKeys, differences], [3, 2, 2, []])
       assert.equal(journal.size, 3)
     },
     { seeds: 1 },
@@ -194,7 +196,7 @@ test('a different last change, or a compaction past the notary, closes the tree'
       }
       const [first, altered] = clients as [Client, Client]
       for (const [name, client, reason] of [
-        ['n1', altered, /revision 3 are not the ones/],
+        ['n1', altered, /revision 3 of the space is not/],
         ['n2', first, /after revision 3 were compacted/],
       ] as const)
         world.process(name, async (own) => {
@@ -269,5 +271,79 @@ test('all signed changes survive a crash', async () => {
       }
     },
     { seeds: 3 },
+  )
+})
+
+test('a compaction is no failure, and hides no altered, inserted, removed, reverted or resurrected key', async () => {
+  await lab.simulate(
+    async (world) => {
+      const { endpoints } = await world.cluster(1)
+      const root = Skein.connect({ endpoints })
+      let spaces = 0
+      /** `a=1` is a put, and `a` a deletion. */
+      const write = async (history: string): Promise<Client> => {
+        await root.spaces.create(`s${++spaces}`)
+        const client = root.space(`s${spaces}`)
+        for (const [key = '', value] of history.split(' ').map((change) => change.split('=')))
+          await (value === undefined ? client.deleteRange({ key }) : client.put(key, value))
+        return client
+      }
+      const signed = 'a=1 a=2 b=1 c=1 c z=1'
+      const journal = await open(world, 'n1', 1)
+      await signAll(world, await write(signed), journal)
+      const verdictOn = async (history: string): Promise<string> => {
+        const client = await write(history)
+        await client.compact(history.split(' ').length + 1)
+        const { differences, equalKeys, hasGap } = await audit(client, journal)
+        const found = differences.map(({ revision, key }) => (key ? text(key) : `missing ${revision}`))
+        return hasGap ? 'gap' : found.join() || `${equalKeys} equal`
+      }
+      const altered = 'a=1 a=2 b=9 c=1 c z=1'
+      for (const [history, verdict] of [
+        [signed, '3 equal'],
+        [`${signed} a`, '2 equal'],
+        [`${signed} y=1 y=2`, 'gap'],
+        [altered, 'b'],
+        [`${altered} y=1`, 'b'],
+        ['x=1 a=2 b=1 c=1 c z=1', 'x'],
+        ['a=1 a=2 c=0 c=1 c z=1', 'missing 4'],
+        ['a=1 b=0 b=1 c=1 c z=1', 'a'],
+        ['a=1 a=2 b=1 c=1 z=0 z=1', 'c'],
+      ] as const)
+        assert.equal(await verdictOn(history), verdict, history)
+
+      // The tree of an earlier release has no key records, and gets them for new leaves only.
+      await new Promise<void>((resolve) => world.disk.replace('tree/keys', [], () => resolve()))
+      const older = await open(world, 'n1', 1)
+      const [honest, forged] = [await write(`${signed} b`), await write('a=1 a=9 b=1 c=1 c z=1 b y=1')]
+      for (const client of [honest, forged]) await client.compact(8)
+      await signAll(world, honest, older)
+      const { equalKeys, unindexed, differences } = await audit(honest, older)
+      assert.deepEqual([equalKeys, unindexed, differences], [2, 6, []])
+      await assert.rejects(signAll(world, forged, older), /revision 3 of the space is not/)
+      assert.equal(older.size, 7, 'nothing of the forged space is signed')
+    },
+    { seeds: 1 },
+  )
+})
+
+test('a notary does not continue on a new connection without an audit', async () => {
+  await lab.simulate(
+    async (world) => {
+      const { endpoints, servers } = await world.cluster(1)
+      const client = Skein.connect({ endpoints })
+      await fill(client, ['one'])
+      const journal = await open(world, 'n1', 1)
+      const stop = new AbortController()
+      const options = { client, journal, clock: world.clock, signal: stop.signal, onSigned() {}, onDiskFull() {} }
+      const outcome = follow(options).catch(({ code }: { readonly code: string }) => code)
+      while (journal.size === 0) await world.sleep(10)
+      servers[0]?.crash()
+      servers[0]?.start()
+      await world.sleep(30_000)
+      stop.abort()
+      assert.equal(await outcome, 'connection-lost')
+    },
+    { seeds: 1 },
   )
 })

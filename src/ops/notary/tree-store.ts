@@ -1,5 +1,5 @@
 /**
- * Persists one space's Merkle tree: metadata (`tree.json`), leaves (`leaves`) and the latest signed `checkpoint`.
+ * Persists one space's Merkle tree: metadata (`tree.json`), `leaves`, their `keys` and the latest signed `checkpoint`.
  *
  * Guarantees: (1) leaves are durable before their root is signed, and a checkpoint before it is served, so a crash
  * never yields two roots for one size; (2) opening fails if the leaves do not match the signed root; (3) a closed tree
@@ -16,7 +16,8 @@ import {
   inclusionText,
   signedNote,
 } from '../proof/index.ts'
-import { openLeaves, type Leaf, type Leaves } from './leaves.ts'
+import { readKeyRecords, writeKeyRecords, type KeyRecord } from './key-index.ts'
+import { openLeaves, type Leaf, type Leaves, type ObservedLeaf } from './leaves.ts'
 import { ifFound, promisify } from './promisify.ts'
 import { replaceWithin, type Disk, type DiskFile } from '../../platform/world/index.ts'
 
@@ -55,9 +56,12 @@ export interface Journal {
    * Appends the leaves of whole revisions and signs the new Merkle root. After `disk-full`, call it again with the same
    * leaves.
    */
-  add(leaves: readonly Leaf[]): Promise<void>
+  add(leaves: readonly ObservedLeaf[]): Promise<void>
   /** Yields the signed Merkle leaves whose revisions are from `from` to `to` inclusive. */
-  between(from: number, to: number): AsyncGenerator<Leaf & { readonly index: number }>
+  between(
+    from: number,
+    to: number,
+  ): AsyncGenerator<Leaf & { readonly index: number; readonly record: KeyRecord | undefined }>
   prove(index: number): Promise<string>
   /** Returns an RFC 6962 consistency proof from the earlier tree of `old` leaves to the current one. */
   extend(old: number): Promise<string>
@@ -114,6 +118,8 @@ export async function openJournal(
   signer?: Signer,
 ): Promise<Journal> {
   const path = `${directory}/checkpoint`
+  const create = signer !== undefined
+  const keys = await ifFound(promisify<DiskFile>((done) => disk.open(`${directory}/keys`, { create }, done)))
   // A notary must not publish a checkpoint that its killed predecessor had not made durable.
   if (signer !== undefined) await promisify<void>((done) => disk.syncDirectory(directory, done))
   let note = initial
@@ -162,7 +168,7 @@ export async function openJournal(
       return failed
     },
     async add(added) {
-      if (signer === undefined || failed || note.ended !== undefined)
+      if (signer === undefined || keys === undefined || failed || note.ended !== undefined)
         throw new Error(
           `the tree ${note.origin} accepts no more changes: it has ended, has failed, or was opened without its key`,
         )
@@ -170,6 +176,7 @@ export async function openJournal(
         // On a retry after a failed checkpoint write, the tree already has these leaves: do not append them twice.
         if (tree.size === size) {
           await leaves.write(size, added)
+          await writeKeyRecords(keys, size, added)
           for (const leaf of added) grow(leaf)
         }
         const next = signed({ origin: note.origin, size: tree.size, root: tree.root() }, signer)
@@ -186,10 +193,11 @@ export async function openJournal(
       let number = blockBefore(blockStarts, from)
       for (; number * BLOCK_LEAVES < size; number++) {
         const block = await leaves.block(number)
+        const records = await readKeyRecords(keys, number * BLOCK_LEAVES, block)
         for (const [i, leaf] of block.entries()) {
           const index = number * BLOCK_LEAVES + i
           if (leaf.revision > to || index >= size) return
-          if (leaf.revision >= from) yield { ...leaf, index }
+          if (leaf.revision >= from) yield { ...leaf, index, record: records[i] }
         }
       }
     },
@@ -208,7 +216,10 @@ export async function openJournal(
       note = { ...note, ended: reason }
       await writeTreeMetadata(disk, directory, note)
     },
-    close: () => leaves.close(),
+    async close() {
+      await leaves.close()
+      if (keys !== undefined) await promisify<void>((done) => keys.close(done))
+    },
   }
 }
 

@@ -35,10 +35,9 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/ops/notary/follow.ts',
-        text: 'startRevision: Math.max(last, note.first)',
-        replacement: 'startRevision: Math.max(last + 1, note.first)',
+        text: 'if (last > 0) await requireUnchanged',
+        replacement: 'if (last < 0) await requireUnchanged',
       },
-      { file: 'src/ops/notary/follow.ts', text: 'let hasCaughtUp = last === 0', replacement: 'let hasCaughtUp = true' },
     ],
     test: {
       file: 'src/ops/notary/notary.long.test.ts',
@@ -76,7 +75,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'notary-doubts-what-is-new',
-    bug: 'a restarted notary compares changes that it has signed since with an earlier read',
+    bug: 'an audit compares changes that were signed since with an earlier read',
     edits: [
       {
         file: 'src/ops/notary/audit.ts',
@@ -84,8 +83,33 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
         replacement: 'to = journal.revision\n  const signed = journal.between(from, to)',
       },
     ],
-    scenario: 'notary',
-    check: 'notary',
-    seeds: 10,
+    test: {
+      file: 'src/ops/notary/notary.long.test.ts',
+      name: 'changes signed during an audit are not reported as differences',
+    },
+  },
+  {
+    name: 'notary-misses-removed-key',
+    bug: 'an audit passes a space from which a signed key was removed before a compaction',
+    edits: [
+      {
+        file: 'src/ops/notary/audit-keys.ts',
+        text: 'missing.set(record.keyId, signedRevision)',
+        replacement: 'missing.delete(record.keyId)',
+      },
+    ],
+    test: {
+      file: 'src/ops/notary/notary.long.test.ts',
+      name: 'a compaction is no failure, and hides no altered, inserted, removed, reverted or resurrected key',
+    },
+  },
+  {
+    name: 'notary-fails-over',
+    bug: 'a notary’s watch reconnects by itself, so the audit is skipped',
+    edits: [{ file: 'src/ops/notary/follow.ts', text: 'watched.disableFailover()', replacement: '' }],
+    test: {
+      file: 'src/ops/notary/notary.long.test.ts',
+      name: 'a notary does not continue on a new connection without an audit',
+    },
   },
 ]
