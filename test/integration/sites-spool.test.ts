@@ -18,11 +18,14 @@ test('a one-way link keeps a bounded number of files, and still delivers everyth
   const sites = await twoSites({ spoolFiles: 20 })
   const [here, there] = sites.ends as readonly [End, End]
   sites.stop(there)
+  const oldest = new Set<number | undefined>()
   for (let i = 0; i < 100; i++) {
     put(sites.machines.all[0], `key ${i}`)
     await sites.run(MINUTE_MS)
     assert.ok(here.files.size <= 23 && (await namesAt(here)).length <= 22, `after ${i} writes`)
+    if (i > 0) oldest.add(here.agent?.status().unacknowledged.oldestMs)
   }
+  assert.equal(oldest.size, 1, 'replacing the spool does not make its changes younger')
   await sites.run(2 * MINUTE_MS)
   sites.stop(here)
   sites.start(there)
@@ -84,4 +87,19 @@ test('a site that reports lost writes while a delta is open gets both those and 
   await sites.run(5 * MINUTE_MS)
   assert.deepEqual([remote?.copy?.vector, here.agent?.status().snapshotsTotal], [local?.copy?.vector, 0])
   assert.ok(has(remote, 'acknowledged'))
+})
+
+test('changes count as unacknowledged for as long as the agent cannot read its cluster', async () => {
+  const sites = await twoSites()
+  const oldestMs = (): number | undefined => sites.ends[1]?.agent?.status().unacknowledged.oldestMs
+  await sites.run(5 * MINUTE_MS)
+  assert.equal(oldestMs(), undefined)
+  sites.machines.restart(1, () => ({ base: undefined, entries: [], files: new Map() }))
+  await sites.run(5 * MINUTE_MS)
+  const sinceMs = oldestMs()
+  await sites.run(5 * MINUTE_MS)
+  assert.deepEqual([typeof sinceMs, oldestMs()], ['number', sinceMs])
+  await sites.join(1)
+  await sites.run(30 * MINUTE_MS)
+  assert.equal(oldestMs(), undefined)
 })

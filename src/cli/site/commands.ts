@@ -64,6 +64,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     summary: 'show what a link has yet to deliver, as of the last sync',
     usage: '--dir DIR',
     options: DIR,
+    details: ['Exits with 1 if the last visit had an error, or if the agent has stopped visiting.'],
     examples: ['status --dir link'],
     run: async (parsed, output) => (await import('./status.ts')).status(parsed, output),
   },

@@ -39,13 +39,20 @@ export async function serveMetrics(
 }
 
 function measure(link: Link, agent: Agent, startedMs: number): Metrics {
-  const { unacknowledged, heardMs = startedMs, snapshotsTotal, refusedTotal } = agent.status()
+  const { unacknowledged, heardMs = startedMs, snapshotsTotal, refusedTotal, errors, waiting } = agent.status()
   const labels = { space: link.space, peer: peerOf(link) }
   const ageOf = (ms = Date.now()): number => Math.max(0, Date.now() - ms) / 1_000
   const metrics = new Metrics()
   const oldest = ageOf(unacknowledged.oldestMs)
-  metrics.gauge('skein_site_unacknowledged_seconds', 'Age of the oldest unacknowledged change.', oldest, labels)
+  metrics.gauge(
+    'skein_site_unacknowledged_seconds',
+    'Age of the oldest unacknowledged change, or time for which the cluster cannot be read.',
+    oldest,
+    labels,
+  )
   metrics.gauge('skein_site_silent_seconds', 'Time since the other site’s last report.', ageOf(heardMs), labels)
+  metrics.gauge('skein_site_errors', 'Errors in the last visit of the carrier.', errors.length, labels)
+  metrics.gauge('skein_site_waiting_bundles', 'Received bundles that are not imported yet.', waiting, labels)
   metrics.counter('skein_site_snapshots_total', 'Snapshots exported.', snapshotsTotal, labels)
   metrics.counter('skein_site_refused_total', 'Files and bundles refused.', refusedTotal, labels)
   return metrics

@@ -7,7 +7,7 @@ import { createTestCa } from '../../../test/support/certificates.testkit.ts'
 import { startCluster } from '../../../test/support/cluster.testkit.ts'
 import { missing } from '../../../test/compatibility/etcd/etcd.testkit.ts'
 import { Skein } from '../../client.ts'
-import { startSkein, untilTrue, type Running, type RunOptions } from '../cli.testkit.ts'
+import { runHere, startSkein, untilTrue, type Running, type RunOptions } from '../cli.testkit.ts'
 import { scratch, startSite, succeed, syncWords } from './site.testkit.ts'
 
 function start(t: TestContext, words: readonly string[], options?: RunOptions): Running {
@@ -118,7 +118,11 @@ test('a command reads its TLS files again for a new connection', { skip: missing
     '1000',
     ...at,
   ])
-  const errors = async (): Promise<string> => (await succeed('site', 'status', '--dir', link)).stdout
+  const errors = async (): Promise<string> => {
+    const { code, stdout } = await runHere(['site', 'status', '--dir', link])
+    assert.equal(code, /error:/.test(stdout) ? 1 : 0)
+    return stdout
+  }
   await untilTrue('the server is not trusted', async () => /error:/.test(await errors()))
   copyFileSync(right.ca, ca)
   await untilTrue('the server is trusted', async () => !/error:/.test(await errors()))

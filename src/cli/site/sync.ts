@@ -21,9 +21,10 @@ import { printable } from '../printable.ts'
 import { freeBuffersEarly } from '../server/garbage.ts'
 import { argumentsOf, required, withLock } from './directory.ts'
 import { serveMetrics } from './metrics.ts'
-import { printStatus, STATUS_FILE } from './status.ts'
+import { printStatus, STATUS_FILE, type SavedStatus } from './status.ts'
 import { DEFAULT_EVERY } from './defaults.ts'
 
+const STATUS_REFRESH_MS = 10_000
 const MIN_EVERY_MS = 100
 const MAX_EVERY_MS = 7 * 86_400_000
 
@@ -61,7 +62,7 @@ export async function sync(parsed: Parsed, output: Output): Promise<number> {
         log,
         isFatal: (error) => needsRestart(error, isBucket(via) && hasKeyInEnvironment(parsed)),
       })
-      const saveStatus = statusSaver(store, agent)
+      const saveStatus = statusSaver(store, agent, parsed.flag('once') ? undefined : everyMs)
       const metrics = address && (await serveMetrics(address, link, agent))
       try {
         if (parsed.flag('full')) await agent.resendAll()
@@ -134,13 +135,17 @@ async function sizeOf(client: Client, space: string): Promise<number> {
   return spaces.find(({ name }) => name === space)?.sizeBytes ?? Number.POSITIVE_INFINITY
 }
 
-/** Returns a function that writes the file for `skein site status`, if the status has changed. */
-function statusSaver(store: Target, agent: Agent): () => Promise<void> {
-  let saved = ''
+/** Returns a function that writes the file for `skein site status`, if the status has changed or is getting old. */
+function statusSaver(store: Target, agent: Agent, everyMs: number | undefined): () => Promise<void> {
+  let last = { text: '', savedMs: 0 }
   return async () => {
-    const text = JSON.stringify(agent.status())
-    if (text !== saved) await store.put(STATUS_FILE, utf8(text))
-    saved = text
+    const status = agent.status()
+    const text = JSON.stringify(status)
+    const savedMs = Date.now()
+    if (text === last.text && Math.abs(savedMs - last.savedMs) < STATUS_REFRESH_MS) return
+    const saved: SavedStatus = { ...status, savedMs, everyMs }
+    await store.put(STATUS_FILE, utf8(JSON.stringify(saved)))
+    last = { text, savedMs }
   }
 }
 

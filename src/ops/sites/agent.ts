@@ -18,6 +18,8 @@ const MAX_REFUSALS_SHOWN = 5
 export type LinkStatus = {
   readonly heardMs: number | undefined
   readonly unacknowledged: { readonly bundles: number; readonly bytes: number; readonly oldestMs: number | undefined }
+  /** Since when the agent cannot read its own site's changes. `oldestMs` assumes that one was made right then. */
+  readonly unreadSinceMs: number | undefined
   /** Received bundles that wait for earlier ones. */
   readonly waiting: number
   /** The number of refused files that are still at the carrier, and the first few. */
@@ -112,9 +114,11 @@ export async function openAgent(context: AgentContext): Promise<Agent> {
       const bundles = outbox.bundles()
       const bytes = bundles.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
       const refused = reader.refused()
+      const unreadSinceMs = outbox.unreadSinceMs()
       return {
         heardMs: outbox.ledger.seen === 0 ? undefined : outbox.ledger.heardMs,
-        unacknowledged: { bundles: bundles.length, bytes, oldestMs: outbox.oldestMs() },
+        unacknowledged: { bundles: bundles.length, bytes, oldestMs: outbox.oldestMs() ?? unreadSinceMs },
+        unreadSinceMs,
         waiting: inbox.size(),
         refusedFiles: refused.length,
         refusals: refused.slice(0, MAX_REFUSALS_SHOWN),

@@ -27,6 +27,8 @@ import {
 import { connectReplica, type ReplicaStream } from './replica-stream.ts'
 
 const SAVE_EVERY_MS = 1_000
+/** A read of the log that is overdue by this much counts as hanging. */
+const STALL_MS = 10_000
 /** How the ledger stores that a bundle is due. */
 const NO_FILE = ''
 
@@ -64,6 +66,8 @@ type Spool = {
   /** The version vector that the other site will have once all bundles have arrived. */
   exported: VersionVector
   snapshotCount: number
+  /** When the oldest of the bundles that the spool has dropped was made. Their replacement is as overdue as they were. */
+  droppedMs: number | undefined
 }
 
 export interface Outbox {
@@ -72,6 +76,8 @@ export interface Outbox {
   bundles(): readonly Spooled[]
   /** When the oldest unacknowledged change was spooled, in Unix milliseconds. */
   oldestMs(): number | undefined
+  /** When the replica's log was last read to its end, if reading it fails or hangs. Later changes are not spooled. */
+  unreadSinceMs(): number | undefined
   /** The number of snapshots that this agent has exported. */
   snapshots(): number
   /** Spools every write that the replica has now. */
@@ -94,12 +100,28 @@ export async function openOutbox(context: AgentContext): Promise<Outbox> {
   const replica = connectReplica(context)
   // A response fits only the vector of its request, so a report waits for the export in progress.
   const exclusive = createMutex()
+  let readMs = wallMsOf(context)
+  let isFailing = false
+  const catchUp = async (): Promise<void> => {
+    try {
+      await replica.use((stream, vector) => exportUpTo(spool, stream, vector))
+    } catch (error) {
+      isFailing = true
+      throw error
+    }
+    isFailing = false
+    readMs = wallMsOf(context)
+  }
   return {
     ledger: spool.ledger,
     bundles: () => spool.bundles,
-    oldestMs: () => (spool.bundles[0] ?? spool.open)?.madeMs,
+    oldestMs: () => (spool.bundles[0] ?? spool.open)?.madeMs ?? spool.droppedMs,
     snapshots: () => spool.snapshotCount,
-    catchUp: () => exclusive(() => replica.use((stream, vector) => exportUpTo(spool, stream, vector))),
+    unreadSinceMs() {
+      const isStalled = wallMsOf(context) - readMs > tuningOf(context).pollMs + STALL_MS
+      return isFailing || isStalled ? readMs : undefined
+    },
+    catchUp: () => exclusive(catchUp),
     flush: () => exclusive(() => closeDelta(spool)),
     onReport: (report) => exclusive(() => onReport(spool, report)),
     async read(bundle) {
@@ -147,6 +169,7 @@ async function loadSpool(context: AgentContext): Promise<Spool> {
     savedMs: Number.NEGATIVE_INFINITY,
     exported,
     snapshotCount: 0,
+    droppedMs: undefined,
   }
   return spool
 }
@@ -183,6 +206,7 @@ async function exportUpTo(spool: Spool, stream: ReplicaStream, vector: VersionVe
     if (response.type === 'changes') await append(spool, response.changes)
     else await exportSnapshot(spool, stream, response)
   }
+  spool.droppedMs = undefined
   if (spool.context.world.clock.monotonicMs() - spool.savedMs >= SAVE_EVERY_MS) await saveDelta(spool)
 }
 
@@ -192,7 +216,7 @@ async function append(spool: Spool, changes: readonly Change[]): Promise<void> {
   if ((spool.open?.sizeBytes ?? 0) + sizeBytes > tuningOf(spool.context).deltaBytes) await closeDelta(spool)
   const open: OpenDelta = (spool.open ??= {
     id: { incarnation: spool.incarnation, number: ++spool.lastBundleNumber },
-    madeMs: wallMsOf(spool.context),
+    madeMs: spool.droppedMs ?? wallMsOf(spool.context),
     base: spool.exported,
     end: new Map(),
     changes: [],
@@ -239,7 +263,7 @@ async function exportSnapshot(
 ): Promise<void> {
   await closeDelta(spool)
   const end = first.vector
-  const madeMs = spool.bundles[0]?.madeMs ?? wallMsOf(spool.context)
+  const madeMs = spool.bundles[0]?.madeMs ?? spool.droppedMs ?? wallMsOf(spool.context)
   const pieces: Spooled[] = []
   try {
     for (let message = first; ; message = await stream.next('cells')) {
@@ -307,6 +331,7 @@ function isLost({ id, delivery }: Spooled, { seen, held }: BundleReport): boolea
 
 async function restartFrom(spool: Spool, vector: VersionVector): Promise<void> {
   const dropped = [...spool.bundles, ...(spool.open === undefined ? [] : [spool.open])]
+  spool.droppedMs ??= dropped[0]?.madeMs
   spool.bundles = []
   spool.open = undefined
   spool.ledger.acked = vector

@@ -73,4 +73,13 @@ export const SITE_MUTANTS: readonly Mutant[] = [
     ],
     test: { file, name: 'a lost bundle is resent after one round trip' },
   },
+  {
+    name: 'site-unread-is-healthy',
+    bug: 'a link shows no lag while its agent cannot read the cluster',
+    edits: [{ file: 'src/ops/sites/agent.ts', text: ' ?? unreadSinceMs', replacement: '' }],
+    test: {
+      file: 'test/integration/sites-spool.test.ts',
+      name: 'changes count as unacknowledged for as long as the agent cannot read its cluster',
+    },
+  },
 ]
