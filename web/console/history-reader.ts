@@ -1,5 +1,5 @@
 /** Fetches the servers' event history and metrics incrementally, because a console may stay open for a month. */
-import { mergeHistories, type ClusterHistory } from '../../src/ops/health/index.ts'
+import { mergeHistories, parseHistory, type ClusterHistory } from '../../src/ops/health/index.ts'
 import {
   type MetricSeries,
   EVENT_HISTORY_PATH,
@@ -47,8 +47,8 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
     timeoutMs?: number,
   ): Promise<EventHistoryResponse | undefined> => {
     const text = await cluster.readText(address, `${EVENT_HISTORY_PATH}?${new URLSearchParams(wanted)}`, timeoutMs)
-    if (text === undefined) return undefined
-    const response = JSON.parse(text) as EventHistoryResponse
+    const response = parseHistory(text)
+    if (response === undefined) return undefined
     for (const event of response.events) events.set(`${event.run} ${event.number}`, event)
     return response
   }

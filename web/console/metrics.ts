@@ -1,6 +1,6 @@
 /** Fetches metrics and other text endpoints from servers, over WebSockets because cross-origin HTTP is blocked. */
 import { createHttpReader } from '../../src/client/index.ts'
-import { parseMetrics, type Scrape } from '../../src/ops/health/index.ts'
+import { parseScrape, type Scrape } from '../../src/ops/health/index.ts'
 import type { World } from '../../src/platform/world/index.ts'
 
 const REQUEST_TIMEOUT_MS = 2_000
@@ -37,7 +37,8 @@ export function createMetricsReader({ clock }: World, readText: ReadText): ReadM
     const last = known.get(address)
     if (last !== undefined && last.moment === sample && now - last.atMs < CACHE_TTL_MS) return last.figures
     const metrics = readText(address, '/metrics', SCRAPE_TIMEOUT_MS).then((text) => {
-      if (text !== undefined) return parseMetrics(text)
+      const scrape = parseScrape(text)
+      if (scrape !== undefined) return scrape
       if (known.get(address)?.figures === metrics) known.delete(address)
       return undefined
     })

@@ -110,7 +110,9 @@ async function put(
     request.addEventListener('loadend', resolve)
     request.send(file)
   })
-  if (request.status === 200) return
+  // A proxy's sign-in page has the status 200 too.
+  if (request.status === 200 && request.getResponseHeader('x-amz-request-id') !== null) return
+  if (request.status === 200) throw new Error(`the upload of ${file.name} failed: the response is not from Skein`)
   if (request.status === 0) throw new Error(`the connection was lost during the upload of ${file.name}`)
   const why =
     request.status === 412

@@ -24,6 +24,8 @@ export const errorOf = (status: number, code: string, message: string = code): S
   ]),
 })
 
+const WITH_ETAG: ReadonlyMap<string, string> = new Map([['etag', '"1"']])
+
 export class MemoryS3 {
   readonly files: Map<string, Uint8Array> = new Map()
   readonly requests: S3Request[] = []
@@ -52,7 +54,7 @@ export class MemoryS3 {
     const name = text(percentDecoded(location)).replace(/^\/[^/]*\//, '')
     if (method === 'GET') {
       const found = this.files.get(name)
-      return found === undefined ? errorOf(404, 'NoSuchKey') : { status: 200, body: found.slice() }
+      return found === undefined ? errorOf(404, 'NoSuchKey') : { status: 200, body: found.slice(), fields: WITH_ETAG }
     }
     if (method === 'DELETE') {
       this.files.delete(name)
@@ -62,7 +64,7 @@ export class MemoryS3 {
     if (fields.has('if-none-match') && conditions === 'known' && this.files.has(name))
       return errorOf(412, 'PreconditionFailed')
     this.files.set(name, concatBytes([body]))
-    return { status: 200, body: EMPTY }
+    return { status: 200, body: EMPTY, fields: WITH_ETAG }
   }
 
   #list(query: URLSearchParams): S3Response {

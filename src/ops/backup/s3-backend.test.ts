@@ -214,3 +214,32 @@ test(
     await assert.rejects(open().get('a'), { code: 'invalid-request' })
   }),
 )
+
+test(
+  'a proxy’s own response is retried, and never counts as a stored, read, deleted or missing object',
+  withBucket({}, async ({ s3, open }) => {
+    const pages = [
+      { status: 200, body: utf8('') },
+      { status: 404, body: utf8('') },
+      { status: 202, body: utf8('{}') },
+      { status: 200, body: utf8('{}'), fields: new Map([['etag', 'W/"2-abc"']]) },
+      {
+        status: 200,
+        body: utf8('<html>'),
+        fields: new Map(Object.entries({ etag: '"6-1"', 'content-type': 'text/html' })),
+      },
+      errorOf(200, 'InternalError'),
+    ]
+    for (const page of pages) {
+      const target = open()
+      s3.quirks = { before: (_, count) => (count % 2 === 1 ? page : undefined) }
+      await target.put('a', ONE, 'new')
+      await target.put('a', TWO)
+      assert.deepEqual(await target.get('a'), TWO)
+      await target.delete('a')
+      assert.equal(s3.files.has('a'), false)
+    }
+    s3.quirks = { before: () => pages[0] }
+    await assert.rejects(open().put('a', ONE), { code: 'unreachable', message: /not with S3’s result/ })
+  }),
+)

@@ -19,7 +19,15 @@ import type { World } from '../../platform/world/index.ts'
 import { digestOf, sleep } from './context.ts'
 import type { Deadline, Backend } from './deadlines.ts'
 import type { S3Response } from './s3-errors.ts'
-import { isNoSuchKey, isRetryable, parseError, errorFor, refusesKey, rejectsConditions } from './s3-errors.ts'
+import {
+  isForeign,
+  isNoSuchKey,
+  isRetryable,
+  parseError,
+  errorFor,
+  refusesKey,
+  rejectsConditions,
+} from './s3-errors.ts'
 import type { Stored } from './target.ts'
 import { emulateCreateIfAbsent } from './emulated-create.ts'
 
@@ -188,6 +196,8 @@ function retrying(config: S3Bucket): (draft: RequestDraft, deadline: Deadline) =
       let pauseMs = PAUSE_MS * 2 ** attempt
       try {
         const response = await send({ method, path, fields: signed, body }, deadline.signal)
+        // A listing, the only request with a query, is recognised by its XML.
+        if (!path.includes('?') && isForeign(method, response)) throw foreignResponse(host, method, response)
         const serverMs = serverTimeIfSkewed(response)
         if (serverMs !== undefined) skewMs = serverMs - world.clock.wallMs()
         if (reloadSigner !== undefined && refusesKey(response)) latest = reloadSigner()
@@ -204,6 +214,11 @@ function retrying(config: S3Bucket): (draft: RequestDraft, deadline: Deadline) =
       await sleep(world, pauseMs)
     }
   }
+}
+
+function foreignResponse(host: string, method: string, { status }: S3Response): SkeinError {
+  const reason = `the S3 endpoint ${host} answers ${method} with ${status}, but not with S3’s result`
+  return new SkeinError({ ...failure('unreachable', reason), hint: 'Check its URL, and any proxy in front of it.' })
 }
 
 const isSameKey = (a: Signer, b: Signer): boolean => a.id === b.id && a.secret === b.secret && a.token === b.token

@@ -54,6 +54,24 @@ export function isRetryable(response: S3Response): boolean {
 export const isNoSuchKey = (response: S3Response): boolean =>
   response.status === 404 && (response.body.length === 0 || parseError(response).code === 'NoSuchKey')
 
+/**
+ * Whether a response about one object would pass for a success or a missing key, but has none of S3's marks. A proxy's
+ * maintenance page must not count as a stored chunk. Not every S3 server sends a request id.
+ */
+export function isForeign(method: 'GET' | 'PUT' | 'DELETE', { status, body, fields }: S3Response): boolean {
+  const hasRequestId = fields?.has('x-amz-request-id') === true
+  if (status === 404) return body.length === 0 && !hasRequestId
+  if (status >= 300) return false
+  // A write's response has no body, unless it reports an error after the status was sent.
+  if (method !== 'GET' && body.length > 0 && parseError({ status, body }).code !== '') return true
+  if (hasRequestId) return false
+  if (method === 'DELETE') return status !== 204
+  // Web servers add weak ETags to their own pages, but a compressing proxy also weakens S3's MD5.
+  const etag = fields?.get('etag') ?? ''
+  if (etag === '' || (etag.startsWith('W/') && !/[0-9a-f]{32}/i.test(etag))) return true
+  return method === 'PUT' ? body.length > 0 : fields?.get('content-type')?.startsWith('text/html') === true
+}
+
 /** Whether an error response means that the S3 server does not support `If-None-Match` on PutObject at all. */
 export const rejectsConditions = (response: S3Response): boolean =>
   response.status === 501 ||

@@ -1,6 +1,6 @@
 /** Fetches the servers' event history and metrics, for `skein status` and `skein doctor`. */
 import { httpGetText } from '../../client/index.ts'
-import { mergeHistories, type ServerProbe, type ClusterHistory } from '../health/index.ts'
+import { mergeHistories, parseHistory, type ServerProbe, type ClusterHistory } from '../health/index.ts'
 import { EVENT_HISTORY_PATH, type EventHistoryResponse, type HistoryMetric } from '../../protocol/wire/index.ts'
 import type { TlsOptions, World } from '../../platform/world/index.ts'
 import { fanOut } from './fan-out.ts'
@@ -29,7 +29,7 @@ export async function fetchHistory(
   const fetchFrom = async (address: string): Promise<EventHistoryResponse | undefined> => {
     const fetchOptions = { tls: options.tls, timeoutMs: REQUEST_TIMEOUT_MS, maxBytes: MAX_RESPONSE_BYTES }
     const text = await httpGetText(world, { address, path: `${EVENT_HISTORY_PATH}${query}`, ...fetchOptions })
-    return text === undefined ? undefined : (JSON.parse(text) as EventHistoryResponse)
+    return parseHistory(text)
   }
   const responses = await fanOut(probes, async ({ name, address }) => [name, await fetchFrom(address)] as const)
   return {

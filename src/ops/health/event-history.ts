@@ -361,3 +361,13 @@ export function leadershipsOf(
     }
   return { leaderships, gaps: gaps.toSorted((a, b) => a.fromMs - b.fromMs) }
 }
+
+/** Parses a server's event history. Undefined for any other body, such as a proxy's. */
+export function parseHistory(text: string | undefined): EventHistoryResponse | undefined {
+  try {
+    const response = JSON.parse(text ?? '') as EventHistoryResponse
+    return Array.isArray(response.events) && typeof response.nowMs === 'number' ? response : undefined
+  } catch {
+    return undefined
+  }
+}

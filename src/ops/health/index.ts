@@ -36,7 +36,7 @@ export {
   votersUp,
 } from './cluster-state.ts'
 export { countServers } from './server-count.ts'
-export { type Scrape, parseMetrics, singleSample } from './prometheus.ts'
+export { type Scrape, parseMetrics, parseScrape, singleSample } from './prometheus.ts'
 export { lastBackupSeconds } from './backups.ts'
 export { describeMigration, migrationStateIn } from './etcd-migration.ts'
 export { examineRestore, unfinishedRestoreIn } from './unfinished-restore.ts'
@@ -46,7 +46,7 @@ export { canFinishUpgrade, commonLevelIn, keepsNoHistory, levelIn, versionsIn } 
 export type { Commands } from './commands.ts'
 export { type Finding, gibibytes, percent, seconds, errorsFirst, mergeFindings } from './findings.ts'
 export { isPeerRejection, peerRejection, rootCausesOf } from './root-causes.ts'
-export { type Downtime, mergeHistories, type ClusterHistory, type Leadership } from './event-history.ts'
+export { type Downtime, mergeHistories, parseHistory, type ClusterHistory, type Leadership } from './event-history.ts'
 export { latencyQuantiles, rate, series, withGaps, type ServerRun, type StepRange } from './time-series.ts'
 export { type Interval, unrecordedIn } from './recording-gaps.ts'
 export { examineGrowth } from './disk-growth.ts'

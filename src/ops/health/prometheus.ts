@@ -26,6 +26,11 @@ export function parseMetrics(text: string): Scrape {
   return samples
 }
 
+/** Parses the response to a scrape. Undefined if it has no metrics: a proxy's page must not pass for "no alarms". */
+export function parseScrape(text: string | undefined): Scrape | undefined {
+  return text !== undefined && /^# TYPE /m.test(text) ? parseMetrics(text) : undefined
+}
+
 /** Returns the value if there is exactly one sample of this name. */
 export function singleSample(samples: Scrape | undefined, name: string): number | undefined {
   const list = samples?.get(name)

@@ -68,11 +68,21 @@ export function openNotary({ url, key }: NotaryOptions): Notary {
 
 const EXACTLY = 'Give key, value and revision exactly as they were written, and ask a notary of this space.'
 
+/** What a notary's response contains, by status. A success ends with a whole signature line. */
+const NOTARY_BODIES: Readonly<Record<number, RegExp>> = {
+  200: /\n\u2014 \S+ \S+\n$/,
+  404: / revision \d/,
+  409: /^it has signed \d/,
+}
+
 async function fetchText(url: string, signal: AbortSignal | undefined): Promise<string> {
   const { status, text } = await httpGet(url, signal).catch((cause: unknown) => {
     const code = signal?.aborted === true ? 'cancelled' : 'unreachable'
     throw new SkeinError(failure(code, `the notary at ${new URL(url).host} did not answer`), { cause })
   })
+  // A proxy's page must not pass for a forged proof, or for the notary's word that it has no such change.
+  if (NOTARY_BODIES[status]?.test(text) === false)
+    throw new SkeinError(failure('protocol-error', `${new URL(url).host} answered ${status}, but not as a notary does`))
   if (status === 200) return text
   const reason = `the notary says: ${text.trim().slice(0, 300)}`
   if (status === 404) throw new SkeinError({ ...failure('not-found', reason), hint: EXACTLY })

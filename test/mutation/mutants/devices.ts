@@ -194,4 +194,43 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     ],
     test: { file: 'src/client/offline/device.long.test.ts', name: 'slow commits cause no duplicates or lost writes' },
   },
+  {
+    name: 'device-trusts-any-json',
+    bug: 'a proxy’s JSON counts as the acceptance of a batch',
+    edits: [
+      {
+        file: 'src/client/offline/http-remote.ts',
+        text: 'if (!hasAllResults(parsed, request)) return undefined',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/client/offline/open.test.ts',
+      name: 'a write stays unsent until a server gives its result, and `trouble` says why',
+    },
+  },
+  {
+    name: 'device-trusts-any-token',
+    bug: 'an error page stays the token, because no server gets to reject it',
+    edits: [{ file: 'src/client/offline/http-remote.ts', text: '!isProven || ', replacement: '' }],
+    test: {
+      file: 'src/client/offline/open.test.ts',
+      name: 'a token that no server has accepted is replaced after any failure',
+    },
+  },
+  {
+    name: 'device-trusts-restore',
+    bug: 'a device erases the values that a restored space lacks',
+    edits: [
+      {
+        file: 'src/client/offline/pull.ts',
+        text: 'applyUpdate(state.cache.cells, [], true)',
+        replacement: 'applyUpdate(new Map(), [], true)',
+      },
+    ],
+    test: {
+      file: 'src/client/offline/lost-values.test.ts',
+      name: 'values written since a backup are returned across restarts, and can be written again',
+    },
+  },
 ]

@@ -27,7 +27,8 @@ export function Phone({ name, path, edge, isInside: wasInside }: Props): JSX.Ele
     // Update optimistically, so that a re-render before the response does not flip the switch back.
     setInside(!isInside)
     try {
-      await fetch(`${path}/tunnel`, { method: isInside ? 'DELETE' : 'PUT' })
+      const { ok } = await fetch(`${path}/tunnel`, { method: isInside ? 'DELETE' : 'PUT' })
+      if (!ok) throw new Error('the demo has refused the request')
       setProblem('')
       edge.connect()
     } catch {

@@ -3,7 +3,7 @@ import http from 'node:http'
 import https from 'node:https'
 import type { TlsOptions } from '../../../platform/world/index.ts'
 import { tlsTextsOf } from '../../../platform/world/node/index.ts'
-import { parseMetrics, type Scrape } from '../../health/index.ts'
+import { parseScrape, type Scrape } from '../../health/index.ts'
 
 const MAX_BYTES = 16 * 1024 * 1024
 
@@ -13,7 +13,7 @@ export async function scrape(
   timeoutMs: number,
 ): Promise<Scrape | undefined> {
   const text = await fetchText(`${address}/metrics`, tls, timeoutMs)
-  return text === undefined ? undefined : parseMetrics(text)
+  return parseScrape(text)
 }
 
 function fetchText(url: string, tls: TlsOptions | undefined, timeoutMs: number): Promise<string | undefined> {

@@ -51,8 +51,19 @@ async function callScale(target: KubernetesTarget, method: 'GET' | 'PUT', body?:
       .end(body && JSON.stringify(body))
   })
   const responseText = await text(response)
-  if (response.statusCode === 200) return JSON.parse(responseText) as Scale
+  const scale = response.statusCode === 200 ? parseScale(responseText) : undefined
+  if (scale !== undefined && (body === undefined || scale.spec.replicas === body.spec.replicas)) return scale
   throw new Error(
     `Kubernetes answered ${response.statusCode} to ${method} ${path}: ${responseText.trim().slice(0, 500)}`,
   )
+}
+
+/** Undefined for any other body, such as a proxy's. */
+function parseScale(body: string): Scale | undefined {
+  try {
+    const scale = JSON.parse(body) as Partial<Scale> & { readonly kind?: string }
+    return scale.kind === 'Scale' ? { ...scale, spec: scale.spec ?? {} } : undefined
+  } catch {
+    return undefined
+  }
 }
