@@ -175,7 +175,7 @@ export const BULLMQ_MUTANTS: readonly Mutant[] = [
     bug: 'a call does not see an interrupted one, whose jobs appear later',
     edits: [
       {
-        file: 'src/client/bullmq/bulk.ts',
+        file: 'src/client/bullmq/interrupted.ts',
         text: 'header?.isCommitted !== true',
         replacement: 'header?.isCommitted !== false',
       },
