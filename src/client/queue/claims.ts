@@ -2,20 +2,17 @@
  * Job claims. A worker claims a job by creating a key with its lease. One nested transaction tries several jobs and
  * claims the first free one, which saves a round trip under contention.
  */
-import { EMPTY, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import type { Compare, RequestOp, ResponseOp, TxnRequest } from '../../protocol/etcd/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
+import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import type { ResponseOp } from '../../protocol/etcd/index.ts'
 import type { JobDefaults } from '../../protocol/wire/index.ts'
-import { codecs } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease-types.ts'
 import { expected, type Comparison, type Operation } from '../keys/transaction.ts'
 import { stillExists } from '../locks/wait-queue.ts'
-import { attemptsOf, freeStallsOf, plainMetadata, DEFAULT_METADATA, type JobMetadata } from './job-metadata.ts'
-import { keyIn, SETTINGS, type Records } from './key-layout.ts'
+import { attemptsOf, freeStallsOf, plainMetadata, type JobMetadata } from './job-metadata.ts'
+import { keyIn, type Records } from './key-layout.ts'
 import type { Batching } from './packed.ts'
-
-const DEFAULT_METADATA_BYTES = codecs.json<JobMetadata>().encode(DEFAULT_METADATA)
+import { claiming } from './state/client-claim.ts'
 
 /** What a worker needs of a job's key. A whole `Entry` is costly to create for every job. */
 export type StoredJob = Pick<Entry<Uint8Array>, 'key' | 'keyBytes' | 'modRevision'> & {
@@ -106,10 +103,11 @@ export function claimFirst(
   [id = '', ...others]: readonly string[],
 ): Operation<Taken | undefined> {
   const { jobs, about } = records
+  const claim = { text: claimText(claimant.mark, claimant.nowMs), lease: claimant.lease.id, setAt: claimant.setAt }
   const next = others.length === 0 ? undefined : claimFirst(records, claimant, others)
   return {
     space: records.space,
-    request: { type: 'txn', txn: claiming(records, claimant, id, next?.request) },
+    request: { type: 'txn', txn: claiming(records, claim, id, next?.request) },
     read(response) {
       const { succeeded, responses } = expected(response, 'txn').txn
       if (!succeeded) return next?.read(responses[0])
@@ -122,63 +120,8 @@ export function claimFirst(
   }
 }
 
-/** Builds the raw claim transaction by hand, because this path runs thousands of times a second. */
-function claiming(
-  records: Records,
-  { mark, lease, nowMs, setAt }: Claimant,
-  id: string,
-  next: RequestOp | undefined,
-): TxnRequest {
-  const job = keyIn(records.jobs, id)
-  const claim = keyIn(records.claims, id)
-  const about = keyIn(records.about, id)
-  const claimed = { ...PUT_DEFAULTS, key: claim, value: utf8(claimText(mark, nowMs)), lease: lease.id }
-  return {
-    compare: [
-      versionOf(job, COMPARE_RESULT.greater),
-      versionOf(claim, COMPARE_RESULT.equal),
-      unchanged(records, setAt),
-    ],
-    success: [
-      { type: 'put', put: claimed },
-      { type: 'range', range: { ...RANGE_DEFAULTS, key: job } },
-      { type: 'txn', txn: countAttempt(about) },
-    ],
-    failure: next === undefined ? [] : [next],
-  }
-}
-
-/**
- * Rewrites the job's metadata key (or creates the default), whose version counts attempts. An attempt thus counts even
- * if it crashes the worker.
- */
-function countAttempt(key: Uint8Array): TxnRequest {
-  return {
-    compare: [versionOf(key, COMPARE_RESULT.greater)],
-    success: [
-      { type: 'put', put: { ...PUT_DEFAULTS, key, ignoreValue: true } },
-      { type: 'range', range: { ...RANGE_DEFAULTS, key } },
-    ],
-    failure: [
-      { type: 'put', put: { ...PUT_DEFAULTS, key, value: DEFAULT_METADATA_BYTES } },
-      { type: 'range', range: { ...RANGE_DEFAULTS, key } },
-    ],
-  }
-}
-
 function countOf(response: ResponseOp | undefined): ResponseOp | undefined {
   return expected(response, 'txn').txn.responses.at(-1)
-}
-
-/** A compare on whether a key exists (`greater`) or is missing (`equal`). */
-function versionOf(key: Uint8Array, result: number): Compare {
-  return {
-    key,
-    rangeEnd: EMPTY,
-    result,
-    target: COMPARE_TARGET.version,
-    operand: { type: 'version', revision: 0 },
-  }
 }
 
 /** How much of a worker's name goes into its claim marker. Servers reject markers longer than 256 characters. */
@@ -198,16 +141,6 @@ export function markOf(name: string | undefined, random: string): string {
 function nameIn(mark: string): string | undefined {
   const end = mark.lastIndexOf('/')
   return end < 0 ? undefined : mark.slice(0, end).replaceAll('%20', ' ').replaceAll('%25', '%')
-}
-
-function unchanged({ all }: Records, setAt: number): Compare {
-  return {
-    key: keyIn(all, SETTINGS),
-    rangeEnd: EMPTY,
-    result: COMPARE_RESULT.equal,
-    target: COMPARE_TARGET.mod,
-    operand: { type: 'mod', revision: setAt },
-  }
 }
 
 /**

@@ -1,16 +1,14 @@
 /** Delayed jobs. Once a job is due, the next client that reads the queue promotes it from `later/` to `jobs/`. */
-import type { Entry } from '../keys/entry.ts'
 import type { Operation } from '../keys/transaction.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import { dueKey, readDueKey, type Records } from './key-layout.ts'
+import { promoteDue } from './state/unclaimed.ts'
 
 export type Due = { readonly atMs: number; readonly id: string }
 
 /** Value bytes moved per transaction, well below the request limit. */
 const MAX_MOVE_BYTES = 524_288
-/** Retry delay for promoting a delayed job whose id is in use by another job. */
-const ID_CONFLICT_RETRY_MS = 1_000
 
 /** The values of a page are read at once, and each may be as large as a request. */
 export const DUE_PER_PAGE: number = 16
@@ -48,7 +46,7 @@ async function promotePage(client: StoreCalls, records: Records, due: readonly D
   let moves: Operation<unknown>[] = []
   let bytes = 0
   for (const [i, { atMs, id }] of ready.entries()) {
-    moves.push(moveOne(client, records, { atMs, id }, results[i], nowMs))
+    moves.push(promoteDue(records, { atMs, id }, results[i], nowMs))
     bytes += results[i]?.bytes.length ?? 0
     // A large job moves alone.
     if (bytes + (results[i + 1]?.bytes.length ?? 0) < MAX_MOVE_BYTES && i < ready.length - 1) continue
@@ -56,37 +54,4 @@ async function promotePage(client: StoreCalls, records: Records, due: readonly D
     moves = []
     bytes = 0
   }
-}
-
-function moveOne(
-  client: StoreCalls,
-  { jobs, later, due }: Records,
-  { atMs, id }: Due,
-  delayed: Entry<Uint8Array> | undefined,
-  nowMs: number,
-): Operation<unknown> {
-  const key = dueKey(atMs, id)
-  if (delayed === undefined) return client.txn().if(later.when(id).missing()).do(due.op.delete(key)).nested()
-  // Retry later if the job's id is taken: a 0.1.0 client cannot see delayed jobs, and may have pushed one with that id.
-  // If `replace` has changed the job since it was read, the entry stays for the next read, and where `replace` expects it.
-  const again = client
-    .txn()
-    .if(due.when(key).exists(), jobs.when(id).exists())
-    .do(due.op.delete(key), due.op.put(dueKey(nowMs + ID_CONFLICT_RETRY_MS, id), ''))
-  return client
-    .txn()
-    .if(due.when(key).exists(), later.when(id).unchangedSince(delayed), jobs.when(id).missing())
-    .do(due.op.delete(key), later.op.delete(id), jobs.op.put(id, delayed.bytes))
-    .else(again.nested())
-    .nested()
-}
-
-/** Returns the operations that delay a job until `atMs`. */
-export function delayOperations(
-  { later, due }: Records,
-  id: string,
-  value: Uint8Array,
-  atMs: number,
-): readonly Operation<unknown>[] {
-  return [later.op.put(id, value), due.op.put(dueKey(atMs, id), '')]
 }

@@ -7,15 +7,15 @@
  * gets another id.
  */
 import { equalBytes, SkeinError } from '../../platform/base/index.ts'
-import { PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { isGeneratedId } from '../../protocol/wire/index.ts'
-import { codecs } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'
 import { expected, type Comparison, type Operation } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import type { View } from '../watches/view-types.ts'
 import { keyIn, type Records } from './key-layout.ts'
+import { dropRetained, dropRetainedBefore, renameDead, RETAINED, supersedeDead } from './state/finished.ts'
+import { txnOf } from './state/transition.ts'
 
 type QueueHost = { readonly client: StoreCalls; readonly records: Records }
 
@@ -44,7 +44,7 @@ export async function withEarlierRecords<T extends { readonly succeeded: boolean
   { ids, written }: { readonly ids: readonly string[]; readonly written: readonly Operation<unknown>[] },
   commit: (operations: readonly Operation<unknown>[]) => Promise<T>,
 ): Promise<T> {
-  const { results, done, why } = host.records
+  const { why } = host.records
   const custom = ids.filter((id) => !isGeneratedId(id))
   if (custom.length === 0) return commit([])
   const dead: string[] = []
@@ -52,7 +52,8 @@ export async function withEarlierRecords<T extends { readonly succeeded: boolean
     written.some(({ request }) => request.type === 'put' && equalBytes(request.put.key, key))
   const operations: Operation<unknown>[] = []
   for (const id of custom) {
-    for (const view of [results, done]) if (!isWritten(keyIn(view, id))) operations.push(view.op.delete(id))
+    for (const section of RETAINED)
+      if (!isWritten(keyIn(host.records[section], id))) operations.push(dropRetained(host.records, section, id))
     if (isWritten(keyIn(why, id))) continue
     const { read, ...reading } = revisionOf(why, id)
     operations.push({ ...reading, read: (response) => read(response) > 0 && dead.push(id) })
@@ -77,9 +78,7 @@ export async function dropEarlierRecords(
   const custom = ids.filter((id) => !isGeneratedId(id))
   if (custom.length === 0) return
   const { client, records } = host
-  const drop = (view: View<Uint8Array>, id: string): Operation<unknown> =>
-    client.txn().if(view.when(id).modRevision.lessThan(revision)).do(view.op.delete(id)).nested()
-  const drops = custom.map((id) => client.txn().do(drop(records.results, id), drop(records.done, id)).nested())
+  const drops = custom.map((id) => dropRetainedBefore(records, id, revision))
   await client
     .txn()
     .do(...drops)
@@ -102,12 +101,7 @@ async function supersede(
   const { results } = await client.txn().do(revisionOf(dead, id), revisionOf(why, id)).commit(options)
   const [deadAt = 0, whyAt = 0] = results
   if (deadAt === 0 || deadAt >= before || isSuperseded(deadAt, whyAt)) return
-  const put = { ...PUT_DEFAULTS, key: keyIn(dead, id), ignoreValue: true }
-  await client
-    .txn()
-    .if(dead.when(id).modRevision.equals(deadAt))
-    .do({ space: records.space, request: { type: 'put', put }, read: () => undefined })
-    .commit(options)
+  await txnOf(client, supersedeDead(records, id, deadAt)).commit(options)
 }
 
 /**
@@ -119,20 +113,13 @@ export async function renameDeadJob(
   job: Entry<Uint8Array>,
   held: Comparison,
 ): Promise<boolean> {
-  const { dead } = records
+  const { dead, why } = records
   const { key: id } = job
-  // Metadata moves as bytes: it may have fields of a newer client, or be damaged.
-  const why = client.with({ codec: codecs.bytes, prefix: keyIn(records.why, '') })
   const reason = await why.get(id)
   const kept = Array.from(id).slice(0, MAX_RENAMED_LENGTH).join('')
   for (let number = job.modRevision; ; number++) {
     const renamed = `${kept}~${number}`
-    const moves = [dead.op.delete(id), why.op.delete(id), dead.op.put(renamed, job.bytes)]
-    const move = client
-      .txn()
-      .if(dead.when(id).unchangedSince(job), dead.when(renamed).missing())
-      .do(...moves, ...(reason === undefined ? [] : [why.op.put(renamed, reason.bytes)]))
-      .else(revisionOf(dead, renamed))
+    const move = txnOf(client, renameDead(records, job, reason?.bytes, renamed)).else(revisionOf(dead, renamed))
     const outcome = await client.txn().if(held).do(move.nested()).commit()
     if (!outcome.succeeded) return false
     const [moved] = outcome.results

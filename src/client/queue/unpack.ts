@@ -21,6 +21,8 @@ import type { CallOptions } from '../rpc/index.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import { CURSOR, type Records } from './key-layout.ts'
 import { resumingPages } from './resuming-scan.ts'
+import { dropCursor, unpack } from './state/segments.ts'
+import { txnOf } from './state/transition.ts'
 
 type UnpackHost = { readonly client: StoreCalls; readonly records: Records }
 
@@ -54,7 +56,8 @@ export async function unpackOnClient(host: UnpackHost, options: CallOptions = {}
   const cursor = stored && text(stored.bytes)
   await unpackSection(host, 'held', splitBatch, options)
   await unpackSection(host, 'segments', (entry) => splitSegment(entry, cursor), options)
-  if (cursor !== undefined && locateJob(cursor) !== undefined) await all.delete(CURSOR, options)
+  if (cursor !== undefined && locateJob(cursor) !== undefined)
+    await host.client.txn().do(dropCursor(host.records)).commit(options)
 }
 
 async function unpackSection(
@@ -69,16 +72,8 @@ async function unpackSection(
       for (;;) {
         const entry = await view.get(key, options)
         const { jobs, rest } = (entry && split(entry)) ?? {}
-        if (jobs === undefined) break
-        const puts = jobs.flatMap(({ id, value, record }) => {
-          const job = records.jobs.op.put(id, value)
-          return record === undefined ? [job] : [records.all.op.put(`about/${id}`, record), job]
-        })
-        await client
-          .txn()
-          .if(view.when(key).unchangedSince(entry))
-          .do(...puts, rest === undefined ? view.op.delete(key) : view.op.put(key, rest))
-          .commit(options)
+        if (entry === undefined || jobs === undefined) break
+        await txnOf(client, unpack(records, section, entry, jobs, rest)).commit(options)
       }
 }
 

@@ -2,8 +2,8 @@
  * Turns the differences in a queue's keys into steps on its jobs. A job may be in several of those keys, and is
  * reverted when the first of them in `homesOf` comes up, so that no list of handled jobs is needed.
  */
-import { EMPTY, fromLatin1, latin1, text } from '../../platform/base/index.ts'
-import type { KeyValue, RequestOp } from '../../protocol/etcd/index.ts'
+import { fromLatin1, latin1, text } from '../../platform/base/index.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
 import {
   decodeBatch,
   decodeGroupRecord,
@@ -13,9 +13,8 @@ import {
   locateJob,
   packedId,
 } from '../../protocol/wire/index.ts'
-import { codecs } from '../codec.ts'
-import { when } from '../keys/transaction.ts'
 import { CURSOR, SETTINGS } from '../queue/key-layout.ts'
+import { dropCursorIn } from '../queue/state/segments.ts'
 import type { JobName, JobAtRevisions, JobStates } from './job-states.ts'
 import { jobsNamedBy, keepsWaiting, SECTIONS, segmentKey } from './job-states.ts'
 import { enforces, hasOrderedGroups, queueRulesIn } from './queue-rules.ts'
@@ -195,17 +194,7 @@ async function segmentSteps(reader: QueueReader, cause: KeyName, queue: KeyName,
   const removal: UndoStep = {
     type: 'write',
     changes: [{ ...versions, old: value && { value, lease: 0n } }],
-    amend: (writes) => (value === undefined ? [...writes, dropCursorIn(queue, name)] : writes),
+    amend: (writes) => (value === undefined ? [...writes, dropCursorIn(fromLatin1(queue + CURSOR), name)] : writes),
   }
   return [...steps, withinRange(reader, removal, queue, [queue + CURSOR])]
-}
-
-/** Deletes the cursor if it points into this segment by then: workers may move it until the segment is gone. */
-function dropCursorIn(queue: KeyName, segment: string): RequestOp {
-  const key = fromLatin1(queue + CURSOR)
-  const { value } = when(codecs.text, key)
-  // Positions are hexadecimal, and so sort before `g`.
-  const compare = [value.greaterThan(segment).compare, value.lessThan(`${segment}g`).compare]
-  const success: readonly RequestOp[] = [{ type: 'deleteRange', deleteRange: { key, rangeEnd: EMPTY, prevKv: false } }]
-  return { type: 'txn', txn: { compare, success, failure: [] } }
 }

@@ -260,7 +260,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     bug: 'a worker takes a job that another one has',
     edits: [
       {
-        file: 'src/client/queue/claims.ts',
+        file: 'src/client/queue/state/client-claim.ts',
         text: '      versionOf(claim, COMPARE_RESULT.equal),\n',
         replacement: '',
       },

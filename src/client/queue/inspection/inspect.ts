@@ -10,13 +10,14 @@ import { checkTypes, type CallOptions } from '../../rpc/index.ts'
 import type { View } from '../../watches/view-types.ts'
 import { readClaim } from '../claims.ts'
 import { failureIn, type JobFailure } from '../job-failure.ts'
-import { revived } from '../job-metadata.ts'
 import { isTick, pushedMs, readDueKey, SETTINGS, type Records } from '../key-layout.ts'
 import { countPackedWith, firstPackedJobs, heldJobs } from './packed-listing.ts'
 import { revisionOf } from '../reused-ids.ts'
 import { liveEntries, readSummary, type IndexReader } from './from-index.ts'
 import { batchingIn } from '../settings.ts'
 import { resumingPages } from '../resuming-scan.ts'
+import { removeDead, revive } from '../state/finished.ts'
+import { txnOf } from '../state/transition.ts'
 
 /** Jobs per page. A page's failure reasons are read in one transaction. */
 const PAGE = 100
@@ -258,19 +259,11 @@ export async function retryDeadJob(
   options?: CallOptions,
 ): Promise<void> {
   await refuseIfBullmq(records, 'job.retry() or queue.retryJobs()', options)
-  const { jobs, later, about, dead, why } = records
+  const { jobs, later, dead, why } = records
   const { results } = await commitUnconditionally(client, [dead.op.get(id), why.op.get(id)], options)
   const [job, reason] = results
   if (job === undefined) throw missing(id)
-  const outcome = await client
-    .txn()
-    .if(dead.when(id).unchangedSince(job), jobs.when(id).missing(), later.when(id).missing())
-    .do(
-      dead.op.delete(id),
-      why.op.delete(id),
-      jobs.op.put(id, value ?? job.bytes),
-      about.op.put(id, revived(metadataIn(reason))),
-    )
+  const outcome = await txnOf(client, revive(records, job, metadataIn(reason), value ?? job.bytes))
     .else(revisionOf(jobs, id), revisionOf(later, id))
     .commit(options)
   if (outcome.succeeded) return
@@ -291,9 +284,7 @@ export async function deleteDeadJob(
   options?: CallOptions,
 ): Promise<boolean> {
   await refuseIfBullmq(records, 'job.remove() or queue.clean()', options)
-  const { dead, why } = records
-  const { results } = await commitUnconditionally(client, [dead.op.delete(id), why.op.delete(id)], options)
-  return results[0].deleted > 0
+  return (await commitUnconditionally(client, [removeDead(records, id)], options)).results[0]
 }
 
 /** Damaged metadata must not hide its job, or those after it. */

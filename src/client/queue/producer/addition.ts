@@ -3,19 +3,12 @@ import { failure, SkeinError } from '../../../platform/base/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import type { ClientEnvironment } from '../../wait-scope.ts'
-import { delayOperations } from '../delayed-jobs.ts'
 import { checkGroupedId, explainRefusal } from '../groups.ts'
 import { isUnclaimable, isWidePlace, type Records } from '../key-layout.ts'
 import { explainLackOfOrder, packedOperation, type Batching } from '../packed.ts'
-import {
-  metadataOfPush,
-  needsMetadata,
-  startOf,
-  type PushOptions,
-  type PushOutcome,
-  type PushTimes,
-} from './push-options.ts'
-import type { NewJob } from './replace.ts'
+import { branch } from '../state/transition.ts'
+import { add, addPlain, type NewJob } from '../state/unclaimed.ts'
+import { metadataOfPush, needsMetadata, type PushOptions, type PushOutcome, type PushTimes } from './push-options.ts'
 
 export type PushHost = Pick<ClientEnvironment, 'clock' | 'random'> & {
   readonly client: StoreCalls
@@ -25,38 +18,26 @@ export type PushHost = Pick<ClientEnvironment, 'clock' | 'random'> & {
 
 /** The operation that adds a job. It is a no-op if a caller-chosen id is in use. */
 export function addition(host: PushHost, id: string, value: Uint8Array, options: PushTimes): Operation<PushOutcome> {
-  const { client, records, clock } = host
-  const { jobs, later, about } = records
+  const { records, clock } = host
+  if (options.id === undefined && !needsMetadata(options))
+    return { ...addPlain(records, id, value), read: () => ({ id, isNew: true }) }
   const nowMs = clock.wallMs()
-  const atMs = startOf(options, nowMs)
-  const isUsual = !needsMetadata(options)
-  if (isUsual && options.id === undefined) return { ...jobs.op.put(id, value), read: () => ({ id, isNew: true }) }
-  const { metadata, before } = newJobOf(records, id, options, nowMs)
-  const added =
-    atMs !== undefined && atMs > nowMs ? delayOperations(records, id, value, atMs) : [jobs.op.put(id, value)]
-  // Servers with automatic packing do not count a packed job as missing.
-  const isNew = options.id === undefined ? [] : [jobs.when(id).missing(), later.when(id).missing()]
-  const { read, ...nested } = client
-    .txn()
-    .if(...isNew)
-    // The metadata goes first, so that the servers index the job once, in its final place.
-    .do(...before, ...(isUsual ? [] : [about.op.put(id, metadata)]), ...added)
-    .nested()
-  return { ...nested, read: (response) => ({ id, isNew: read(response).succeeded }) }
+  const { guards, writes } = add(records, newJobOf(records, id, value, options, nowMs), nowMs)
+  const { space, request, read } = branch(records, guards, writes)
+  return { space, request, read: (response) => ({ id, isNew: read(response) }) }
 }
 
-export function newJobOf(records: Records, id: string, options: PushTimes, nowMs: number): NewJob {
-  const { group, keepResult } = options
+export function newJobOf(records: Records, id: string, value: Uint8Array, options: PushTimes, nowMs: number): NewJob {
+  const { group } = options
   if (options.id !== undefined) checkClaimable(records, id)
   if (group !== undefined) checkGroupedId(records, id, group)
   const metadata = metadataOfPush(id, options, nowMs)
   const { priority } = metadata
   // Older servers would ignore the group or the priority. They reject this operation instead.
-  const guard =
+  const featureChecks =
     (group ?? priority) === undefined ? [] : [packedOperation(records, group === undefined ? 'check' : 'control')]
-  if (isWidePlace(options)) guard.push(packedOperation(records, 'index'))
-  const stale = keepResult === undefined || options.id === undefined ? [] : [records.results.op.delete(id)]
-  return { metadata, before: [...guard, ...stale] }
+  if (isWidePlace(options)) featureChecks.push(packedOperation(records, 'index'))
+  return { id, value, metadata, featureChecks, isPlain: !needsMetadata(options), hasCustomId: options.id !== undefined }
 }
 
 /** A job that no worker can claim would wait for ever, although its push has succeeded. */

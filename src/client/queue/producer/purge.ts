@@ -1,5 +1,4 @@
 /** Empties a queue: removes the jobs that are delayed or waiting, page by page, and never one that a worker has. */
-import { utf8 } from '../../../platform/base/index.ts'
 import { decodeSegment, isSegmentName } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
@@ -11,6 +10,7 @@ import { isNested } from '../dispatch/read-queue.ts'
 import { resumingPages } from '../resuming-scan.ts'
 import { dropEarlierRecords } from '../reused-ids.ts'
 import type { Session } from '../session.ts'
+import { removeSegment } from '../state/segments.ts'
 
 type PurgedQueue = Pick<Session, 'client' | 'records'>
 type Removal = { readonly id: string; readonly operation: Operation<{ readonly succeeded: boolean }> }
@@ -36,7 +36,7 @@ export async function purgeJobs(host: PurgedQueue, options: CallOptions = {}): P
     removed += await remove(host, removals, options)
   }
   for await (const page of resumingPages(segments, scan))
-    for (const { key } of page) if (isSegmentName(key)) removed += await removeSegment(host, key, options)
+    for (const { key } of page) if (isSegmentName(key)) removed += await purgeSegment(host, key, options)
   for await (const page of resumingPages(jobs, scan)) {
     const own = page.filter(({ key, lease }) => lease === 0n && !isNested(key))
     const removals = own.map(({ key: id, createRevision }): Removal => {
@@ -63,20 +63,16 @@ async function remove(host: PurgedQueue, removals: readonly Removal[], options: 
   return removed.length
 }
 
-/** Deletes a segment, and the cursor if it points into it. Busy workers keep moving the cursor, so it is not fenced. */
-async function removeSegment({ client, records }: PurgedQueue, name: string, options: CallOptions): Promise<number> {
+async function purgeSegment({ client, records }: PurgedQueue, name: string, options: CallOptions): Promise<number> {
   const { all, segments } = records
-  // The cursor is a job's id, which is its segment's name and more hex digits.
-  const { value } = all.when(CURSOR)
-  const isInside = client.txn().if(value.greaterThan(utf8(name)), value.lessThan(utf8(`${name}g`)))
-  const dropCursor = isInside.do(all.op.delete(CURSOR)).nested()
   for (;;) {
     const segment = await segments.get(name, options)
     if (segment === undefined || decodeSegment(segment.bytes) === undefined) return 0
+    const { guards, writes } = removeSegment(records, segment)
     const outcome = await client
       .txn()
-      .if(segments.when(name).unchangedSince(segment))
-      .do(all.op.get(CURSOR), segments.op.delete(name), dropCursor)
+      .if(...guards)
+      .do(all.op.get(CURSOR), ...writes)
       .commit(options)
     if (outcome.succeeded) return waitingIn(segment, outcome.results[0]).length
   }

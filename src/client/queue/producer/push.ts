@@ -225,7 +225,7 @@ async function replace(
   const { id } = options
   if (id === undefined || isGeneratedId(id))
     refuse('invalid-request', 'replace needs an id of your own, which names the job to replace')
-  const job = newJobOf(host.records, id, options, host.clock.wallMs())
+  const job = newJobOf(host.records, id, value, options, host.clock.wallMs())
   const replacement = { ...job, id, value, addition: addition(host, id, value, options) }
   const { result: isNew, isFirst } = await replacements(id, async () => replaceJob(host, replacement, options), options)
   return { id, isNew: isNew && isFirst }

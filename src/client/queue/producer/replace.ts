@@ -9,15 +9,13 @@ import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import type { ClientEnvironment } from '../../wait-scope.ts'
-import { delayOperations } from '../delayed-jobs.ts'
-import { replaced, type JobMetadata } from '../job-metadata.ts'
+import { replaced } from '../job-metadata.ts'
 import { contended, MAX_CONFLICTS } from '../contention.ts'
 import { dueKey, type Records } from '../key-layout.ts'
 import { revisionOf } from '../reused-ids.ts'
 import { promotionOf } from './promote.ts'
-
-/** A job's metadata, and the operations that go before its keys. */
-export type NewJob = { readonly metadata: JobMetadata; readonly before: readonly Operation<unknown>[] }
+import { delay } from '../state/transition.ts'
+import { beforeAdding, type NewJob } from '../state/unclaimed.ts'
 
 type Replacement = NewJob & {
   readonly id: string
@@ -65,7 +63,7 @@ export async function replaceJob(
     const { succeeded, revision } = await client
       .txn()
       .if(claims.when(id).missing(), about.when(id).unchangedSince(known), ...isUnchanged)
-      .do(...job.before, ...removals, about.op.put(id, written), ...delayOperations(records, id, value, atMs))
+      .do(...beforeAdding(records, job), ...removals, about.op.put(id, written), ...delay(records, id, value, atMs))
       .commit(options)
     if (!succeeded) {
       await createConflictBackoff(host)(attempt)
@@ -97,6 +95,6 @@ async function queueBehindActive(
     .txn()
     .if(later.when(id).exists())
     .do(later.op.put(id, value))
-    .else(...delayOperations(records, id, value, atMs))
+    .else(...delay(records, id, value, atMs))
   return (await client.txn().if(claims.when(id).exists()).do(store.nested()).commit(options)).succeeded
 }

@@ -1,7 +1,7 @@
 /** What all transitions of a job are made of, and the one function through which a job is removed. */
 import { EMPTY } from '../../../platform/base/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, type Compare } from '../../../protocol/etcd/index.ts'
-import { expected, type Comparison, type Operation } from '../../keys/transaction.ts'
+import { expected, type Comparison, type Operation, type Transaction } from '../../keys/transaction.ts'
 import type { View } from '../../watches/view-types.ts'
 import { dueKey, keyIn, type Records } from '../key-layout.ts'
 
@@ -9,6 +9,16 @@ export type Writes = readonly Operation<unknown>[]
 
 /** The writes are right only if the guards hold in their transaction. */
 export type JobTransition = { readonly guards: readonly Comparison[]; readonly writes: Writes }
+
+export function txnOf(
+  client: { txn(): Transaction },
+  { guards, writes }: JobTransition,
+): Transaction<readonly unknown[]> {
+  return client
+    .txn()
+    .if(...guards)
+    .do(...writes)
+}
 
 /** A compare on whether a key exists (`greater`) or is missing (`equal`). It is much cheaper than `view.when`. */
 export function versionOf(key: Uint8Array, result: number): Compare {
