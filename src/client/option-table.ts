@@ -87,7 +87,7 @@ const PUSH: OptionNames<PushOptions> = {
   front: true,
 }
 /** `withOutcome` is missing from the last overload of `push`, from which the table's type is derived. */
-const OUTCOME = { ...PUSH, withOutcome: true } as const
+const OUTCOME = { ...PUSH, withOutcome: true, replace: true, afterActive: true } as const
 
 const CLIENT: Table<Client> = {
   range: [1, READ],
@@ -161,7 +161,7 @@ const OPERATIONS: Table<View<unknown>['op']> = {
   deleteRange: [1, PREVIOUS],
 }
 const QUEUE: Table<JobQueue<unknown>> = {
-  push: [1, { ...CALL, ...OUTCOME, replace: true, afterActive: true }],
+  push: [1, { ...CALL, ...OUTCOME }],
   pushMany: [
     1,
     { ...CALL, ...ATTEMPTS, delayMs: true, delay: true, at: true, priority: true, front: true, each: true },
@@ -347,6 +347,7 @@ const MAINTENANCE: Table<Client['maintenance']> = {
 const DEAD: Table<JobQueue<unknown>['dead']> = {
   list: [0, CALL],
   retry: [1, { ...CALL, value: true }],
+  retryAll: [0, CALL, 'rejects'],
   delete: [1, CALL],
 }
 const DONE: Table<JobQueue<unknown>['done']> = { get: [1, CALL], list: [0, CALL] }

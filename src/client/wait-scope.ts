@@ -209,20 +209,22 @@ function ownedLease(lease: Lease): HolderLease {
   }
 }
 
-/** Resolves when one of these keys has changed after `revision`. */
+/** Resolves when one of these keys has changed after `revision`, with the revision of that change if it is known. */
 export async function nextChange(
   client: WatchCalls,
   keys: { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array },
   revision: number,
   signal: AbortSignal,
   noPut = false,
-): Promise<void> {
+): Promise<number | undefined> {
   const watch = client.watch({ ...keys, startRevision: revision + 1, signal, noPut })
   try {
-    await watch[Symbol.asyncIterator]().next()
+    const step = await watch[Symbol.asyncIterator]().next()
+    return step.done === true ? undefined : step.value.events[0]?.kv.modRevision
   } catch (error) {
     // After a compaction or a change of cluster, assume a change; the caller re-reads the keys.
     if (!(error instanceof SkeinError) || !['compacted', 'wrong-cluster'].includes(error.code)) throw error
+    return undefined
   } finally {
     watch.close()
   }

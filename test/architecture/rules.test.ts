@@ -40,6 +40,22 @@ const EXAMPLES: readonly {
   readonly good: readonly Snippet[]
 }[] = [
   {
+    rule: 'only a transition',
+    bad: [
+      ['src/client/queue/a.ts', 'later.op.delete(id)'],
+      ['src/client/queue/worker/a.ts', 'records[section].op.put(id, value)'],
+      ['src/client/queue/a.ts', 'await records.about.put(id, value)'],
+      ['src/client/queue/a.ts', "packedOperation(records, 'cancel', { ids })"],
+      ['src/client/undo/a.ts', "const request = { type: 'put', put }"],
+      ['src/client/a.ts', 'recordsOf(client, name).jobs.op.put(id, value)'],
+    ],
+    good: [
+      ['src/client/queue/state/a.ts', 'later.op.delete(id)'],
+      ['src/client/queue/a.ts', 'ticks.op.put(name, time); later.op.get(id) // view.op.put(key)'],
+      ['src/client/locks/a.ts', 'view.op.put(key, value)'],
+    ],
+  },
+  {
     rule: 'imports between modules',
     bad: [
       ['src/raft/a.ts', "import { x } from '../storage/wal/index.ts'"],

@@ -201,6 +201,30 @@ const READS_FOREIGN_ERRORS: ReadonlySet<string> = new Set([
 const LITERAL_WORDING =
   /\b(?:message|reason)\??\.(?:includes|startsWith|endsWith|match)\(['`/]|\/\w*\.(?:test|exec)\([\w.?]*\b(?:message|reason)\)/g
 
+/** A write through a view other than those without jobs, a write as etcd's message, or a change of packed jobs. */
+const JOB_WRITE = new RegExp(
+  [
+    String.raw`(?<!\b(?:ticks|next|schedules|timetable))\.op\.(?:put|delete|deleteRange)\((?!SETTINGS)`,
+    String.raw`(?<![.\w])op\.(?:put|delete|deleteRange)\(`,
+    String.raw`(?:(?<![.\w#])|records\.)(?:client|jobs|claims|later|due|about|dead|why|done|results|segments|held)\.(?:put|delete|deleteRange|update)\(`,
+    String.raw`\ball\.(?:put|deleteRange|update)\((?!\s*SETTINGS)|\b(?:await |records\.)all\.delete\(`,
+    String.raw`\btype: '(?:put|deleteRange|enqueue)'|\bpackedOperation\([\w.]+, '(?:complete|unpack|release|cancel)'`,
+  ].join('|'),
+  'g',
+)
+
+/** An undo's writer commits the bytes that `state/reverted.ts` chooses, as it does for any key. */
+const JOB_WRITERS = /^src\/client\/(?:queue\/state\/|bullmq\/|undo\/(?:writer|settings-steps)\.ts)/
+
+function foreignJobWrites(source: Source): Violation[] {
+  const { path, text, code } = source
+  const knowsJobs =
+    /^src\/client\/(?:queue|undo)\//.test(path) || (path.startsWith('src/client/') && /\brecordsOf\b/.test(code))
+  if (!isSource(path) || !knowsJobs || JOB_WRITERS.test(path)) return []
+  const inCode = [...text.matchAll(JOB_WRITE)].filter(({ index }) => code[index] !== ' ')
+  return inCode.map((match) => violation(source, match.index, match[0]))
+}
+
 export const RULES: readonly Rule[] = [
   {
     name: 'imports between modules point downwards',
@@ -251,6 +275,11 @@ export const RULES: readonly Rule[] = [
           return isAllowed ? [] : [violation(source, at, `${part} must not import ${target}`)]
         })
       }),
+  },
+  {
+    name: "only a transition writes a job's keys",
+    fix: 'add a transition to src/client/queue/state, and its cells to the table test there',
+    check: (sources) => sources.flatMap(foreignJobWrites),
   },
   {
     name: 'node:* only where the world is touched (rule 1)',

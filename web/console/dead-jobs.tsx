@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { failure, SkeinError, utf8 } from '../../src/platform/base/index.ts'
-import { type CallOptions, codecs, type JobQueue } from '../../src/client/index.ts'
+import { type CallOptions, codecs, idsInOrderOfDeath, isErrorOfOneJob, type JobQueue } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { type Dead, DeadJobRow, JobCommand } from './dead-job.tsx'
 import { escapeText } from './escape.ts'
@@ -13,13 +13,11 @@ import { PollResult } from './poll-result.tsx'
 import { count } from './units.ts'
 
 const FIRST = 50
-/** Errors after which a bulk action continues with the next job. */
-const OF_ONE_JOB: ReadonlySet<string> = new Set(['not-found', 'already-exists', 'request-too-large', 'invalid-request'])
 /** Dead jobs are listed with their values, so they are polled less often than the counts. */
 const EVERY_MS = 10_000
 const LIST_MS = 10_000
-/** Concurrency of bulk retry and delete. */
-const CONCURRENCY = 8
+/** Retries go one by one, because their order is the order in which the jobs run. */
+const CONCURRENCY = { Retry: 1, Delete: 8 } as const
 
 type Props = { readonly queue: string; readonly total: number; readonly onDone: () => void }
 
@@ -110,7 +108,7 @@ function BulkActions({ queue, jobs, ticked, onDone }: TogetherProps): JSX.Elemen
   const some = jobs.filter(({ id }) => ticked.has(id))
   const wanted = some.length > 0 ? some : jobs
   const many = count(wanted.length, 'job')
-  const each = async (verb: string, act: (id: string) => Promise<unknown>): Promise<void> => {
+  const each = async (verb: 'Retry' | 'Delete', act: (id: string) => Promise<unknown>): Promise<void> => {
     if (
       !(await ask({
         title: `${verb} ${many}?`,
@@ -122,13 +120,14 @@ function BulkActions({ queue, jobs, ticked, onDone }: TogetherProps): JSX.Elemen
       return
     const left: SkeinError[] = []
     const note = (error: unknown): void => {
-      if (!(error instanceof SkeinError) || !OF_ONE_JOB.has(error.code)) throw error
+      if (!isErrorOfOneJob(error)) throw error
       if (error.code !== 'not-found') left.push(error)
     }
     try {
-      for (let i = 0; i < wanted.length; i += CONCURRENCY) {
+      const ids = await idsInOrderOfDeath(wanted)
+      for (let i = 0; i < ids.length; i += CONCURRENCY[verb]) {
         setProgress(`${i} of ${many} are done.`)
-        await Promise.all(wanted.slice(i, i + CONCURRENCY).map(async ({ id }) => act(id).catch(note)))
+        await Promise.all(ids.slice(i, i + CONCURRENCY[verb]).map(async (id) => act(id).catch(note)))
       }
     } finally {
       setProgress('')

@@ -1,12 +1,8 @@
 /** `skein queue retry`, `delete`, `cancel` and `promote`, which change jobs. */
-import type { JobQueue } from '../../client/index.ts'
-import { SkeinError } from '../../platform/base/index.ts'
+import { idsInOrderOfDeath, isErrorOfOneJob, type JobQueue } from '../../client/index.ts'
 import { EXIT, refuse } from '../exit.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
-
-/** Errors after which `--all-dead` continues with the next job. */
-const OF_ONE_JOB: ReadonlySet<string> = new Set(['not-found', 'already-exists', 'request-too-large', 'invalid-request'])
 
 export async function cancel(jobs: JobQueue<Uint8Array>, id: string, output: Output): Promise<number> {
   if (!(await jobs.cancel(id)))
@@ -49,14 +45,11 @@ export async function forDeadJobs(
     report()
     return EXIT.ok
   }
-  // List all ids first, or a job that dies again meanwhile could be retried twice.
-  const listed: string[] = []
-  for await (const { id } of jobs.dead.list()) listed.push(id)
-  for (const id of listed) {
+  for (const id of await idsInOrderOfDeath(jobs.dead.list())) {
     try {
       if ((await act(id)) !== false) ids.push(id)
     } catch (error) {
-      if (!(error instanceof SkeinError && OF_ONE_JOB.has(error.code))) {
+      if (!isErrorOfOneJob(error)) {
         if (ids.length + left.length > 0) report()
         throw error
       }

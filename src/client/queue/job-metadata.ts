@@ -31,7 +31,7 @@ export type JobMetadata = {
   readonly fromDefaults?: readonly string[]
   /** How long the job's result is kept, such as `1h`. */
   readonly keepResult?: string
-  /** Whether a later value may wait behind this job (`state/claimed.ts`). */
+  /** Whether its worker should expect a follow-up (`state/claimed.ts`). */
   readonly afterActive?: boolean
   /** The job's earliest start time, if any. */
   readonly atMs?: number

@@ -30,6 +30,7 @@ import { promoteJob, promoteOperation } from './producer/promote.ts'
 import { checkGroup, readFlowStatus } from './groups.ts'
 import { datedPush, inClusterTime, isDelayed } from './producer/due-time.ts'
 import { purgeJobs } from './producer/purge.ts'
+import { replaceOperation } from './producer/replace.ts'
 import { idleWorkers } from './worker/idle-workers.ts'
 import type { PushOptions, SinglePushOptions } from './producer/push-options.ts'
 import type { Push } from './producer/push-plan.ts'
@@ -53,6 +54,7 @@ import {
   oldestWaiting,
   repeatedJobs,
   retryDeadJob,
+  retryDeadJobs,
 } from './inspection/inspect.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
 import type { JobQueue } from './types.ts'
@@ -302,8 +304,8 @@ function adminCalls<T, R>(
     },
     get: async (id, options) => getJob({ client, records }, codec, id, options),
     list: (options) => listJobs({ client, records }, codec, options) as never,
-    promote: async (id, options) => promoteJob({ client, records }, id, options),
-    cancel: async (id, options) => cancelJob(client, records, id, options),
+    promote: async (id, options) => promoteJob({ client, records, time }, id, options),
+    cancel: async (id, options) => cancelJob({ client, records, warnSparingly }, id, options),
     purge: async (options) => purgeJobs({ client, records }, options),
     groups: async (options) => (await readFlowStatus(client, records, () => time.clusterMs(), options)).groups,
     result: async (id, options = {}) => (await awaitResult({ ...parts, records }, id, options)) as never,
@@ -323,6 +325,7 @@ function adminCalls<T, R>(
       async retry(id, { value, ...options } = {}) {
         await retryDeadJob(client, records, { id, value: value === undefined ? undefined : encode(value) }, options)
       },
+      retryAll: async (options) => retryDeadJobs(client, records, options),
       delete: async (id, options) => deleteDeadJob(client, records, id, options),
     },
     done: {
@@ -342,18 +345,23 @@ function adminCalls<T, R>(
 }
 
 function operationsOf<T>(
-  { client, time }: AdminDependencies,
+  { client, time, warnSparingly }: AdminDependencies,
   { records, pusher }: Pick<KnownQueue, 'records' | 'pusher'>,
   encode: (value: T) => Uint8Array,
 ): JobQueue<T>['op'] {
+  const host = { client, records, time, warnSparingly }
   const ofDefault = records.space === 'default' ? { queues: [records.nameBytes] } : {}
   return {
-    push(value: T, options: PushOptions & WithOutcome = {}) {
-      const push = { ...datedPush(time, pusher, encode(value), inMilliseconds(options)), ...ofDefault }
+    push(value: T, given: SinglePushOptions & WithOutcome = {}) {
+      const options = inMilliseconds(given)
+      const push =
+        options.replace === true
+          ? replaceOperation(host, encode(value), options)
+          : { ...datedPush(time, pusher, encode(value), options), ...ofDefault }
       const withId: Operation<string> = { ...push, read: (response) => push.read(response).id }
       return (options.withOutcome === true ? push : withId) as never
     },
-    cancel: (id) => cancelOperation(client, records, id),
-    promote: (id) => promoteOperation(client, records, id),
+    cancel: (id) => cancelOperation(host, id),
+    promote: (id) => promoteOperation(host, id),
   }
 }

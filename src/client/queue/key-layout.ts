@@ -1,9 +1,9 @@
 /**
- * A queue's key layout. All keys are under `QUEUE/`; ID is a job id.
+ * A queue's key layout. All keys are under `QUEUE/`; ID is a job id. `state/` has the states that a job's keys form.
  *
  *   jobs/ID        the value of a waiting or active job
  *   claims/ID      a worker's claim on the job, attached to its lease
- *   later/ID       the value of a delayed job
+ *   later/ID       the value of a delayed job, or of the follow-up of the one in `jobs/`
  *   due/TIME-ID    index of `later/` by due time
  *   about/ID       job metadata (retry policy, attempts, last error), from `push` options or the first attempt (`job-metadata.ts`)
  *   dead/ID        the value of a dead-lettered job (`reused-ids.ts` if its id is used again)

@@ -9,6 +9,7 @@ import type { StoreCalls } from '../store-calls.ts'
 import { createWaitScope, nextChange, type ClientEnvironment, type WaitOptions } from '../wait-scope.ts'
 import { keyIn, type Records } from './key-layout.ts'
 import { isSuperseded, revisionOf } from './reused-ids.ts'
+import { followUpOf, stateOf } from './state/job-state.ts'
 
 /** The limit on a job's result as JSON. It shares a size-limited request with the application's writes. */
 export const MAX_RESULT_BYTES = 262_144
@@ -50,13 +51,24 @@ export async function awaitResult(
       const reads = [about.op.get(id), why.op.get(id), results.op.get(id), ...places] as const
       const read = await scope.retry(async () => commitUnconditionally(client, reads, { signal: scope.signal }))
       const [live, dead, kept, readyAt, delayedAt, deadAt] = read.results
+      const state = stateOf({ ready: readyAt || undefined, later: delayedAt || undefined })
+      // A follow-up that was pushed before this call is the latest job with the id. A later one is not awaited.
+      if (seenAt === 0 && followUpOf(state) !== undefined) {
+        if (live?.value.keepResult === undefined)
+          throw none('it has the options of a job without keepResult, which it follows')
+        scope.beforeWaiting()
+        const readyRevision = await awaitFollowUp(client, records, id, read.revision, scope)
+        if (readyRevision === 'cancelled') throw none('it was cancelled')
+        seenAt = readyRevision
+        continue
+      }
       // The job that has this id now may be the successor of the awaited one.
       const hasCompleted = seenAt > 0 && (kept?.modRevision ?? 0) > seenAt
-      if (readyAt + delayedAt > 0 && !hasCompleted) {
+      if (state.type !== 'absent' && !hasCompleted) {
         seenAt = read.revision
         if (live?.value.keepResult === undefined) throw none('it was pushed without keepResult')
         // The job leaves this key whenever its state changes.
-        const key = keyIn(readyAt > 0 ? jobs : later, id)
+        const key = keyIn(state.type === 'delayed' ? later : jobs, id)
         scope.beforeWaiting()
         await nextChange(client, { key }, read.revision, scope.signal, true)
         continue
@@ -76,5 +88,30 @@ export async function awaitResult(
     throw scope.explain(error)
   } finally {
     scope.end()
+  }
+}
+
+/**
+ * Resolves with the revision at which a follow-up became ready, or with 0 if the history no longer tells. Any result
+ * before that is its predecessor's.
+ */
+async function awaitFollowUp(
+  client: StoreCalls,
+  { jobs, later }: Records,
+  id: string,
+  since: number,
+  scope: ReturnType<typeof createWaitScope>,
+): Promise<number | 'cancelled'> {
+  const { signal } = scope
+  const revision = await nextChange(client, { key: keyIn(later, id) }, since, signal, true)
+  if (revision === undefined) return 0
+  try {
+    const { kvs } = await scope.retry(async () =>
+      client.range({ key: keyIn(jobs, id), keysOnly: true, revision }, { signal }),
+    )
+    return kvs[0]?.createRevision === revision ? revision : 'cancelled'
+  } catch (error) {
+    if (error instanceof SkeinError && error.code === 'compacted') return 0
+    throw error
   }
 }

@@ -90,9 +90,12 @@ export interface JobQueue<T, R = unknown> {
   list<State extends JobState = JobState>(
     options?: ListJobsOptions<State>,
   ): AsyncIterable<JobStatus<T> & { readonly state: State }>
-  /** Makes a delayed job ready now, including one awaiting a retry. Resolves with false if it is not delayed. */
+  /** Ends the delay of a job, a retry or an `afterActive` value. Resolves with false if nothing with this id is delayed. */
   promote(id: string, options?: CallOptions): Promise<boolean>
-  /** Cancels a waiting or delayed job, including one awaiting a retry. Resolves with false if it is active or gone. */
+  /**
+   * Cancels a waiting or delayed job, including one awaiting a retry, and resolves with whether there was one. An active
+   * job continues, and loses only the `afterActive` value that waits behind it.
+   */
   cancel(id: string, options?: CallOptions): Promise<boolean>
   /** Removes all waiting and delayed jobs, and resolves with their number. Active and dead-lettered jobs stay. */
   purge(options?: CallOptions): Promise<number>
@@ -113,7 +116,8 @@ export interface JobQueue<T, R = unknown> {
   work(handle: (job: Job<T, R>) => Promise<HandlerResult<R>>, options?: WorkOptions<T, R>): Worker
   /**
    * Pushes one job per tick of the schedule, however many clients use the same `name`. A tick missed while no client
-   * was running is pushed late: see `catchUpMs`. Experimental.
+   * was running is pushed late: see `catchUpMs`. Experimental. Prefer `schedules.set`, which stores the schedule, so
+   * that it outlasts this client.
    *
    * ```ts
    * reports.repeat('daily', { cron: '0 9 * * mon-fri', zone: 'Europe/Berlin' }, { kind: 'daily' })
@@ -160,7 +164,7 @@ export interface JobQueue<T, R = unknown> {
   counts(options?: CallOptions): Promise<JobCounts>
   /** Lists the 100 groups with the most jobs, largest first, with what blocks each. */
   groups(options?: CallOptions): Promise<readonly JobGroup[]>
-  /** Lists the jobs that workers have claimed. */
+  /** Lists the jobs that workers have claimed. Prefer `list({ state: 'active' })`, which also has their values. */
   active(options?: CallOptions): Promise<readonly ActiveJob[]>
   /**
    * Lists the clients whose workers are all idle, except clients before 0.4.0 and, unless the queue is batched,
@@ -174,17 +178,24 @@ export interface JobQueue<T, R = unknown> {
   waitingSince(options?: CallOptions): Promise<number | undefined>
   /** Resolves with the last and the next scheduled time of each job that `repeat` adds. */
   repeated(options?: CallOptions): Promise<readonly RepeatedJob[]>
-  /** Lists the delayed jobs, earliest first. */
+  /** Lists the delayed jobs, earliest first. Prefer `list({ state: 'delayed' })`, which also has their values. */
   delayed(options?: CallOptions & { readonly limit?: number }): Promise<readonly DelayedJob[]>
   /** The dead-letter queue: jobs that have used up their attempts. If two have one id, the older becomes `ID~NUMBER`. */
   readonly dead: {
-    /** Lists the dead-lettered jobs, in id order. */
+    /** Lists the dead-lettered jobs, in id order. Prefer `list({ state: 'dead' })`, and `retryAll` to requeue them. */
     list(options?: CallOptions): AsyncIterable<DeadJob<T>>
     /**
      * Requeues a dead job with a fresh attempt count and optionally a new value. Rejects with `not-found`, or with
      * `already-exists` if its id is in use again.
      */
     retry(id: string, options?: CallOptions & { readonly value?: T }): Promise<void>
+    /** Requeues all dead jobs in the order of their deaths, which keeps the order of a group. */
+    retryAll(options?: CallOptions): Promise<{
+      /** The ids of the requeued jobs. */
+      readonly retried: readonly string[]
+      /** The jobs that stay dead, for example because their id is in use again. */
+      readonly left: readonly string[]
+    }>
     /** Deletes a dead job. Resolves with false if it does not exist. */
     delete(id: string, options?: CallOptions): Promise<boolean>
   }
@@ -192,18 +203,28 @@ export interface JobQueue<T, R = unknown> {
   readonly done: {
     /** Resolves with a retained job, or undefined if there is none. */
     get(id: string, options?: CallOptions): Promise<DoneJob<T> | undefined>
-    /** Lists the retained jobs, in id order. */
+    /** Lists the retained jobs, in id order. Prefer `list({ state: 'done' })`, which has the newest first. */
     list(options?: CallOptions): AsyncIterable<DoneJob<T>>
   }
   /** Builds queue operations for use in a transaction. */
   readonly op: {
     /**
      * Returns a transaction operation that pushes a job, ordered after the last job that this client knows of. Its
-     * result is the job's id, or a `PushOutcome` with `withOutcome`.
+     * result is the job's id, or a `PushOutcome` with `withOutcome`. With `replace` but not `afterActive`, the commit
+     * rejects with `already-exists`, and writes nothing, while the job is active.
+     *
+     * ```ts
+     * const trials = client.with({ prefix: 'trials/' })
+     * const deadline = client.queue('expiries').op.push('ada', { id: 'ada', replace: true, delay: '7d' })
+     * await client.txn().do(trials.op.put('ada', 'extended'), deadline).commit()
+     * ```
      */
-    push(value: T, options: PushOptions & { readonly withOutcome: true }): Operation<PushOutcome>
+    push(
+      value: T,
+      options: Omit<SinglePushOptions, keyof CallOptions> & { readonly withOutcome: true },
+    ): Operation<PushOutcome>
     /** Returns a transaction operation that pushes a job. Its result is the job's id. */
-    push(value: T, options?: PushOptions): Operation<string>
+    push(value: T, options?: Omit<SinglePushOptions, keyof CallOptions>): Operation<string>
     /** Returns a transaction operation that does what `cancel` does, with the same result. */
     cancel(id: string): Operation<boolean>
     /**

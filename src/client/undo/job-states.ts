@@ -14,7 +14,9 @@ import {
   type PackedJob,
 } from '../../protocol/wire/index.ts'
 import { prefixInterval } from '../bytes.ts'
-import { CURSOR } from '../queue/key-layout.ts'
+import { MAX_DUE_SEARCHED } from '../queue/inspection/observe-job.ts'
+import { CURSOR, readDueKey } from '../queue/key-layout.ts'
+import { stateOf, type LiveState } from '../queue/state/job-state.ts'
 import { hasLease, type Both, type KeyName, type Side, type Snapshots, type Versions } from './snapshots.ts'
 
 /** The sections with a key for each job, other than claims. */
@@ -36,10 +38,24 @@ export type JobAtRevisions = JobName & {
   readonly held: Both<JobInBatch | undefined>
 }
 
+export function stateAt(side: Side, { own, claim, waiting, held }: JobAtRevisions): LiveState<Uint8Array> {
+  return stateOf({
+    ready: own.jobs?.[side]?.value,
+    later: own.later?.[side]?.value,
+    isClaimed: hasLease(claim[side]),
+    inSegment: waiting[side]?.value,
+    inBatch: held[side]?.value,
+  })
+}
+
+export type QueueReader = { readonly snapshots: Snapshots; readonly jobs: JobStates }
+
 export interface JobStates {
   /** Reads the keys of many jobs ahead of `of`. */
   load(jobs: readonly JobName[]): Promise<void>
   of(job: JobName): Promise<JobAtRevisions>
+  /** Searches `due/` for a job whose metadata has no time, such as a follow-up. */
+  findDueKeys(side: Side, job: JobName): Promise<readonly KeyName[]>
   /** The jobs that wait in a segment, by id. */
   waitingIn(queue: KeyName, segment: string): Promise<Both<ReadonlyMap<string, PackedValue>>>
 }
@@ -74,6 +90,8 @@ function keysOf({ queue, id }: JobName): readonly KeyName[] {
 export function createJobStates(snapshots: Snapshots): JobStates {
   /** The claimed packed jobs of the queue that was read last. Keys arrive in order, so one queue is enough. */
   let batches: { readonly queue: KeyName; readonly jobs: Both<ReadonlyMap<string, JobInBatch>> } | undefined
+  /** Likewise, its first keys in `due/`. */
+  let due: (Both<readonly KeyName[]> & { readonly queue: KeyName }) | undefined
   const decoded = new WeakMap<KeyValue, ReadonlyMap<string, PackedValue>>()
 
   const heldIn = async (side: Side, queue: KeyName): Promise<ReadonlyMap<string, JobInBatch>> => {
@@ -94,6 +112,13 @@ export function createJobStates(snapshots: Snapshots): JobStates {
 
   return {
     load: async (jobs) => snapshots.load(jobs.flatMap(keysOf)),
+    async findDueKeys(side, { queue, id }) {
+      const prefix = `${queue}due/`
+      const first = async (at: Side): Promise<readonly KeyName[]> =>
+        (await snapshots.scan(at, prefixInterval(fromLatin1(prefix)), MAX_DUE_SEARCHED)).map(({ key }) => latin1(key))
+      if (due?.queue !== queue) due = { queue, old: await first('old'), now: await first('now') }
+      return due[side].filter((name) => name.endsWith(id) && readDueKey(name.slice(prefix.length)).id === id)
+    },
     async waitingIn(queue, segment) {
       await snapshots.load([segmentKey(queue, segment), queue + CURSOR])
       return { old: waitingAt('old', queue, segment), now: waitingAt('now', queue, segment) }

@@ -15,16 +15,14 @@ import {
 } from '../../protocol/wire/index.ts'
 import { CURSOR, SETTINGS } from '../queue/key-layout.ts'
 import { dropCursorIn } from '../queue/state/segments.ts'
-import type { JobName, JobAtRevisions, JobStates } from './job-states.ts'
-import { jobsNamedBy, keepsWaiting, SECTIONS, segmentKey } from './job-states.ts'
+import type { JobName, JobAtRevisions, QueueReader } from './job-states.ts'
+import { jobsNamedBy, keepsWaiting, SECTIONS, segmentKey, stateAt } from './job-states.ts'
 import { enforces, hasOrderedGroups, queueRulesIn } from './queue-rules.ts'
 import { dueKeysOf, revertJob } from './revert-job.ts'
 import { isLatestTick, revertSchedule } from './schedule-steps.ts'
 import { settingsIn, settingsSteps } from './settings-steps.ts'
-import { differs, hasCode, type KeyName, type Snapshots, type Versions } from './snapshots.ts'
+import { differs, hasCode, type KeyName, type Versions } from './snapshots.ts'
 import type { UndoStep } from './step.ts'
-
-export type QueueReader = { readonly snapshots: Snapshots; readonly jobs: JobStates }
 
 const SEGMENT_KEY = /^(.*\/)segments\/(\d{16}-[0-9a-f]{14})$/s
 const GROUP_KEY = /^(.*\/)groups\/[^/]+$/s
@@ -92,7 +90,7 @@ async function ownKeySteps(
   }
   if (job === undefined) return undefined
   if (!name.startsWith(`${job.queue}due/`)) return stepsOfJob(reader, name, job)
-  if (dueKeysOf(job).includes(name) && (await firstHome(reader, job)) !== undefined) return []
+  if ((await dueKeysOf(reader, job)).includes(name) && (await firstHome(reader, job)) !== undefined) return []
   // An index entry too many is dropped when it is due, but a delayed job without one would never run.
   return key.old === undefined && job.own.later?.now !== undefined ? [] : undefined
 }
@@ -117,15 +115,19 @@ async function firstHome({ snapshots }: QueueReader, job: JobAtRevisions): Promi
 
 async function stepsOfJob(reader: QueueReader, cause: KeyName, job: JobAtRevisions): Promise<readonly UndoStep[]> {
   if ((await firstHome(reader, job)) !== cause || (await isLatestTick(reader.snapshots, job))) return []
-  const step = await revertJob(reader.snapshots, job)
-  if (step === undefined) return []
-  const { queue, own, held, waiting } = job
-  const willRun = (own.jobs?.old ?? own.later?.old ?? held.old ?? waiting.old) !== undefined
-  if (step.type === 'skip' || !willRun) return [withinRange(reader, step, queue)]
+  const steps: UndoStep[] = []
+  for (const step of await revertJob(reader, job)) steps.push(await withQueueRules(reader, job, step))
+  return steps
+}
+
+async function withQueueRules(reader: QueueReader, job: JobAtRevisions, step: UndoStep): Promise<UndoStep> {
+  const { queue } = job
+  const willRun = stateAt('old', job).type !== 'absent'
+  if (step.type === 'skip' || !willRun) return withinRange(reader, step, queue)
   const { old, now } = (await settingsOf(reader, queue)) ?? {}
   const isOrdered = hasOrderedGroups(queueRulesIn(old?.value))
   const revival = { ...step, queue: { prefix: queue, isOrdered, isPacked: settingsIn(old)?.['batched'] !== undefined } }
-  return [withinRange(reader, revival, queue, enforces(now?.value, old?.value) ? [] : [queue + SETTINGS])]
+  return withinRange(reader, revival, queue, enforces(now?.value, old?.value) ? [] : [queue + SETTINGS])
 }
 
 /** Refuses a step that needs keys which the operator did not name. */

@@ -12,49 +12,60 @@ import { codecs } from '../codec.ts'
 import { when } from '../keys/transaction.ts'
 import { attemptsOf, withAttempts, type JobMetadata } from '../queue/job-metadata.ts'
 import { dueKey } from '../queue/key-layout.ts'
-import { keepsWaiting, SECTIONS, type JobAtRevisions, type Section } from './job-states.ts'
-import { differs, hasLease, type KeyName, type Side, type Snapshots } from './snapshots.ts'
-import type { KeyChange, UndoStep } from './step.ts'
+import { revert } from '../queue/state/reverted.ts'
+import { keepsWaiting, SECTIONS, stateAt, type JobAtRevisions, type QueueReader, type Section } from './job-states.ts'
+import { differs, hasLease, type KeyName, type Side } from './snapshots.ts'
+import type { KeyChange, Skip, UndoStep } from './step.ts'
 
-/** The step that reverts a job, or undefined if the job needs none. */
-export async function revertJob(snapshots: Snapshots, job: JobAtRevisions): Promise<UndoStep | undefined> {
-  const { own, claim, waiting, held } = job
-  if (keepsWaiting(waiting.old, waiting.now)) return undefined
-  const readyValue = own.jobs?.old?.value ?? held.old?.value ?? waiting.old?.value
-  const isClaimed = hasLease(claim.now)
-  const activeValue = held.now?.value ?? (isClaimed ? own.jobs?.now?.value : undefined)
-  if (activeValue !== undefined) return leaveToWorker(job, readyValue ?? own.later?.old?.value, activeValue)
-
-  const wanted: Readonly<Record<Section, Uint8Array | undefined>> = {
-    jobs: readyValue,
-    later: own.later?.old?.value,
-    dead: own.dead?.old?.value,
-    about: revertedMetadata(job),
-    why: own.why?.old?.value,
+/** The steps that revert a job. At most one of them writes. */
+export async function revertJob(reader: QueueReader, job: JobAtRevisions): Promise<readonly UndoStep[]> {
+  const { own, waiting } = job
+  if (keepsWaiting(waiting.old, waiting.now)) return []
+  const reversal = revert(stateAt('old', job), stateAt('now', job))
+  if (reversal.type === 'rewrite') {
+    const { jobs, later } = reversal
+    const records = { dead: own.dead?.old?.value, why: own.why?.old?.value }
+    return writeSteps(reader, job, { jobs, later, about: revertedMetadata(job), ...records })
   }
+  const skip = leaveToWorker(job, reversal.oldValue, reversal.activeValue)
+  // The operator repeats the undo for a job that has failed, and gets its follow-up then.
+  const followUp = skip?.outcome === 'failed' ? [] : await writeSteps(reader, job, { later: reversal.later })
+  return skip === undefined ? followUp : [skip, ...followUp]
+}
+
+/** The step, if any, that gives the job's keys the `wanted` values. A section that is not named stays. */
+async function writeSteps(
+  reader: QueueReader,
+  job: JobAtRevisions,
+  wanted: Readonly<Partial<Record<Section, Uint8Array | undefined>>>,
+): Promise<readonly UndoStep[]> {
+  const { snapshots } = reader
+  const { own, claim } = job
   const all = SECTIONS.flatMap((section) => {
-    const [versions, value] = [own[section], wanted[section]]
+    const versions = own[section]
+    const value = section in wanted ? wanted[section] : versions?.now?.value
     return versions === undefined ? [] : [{ ...versions, old: value && { value, lease: 0n } }]
   })
   const changes: KeyChange[] = all.filter(differs)
-  if (changes.length === 0) return undefined
+  if (changes.length === 0) return []
 
-  const dueKeys = dueKeysOf(job)
+  const dueKeys = await dueKeysOf(reader, job)
   await snapshots.load(dueKeys)
-  changes.push(...dueKeys.map((name) => snapshots.get(name)).filter(differs))
+  const entries = dueKeys.map((name) => snapshots.get(name)).filter(differs)
+  changes.push(...entries.filter(({ old }) => old === undefined || wanted.later !== undefined))
   // A claim whose job was deleted does not stand in the way: its worker ends the job as usual.
-  const unchanged = [...all.filter((one) => !differs(one)), ...(isClaimed ? [] : [claim])]
+  const unchanged = [...all.filter((one) => !differs(one)), ...(hasLease(claim.now) ? [] : [claim])]
   const guards = unchanged.map(
     ({ key, now }) => when(codecs.bytes, key).modRevision.equals(now?.modRevision ?? 0).compare,
   )
-  return { type: 'write', changes, guards }
+  return [{ type: 'write', changes, guards }]
 }
 
 function leaveToWorker(
   job: JobAtRevisions,
   oldValue: Uint8Array | undefined,
   activeValue: Uint8Array,
-): UndoStep | undefined {
+): Skip | undefined {
   const { queue, id, own } = job
   const isSameJob = oldValue !== undefined && equalBytes(oldValue, activeValue)
   const key = fromLatin1(`${queue}jobs/${id}`)
@@ -80,12 +91,15 @@ function isSamePush({ id, own: { jobs, about } }: JobAtRevisions): boolean {
 }
 
 /** The keys that index the job by its due time, at either revision. */
-export function dueKeysOf({ queue, id, own }: JobAtRevisions): readonly KeyName[] {
-  const at = (side: Side): readonly KeyName[] => {
-    const atMs = own.later?.[side] === undefined ? undefined : metadataIn(own.about?.[side])?.atMs
-    return typeof atMs === 'number' ? [`${queue}due/${dueKey(atMs, id)}`] : []
+export async function dueKeysOf({ jobs }: QueueReader, job: JobAtRevisions): Promise<readonly KeyName[]> {
+  const { queue, id, own } = job
+  const at = async (side: Side): Promise<readonly KeyName[]> => {
+    if (own.later?.[side] === undefined) return []
+    const atMs = stateAt(side, job).type === 'delayed' ? metadataIn(own.about?.[side])?.atMs : undefined
+    if (typeof atMs === 'number') return [`${queue}due/${dueKey(atMs, id)}`]
+    return jobs.findDueKeys(side, job)
   }
-  return [...new Set([...at('old'), ...at('now')])]
+  return [...new Set([...(await at('old')), ...(await at('now'))])]
 }
 
 /**

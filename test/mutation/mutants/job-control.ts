@@ -50,9 +50,9 @@ export const JOB_CONTROL_MUTANTS: readonly Mutant[] = [
     replacement: 'if (!isHeld) claim.job.bytes = bytes',
   }),
   inScenario('replaced-job-stays', 'a waiting job stays beside its replacement', 'worker-replace', {
-    file: `${QUEUE}/producer/replace.ts`,
-    text: '[jobs.op.delete(id), ...',
-    replacement: '[...',
+    file: `${QUEUE}/state/unclaimed.ts`,
+    text: "removeJob(records, id, ['jobs'])",
+    replacement: 'removeJob(records, id, [])',
   }),
   inScenario(
     'dead-reported-as-failed',
@@ -125,7 +125,7 @@ export const JOB_CONTROL_MUTANTS: readonly Mutant[] = [
     bug: 'a client promotes the value that it read, although the job was replaced since',
     edits: [
       {
-        file: `${QUEUE}/delayed-jobs.ts`,
+        file: `${QUEUE}/state/unclaimed.ts`,
         text: 'later.when(id).unchangedSince(delayed)',
         replacement: 'later.when(id).exists()',
       },

@@ -116,9 +116,9 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
     bug: 'an undo does not revive a job that was in a worker’s batch at the target',
     edits: [
       {
-        file: 'src/client/undo/revert-job.ts',
-        text: ' ?? held.old?.value ?? waiting.old',
-        replacement: ' ?? waiting.old',
+        file: 'src/client/undo/job-states.ts',
+        text: 'inBatch: held[side]?.value',
+        replacement: "inBatch: side === 'now' ? held.now?.value : undefined",
       },
     ],
     test: { file: QUEUES, name: 'a job that was in a batch at the target comes back' },

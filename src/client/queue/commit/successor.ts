@@ -10,6 +10,7 @@ import type { Operation } from '../../keys/transaction.ts'
 import type { Claim } from '../claims.ts'
 import { DEFAULT_METADATA, type JobMetadata } from '../job-metadata.ts'
 import { keyIn } from '../key-layout.ts'
+import { changeIn } from '../producer/read-first.ts'
 import type { Session } from '../session.ts'
 import { addSuccessor, releaseMetadata } from '../state/claimed.ts'
 
@@ -32,9 +33,11 @@ export function withSuccessor(
 
 /** Every path through the returned branch replaces or deletes the job's metadata. */
 function rewriteBranch(session: Session, claim: Claim, branch: readonly RequestOp[]): readonly RequestOp[] | undefined {
-  const rewritten = branch.map((request) =>
-    request.type === 'txn' ? rewriteTxn(session, claim, request.txn) : undefined,
-  )
+  const rewritten = branch.map((request) => {
+    const change = changeIn(request)
+    const plain = change?.type === 'replace' ? change.addition : request
+    return plain.type === 'txn' ? rewriteTxn(session, claim, plain.txn) : undefined
+  })
   if (rewritten.every((txn) => txn === undefined)) return undefined
   return rewritten.map((txn, i) => (txn === undefined ? (branch[i] as RequestOp) : { type: 'txn', txn }))
 }
@@ -49,7 +52,7 @@ function rewriteTxn(session: Session, claim: Claim, txn: TxnRequest): TxnRequest
   return { ...txn, success: success ?? [...txn.success, ...removal], failure: failure ?? [...txn.failure, ...removal] }
 }
 
-/** Recognises the push by its keys (producer/addition.ts), so it may come from any client or queue handle. */
+/** Recognises the push by its keys (state/unclaimed.ts), so it may come from any client or queue handle. */
 function successorIn(
   session: Session,
   claim: Claim,

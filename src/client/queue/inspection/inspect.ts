@@ -1,6 +1,6 @@
 /** Queue inspection for operators: counts by state, job listings, and the dead-letter queue. */
 import { failure, SkeinError, text } from '../../../platform/base/index.ts'
-import type { Codec } from '../../codec.ts'
+import { codecs, type Codec } from '../../codec.ts'
 import { entryOf, type Entry } from '../../keys/entry.ts'
 import { bullmqTraceIn, mayHaveBullmqTrace, refuseIfBullmq } from '../bullmq-queues.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
@@ -16,6 +16,7 @@ import { revisionOf } from '../reused-ids.ts'
 import { liveEntries, readSummary, type IndexReader } from './from-index.ts'
 import { batchingIn } from '../settings.ts'
 import { resumingPages } from '../resuming-scan.ts'
+import { hasCode } from '../session.ts'
 import { removeDead, revive } from '../state/finished.ts'
 import { txnOf } from '../state/transition.ts'
 
@@ -274,6 +275,36 @@ export async function retryDeadJob(
       ? [`another job with that id is ${state}`, 'Retry it once that job is done, or cancel that job.']
       : ['another client changed it at the same time', 'List the dead jobs again.']
   throw new SkeinError({ ...failure('already-exists', `the dead job ${id} was not requeued: ${cause}`), hint })
+}
+
+/** Errors after which a bulk action continues with the next dead job. */
+export const isErrorOfOneJob = (error: unknown): error is SkeinError =>
+  hasCode(error, 'not-found', 'already-exists', 'request-too-large', 'invalid-request')
+
+type Death = Pick<DeadJob<unknown>, 'id' | 'failedMs'>
+
+/** Lists all before the first is retried, or a job that dies again meanwhile could be retried twice. */
+export async function idsInOrderOfDeath(jobs: AsyncIterable<Death> | Iterable<Death>): Promise<readonly string[]> {
+  const deaths: Death[] = []
+  for await (const { id, failedMs } of jobs) deaths.push({ id, failedMs })
+  return deaths.toSorted((a, b) => a.failedMs - b.failedMs || (a.id < b.id ? -1 : 1)).map(({ id }) => id)
+}
+
+export async function retryDeadJobs(
+  client: StoreCalls,
+  records: Records,
+  options?: CallOptions,
+): Promise<Readonly<Record<'retried' | 'left', readonly string[]>>> {
+  const [retried, left]: [string[], string[]] = [[], []]
+  for (const id of await idsInOrderOfDeath(deadJobs(client, records, codecs.bytes, options)))
+    try {
+      await retryDeadJob(client, records, { id, value: undefined }, options)
+      retried.push(id)
+    } catch (error) {
+      if (!isErrorOfOneJob(error)) throw error
+      if (error.code !== 'not-found') left.push(id)
+    }
+  return { retried, left }
 }
 
 /** Deletes a dead job. Resolves with false if it does not exist. */

@@ -13,13 +13,14 @@ import { failureIn, type JobFailure } from '../job-failure.ts'
 import type { DeadJobMetadata, JobMetadata } from '../job-metadata.ts'
 import { attemptsOf, DEFAULT_METADATA, freeStallsOf, hasFirstKey } from '../job-metadata.ts'
 import { CURSOR, keyIn } from '../key-layout.ts'
-import { plainMetadata } from '../job-metadata.ts'
+import { inherited, plainMetadata } from '../job-metadata.ts'
 import { priorityOf, pushedMs, SETTINGS } from '../key-layout.ts'
 import { lacksAction, packedOperation } from '../packed.ts'
 import { isSuperseded } from '../reused-ids.ts'
 import { hasCode, type Session } from '../session.ts'
 import { lacksIndex, sectionOperation } from './from-index.ts'
 import { batchingIn, settingsOf } from '../settings.ts'
+import { followUpOf, stateOf, type LiveState } from '../state/job-state.ts'
 import { metadataIn } from './inspect.ts'
 import { heldJobsIn, waitingIn, type HeldJob, type WaitingPackedJob } from './packed-listing.ts'
 
@@ -236,28 +237,52 @@ async function withCreationTimes(
   }
 }
 
+function liveStateOf({ ready, claim, delayed, packed, held }: StoredJobKeys): LiveState<Uint8Array> {
+  const own = { ready: ready?.bytes, later: delayed?.bytes, isClaimed: claim !== undefined }
+  return stateOf({ ...own, inSegment: packed?.value, inBatch: held?.value })
+}
+
 /** Undefined unless the job is waiting, active or delayed. */
 export function unfinishedStatusOf<T>(codec: Codec<T>, job: StoredJobKeys): JobStatus<T> | undefined {
-  const { ready, claim, delayed, known, plain, held } = job
+  const { ready, known, plain, held } = job
   const metadata = metadataIn(known) ?? (ready === undefined ? recordOf(held ?? job.packed) : undefined)
   const started = known === undefined || metadata === undefined ? 0 : Math.max(0, attemptsOf(known))
   const isUnbound = started === 0 && held === undefined && metadata?.fromDefaults?.includes('attempts') === true
   const policy = { ...(metadata ?? plain), ...(isUnbound && { attempts: plain.attempts }) }
-  if (held !== undefined) {
-    const { worker, lease, value } = held
-    const active = { state: 'active', ...detailsOf(job, policy, 1), worker, lease, progress: undefined } as const
-    return withValue(codec, job, active, value)
+  const state = liveStateOf(job)
+  switch (state.type) {
+    case 'absent':
+      return undefined
+    case 'active':
+    case 'in-batch': {
+      const details = detailsOf(job, policy, Math.max(1, started))
+      return withValue(codec, job, { state: 'active', ...details, ...holderOf(job) } as const, state.value)
+    }
+    case 'waiting':
+    case 'in-segment':
+      return withValue(codec, job, { state: 'waiting', ...detailsOf(job, policy, started) } as const, state.value)
+    case 'delayed': {
+      const details = detailsOf(job, policy, started)
+      return withValue(codec, job, { state: 'delayed', ...details, atMs: policy.atMs } as const, state.value)
+    }
+    default:
+      return state satisfies never
   }
-  if (ready !== undefined && claim !== undefined) {
-    const { worker, progress } = readClaim(claim.value)
-    const details = detailsOf(job, policy, Math.max(1, started))
-    const active = { state: 'active', ...details, worker, lease: claim.lease, progress } as const
-    return withValue(codec, job, active, ready.bytes)
-  }
-  const details = detailsOf(job, policy, started)
-  const waiting = ready?.bytes ?? job.packed?.value
-  if (waiting !== undefined) return withValue(codec, job, { state: 'waiting', ...details } as const, waiting)
-  return delayed && withValue(codec, job, { state: 'delayed', ...details, atMs: policy.atMs } as const, delayed.bytes)
+}
+
+function holderOf({ held, claim }: StoredJobKeys): { worker: string | undefined; lease: bigint; progress: unknown } {
+  if (held !== undefined) return { worker: held.worker, lease: held.lease, progress: undefined }
+  const { worker, progress } = readClaim(claim?.value ?? '')
+  return { worker, lease: claim?.lease ?? 0n, progress }
+}
+
+/** The same, but of the job's follow-up if it has one. Only `due/` has that one's time. */
+export function latestStatusOf<T>(codec: Codec<T>, job: StoredJobKeys): JobStatus<T> | undefined {
+  const followUp = followUpOf(liveStateOf(job))
+  if (followUp === undefined) return unfinishedStatusOf(codec, job)
+  const { pushedMs: _unknown, ...policy } = inherited(metadataIn(job.known) ?? job.plain, 0, 0)
+  const details = detailsOf({ id: job.id }, policy, 0)
+  return withValue(codec, job, { state: 'delayed', ...details, atMs: undefined } as const, followUp)
 }
 
 function recordOf(job: WaitingPackedJob | undefined): JobMetadata | undefined {

@@ -13,7 +13,7 @@ import { CURSOR, dueKey, readDueKey } from '../key-layout.ts'
 import { lacksAction, packedOperation } from '../packed.ts'
 import { hasCode } from '../session.ts'
 import type { JobReader, JobStatus } from './job-status.ts'
-import { deadStatusOf, JOBS_PER_READ, readJobs, unfinishedStatusOf } from './job-status.ts'
+import { deadStatusOf, JOBS_PER_READ, latestStatusOf, readJobs, unfinishedStatusOf } from './job-status.ts'
 import { sectionPages } from './from-index.ts'
 import { heldJobs, waitingIn, type HeldJob } from './packed-listing.ts'
 
@@ -114,13 +114,15 @@ async function read<T>(
       .flatMap((entry) => (entry && readDone(codec, entry)) ?? [])
       .map((job) => Object.assign(job, { state }))
   }
-  const statusOf = state === 'dead' ? deadStatusOf : unfinishedStatusOf
+  const statusOf = state === 'dead' ? deadStatusOf : state === 'delayed' ? latestStatusOf : unfinishedStatusOf
   const jobs = await readJobs(listing, ids, held, options)
   return jobs.flatMap((job) => statusOf(codec, job) ?? []).filter((job) => job.state === state)
 }
 
 async function* delayedPages<T>(listing: Listing<T>): Pages<JobStatus<T>> {
   const { records, options } = listing
+  /** The listed jobs whose metadata has no time. Servers keep moving the entry of a follow-up. */
+  const undated = new Set<string>()
   for await (const entries of sectionPages(listing, 'due', listing.pageSize, options)) {
     const keys = entries.map(({ key }) => key)
     const jobs = await read(
@@ -132,9 +134,14 @@ async function* delayedPages<T>(listing: Listing<T>): Pages<JobStatus<T>> {
     const page: JobStatus<T>[] = []
     for (const key of keys) {
       const job = byId.get(readDueKey(key).id)
-      if (job?.state !== 'delayed') continue
+      if (job?.state !== 'delayed' || undated.has(job.id)) continue
+      if (job.atMs === undefined) {
+        undated.add(job.id)
+        page.push(Object.assign(job, { atMs: readDueKey(key).atMs }))
+        continue
+      }
       // An entry for another time is stale, unless it has replaced the job's own because the id was in use.
-      const own = job.atMs === undefined ? key : dueKey(job.atMs, job.id)
+      const own = dueKey(job.atMs, job.id)
       if (own === key || (await records.due.get(own, options)) === undefined) page.push(job)
     }
     yield page

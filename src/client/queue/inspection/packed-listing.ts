@@ -64,7 +64,7 @@ export function waitingIn(
 }
 
 /** Reads the segment that a job would be in. For any other id it reads a key that is no segment. */
-export function segmentOf({ segments }: Records, id: string): Operation<Entry<Uint8Array> | undefined> {
+function segmentOf({ segments }: Records, id: string): Operation<Entry<Uint8Array> | undefined> {
   return segments.op.get(locateJob(id)?.segment ?? '')
 }
 

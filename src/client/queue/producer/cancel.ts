@@ -1,84 +1,84 @@
-/** Cancels a waiting or delayed job. */
+/** Cancels a waiting or delayed job, or the follow-up of an active one. */
+import { equalBytes, refuse } from '../../../platform/base/index.ts'
 import { locateJob } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
-import type { StoreCalls } from '../../store-calls.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { refuseIfBullmq } from '../bullmq-queues.ts'
-import { contended, MAX_CONFLICTS } from '../contention.ts'
-import { dueKey, type Records } from '../key-layout.ts'
-import { segmentOf } from '../inspection/packed-listing.ts'
-import { packedOperation } from '../packed.ts'
-import { dropEarlierRecords } from '../reused-ids.ts'
-import { readFirst } from './read-first.ts'
+import { observe, withDueTime } from '../inspection/observe-job.ts'
+import { keyIn } from '../key-layout.ts'
+import { dropEarlierRecords, revisionOf } from '../reused-ids.ts'
+import type { Session } from '../session.ts'
+import { cancelPacked } from '../state/segments.ts'
+import { branch } from '../state/transition.ts'
+import { cancel } from '../state/unclaimed.ts'
+import { planPackedCancellations, type Cancellation } from './cancel-packed.ts'
+import { changeIn, commitPlanned, isPushOf, readFirst, type Plan, type Sibling } from './read-first.ts'
 
-/** Cancels a job. Resolves with false if a worker has claimed it, or it is neither waiting nor delayed. */
-export async function cancelJob(
-  client: StoreCalls,
-  records: Records,
-  id: string,
-  options?: CallOptions,
-): Promise<boolean> {
+type CancelHost = Pick<Session, 'client' | 'records' | 'warnSparingly'>
+
+const USE_REPLACE = 'To move or change a job, use op.push(value, { id, replace: true }) alone.'
+
+/** Resolves with false if nothing with this id is waiting or delayed. */
+export async function cancelJob(host: CancelHost, id: string, options?: CallOptions): Promise<boolean> {
+  const { client, records } = host
   await refuseIfBullmq(records, 'job.remove()', options)
-  const { jobs, claims, later, due, about } = records
-  const { results } = await commitUnconditionally(client, [about.op.get(id), segmentOf(records, id)], options)
-  let [known] = results
-  // A job may leave its segment for its own keys but never returns, so look in that order.
-  if (results[1] !== undefined && locateJob(id) !== undefined) {
-    const packed = await commitUnconditionally(client, [packedOperation(records, 'cancel', { ids: [id] })], options)
-    if (packed.results[0].isChanged) return true
+  const plan = async (): Promise<Plan<boolean>> => {
+    const segment = locateJob(id)?.segment
+    const reads = [
+      observe(host, id),
+      ...(segment === undefined ? [] : [revisionOf(records.segments, segment)]),
+    ] as const
+    const [job, segmentAt = 0] = (await commitUnconditionally(client, reads, options)).results
+    const { guards, removal } = cancel(records, await withDueTime(host, job, options))
+    return { guards, operation: segmentAt === 0 ? removal : either(host, removal, cancelPacked(records, id)) }
   }
-  for (let attempt = 1; attempt <= MAX_CONFLICTS; attempt++) {
-    // A delayed job's due time, from its metadata, is needed to delete its key in the `due/` index.
-    const atMs = known?.value.atMs
-    const outcome = await client
-      .txn()
-      .if(claims.when(id).missing(), about.when(id).unchangedSince(known))
-      .do(
-        jobs.op.delete(id),
-        later.op.delete(id),
-        about.op.delete(id),
-        ...(atMs === undefined ? [] : [due.op.delete(dueKey(atMs, id))]),
-      )
-      .else(claims.op.get(id), about.op.get(id))
-      .commit(options)
-    if (outcome.succeeded) {
-      const [waiting, delayed] = outcome.results
-      if (waiting.deleted + delayed.deleted === 0) return false
-      // The job is cancelled even if this fails, as it does for a role that lacks those keys.
-      await dropEarlierRecords({ client, records }, [id], outcome.revision, options).catch(() => undefined)
-      return true
-    }
-    const [claim, now] = outcome.results
-    if (claim !== undefined) return false
-    known = now
-  }
-  throw contended(`the job ${id}`)
+  const outcome = await commitPlanned(client, id, plan, options)
+  if (outcome?.result !== true) return false
+  // The job is cancelled even if this fails, as it does for a role that lacks those keys.
+  await dropEarlierRecords(host, [id], outcome.revision, options).catch(() => undefined)
+  return true
 }
 
 /** `cancelJob` as a transaction operation. */
-export function cancelOperation(client: StoreCalls, records: Records, id: string): Operation<boolean> {
-  const { jobs, claims, later, due, about } = records
-  return readFirst(records, id, async (options) => {
+export function cancelOperation(host: CancelHost, id: string): Operation<boolean> {
+  const { client, records } = host
+  const change: Cancellation = { type: 'cancel', records, id, wasPacked: false }
+  return readFirst(change, async (options, siblings) => {
     await refuseIfBullmq(records, 'job.remove()', options)
-    const [known, segment] = (await commitUnconditionally(client, [about.op.get(id), segmentOf(records, id)], options))
-      .results
-    const atMs = known?.value.atMs
-    const mayBePacked = segment !== undefined && locateJob(id) !== undefined
-    const packed = mayBePacked ? [packedOperation(records, 'cancel', { ids: [id] })] : []
-    const index = atMs === undefined ? [] : [due.op.delete(dueKey(atMs, id))]
-    const { read, ...removal } = client
-      .txn()
-      .if(claims.when(id).missing())
-      .do(jobs.op.delete(id), later.op.delete(id), about.op.delete(id), ...packed, ...index)
-      .nested()
-    const isCancelled: Operation<boolean>['read'] = (response) => {
-      const outcome = read(response)
-      if (!outcome.succeeded) return false
-      const [waiting, delayed, , fromSegment] = outcome.results
-      const wasPacked = fromSegment !== undefined && 'isChanged' in fromSegment && fromSegment.isChanged
-      return waiting.deleted + delayed.deleted > 0 || wasPacked
+    // Like its push, a handler's cancellation of its own id yields to a follow-up, which gets the job's metadata.
+    if (isCompletedBy(siblings, change))
+      return { guards: [], operation: { ...branch(records, [], []), read: () => false } }
+    checkPushes(host, change, siblings)
+    const [{ results }, packed] = await Promise.all([
+      commitUnconditionally(client, [observe(host, id)], options),
+      planPackedCancellations(client, change, siblings, options),
+    ])
+    const { guards, removal } = cancel(records, await withDueTime(host, results[0], options))
+    const { read, ...both } = packed === undefined ? removal : either(host, removal, packed.operation)
+    return {
+      guards: [...guards, ...(packed?.guards ?? [])],
+      operation: { ...both, read: (response) => read(response) || change.wasPacked },
     }
-    return { guards: [about.when(id).unchangedSince(known)], operation: { ...removal, read: isCancelled } }
   })
+}
+
+/** A job may leave its segment for keys of its own until the commit, so both are tried. */
+function either({ client }: CancelHost, keyed: Operation<boolean>, packed: Operation<unknown>): Operation<boolean> {
+  const { read, ...both } = client.txn().do(keyed, packed).nested()
+  return { ...both, read: (response) => read(response).results.some((result) => result === true) }
+}
+
+function isCompletedBy(siblings: readonly Sibling[], { records, id }: Cancellation): boolean {
+  const claim = keyIn(records.claims, id)
+  return siblings.some(({ request }) => request.type === 'deleteRange' && equalBytes(request.deleteRange.key, claim))
+}
+
+/** Servers reject a push after the cancellation. One before it is valid, but hardly meant. */
+function checkPushes({ warnSparingly }: CancelHost, change: Cancellation, siblings: readonly Sibling[]): void {
+  const place = siblings.findIndex(({ request }) => changeIn(request) === change)
+  if (siblings.slice(place).some(({ request }) => isPushOf(change, request)))
+    refuse('invalid-request', `a transaction cannot cancel the job ${change.id} and push it again`, USE_REPLACE)
+  if (siblings.some(({ request, isInSameBranch }) => isInSameBranch && isPushOf(change, request)))
+    warnSparingly('operation-dropped', `a transaction pushes a job and cancels it, which leaves none. ${USE_REPLACE}`)
 }

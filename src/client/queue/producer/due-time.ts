@@ -2,7 +2,6 @@
 import type { Operation } from '../../keys/transaction.ts'
 import type { ClusterTime } from '../../primitives/cluster-time.ts'
 import type { PushOptions, PushOutcome } from './push-options.ts'
-import type { Pusher } from './push.ts'
 
 export const isDelayed = ({ delayMs, at }: PushOptions): boolean => (delayMs ?? at) !== undefined
 
@@ -18,7 +17,7 @@ export function inClusterTime<Options extends PushOptions>(time: ClusterTime, op
  */
 export function datedPush(
   time: ClusterTime,
-  pusher: Pusher,
+  pusher: { operation(value: Uint8Array, options: PushOptions): Operation<PushOutcome> },
   value: Uint8Array,
   options: PushOptions,
 ): Operation<PushOutcome> {

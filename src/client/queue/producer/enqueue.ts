@@ -2,31 +2,31 @@
 import { utf8 } from '../../../platform/base/index.ts'
 import type { EnqueueResponse } from '../../../protocol/etcd/index.ts'
 import { siblingId, tableOf } from '../../../protocol/wire/index.ts'
-import { expected, type Operation } from '../../keys/transaction.ts'
+import type { Operation } from '../../keys/transaction.ts'
 import { pushed, RETRY_OPTIONS } from '../job-metadata.ts'
 import type { Records } from '../key-layout.ts'
+import { addSegment } from '../state/segments.ts'
 import { hasRetryOptions, type PushOutcome } from './push-options.ts'
 import type { Push } from './push-plan.ts'
 
 /** `timeMs` needs the feature level `jobPacking`, as retry options do. */
 export function enqueueOperation(
-  { space, nameBytes: queue }: Records,
+  queue: Records,
   pushes: readonly Push[],
   timeMs: number | undefined,
   onResponse: (response: EnqueueResponse) => void,
 ): Operation<readonly PushOutcome[]> {
   const records = tableOf(recordsOf(pushes))
-  const enqueue = {
-    queue,
+  const request = {
     jobs: pushes.map(({ value }) => value),
     ...(records && { records }),
     ...(timeMs !== undefined && { timeMs }),
   }
+  const segment = addSegment(queue, request)
   return {
-    space,
-    request: { type: 'enqueue', enqueue },
+    ...segment,
     read(response) {
-      const added = expected(response, 'enqueue').enqueue
+      const added = segment.read(response)
       onResponse(added)
       return pushes.map((_push, position) => ({ id: siblingId(added.firstId, position), isNew: true }))
     },

@@ -1,6 +1,5 @@
 /** Empties a queue: removes the jobs that are delayed or waiting, page by page, and never one that a worker has. */
 import { decodeSegment, isSegmentName } from '../../../protocol/wire/index.ts'
-import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { refuseIfBullmq } from '../bullmq-queues.ts'
@@ -11,9 +10,11 @@ import { resumingPages } from '../resuming-scan.ts'
 import { dropEarlierRecords } from '../reused-ids.ts'
 import type { Session } from '../session.ts'
 import { removeSegment } from '../state/segments.ts'
+import { branch, type JobTransition } from '../state/transition.ts'
+import { purgeDelayed, purgeWaiting } from '../state/unclaimed.ts'
 
 type PurgedQueue = Pick<Session, 'client' | 'records'>
-type Removal = { readonly id: string; readonly operation: Operation<{ readonly succeeded: boolean }> }
+type Removal = { readonly id: string; readonly transition: JobTransition }
 
 const PAGE = 64
 /** Other keys under `due/` are an application's. */
@@ -21,28 +22,26 @@ const DUE_KEY = /^\d{15}-./s
 
 /** Resolves with the number of removed jobs. They move from delayed and packed to `jobs/`, so that comes last. */
 export async function purgeJobs(host: PurgedQueue, options: CallOptions = {}): Promise<number> {
-  const { client, records } = host
+  const { records } = host
   await refuseIfBullmq(records, 'queue.drain(true)', options)
-  const { jobs, claims, later, due, about, segments } = records
+  const { jobs, due, segments } = records
   const scan = { ...options, keysOnly: true, pageSize: PAGE }
   let removed = 0
   for await (const page of resumingPages(due, scan)) {
     // A stale entry may name a job a second time, and a transaction changes a key only once.
-    const byId = new Map(page.filter(({ key }) => DUE_KEY.test(key)).map(({ key }) => [readDueKey(key).id, key]))
-    const removals = Array.from(byId, ([id, key]): Removal => {
-      const isDelayed = client.txn().if(later.when(id).exists(), jobs.when(id).missing())
-      return { id, operation: isDelayed.do(due.op.delete(key), later.op.delete(id), about.op.delete(id)).nested() }
-    })
+    const entries = page.filter(({ key }) => DUE_KEY.test(key)).map(({ key }) => readDueKey(key))
+    const byId = new Map(entries.map(({ id, atMs }) => [id, atMs]))
+    const removals = Array.from(byId, ([id, atMs]) => ({ id, transition: purgeDelayed(records, id, atMs) }))
     removed += await remove(host, removals, options)
   }
   for await (const page of resumingPages(segments, scan))
     for (const { key } of page) if (isSegmentName(key)) removed += await purgeSegment(host, key, options)
   for await (const page of resumingPages(jobs, scan)) {
     const own = page.filter(({ key, lease }) => lease === 0n && !isNested(key))
-    const removals = own.map(({ key: id, createRevision }): Removal => {
-      const isWaiting = client.txn().if(claims.when(id).missing(), jobs.when(id).createRevision.equals(createRevision))
-      return { id, operation: isWaiting.do(jobs.op.delete(id), about.op.delete(id)).nested() }
-    })
+    const removals = own.map(({ key: id, createRevision }) => ({
+      id,
+      transition: purgeWaiting(records, id, createRevision),
+    }))
     removed += await remove(host, removals, options)
   }
   return removed
@@ -50,9 +49,9 @@ export async function purgeJobs(host: PurgedQueue, options: CallOptions = {}): P
 
 async function remove(host: PurgedQueue, removals: readonly Removal[], options: CallOptions): Promise<number> {
   if (removals.length === 0) return 0
-  const operations = removals.map(({ operation }) => operation)
+  const operations = removals.map(({ transition: { guards, writes } }) => branch(host.records, guards, writes))
   const { results, revision } = await commitUnconditionally(host.client, operations, options)
-  const removed = removals.filter((_, i) => results[i]?.succeeded === true)
+  const removed = removals.filter((_, i) => results[i] === true)
   // As in `cancel`, the jobs are gone even if this fails.
   await dropEarlierRecords(
     host,

@@ -3,7 +3,7 @@
  * transactions, and `send` commits those.
  */
 import { refuse, SkeinError } from '../../../platform/base/index.ts'
-import { isGeneratedId, locateJob, MAX_PACKED_JOB_BYTES } from '../../../protocol/wire/index.ts'
+import { locateJob, MAX_PACKED_JOB_BYTES } from '../../../protocol/wire/index.ts'
 import { createBatcher } from '../../keys/batcher.ts'
 import { merged } from '../../keys/coalescing.ts'
 import type { Operation } from '../../keys/transaction.ts'
@@ -15,13 +15,13 @@ import { createLatestWins, type LatestWins } from '../contention.ts'
 import { checkGroupedId } from '../groups.ts'
 import { isPacked } from '../inspection/packed-listing.ts'
 import { ascendingParts, keyIn, makeId } from '../key-layout.ts'
-import { addition, checkClaimable, explainRejection, newJobOf, type PushHost } from './addition.ts'
+import { addition, checkClaimable, explainRejection, type PushHost } from './addition.ts'
 import { enqueueOperation } from './enqueue.ts'
 import { FormFinder, isDenied, KEYS_ONLY } from './form.ts'
 import type { PushOutcome, PushTimes, SinglePushOptions } from './push-options.ts'
 import { checkOptions, hasPlace, startOf } from './push-options.ts'
 import { isEnqueued, planPushes, type Form, type Push, type PushStep } from './push-plan.ts'
-import { replaceJob } from './replace.ts'
+import { replaceJob, replacingJob } from './replace.ts'
 
 export type Pusher = {
   push(value: Uint8Array, options: SinglePushOptions): Promise<PushOutcome>
@@ -222,12 +222,10 @@ async function replace(
   value: Uint8Array,
   options: SinglePushOptions,
 ): Promise<PushOutcome> {
-  const { id } = options
-  if (id === undefined || isGeneratedId(id))
-    refuse('invalid-request', 'replace needs an id of your own, which names the job to replace')
-  const job = newJobOf(host.records, id, value, options, host.clock.wallMs())
-  const replacement = { ...job, id, value, addition: addition(host, id, value, options) }
-  const { result: isNew, isFirst } = await replacements(id, async () => replaceJob(host, replacement, options), options)
+  const job = replacingJob(host.records, value, options, host.clock.wallMs())
+  const { id } = job
+  const write = async (): Promise<boolean> => replaceJob(host, job, limitsOf(options))
+  const { result: isNew, isFirst } = await replacements(id, write, options)
   return { id, isNew: isNew && isFirst }
 }
 

@@ -111,14 +111,14 @@ for (const [method, call] of [
     given: delayOld,
     call,
     rival: legacy.push,
-    outcomes: ['false | true | about/a due/N-a jobs/a=legacy later/a=old', 'true | false | about/a jobs/a=old'],
+    outcomes: ['true | false | about/a jobs/a=old', 'true | true | about/a due/N-a jobs/a=legacy later/a=old'],
   })
 
   queueRace(`${method} does not write back metadata that has changed`, {
     given: delayOld,
     call,
     rival: async ({ client, name }) => client.with({}).delete(`${name}/about/a`),
-    outcomes: ['true | true | due/N-a jobs/a=old', 'true | true | jobs/a=old'],
+    outcomes: ['true | true | jobs/a=old'],
   })
 }
 
@@ -218,7 +218,7 @@ queueRace('purge spares the metadata of an active job that has a successor', {
   given: async (side) => start(side, 'old', { replace: true, afterActive: true }),
   call: purge,
   rival: async (side) => debounce(side, 'new'),
-  outcomes: ['0 | false | about/a claims/a due/N-a jobs/a=old later/a=new'],
+  outcomes: ['0 | false | about/a claims/a due/N-a jobs/a=old later/a=new', '1 | false | about/a claims/a jobs/a=old'],
 })
 
 queueRace('purge spares a job that is pushed after its scan', {
@@ -245,3 +245,41 @@ for (const [place, cursor] of [
     rival: async ({ client, name }) => void (await client.put(`${name}/cursor`, cursor)),
     outcomes: ['3 | - | cursor'],
   })
+
+queueRace('op.push replaces no job that a worker takes before the commit', {
+  given: pushOld,
+  async call(side) {
+    await side.client
+      .txn()
+      .do(queue(side).op.push('new', { id: 'a', replace: true, delayMs: HOUR_MS }))
+      .commit()
+  },
+  rival: take,
+  outcomes: ['- | - | about/a due/N-a later/a=new', 'already-exists | old | claims/a jobs/a=old'],
+})
+
+const cancelTwoPacked = {
+  given: pushPacked,
+  async call(side: Side, ids: readonly string[]) {
+    const removals = ids.slice(0, 2).map((id) => queue(side).op.cancel(id))
+    return (
+      await side.client
+        .txn()
+        .do(...removals)
+        .commit()
+    ).results
+  },
+  state: take,
+}
+
+queueRace('cancelling packed jobs does not revive one that another client cancels', {
+  ...cancelTwoPacked,
+  rival: async (side, ids) => queue(side).cancel(ids[2] ?? ''),
+  outcomes: ['[true,true] | true | -'],
+})
+
+queueRace('cancelling packed jobs spares one that is taken', {
+  ...cancelTwoPacked,
+  rival: take,
+  outcomes: ['[false,true] | x | z', '[true,true] | z | -'],
+})

@@ -1,32 +1,80 @@
-/** Builds a transaction operation whose writes depend on a read of the job, which the commit makes. */
-import { refuse } from '../../../platform/base/index.ts'
-import type { RequestOp } from '../../../protocol/etcd/index.ts'
+/** Changes whose writes depend on a read of the job: as calls, or as operations, for which the commit makes that read. */
+import { EMPTY, equalBytes, refuse } from '../../../platform/base/index.ts'
+import type { RequestOp, TxnRequest } from '../../../protocol/etcd/index.ts'
 import type { Comparison, Operation } from '../../keys/transaction.ts'
 import type { CallOptions } from '../../rpc/index.ts'
-import type { Records } from '../key-layout.ts'
+import type { StoreCalls } from '../../store-calls.ts'
+import { contended, MAX_CONFLICTS } from '../contention.ts'
+import { keyIn, type Records } from '../key-layout.ts'
+import { placeholder } from '../state/transition.ts'
 
 /** `operation` is right as long as the `guards` hold. */
 export type Plan<R> = { readonly guards: readonly Comparison[]; readonly operation: Operation<R> }
 
-export function readFirst<R>(
-  { space, nameBytes, jobs, later, about }: Records,
+/** What an operation is for, so that others in its transaction can take it into account. */
+export type JobChange = { readonly records: Records; readonly id: string } & (
+  | { readonly type: 'promote' }
+  /** The first cancellation of a packed job in a branch removes those of the others too, and sets their `wasPacked`. */
+  | { readonly type: 'cancel'; wasPacked: boolean }
+  /** `addition` is the same push without `replace`. */
+  | { readonly type: 'replace'; readonly value: Uint8Array; readonly addition: RequestOp }
+)
+
+/** An operation that may run in the same commit as another. With `isInSameBranch`, both run or neither does. */
+export type Sibling = { readonly request: RequestOp; readonly isInSameBranch: boolean }
+
+const CHANGE: unique symbol = Symbol('change')
+type TaggedRequest = RequestOp & { readonly [CHANGE]?: JobChange }
+
+export const changeIn = (request: RequestOp): JobChange | undefined => (request as TaggedRequest)[CHANGE]
+
+/** Whether `request` is an `op.push` of this job that deduplicates. */
+export function isPushOf({ records, id }: JobChange, request: RequestOp): boolean {
+  if (request.type !== 'txn' || changeIn(request) !== undefined) return false
+  const { compare } = request.txn
+  return [records.jobs, records.later].every((view, i) => equalBytes(compare[i]?.key ?? EMPTY, keyIn(view, id)))
+}
+
+export async function commitPlanned<R>(
+  client: StoreCalls,
   id: string,
-  plan: (options: CallOptions | undefined) => Promise<Plan<R>>,
+  plan: () => Promise<Plan<R> | undefined>,
+  options: CallOptions | undefined,
+): Promise<{ readonly result: R; readonly revision: number } | undefined> {
+  for (let attempt = 1; attempt <= MAX_CONFLICTS; attempt++) {
+    const planned = await plan()
+    if (planned === undefined) return undefined
+    const outcome = await client
+      .txn()
+      .if(...planned.guards)
+      .do(planned.operation)
+      .commit(options)
+    if (outcome.succeeded) return { result: outcome.results[0], revision: outcome.revision }
+  }
+  throw contended(`the job ${id}`)
+}
+
+/** The `siblings` are in the transaction's order, and include the operation itself. */
+export function readFirst<R>(
+  change: JobChange,
+  plan: (options: CallOptions | undefined, siblings: readonly Sibling[]) => Promise<Plan<R>>,
 ): Operation<R> {
+  const { records, id } = change
+  const { space, nameBytes } = records
   if (typeof id !== 'string' || id === '') refuse('invalid-request', 'the id of a job is a non-empty string')
-  // Until it is prepared, the request has no effect, but names the keys that keep conflicting completions apart.
-  const compare = [about.when(id).missing().compare, about.when(id).exists().compare]
-  const success = [jobs, later, about].map(({ op }) => op.delete(id).request)
+  const value = change.type === 'replace' ? change.value : undefined
   // Replaced in place, because enclosing transactions already refer to it.
-  const request: RequestOp = { type: 'txn', txn: { compare, success, failure: [] } }
+  const request: TaggedRequest = { ...placeholder(records, id, value).request, [CHANGE]: change }
   let planned: Plan<R> | undefined
   return {
     space,
     request,
     ...(space === 'default' && { queues: [nameBytes] }),
-    async prepare(options) {
-      planned = await plan(options)
-      Object.assign(request, planned.operation.request)
+    async prepare(options, whole = { compare: [], success: [request], failure: [] }) {
+      const siblings = siblingsOf(request, whole)
+      // Without any, a completion has turned this push into its job's successor.
+      planned = siblings && (await plan(options, siblings))
+      Object.assign(request, planned?.operation.request)
     },
     guards: () => planned?.guards.map((guard) => guard.compare) ?? [],
     read: (response) =>
@@ -34,4 +82,33 @@ export function readFirst<R>(
         planned ?? refuse('invalid-request', `the job ${id} was not changed: only a transaction can do that`)
       ).operation.read(response),
   }
+}
+
+/** For each conditional transaction around an operation, whether it is in `do`. */
+type BranchPath = ReadonlyMap<TxnRequest, boolean>
+
+function* operationsIn(txn: TxnRequest, outer: BranchPath): Generator<{ request: RequestOp; path: BranchPath }> {
+  for (const isDo of [true, false]) {
+    const path = isDo && txn.compare.length === 0 ? outer : new Map([...outer, [txn, isDo]])
+    for (const request of isDo ? txn.success : txn.failure) {
+      yield { request, path }
+      if (request.type === 'txn' && changeIn(request) === undefined) yield* operationsIn(request.txn, path)
+    }
+  }
+}
+
+/** Undefined if `own` is not in the transaction. */
+function siblingsOf(own: RequestOp, whole: TxnRequest): readonly Sibling[] | undefined {
+  const all = [...operationsIn(whole, new Map())]
+  const ownPaths = new Set(all.filter(({ request }) => request === own).map(({ path }) => path))
+  const [ownPath] = ownPaths
+  if (ownPath === undefined) return undefined
+  // An operation that stands in several branches has one request for all, so it cannot act for others, nor they for it.
+  const isReused = (one: RequestOp): boolean => all.some(({ request, path }) => request === one && path !== ownPath)
+  return all
+    .filter(({ path }) => [...path].every(([txn, isDo]) => (ownPath.get(txn) ?? isDo) === isDo))
+    .map(({ request, path }) => ({
+      request,
+      isInSameBranch: request === own || (path === ownPath && ownPaths.size === 1 && !isReused(request)),
+    }))
 }

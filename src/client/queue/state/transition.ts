@@ -48,6 +48,13 @@ export function branch(
   return { space, request: { type: 'txn', txn }, read: (response) => expected(response, 'txn').txn.succeeded }
 }
 
+/** Has no effect, but the keys and the size of a change that is not planned yet, by which batches are divided. */
+export function placeholder(records: Records, id: string, value: Uint8Array | undefined): Operation<unknown> {
+  const { jobs, later, about } = records
+  const writes = [jobs.op.delete(id), value === undefined ? later.op.delete(id) : later.op.put(id, value)]
+  return branch(records, [missing(about, id), exists(about, id)], [...writes, about.op.delete(id)])
+}
+
 /** Stores a value that waits until `atMs`. */
 export function delay({ later, due }: Records, id: string, value: Uint8Array, atMs: number): Writes {
   return [later.op.put(id, value), due.op.put(dueKey(atMs, id), '')]
