@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
-import { codecs, findJob, type FoundJob, type Job, type JobQueue, type PushOptions } from '../index.ts'
+import { codecs, findJob, type FoundJob, type Job, type JobQueue, type Operation, type PushOptions } from '../index.ts'
 import { clusterTest, type Scene } from '../simulated.testkit.ts'
 
 type By = 0 | 1
@@ -15,6 +15,14 @@ type Step =
   | { readonly type: 'take' | 'lose'; readonly by: By }
   | { readonly type: 'complete' | 'fail' | 'giveBack' | 'putOff'; readonly which: number }
   | { readonly type: 'cancel' | 'retry' | 'forget'; readonly which: number }
+  | { readonly type: 'promote'; readonly which: number }
+  | {
+      readonly type: 'replace'
+      readonly id: string
+      readonly afterActive: boolean
+      readonly delayMs: number
+      readonly inTransaction: boolean
+    }
   | { readonly type: 'pause' | 'resume' }
   | { readonly type: 'wait'; readonly ms: number }
 
@@ -25,6 +33,8 @@ const NEAR_MS = 100
 /** The maximum age of the free-job list in client-side dispatch. */
 const LIST_MS = 1_100
 const PUT_OFF_MS = 3_000
+/** How far a take postpones a follow-up that is due. */
+const POSTPONED_MS = 1_000
 const USUAL = { attempts: 10, backoffMs: 1_000, backoffFactor: 2 }
 const LOST = 'each time the worker that had the job was lost'
 
@@ -54,10 +64,25 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     arbitrary: fc.record({ type: fc.constantFrom('complete', 'fail', 'fail', 'fail', 'giveBack', 'putOff'), which }),
   },
   { weight: 3, arbitrary: fc.record({ type: fc.constantFrom('cancel', 'retry', 'retry', 'forget'), which }) },
+  { weight: 4, arbitrary: fc.record({ type: fc.constantFrom('promote', 'promote', 'cancel'), which }) },
+  {
+    weight: 9,
+    arbitrary: fc.record({
+      type: fc.constant('replace'),
+      id: fc.constantFrom('x', 'y'),
+      afterActive: fc.constantFrom(true, true, false),
+      delayMs: fc.constantFrom(0, 0, 6_000),
+      inTransaction: fc.boolean(),
+    }),
+  },
   { weight: 3, arbitrary: fc.record({ type: fc.constant('lose'), by }) },
   { weight: 1, arbitrary: fc.record({ type: fc.constantFrom('pause', 'resume', 'resume') }) },
   { weight: 3, arbitrary: fc.record({ type: fc.constant('wait'), ms: fc.constantFrom(500, 2_500, 10_000) }) },
 ) as fc.Arbitrary<Step>
+
+const DEBOUNCE = { type: 'replace', id: 'x', afterActive: true, delayMs: 0, inTransaction: true } as const
+/** Every other run starts with a follow-up, which random steps seldom reach. */
+const FOLLOWED: readonly Step[] = [DEBOUNCE, { type: 'take', by: 0 }, DEBOUNCE]
 
 type Kept = {
   readonly id: string
@@ -72,11 +97,15 @@ type Kept = {
   atMs: number
   error: string | undefined
   holder: { readonly by: By; readonly job: Job<string> } | undefined
+  followUp?: { value: string; atMs: number } | undefined
 }
 type Dead = Pick<Kept, 'id' | 'value' | 'options' | 'pushedMs' | 'tries'> & { readonly error: string }
 
 /** Coverage counts across all runs, to check that the runs were not trivial. */
-type Seen = { taken: number; dead: number; refused: number }
+type Seen = { taken: number; dead: number; refused: number; followUps: number }
+
+const delayedIn = (all: readonly Kept[]): readonly { readonly atMs: number }[] =>
+  all.flatMap((kept) => (kept.state === 'delayed' ? kept : (kept.followUp ?? [])))
 
 class Play {
   readonly jobs = new Map<string, Kept>()
@@ -110,7 +139,8 @@ class Play {
   async pass(ms: number): Promise<void> {
     await this.#scene.simulation.sleep(ms)
     const isNear = (atMs: number): boolean => Math.abs(atMs - this.#nowMs) < CLEAR_MS
-    while ([...this.jobs.values()].some(({ atMs }) => isNear(atMs))) await this.#scene.simulation.sleep(CLEAR_MS)
+    while ([...this.jobs.values()].some(({ atMs, followUp }) => isNear(atMs) || isNear(followUp?.atMs ?? 0)))
+      await this.#scene.simulation.sleep(CLEAR_MS)
     for (const kept of this.jobs.values())
       if (kept.state === 'active' && kept.atMs > 0 && kept.atMs < this.#nowMs)
         this.#failed(kept, `the job ${kept.id} took longer than its limit of ${kept.options.timeLimitMs} ms`, kept.atMs)
@@ -120,6 +150,10 @@ class Play {
     switch (one.type) {
       case 'push':
         return this.#push(one)
+      case 'replace':
+        return this.#replace(one)
+      case 'promote':
+        return this.#promote(one.which)
       case 'take':
         return this.#take(this.#isServed ? one.by : 1)
       case 'lose':
@@ -171,9 +205,54 @@ class Play {
     this.jobs.set(pushed.id, { ...kept, error: undefined, holder: undefined })
   }
 
+  async #commit<R>(operation: Operation<R>): Promise<R> {
+    return (await this.#scene.clients[0].txn().do(operation).commit()).results[0] as R
+  }
+
+  async #change(method: 'cancel' | 'promote', id: string, inTransaction: boolean): Promise<boolean> {
+    return inTransaction ? this.#commit(this.queue(0).op[method](id)) : this.queue(0)[method](id)
+  }
+
+  async #replace({ id, afterActive, delayMs, inTransaction }: Extract<Step, { type: 'replace' }>): Promise<void> {
+    const [value, old, atMs] = [`${this.#pushed++}`, this.jobs.get(id), this.#nowMs + delayMs]
+    const given = { id, replace: true, afterActive, delayMs }
+    const queue = this.queue(0)
+    const code = await codeOf(inTransaction ? this.#commit(queue.op.push(value, given)) : queue.push(value, given))
+    assert.equal(code, old?.state === 'active' && !afterActive ? 'already-exists' : 'ok')
+    if (code !== 'ok') return
+    if (old?.state === 'active') {
+      old.followUp = { value, atMs: old.followUp?.atMs ?? atMs }
+      this.#seen.followUps++
+      return
+    }
+    // Only the next take makes ready what a transaction has put in a waiting job's place.
+    const isDelayed = delayMs > 0 || (inTransaction && old?.state === 'waiting')
+    this.#add({ id, value, atMs, state: isDelayed ? 'delayed' : 'waiting' })
+  }
+
+  #add(job: Pick<Kept, 'id' | 'value' | 'atMs' | 'state'>): void {
+    const fresh = { pushedMs: this.#nowMs, place: this.#place++, tries: 0, error: undefined, holder: undefined }
+    this.jobs.set(job.id, { ...job, ...fresh, options: { id: job.id } })
+  }
+
+  /** A follow-up takes the place of a job that has ended, or of its retry. */
+  #yieldToFollowUp({ id, followUp }: Kept): void {
+    if (followUp !== undefined) this.#add({ id, ...followUp, state: 'delayed' })
+  }
+
+  async #promote(drawn: number): Promise<void> {
+    const kept = [...this.jobs.values()][drawn % Math.max(1, this.jobs.size)]
+    const isDelayed = kept?.state === 'delayed' || kept?.followUp !== undefined
+    assert.equal(await this.#change('promote', kept?.id ?? 'never', drawn % 3 > 0), isDelayed)
+    if (kept?.followUp !== undefined) kept.followUp.atMs = this.#nowMs
+    else if (kept?.state === 'delayed') Object.assign(kept, { state: 'waiting', place: this.#place++, atMs: 0 })
+  }
+
   /** Promotes due jobs, and returns the free ones in start order. */
   #free(): readonly Kept[] {
     const due = [...this.jobs.values()].filter(({ state, atMs }) => state === 'delayed' && atMs < this.#nowMs)
+    for (const { followUp } of this.jobs.values())
+      if (followUp !== undefined && followUp.atMs < this.#nowMs) followUp.atMs = this.#nowMs + POSTPONED_MS
     let lastMs = 0
     for (const kept of due.sort((a, b) => a.atMs - b.atMs)) {
       // Client-side promotion frees all due jobs at one revision.
@@ -234,7 +313,7 @@ class Play {
     if (kept.tries >= attempts) return this.#die(kept, error)
     this.#leave(kept)
     Object.assign(kept, { state: 'delayed', error, atMs: atMs + backoffMs * backoffFactor ** (kept.tries - 1) })
-    return undefined
+    return this.#yieldToFollowUp(kept)
   }
 
   #die(kept: Kept, error: string): void {
@@ -268,12 +347,14 @@ class Play {
       await holder.job.complete()
       this.jobs.delete(id)
       const done = await this.queue(0).done.get(id)
-      assert.deepEqual([done?.value, done?.attempts], [value, tries])
+      assert.deepEqual(done && [done.value, done.attempts], kept.followUp === undefined ? [value, tries] : undefined)
+      this.#yieldToFollowUp(kept)
     } else {
       const isPutOff = type === 'putOff'
       await holder.job.giveBack(isPutOff ? { delayMs: PUT_OFF_MS } : {})
       const [state, atMs] = isPutOff ? ['delayed', nowMs + PUT_OFF_MS] : ['waiting', 0]
       Object.assign(kept, { state, atMs, tries: tries - 1, holder: undefined })
+      if (isPutOff) this.#yieldToFollowUp(kept)
     }
   }
 
@@ -281,8 +362,10 @@ class Play {
     const ids = [...(type === 'cancel' ? this.jobs : this.dead).keys()]
     const id = ids[drawn % (ids.length + (drawn > 15 ? 1 : 0))] ?? 'never'
     if (type === 'cancel') {
-      const isFree = this.jobs.has(id) && this.jobs.get(id)?.state !== 'active'
-      assert.equal(await this.queue(0).cancel(id), isFree)
+      const kept = this.jobs.get(id)
+      const isFree = kept !== undefined && kept.state !== 'active'
+      assert.equal(await this.#change('cancel', id, drawn % 3 > 0), isFree || kept?.followUp !== undefined)
+      if (kept !== undefined) kept.followUp = undefined
       if (isFree) this.jobs.delete(id)
       return
     }
@@ -305,7 +388,7 @@ class Play {
     const all = [...this.jobs.values()]
     const count = (wanted: Kept['state']): number => all.filter(({ state }) => state === wanted).length
     const counts = await this.queue(0).counts()
-    const expected = { waiting: count('waiting'), active: count('active'), delayed: count('delayed') }
+    const expected = { waiting: count('waiting'), active: count('active'), delayed: delayedIn(all).length }
     assert.deepEqual(counts, { ...expected, dead: this.dead.size })
     const id = [...this.jobs.keys(), ...this.dead.keys()][drawn % Math.max(1, all.length + this.dead.size)] ?? 'never'
     this.#compare(id, await findJob(this.#scene.clients[0], this.#name, id))
@@ -328,7 +411,7 @@ class Play {
       sinceMs <= (datedMs ?? Infinity) &&
       others.some(({ pushedMs }) => pushedMs - 1_500 < sinceMs)
     assert.ok(isNear(sinceMs, datedMs) || isOfOther, `${sinceMs}`)
-    const delayed = all.filter(({ state }) => state === 'delayed').sort((a, b) => a.atMs - b.atMs)
+    const delayed = delayedIn(all).toSorted((a, b) => a.atMs - b.atMs)
     const told = await this.queue(0).delayed()
     assert.ok(told.length === delayed.length && told.every(({ atMs }, i) => isNear(atMs, delayed[i]?.atMs)))
   }
@@ -367,7 +450,7 @@ for (const isServed of [true, false])
   clusterTest(
     `a queue does what a list of jobs would, if ${isServed ? 'servers' : 'clients'} choose`,
     async (scene) => {
-      const seen: Seen = { taken: 0, dead: 0, refused: 0 }
+      const seen: Seen = { taken: 0, dead: 0, refused: 0, followUps: 0 }
       let runs = 0
       const run = async (steps: readonly Step[]): Promise<void> => {
         const play = new Play(scene, isServed, `q${runs++}`, seen)
@@ -375,7 +458,7 @@ for (const isServed of [true, false])
         // The first `take` builds the index for server-side dispatch.
         await play.queue(0).tryTake()
         await play.pass(CLEAR_MS)
-        for (const [i, one] of steps.entries()) {
+        for (const [i, one] of [...(runs % 2 === 1 ? FOLLOWED : []), ...steps].entries()) {
           await play.pass(0)
           await play.play(one)
           await play.check(i)
@@ -384,7 +467,7 @@ for (const isServed of [true, false])
       }
       await fc.assert(fc.asyncProperty(fc.array(step, { minLength: 40, maxLength: 60, size: 'max' }), run), {
         seed: SEED,
-        numRuns: 5,
+        numRuns: 7,
       })
       assert.ok(Object.values(seen).every((times) => times > 0) && seen.taken > 20, JSON.stringify(seen))
     },

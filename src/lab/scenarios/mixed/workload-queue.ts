@@ -6,6 +6,7 @@ import { withWorkers } from '../queue-workers.ts'
 import { QUEUE } from '../queue.ts'
 import { startTemplate } from '../scenario-template.ts'
 import { RESULT_PREFIX, slowWorkerOf } from './queue-backlog.ts'
+import { withDeadlines } from './queue-deadlines.ts'
 import { hasSchedules, unfinishedTicksAt, withSchedules } from './queue-schedules.ts'
 import { levelOfMix } from './shape.ts'
 import type { MixedWorkload, Revertible } from './workload.ts'
@@ -63,7 +64,7 @@ export const JOBS: MixedWorkload = {
       hasJobOrder: levelOfMix(mix) >= LEVELS.jobOrder,
       hasJobPacking: () => (stage.cluster.leader()?.running?.status().level ?? levelOfMix(mix)) >= LEVELS.jobPacking,
     })
-    const scheduled = withSchedules(stage, worked, {
+    const scheduled = withSchedules(stage, withDeadlines(stage, worked), {
       kind: hooks.state.kind,
       isUndone: () => reverted !== undefined,
       revivedTicks,
