@@ -22,7 +22,7 @@ type PackingParts = {
 export function createObjectPacking(
   world: World,
   options: ServerOptions,
-  { spaces, requests, tasks, clock }: Server,
+  { spaces, requests, tasks, clock, objectUptime }: Server,
   { store, leads, blobs }: PackingParts,
 ): { readonly packing: Packing; readonly quota: ObjectQuota } {
   const tuning = options.tuning?.files
@@ -37,6 +37,7 @@ export function createObjectPacking(
     clock,
     diagnostics: world.diagnostics,
     tasks,
+    uptime: objectUptime,
     store,
     blobs: blobs().packBlobs,
     follow: blobs().follow,

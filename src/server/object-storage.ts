@@ -126,7 +126,13 @@ export function startObjectStorage(
   })
   const replicas = manageMetadataReplicas(world, server, store, leads)
   const background = [
-    ...startExpiration(s3, clusterClockWorld, { tasks: server.tasks, store, leads }),
+    ...startExpiration(s3, clusterClockWorld, {
+      tasks: server.tasks,
+      uptime: server.objectUptime,
+      store,
+      leads,
+      dayMs,
+    }),
     replicas,
     packing,
   ]
@@ -165,7 +171,7 @@ type MembershipField =
   | 'refresh'
   | 'isServer'
   | 'need'
-  | 'hasReplica'
+  | 'uptime'
 
 /** The cluster state that the blob store needs. */
 const membershipOf = (
@@ -183,7 +189,7 @@ const membershipOf = (
   refresh: server.spaces.refresh,
   isServer: server.spaces.isServer,
   need: server.need,
-  hasReplica: () => server.spaces.locate(OBJECT_METADATA_SPACE).type === 'here',
+  uptime: server.objectUptime,
 })
 
 /** A data server may lead the object metadata space for long after it has lost its metadata feed. */
@@ -239,17 +245,14 @@ const acceptedKeyOf = ({ accepted, acceptedUses }: Server['keys']) =>
     onUse: () => void acceptedUses.s3++,
   }
 
-type ExpirationContext = Parameters<S3Api['applyRules']>[0] & { readonly store: Parameters<typeof expireUploads>[2] }
+type ExpirationContext = Parameters<typeof expireUploads>[1]
 
 /** Starts the tasks that expire stale uploads and apply lifecycle rules. */
 const startExpiration = (
   s3: S3Api,
   clusterClockWorld: World,
   context: ExpirationContext,
-): readonly { readonly end: () => void }[] => [
-  expireUploads(clusterClockWorld, context.tasks, context.store, context.leads),
-  s3.applyRules(context),
-]
+): readonly { readonly end: () => void }[] => [expireUploads(clusterClockWorld, context), s3.applyRules(context)]
 
 function countRequests({
   clock,

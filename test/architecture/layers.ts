@@ -47,7 +47,7 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
   'replication/crdt': [...LOG_AND_ENGINE, ...PROTOCOL],
   'replication/transport': PROTOCOL,
   'cluster/member': [TASKS, 'raft', ...REPLICATION, ...LOG_AND_ENGINE, ...PROTOCOL],
-  'cluster/placement': ['replication/replica', 'protocol/wire'],
+  'cluster/placement': [TASKS, 'replication/replica', 'protocol/wire'],
   'cluster/spaces': [TASKS, 'cluster/placement', 'cluster/member', ...REPLICATION, ...LOG_AND_ENGINE, ...PROTOCOL],
   'api/listener': PROTOCOL,
   'api/etcd': [TASKS, ...API, 'cluster/member', 'cluster/spaces', 'storage/mvcc', 'replication/crdt', ...PROTOCOL],

@@ -75,7 +75,7 @@ const IMBALANCE = 1.25
 const MAX_FULL_DISK_MOVES = 4
 const HEADROOM_FACTOR = 16
 /** Cooldown before a rebalanced replica may be rebalanced again. */
-const REBALANCE_COOLDOWN_MS = 3_600_000
+export const REBALANCE_COOLDOWN_MS = 3_600_000
 
 const isUsable = ({ awayMs, isDrained }: PlacementServer): boolean => awayMs === 0 && !isDrained
 

@@ -42,6 +42,19 @@ test('the cluster grows by the share of servers that have waited for a minute, a
   assert.equal(after(MINUTE_MS, [OVERLOADED, ...times(39, { ...IDLE, busyShare: 0.7 })]).needed, 57)
 })
 
+test('a deploy does not restart the wait before a shrink, but a long gap in the reports does', () => {
+  const neededAfterGap = (gapMinutes: number): number => {
+    let sizing = after(0, times(8, IDLE))
+    for (let minute = 1; minute <= 15; minute++) {
+      const unreported = Number(minute > 5 && minute <= 5 + gapMinutes)
+      const loads = times(8 - unreported, IDLE)
+      sizing = planSize(sizing.memory, { ...QUIET, size: 8, loads, unreported, nowMs: minute * MINUTE_MS })
+    }
+    return sizing.needed
+  }
+  assert.deepEqual([0, 3, 4].map(neededAfterGap), [3, 3, 8])
+})
+
 test('no server is bought by CPU time alone, by load that cannot spread, or while others have room', () => {
   assert.equal(after(HOUR_MS, times(3, { ...OVERLOADED, waitMs: 1 })).needed, 3)
   assert.equal(after(HOUR_MS, times(3, { ...OVERLOADED, isSpreadable: false })).needed, 3)

@@ -47,7 +47,7 @@ export type SizingInput = {
   readonly timeFactor?: number
 }
 
-/** What the leader remembers between observations. A new leader starts afresh, which only delays. */
+/** What the leader remembers between observations. A new leader inherits only `lowSinceMs`. */
 export type SizingMemory = ShrinkMemory & {
   readonly size?: number
   readonly targetUtilizationPercent?: number | undefined
@@ -55,6 +55,8 @@ export type SizingMemory = ShrinkMemory & {
   readonly shrankMs?: number | undefined
   readonly highSinceMs?: number | undefined
   readonly lowSinceMs?: number | undefined
+  /** When the load was last known to be low. */
+  readonly lastLowMs?: number | undefined
   /** How often `shrinkAfterMs` has doubled. */
   readonly doublings?: number
 }
@@ -80,6 +82,8 @@ const REPLICAS_PER_SERVER = { grow: 100, shrink: 80 } as const
 const MAX_SHRINK = 0.25
 /** The pause between two steps down, as a share of `shrinkAfterMs`: two minutes by default. */
 const SHRINK_PAUSE = 2 / 15
+/** The longest gap in the reports that counts as low load, as a share of `shrinkAfterMs`. */
+const MAX_GAP = 1 / 5
 const PROBATION_MS = 10 * MINUTE_MS
 const MAX_DOUBLINGS = 6
 /** The leader sizes by load only with reports from this share of the members. */
@@ -173,12 +177,16 @@ function updateMemory(before: SizingMemory, input: SizingInput, demand: Demand):
   // Removing servers itself causes gaps in the reports. They pause a shrink, but do not restart its long wait.
   const hasShrunkWhileLow = lowSinceMs !== undefined && resized.shrankMs !== undefined && resized.shrankMs > lowSinceMs
   const isShrinking = hasShrunkWhileLow && demand.sufficientSize < size
+  // Nor does a deploy, unless it leaves the load unknown for long.
+  const gapMs = nowMs - (before.lastLowMs ?? -Infinity)
+  const isShortGap = lowSinceMs !== undefined && demand.sufficientSize < size && gapMs <= MAX_GAP * input.shrinkAfterMs
   return {
     ...resized,
     attempt: demand.shrinks.attempt,
     failed: demand.shrinks.failed,
     highSinceMs: demand.isHigh ? (highSinceMs ?? nowMs) : undefined,
-    lowSinceMs: demand.isLow || isShrinking ? (lowSinceMs ?? nowMs) : undefined,
+    lastLowMs: demand.isLow ? nowMs : before.lastLowMs,
+    lowSinceMs: demand.isLow || isShrinking || isShortGap ? (lowSinceMs ?? nowMs) : undefined,
   }
 }
 

@@ -11,6 +11,7 @@ import { planHomeGroup, spareVoter } from '../placement/index.ts'
 import type { SpacesContext } from './context.ts'
 import { createPeerDowntime } from './peer-downtime.ts'
 import type { ReplicaRebalancer } from './replica-rebalancer.ts'
+import { homeUptime } from './uptimes.ts'
 
 /** Election timeouts for which an unreachable standby is awaited before another data server is enlisted. */
 const CONNECT_TIMEOUTS = 5
@@ -29,6 +30,7 @@ export function healHomeGroup(
     (id) => isConnected(member, id),
     electionTimeoutMs,
     member.directory.perMember,
+    { uptimes: [homeUptime(member)], task: 'absent-voters', limitMs: replaceAfterMs },
   )
   // With sparse links a new standby has no link to the leader yet. Each server enlisted meanwhile would stay a home server.
   const isConnecting = (id: MemberId): boolean =>
@@ -44,7 +46,10 @@ export function healHomeGroup(
     const hasTooMany = config.voters.length > (membership.wantedVoters ?? Number.POSITIVE_INFINITY)
     const kinds = new Map(members.flatMap(({ id, kind, instance }) => (kind && instance ? [[id, kind]] : [])))
     downtime.poll([...config.voters, ...config.learners])
-    if (kinds.size === 0 && !hasTooMany) return ended(ok(), UNTIL_WOKEN)
+    if (kinds.size === 0 && !hasTooMany) {
+      downtime.suspend()
+      return ended(ok(), UNTIL_WOKEN)
+    }
     if (role !== 'leader') return ended()
     // A data server that only its partners reach could not catch up.
     const sites = rebalancer

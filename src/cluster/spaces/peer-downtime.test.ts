@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../../platform/base/index.ts'
 import { createPeerDowntime } from './peer-downtime.ts'
+import { processUptime } from '../../platform/tasks/index.ts'
 
 const OTHER = memberId(2n)
 const EVERY_MS = 300
@@ -50,4 +51,29 @@ test('downtime grows between polls, excludes long local pauses, and resets on co
   assert.equal(lookAfter(EVERY_MS), 0)
   state.isUp = false
   assert.equal(lookAfter(EVERY_MS), 1)
+})
+
+test('a stored absence counts once a new process confirms it, and ends when the server connects', () => {
+  const state = { nowMs: 0, isUp: false }
+  const stored = { uptimes: [processUptime({ monotonicMs: () => state.nowMs })], task: 'away', limitMs: 600_000 }
+  const runFor = (seconds: number): number => {
+    const absences = createPeerDowntime(
+      () => state.nowMs,
+      () => state.isUp,
+      1_000,
+      (all) => all,
+      stored,
+    )
+    absences.poll([OTHER])
+    for (let second = 0; second < seconds; second++) {
+      state.nowMs += 1_000
+      absences.poll([OTHER])
+    }
+    return absences.awayMs(OTHER) / 1_000
+  }
+  assert.deepEqual([60, 10, 20].map(runFor), [60, 10, 90])
+  state.isUp = true
+  runFor(1)
+  state.isUp = false
+  assert.equal(runFor(20), 20)
 })

@@ -2,8 +2,7 @@
  * The replica rebalancer. On the home group's leader, it compares actual with desired placement and writes the next
  * moves to the catalogue. Each space's group carries them out (reconfigure.ts).
  *
- * Every server tracks peer downtime and replica age itself, so a new leader can continue. A restart resets these
- * timers, which only delays moves.
+ * Peer downtime and the cooldown of replicas count the uptime, so a new or restarted leader continues.
  */
 import { hasPartialView, isConnected } from '../member/index.ts'
 import { ok, whenAll, memoize, type MemberId } from '../../platform/base/index.ts'
@@ -11,10 +10,10 @@ import { spaceNumbered, withUnstartedSuccessor, type MemberView } from '../../re
 import { encodeSpaceChange, type SpaceChange, type SpaceRecord } from '../../protocol/wire/index.ts'
 import { UNTIL_WOKEN, type StepDone } from '../../platform/tasks/index.ts'
 import { createPeerDowntime } from './peer-downtime.ts'
-import { createReplicaAges } from './replica-ages.ts'
+import { homeUptime, objectUptime } from './uptimes.ts'
 import type { SpacesContext } from './context.ts'
 import type { Capacity, CountGate, PlacementContext, Plan, PlacementServer } from '../placement/index.ts'
-import { admittingBy, isBraking, randomReplicaId, planMoves } from '../placement/index.ts'
+import { admittingBy, createReplicaAges, isBraking, randomReplicaId, planMoves } from '../placement/index.ts'
 
 /**
  * Maximum spaces whose replica lists are changed concurrently. Across regions each catalogue change takes about 200 ms.
@@ -59,8 +58,10 @@ export function createReplicaRebalancer(
   const { electionTimeoutMs, replaceAfterMs } = settings
   const nowMs = (): number => world.clock.monotonicMs()
   const isUp = (id: MemberId): boolean => isConnected(member, id)
-  const downtime = createPeerDowntime(nowMs, isUp, electionTimeoutMs, directory.perMember)
-  const ages = createReplicaAges(nowMs)
+  // The leader of the object metadata space moves placement groups by the same absences.
+  const absences = { uptimes: [homeUptime(member), objectUptime(member)], task: 'absences', limitMs: replaceAfterMs }
+  const downtime = createPeerDowntime(nowMs, isUp, electionTimeoutMs, directory.perMember, absences)
+  const ages = createReplicaAges(nowMs, homeUptime(member))
 
   const isIsolated = (id: MemberId): boolean =>
     directory.isSparse() &&
@@ -121,7 +122,10 @@ export function createReplicaRebalancer(
   }
 
   const step = (ended: StepDone): void => {
-    if (home.spaces().length === 0) return ended(ok(), UNTIL_WOKEN)
+    if (home.spaces().length === 0) {
+      downtime.suspend()
+      return ended(ok(), UNTIL_WOKEN)
+    }
     // A data server times absences because it may lead the object metadata space. Any other server seems to run.
     if (hasPartialView(member)) {
       downtime.poll([...home.marks().keys(), ...directory.peers])

@@ -1,6 +1,6 @@
 /** Combines a member with its spaces: `default`, the other local replicas, and the replica and leader rebalancers. */
 import { err, failure, ok, type MemberId, type Metric, type Result } from '../../platform/base/index.ts'
-import type { Tasks } from '../../platform/tasks/index.ts'
+import type { Tasks, Uptime } from '../../platform/tasks/index.ts'
 import type { Address, Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
 import type { EventHistoryQuery } from '../../protocol/wire/index.ts'
 import {
@@ -52,6 +52,7 @@ import { createLoadMeter } from './load/load-meter.ts'
 import { startAutoSplit } from './sharding/auto-split.ts'
 import type { CallShard } from './sharding/resolver.ts'
 import { shardHistoryOf } from './sharding/shard-history.ts'
+import { objectUptime } from './uptimes.ts'
 
 /** A server without its listener. The API handlers call it, and the listener hands it peer connections. */
 export interface Server {
@@ -72,6 +73,8 @@ export interface Server {
   readonly clock: World['clock']
   readonly tokenClock: TokenClock
   readonly tasks: Tasks
+  /** The uptime of the object metadata space. */
+  readonly objectUptime: Uptime
   readonly eventHistory: Pick<EventHistory, 'record'>
   /** Yields the JSON of an `EventHistoryResponse` in chunks. */
   history(query: EventHistoryQuery): Iterator<string, void>
@@ -209,6 +212,7 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
     clock: member.clocks.agreed.clock,
     tokenClock: member.clocks,
     tasks: member.tasks,
+    objectUptime: objectUptime(member),
     eventHistory: member.eventHistory,
     history: (query) => historyOf(member, query, (events) => shardHistoryOf(context, events)),
     sampleStats: createServerStats(context),

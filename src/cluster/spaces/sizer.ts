@@ -15,6 +15,7 @@ import type { ReplicaRebalancer } from './replica-rebalancer.ts'
 import { emptySlotsOf, isUnstarted } from './scaling.ts'
 import type { DiskUse } from '../placement/index.ts'
 import { createPeerDowntime, type PeerDowntime } from './peer-downtime.ts'
+import { homeUptime } from './uptimes.ts'
 
 const EVERY_MS = 5_000
 /** The interval under a policy. */
@@ -43,17 +44,25 @@ export function startSizer(context: SpacesContext, sources: Sources): void {
   const { world, settings, tasks, levels, directory } = member
   const nowMs = (): number => world.clock.monotonicMs()
   const hasStarted = (id: MemberId): boolean => directory.viewOf(id)?.instance !== undefined
-  const unstarted = createPeerDowntime(nowMs, hasStarted, EVERY_MS, directory.perMember)
+  const stored = { uptimes: [homeUptime(member)], task: 'unstarted', limitMs: settings.replaceAfterMs }
+  const unstarted = createPeerDowntime(nowMs, hasStarted, EVERY_MS, directory.perMember, stored)
   let current: { readonly term: number; readonly state: SizerState } | undefined
 
   const step = (ended: StepDone): void => {
     const { role, term } = home.status()
     if (role !== 'leader' || levels.current < LEVELS.scaling) return ended()
-    if (current?.term !== term)
-      current = { term, state: { memory: {}, advisedMs: nowMs(), awaitedMs: nowMs(), unstarted } }
+    const timers = homeUptime(member).timers('sizing')
+    if (timers === undefined) return ended()
+    if (current?.term !== term) {
+      const lowForMs = timers.ageMs('low')
+      const memory = lowForMs === undefined ? {} : { lowSinceMs: nowMs() - lowForMs, lastLowMs: nowMs() }
+      current = { term, state: { memory, advisedMs: nowMs(), awaitedMs: nowMs(), unstarted } }
+    }
     const { state } = current
     const { version, slots, advice: published } = home.scaling()
     const { advice, next } = decide(context, sources, state)
+    if (state.memory.lowSinceMs === undefined) timers.stop('low')
+    else timers.wait('low', slots?.shrinkAfterMs ?? DEFAULT_SHRINK_AFTER_MS)
     const propose = (kind: 'space' | 'member', bytes: Uint8Array): void => {
       const deadlineMs = nowMs() + 2 * settings.electionTimeoutMs
       home.propose({ kind, bytes, session: undefined, deadlineMs }, (result: Result<unknown>) => ended(result, 0))

@@ -33,7 +33,7 @@ const TIMEOUT_MS = 10_000
 
 export type BlobStorageContext = MetadataSpaceContext &
   Pick<PeersContext, 'borrow'> &
-  Pick<GarbageContext, 'pageRecords' | 'hasReplica'> &
+  Pick<GarbageContext, 'pageRecords' | 'uptime'> &
   Pick<FenceContext, 'closings' | 'refresh'> &
   Pick<RebalancerContext, 'leads' | 'recordsCompleteness' | 'plan' | 'confirmMembers'> & {
     readonly world: World

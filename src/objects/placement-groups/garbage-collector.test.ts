@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { fromLatin1, latin1, ok } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { KeyValue, RequestOp } from '../../protocol/etcd/index.ts'
-import { createTasks } from '../../platform/tasks/index.ts'
+import { createTasks, processUptime } from '../../platform/tasks/index.ts'
 import { collectGarbage, FREE_AFTER_MS, type GarbageContext } from './garbage-collector.ts'
 import { contentSpace } from '../s3/content-space.testkit.ts'
 import {
@@ -19,9 +19,9 @@ import {
   BLOB_RECORDS,
 } from '../metadata/index.ts'
 
-const LEADER: Pick<GarbageContext, 'leads' | 'hasReplica'> = { leads: () => true, hasReplica: () => true }
+const LEADER = { leads: (): boolean => true }
 
-function collectThousand(role: typeof LEADER) {
+function collectThousand(role: typeof LEADER & Partial<Pick<GarbageContext, 'uptime'>>) {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const entries = new Map<string, KeyValue>()
@@ -50,7 +50,13 @@ function collectThousand(role: typeof LEADER) {
     },
   }
   const tasks = createTasks(world)
-  collectGarbage({ world, tasks, metadata: files as GarbageContext['metadata'], ...role }).wake()
+  collectGarbage({
+    world,
+    tasks,
+    uptime: processUptime(world.clock),
+    metadata: files as GarbageContext['metadata'],
+    ...role,
+  }).wake()
   return (untilMs: number) => {
     simulation.run({ untilMs })
     return { left: entries.size, reads }
@@ -67,7 +73,7 @@ test('a follower reads one page a minute, and frees what the leader has left for
   const at = collectThousand({ ...LEADER, leads: () => false })
   assert.deepEqual(at(FREE_AFTER_MS + 170_000), { left: 1000, reads: 13 })
   assert.equal(at(FREE_AFTER_MS + 245_000).left, 0)
-  const withoutReplica = collectThousand({ leads: () => false, hasReplica: () => false })
+  const withoutReplica = collectThousand({ leads: () => false, uptime: { timers: () => undefined } })
   assert.deepEqual(withoutReplica(2 * FREE_AFTER_MS), { left: 1000, reads: 0 })
 })
 
@@ -89,7 +95,14 @@ test('the grace period continues through elections, and restarts for a rewritten
   }
   const leads = (): boolean => simulation.nowMs % (FREE_AFTER_MS / 2) < FREE_AFTER_MS / 4
   const tasks = createTasks(world)
-  collectGarbage({ world, tasks, metadata: files as GarbageContext['metadata'], ...LEADER, leads }).wake()
+  collectGarbage({
+    world,
+    tasks,
+    uptime: processUptime(world.clock),
+    metadata: files as GarbageContext['metadata'],
+    ...LEADER,
+    leads,
+  }).wake()
   const namesAfter = (periods: number): readonly string[] => {
     simulation.run({ untilMs: periods * FREE_AFTER_MS })
     return garbage.map(({ key }) => latin1(key).slice(GARBAGE.length))
@@ -121,7 +134,13 @@ test('blobs deleted after a pin was created stay until it is released', () => {
     },
   }
   const tasks = createTasks(world)
-  collectGarbage({ world, tasks, metadata: files as GarbageContext['metadata'], ...LEADER }).wake()
+  collectGarbage({
+    world,
+    tasks,
+    uptime: processUptime(world.clock),
+    metadata: files as GarbageContext['metadata'],
+    ...LEADER,
+  }).wake()
   simulation.run({ untilMs: simulation.nowMs + 3 * FREE_AFTER_MS })
   assert.deepEqual([freed.includes(`${GARBAGE}before`), freed.includes(`${GARBAGE}after`)], [true, false])
   holds = []
@@ -149,7 +168,13 @@ test('blobs stay if their garbage entry is removed after the collector has read 
     },
   }
   const tasks = createTasks(world)
-  collectGarbage({ world, tasks, metadata: racing as GarbageContext['metadata'], ...LEADER }).wake()
+  collectGarbage({
+    world,
+    tasks,
+    uptime: processUptime(world.clock),
+    metadata: racing as GarbageContext['metadata'],
+    ...LEADER,
+  }).wake()
   while (simulation.nowMs < 2 * FREE_AFTER_MS) {
     simulation.run({ untilMs: simulation.nowMs + 10_000 })
     space.settle()

@@ -3,13 +3,22 @@
  * period for reads in progress it deletes the blob records, and each server's watch then removes the chunks. Blobs of
  * objects deleted after a backup pin was created are kept.
  *
- * A restart resets every grace period, so followers free what is overdue: otherwise a leader that restarts every
- * few minutes would free nothing. A follower reads only the first page, unless that has an overdue entry.
+ * The grace period counts the space's uptime. Below the feature level that stores it, a restart resets the period, so
+ * followers free what is overdue. A follower reads only the first page, unless that has an overdue entry.
  */
 import { fromLatin1, invariant, labChecksEnabled, latin1, whenAll } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
 import type { KeyValue, RangeRequest } from '../../protocol/etcd/index.ts'
-import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
+import {
+  type StepDone,
+  type Task,
+  type Tasks,
+  FIRST_POLL_MS,
+  revisionOlderThan,
+  sampleRevision,
+  type Uptime,
+  type UptimeTimers,
+} from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { MetadataSpace } from '../metadata/index.ts'
 import {
@@ -65,39 +74,29 @@ export type GarbageContext = Pick<GroupScanContext, 'pageRecords'> & {
   readonly metadata: MetadataSpace
   /** Whether this server leads the object metadata space. */
   readonly leads: () => boolean
-  /** Whether this server has a replica of that space. */
-  readonly hasReplica: () => boolean
+  /** The uptime of that space. */
+  readonly uptime: Uptime
 }
 
 export function collectGarbage(context: GarbageContext): Task {
-  const { world, tasks, metadata, leads, hasReplica, pageRecords = PAGE } = context
+  const { world, tasks, metadata, leads, uptime, pageRecords = PAGE } = context
   const { clock } = world
-  /**
-   * When this server saw ascending revisions, on its monotonic clock: other servers' clocks may be wrong. An entry up to
-   * such a revision existed by then. A rewritten entry has a new revision, and so a new grace period.
-   */
-  const sightings: { readonly revision: number; readonly atMs: number }[] = []
-  const observe = (revision: number): void => {
-    const atMs = clock.monotonicMs()
-    if (revision > (sightings.at(-1)?.revision ?? 0)) sightings.push({ revision, atMs })
-    while (atMs - (sightings[1]?.atMs ?? atMs) >= OVERDUE_AFTER_MS) sightings.shift()
-  }
-  const newestOlderThan = (ageMs: number): number =>
-    sightings.findLast(({ atMs }) => clock.monotonicMs() - atMs >= ageMs)?.revision ?? 0
   const untilMs = (): number => clock.monotonicMs() + TIMEOUT_MS
   const pageFrom = (from: string): RangeRequest =>
     range(fromLatin1(from), fromLatin1(latin1PrefixEnd(GARBAGE)), pageRecords)
 
-  const scan = (from: string, done: StepDone): void =>
+  const scan = (samples: UptimeTimers, from: string, done: StepDone): void =>
     // Garbage entries and backup pins are read at one revision, so a pin created later cannot cover these entries.
     metadata.read([pageFrom(from), prefixRange(PINS)], untilMs(), (responses) => {
       if (!responses.ok) return done(responses)
       const [listed, pins] = responses.value
       const entries = listed?.kvs ?? []
       const pinnedFrom = Math.min(...(pins?.kvs ?? []).map(({ createRevision }) => createRevision))
-      observe(Math.max(0, ...entries.map(({ modRevision }) => modRevision)))
+      // A rewritten entry has a new revision, and so a new grace period.
+      const newest = Math.max(0, ...entries.map(({ modRevision }) => modRevision))
+      sampleRevision(samples, newest, { everyMs: 0, maxAgeMs: OVERDUE_AFTER_MS })
       const isLeader = leads()
-      const expiredThrough = newestOlderThan(isLeader ? FREE_AFTER_MS : OVERDUE_AFTER_MS)
+      const expiredThrough = revisionOlderThan(samples, isLeader ? FREE_AFTER_MS : OVERDUE_AFTER_MS)
       const old: KeyValue[] = []
       for (const entry of entries) {
         const name = latin1(entry.key)
@@ -112,7 +111,7 @@ export function collectGarbage(context: GarbageContext): Task {
         if (!result.ok) return done(result)
         const isLastPage = last === undefined || entries.length < pageRecords
         const isLeftToLeader = !isLeader && from === GARBAGE && old.length === 0
-        return isLastPage || isLeftToLeader ? done() : scan(`${latin1(last.key)}\0`, done)
+        return isLastPage || isLeftToLeader ? done() : scan(samples, `${latin1(last.key)}\0`, done)
       })
       for (const batch of batches) free(batch, freed)
     })
@@ -135,6 +134,9 @@ export function collectGarbage(context: GarbageContext): Task {
     })
   }
 
-  const step = (done: StepDone): void => (hasReplica() ? scan(GARBAGE, done) : done())
-  return tasks.begin({ name: 'free-deleted-files', everyMs: POLL_MS, step })
+  const step = (done: StepDone): void => {
+    const samples = uptime.timers('garbage')
+    return samples === undefined ? done() : scan(samples, GARBAGE, done)
+  }
+  return tasks.begin({ name: 'free-deleted-files', everyMs: POLL_MS, firstDelayMs: FIRST_POLL_MS, step })
 }

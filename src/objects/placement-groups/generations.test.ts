@@ -53,7 +53,7 @@ test('a server deletes no blobs of another generation of the metadata space', ()
       places: () => [],
       expected: () => 1,
       leads: () => false,
-      hasReplica: () => false,
+      uptime: { timers: () => undefined },
       followers: [],
       closings: { pending: () => [] },
       openChunks: (name: string) => (opened = createChunkStore(world, `files/${name}`)),

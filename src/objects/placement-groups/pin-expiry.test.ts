@@ -5,7 +5,7 @@ import { err, latin1, ok } from '../../platform/base/index.ts'
 import { PINS } from '../metadata/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { Compare, KeyValue } from '../../protocol/etcd/index.ts'
-import { createTasks } from '../../platform/tasks/index.ts'
+import { createTasks, processUptime } from '../../platform/tasks/index.ts'
 import { storedAs, readingOf } from './fake-space.testkit.ts'
 import { expirePins, type PinExpiryContext } from './pin-expiry.ts'
 
@@ -49,12 +49,13 @@ function begin(names: readonly string[]) {
     },
   }
   const tasks = createTasks(world)
+  const uptime = processUptime(world.clock)
   expirePins({
     world,
     tasks,
     metadata: files as PinExpiryContext['metadata'],
     leads: () => state.leads,
-    hasReplica: () => state.hasReplica,
+    uptime: { timers: (task) => (state.hasReplica ? uptime.timers(task) : undefined) },
     leastRoomBytes: (done) => done(state.roomBytes),
   }).wake()
   const pass = (ms: number): void => void simulation.run({ untilMs: simulation.nowMs + ms })

@@ -1,13 +1,14 @@
 /**
  * Expires stale backup pins. A pin blocks garbage collection of everything deleted after its creation
- * (`s3/backup-restore/pins.ts`). Every replica of the object metadata space takes part, so that elections and a leader's
- * restarts do not keep an abandoned pin alive.
+ * (`s3/backup-restore/pins.ts`). Its idle time counts the space's uptime, so that elections and restarts do not keep an
+ * abandoned pin alive.
  */
-import { fromLatin1, latin1, ok, whenAll } from '../../platform/base/index.ts'
+import { ok, whenAll } from '../../platform/base/index.ts'
 import { deleteOp, PINS, unchanged, prefixRange } from '../metadata/index.ts'
-import type { StepDone, Task } from '../../platform/tasks/index.ts'
+import { type StepDone, type Task, FIRST_POLL_MS } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { GarbageContext } from './garbage-collector.ts'
+import type { KeyValue } from '../../protocol/etcd/index.ts'
 
 const POLL_MS = 30_000
 const TIMEOUT_MS = 15_000
@@ -25,17 +26,14 @@ export type PinExpiryContext = Omit<GarbageContext, 'world'> & {
   readonly leastRoomBytes: (done: (bytes: number) => void) => void
 }
 
-/** A backup pin's mod revision, and for how long this server has seen it unchanged. */
-type SeenPin = { readonly modRevision: number; readonly idleMs: number }
-
-export function expirePins({ world, tasks, metadata, leads, hasReplica, leastRoomBytes }: PinExpiryContext): Task {
+export function expirePins({ world, tasks, metadata, leads, uptime, leastRoomBytes }: PinExpiryContext): Task {
   const { clock, diagnostics } = world
-  let seen: ReadonlyMap<string, SeenPin> = new Map()
-  let polledMs = 0
+  let polledMs: number | undefined
 
   const step = (stepDone: StepDone): void => {
-    if (!hasReplica()) {
-      seen = new Map()
+    const timers = uptime.timers('pins')
+    if (timers === undefined) {
+      polledMs = undefined
       return stepDone()
     }
     const untilMs = clock.monotonicMs() + TIMEOUT_MS
@@ -43,30 +41,28 @@ export function expirePins({ world, tasks, metadata, leads, hasReplica, leastRoo
       if (!responses.ok) return stepDone(responses)
       const nowMs = clock.monotonicMs()
       // A longer gap may be an outage, during which no backup could renew its pin.
-      const elapsedMs = Math.min(nowMs - polledMs, POLL_MS)
+      const outageMs = nowMs - (polledMs ?? nowMs) - POLL_MS - TIMEOUT_MS
       polledMs = nowMs
-      seen = new Map(
-        (responses.value[0]?.kvs ?? []).map(({ key, modRevision }) => {
-          const before = seen.get(latin1(key))
-          const idleMs = before?.modRevision === modRevision ? before.idleMs + elapsedMs : 0
-          return [latin1(key), { modRevision, idleMs }]
-        }),
-      )
-      if (seen.size === 0) return stepDone()
-      if (!leads()) return expire(false, untilMs, stepDone)
+      if (outageMs > 0)
+        for (const key of timers.keys())
+          timers.start(key, ABANDONED_MS, Math.max(0, (timers.ageMs(key) ?? 0) - outageMs))
+      // A renewal changes the pin's revision, and so starts a new timer.
+      const pins = responses.value[0]?.kvs ?? []
+      timers.keepOnly(pins.map(({ modRevision }) => String(modRevision)))
+      const abandoned = pins.filter(({ modRevision }) => timers.wait(String(modRevision), ABANDONED_MS) >= ABANDONED_MS)
+      if (pins.length === 0) return stepDone()
+      if (!leads()) return expire(abandoned, false, untilMs, stepDone)
       return leastRoomBytes((roomBytes) => {
         const isFull = roomBytes < MIN_FREE_BYTES
         if (isFull) diagnostics.log('warn', 'backup-ended-for-room', { roomBytes })
-        expire(isFull, untilMs, stepDone)
+        expire(isFull ? pins : abandoned, isFull, untilMs, stepDone)
       })
     })
   }
 
-  const expire = (isFull: boolean, untilMs: number, stepDone: StepDone): void => {
-    const expired = Array.from(seen).filter(([, { idleMs }]) => isFull || idleMs >= ABANDONED_MS)
+  const expire = (expired: readonly KeyValue[], isFull: boolean, untilMs: number, stepDone: StepDone): void => {
     const done = whenAll(expired.length, stepDone)
-    for (const [name, { modRevision }] of expired) {
-      const key = fromLatin1(name)
+    for (const { key, modRevision } of expired) {
       // Compare the mod revision, because the backup may have renewed its pin concurrently.
       const compare = isFull ? [] : [unchanged(key, modRevision)]
       metadata.commit({ compare, success: [deleteOp(key)], failure: [] }, { untilMs }, (deleted) =>
@@ -74,5 +70,5 @@ export function expirePins({ world, tasks, metadata, leads, hasReplica, leastRoo
       )
     }
   }
-  return tasks.begin({ name: 'end-holds', everyMs: POLL_MS, step })
+  return tasks.begin({ name: 'end-holds', everyMs: POLL_MS, firstDelayMs: FIRST_POLL_MS, step })
 }

@@ -6,7 +6,7 @@ import { err, failure, groupId, memberId, ok, type MemberId, type Result } from 
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
 import { createSimulation } from '../../lab/index.ts'
-import { createTasks } from '../../platform/tasks/index.ts'
+import { createTasks, processUptime } from '../../platform/tasks/index.ts'
 import { rebalanceGroups } from './rebalancer.ts'
 import type { PlacementGroup, PlacementGroupRecord } from './records.ts'
 import type { CapacityTracker } from './capacity.ts'
@@ -76,6 +76,7 @@ test('all moves off a server that is in every placement group start at once', ()
   const tasks = createTasks(world)
   const plan = (): readonly Plan[] => planFor(sites, groups)
   rebalanceGroups({
+    uptime: processUptime(world.clock),
     world,
     tasks,
     map,
@@ -105,6 +106,7 @@ test('a planner with a stale member list evicts no replica', () => {
   let writes = 0
   const tasks = createTasks(world)
   rebalanceGroups({
+    uptime: processUptime(world.clock),
     world,
     tasks,
     map: { all: () => groups, get: (number) => groups[number], change: () => void writes++ },

@@ -6,12 +6,12 @@
 import type { AnyFailure, Done, MemberId } from '../../platform/base/index.ts'
 import { groupId, ok, whenAll, DEFAULT_REPLICAS } from '../../platform/base/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
-import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
+import type { StepDone, Task, Tasks, Uptime } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { CapacityTracker } from './capacity.ts'
 import type { PlacementMap } from './placement-map.ts'
-import { afterPlanned, type PlacementGroup } from './records.ts'
-import type { Plan, Capacity } from '../../cluster/placement/index.ts'
+import { afterPlanned } from './records.ts'
+import { type Plan, type Capacity, createReplicaAges } from '../../cluster/placement/index.ts'
 
 const POLL_MS = 2_000
 /** The poll interval while replicas are moving, so that the next moves start promptly. */
@@ -27,6 +27,7 @@ const WATCH_DELAY_MS = 50
 export type RebalancerContext = {
   readonly world: Pick<World, 'clock'>
   readonly tasks: Tasks
+  readonly uptime: Uptime
   readonly map: Pick<PlacementMap, 'all' | 'get' | 'change'>
   readonly leads: () => boolean
   /** Whether the cluster has the feature level `leavingReplicas`. */
@@ -50,12 +51,10 @@ export type RebalancerContext = {
 export function rebalanceGroups(context: RebalancerContext): Task {
   const { world, tasks, map, leads, confirmMembers, passFence, capacities, plan } = context
   const { clock } = world
-  const listedMs = new Map<MemberId, number>()
-  let recordedGroups: readonly PlacementGroup[] = []
+  const ages = createReplicaAges(() => clock.monotonicMs(), context.uptime)
   let polledMs = Number.NEGATIVE_INFINITY
 
   const planned = (room?: Capacity): readonly Plan[] => {
-    const now = clock.monotonicMs()
     const spaces = map.all().map(({ number, revision, copies }) => ({
       number: groupId(number),
       name: '',
@@ -64,23 +63,13 @@ export function rebalanceGroups(context: RebalancerContext): Task {
       copies,
       founders: [],
     }))
-    return plan(spaces, (replica) => now - (listedMs.get(replica) ?? now), room)
-  }
-
-  const recordListed = (groups: readonly PlacementGroup[], now: number): void => {
-    // Skip an unchanged placement map: every server checks it every two seconds, and it rarely changes.
-    if (groups.length === recordedGroups.length && groups.every((group, at) => group === recordedGroups[at])) return
-    recordedGroups = groups
-    const listed = new Set<MemberId>()
-    for (const { copies } of groups) for (const { id } of copies) listed.add(id)
-    for (const id of listed) if (!listedMs.has(id)) listedMs.set(id, now)
-    for (const id of listedMs.keys()) if (!listed.has(id)) listedMs.delete(id)
+    return plan(spaces, ages.ageMs, room)
   }
 
   const step = (done: StepDone): void => {
     const groups = map.all()
     const now = clock.monotonicMs()
-    recordListed(groups, now)
+    ages.update(groups)
     if (!leads()) return done()
     const isMoving = groups.some(({ copies }) => copies.some(({ state }) => state === 'joining'))
     if (!isMoving && planned().length === 0 && now < polledMs + CAPACITY_POLL_MS) return done()

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { err, failure, memberId, ok, type Result, utf8 } from '../../platform/base/index.ts'
 import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
 import * as records from '../metadata/index.ts'
-import { createTasks } from '../../platform/tasks/index.ts'
+import { createTasks, processUptime, FIRST_POLL_MS } from '../../platform/tasks/index.ts'
 import { replicaOn, memoryMetadata, storedAs } from './fake-space.testkit.ts'
 import { collectMetrics } from './metrics.ts'
 import { collectGarbage } from './garbage-collector.ts'
@@ -114,7 +114,7 @@ test('an object with many blobs is fully freed after ten minutes, whichever resp
       tasks: createTasks(around.world),
       metadata,
       leads: () => leads,
-      hasReplica: () => true,
+      uptime: processUptime(around.world.clock),
     })
     const leftAfter = (ms: number): readonly number[] => (
       around.pass(ms),
@@ -124,7 +124,7 @@ test('an object with many blobs is fully freed after ten minutes, whichever resp
     leads = false
     around.pass(60_000)
     leads = true
-    assert.deepEqual(leftAfter(299_999), [151, 75, 1])
+    assert.deepEqual(leftAfter(240_000 + FIRST_POLL_MS - 1), [151, 75, 1])
     let questions = 0
     around.onRequest = () => (questions++ === lost ? 'lost before' : 'answered')
     assert.deepEqual(leftAfter(lost === 'none' ? 1 : 60_000), [1, 0, 0])

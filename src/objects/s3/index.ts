@@ -88,7 +88,7 @@ export type S3Context = {
 
 export type S3Api = {
   /** Starts the task that applies lifecycle rules while this server leads the object metadata space. */
-  readonly applyRules: (by: Pick<LifecycleContext, 'tasks' | 'leads'>) => Task
+  readonly applyRules: (by: Pick<LifecycleContext, 'tasks' | 'uptime' | 'leads'>) => Task
   readonly objects: ObjectService
   /** The unary RPCs of `skein.v1.S3Api`. */
   readonly unary: ReadonlyMap<string, UnaryHandler>

@@ -8,9 +8,10 @@
  * Never: decides what work is needed, or whether this server should do it.
  * Source: Garage's background workers.
  */
-export { UNTIL_WOKEN, type StepDone, type Task } from './task.ts'
+export { FIRST_POLL_MS, UNTIL_WOKEN, type StepDone, type Task } from './task.ts'
 export { createTasks, type Tasks, type TaskStatus } from './tasks.ts'
 export { processUptime, type Uptime, type UptimeTimers } from './uptime.ts'
 export { createStoredUptime } from './stored-uptime.ts'
 export type { StoredUptime, TimerChange, UptimeCheckpoint, UptimeLog } from './stored-uptime.ts'
 export { revisionOlderThan, sampleRevision } from './revision-ages.ts'
+export { openScanProgress } from './scan-progress.ts'

@@ -9,6 +9,9 @@ import type { Timer, World } from '../world/index.ts'
 /** A task interval that means: run only when `wake` is called. */
 export const UNTIL_WOKEN: number = Number.POSITIVE_INFINITY
 
+/** The first delay of a task that polls timers. It is short, because the process may not run for long. */
+export const FIRST_POLL_MS: number = 10_000
+
 /**
  * Default backoff of a failing task. A shorter task interval lowers the minimum, and a longer one raises the maximum.
  */

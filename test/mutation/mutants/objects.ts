@@ -409,7 +409,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/objects/placement-groups/garbage-collector.ts',
         text: 'const isLeader = leads()',
-        replacement: 'const isLeader = leads(); if (!isLeader) sightings.length = 0',
+        replacement: 'const isLeader = leads(); if (!isLeader) samples.keepOnly([])',
       },
     ],
     test: {
@@ -423,8 +423,8 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/placement-groups/garbage-collector.ts',
-        text: '(hasReplica() ? scan(',
-        replacement: '(leads() ? scan(',
+        text: 'samples === undefined ? done()',
+        replacement: 'samples === undefined || !leads() ? done()',
       },
     ],
     test: {

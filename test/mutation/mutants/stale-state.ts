@@ -156,7 +156,11 @@ export const STALE_STATE_MUTANTS: readonly Mutant[] = [
     name: 'election-renews-backup-pin',
     bug: 'the pin of a crashed backup blocks garbage collection while the leader changes every few minutes',
     edits: [
-      { file: 'src/objects/placement-groups/pin-expiry.ts', text: 'if (!hasReplica())', replacement: 'if (!leads())' },
+      {
+        file: 'src/objects/placement-groups/pin-expiry.ts',
+        text: 'if (timers === undefined)',
+        replacement: 'if (timers === undefined || !leads())',
+      },
     ],
     test: {
       file: 'src/objects/placement-groups/pin-expiry.test.ts',

@@ -9,7 +9,7 @@
  */
 import type { Failure } from '../../../platform/base/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
-import { revisionOlderThan, sampleRevision, type Uptime } from '../../../platform/tasks/index.ts'
+import { revisionOlderThan, sampleRevision, type Uptime, FIRST_POLL_MS } from '../../../platform/tasks/index.ts'
 
 /** How much history is retained: a period, or a number of revisions. */
 export type AutoCompaction =
@@ -36,8 +36,7 @@ const HOUR_MS = 3_600_000
 const SAMPLES_PER_INTERVAL = 10
 /** Samples are stored, so a retention of more than two days has fewer for each interval. */
 const MAX_SAMPLES = 500
-/** The first poll is early, for a process that does not run for long. */
-const POLL_MS = { first: 10_000, later: 30_000 } as const
+const POLL_MS = 30_000
 const REVISION_CHECK_MS = 300_000
 
 /** Compacts regularly until the returned function is called. */
@@ -59,10 +58,10 @@ export function startCompactor(world: World, options: AutoCompaction, host: Comp
           if (problem === undefined) kept()
         })
       })
-      scheduleNext(POLL_MS.later)
+      scheduleNext(POLL_MS)
     })
   }
-  scheduleNext(POLL_MS.first)
+  scheduleNext(FIRST_POLL_MS)
   return () => timer?.cancel()
 }
 
@@ -79,7 +78,7 @@ function periodic(retentionMs: number, host: CompactorHost): CompactionPolicy {
   /** A leader that compacts on time leaves no history of this age. */
   const overdueMs = retentionMs + intervalMs + 2 * everyMs
   /** A poll that comes slightly early must not postpone a sample or a compaction until the next one. */
-  const slackMs = Math.min(everyMs, POLL_MS.later) / 2
+  const slackMs = Math.min(everyMs, POLL_MS) / 2
   return {
     everyMs,
     compactIfDue(compact) {

@@ -4,7 +4,7 @@ import { EMPTY, err, failure, groupId, memberId, utf8, type Result } from '../..
 import { createSimulation } from '../../../lab/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { Handoff, SpaceRecord } from '../../../protocol/wire/index.ts'
-import { createTasks } from '../../../platform/tasks/index.ts'
+import { createTasks, processUptime } from '../../../platform/tasks/index.ts'
 import { driveSplits } from './split-driver.ts'
 
 const [PARENT, CHILD] = [groupId(2), groupId(3)]
@@ -19,6 +19,7 @@ function letsLead(spaces: readonly SpaceRecord[]): void {
   const asked: unknown[] = []
   const replica = {
     group: PARENT,
+    uptime: processUptime(world.clock),
     bounds: { start: EMPTY, end: EMPTY },
     get splits() {
       return { highest: handoffs.length === 0 ? 0 : CHILD, handoffs }
@@ -65,6 +66,7 @@ test('moved keys are discarded after their retention, even if the leader has cha
   let [role, discards] = ['leader', 0]
   const replica = {
     group: PARENT,
+    uptime: processUptime(world.clock),
     bounds: { start: EMPTY, end: EMPTY },
     splits: { highest: CHILD, handoffs: [{ child: CHILD, phase: 'given' }] },
     status: () => ({ role }),
@@ -104,6 +106,7 @@ test('a split backs off while the child shard has no leader', () => {
   }
   const replica = {
     group: PARENT,
+    uptime: processUptime(world.clock),
     bounds: { start: EMPTY, end: EMPTY },
     splits: { highest: CHILD, handoffs: [handoff] },
     status: () => ({ role: 'leader' }),

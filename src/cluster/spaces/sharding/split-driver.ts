@@ -2,7 +2,7 @@
  * Carries out a shard's splits, on its leader. Each step is derived from the replicated state of parent and child, so
  * any later leader can resume. Entries for the child are proposed through its local replica.
  */
-import { equalBytes, ok, whenAll, deleteWhere, type GroupId } from '../../../platform/base/index.ts'
+import { equalBytes, ok, whenAll, type GroupId, toHex } from '../../../platform/base/index.ts'
 import type { Metadata } from '../../member/index.ts'
 import {
   hasMovingIntents,
@@ -20,6 +20,8 @@ import { isOutpaced, nextWindow, withLag, type CatchUp } from './split-pacing.ts
 
 /** A split is aborted after this long without progress. */
 const STUCK_MS = 600_000
+/** A shorter stall is not stored, and a new leader tries for at least this long. */
+const STALLED_MS = 15_000
 /** Pipelined pages are read in one turn. Those full of tombstones are slow to read, though quick to commit. */
 const MAX_READ_MS = 50
 /** Initial delay before retrying a failed split step. It is short because clients may be waiting for the moved keys. */
@@ -68,8 +70,6 @@ export function driveSplits({
 }: SplitDriverContext): Task {
   const number = replica.group
   const nowMs = (): number => world.clock.monotonicMs()
-  /** When this server first saw each child shard open. It outlasts the leadership, so that elections delay no discard. */
-  const childOpenedMs = new Map<GroupId, number>()
   let progress: Progress | undefined
   let catchUp: CatchUp | undefined
   let window = 1
@@ -133,7 +133,7 @@ export function driveSplits({
       parent: { bounds: replica.bounds, splits: replica.splits, store },
       child: child?.splits,
       wanted,
-      isStuck: nowMs() - progress.sinceMs > STUCK_MS,
+      isStuck: isStuck(replica, progress, nowMs()),
       isSlow: catchUp !== undefined && isOutpaced(catchUp, nowMs()),
       window,
     })
@@ -179,13 +179,16 @@ export function driveSplits({
   /** Discards split-off keys after their retention period. */
   const discard = (ended: StepDone): void => {
     let untilMs = Number.POSITIVE_INFINITY
-    deleteWhere(childOpenedMs, (group) => !replica.splits.handoffs.some(({ child }) => child === group))
+    const retained = replica.uptime.timers('split-off-keys')
+    // A new leader has its timers once it has applied the earlier terms.
+    if (retained === undefined) return ended(ok(), electionTimeoutMs / 2)
+    retained.keepOnly(replica.splits.handoffs.map(({ child }) => String(child)))
+    replica.uptime.timers('stalled-split')?.keepOnly([])
     for (const { child, phase, revision } of replica.splits.handoffs) {
       if (phase !== 'given') continue
-      const sinceMs = childOpenedMs.get(child) ?? nowMs()
-      childOpenedMs.set(child, sinceMs)
-      if (nowMs() < sinceMs + retainMs) {
-        untilMs = Math.min(untilMs, sinceMs + retainMs)
+      const leftMs = retainMs - retained.wait(String(child), retainMs)
+      if (leftMs > 0) {
+        untilMs = Math.min(untilMs, nowMs() + Math.ceil(leftMs))
         continue
       }
       if (isHandoffPinned(replica.store, { revision })) {
@@ -205,6 +208,18 @@ export function driveSplits({
   // keys. The child's next leader wakes the task.
   const backoff = { firstMs: FIRST_RETRY_MS, longestMs: electionTimeoutMs }
   return tasks.begin({ name: 'give-keys', everyMs: UNTIL_WOKEN, backoff, step: advance })
+}
+
+/** Counts a stall by the uptime, so that restarts do not keep a split that cannot complete. */
+function isStuck({ uptime }: Replica, { child, at, sinceMs }: Progress, nowMs: number): boolean {
+  const stalls = uptime.timers('stalled-split')
+  if (stalls === undefined || nowMs - sinceMs < STALLED_MS) return false
+  const position = JSON.stringify([child, at?.type === 'key' ? toHex(at.key) : at])
+  if (stalls.note('position') !== position) {
+    stalls.save('position', position)
+    stalls.start('stall', STUCK_MS, nowMs - sinceMs)
+  }
+  return stalls.wait('stall', STUCK_MS) > STUCK_MS
 }
 
 /** Whether an earlier `give` has barred new intents from the moving keys, and the older ones are not resolved yet. */

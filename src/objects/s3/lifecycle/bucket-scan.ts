@@ -29,11 +29,16 @@ export type BucketScan = {
   readonly time: LifecycleTime
   /** Whether the lifecycle scan may continue. False after losing leadership, or if the bucket's rules changed. */
   readonly shouldContinue: () => boolean
-  readonly pause: (ms: number, then: () => void) => void
+  readonly pause: (ms: number, then: () => void, reached: Cursor) => void
 }
 
 /** The lifecycle scan's position. `newer` counts the current object's noncurrent versions seen so far. */
-type Cursor = { readonly after: string; readonly id: string; readonly newer: number; readonly counts: BucketCounts }
+export type Cursor = {
+  readonly after: string
+  readonly id: string
+  readonly newer: number
+  readonly counts: BucketCounts
+}
 const BEGINNING: Cursor = { after: '', id: '', newer: 0, counts: NO_COUNTS }
 
 /** Expires a bucket's objects and versions by its lifecycle rules, and calls back with the remaining usage. */
@@ -50,7 +55,7 @@ export function scanBucket(walk: BucketScan, done: Done<BucketCounts, S3Error>, 
     return expireAll(walk, expired, (result) => {
       if (!result.ok) return done(result)
       if (isFinished) return done(ok(next.counts))
-      return pause(SLEEP_FACTOR * (context.clock.monotonicMs() - beganMs), () => scanBucket(walk, done, next))
+      return pause(SLEEP_FACTOR * (context.clock.monotonicMs() - beganMs), () => scanBucket(walk, done, next), next)
     })
   })
 }

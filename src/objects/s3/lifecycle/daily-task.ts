@@ -1,6 +1,6 @@
 /**
  * The daily lifecycle task: the leader of the object metadata space applies each bucket's rules and counts its usage,
- * by cluster time. `q/BUCKET` records the last run. A new rule first applies at the next midnight UTC.
+ * by trusted cluster time. `q/BUCKET` records the last run. A new rule first applies at the next midnight UTC.
  */
 import { latin1, ok, type Done } from '../../../platform/base/index.ts'
 import {
@@ -14,7 +14,15 @@ import {
   prefixRange,
 } from '../../metadata/index.ts'
 import type { KeyValue, RequestOp } from '../../../protocol/etcd/index.ts'
-import type { StepDone, Task, Tasks } from '../../../platform/tasks/index.ts'
+import {
+  type StepDone,
+  type Task,
+  type Tasks,
+  FIRST_POLL_MS,
+  openScanProgress,
+  type Uptime,
+  type UptimeTimers,
+} from '../../../platform/tasks/index.ts'
 import type { BucketCounts } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { S3Error } from '../errors.ts'
@@ -24,17 +32,16 @@ import { uploadPrefix } from '../multipart/records.ts'
 import { countsKey, encodeCounts } from './bucket-usage.ts'
 import { dayKey, DAYS, RULES } from './keys.ts'
 import { abortDaysOf, expiryMs, storedRules, type LifecycleTime, type LifecycleRule } from './rules.ts'
-import { scanBucket } from './bucket-scan.ts'
+import { scanBucket, type Cursor } from './bucket-scan.ts'
+import { trustedTimeMs } from './trusted-time.ts'
 
 const TIMEOUT_MS = 15_000
 /** How many times per day the lifecycle task checks for buckets that are due for a scan. */
 const POLLS_PER_DAY = 1_440
-/**
- * After a jump of the cluster clock, lifecycle rules expire nothing until it has been steady for this fraction of a
- * day.
- */
-const STEADY = 1 / 24
-const JUMP_MS = 60_000
+
+/** A bucket that is due. `version` changes if it is recreated, or gets other rules. */
+type DueBucket = { readonly bucket: string; readonly stored: KeyValue | undefined; readonly version: string }
+type ScanPosition = { readonly version: string; readonly nowMs: number; readonly cursor: Cursor }
 
 const dayOf = (ms: number, dayMs: number): number => Math.floor(ms / dayMs) * dayMs
 
@@ -51,24 +58,20 @@ function dayIn(value: Uint8Array, dayMs: number): number {
 export type LifecycleContext = {
   readonly world: Pick<World, 'clock'>
   readonly tasks: Tasks
+  readonly uptime: Uptime
   readonly context: OperationContext
   readonly leads: () => boolean
 }
 
-export function runLifecycle({ world: { clock }, tasks, context, leads }: LifecycleContext): Task {
+export function runLifecycle({ world: { clock }, tasks, uptime, context, leads }: LifecycleContext): Task {
   const { store, dayMs } = context
-  /** The offset of the cluster clock from the monotonic clock, and since when it has been stable. */
-  const steady = { offsetMs: Number.NaN, sinceMs: 0 }
+  const scans = (): UptimeTimers | undefined => uptime.timers('lifecycle-scans')
 
-  const isSteady = (): boolean => {
-    const nowMs = clock.monotonicMs()
-    const offsetMs = clock.wallMs() - nowMs
-    if (!(Math.abs(offsetMs - steady.offsetMs) < JUMP_MS)) Object.assign(steady, { offsetMs, sinceMs: nowMs })
-    return nowMs - steady.sinceMs >= dayMs * STEADY
-  }
-
-  const walk = (bucket: string, stored: KeyValue | undefined, done: Done<void, S3Error>): void => {
-    const time: LifecycleTime = { nowMs: Math.floor(clock.wallMs()), dayMs }
+  const walk = ({ bucket, stored, version }: DueBucket, trustedMs: number, done: Done<void, S3Error>): void => {
+    const progress = openScanProgress<ScanPosition>(clock, scans, bucket)
+    const saved = progress.saved()
+    const resumed = saved?.version === version && saved.nowMs <= trustedMs ? saved : undefined
+    const time: LifecycleTime = { nowMs: resumed?.nowMs ?? trustedMs, dayMs }
     const rules = stored === undefined ? [] : storedRules(stored.value)
     let areRulesCurrent = true
     const shouldContinue = (): boolean => areRulesCurrent && leads()
@@ -81,7 +84,11 @@ export function runLifecycle({ world: { clock }, tasks, context, leads }: Lifecy
         return then()
       })
     }
-    const pause = (ms: number, then: () => void): void => void clock.setTimer(ms, () => checkRules(then))
+    const pause = (ms: number, then: () => void, reached: Cursor): void => {
+      // The newer versions may be deleted before the scan resumes. Counting none only keeps more.
+      progress.advance(() => ({ version, nowMs: time.nowMs, cursor: { ...reached, newer: 0 } }))
+      clock.setTimer(ms, () => checkRules(then))
+    }
     const finish: Done<BucketCounts, S3Error> = (walked) => {
       if (!walked.ok || !shouldContinue()) return done(walked.ok ? ok() : walked)
       return abortUploadsBy(bucket, rules, time, (ended) => {
@@ -93,12 +100,13 @@ export function runLifecycle({ world: { clock }, tasks, context, leads }: Lifecy
           success: [recordRunDayOp(bucket, time), counts],
           failure: [],
         }
-        return store.commit(request, { untilMs: clock.monotonicMs() + TIMEOUT_MS, frees: true }, (recorded) =>
-          done(recorded.ok ? ok() : recorded),
-        )
+        return store.commit(request, { untilMs: clock.monotonicMs() + TIMEOUT_MS, frees: true }, (recorded) => {
+          if (recorded.ok) progress.complete()
+          done(recorded.ok ? ok() : recorded)
+        })
       })
     }
-    checkRules(() => scanBucket({ context, bucket, rules, time, shouldContinue, pause }, finish))
+    checkRules(() => scanBucket({ context, bucket, rules, time, shouldContinue, pause }, finish, resumed?.cursor))
   }
 
   const abortUploadsBy = (
@@ -120,17 +128,15 @@ export function runLifecycle({ world: { clock }, tasks, context, leads }: Lifecy
   }
 
   /** Applies the lifecycle rules of the due buckets, one bucket at a time. */
-  const walkAll = (
-    [bucket, ...others]: readonly string[],
-    rules: ReadonlyMap<string, KeyValue>,
-    ended: StepDone,
-  ): void => {
-    if (bucket === undefined || !leads()) return ended()
-    return walk(bucket, rules.get(bucket), (walked) => (walked.ok ? walkAll(others, rules, ended) : ended(walked)))
+  const walkAll = ([due, ...others]: readonly DueBucket[], ended: StepDone): void => {
+    const nowMs = trustedTimeMs(uptime, clock.wallMs(), dayMs)
+    if (due === undefined || nowMs === undefined || !leads()) return ended()
+    return walk(due, nowMs, (walked) => (walked.ok ? walkAll(others, ended) : ended(walked)))
   }
 
   const step = (ended: StepDone): void => {
-    if (!isSteady() || !leads()) return ended()
+    const nowMs = trustedTimeMs(uptime, clock.wallMs(), dayMs)
+    if (nowMs === undefined || !leads()) return ended()
     return store.read(
       [prefixRange(BUCKETS), prefixRange(RULES), prefixRange(DAYS)],
       clock.monotonicMs() + TIMEOUT_MS,
@@ -142,12 +148,22 @@ export function runLifecycle({ world: { clock }, tasks, context, leads }: Lifecy
           ...(buckets ?? []).map(({ key, value }) => [bucketNameOf(key), dayIn(value, dayMs)] as const),
           ...(recorded ?? []).map(({ key, value }) => [latin1(key).slice(DAYS.length), dayIn(value, dayMs)] as const),
         ])
-        const names = new Set((buckets ?? []).map(({ key }) => bucketNameOf(key)))
-        const due = Array.from(names).filter((bucket) => (days.get(bucket) ?? 0) + dayMs <= clock.wallMs())
         const byBucket = new Map((rules ?? []).map((stored) => [latin1(stored.key).slice(RULES.length), stored]))
-        return walkAll(due, byBucket, ended)
+        const due = (buckets ?? [])
+          .map(({ key, createRevision }) => {
+            const bucket = bucketNameOf(key)
+            const stored = byBucket.get(bucket)
+            const version = `${createRevision}.${stored?.modRevision ?? 0}`
+            return { bucket, stored, version, lastRunMs: days.get(bucket) ?? 0 }
+          })
+          .filter(({ lastRunMs }) => lastRunMs + dayMs <= nowMs)
+          // Or restarts could keep the last buckets from ever having their turn.
+          .toSorted((a, b) => a.lastRunMs - b.lastRunMs)
+        scans()?.keepOnly(due.map(({ bucket }) => bucket))
+        return walkAll(due, ended)
       },
     )
   }
-  return tasks.begin({ name: 'apply-file-rules', everyMs: dayMs / POLLS_PER_DAY, step })
+  const everyMs = dayMs / POLLS_PER_DAY
+  return tasks.begin({ name: 'apply-file-rules', everyMs, firstDelayMs: Math.min(everyMs, FIRST_POLL_MS), step })
 }

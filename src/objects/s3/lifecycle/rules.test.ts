@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../../platform/base/index.ts'
 import { encodeObjectHead, headKey } from '../../metadata/index.ts'
-import { createTasks } from '../../../platform/tasks/index.ts'
+import { createTasks, processUptime } from '../../../platform/tasks/index.ts'
 import {
   VERSIONING_RESPONSE,
   UNDELETE_RESPONSE,
@@ -36,7 +36,7 @@ const rules = (...each: readonly string[]): TestRequest => ({
 
 /** Starts the daily lifecycle task. */
 function applying(service: Service, leads = (): boolean => true): void {
-  service.files.applyRules({ tasks: createTasks(service.world), leads })
+  service.files.applyRules({ tasks: createTasks(service.world), uptime: processUptime(service.world.clock), leads })
 }
 const namesIn = ({ space }: Service, prefix: string): readonly string[] =>
   space.under(`${prefix}/photos/`).map(([key]) => key.slice(9).replace(/\0.*/s, ''))
@@ -169,17 +169,32 @@ function overdue(count: number): Service {
   return service
 }
 
-test('nothing expires on a follower, or within an hour of a clock jump', () => {
+test('nothing expires on a follower', () => {
   const service = overdue(1)
   let leads = false
   applying(service, () => leads)
   service.pass(2 * HOUR_MS)
-  leads = true
-  service.offsetMs += 60_000
-  service.pass(HOUR_MS)
   assert.deepEqual(namesIn(service, 'o'), ['0'])
+  leads = true
   service.pass(60_000)
   assert.deepEqual([namesIn(service, 'o'), namesIn(service, 'u')], [[], ['other', 'u-new']])
+})
+
+test('a clock that jumps ahead expires nothing for an hour, and nothing at all if it is corrected by then', () => {
+  const service = overdue(1)
+  const jumpMs = 30 * DAY_MS
+  service.offsetMs -= jumpMs
+  applying(service)
+  const leftAfter = (stepMs: number, passedMs: number): readonly string[] => {
+    service.offsetMs += stepMs
+    service.pass(passedMs)
+    return namesIn(service, 'o')
+  }
+  assert.deepEqual(leftAfter(0, 2 * HOUR_MS), ['0'])
+  assert.deepEqual(leftAfter(jumpMs, HOUR_MS - 60_000), ['0'])
+  assert.deepEqual(leftAfter(-jumpMs, 2 * HOUR_MS), ['0'])
+  assert.deepEqual(leftAfter(jumpMs, HOUR_MS), ['0'])
+  assert.deepEqual(leftAfter(0, 60_000), [])
 })
 
 test('a lifecycle run completes whichever response is lost, and spares concurrent writes', () => {
@@ -250,7 +265,12 @@ test('incomplete uploads expire after a week and completed upload records after 
   }
   for (let i = 0; i < 150; i++) service.plant(uploadKey('photos', `${i}`, 'f'.repeat(32)), encodeUpload(finished))
   let leads = true
-  expireUploads(service.world, createTasks(service.world), service.store, () => leads)
+  expireUploads(service.world, {
+    tasks: createTasks(service.world),
+    uptime: processUptime(service.world.clock),
+    store: service.store,
+    leads: () => leads,
+  })
   const leftAfter = (ms: number): number => (service.pass(ms), namesIn(service, 'u').length)
   assert.deepEqual([DAY_MS, HOUR_MS, 6 * DAY_MS - HOUR_MS].map(leftAfter), [151, 1, 1])
   leads = false
@@ -408,7 +428,12 @@ test('a multipart upload lasts as long as its rule says, and its object names it
   const upload = textsIn(service.must('POST /photos/tmp/a?uploads'), 'UploadId').join()
   service.must('POST /photos/other?uploads')
   service.nowMs += 8 * DAY_MS
-  expireUploads(service.world, createTasks(service.world), service.store, () => true)
+  expireUploads(service.world, {
+    tasks: createTasks(service.world),
+    uptime: processUptime(service.world.clock),
+    store: service.store,
+    leads: () => true,
+  })
   service.pass(2 * HOUR_MS)
   assert.deepEqual(namesIn(service, 'u'), ['tmp/a'])
   const { etag = '' } = service.must(`PUT /photos/tmp/a?uploadId=${upload}&partNumber=1`, { body: 'part' }).fields
@@ -431,4 +456,27 @@ test('a rule that is deleted during a pass expires nothing beyond the current pa
   applying(service)
   service.pass(2 * HOUR_MS)
   assert.deepEqual([namesIn(service, 'o').length, namesIn(service, 'u').length], [10, 3])
+})
+
+test('a scan that takes longer than any leader leads still reaches the last object', () => {
+  const service = Service.withBucket()
+  service.must('PUT /photos?lifecycle', rules(tag('Prefix', 'z') + days(1)))
+  const head = encodeObjectHead({ sizeBytes: 1, etag: 'a', modifiedMs: 0, fields: [], invocation: '' })
+  for (let i = 0; i < 2_600; i++) service.plant(headKey('photos', `${i}`), head)
+  service.plant(headKey('photos', 'z'), head)
+  service.nowMs += 2 * DAY_MS
+  let requestsLeft = 0
+  applying(service, () => requestsLeft > 0)
+  service.pass(2 * HOUR_MS)
+  service.onRequest = () => {
+    requestsLeft--
+    service.nowMs += 2_000
+    return 'answered'
+  }
+  let leaders = 0
+  for (; leaders < 10 && namesIn(service, 'o').includes('z'); leaders++) {
+    requestsLeft = 8
+    service.pass(HOUR_MS / 4)
+  }
+  assert.ok(leaders > 1 && leaders < 10, `${leaders} leaders`)
 })

@@ -4,7 +4,7 @@
  */
 import { fromLatin1, latin1, ok, type Done } from '../../../platform/base/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
-import type { Task, Tasks } from '../../../platform/tasks/index.ts'
+import { type Task, type Tasks, FIRST_POLL_MS, type StepDone, type Uptime } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { S3Error } from '../errors.ts'
 import { RULES } from '../lifecycle/keys.ts'
@@ -22,10 +22,12 @@ import {
   unchanged,
   prefixRange,
 } from '../../metadata/index.ts'
+import { trustedTimeMs } from '../lifecycle/trusted-time.ts'
 
 const PAGE = 100
 const TIMEOUT_MS = 15_000
-const POLL_MS = 3_600_000
+const POLL_MS = 60_000
+const SCAN_EVERY_MS = 3_600_000
 const DAY_MS = 86_400_000
 /**
  * Incomplete uploads expire after a week unless a lifecycle rule allows longer. Records of completed ones are kept a
@@ -87,21 +89,40 @@ function removeEach(
   })
 }
 
+type UploadExpiryContext = {
+  readonly tasks: Tasks
+  readonly uptime: Uptime
+  readonly store: Store
+  readonly leads: () => boolean
+  /** The length of a day in lifecycle rules, which share the trusted time. */
+  readonly dayMs?: number | undefined
+}
+
 /** Periodically removes expired multipart uploads while this server leads the object metadata space. */
-export function expireUploads({ clock }: Pick<World, 'clock'>, tasks: Tasks, store: Store, leads: () => boolean): Task {
+export function expireUploads({ clock }: Pick<World, 'clock'>, context: UploadExpiryContext): Task {
+  const { tasks, uptime, store, leads, dayMs = DAY_MS } = context
+  let scannedMs = Number.NEGATIVE_INFINITY
   const untilMs = (): number => clock.monotonicMs() + TIMEOUT_MS
-  const step = (ended: Done<void, S3Error>): void =>
+  const scan = (nowMs: number, ended: Done<void, S3Error>): void =>
     store.read([prefixRange(RULES)], untilMs(), (responses) => {
       if (!responses.ok) return ended(responses)
       const spared = (responses.value[0]?.kvs ?? []).flatMap(sparedPrefixes)
       const isFinished = ({ createdMs, etag }: UploadRecord, key: Uint8Array): boolean => {
-        const ageMs = clock.wallMs() - createdMs
+        const ageMs = nowMs - createdMs
         if (etag !== '') return ageMs > TTL_MS.finished
         return ageMs > TTL_MS.open && !spared.some((prefix) => latin1(key).startsWith(prefix))
       }
       return removeUploads(store, { prefix: ALL_UPLOADS, isOver: isFinished, untilMs }, ended)
     })
-  return tasks.begin({ name: 'end-old-uploads', everyMs: POLL_MS, step: (ended) => (leads() ? step(ended) : ended()) })
+  const step = (ended: StepDone): void => {
+    const nowMs = trustedTimeMs(uptime, clock.wallMs(), dayMs)
+    if (nowMs === undefined || !leads() || Math.abs(nowMs - scannedMs) < SCAN_EVERY_MS) return ended()
+    return scan(nowMs, (scanned) => {
+      if (scanned.ok) scannedMs = nowMs
+      ended(scanned)
+    })
+  }
+  return tasks.begin({ name: 'end-old-uploads', everyMs: POLL_MS, firstDelayMs: FIRST_POLL_MS, step })
 }
 
 /** The key prefixes of the multipart uploads that a bucket's lifecycle rules abort later than the default of a week. */

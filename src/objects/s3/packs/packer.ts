@@ -31,8 +31,8 @@ export type PackerAction =
 export type PackerInput =
   /** A watch event. The value of a deletion is empty. */
   | { readonly type: 'changed'; readonly stored: KeyValue }
-  /** The watch has started, or may have missed events. */
-  | { readonly type: 'gap' }
+  /** The watch has started, or may have missed events. `resumeAt` is where an earlier leader's scan stopped. */
+  | { readonly type: 'gap'; readonly resumeAt?: string | undefined }
   | { readonly type: 'scanned'; readonly page: readonly KeyValue[] }
   | { readonly type: 'packed'; readonly contents: readonly Content[] }
 
@@ -137,6 +137,8 @@ export function createPacker({ packBytes, maxBacklogBytes, pageRecords }: Packer
           observe(input.stored, 'watch')
           break
         case 'gap':
+          if (scan.type === 'idle' && input.resumeAt !== undefined)
+            scan = { type: 'running', cursor: input.resumeAt, mustRepeat: true }
           rescan()
           break
         case 'scanned':

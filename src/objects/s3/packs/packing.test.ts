@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, fromLatin1 } from '../../../platform/base/index.ts'
-import type { StepDone } from '../../../platform/tasks/index.ts'
+import { type StepDone, processUptime } from '../../../platform/tasks/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import { decodePackingState, encodePackingState, PACKING, type PrefixWatcher } from '../../metadata/index.ts'
 import { createPacking } from './packing.ts'
@@ -17,6 +17,7 @@ test('objects spill during a snapshot only once much content was written in it',
   let isSending = false
   let revision = 1
   const packing = createPacking(() => ({
+    uptime: processUptime(world.clock),
     store,
     blobs,
     clock: world.clock,
@@ -69,6 +70,7 @@ test('packs are written concurrently, and only one that fails is written again',
   const watchers: PrefixWatcher[] = []
   let uploads = 0
   const packing = createPacking(() => ({
+    uptime: processUptime(world.clock),
     store,
     blobs: {
       ...blobs,

@@ -6,8 +6,8 @@
  * Read `objects/metadata/packs.ts` for the records, `write-pack.ts` and `sweep.ts` for the invariants, then `packer.ts`.
  * Source: Ghemawat et al., "The Google File System" (SOSP 2003); Beaver et al., "Finding a needle in Haystack" (OSDI 2010).
  */
-import { fromLatin1, ok, type AnyFailure, type Done } from '../../../platform/base/index.ts'
-import { UNTIL_WOKEN, type StepDone, type Task } from '../../../platform/tasks/index.ts'
+import { fromLatin1, ok, type AnyFailure, type Done, latin1 } from '../../../platform/base/index.ts'
+import { UNTIL_WOKEN, type StepDone, type Task, openScanProgress } from '../../../platform/tasks/index.ts'
 import type { MetadataSpace, PackingState, PrefixWatcher, WatchChange } from '../../metadata/index.ts'
 import { decodePackingState, decodePointer, encodePackingState, PACKING, putOp } from '../../metadata/index.ts'
 import { mapConcurrently } from './batches.ts'
@@ -105,6 +105,7 @@ type Leader = {
 function lead(context: PackingContext, wasBehind: boolean, onBacklog: () => void): Leader {
   const { store, tasks, follow } = context
   const packer = createPacker(context, wasBehind)
+  const progress = openScanProgress<string>(context.clock, () => context.uptime.timers('packer'), 'scan')
   let removals = 0
   let isWaiting = true
   /** The content written since the last poll that found no snapshot. */
@@ -130,9 +131,11 @@ function lead(context: PackingContext, wasBehind: boolean, onBacklog: () => void
     const action = packer.next()
     switch (action.type) {
       case 'wait':
+        progress.complete()
         isWaiting = true
         return done(ok(), UNTIL_WOKEN)
       case 'scan':
+        progress.advance(() => latin1(action.page.key))
         return store.read([action.page], deadlineOf(context), (read) => {
           if (read.ok) feed({ type: 'scanned', page: read.value[0]?.kvs ?? [] })
           done(read, PAUSE_MS)
@@ -152,7 +155,7 @@ function lead(context: PackingContext, wasBehind: boolean, onBacklog: () => void
     writtenBytes += stored.value.length
     feed({ type: 'changed', stored })
   }
-  const onRead = (): void => feed({ type: 'gap' })
+  const onRead = (): void => feed({ type: 'gap', resumeAt: progress.saved() })
   const watches = CONTENT_PREFIXES.map((prefix) =>
     follow({ prefix, limit: 1, withoutPrevious: true, onRead, onChange }),
   )

@@ -1,7 +1,7 @@
 /** Runs packers and sweeps against an in-memory S3 server, one metadata request at a time. */
 import assert from 'node:assert/strict'
 import { err, failure, type AnyFailure, type Done } from '../../../platform/base/index.ts'
-import type { StepDone, Task } from '../../../platform/tasks/index.ts'
+import { type StepDone, type Task, processUptime } from '../../../platform/tasks/index.ts'
 import { decodePointer, PACKS, type PackPointer } from '../../metadata/index.ts'
 import { Service } from '../service.testkit.ts'
 import { CONTENT_PREFIXES } from './content-scan.ts'
@@ -65,6 +65,7 @@ export function openSweeper(service: Service): Sweeper {
       },
     },
     sweepMs: DAY_MS,
+    uptime: processUptime({ monotonicMs: () => aheadMs }),
     removals: () => removals,
   })
   const sweep = (): SweepOutcome => {

@@ -1,14 +1,30 @@
 /**
  * Runs sweeps (`sweep.ts`): daily, during and after many deletions, after a blob was found damaged, and again after one
- * that has emptied packs.
+ * that has emptied packs. A new leader resumes a long one.
  */
 import { ok, type AnyFailure, type Done } from '../../../platform/base/index.ts'
-import type { StepDone, Task, Tasks } from '../../../platform/tasks/index.ts'
+import {
+  type StepDone,
+  type Task,
+  type Tasks,
+  FIRST_POLL_MS,
+  openScanProgress,
+  type Uptime,
+  type UptimeTimers,
+} from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { RangeRequest } from '../../../protocol/etcd/index.ts'
 import { decodeCreation, encodeCreation, LAST_SWEEP_KEY, LOST_BLOBS, putOp, range } from '../../metadata/index.ts'
 import { classifyValues, readPacked, type PointerEntry } from './read-packed.ts'
-import { createSweep, lossesFrom, type Sweep, type SweepAction, type SweepOutcome, type SweepResult } from './sweep.ts'
+import {
+  createSweep,
+  lossesFrom,
+  type Sweep,
+  type SweepAction,
+  type SweepOutcome,
+  type SweepResult,
+  type SweepCheckpoint,
+} from './sweep.ts'
 import { deadlineOf, moveToPack, type Content, type PackContext } from './write-pack.ts'
 
 const POLL_MS = 60_000
@@ -27,6 +43,7 @@ const MAX_REWRITE_FAILURES = 3
 export type SweepContext = PackContext &
   Pick<World, 'diagnostics'> & {
     readonly tasks: Pick<Tasks, 'begin'>
+    readonly uptime: Uptime
     readonly packBytes: number
     readonly pageRecords: number
     /** The longest time between two sweeps. */
@@ -38,7 +55,10 @@ export type SweepContext = PackContext &
 export function startSweeping(context: SweepContext): Task {
   const { clock, store, diagnostics, tasks, packBytes, pageRecords, sweepMs, removals } = context
   const everyMs = Math.min(POLL_MS, sweepMs / 2)
+  const timers = (): UptimeTimers | undefined => context.uptime.timers('sweep')
+  const progress = openScanProgress<SweepCheckpoint>(clock, timers, 'scan')
   let sweep: Sweep | undefined
+  let isFollowUp = false
   let removalsAtStart = 0
   let removalsAtPoll = 0
   /** Whether deletions started the last sweep. It may have seen only a part of them. */
@@ -46,7 +66,6 @@ export function startSweeping(context: SweepContext): Task {
   /** A sweep has begun with the loss markers up to this revision. */
   let lossRevision = 0
   let last: SweepOutcome | undefined
-  let hasPostponedPacks = false
   let failures = 0
 
   const newLosses = (): RangeRequest => ({
@@ -59,7 +78,12 @@ export function startSweeping(context: SweepContext): Task {
       const stored = read.value[0]?.kvs[0]
       const record = stored && decodeCreation(stored.value)
       const nowMs = clock.wallMs()
-      const isOverdue = record?.ok !== true || Math.abs(nowMs - record.value.createdMs) >= sweepMs
+      // Steady deletions make every sweep follow another, so the check of the packs' ages has its own timer.
+      const sinceAgeCheckMs = timers()?.ageMs('age-check')
+      const isAgeCheckDue = sinceAgeCheckMs !== undefined && sinceAgeCheckMs >= sweepMs
+      const resumeFrom = progress.saved()
+      const isStale = record?.ok !== true || Math.abs(nowMs - record.value.createdMs) >= sweepMs
+      const isOverdue = isStale || isAgeCheckDue || resumeFrom !== undefined
       const manyRemovals = Math.max(MIN_REMOVALS, (last?.pointers ?? 0) * REMOVED_FRACTION)
       const unswept = removals() - removalsAtStart
       const isQuiet = removals() - removalsAtPoll < MIN_REMOVALS
@@ -74,9 +98,10 @@ export function startSweeping(context: SweepContext): Task {
       isInBurst ||= unswept >= manyRemovals
       removalsAtStart = removals()
       // In an old store every deletion makes a pack due, so a sweep that only follows up would never be the last.
-      const isFollowUp = record?.ok === true && record.value.createdMs === 0 && !hasPostponedPacks
+      isFollowUp =
+        record?.ok === true && record.value.createdMs === 0 && sinceAgeCheckMs !== undefined && !isAgeCheckDue
       const maxAgeMs = isFollowUp ? Infinity : MAX_AGE_SWEEPS * sweepMs
-      sweep = createSweep({ packBytes, pageRecords, nowMs, maxAgeMs, hasLosses })
+      sweep = createSweep({ packBytes, pageRecords, nowMs, maxAgeMs, hasLosses, resumeFrom })
       return done(ok(), 0)
     })
 
@@ -86,7 +111,12 @@ export function startSweeping(context: SweepContext): Task {
     const success = [putOp(LAST_SWEEP_KEY, encodeCreation({ createdMs }))]
     store.commit({ compare: [], success, failure: [] }, { untilMs: deadlineOf(context), frees: true }, (response) => {
       if (!response.ok) return done(response)
-      hasPostponedPacks = sweep?.hasPostponedPacks() === true
+      progress.complete()
+      if (!isFollowUp) {
+        const mayFollowUp = outcome.movedObjects > 0 && sweep?.hasPostponedPacks() !== true
+        if (mayFollowUp) timers()?.start('age-check', sweepMs)
+        else timers()?.stop('age-check')
+      }
       sweep = undefined
       last = outcome
       diagnostics.log('info', 'packs-swept', outcome)
@@ -103,10 +133,11 @@ export function startSweeping(context: SweepContext): Task {
       failures = result.ok ? 0 : failures + 1
       if (result.ok) running.step(result.value)
       else if (failures >= MAX_REWRITE_FAILURES) running.abandonRewriting()
+      progress.advance(() => running.checkpoint())
       done(result, PAUSE_MS)
     })
   }
-  return tasks.begin({ name: 'sweep-packs', everyMs, step })
+  return tasks.begin({ name: 'sweep-packs', everyMs, firstDelayMs: Math.min(everyMs, FIRST_POLL_MS), step })
 }
 
 export function perform(

@@ -6,7 +6,7 @@ import type { KeyValue, RangeRequest, RequestOp } from '../../../protocol/etcd/i
 import { deleteOp, encodePointer, exists, ifOp, isFirstVersion, lostKey, putOp } from '../../metadata/index.ts'
 import { PACK_RECORD, packKey, type StoredBlob } from '../../metadata/index.ts'
 import { freeBlobsOps } from '../write-unversioned.ts'
-import { createSweep, type SweepAction, type SweepOptions, type SweepResult } from './sweep.ts'
+import { createSweep, type SweepAction, type SweepOptions, type SweepResult, type SweepCheckpoint } from './sweep.ts'
 
 const OBJECT_BYTES = 600
 const NOW_MS = 5_000
@@ -59,6 +59,7 @@ function sweepOf(packs: readonly Pack[], options: Partial<SweepOptions> = {}, ab
   const steps: string[] = []
   const commits: (readonly RequestOp[])[] = []
   const moved: string[] = []
+  const checkpoints: { readonly resumeFrom: SweepCheckpoint; readonly moved: readonly string[] }[] = []
   const perform = (action: Exclude<SweepAction, { type: 'done' }>): readonly [string, SweepResult] => {
     if (action.type === 'read') {
       const from = latin1(action.page.key).replace(/0{31}/, '').replace('\0', '+')
@@ -79,12 +80,14 @@ function sweepOf(packs: readonly Pack[], options: Partial<SweepOptions> = {}, ab
   }
   for (;;) {
     if (steps.length === abandonsAt) sweep.abandonRewriting()
+    const resumeFrom = sweep.checkpoint()
+    if (resumeFrom !== undefined) checkpoints.push({ resumeFrom, moved: [...moved] })
     const action = sweep.next()
     for (const type of ['read', 'commit', 'load', 'pack'] as const)
       if (type !== action.type && steps.length < 20)
         assert.throws(() => sweep.step({ type, page: [], contents: [] }), /sweep-result-expected/)
     if (action.type === 'done')
-      return { steps, commits, moved, outcome: action.outcome, hasPostponed: sweep.hasPostponedPacks() }
+      return { steps, commits, moved, checkpoints, outcome: action.outcome, hasPostponed: sweep.hasPostponedPacks() }
     const [step, result] = perform(action)
     assert.ok(steps.push(step) < 100, 'the sweep never completes')
     sweep.step(result)
@@ -183,4 +186,17 @@ test('a sweep rewrites 512 packs, the old and then the sparsest first, and all d
   const { moved, hasPostponed } = sweepOf(packs, { pageRecords: 1_000, packBytes: 2 ** 20, hasLosses: true })
   const due = packs.flatMap(({ live = [] }) => live).filter((key) => !key.includes('fuller'))
   assert.deepEqual([moved, hasPostponed], [due.toSorted(), true])
+})
+
+test('a sweep resumes from each checkpoint, and spares a pack that was written since', () => {
+  const whole = sweepOf(MIXED)
+  assert.equal(whole.checkpoints.length, 12)
+  for (const [at, { resumeFrom, moved }] of whole.checkpoints.entries()) {
+    // The only pointer to the new pack lies before the cursor.
+    const resumed = sweepOf([...MIXED, { live: ['d/0'] }], { resumeFrom })
+    assert.deepEqual(resumed.commits, whole.commits)
+    assert.deepEqual([...moved, ...resumed.moved], whole.moved)
+    assert.equal(resumed.outcome.pointers, whole.outcome.pointers)
+    if (at > 6) assert.ok(!resumed.steps.includes('d/'), 'it scans from the start')
+  }
 })

@@ -36,6 +36,18 @@ const MAX_REWRITTEN_PACKS = 512
 /** A pack is rewritten once less than this fraction of it is alive. */
 const SPARSE_FRACTION = 1 / 2
 
+/** Bounds a checkpoint to about 500 KB. A resumed sweep leaves the fuller packs to the next one. */
+const MAX_CHECKPOINT_PACKS = 10_000
+
+/** Where a scan resumes. It stays true however old it is: a sealed pack only loses pointers. */
+export type SweepCheckpoint = {
+  readonly scan: 'marking' | 'finding'
+  readonly cursor: string
+  /** Packs that were sealed before the marking began, with the live bytes that it has found. */
+  readonly packs: readonly (readonly [id: string, liveBytes: number])[]
+  readonly counts: Omit<SweepOutcome, 'packs'>
+}
+
 export type SweepOptions = {
   readonly packBytes: number
   readonly pageRecords: number
@@ -44,6 +56,7 @@ export type SweepOptions = {
   readonly maxAgeMs: number
   /** Whether any blob has a loss marker. */
   readonly hasLosses?: boolean
+  readonly resumeFrom?: SweepCheckpoint | undefined
 }
 
 export type SweepOutcome = {
@@ -76,6 +89,8 @@ export interface Sweep {
   abandonRewriting(): void
   /** Whether it has left packs that are due for rewriting to the next sweep. */
   hasPostponedPacks(): boolean
+  /** Undefined unless it is scanning the pointers. */
+  checkpoint(): SweepCheckpoint | undefined
 }
 
 type SealedPack = { readonly blob: StoredBlob; readonly createdMs: number; liveBytes: number }
@@ -106,7 +121,7 @@ type State = SweepOptions & {
 }
 
 export function createSweep(options: SweepOptions): Sweep {
-  const counts = { pointers: 0, freedPacks: 0, movedObjects: 0 }
+  const counts = { pointers: 0, freedPacks: 0, movedObjects: 0, ...options.resumeFrom?.counts }
   const state: State = {
     ...options,
     packs: new Map(),
@@ -127,7 +142,35 @@ export function createSweep(options: SweepOptions): Sweep {
       if (phase.type === 'loading' || phase.type === 'packing') phase = { type: 'done' }
     },
     hasPostponedPacks: () => state.hasPostponedPacks,
+    checkpoint: () => checkpointOf(state, phase),
   }
+}
+
+function checkpointOf({ packs, loaded, counts }: State, phase: Phase): SweepCheckpoint | undefined {
+  if (phase.type !== 'marking' && phase.type !== 'finding') return undefined
+  const sparsest = Array.from(packs.values())
+    .toSorted((a, b) => liveFraction(a) - liveFraction(b))
+    .slice(0, MAX_CHECKPOINT_PACKS)
+  return {
+    scan: phase.type,
+    // Survivors that wait for their new pack must be found again.
+    cursor: loaded[0]?.key ?? phase.cursor,
+    packs: sparsest.map(({ blob, liveBytes }) => [blob.id, liveBytes]),
+    counts: { ...counts },
+  }
+}
+
+function beginMarking(state: State): Phase {
+  const { resumeFrom, packs } = state
+  if (resumeFrom === undefined) return { type: 'marking', cursor: SCAN_START }
+  const marked = new Map(resumeFrom.packs)
+  for (const [id, pack] of packs) {
+    const liveBytes = marked.get(id)
+    // The scan has not counted the pointers to this pack that lie before its cursor.
+    if (liveBytes === undefined) packs.delete(id)
+    else pack.liveBytes = liveBytes
+  }
+  return resumeFrom.scan === 'marking' ? { type: 'marking', cursor: resumeFrom.cursor } : afterAllMarked(state)
 }
 
 export const lossesFrom = (cursor: string, pageRecords: number): RangeRequest =>
@@ -219,7 +262,7 @@ function afterSealed(state: State, page: readonly KeyValue[]): Phase {
   if (last !== undefined && page.length >= packsPerPage(state))
     return { type: 'listing', cursor: `${latin1(last.key)}\0` }
   if (state.packs.size === 0) return { type: 'done' }
-  return state.hasLosses === true ? { type: 'checking', cursor: LOST_BLOBS } : { type: 'marking', cursor: SCAN_START }
+  return state.hasLosses === true ? { type: 'checking', cursor: LOST_BLOBS } : beginMarking(state)
 }
 
 function afterChecked(state: State, page: readonly KeyValue[]): Phase {
@@ -229,7 +272,7 @@ function afterChecked(state: State, page: readonly KeyValue[]): Phase {
     if (state.packs.has(id)) state.damaged.add(id)
   }
   const isComplete = page.length < state.pageRecords
-  return isComplete ? { type: 'marking', cursor: SCAN_START } : { type: 'checking', cursor: `${keys.at(-1)}\0` }
+  return isComplete ? beginMarking(state) : { type: 'checking', cursor: `${keys.at(-1)}\0` }
 }
 
 /** An object that only looks like a pointer is marked too, which at worst keeps a pack. */
@@ -243,6 +286,10 @@ function afterMarked(state: State, cursor: string, page: readonly KeyValue[]): P
   }
   const next = cursorAfter(cursor, page, state.pageRecords)
   if (next !== undefined) return { type: 'marking', cursor: next }
+  return afterAllMarked(state)
+}
+
+function afterAllMarked(state: State): Phase {
   const packs = Array.from(state.packs.values())
   // Damaged packs are outside the bound: those that cannot be read at all would fill it in every sweep.
   const damaged = packs.filter(({ blob, liveBytes }) => liveBytes > 0 && state.damaged.has(blob.id))
@@ -267,7 +314,8 @@ function packsToRewrite({ nowMs, maxAgeMs }: State, packs: readonly SealedPack[]
 
 function freeOrRewrite(state: State, empty: readonly StoredBlob[]): Phase {
   if (empty.length > 0) return { type: 'freeing', empty }
-  return state.rewritten.size === 0 ? { type: 'done' } : { type: 'finding', cursor: SCAN_START }
+  const cursor = state.resumeFrom?.scan === 'finding' ? state.resumeFrom.cursor : SCAN_START
+  return state.rewritten.size === 0 ? { type: 'done' } : { type: 'finding', cursor }
 }
 
 function afterFound(state: State, cursor: string, page: readonly KeyValue[]): Phase {

@@ -13,6 +13,14 @@ import { createDeadlines } from '../maintenance/deadline-heap.ts'
 /** How often a long lease's remaining TTL is checkpointed, as with etcd's `--experimental-enable-lease-checkpoint`. */
 export const CHECKPOINT_INTERVAL_MS = 300_000
 
+/**
+ * A new leader checkpoints the leases that it inherits this early, and then ever less often. Otherwise leaders that restart
+ * every few minutes would extend them for ever.
+ */
+const FIRST_CHECKPOINT_MS = 30_000
+/** Most leases are this short, and expire under any leader that lasts a minute. They need no checkpoint. */
+const SHORT_TTL_MS = 60_000
+
 const MS_PER_SECOND = 1_000
 
 type TrackedLease = {
@@ -22,6 +30,8 @@ type TrackedLease = {
   expiryMs: number
   /** When the lease was last renewed, or granted. */
   renewedMs: number
+  /** Whether an earlier leader granted it, and this one has not renewed it. */
+  isInherited: boolean
   /**
    * The lease's earliest deadline in the expiry queue. Renewals do not touch the queue: a renewed lease is requeued
    * when the old deadline fires.
@@ -81,25 +91,38 @@ export function createLessor(extendMs: number): Lessor {
     expiries.add(entry.expiryMs, id)
   }
 
-  const track = (lease: Lease, nowMs: number, extensionMs: number): void => {
+  const scheduleCheckpoint = (id: bigint, { ttl, renewedMs, isInherited }: TrackedLease, nowMs: number): void => {
+    const earlyMs = Math.max(FIRST_CHECKPOINT_MS, (nowMs - renewedMs) / 2)
+    const delayMs = isInherited ? Math.min(earlyMs, CHECKPOINT_INTERVAL_MS) : CHECKPOINT_INTERVAL_MS
+    if (ttl * MS_PER_SECOND > Math.max(delayMs, SHORT_TTL_MS)) checkpoints.add(nowMs + delayMs, id)
+  }
+
+  const track = (lease: Lease, nowMs: number, isInherited: boolean): void => {
     const { id, ttl, remaining } = lease
     const remainingMs = (remaining > 0 ? remaining : ttl) * MS_PER_SECOND
-    const expiryMs = nowMs + remainingMs + extensionMs
-    const entry: TrackedLease = { ttl, remaining, expiryMs, renewedMs: nowMs, scheduledMs: Number.POSITIVE_INFINITY }
+    const expiryMs = nowMs + remainingMs + (isInherited ? extendMs : 0)
+    const entry: TrackedLease = {
+      ttl,
+      remaining,
+      expiryMs,
+      renewedMs: nowMs,
+      isInherited,
+      scheduledMs: Number.POSITIVE_INFINITY,
+    }
     entries.set(id, entry)
     schedule(id, entry)
-    if (ttl * MS_PER_SECOND > CHECKPOINT_INTERVAL_MS) checkpoints.add(nowMs + CHECKPOINT_INTERVAL_MS, id)
+    scheduleCheckpoint(id, entry, nowMs)
   }
 
   return {
     size: () => entries.size,
     add(lease, nowMs) {
-      if (!entries.has(lease.id)) track(lease, nowMs, extendMs)
+      if (!entries.has(lease.id)) track(lease, nowMs, true)
     },
     onChange(change, nowMs) {
       switch (change.type) {
         case 'granted':
-          return track(change.lease, nowMs, 0)
+          return track(change.lease, nowMs, false)
         case 'checkpointed': {
           const entry = entries.get(change.id)
           if (entry !== undefined) entry.remaining = change.remaining
@@ -119,6 +142,7 @@ export function createLessor(extendMs: number): Lessor {
       if (entry.expiryMs <= nowMs) return 'wait'
       entry.expiryMs = nowMs + entry.ttl * MS_PER_SECOND
       entry.renewedMs = nowMs
+      entry.isInherited = false
       schedule(id, entry)
       return entry.remaining > 0 ? 'clear' : 'renewed'
     },
@@ -163,14 +187,14 @@ export function createLessor(extendMs: number): Lessor {
         const id = checkpoints.take()
         const entry = entries.get(id)
         if (entry === undefined || entry.expiryMs <= nowMs) continue
-        const isIdle = nowMs - entry.renewedMs >= CHECKPOINT_INTERVAL_MS
+        const isIdle = entry.isInherited || nowMs - entry.renewedMs >= CHECKPOINT_INTERVAL_MS
         const remaining = Math.ceil((entry.expiryMs - nowMs) / MS_PER_SECOND)
         if (isIdle && remaining < entry.ttl && !isExcluded(id)) {
           // Assume that the TTL checkpoint reaches the log: a proposal may commit even if it appears to fail.
           entry.remaining = remaining
           due.push({ id, remaining })
         }
-        checkpoints.add(nowMs + CHECKPOINT_INTERVAL_MS, id)
+        scheduleCheckpoint(id, entry, nowMs)
       }
       return due
     },
