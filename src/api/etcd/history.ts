@@ -11,7 +11,7 @@ export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
   const history: UnaryHandler = (bytes, call) => {
     const request = HISTORY_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
-    const { key, rangeEnd, addedBytes = 0, pinnedRevision = 0, keepsJobOptions } = request.value
+    const { key, rangeEnd, addedBytes = 0, pinnedRevision = 0, keepsJobOptions, compacts = false } = request.value
     const valid = validateRange({ ...RANGE_DEFAULTS, key, rangeEnd })
     if (!valid.ok) return rejectCall(call, valid.error)
     if (!requests.hasFeature('revisionTimes'))
@@ -41,7 +41,7 @@ export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
             failure('invalid-request', `nothing was reverted: ${cause}. Undo with Skein 0.8.0 or newer`),
           )
         }
-        return requests.forecastQuota({ addedBytes, pinnedRevision }, (forecast) =>
+        return requests.forecastQuota({ addedBytes, pinnedRevision, compacts }, (forecast) =>
           respondWith(requests, call, ok({ body: concatBytes([body, QUOTA_FORECAST.encode(forecast)]), revision })),
         )
       },

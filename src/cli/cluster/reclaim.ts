@@ -22,9 +22,9 @@ export const RECLAIM_COMMAND: Command = {
     ...CLIENT_OPTIONS,
   },
   details: [
-    'Delete data first. This compacts the space, defragments every server, and disarms the NOSPACE alarm.',
+    'Delete data first. This checks that enough would be free, compacts the space, defragments every server, and disarms the NOSPACE alarm.',
     'It discards the space’s history, except what a running undo pins: earlier changes can no longer be undone, read or watched.',
-    'Exits with 1 if a server could not be defragmented, or if less than a sixteenth of a space’s quota is free, whose alarm then stays.',
+    'Exits with 1 if a server could not be defragmented, or if less than a sixteenth of a space’s quota would be free. That space keeps its history and its alarm.',
   ],
   examples: ['reclaim', 'reclaim --space orders'],
   run(parsed, output) {
@@ -53,27 +53,68 @@ async function reclaim(client: Client, session: CommandSession, parsed: Parsed, 
       })
   }
 
-  const compacted: string[] = []
+  const full: string[] = []
   await forEachSpace(named === undefined ? await strongSpaces(client) : [named], async (name) => {
-    const space = spaceOf(client, name)
-    if (named === undefined && (await quotaAlarms(space)).length === 0) return
-    await discardHistory(space, timeoutMs, output)
-    compacted.push(name)
+    if (named !== undefined || (await quotaAlarms(spaceOf(client, name))).length > 0) full.push(name)
   })
-  if (compacted.length === 0) {
+  if (full.length === 0) {
     if (code === EXIT.ok)
       output.progress('No space has a NOSPACE alarm, so nothing was changed. --space names another.')
     return code
   }
 
   const addresses = await reachableAddresses(client, session.endpoints.addresses)
-  for (const address of addresses) await catchUp(session, address, compacted)
-  code = Math.max(code, await defragmentEach(client, addresses, timeoutMs, output))
-  await forEachSpace(compacted, async (name) => reopen(client, session, name, output))
+  const defragmentAndReopen = async (compacted: readonly string[]): Promise<void> => {
+    for (const address of addresses) await catchUp(session, address, compacted)
+    code = Math.max(code, await defragmentEach(client, addresses, timeoutMs, output))
+    await forEachSpace(compacted, async (name) => reopen(client, session, name, output))
+  }
+
+  const compacted: string[] = []
+  const tooFull: string[] = []
+  await forEachSpace(full, async (name) => {
+    const shortage = await compactIfEnough(client, session, name, output)
+    if (shortage === undefined) compacted.push(name)
+    else tooFull.push(name)
+  })
+  if (compacted.length + tooFull.length > 0) await defragmentAndReopen(compacted)
+
+  // The forecast cannot tell how much a defragmentation frees, which discards nothing. So it is repeated after one.
+  const compactedLater: string[] = []
+  await forEachSpace(tooFull, async (name) => {
+    const shortage = await compactIfEnough(client, session, name, output)
+    if (shortage !== undefined)
+      refuse('quota-exceeded', `${shortage}, so its history and any alarm stay: delete more, or raise --quota-bytes`)
+    compactedLater.push(name)
+  })
+  if (compactedLater.length > 0) await defragmentAndReopen(compactedLater)
   return code
 }
 
-async function discardHistory(space: Client, timeoutMs: number, output: Output): Promise<void> {
+/** Discards the history, or else resolves with how little that would free. */
+async function compactIfEnough(
+  client: Client,
+  session: CommandSession,
+  name: string,
+  output: Output,
+): Promise<string | undefined> {
+  const space = spaceOf(client, name)
+  const timeoutMs = session.options.timeoutMs ?? DEFRAG_TIMEOUT_MS
+  const revision = await newestUnpinned(space, output)
+  const connection = { ...session.options, timeoutMs, endpoints: session.endpoints.addresses }
+  const query = { space: name === 'default' ? undefined : name, key: '', compactsAt: revision }
+  const forecast = await readFreeQuota(session.world, connection, query)
+  if (forecast?.isAfterCompaction !== true)
+    output.progress(`skein: the server cannot predict how much of ${name} this frees, so it is compacted in any case`)
+  else if (forecast.freeBytes < forecast.quotaBytes * MIN_FREE_FRACTION)
+    return `only ${formatSize(Math.max(0, forecast.freeBytes))} of its quota would be free`
+  await space.compact(revision, { physical: true, timeoutMs }).catch((error: unknown) => {
+    if (!(error instanceof SkeinError && error.code === 'compacted')) throw error
+  })
+  return undefined
+}
+
+async function newestUnpinned(space: Client, output: Output): Promise<number> {
   const { header } = await space.range({ key: 'any', countOnly: true })
   let revision = header?.revision ?? 0
   for (const [lease, holder] of await space.leaseHolders()) {
@@ -82,9 +123,7 @@ async function discardHistory(space: Client, timeoutMs: number, output: Output):
     output.progress(`skein: ${describePin({ lease, revision: pinned })}`)
     revision = pinned
   }
-  await space.compact(revision, { physical: true, timeoutMs }).catch((error: unknown) => {
-    if (!(error instanceof SkeinError && error.code === 'compacted')) throw error
-  })
+  return revision
 }
 
 /** After a linearizable read a server has applied the compaction, so its defragmentation waits for the removal. */

@@ -8,6 +8,13 @@ import { inSpace } from '../spaces.ts'
 /** More than any quota: only for writes that do not fit does a server work out what compaction would free. */
 const OVERSIZED_BYTES = 2 ** 48
 
+type FreeQuotaQuery = {
+  readonly space: string | undefined
+  readonly key: string
+  /** Assumes a compaction at this revision. `isAfterCompaction` says whether the server did. */
+  readonly compactsAt?: number
+}
+
 /**
  * Resolves with what the quota leaves once the history is compacted, as it would be under pressure. Undefined if the
  * user may not read `key`, or the servers are older than 0.6.0.
@@ -15,18 +22,24 @@ const OVERSIZED_BYTES = 2 ** 48
 export async function readFreeQuota(
   world: World,
   options: ClientOptions,
-  { space, key }: { readonly space: string | undefined; readonly key: string },
-): Promise<{ readonly freeBytes: number; readonly quotaBytes: number } | undefined> {
+  { space, key, compactsAt }: FreeQuotaQuery,
+): Promise<
+  { readonly freeBytes: number; readonly quotaBytes: number; readonly isAfterCompaction: boolean } | undefined
+> {
   const spaceOptions = space === undefined ? options : { ...options, metadata: inSpace(options.metadata, space) }
   const { call, invoker, direct } = createCalls(world, spaceOptions)
   const keys = key === '' ? {} : { key }
   try {
     const { newestRevision } = await readBounds(call, keys)
-    const request = { addedBytes: OVERSIZED_BYTES, pinnedRevision: newestRevision }
-    const { neededBytes, quotaBytes } = await forecastQuota(call, keys, request)
+    const request = {
+      addedBytes: OVERSIZED_BYTES,
+      pinnedRevision: compactsAt ?? newestRevision,
+      compacts: compactsAt !== undefined,
+    }
+    const { neededBytes, quotaBytes, isAfterCompaction } = await forecastQuota(call, keys, request)
     if (neededBytes === 0) return undefined
     const limitBytes = quotaBytes === 0 ? Number.POSITIVE_INFINITY : quotaBytes
-    return { freeBytes: limitBytes - (neededBytes - OVERSIZED_BYTES), quotaBytes: limitBytes }
+    return { freeBytes: limitBytes - (neededBytes - OVERSIZED_BYTES), quotaBytes: limitBytes, isAfterCompaction }
   } catch (error) {
     if (error instanceof SkeinError && ['permission-denied', 'unimplemented'].includes(error.code)) return undefined
     throw error

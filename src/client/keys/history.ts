@@ -108,14 +108,18 @@ export async function readBounds(
 export async function forecastQuota(
   call: Call,
   options: HistoryOptions,
-  request: Required<Pick<HistoryRequest, 'addedBytes' | 'pinnedRevision'>>,
-): Promise<{ readonly neededBytes: number; readonly quotaBytes: number }> {
+  request: Required<Pick<HistoryRequest, 'addedBytes' | 'pinnedRevision'>> & Pick<HistoryRequest, 'compacts'>,
+): Promise<{ readonly neededBytes: number; readonly quotaBytes: number; readonly isAfterCompaction: boolean }> {
   const page = await readPage(
     call,
     { ...firstRequest(options), ...request, boundsOnly: true, keepsJobOptions: true },
     options,
   )
-  return { neededBytes: page.neededBytes ?? 0, quotaBytes: page.quotaBytes ?? 0 }
+  return {
+    neededBytes: page.neededBytes ?? 0,
+    quotaBytes: page.quotaBytes ?? 0,
+    isAfterCompaction: page.isAfterCompaction === true,
+  }
 }
 
 /** A reverse page reads at least the revision at which it resumes, and no older one if `afterMs` excludes them all. */

@@ -39,6 +39,8 @@ export type HistoryRequest = {
   readonly pinnedRevision?: number
   /** With `addedBytes`: whether the undo that asks keeps the options of packed jobs. Since 0.8.0. */
   readonly keepsJobOptions?: boolean
+  /** With `addedBytes`: the caller will compact at `pinnedRevision` itself, whatever the retention. Since 0.9.0. */
+  readonly compacts?: boolean
 }
 
 export type HistoryChange = {
@@ -69,6 +71,8 @@ export type HistoryResponse = {
   /** The answer to `addedBytes`, and the quota. Absent or 0 if there is no quota. */
   readonly neededBytes?: number
   readonly quotaBytes?: number
+  /** Whether `neededBytes` allows for all that the caller's compaction removes. */
+  readonly isAfterCompaction?: boolean
 }
 
 export const HISTORY_REQUEST: MessageCodec<HistoryRequest> = message('HistoryRequest', {
@@ -83,6 +87,7 @@ export const HISTORY_REQUEST: MessageCodec<HistoryRequest> = message('HistoryReq
   addedBytes: optional(uint64Field(9)),
   pinnedRevision: optional(uint64Field(10)),
   keepsJobOptions: optional(boolField(11)),
+  compacts: optional(boolField(12)),
 })
 
 /** Returns a fresh empty KeyValue each time, because the protobuf decoder fills it in place. */
@@ -107,9 +112,13 @@ const CHANGE: MessageCodec<HistoryChange> = message(
   { empty: () => ({ kv: keyValue(), isDeletion: false, timeMs: 0, user: '' }) },
 )
 
-type Forecast = Pick<HistoryResponse, 'neededBytes' | 'quotaBytes'>
+type Forecast = Pick<HistoryResponse, 'neededBytes' | 'quotaBytes' | 'isAfterCompaction'>
 
-const FORECAST_FIELDS = { neededBytes: optional(uint64Field(10)), quotaBytes: optional(uint64Field(11)) } as const
+const FORECAST_FIELDS = {
+  neededBytes: optional(uint64Field(10)),
+  quotaBytes: optional(uint64Field(11)),
+  isAfterCompaction: optional(boolField(12)),
+} as const
 /** The fields that a server appends to the store's response. */
 export const QUOTA_FORECAST: MessageCodec<Forecast> = message('HistoryResponse', FORECAST_FIELDS)
 
