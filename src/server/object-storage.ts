@@ -125,17 +125,8 @@ export function startObjectStorage(
     ...clusterContextOf(world, options, server),
   })
   const replicas = manageMetadataReplicas(world, server, store, leads)
-  const background = [
-    ...startExpiration(s3, clusterClockWorld, {
-      tasks: server.tasks,
-      uptime: server.objectUptime,
-      store,
-      leads,
-      dayMs,
-    }),
-    replicas,
-    packing,
-  ]
+  const expiration = { tasks: server.tasks, uptime: server.objectUptime, store, leads, dayMs }
+  const background = [expireUploads(clusterClockWorld, expiration), s3.applyRules(expiration), replicas, packing]
   return {
     ...s3,
     resize: replicas.resize,
@@ -244,15 +235,6 @@ const acceptedKeyOf = ({ accepted, acceptedUses }: Server['keys']) =>
     secretOf: (accessKey: string) => accessKeySecret(accepted, accessKey),
     onUse: () => void acceptedUses.s3++,
   }
-
-type ExpirationContext = Parameters<typeof expireUploads>[1]
-
-/** Starts the tasks that expire stale uploads and apply lifecycle rules. */
-const startExpiration = (
-  s3: S3Api,
-  clusterClockWorld: World,
-  context: ExpirationContext,
-): readonly { readonly end: () => void }[] => [expireUploads(clusterClockWorld, context), s3.applyRules(context)]
 
 function countRequests({
   clock,

@@ -8,11 +8,11 @@ import type { SpaceRecord } from '../../protocol/wire/index.ts'
 import { REBALANCE_COOLDOWN_MS } from './plan.ts'
 
 /** A space, or a placement group. */
-type ReplicaList = Pick<SpaceRecord, 'copies'> & { readonly number: number }
+type ListedReplicas = Pick<SpaceRecord, 'copies'> & { readonly number: number }
 
 export interface ReplicaAges {
   /** Notes the listed replicas. Only changed records are examined. */
-  update(spaces: readonly ReplicaList[]): void
+  update(spaces: readonly ListedReplicas[]): void
   readonly ageMs: (replica: MemberId) => number
 }
 
@@ -20,10 +20,10 @@ export function createReplicaAges(nowMs: () => number, uptime: Uptime): ReplicaA
   const listedMs = new Map<MemberId, number>()
   /** The timer's key of each rebalanced replica. */
   const rebalanced = new Map<MemberId, string>()
-  const records = new Map<number, ReplicaList>()
-  let lastSpaces: readonly ReplicaList[] = []
+  const records = new Map<number, ListedReplicas>()
+  let lastSpaces: readonly ListedReplicas[] = []
 
-  const replace = (number: number, record: ReplicaList | undefined): void => {
+  const replace = (number: number, record: ListedReplicas | undefined): void => {
     const copies = record?.copies ?? []
     for (const { id } of records.get(number)?.copies ?? []) {
       rebalanced.delete(id)
@@ -37,7 +37,7 @@ export function createReplicaAges(nowMs: () => number, uptime: Uptime): ReplicaA
     else records.set(number, record)
   }
 
-  const replaceChanged = (spaces: readonly ReplicaList[]): void => {
+  const replaceChanged = (spaces: readonly ListedReplicas[]): void => {
     for (const space of spaces) if (records.get(space.number) !== space) replace(space.number, space)
     if (records.size === spaces.length) return
     const listed = new Set(spaces.map(({ number }) => number))

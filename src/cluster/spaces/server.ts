@@ -134,9 +134,10 @@ export function openServer(
 function lifeCycleOf(
   context: SpacesContext,
   spaces: Spaces,
-): Pick<Server, 'need' | 'levels' | 'formerSelf' | 'homePeers' | 'hasJoined' | 'replicaView'> {
+): Pick<Server, 'objectUptime' | 'need' | 'levels' | 'formerSelf' | 'homePeers' | 'hasJoined' | 'replicaView'> {
   const { levels, directory } = context.member
   return {
+    objectUptime: objectUptime(context.member),
     need: levels.need,
     levels,
     formerSelf: createFormerSelfCheck(context.member),
@@ -212,7 +213,6 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
     clock: member.clocks.agreed.clock,
     tokenClock: member.clocks,
     tasks: member.tasks,
-    objectUptime: objectUptime(member),
     eventHistory: member.eventHistory,
     history: (query) => historyOf(member, query, (events) => shardHistoryOf(context, events)),
     sampleStats: createServerStats(context),
