@@ -16,7 +16,7 @@ import { restoreFromFile } from './backup-commands.ts'
 import { checkRecord, createRecord, type Record } from './history-recorder.ts'
 import { connectImperfect } from './imperfect-client.ts'
 import { LedgerWatcher, RECEIPT_KEY, TRANSFER_KEY } from './ledger-watcher.ts'
-import { commitSteps, stepsOf } from './list-append.ts'
+import { commitSteps, lastSteps, stepsOf, transactSteps, usesTransact, type AppendStep } from './list-append.ts'
 import { scenarioFrom, type OperationContext, type ScenarioTemplate } from './scenario-template.ts'
 import { awaitSplits, splitRandomShard } from './sharding-splits.ts'
 import { drawWithSpaces } from './space-plan.ts'
@@ -109,6 +109,7 @@ export const CROSS_SHARD_KEYS: ScenarioTemplate<State, readonly [stage: Stage]> 
     // A snapshot waits for all intents, so it fails if one is never resolved.
     await checkSnapshot(client, state, 'settle')
     await checkRead(client, state, 'settle')
+    await appendInFunctions(client, state.lists, 'settle', lastSteps(['ann/list/0', 'joe/list/0']))
     const backupUnderFaults = state.backup
     await checkBackup(client, state, 'settle')
     if (!state.isAlone) return
@@ -230,9 +231,25 @@ async function addBallast({ client, id }: OperationContext, { tally }: State): P
 async function append(turn: OperationContext, { lists }: State): Promise<void> {
   const space = turn.client.space(SPACE, { kind: 'sharded' }).with({ codec: codecs.json<readonly number[]>() })
   const steps = stepsOf(turn, (round, list) => `${OWNERS[4 * list]}/list/${round}`)
-  await lists.run({ process: turn.id, f: 'txn', value: steps }, async () =>
+  if (usesTransact(turn)) return appendInFunctions(turn.client, lists, turn.id, steps)
+  return lists.run({ process: turn.id, f: 'txn', value: steps }, async () =>
     commitSteps(space, space.txn(ACROSS), steps),
   )
+}
+
+async function appendInFunctions(
+  client: Client,
+  record: Record,
+  id: string,
+  steps: readonly AppendStep[],
+): Promise<void> {
+  const lists = client.space(SPACE, { kind: 'sharded' }).with<readonly number[]>({})
+  const acrossPartitions = new Set(steps.map(([, key]) => key)).size > 1
+  await transactSteps(record, id, steps, {
+    lists,
+    transact: async (body) => lists.transact(body, { acrossPartitions }),
+    readsRanges: !acrossPartitions && steps.length > 1,
+  })
 }
 
 function checkTotal({ problems }: State, what: string, balances: readonly number[]): void {

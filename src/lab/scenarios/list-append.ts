@@ -3,7 +3,7 @@
  * and the checker looks for dependency cycles, which isolation anomalies are. Source: Alvaro and Kingsbury, Elle (VLDB
  * 2020).
  */
-import { codecs, type Transaction, type View } from '../../client/index.ts'
+import { codecs, type Transaction, type TransactionFunction, type Tx, type View } from '../../client/index.ts'
 import { createRecord, checkRecord, type Record } from './history-recorder.ts'
 import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
 
@@ -13,8 +13,10 @@ const KEYS = 3
 const EACH = 12
 const MAX_STEPS = 4
 const MAX_CLIENTS = 1_000
+/** The share of operations that use transaction functions. */
+const TRANSACT_CHANCE = 0.3
 
-type AppendStep = readonly ['append', string, number] | readonly ['r', string, readonly number[] | null]
+export type AppendStep = readonly ['append', string, number] | readonly ['r', string, readonly number[] | null]
 
 export const APPEND: ScenarioTemplate<Record> = {
   name: 'append',
@@ -23,9 +25,22 @@ export const APPEND: ScenarioTemplate<Record> = {
   act(turn, record) {
     const lists = turn.client.with({ codec: codecs.json<readonly number[]>() })
     const steps = stepsOf(turn, (round, list) => `append/${round}/${list}`)
+    if (usesTransact(turn))
+      return transactSteps(record, turn.id, steps, {
+        lists,
+        transact: async (body) => lists.transact(body),
+        readsRanges: turn.fraction(23) < 0.3,
+      })
     return record.run({ process: turn.id, f: 'txn', value: steps }, async () => commitSteps(lists, lists.txn(), steps))
   },
-  settle: async (client) => void (await client.put('append/last', '0')),
+  async settle(client, record) {
+    const lists = client.with<readonly number[]>({})
+    await transactSteps(record, 'settle', lastSteps(['append/0/0', 'append/0/1']), {
+      lists,
+      transact: async (body) => lists.transact(body),
+      readsRanges: false,
+    })
+  },
   lines: ({ lines }) => lines,
   check: (record) => checkRecord('serializable', record, 'append', { strict: true }),
 }
@@ -78,4 +93,56 @@ export async function commitSteps(
     .do(...puts)
     .commit()
   return succeeded ? done : undefined
+}
+
+export const usesTransact = ({ fraction }: OperationContext): boolean => fraction(22) < TRANSACT_CHANCE
+
+/** For after the faults, so that every run commits transaction functions. No client's elements are this small. */
+export const lastSteps = (keys: readonly string[]): readonly AppendStep[] =>
+  keys.flatMap((key, i): AppendStep[] => [
+    ['append', key, 1 + i],
+    ['r', key, null],
+  ])
+
+type Transactor = {
+  readonly lists: Pick<View<readonly number[]>, 'op'>
+  readonly transact: <R>(body: TransactionFunction<R>) => Promise<R>
+  readonly readsRanges: boolean
+}
+
+/** Runs the steps and their mirror image as two concurrent functions of one client, which must take turns. */
+export async function transactSteps(
+  record: Record,
+  id: string,
+  steps: readonly AppendStep[],
+  transactor: Transactor,
+): Promise<void> {
+  const mirrored = steps
+    .toReversed()
+    .map((step): AppendStep => (step[0] === 'r' ? step : ['append', step[1], -step[2]]))
+  const outcomes = await Promise.allSettled(
+    [steps, mirrored].map(async (value, i) =>
+      record.run({ process: `${id}/${i}`, f: 'txn', value }, async () =>
+        transactor.transact(async (tx) => runSteps(tx, transactor, value)),
+      ),
+    ),
+  )
+  for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
+}
+
+async function runSteps(
+  tx: Tx,
+  { lists, readsRanges }: Transactor,
+  steps: readonly AppendStep[],
+): Promise<readonly AppendStep[]> {
+  const done: AppendStep[] = []
+  for (const step of steps) {
+    const [type, key, element] = step
+    const found = readsRanges
+      ? (await tx.range(lists, { from: key, to: `${key}/` }))[0]?.value
+      : await tx.get(lists, key)
+    if (type === 'append') tx.do(lists.op.put(key, [...(found ?? []), element]))
+    done.push(type === 'r' ? ['r', key, found ?? []] : step)
+  }
+  return done
 }
