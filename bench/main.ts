@@ -11,6 +11,7 @@ import { benchNetwork } from './network.ts'
 import { benchOperations } from './operations/index.ts'
 import { benchSites } from './sites.ts'
 import { benchSizing } from './sizing/index.ts'
+import { benchTransactions } from './transactions.ts'
 
 const HELP = `usage: npm run bench -- [BENCHMARK] [--quick | --smoke]
 
@@ -35,6 +36,8 @@ applications [JOBS [DIRECTORY]]
     Queues, locks, sessions, rate limits and counters, against Redis and BullMQ, optionally with the servers built in DIRECTORY.
 flow
     Queues with default options and with ordered groups, against BullMQ on Redis and on PostgreSQL.
+transactions
+    Transaction functions on spread keys and on a hot key, against PostgreSQL's SERIALIZABLE.
 backlog [JOBS]
     Job throughput and server memory with a million waiting jobs.
 capacity [LOAD...] [--fraction=F[,F...]] [--scale-quotas] [--older=DIRECTORY]
@@ -76,6 +79,7 @@ else if (what === 'network') await benchNetwork(isSmoke)
 else if (what === 'histogram') benchHistogram()
 else if (what === 'applications') await benchApplications(Number(count ?? 4_000), isSmoke, more[0])
 else if (what === 'flow') await benchFlow(isSmoke)
+else if (what === 'transactions') await benchTransactions(isSmoke)
 else if (what === 'backlog') await benchBacklog(Number(count ?? (isSmoke ? 5_000 : 1_000_000)))
 else if (what === 'capacity') await benchCapacity(count === undefined ? [] : [count, ...more], options)
 else if (what === 'sites') await benchSites(count === undefined ? [] : [count, ...more], isSmoke)
