@@ -1,5 +1,5 @@
 /**
- * Transfers money between accounts with optimistic transactions. The total is preserved under any concurrency or
+ * Transfers money between accounts with a transaction function. The total is preserved under any concurrency or
  * failure.
  */
 import { codecs, Skein } from 'skein'
@@ -13,17 +13,13 @@ for (const owner of OWNERS) await balances.put(owner, 100)
 
 /** Returns false if there is not enough money. */
 async function transfer(from: string, to: string, amount: number): Promise<boolean> {
-  for (;;) {
-    const [payer, payee] = await Promise.all([balances.get(from), balances.get(to)])
-    if (payer === undefined || payee === undefined || payer.value < amount) return false
-    const { succeeded } = await client
-      .txn()
-      .if(balances.when(from).unchangedSince(payer), balances.when(to).unchangedSince(payee))
-      .do(balances.op.put(from, payer.value - amount), balances.op.put(to, payee.value + amount))
-      .commit()
-    // On a conflict with another transfer, retry with the new balances.
-    if (succeeded) return true
-  }
+  // After a conflict with another transfer, the function runs again with the new balances.
+  return client.transact(async (tx) => {
+    const [payer = 0, payee = 0] = await tx.getMany(balances, [from, to])
+    if (payer < amount) return false
+    tx.do(balances.op.put(from, payer - amount), balances.op.put(to, payee + amount))
+    return true
+  })
 }
 
 const transfers = Array.from({ length: 60 }, (_, i) => {

@@ -3,7 +3,7 @@
  * its index entry change in one transaction, so they stay consistent. Money moves between the shards A to M and N to Z,
  * even if you kill a server meanwhile.
  */
-import { Skein, SkeinError } from 'skein/client'
+import { Skein, SkeinError, type Tx } from 'skein/client'
 import { endpoints } from './endpoints.ts'
 
 await using client = Skein.connect({ endpoints })
@@ -43,16 +43,17 @@ for await (const { key, value } of users.scan()) if (key.includes('/orders/')) c
 const bank = users.with<number>({})
 const accounts = ['ann/balance', 'zoe/balance'] as const
 await bank.update('ann/balance', (balance = 100) => balance)
-for (;;) {
+
+/** Returns false once Ann has nothing left. */
+async function payOne(tx: Tx): Promise<boolean> {
+  const [ann = 0, zoe = 0] = await tx.getMany(bank, accounts)
+  if (ann > 0) tx.do(bank.op.put('ann/balance', ann - 1), bank.op.put('zoe/balance', zoe + 1))
+  return ann > 0
+}
+
+for (let hasMoney = true; hasMoney;) {
   try {
-    const [ann, zoe] = await bank.getMany(accounts, { acrossPartitions: true })
-    if (ann === undefined || ann.value === 0) break
-    const { succeeded } = await bank
-      .txn({ acrossPartitions: true })
-      .if(bank.when('ann/balance').unchangedSince(ann), bank.when('zoe/balance').unchangedSince(zoe))
-      .do(bank.op.put('ann/balance', ann.value - 1), bank.op.put('zoe/balance', (zoe?.value ?? 0) + 1))
-      .commit()
-    if (!succeeded) console.log('a balance has changed: reading again')
+    hasMoney = await bank.transact(payOne, { acrossPartitions: true })
   } catch (error) {
     // The transfer has happened on both shards or on neither, and the next read shows which.
     if (!(error instanceof SkeinError && (error.retryable || error.code === 'outcome-unknown'))) throw error

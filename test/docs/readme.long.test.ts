@@ -20,13 +20,14 @@ const COMPILER = ['--strict', '--ignoreConfig', '--module', 'nodenext', '--targe
 const EMBEDDED = '127.0.0.1:7711'
 
 const PAGES: readonly (readonly [page: string, snippets: number, prints: RegExp, language?: 'js'])[] = [
-  ['README.md', 1, /^invoiced\n$/, 'js'],
+  ['README.md', 1, /^20\n$/, 'js'],
   ['docs/getting-started.md', 1, /^hello from a program\nruns: 1\n$/, 'js'],
   [
     'docs/guides/key-value.md',
     9,
     /^100\nann 100\nbob 20\ntrue \d+\n\[ 'no', undefined \]\nput ann undefined\nput bob undefined\n[^]*100\n$/,
   ],
+  ['docs/guides/transactions.md', 2, /^9\n\[\] \[ \{ status: 'paid', cents: 900 \} \]\n$/],
   ['docs/guides/locks.md', 3, /^true \d+\nfalse\n$/],
   ['docs/guides/queues.md', 1, /^\[ 'ann', 'bob', 'eve', 'joe' \]\n$/],
   ['docs/guides/rate-limits.md', 3, /^allowed\n1\n$/],
