@@ -5,7 +5,15 @@
 import assert from 'node:assert/strict'
 import { after, before, describe } from 'node:test'
 import { SkeinError, text, utf8 } from '../../src/platform/base/index.ts'
-import { codecs, connectClient, type Client, type Codec, type Comparison, type Entry } from '../../src/client/index.ts'
+import {
+  codecs,
+  connectClient,
+  type Client,
+  type Codec,
+  type Comparison,
+  type Entry,
+  type Tx,
+} from '../../src/client/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import { startCluster, type TestCluster } from '../support/cluster.testkit.ts'
 import { testScenarios, testScenariosOnEtcd } from '../support/scenarios.testkit.ts'
@@ -222,6 +230,23 @@ const STORIES: Readonly<Record<string, (client: Client) => Promise<unknown>>> = 
     await json.put('d', { deep: [1, null, 'ü'] })
     return [codes, nothing.code, (await json.get('d'))?.value]
   },
+  'transact: a hot key, a range with a phantom, and a job': async (client) => {
+    const seats = client.with<number>({ prefix: 'seat/' })
+    const bookings = client.queue<number>('bookings')
+    const next = async (tx: Tx): Promise<void> => tx.do(seats.op.put('n', ((await tx.get(seats, 'n')) ?? 0) + 1))
+    await Promise.all(Array.from({ length: 12 }, async () => client.transact(next)))
+    await client.transact(async (tx) => {
+      const { length } = await tx.range(seats, { reverse: true, limit: 5 })
+      if (length === 1) await seats.put('phantom', 0)
+      tx.do(bookings.op.push(length))
+    })
+    const job = await bookings.take()
+    await job.transact(async (tx) => {
+      if ((await tx.get(seats, 'phantom')) === 0) await seats.delete('phantom')
+      await next(tx)
+    })
+    return [job.value, (await seats.get('n'))?.value, await bookings.size()]
+  },
   'update: many at once, none lost': async (client) => {
     const counts = client.with({ codec: codecs.json<number>(), prefix: 'count/' })
     const add = async (): Promise<unknown> => counts.update('n', (n = 0) => n + 1, { attempts: 100 })
@@ -357,6 +382,7 @@ const EXPECTED: Readonly<Record<string, unknown>> = {
     'codec-failed',
     { deep: [1, null, 'ü'] },
   ],
+  'transact: a hot key, a range with a phantom, and a job': [2, 13, 0],
   'update: many at once, none lost': [12, 'contended', true],
   'a view of everything, from and to, and deletion': [
     ['b="b"', 'ba="ba"'],

@@ -30,6 +30,7 @@ import { NOTARY_MUTANTS } from './mutants/notary.ts'
 import { QUEUE_FLOW_MUTANTS } from './mutants/queue-flow.ts'
 import { IMPERFECT_CLIENT_MUTANTS } from './mutants/imperfect-clients.ts'
 import { JOB_CONTROL_MUTANTS } from './mutants/job-control.ts'
+import { TRANSACT_MUTANTS } from './mutants/transact.ts'
 import { WORKER_MUTANTS } from './mutants/worker.ts'
 import { QUEUE_MUTANTS } from './mutants/queue.ts'
 import { RAFT_MUTANTS } from './mutants/raft.ts'
@@ -69,6 +70,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...STORE_MUTANTS,
   ...QUEUE_MUTANTS,
   ...WORKER_MUTANTS,
+  ...TRANSACT_MUTANTS,
   ...JOB_CONTROL_MUTANTS,
   ...QUEUE_FLOW_MUTANTS,
   ...SCHEDULE_MUTANTS,

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import type { Tx, View } from '../../index.ts'
-import { clusterTest } from '../../simulated.testkit.ts'
+import { clusterTest, type Scene } from '../../simulated.testkit.ts'
 
 type Rows = Pick<View<number>, 'op' | 'transact'>
 type Schedule = {
@@ -137,23 +137,25 @@ const ANOMALIES: Record<string, Anomaly> = {
   },
 }
 
-for (const kind of ['strong', 'sharded'] as const)
-  clusterTest(`a ${kind} space has no isolation anomaly`, async ({ clients }) => {
-    if (kind === 'sharded') await clients[0].spaces.createSharded('s')
-    for (const [name, { run, result, after }] of Object.entries(ANOMALIES)) {
-      const view = { prefix: `${name}/` }
-      const [rows, theirs] = clients.map((client): Rows =>
-        kind === 'strong' ? client.with<number>(view) : client.space('s', { kind }).with<number>(view),
-      ) as [Rows, Rows]
-      let rival: Promise<unknown> | undefined
-      const schedule: Schedule = {
-        rows,
-        meanwhile: async (body) => (rival ??= theirs.transact(body)),
-        put: (tx, values) => tx.do(...Object.entries(values).map(([key, value]) => rows.op.put(key, value))),
-        all: async (tx) => Object.fromEntries((await tx.range(rows)).map(({ key, value }) => [key, value])),
-      }
-      await rows.transact((tx) => schedule.put(tx, { a: 1, b: 2 }))
-      const found = await rows.transact(async (tx) => run(tx, schedule)).catch((error: Error) => error.message)
-      assert.deepEqual([name, found, await rows.transact(schedule.all)], [name, result, after])
+async function checkAll({ clients }: Scene, kind: 'strong' | 'sharded'): Promise<void> {
+  if (kind === 'sharded') await clients[0].spaces.createSharded('s')
+  for (const [name, { run, result, after }] of Object.entries(ANOMALIES)) {
+    const view = { prefix: `${name}/` }
+    const [rows, theirs] = clients.map((client): Rows =>
+      kind === 'strong' ? client.with<number>(view) : client.space('s', { kind }).with<number>(view),
+    ) as [Rows, Rows]
+    let rival: Promise<unknown> | undefined
+    const schedule: Schedule = {
+      rows,
+      meanwhile: async (body) => (rival ??= theirs.transact(body)),
+      put: (tx, values) => tx.do(...Object.entries(values).map(([key, value]) => rows.op.put(key, value))),
+      all: async (tx) => Object.fromEntries((await tx.range(rows)).map(({ key, value }) => [key, value])),
     }
-  })
+    await rows.transact((tx) => schedule.put(tx, { a: 1, b: 2 }))
+    const found = await rows.transact(async (tx) => run(tx, schedule)).catch((error: Error) => error.message)
+    assert.deepEqual([name, found, await rows.transact(schedule.all)], [name, result, after])
+  }
+}
+
+clusterTest('a strong space has no isolation anomaly', async (scene) => checkAll(scene, 'strong'))
+clusterTest('a sharded space has no isolation anomaly', async (scene) => checkAll(scene, 'sharded'))

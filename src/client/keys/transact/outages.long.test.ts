@@ -29,8 +29,11 @@ clusterTest('an outage is retried until the timeout', async ({ clients: [ann], c
   assert.equal(await countOf(ann), 1)
 })
 
-for (const resendWrites of [true, false])
-  clusterTest(`a lost response runs no function again, with resendWrites ${resendWrites}`, async (scene) => {
+for (const [title, resendWrites] of [
+  ['a commit whose response was lost is resent', true],
+  ['an unknown outcome runs no function again', false],
+] as const)
+  clusterTest(title, async (scene) => {
     const { simulation, cluster } = scene
     const [server] = cluster.servers
     assert.ok(server)
@@ -52,18 +55,18 @@ for (const resendWrites of [true, false])
 
 const update = async (client: Client): Promise<unknown> => client.with<number>({}).update('n', (n = 0) => n + 1)
 
-for (const write of [increment, update])
-  clusterTest(
-    `a client that keeps a key busy with ${write.name} starves no other`,
-    async ({ clients: [ann, bob], simulation }) => {
-      const stop = new AbortController()
-      let count = 0
-      const load = Array.from({ length: 4 }, async () => {
-        for (; !stop.signal.aborted; count++) await write(ann)
-      })
-      for (let i = 0; i < 4; i++, count++) await simulation.sleep(50).then(async () => write(bob))
-      stop.abort()
-      await Promise.all(load)
-      assert.equal(await countOf(bob), count)
-    },
-  )
+for (const [title, write] of [
+  ['a client’s functions starve no other client', increment],
+  ['a client’s updates starve no other client', update],
+] as const)
+  clusterTest(title, async ({ clients: [ann, bob], simulation }) => {
+    const stop = new AbortController()
+    let count = 0
+    const load = Array.from({ length: 4 }, async () => {
+      for (; !stop.signal.aborted; count++) await write(ann)
+    })
+    for (let i = 0; i < 4; i++, count++) await simulation.sleep(50).then(async () => write(bob))
+    stop.abort()
+    await Promise.all(load)
+    assert.equal(await countOf(bob), count)
+  })

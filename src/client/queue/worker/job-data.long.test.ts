@@ -121,7 +121,7 @@ clusterTest('a failed unchangedSince without an else completes its job with a wa
   assert.match(await warningsAfter(ann.txn().do(stale().nested())), /^operation-dropped.*job\.transact/)
 })
 
-inEveryDispatchMode('a handler’s calls follow the writes that earlier jobs returned', async (scene) => {
+clusterTest('a handler’s calls follow the writes that earlier jobs returned', async (scene) => {
   const [ann] = scene.clients
   const data = dataOf(ann)
   const deposit = (before = 0) => data.op.put('sum', before + 5)
