@@ -208,6 +208,9 @@ function begin(server: ServerState): void {
     settings,
     (event) => {
       if (event.type === 'removed') {
+        // A server that has lost its disk can find that out from the log, if a peer has accepted it at first contact.
+        if (server.hasLostDisk && event.reason.details?.['isOutdated'] === true)
+          return failed(server, event.reason, false)
         if (event.reason.code !== 'member-removed') shared.report(`peers: ${name} stops: ${event.reason.message}`)
         return end(server)
       }

@@ -33,7 +33,7 @@ export function startGuards(
   return { risks, backfill }
 }
 
-export function conditionOf(server: Server, guards: Guards, isChecked: boolean): ServerCondition {
+export function conditionOf(server: Server, guards: Guards): ServerCondition {
   const { requests, levels } = server
   const restore = requests.clusterRestore()
   const awaitsLevel = levels.awaitsInitialLevel() || levels.staleLevelError(NEWEST_FEATURE) !== undefined
@@ -41,7 +41,7 @@ export function conditionOf(server: Server, guards: Guards, isChecked: boolean):
   return {
     status: server.status(),
     unready: whyNotReady(requests, guards.backfill.problem),
-    isUnchecked: !isChecked,
+    clusterProblem: server.discovery.problem(),
     levelAwaits: awaitsLevel ? levels.unreported() : undefined,
     restore: restore === undefined ? 'none' : restore.done < restore.steps ? 'running' : 'finished',
     hasQuorum: server.spaces.margins().some(({ space, margin }) => space === 'default' && margin >= 0),

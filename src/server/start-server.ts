@@ -12,7 +12,7 @@ import {
 } from '../api/etcd/index.ts'
 import type { Port, Services } from '../api/listener/index.ts'
 import type { Requests, RunningServer, ServerEvent, ServerOptions } from '../cluster/member/index.ts'
-import { advertisedBy, clientTlsOf, LIMITS, peerTlsOf } from '../cluster/member/index.ts'
+import { advertisedBy, clientTlsOf, LIMITS } from '../cluster/member/index.ts'
 import { createValueUsers, openServer, type Server, type ShardAuth } from '../cluster/spaces/index.ts'
 import { AUTHENTICATE_PATH } from '../protocol/etcd/index.ts'
 import { EVENT_HISTORY_PATH } from '../protocol/wire/index.ts'
@@ -21,7 +21,7 @@ import { addInfo, addPort, addScaling, addStorage, addValidities, addVitals } fr
 import { createAvailableServices } from './available-services.ts'
 import { conditionOf, startGuards, type Guards } from './condition.ts'
 import { dependentsIn } from './data-risks.ts'
-import { watchForFormerSelf } from './former-self.ts'
+import { startDiscovery } from './discovery.ts'
 import type { PageFiles } from './console.ts'
 import { startObjectStorage } from './object-storage.ts'
 import { historyService } from './history.ts'
@@ -266,14 +266,14 @@ function createRunningServer(
   let stopCallbacks: (() => void)[] | undefined
   let isStopped = false
   const closeStorage = (done: () => void): void => guards.backfill.close(() => server.close(done))
-  const isChecked = watchForFormerSelf(world, server, peerTlsOf(options))
+  startDiscovery(world, server, options)
   return {
     memberId: server.memberId,
     address,
     status: () => server.status(),
     need: server.need,
     historyView: server.historyView,
-    condition: () => (stopCallbacks === undefined ? conditionOf(server, guards, isChecked()) : undefined),
+    condition: () => (stopCallbacks === undefined ? conditionOf(server, guards) : undefined),
     stop(done, onQuorumLoss) {
       if (isStopped) return world.endOfTurn(done)
       if (stopCallbacks !== undefined) {

@@ -13,7 +13,7 @@ import type { DirectoryLock, World } from '../../platform/world/index.ts'
 const IDENTITY = 'identity.json'
 const BLOBS = 'files'
 /** A member's files besides its identity. The cluster key and the server's log serve the next member too. */
-const MEMBER_FILES = /^(?:log|engine|files|metadata|metadata-delta|copies\.json|past\.[\w.-]+)$/
+const MEMBER_FILES = /^(?:log|engine|files|metadata|metadata-delta|lineage|copies\.json|past\.[\w.-]+)$/
 
 /** What became of a removed member's files. Undefined if the directory does not belong to a removed `name`. */
 export type SetAside = { readonly keptIn: string | undefined } | undefined

@@ -19,6 +19,9 @@ import { createDataServer } from './metadata/data-server.ts'
 import { createFeedSource } from './metadata/feed-source.ts'
 import type { Metadata } from './metadata/metadata.ts'
 import { createDirectory } from './members/directory.ts'
+import { PeerDiscovery } from './members/discovery.ts'
+import { LineageTracker } from './members/lineage-tracker.ts'
+import type { StoredLineage } from '../../protocol/wire/index.ts'
 import { linksHandlers } from './members/peer-events.ts'
 import { createEventExchange } from './history/event-exchange.ts'
 import { createDailyDowntime } from './history/daily-downtime.ts'
@@ -32,11 +35,14 @@ import type { ServerOptions } from './types.ts'
 import { createEtcdGuard } from './storage/etcd-guard.ts'
 import type { OnSaved } from './history/rows-file.ts'
 
+export type StoredMember = { readonly identity: Identity; readonly lineage: StoredLineage }
+
 /**
  * Constructs a member's components in dependency order. Their callbacks may use the variable `member`, as they run only
  * in later turns.
  */
-export function createMember(context: MemberContext, initialIdentity: Identity): MemberState {
+export function createMember(context: MemberContext, stored: StoredMember): MemberState {
+  const { identity: initialIdentity, lineage } = stored
   const { world, options, settings, storage } = context
   const self = initialIdentity.member
   const { requestTimeoutMs, electionTimeoutMs } = settings
@@ -58,14 +64,15 @@ export function createMember(context: MemberContext, initialIdentity: Identity):
     distanceTo: (server) => distanceTo(context, identity.current.level, server),
     ...leaderFeatures(levels),
     ...historyCallbacks(histories),
+    onOutdated: (evidence) => member.lineage.stopOutdated(evidence),
   })
   const member: MemberState = {
     ...context,
     self,
     contact: contactOf(context),
-    traffic: { groups: new Map(), relayed: new Traffic(world.cpu) },
-    logAllowances: new Map(),
     identity,
+    lineage: new LineageTracker(() => member, { tasks, directory }, lineage),
+    discovery: new PeerDiscovery(() => member),
     links,
     acceptPeer: accept,
     directory,
@@ -118,6 +125,8 @@ function openLinks(
 type InitialState = Pick<
   MemberState,
   | 'startedMs'
+  | 'traffic'
+  | 'logAllowances'
   | 'rejectedHandshakes'
   | 'rejectedPeers'
   | 'disconnectedPeers'
@@ -133,6 +142,8 @@ const initialState = (
 ): InitialState => ({
   guardAgainstEtcd: options.listeners && createEtcdGuard(world, tasks, options.dataDirectory),
   startedMs: world.clock.monotonicMs(),
+  traffic: { groups: new Map(), relayed: new Traffic(world.cpu) },
+  logAllowances: new Map(),
   rejectedHandshakes: 0,
   rejectedPeers: perMember(new Map()),
   disconnectedPeers: perMember(new Set()),
@@ -266,9 +277,10 @@ export function closeMember(member: MemberState): void {
  * recorded.
  */
 export function closeFiles(
-  { eventHistory, metricsHistory, dailyDowntime, jobCounts, dataServer }: MemberState,
+  { eventHistory, metricsHistory, dailyDowntime, jobCounts, dataServer, lineage }: MemberState,
   done: () => void,
 ): void {
-  const closeDataServer = (): void => (dataServer === undefined ? done() : dataServer.close(done))
+  const closeLineage = (): void => lineage.close(done)
+  const closeDataServer = (): void => (dataServer === undefined ? closeLineage() : dataServer.close(closeLineage))
   eventHistory.close(() => metricsHistory.close(() => dailyDowntime.close(() => jobCounts.close(closeDataServer))))
 }

@@ -13,6 +13,7 @@ import type { Levels } from './members/feature-levels.ts'
 import type { LevelAnnouncements } from './members/level-announcements.ts'
 import type { MemberListener } from './member-listener.ts'
 import type { Directory } from './members/directory.ts'
+import type { Discovery, MemberLineage } from './members/identity-checks.ts'
 import type { FeedSource } from './metadata/feed-source.ts'
 import type { DataServer, Metadata } from './metadata/metadata.ts'
 import type { Settings } from './options.ts'
@@ -49,6 +50,8 @@ export type MemberState = MemberContext & {
   /** The address for clients, and a random id of this process: two clusters may have the same member ids. */
   readonly contact: { readonly address: string; readonly processId: bigint }
   readonly identity: IdentityStore
+  readonly lineage: MemberLineage
+  readonly discovery: Discovery
   /** The other members: addresses, names and instance ids. */
   readonly directory: Directory
   readonly links: Links

@@ -23,6 +23,7 @@ export type Measurements = {
   /** Number of peer handshakes that this server or the peer rejected. */
   readonly refusals: number
   readonly refused: ReadonlyMap<MemberId, Failure>
+  readonly notJoined: readonly string[]
   readonly reads: ReturnType<KeyRequests['stats']>
   readonly quotaBytes: number
   readonly log: ReturnType<WriteAheadLog['stats']>
@@ -46,6 +47,7 @@ export function measureServer(member: MemberState, server: ServerStatus, { chang
     leaderChanges: changes,
     refusals: rejectedHandshakes,
     refused: rejectedPeers,
+    notJoined: member.discovery.notJoined(),
     quotaBytes: quotaOf(options.quotaBytes),
     log: storage.log.stats(),
     engine: storage.engine.stats(),
@@ -71,6 +73,7 @@ export function dataServerMetrics(measured: ServerMeasurements): readonly Metric
   addTime(metrics, measured)
   addDisk(metrics, measured)
   addPeers(metrics, measured)
+  addNotJoined(metrics, measured)
   addKeys(metrics, measured)
   addTasks(metrics, measured.tasks)
   return metrics.list
@@ -83,6 +86,7 @@ export function serverMetrics(measured: Measurements): readonly Metric[] {
   addDisk(metrics, measured)
   addStore(metrics, measured)
   addPeers(metrics, measured)
+  addNotJoined(metrics, measured)
   addKeys(metrics, measured)
   addTasks(metrics, measured.tasks)
   return metrics.list
@@ -307,4 +311,11 @@ function addPeers(
   for (const link of links)
     metrics.counter('skein_link_dials_total', 'Connections dialled to a peer.', link.dials, labels(link))
   metrics.counter('skein_peers_refused_total', 'Peer handshakes rejected by either side.', rejectedHandshakes)
+}
+
+function addNotJoined(metrics: Metrics, { notJoined }: ServerMeasurements): void {
+  for (const peer of notJoined)
+    metrics.gauge('skein_peer_not_joined', 'Servers that were added to the cluster list, but are no members.', 1, {
+      peer,
+    })
 }

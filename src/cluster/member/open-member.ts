@@ -4,13 +4,15 @@
  */
 import { err, failure, ok, type Result, equalBytes } from '../../platform/base/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
-import { openIdentity, type BootstrapInfo, type Identity } from './members/identity.ts'
+import { openIdentity, type BootstrapInfo } from './members/identity.ts'
 import { openJwtSigner, type JwtSigner } from './users/jwt.ts'
+import { openLineage } from './members/lineage-file.ts'
+import { discardIfAbandoned } from './storage/blank-directory.ts'
 import { stopPermanently } from './members/removal.ts'
 import { openHostedReplicas, type HostedReplicas } from './storage/hosted-replicas.ts'
 import type { MemberListener } from './member-listener.ts'
 import type { MemberState } from './member.ts'
-import { closeMember, closeFiles, createMember } from './create-member.ts'
+import { closeMember, closeFiles, createMember, type StoredMember } from './create-member.ts'
 import { memberListMismatch } from './members/directory.ts'
 import { resolveOptions, type Settings } from './options.ts'
 import { openHomeReplica } from './metadata/home-events.ts'
@@ -94,15 +96,16 @@ export function openMember<Listener extends MemberListener>(
         settings: resolved.value,
         jwt: jwt.value,
       }
-      loadIdentity(resolvedOptions, (identity) => {
-        if (!identity.ok) return refuse(identity)
+      loadIdentity(resolvedOptions, (stored) => {
+        if (!stored.ok) return refuse(stored)
+        const { identity } = stored.value
         openStorage(world, options, resolvedOptions.settings.engine, (storage) => {
           if (!storage.ok) return refuse(storage)
           openHostedReplicas(world, options.dataDirectory, (hostedReplicas) => {
             if (!hostedReplicas.ok) return storage.value.abandon(() => refuse(hostedReplicas))
-            const damage = checkStoredState(options.dataDirectory, identity.value, storage.value, hostedReplicas.value)
+            const damage = checkStoredState(options.dataDirectory, identity, storage.value, hostedReplicas.value)
             if (damage !== undefined) return storage.value.abandon(() => refuse(err(damage)))
-            begin(resolvedOptions, storage.value, identity.value, (result) => {
+            begin(resolvedOptions, storage.value, stored.value, (result) => {
               if (!result.ok) return storage.value.abandon(() => refuse(result))
               const { member } = result.value
               return done(
@@ -186,7 +189,7 @@ function loadClusterKey(
 
 function loadIdentity(
   { world, options, settings, join = CANNOT_JOIN }: ResolvedOpenOptions,
-  done: (result: Result<Identity>) => void,
+  done: (result: Result<StoredMember>) => void,
 ): void {
   const { name, address, bootstrapInfo } = settings
   const begin = (begun: (result: Result<BootstrapInfo>) => void): void => {
@@ -195,7 +198,16 @@ function loadIdentity(
   }
   const token = bootstrapInfo === undefined ? undefined : (options.clusterToken ?? '')
   const expected = { name, address, token, reservesIncarnations: options.isEmbedded === true }
-  openIdentity(world, options.dataDirectory, expected, begin, done)
+  const directory = options.dataDirectory
+  const open = (): void =>
+    openIdentity(world, directory, expected, begin, (identity) => {
+      if (!identity.ok) return done(identity)
+      return openLineage(world, directory, identity.value, (lineage) =>
+        done(lineage.ok ? ok({ identity: identity.value, lineage: lineage.value }) : lineage),
+      )
+    })
+  if (bootstrapInfo !== undefined) return open()
+  return discardIfAbandoned(world, directory, name, (discarded) => (discarded.ok ? open() : done(discarded)))
 }
 
 type StartedMember<Listener extends MemberListener> = Pick<OpenedMember<Listener>, 'member' | 'home' | 'listener'>
@@ -203,14 +215,14 @@ type StartedMember<Listener extends MemberListener> = Pick<OpenedMember<Listener
 function begin<Listener extends MemberListener>(
   resolvedOptions: ResolvedOpenOptions<Listener>,
   storage: Storage,
-  identity: Identity,
+  stored: StoredMember,
   done: (result: Result<StartedMember<Listener>>) => void,
 ): void {
   const { world, options, settings, onEvent, jwt, listen } = resolvedOptions
   const passwords = createPasswords(world, options.bcryptCost ?? BCRYPT_COST.usual)
   const keys = createKeyring(options)
   const context = { world, options, keys, settings, storage, onEvent, passwords, jwt, listener: () => listener }
-  const member = createMember(context, identity)
+  const member = createMember(context, stored)
   const listener = listen(member)
   const abort = (result: Result<never>): void => {
     closeMember(member)

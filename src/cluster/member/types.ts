@@ -288,8 +288,8 @@ export type ServerEvent =
   /** A non-fatal warning for the operator. */
   | { readonly type: 'warning'; readonly message: string }
   /**
-   * The server stops and can never restart on this directory: it was removed (`member-removed`), or it has lost
-   * its disk (`wrong-instance`).
+   * The server stops: it was removed (`member-removed`), its directory is empty or outdated (`wrong-instance`), or it
+   * would found a second cluster (`wrong-cluster`).
    */
   | { readonly type: 'removed'; readonly reason: Failure }
   | { readonly type: 'failed'; readonly violation: InvariantViolation }
@@ -325,8 +325,8 @@ export type ServerCondition = {
   readonly status: ServerStatus
   /** Why `/readyz` fails, if it does. */
   readonly unready: string | undefined
-  /** True until a new server has asked the other founders once whether it has lost its disk. */
-  readonly isUnchecked: boolean
+  /** Why this server may belong to a second cluster beside the real one. */
+  readonly clusterProblem: string | undefined
   /** While a new cluster has yet to reach its feature level: the members that have not started. */
   readonly levelAwaits: readonly string[] | undefined
   /** The state of a restore of the whole cluster. */

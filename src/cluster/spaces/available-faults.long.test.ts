@@ -94,7 +94,10 @@ clusterTest('two starts from one disk image never reuse a dot', {}, async (it) =
   const restore = server.process.disk.image()
   for (const item of ['book', 'pen']) {
     server.crash({ silent: false })
+    // The peers would refuse an older lineage. CRDTs must also survive a rollback that no peer notices.
+    const keepLineage = server.process.disk.image('data/lineage')
     restore()
+    keepLineage()
     // The server writes before it can learn of its previous incarnation's writes.
     const heal = isolate(it, server.name)
     server.start()

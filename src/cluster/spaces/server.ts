@@ -14,6 +14,7 @@ import {
   historyViewOf,
   type JoinCluster,
   type Closings,
+  type Discovery,
   type FetchKey,
   type FormerSelfCheck,
   type DailyDowntime,
@@ -102,6 +103,7 @@ export interface Server {
   readonly need: Levels['need']
   readonly levels: Pick<Levels, 'awaitsInitialLevel' | 'staleLevelError' | 'unreported'>
   readonly formerSelf: FormerSelfCheck
+  readonly discovery: Discovery
   /** The addresses of the other home servers. */
   homePeers(): readonly Address[]
   /** Whether this server joined a running cluster, rather than founding one. */
@@ -110,8 +112,8 @@ export interface Server {
   /** Graceful shutdown, step 1: notifies peers and transfers leadership where possible. */
   handOver(done: () => void): void
   /**
-   * Graceful shutdown, step 2, after the listener has drained: briefly waits for available spaces to replicate local
-   * writes.
+   * Graceful shutdown, step 2, after the listener has drained: announces a last lineage mark, and briefly waits for
+   * available spaces to replicate local writes.
    */
   handOverWrites(done: () => void): void
   /** Graceful shutdown, step 3: flushes to disk and closes. */
@@ -134,12 +136,13 @@ export function openServer(
 function lifeCycleOf(
   context: SpacesContext,
   spaces: Spaces,
-): Pick<Server, 'objectUptime' | 'need' | 'levels' | 'formerSelf' | 'homePeers' | 'hasJoined' | 'replicaView'> {
+): Pick<Server, 'objectUptime' | 'need' | 'levels' | 'formerSelf' | 'discovery' | 'homePeers' | 'hasJoined' | 'replicaView'> {
   const { levels, directory } = context.member
   return {
     objectUptime: objectUptime(context.member),
     need: levels.need,
     levels,
+    discovery: context.member.discovery,
     formerSelf: createFormerSelfCheck(context.member),
     homePeers: () => directory.homeServers().flatMap((id) => directory.addressOf(id) ?? []),
     hasJoined: context.member.identity.current.joined,
@@ -229,7 +232,7 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
     status: () => api.requests.status(),
     ...lifeCycleOf(context, spaces),
     handOver: (then) => member.gracefulShutdown.handOver(then),
-    handOverWrites: (then) => available.handOver(then),
+    handOverWrites: (then) => member.lineage.advance(() => available.handOver(then)),
     close(then) {
       for (const component of [member.tasks, api, statsTracker, laggingReplicas, reconciler]) component.close()
       close(then)

@@ -55,7 +55,10 @@ export async function checkDiskRollbacks(context: PartitionContext, strong: stri
     // connection.
     if ((await raftState()) !== before && (await raftState()) !== before) break
     server.crash({ keepWrites: false, silent: draws.fraction(item + ITEMS - 2) < 0.5 })
+    // The peers would refuse an older lineage. CRDTs must also survive a rollback that no peer notices.
+    const keepLineage = server.process.disk.image('data/lineage')
     restore()
+    keepLineage()
     server.start()
     setBack++
   }

@@ -184,15 +184,16 @@ export function crash(disk: DiskState): void {
   }
 }
 
-/** Snapshots the contents of the disk, or of one directory. The returned function restores exactly those contents. */
+/** Snapshots the contents of the disk, or of one directory or file. The returned function restores exactly those. */
 export function imageOf(disk: DiskState, directory?: string): () => void {
   const { files, durableFiles, unsyncedNames } = disk
   const below = directory === undefined ? '' : `${normalizePath(directory)}/`
-  const copies = [...files].flatMap(([path, inode]) => (path.startsWith(below) ? [[path, inode.copy()] as const] : []))
+  const isCovered = (path: string): boolean => `${path}/`.startsWith(below)
+  const copies = [...files].flatMap(([path, inode]) => (isCovered(path) ? [[path, inode.copy()] as const] : []))
   return () => {
     disk.losses++
     for (const paths of [files, durableFiles, unsyncedNames])
-      for (const path of paths.keys()) if (path.startsWith(below)) paths.delete(path)
+      for (const path of paths.keys()) if (isCovered(path)) paths.delete(path)
     for (const [path, inode] of copies) {
       // Restore a copy of the file, because the disk image may be restored again.
       const copy = inode.copy()

@@ -134,6 +134,10 @@ function describeOtherFrame(frame: Exclude<PeerFrame, { type: 'raft' }>): Messag
       return { topic: 'other', text: `serves ${frame.copies.length} spaces` }
     case 'causal':
       return { topic: 'other', text: describeCrdtMessage(frame.message) }
+    case 'mark':
+    case 'markRequest':
+    case 'addresses':
+      return { topic: 'other', text: frame.type }
     case 'level':
       return { topic: 'other', text: `announces feature level ${frame.level}` }
     case 'version':

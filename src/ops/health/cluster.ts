@@ -1,6 +1,7 @@
 /** Cluster-level health checks, as pure functions of the servers' status and metrics. */
 import type { Commands } from './commands.ts'
 import { FAILURE_KINDS } from '../../platform/base/index.ts'
+import { examineClusterLists } from './cluster-lists.ts'
 import { examineBackups } from './backups.ts'
 import { type ClockReading, examineClocks, examineClusterTime } from './clock-skew.ts'
 import {
@@ -54,6 +55,7 @@ export function examineCluster(live: LiveState, nowMs: number): readonly Finding
     ...unfinishedUpgrade(live),
     ...brokenLinks(live),
     ...peerRejections(live),
+    ...examineClusterLists(live.cluster.probes, live.scrapes),
     ...examineObjectStorage({ ...live, line: live.commands.line }),
     ...examineBackups(scrapes, live.commands.line, nowMs),
     ...examineBlockedReplicas(cluster, scrapes, live.commands.line),

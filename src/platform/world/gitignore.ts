@@ -14,6 +14,7 @@ const OWN_NAMES: readonly string[] = [
   'copies.json',
   'identity.json',
   'incarnation',
+  'lineage',
   'member',
   'log',
   'engine',

@@ -239,7 +239,15 @@ export { writeBolt } from './bolt-writer.ts'
 export type { EtcdBucket } from './etcd-snapshot.ts'
 export { ETCD_LEASE, ETCD_USER, decodeRevision, ETCD_BUCKETS, encodeRevision, etcdNumber } from './etcd-snapshot.ts'
 export { createPeerEncoder, decodePeerFrame, encodePeerFrame } from './peer-frame.ts'
-export type { Announcement, RelayedReport, ReplicaReport, Report } from './peer-types.ts'
+export type { Announcement, RelayedReport, ReplicaReport, Report, ServerAddress } from './peer-types.ts'
+export {
+  LINEAGE_MARK,
+  LINEAGE_MARK_BYTES,
+  STORED_LINEAGE,
+  type Lineage,
+  type LineageMark,
+  type StoredLineage,
+} from './lineage.ts'
 export { MAX_LEASE_QUERIES, MAX_SPACE_PORTS } from './peer-types.ts'
 export type {
   LeaseAnswer,

@@ -8,13 +8,14 @@
  */
 import { FAILURE_KINDS, type FailureCode, type Result } from '../../platform/base/index.ts'
 import { crdtMessage } from './crdt-codec.ts'
+import { lineageMark } from './lineage.ts'
 import { METADATA_RECORDS_FIELDS, METADATA_REQUEST_FIELDS, metadataReplyFields } from './metadata-feed.ts'
 import type { Writer } from './reader-writer.ts'
 import { fault, finishReader, finishWriter, getU8, putU8, startReader, startWriter } from './reader-writer.ts'
 import { getRaftMessage, MIN_RAFT_MESSAGE_BYTES, putRaftMessage } from './peer-raft.ts'
 import { SPACES_FRAME_FIELDS } from './peer-space.ts'
 import { RELAYED_REPORT, REPORT_FIELDS } from './report.ts'
-import type { LeaseAnswer, LeaseQuery, PeerFrame, SnapshotPair } from './peer-types.ts'
+import type { LeaseAnswer, LeaseQuery, PeerFrame, ServerAddress, SnapshotPair } from './peer-types.ts'
 import { MAX_LEASE_QUERIES, MAX_TEXT_CHARS } from './peer-types.ts'
 import type { Codec, Fields } from './codec.ts'
 import {
@@ -124,6 +125,9 @@ const FRAME = oneOf<PeerFrame>('kind of frame', {
   metadataReply: [32, metadataReplyFields(failure)],
   report: [33, REPORT_FIELDS],
   reports: [34, { isSnapshot: flag, reports: list(RELAYED_REPORT) }],
+  mark: [36, { mark: lineageMark }],
+  markRequest: [37, {}],
+  addresses: [38, { servers: list(record<ServerAddress>({ server: member, address: text() })) }],
   clocks: [40, { clocks: list(record<VoterClock>({ server: member, wallMs: count })) }],
 })
 

@@ -2,6 +2,7 @@
  * The messages that members exchange after the handshake. New kinds or fields, including in Raft messages, need a new
  * protocol number in the handshake.
  */
+import type { LineageMark } from './lineage.ts'
 import type { FailureCode, GroupId, LogIndex, MemberId, Term } from '../../platform/base/index.ts'
 import type { RaftMessage } from '../../raft/index.ts'
 import type { CrdtMessage } from './crdt-types.ts'
@@ -165,6 +166,12 @@ export type PeerFrame =
   | { readonly type: 'causal'; readonly group: GroupId; readonly message: CrdtMessage }
   /** The sender's release, such as `0.3.0`. Sent only to members that support the feature level `versions`. */
   | { readonly type: 'version'; readonly version: string }
+  /** The sender's newest lineage mark. This frame and the next two go to members that support the level `lineage`. */
+  | { readonly type: 'mark'; readonly mark: LineageMark }
+  /** Asks for a new mark, because a second process claims to be the receiver. */
+  | { readonly type: 'markRequest' }
+  /** The advertised addresses of the sender, and of the home servers that it is connected to. */
+  | { readonly type: 'addresses'; readonly servers: readonly ServerAddress[] }
   /** A cluster feature level that some member has applied. Needs the feature level `dataServers`. */
   | { readonly type: 'level'; readonly level: number }
   /**
@@ -234,3 +241,5 @@ export type RelayedReport = {
   readonly announcement: Announcement | undefined
   readonly report: Report | undefined
 }
+
+export type ServerAddress = { readonly server: MemberId; readonly address: string }

@@ -1,4 +1,5 @@
 /** fast-check generators for frames and commands, and one golden example of each. */
+import { LINEAGE_FRAMES, LINEAGE_SAMPLES } from './lineage.testkit.ts'
 import type { Config, Entry, RaftMessage } from '../../raft/index.ts'
 import fc from 'fast-check'
 import type { FailureCode, GroupId, LogIndex, MemberId, SpaceId, Term } from '../../platform/base/index.ts'
@@ -296,6 +297,7 @@ const frameByType: { readonly [K in PeerFrame['type']]: fc.Arbitrary<PeerFrame> 
     ),
   }),
   spaces: fc.record({ type: fc.constant('spaces' as const), ...announcement }),
+  ...LINEAGE_FRAMES,
   level: fc.record({ type: fc.constant('level' as const), level: fc.nat(65_535) }),
   version: fc.record({ type: fc.constant('version' as const), version: fc.string({ maxLength: 20 }) }),
   clock: fc.record({ type: fc.constant('clock' as const), wallMs: count }),
@@ -555,6 +557,7 @@ export const exampleFrames: { readonly [K in PeerFrame['type']]: PeerFrame } = {
     },
   },
   version: { type: 'version', version: '0.3.0' },
+  ...LINEAGE_SAMPLES,
   level: { type: 'level', level: 25 },
   clock: { type: 'clock', wallMs: 1_700_000_000_000 },
   pastKnown: { type: 'pastKnown', sinceMs: 1_700_000_000_000, runs: [{ run: 'a.1', number: 7 }] },

@@ -3,7 +3,7 @@ import { NO_CLOCKS } from './cluster-time.ts'
 import { err, invariant } from '../../platform/base/index.ts'
 import { countWorkers, readQueueMetrics } from '../../storage/mvcc/index.ts'
 import { checkClientsAllowed } from './etcd-mirror.ts'
-import { neededByFollowers, onClientsWait, onFrame, onPeerDown, onPeerUp, successor } from './peers.ts'
+import { neededByFollowers, onRaft, onFrame, onPeerDown, onPeerUp, successor } from './peers.ts'
 import { confirmRead, propose, checkReadable, STOPPING, transferLeadership } from './requests.ts'
 import { closeReceiver, openSnapshots } from './snapshots/snapshot-receiver.ts'
 import { closeSender, mostSentBytes, resumeSending } from './snapshots/snapshot-sender.ts'
@@ -80,10 +80,7 @@ export function replicaInterface(replica: ReplicaState): Replica {
     transferLeadership: (to, deadlineMs, done) => transferLeadership(replica, to, deadlineMs, done),
     campaign: () => void step(replica, { type: 'campaign' }),
     successor: (excluded) => successor(replica, excluded),
-    onRaft(message) {
-      if (message.type === 'readIndex') onClientsWait(replica, message.from)
-      step(replica, { type: 'message', message })
-    },
+    onRaft: (message) => onRaft(replica, message),
     onFrame: (from, frame) => onFrame(replica, from, frame),
     onBulkDrain: (peer) => resumeSending(snapshotSender, peer),
     onPeerUp: (peer, lane) => onPeerUp(replica, peer, lane),

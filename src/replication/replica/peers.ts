@@ -1,6 +1,6 @@
 /** Handles messages from the group's other replicas, and provides the leader's view of their progress. */
 import type { MemberId } from '../../platform/base/index.ts'
-import type { RaftStatus } from '../../raft/index.ts'
+import type { RaftMessage, RaftStatus } from '../../raft/index.ts'
 import type { PeerFrame } from '../../protocol/wire/index.ts'
 import { checkForwardedWrite } from './requests.ts'
 import { receiveSnapshot, senderDown, senderUp } from './snapshots/snapshot-receiver.ts'
@@ -18,6 +18,26 @@ export function onClientsWait(replica: ReplicaState, from: MemberId): void {
   const untilMs = replica.world.clock.monotonicMs() + CLIENTS_WAIT_MS
   replica.commitNotices.expedite(from, untilMs)
   step(replica, { type: 'clientsWait', at: from, untilMs })
+}
+
+export function onRaft(replica: ReplicaState, message: RaftMessage): void {
+  const { onOutdated } = replica.environment
+  const evidence = rollbackEvidence(replica, message)
+  if (evidence !== undefined && onOutdated !== undefined) return onOutdated(evidence)
+  if (message.type === 'readIndex') onClientsWait(replica, message.from)
+  step(replica, { type: 'message', message })
+}
+
+/** Finds a rollback of the disk that the handshake has missed: a short one, or one among servers of older versions. */
+function rollbackEvidence({ raft, applier }: ReplicaState, message: RaftMessage): string | undefined {
+  if (message.type === 'heartbeat' || message.type === 'commit') {
+    const { term, lastIndex } = raft.basicStatus()
+    // These messages commit only what this follower has acknowledged.
+    const hasForgotten = message.term >= term && message.commit > lastIndex
+    if (hasForgotten) return `it has acknowledged entry ${message.commit}, but its log ends at ${lastIndex}`
+  }
+  const isHeartbeat = message.type === 'heartbeat' || message.type === 'heartbeatReply'
+  return isHeartbeat && applier.isSuperseded() ? 'the cluster has writes of a later start of it' : undefined
 }
 
 export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame): void {
@@ -52,6 +72,9 @@ export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame)
     case 'causal':
     case 'version':
     case 'level':
+    case 'mark':
+    case 'markRequest':
+    case 'addresses':
     case 'clock':
     case 'pastKnown':
     case 'pastEvents':

@@ -133,6 +133,8 @@ export type ReplicaEnvironment = {
   readonly onMembers: (membership: Membership) => void
   /** Called when the applied catalogue of spaces has changed. */
   readonly onSpaces?: () => void
+  /** Called, in place of handling a message, if the data directory has provably gone back in time. */
+  readonly onOutdated?: (evidence: string) => void
   /** Called when the metadata that data servers follow has changed, once `metadataSince` has been used. */
   readonly onMetadata?: () => void
   /** Whether the server may hold blobs. Like replicas, they must move before it leaves the cluster. */

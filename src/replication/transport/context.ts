@@ -14,6 +14,8 @@ export type Context = {
   readonly refusals: RejectionReporter
   /** Returns this process's next dial number, by which peers tell a new dial from a delayed one. */
   nextAttempt(): number
+  /** Whether the peer is connected as another process, which keeps its place while it lives. */
+  isTaken(peer: MemberId, process: Uint8Array): boolean
   /** Schedules one flush of a connection's send queue at the end of the turn. */
   flushSoon(session: LinkSession): void
 }

@@ -1,8 +1,9 @@
 /**
- * Encoders and validating decoders for the peer handshake (pure). A message is a length, a type and fixed-size fields;
- * the first is preceded by magic bytes. The layout of `refusal` is frozen, so any two versions can exchange a reason.
+ * Encoders and validating decoders for the peer handshake (pure). A message is a length, a type and fixed-size fields,
+ * but for a lineage mark. The first is preceded by magic bytes. The layout of `refusal` is frozen, so any two versions can exchange a reason.
  */
-import { type FailureCode } from '../../platform/base/index.ts'
+import { LINEAGE_MARK_BYTES } from '../../protocol/wire/index.ts'
+import { EMPTY, type FailureCode } from '../../platform/base/index.ts'
 import { MAGIC, detectPeer } from './detect-peer.ts'
 import { PROOF_BYTES } from './secrets.ts'
 import type { Lane } from './types.ts'
@@ -40,15 +41,25 @@ export type Hello = Introduction & {
 export type Challenge = Introduction & {
   readonly type: 'challenge'
   readonly protocol: number
+  /** The last lineage mark that the sender has seen of the receiver. Only from `LINEAGE_PROTOCOL` on. */
+  readonly mark?: Uint8Array | undefined
   readonly proof: Uint8Array
 }
 /** The dialler's final handshake message. `last` is the id of its previous session on this lane, or zeros. */
-export type Finish = { readonly type: 'finish'; readonly last: Uint8Array; readonly proof: Uint8Array }
+export type Finish = {
+  /** `behind` if the dialler lacks the mark in the challenge. */
+  readonly type: 'finish' | 'behind'
+  readonly last: Uint8Array
+  readonly mark?: Uint8Array | undefined
+  readonly proof: Uint8Array
+}
 export type Ready = { readonly type: 'ready'; readonly proof: Uint8Array }
 /** Handshake message sent instead of `ready` if the dialler was removed from the cluster. */
 export type Removed = { readonly type: 'removed'; readonly proof: Uint8Array }
 /** Handshake message sent instead of `finish` or `ready` if the peer's instance id differs from the stored one. */
 export type Changed = { readonly type: 'changed'; readonly proof: Uint8Array }
+/** The response to `behind`, if the acceptor has the mark in that message. */
+type Outdated = { readonly type: 'outdated'; readonly proof: Uint8Array }
 
 /**
  * Why a handshake is rejected. `unknown-member`: the acceptor has not heard of the dialler yet. `busy`: the two already
@@ -72,7 +83,7 @@ export type Refusal = {
   readonly lowest: number
   readonly highest: number
 }
-export type HandshakeMessage = Hello | Challenge | Finish | Ready | Refusal | Removed | Changed
+export type HandshakeMessage = Hello | Challenge | Finish | Ready | Refusal | Removed | Changed | Outdated
 
 /** Handshake rejection reasons. The array index is the wire code, so only append. */
 const REASONS: readonly RefusalReason[] = [
@@ -94,7 +105,7 @@ export const REFUSAL_CODES: Readonly<Record<ReportedReason, FailureCode>> = {
   instance: 'wrong-instance',
 }
 
-const TYPES = ['hello', 'challenge', 'finish', 'ready', 'refusal', 'removed', 'changed'] as const
+const TYPES = ['hello', 'challenge', 'finish', 'ready', 'refusal', 'removed', 'changed', 'behind', 'outdated'] as const
 const INTRODUCTION_BYTES = 8 + INSTANCE_BYTES + PROCESS_BYTES + 4 + NONCE_BYTES
 const BODY_BYTES: Readonly<Record<HandshakeMessage['type'], number>> = {
   hello: 1 + 1 + 8 + 8 + 4 + INTRODUCTION_BYTES,
@@ -104,11 +115,16 @@ const BODY_BYTES: Readonly<Record<HandshakeMessage['type'], number>> = {
   refusal: 1 + 8 + 8 + 4,
   removed: PROOF_BYTES,
   changed: PROOF_BYTES,
+  behind: SESSION_BYTES + PROOF_BYTES,
+  outdated: PROOF_BYTES,
 }
+/** The messages that may have a lineage mark before their proof. Their length shows whether they do. */
+const WITH_MARK: ReadonlySet<HandshakeMessage['type']> = new Set(['challenge', 'finish', 'behind'])
 
 export function encodeMessage(message: HandshakeMessage): Uint8Array {
   const magicBytes = message.type === 'hello' ? MAGIC.length : 0
-  const bodyBytes = 1 + BODY_BYTES[message.type]
+  const mark = ('mark' in message ? message.mark : undefined) ?? EMPTY
+  const bodyBytes = 1 + BODY_BYTES[message.type] + mark.length
   const out = new Uint8Array(magicBytes + LENGTH_BYTES + bodyBytes)
   const view = new DataView(out.buffer)
   if (magicBytes > 0) out.set(MAGIC)
@@ -153,14 +169,18 @@ export function encodeMessage(message: HandshakeMessage): Uint8Array {
     case 'challenge':
       u16(message.protocol)
       introduction(message)
+      bytes(mark)
       bytes(message.proof)
       break
+    case 'behind':
     case 'finish':
       bytes(message.last)
+      bytes(mark)
       bytes(message.proof)
       break
     case 'ready':
     case 'removed':
+    case 'outdated':
     case 'changed':
       bytes(message.proof)
       break
@@ -201,8 +221,11 @@ export function decodeMessage(bytes: Uint8Array, first: boolean): Decoded {
   if (type === 'hello' && bodyBytes > 1 && view.getUint8(begin + LENGTH_BYTES + 1) !== HANDSHAKE_VERSION) {
     return { type: 'other-version' }
   }
-  if (type === undefined || bodyBytes !== 1 + BODY_BYTES[type]) return { type: 'malformed' }
-  const message = decodeBody(type, bytes, view, begin + LENGTH_BYTES + 1)
+  if (type === undefined) return { type: 'malformed' }
+  const extraBytes = bodyBytes - 1 - BODY_BYTES[type]
+  const hasMark = WITH_MARK.has(type) && extraBytes === LINEAGE_MARK_BYTES
+  if (extraBytes !== 0 && !hasMark) return { type: 'malformed' }
+  const message = decodeBody(type, bytes, view, begin + LENGTH_BYTES + 1, hasMark)
   return message === undefined ? { type: 'malformed' } : { type: 'message', message, raw: bytes.slice(0, end) }
 }
 
@@ -212,6 +235,7 @@ function decodeBody(
   source: Uint8Array,
   view: DataView,
   begin: number,
+  hasMark: boolean,
 ): HandshakeMessage | undefined {
   let at = begin
   const u8 = (): number => view.getUint8(at++)
@@ -231,6 +255,7 @@ function decodeBody(
     at += count
     return source.slice(at - count, at)
   }
+  const mark = (): Pick<Finish, 'mark'> => (hasMark ? { mark: bytes(LINEAGE_MARK_BYTES) } : {})
   const introduction = (): Introduction => {
     const member = u64()
     const instance = bytes(INSTANCE_BYTES)
@@ -251,14 +276,16 @@ function decodeBody(
     }
     case 'challenge': {
       const protocol = u16()
-      return { type, protocol, ...introduction(), proof: bytes(PROOF_BYTES) }
+      return { type, protocol, ...introduction(), ...mark(), proof: bytes(PROOF_BYTES) }
     }
+    case 'behind':
     case 'finish': {
       const last = bytes(SESSION_BYTES)
-      return { type, last, proof: bytes(PROOF_BYTES) }
+      return { type, last, ...mark(), proof: bytes(PROOF_BYTES) }
     }
     case 'ready':
     case 'removed':
+    case 'outdated':
     case 'changed':
       return { type, proof: bytes(PROOF_BYTES) }
     case 'refusal': {

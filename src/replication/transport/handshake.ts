@@ -8,13 +8,15 @@
  *                                               <-   ready: proof, or removed: proof
  *
  * Either side may replace its last message with `changed: proof` if the peer's instance id has changed.
+ * `challenge` and `finish` carry the lineage mark last seen of the other side. A dialler that lacks its mark sends
+ * `behind` for `finish`, and gets `outdated: proof` unless the acceptor lacks its own too.
  *
  * A proof is an HMAC over a role label and the transcript so far, which prevents reflection, replay, splicing and
  * downgrade. The caller gets `proved` before its side's last message, and may reject the peer. Session keys derive from
  * the whole transcript. Messages are bounded, and bad ones yield `malformed`, never an exception. Encryption is left to
  * TLS.
  */
-import { concatBytes, EMPTY } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY, LEVELS, protocolOf } from '../../platform/base/index.ts'
 import {
   type Decoded,
   decodeMessage,
@@ -41,7 +43,14 @@ export type LocalMember = {
   readonly key: Uint8Array
   /** During a rotation. A connection uses the acceptor's signing key, so only the dialler needs this one. */
   readonly acceptedKey?: Uint8Array | undefined
+  readonly lastMarkOf?: (peer: bigint) => Uint8Array | undefined
 }
+
+export const LINEAGE_PROTOCOL: number = protocolOf(LEVELS.lineage)
+
+/** A peer that was downgraded since its last mark would not understand it. */
+const markFor = ({ lastMarkOf }: LocalMember, peer: bigint, protocol: number): Uint8Array | undefined =>
+  protocol >= LINEAGE_PROTOCOL ? lastMarkOf?.(peer) : undefined
 
 /** A peer that has proved possession of the cluster key. */
 export type AuthenticatedPeer = {
@@ -54,6 +63,10 @@ export type AuthenticatedPeer = {
   readonly attempt: number
   /** Id of the dialler's previous session on this lane (control or bulk), or zeros if there was none. */
   readonly last: Uint8Array
+  /** The last lineage mark that the peer has seen of this server. */
+  readonly mark?: Uint8Array
+  /** The dialler lacks the mark that this server has seen of it. */
+  readonly isBehind?: boolean
 }
 
 /** The result of a completed handshake: session id and keys. */
@@ -78,6 +91,8 @@ export type Step =
   | { readonly type: 'refused'; readonly refusal: Refusal }
   /** An authenticated member reports that this server was removed from the cluster. */
   | { readonly type: 'removed' }
+  /** The acceptor confirms that only this server lacks a mark. */
+  | { readonly type: 'outdated' }
   /** The authenticated member `by` has pinned a different instance id for this server. */
   | { readonly type: 'changed'; readonly by: bigint }
   | { readonly type: 'malformed'; readonly message: string }
@@ -95,6 +110,8 @@ const LABEL = {
   ready: 'skein link 1: ready',
   removed: 'skein link 1: removed',
   changed: 'skein link 1: changed',
+  behind: 'skein link 1: behind',
+  outdated: 'skein link 1: outdated',
   session: 'skein link 1: session',
   toAcceptor: 'skein link 1: key to acceptor',
   toDialler: 'skein link 1: key to dialler',
@@ -189,7 +206,7 @@ export interface DiallerHandshake {
    * Returns the dialler's final handshake message. Call this or `rejectInstance` once the peer is authenticated
    * (`proved`).
    */
-  finish(last: Uint8Array): Uint8Array
+  finish(last: Uint8Array, type?: 'finish' | 'behind'): Uint8Array
   /** Returns the authenticated `changed` message: the acceptor's instance id differs from the pinned one. */
   rejectInstance(): Uint8Array
 }
@@ -207,6 +224,7 @@ export function createDiallerHandshake(
   const inbox = createInbox()
   let transcript: readonly Uint8Array[] = [hello]
   let stage: 'challenge' | 'asking' | 'ready' = 'challenge'
+  let agreedProtocol = 0
 
   return {
     hello,
@@ -218,7 +236,7 @@ export function createDiallerHandshake(
       const { message, raw } = decoded
       if (message.type === 'refusal') return { type: 'refused', refusal: message }
       if (stage === 'challenge' && message.type === 'challenge') {
-        const { member, lowest, highest, protocol, instance, process } = message
+        const { member, lowest, highest, protocol, instance, process, mark } = message
         const refuse = (reason: ReportedReason): Step => ({
           type: 'refuse',
           reason,
@@ -231,15 +249,17 @@ export function createDiallerHandshake(
         if (negotiateProtocol(localMember, message) !== protocol) return refuse('version')
         transcript = [...transcript, raw]
         stage = 'asking'
-        return { type: 'proved', who: { member, instance, process, lane, protocol, attempt, last: NO_SESSION } }
+        agreedProtocol = protocol
+        const who = { member, instance, process, lane, protocol, attempt, last: NO_SESSION, ...(mark && { mark }) }
+        return { type: 'proved', who }
       }
       if (stage === 'ready' && message.type === 'ready') {
         if (!isProven(key, LABEL.ready, transcript, raw)) return malformed('the last proof is wrong')
         return { type: 'open', agreement: deriveSessionKeys(key, transcript, 'dialler', inbox.rest()) }
       }
-      if (stage === 'ready' && message.type === 'removed') {
-        return isProven(key, LABEL.removed, transcript, raw)
-          ? { type: 'removed' }
+      if (stage === 'ready' && (message.type === 'removed' || message.type === 'outdated')) {
+        return isProven(key, LABEL[message.type], transcript, raw)
+          ? { type: message.type }
           : malformed('the last proof is wrong')
       }
       if (stage === 'ready' && message.type === 'changed') {
@@ -249,8 +269,9 @@ export function createDiallerHandshake(
       }
       return malformed(`a ${message.type} out of turn`)
     },
-    finish(last) {
-      const finish = withProof(key, LABEL.finish, transcript, encodeMessage({ type: 'finish', last, proof: NO_PROOF }))
+    finish(last, type = 'finish') {
+      const mark = markFor(localMember, to, agreedProtocol)
+      const finish = withProof(key, LABEL[type], transcript, encodeMessage({ type, last, mark, proof: NO_PROOF }))
       transcript = [...transcript, finish]
       stage = 'ready'
       return finish
@@ -268,6 +289,7 @@ export interface AcceptorHandshake {
   accept(): { readonly bytes: Uint8Array; readonly agreement: SessionKeys }
   /** Returns the authenticated `removed` message: the dialler is no longer a member. */
   rejectRemoved(): Uint8Array
+  rejectOutdated(): Uint8Array
   /** Returns the authenticated `changed` message: the dialler's instance id differs from the pinned one. */
   rejectInstance(): Uint8Array
 }
@@ -301,24 +323,38 @@ export function createAcceptorHandshake(localMember: LocalMember, nonce: Uint8Ar
         if (message.to !== localMember.self || member === localMember.self) return refuse('wrong-member', claimed)
         const protocol = negotiateProtocol(localMember, message)
         if (protocol === undefined) return refuse('version', claimed)
-        const bare = encodeMessage({ type: 'challenge', protocol, proof: NO_PROOF, ...introduce(localMember, nonce) })
+        const mark = markFor(localMember, member, protocol)
+        const bare = encodeMessage({
+          type: 'challenge',
+          protocol,
+          mark,
+          proof: NO_PROOF,
+          ...introduce(localMember, nonce),
+        })
         const challenge = withProof(key, LABEL.challenge, [raw], bare)
         transcript = [raw, challenge]
         proven = { member, instance, process, lane, protocol, attempt }
         stage = 'finish'
         return { type: 'send', bytes: challenge }
       }
-      if (stage === 'finish' && (message.type === 'finish' || message.type === 'changed') && proven !== undefined) {
+      const isLast = message.type === 'finish' || message.type === 'behind' || message.type === 'changed'
+      if (stage === 'finish' && isLast && proven !== undefined) {
         if (!isProven(key, LABEL[message.type], transcript, raw)) return refuse('proof', { member: proven.member })
         if (message.type === 'changed') return { type: 'changed', by: proven.member }
         transcript = [...transcript, raw]
         stage = 'asking'
-        return { type: 'proved', who: { ...proven, last: message.last } }
+        const { type, last, mark } = message
+        return {
+          type: 'proved',
+          who: { ...proven, last, ...(mark && { mark }), ...(type === 'behind' && { isBehind: true }) },
+        }
       }
       return malformed(`a ${message.type} out of turn`)
     },
     rejectInstance: () => encodeInstanceChanged(key, transcript),
     rejectRemoved: () => withProof(key, LABEL.removed, transcript, encodeMessage({ type: 'removed', proof: NO_PROOF })),
+    rejectOutdated: () =>
+      withProof(key, LABEL.outdated, transcript, encodeMessage({ type: 'outdated', proof: NO_PROOF })),
     accept() {
       const bytes = withProof(key, LABEL.ready, transcript, encodeMessage({ type: 'ready', proof: NO_PROOF }))
       return { bytes, agreement: deriveSessionKeys(key, transcript, 'acceptor', inbox.rest()) }

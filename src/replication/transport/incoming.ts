@@ -87,7 +87,9 @@ export function createIncoming(
         if (!admitted) return refuseProven('instance', peer, remote)
         // Our minimum protocol version may have risen since the handshake began.
         if (peer.protocol < localMember.lowest) return refuseProven('version', peer, remote)
-        if (considerDialler(link, peer) === 'busy') return refuse(encodeRefusal(localMember, 'busy'))
+        const verdict = checkLineage(context, peer, address) ?? considerDialler(link, peer)
+        if (verdict === 'outdated') return refuse(handshake.rejectOutdated())
+        if (verdict === 'busy') return refuse(encodeRefusal(localMember, 'busy'))
         if (!decide()) return
         leave()
         const { bytes, agreement } = handshake.accept()
@@ -102,6 +104,7 @@ export function createIncoming(
         case 'wait':
         case 'open':
         case 'removed':
+        case 'outdated':
           return
         case 'send':
           connection.write(step.bytes)
@@ -176,4 +179,18 @@ export function createIncoming(
       for (const drop of unauthenticated) drop()
     },
   }
+}
+
+/** Why the dialler is rejected, if it or this server runs on a copied or rolled-back directory. */
+function checkLineage(context: Context, peer: AuthenticatedPeer, address: string): 'outdated' | 'busy' | undefined {
+  const id = memberId(peer.member)
+  const lineage = context.handlers.lineage?.()
+  if (peer.mark !== undefined && lineage?.lacks(peer.mark) === true) {
+    // If both lack a mark, the whole cluster was copied, and neither side can tell which is the original.
+    if (peer.isBehind !== true) lineage.onDispute(id, 'them')
+    return 'busy'
+  }
+  if (peer.isBehind !== true) return context.isTaken(id, peer.process) ? 'busy' : undefined
+  lineage?.onOutdatedPeer(id, address)
+  return 'outdated'
 }

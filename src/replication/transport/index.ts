@@ -27,4 +27,4 @@ export {
   signOfflineToken,
   signToken,
 } from './secrets.ts'
-export type { CreateLinks, Lane, Links, LinksHandlers, LinksOptions, Peer, SendOptions } from './types.ts'
+export type { CreateLinks, Lane, LineageCheck, Links, LinksHandlers, LinksOptions, Peer, SendOptions } from './types.ts'

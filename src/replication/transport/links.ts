@@ -1,9 +1,9 @@
 /** Manages all peer connections of one member: two lanes per peer, and their shared state. */
-import { invariant, type MemberId, type Writable } from '../../platform/base/index.ts'
+import { equalBytes, invariant, memberId, type MemberId, type Writable } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import { createAdmission, type PeerAdmission } from './instance-pinning.ts'
 import type { Context } from './context.ts'
-import type { LocalMember } from './handshake.ts'
+import { LINEAGE_PROTOCOL, type LocalMember } from './handshake.ts'
 import { INSTANCE_BYTES, PROCESS_BYTES } from './handshake-messages.ts'
 import { createIncoming } from './incoming.ts'
 import { createLink, closeIfTooOld, redialNow, type Link, sendFrame, startLink, statsOf, stopLink } from './link.ts'
@@ -40,6 +40,7 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
     highest: options.highestProtocol,
     key: options.clusterKey,
     acceptedKey: options.acceptClusterKey,
+    lastMarkOf: (peer) => (peer === 0n ? undefined : handlers.lineage?.().lastMarkOf(memberId(peer))),
   }
   const flushAll = (): void => {
     const sessions = unwritten
@@ -56,6 +57,7 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
     localMember,
     refusals: createRejectionReporter(world, (peer, reason) => handlers.onRefused(peer, reason)),
     nextAttempt: () => ++attempts,
+    isTaken: (peer, process) => isTaken(peerStates.get(peer)?.lanes.control, process),
     flushSoon(session) {
       if (session.isFlushPlanned) return
       session.isFlushPlanned = true
@@ -160,6 +162,15 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
     },
   }
   return { links, accept: (connection, firstBytes) => incoming.accept(connection, firstBytes) }
+}
+
+function isTaken(control: Link | undefined, process: Uint8Array): boolean {
+  if (control?.open === undefined) return false
+  const { open, context, remote } = control
+  if (open.protocol < LINEAGE_PROTOCOL || equalBytes(open.process, process)) return false
+  // A live process responds with a mark that its copy lacks. The connection of a dead one is reset or times out.
+  context.handlers.lineage?.().onSecondProcess(remote.id)
+  return true
 }
 
 function addressesOf({ address, alternatives = [] }: Peer): readonly string[] {

@@ -97,11 +97,13 @@ export function dialOut(
       if (isSettled) return
       if (!admitted) {
         const why = rejectedByUs('instance', address, { member: proven.member }, localMember, remote.id)
-        refuse(handshake.rejectInstance(), why)
-        return
+        return refuse(handshake.rejectInstance(), why)
       }
+      if (context.isTaken(remote.id, proven.process))
+        return fail(failure('connection-lost', `${address} is a second process of a connected member`), false)
+      const isBehind = proven.mark !== undefined && handlers.lineage?.().lacks(proven.mark) === true
       committedTo = proven.process
-      connection?.write(handshake.finish(events.last()))
+      connection?.write(handshake.finish(events.last(), isBehind ? 'behind' : 'finish'))
     })
   }
 
@@ -127,10 +129,8 @@ export function dialOut(
         return refuse(step.bytes, rejectedByUs(step.reason, address, step.claimed, localMember, remote.id))
       case 'refused': {
         const { reason } = step.refusal
-        if (reason === 'busy') {
-          fail(failure('connection-lost', `${address} already has a connection with this server`), false)
-          return
-        }
+        if (reason === 'busy')
+          return fail(failure('connection-lost', `${address} already has a connection with this server`), false)
         return refused(rejectedByPeer({ ...step.refusal, reason }, address, localMember))
       }
       case 'changed':
@@ -140,6 +140,9 @@ export function dialOut(
         fail(failure('member-removed', `${address} reports that this server was removed from the cluster`), true)
         handlers.onRemoved(remote.id)
         return
+      case 'outdated':
+        fail(failure('wrong-instance', `${address} has seen a later state of this server`), true)
+        return handlers.lineage?.().onDispute(remote.id, 'us')
       case 'malformed':
         fail(failure('protocol-error', `the handshake with ${address} failed: ${step.message}`), false)
         return

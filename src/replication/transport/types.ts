@@ -47,7 +47,22 @@ export type LinksOptions = {
   readonly longestHandshakeMs: number
 }
 
+/** Tells a restart from a copied or rolled-back data directory. The transport does not interpret marks. */
+export interface LineageCheck {
+  /** The last mark that the peer has announced, or no bytes. */
+  lastMarkOf(peer: MemberId): Uint8Array
+  /** Whether this server's directory lacks a mark that a peer has seen. Such peers do not connect. */
+  lacks(mark: Uint8Array): boolean
+  /** This server lacks the mark that the peer has presented, and not the other way round. */
+  onDispute(peer: MemberId, dialledBy: 'us' | 'them'): void
+  /** A dialler lacks the mark that this server has presented. */
+  onOutdatedPeer(peer: MemberId, address: string): void
+  /** Another process than the connected one claims to be the peer. It is rejected while that connection lasts. */
+  onSecondProcess(peer: MemberId): void
+}
+
 export interface LinksHandlers {
+  readonly lineage?: () => LineageCheck
   /** Called with each whole authenticated frame. The receiver may keep the bytes. */
   onFrame(from: MemberId, lane: Lane, frame: Uint8Array): void
   onUp(peer: MemberId, lane: Lane, protocol: number): void

@@ -24,6 +24,9 @@ function hintOf({ code, hint, details }: Failure): string {
   const isBlank = details?.['isBlank'] === true
   if (code === 'invalid-request' && isBlank)
     return 'Choose another `name`, or replace that member with `replaceLostDisk: true`.'
+  if (details?.['join'] !== undefined)
+    return hint.replace(/--join (\S+) in place of --cluster/, "`join: ['$1']` in place of `cluster`")
+  if (details?.['isOutdated'] === true) return hint.replace(/give its place .*/, REPLACE)
   if (code === 'wrong-instance' && details?.['by'] === 'us')
     return `That server has lost its disk. Start it on its old directory, or ${REPLACE}`
   if (code === 'wrong-instance') {

@@ -130,8 +130,8 @@ class LifeCycle {
       return this.#replace()
     const hasLeft = event.type === 'removed' && (type === 'leaving' || this.#hasLeft())
     const cause = event.type === 'failed' ? event.violation : new SkeinError(event.reason)
-    const isLostDisk = cause instanceof SkeinError && cause.code === 'wrong-instance'
-    this.#state = { type: 'stopped', error: isLostDisk ? cause : stoppedError(cause), hasLeft }
+    const isRefused = cause instanceof SkeinError && ['wrong-instance', 'wrong-cluster'].includes(cause.code)
+    this.#state = { type: 'stopped', error: isRefused ? cause : stoppedError(cause), hasLeft }
     // The application has asked to leave, and must not take that for a failure.
     if (!hasLeft) this.#emit(event)
   }

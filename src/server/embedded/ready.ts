@@ -26,7 +26,6 @@ const UNREACHED: Obstacle = {
   why: 'the client gets no answer from a quorum',
   hint: 'The server knows a leader: check that this process reaches the addresses in `advertise` and `cluster`.',
 }
-const UNCHECKED: Obstacle = { why: 'this new server is asking its peers whether they know it', hint: 'Wait longer.' }
 const NO_RESTORE: Obstacle = {
   why: 'no restore has begun',
   hint: 'Run `skein restore BACKUP --whole-cluster`, or leave out `awaitRestore`.',
@@ -64,12 +63,12 @@ export async function awaitReady(host: ReadyHost, options: ReadyOptions = {}): P
 }
 
 function obstacleIn(condition: ServerCondition, host: ReadyHost): Obstacle | undefined {
-  const { status, isUnchecked, restore } = condition
+  const { status, clusterProblem, restore } = condition
   if (status.leader === undefined) {
     const refusal = host.lastRefusal()
     return refusal === undefined ? NO_LEADER : { ...NO_LEADER, why: `${NO_LEADER.why}, and ${refusal.message}` }
   }
-  if (isUnchecked) return UNCHECKED
+  if (clusterProblem !== undefined) return { why: clusterProblem, hint: 'Check the options `cluster` and `join`.' }
   if (!host.awaitsRestore || restore === 'finished') return undefined
   if (restore === 'none' && status.revision > 1)
     refuse(

@@ -269,7 +269,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'kv',
-    check: 'invariant commit-within-log',
+    check: 'peers',
     seeds: 20,
   },
   {

@@ -76,7 +76,7 @@ export interface Groups {
 /** The part of `ReplicaEnvironment` that is the same for all replicas on this server. */
 type SharedEnvironment = Pick<
   ReplicaEnvironment,
-  'clocks' | 'mayLogTime' | 'mayLogUptime' | 'mayRequestLeases' | 'tasks'
+  'clocks' | 'mayLogTime' | 'mayLogUptime' | 'mayRequestLeases' | 'tasks' | 'onOutdated'
 > & {
   /** Network distance to another server: 0 for the same machine, 1 for the same zone, otherwise 2. */
   readonly distanceTo: (server: MemberId) => number | undefined

@@ -9,6 +9,7 @@ import type { Failure, MemberId, Keyed } from '../../../platform/base/index.ts'
 import { failure, memberId, memoize, deleteWhere } from '../../../platform/base/index.ts'
 import type { Links, Peer } from '../../../replication/transport/index.ts'
 import { memberMessage, memberWithId, type Membership, type MemberView } from '../../../replication/replica/index.ts'
+import type { ServerAddress } from '../../../protocol/wire/index.ts'
 import type { Member } from '../../../protocol/etcd/index.ts'
 import { addressOfUrl, type Address, type Timer, type World } from '../../../platform/world/index.ts'
 import { replaceMemberHint, type BootstrapMember, type InitialMember, type Identity } from './identity.ts'
@@ -44,6 +45,10 @@ export interface Directory extends Pick<SparseLinks, 'isSparse' | 'isOptional' |
   nameOf(id: MemberId): string
   /** The address at which this server connects to another member. */
   addressOf(id: MemberId): Address | undefined
+  /** The address at which a member was last found, which it may not have published yet. */
+  lastAddressOf(id: MemberId): Address | undefined
+  /** Takes further addresses to dial. `from` is the peer that has sent them. */
+  learnAddresses(servers: readonly ServerAddress[], from?: MemberId): void
   /** The member list for clients. */
   list(): readonly Member[]
   /** This server's own membership entry. Undefined until a membership that contains it is applied locally. */
@@ -87,7 +92,8 @@ export function createDirectory(context: DirectoryContext): Directory {
   let linked: readonly Peer[] = []
   let peerIds: readonly MemberId[] = []
   let otherHomeServers: readonly MemberId[] = []
-  const collections: Keyed<MemberId>[] = []
+  const learned = new Map<MemberId, Address>()
+  const collections: Keyed<MemberId>[] = [learned]
   const viewOf = (id: MemberId): MemberView | undefined => memberWithId(membership, id)
   const sparse = createSparseLinks({ world, links, fullMeshServers })
 
@@ -99,7 +105,7 @@ export function createDirectory(context: DirectoryContext): Directory {
 
   /** A replacement may reuse a leaving member's name and address, which then refer to the replacement. */
   const memberAsPeer = ({ id, name, peerUrls, instance, leaves }: MemberView): Peer => {
-    const addresses = addressesOf(context, id, name, peerUrls)
+    const addresses = addressesOf(context, id, name, peerUrls, learned.get(id))
     if (!leaves) return peerOf(id, addresses, instance)
     const reusedAddresses = new Set(
       membership.members.flatMap((member) =>
@@ -129,9 +135,13 @@ export function createDirectory(context: DirectoryContext): Directory {
       ...views
         .filter(({ id }) => id !== self)
         .map((view) => (sparse.isOptional(view.id) ? peerOf(view.id, [], view.instance) : memberAsPeer(view))),
-      ...pendingBootstrapMembers().map(({ id, name }) => peerOf(id, addressesOf(context, id, name, []))),
+      ...pendingBootstrapMembers().map(({ id, name }) =>
+        peerOf(id, addressesOf(context, id, name, [], learned.get(id))),
+      ),
     ]
-    const guestPeers = guests.filter((id) => memberPeers.every((peer) => peer.id !== id)).map((id) => peerOf(id, []))
+    const guestPeers = guests
+      .filter((id) => memberPeers.every((peer) => peer.id !== id))
+      .map((id) => peerOf(id, addressesOf(context, id, '', [], learned.get(id))))
     const removedPeers = linked.filter(({ id }) => membership.removed.has(id) && viewOf(id) === undefined)
     linked = [...memberPeers, ...guestPeers]
     peerIds = linked.map(({ id }) => id)
@@ -189,21 +199,19 @@ export function createDirectory(context: DirectoryContext): Directory {
       const view = sparse.isSparse() && id !== self ? viewOf(id) : undefined
       return (view === undefined ? linked.find((peer) => peer.id === id) : memberAsPeer(view))?.address
     },
+    lastAddressOf: (id) => learned.get(id) ?? viewOf(id)?.peerUrls.map(addressOfUrl)[0],
+    learnAddresses(servers, from) {
+      // A connected peer has reported its own address.
+      for (const { server, address } of servers)
+        if (server === from || !links.isUp(server, 'control')) learned.set(server, address)
+      setPeers()
+    },
     get own() {
       return viewOf(self)
     },
     list: () => memberList(context, membership),
-    mayBeAt(address, id) {
-      const view = id === undefined ? undefined : viewOf(memberId(id))
-      const bootstrapEntries = identity().bootstrap.filter((member) => member.id === id)
-      // Accept any address for an unknown member: it may have joined after the last membership change applied locally.
-      if (view === undefined && bootstrapEntries.length === 0) return true
-      const urls = view?.peerUrls ?? []
-      return (
-        urls.some((url) => addressOfUrl(url) === address) ||
-        bootstrapEntries.some((member) => member.address === address)
-      )
-    },
+    mayBeAt: (address, id) =>
+      id === undefined || learned.get(memberId(id)) === address || mayBeAt(context, address, id, viewOf(memberId(id))),
     knows: (id) => membership.removed.has(id) || viewOf(id) !== undefined,
     isRemoved: (id) => membership.removed.has(id),
     perMember(collection) {
@@ -220,6 +228,16 @@ export function createDirectory(context: DirectoryContext): Directory {
     setPeers,
     close: () => lingerTimer?.cancel(),
   }
+}
+
+function mayBeAt({ identity }: DirectoryContext, address: Address, id: bigint, view: MemberView | undefined): boolean {
+  const bootstrapEntries = identity().bootstrap.filter((member) => member.id === id)
+  // Accept any address for an unknown member: it may have joined after the last membership change applied locally.
+  if (view === undefined && bootstrapEntries.length === 0) return true
+  const urls = view?.peerUrls ?? []
+  return (
+    urls.some((url) => addressOfUrl(url) === address) || bootstrapEntries.some((member) => member.address === address)
+  )
 }
 
 /** Fallback addresses of a member, from the startup options and the bootstrap list. */
@@ -239,9 +257,13 @@ function addressesOf(
   id: MemberId,
   name: string,
   urls: readonly string[],
+  learned?: Address,
 ): readonly Address[] {
   const override = context.overrides[name]
-  return override === undefined ? [...urls.map(addressOfUrl), ...fallbackAddresses(context, id, name)] : [override]
+  if (override !== undefined) return [override]
+  const known = [...urls.map(addressOfUrl), ...fallbackAddresses(context, id, name)]
+  // Second, because each stale address before it may cost a timeout.
+  return learned === undefined ? known : known.toSpliced(1, 0, learned)
 }
 
 function memberList(context: DirectoryContext, membership: Membership): readonly Member[] {

@@ -77,6 +77,8 @@ export type Identity = Omit<BootstrapInfo, 'members' | 'peers'> & {
   readonly lostDisk: boolean
   /** With `lostDisk`: no client has written to this directory, so a replacement may discard it. */
   readonly isBlank?: boolean
+  /** This founder's last process met another cluster before any write, so `join` may discard the directory. */
+  readonly isAbandoned?: boolean
   /**
    * The cluster feature level (platform/base/feature-levels.ts), including uncommitted raises. Older versions must reject this
    * directory, as they cannot read its WAL.
@@ -187,8 +189,10 @@ export function openIdentity(
     if (refused !== undefined) return done(err(refused))
     const { address } = expected
     const hasMoved = stored.hasMoved || (stored.address !== '' && stored.address !== address)
-    const saveNext = (): void => save({ ...stored, incarnation: stored.incarnation + 1n, address, hasMoved })
-    if (expected.reservesIncarnations !== true || address !== stored.address) return saveNext()
+    // Clients may write to this process, so the flag must be gone from the disk first.
+    const { isAbandoned = false, ...kept } = stored
+    const saveNext = (): void => save({ ...kept, incarnation: stored.incarnation + 1n, address, hasMoved })
+    if (expected.reservesIncarnations !== true || address !== stored.address || isAbandoned) return saveNext()
     const reservation = { ...stored, reservedUpTo: stored.incarnation }
     nextReserved(world, directory, reservation, (next) =>
       next.ok && next.value !== undefined ? record({ ...reservation, incarnation: next.value }) : saveNext(),
@@ -269,6 +273,7 @@ export function saveIdentity(
     removed: identity.removed,
     lostDisk: identity.lostDisk,
     ...(identity.isBlank === true && { isBlank: true }),
+    ...(identity.isAbandoned === true && { isAbandoned: true }),
     ...(identity.level > 0 && { level: identity.level }),
     ...(identity.appliedLevel !== undefined && { appliedLevel: identity.appliedLevel }),
     ...(identity.foundedLevel !== undefined && { foundedLevel: identity.foundedLevel }),
@@ -375,8 +380,9 @@ function parse(world: World, bytes: Uint8Array, path: string): Result<Identity> 
 /** The fields that only some servers write, and that older versions ignore. */
 const optionalFields = (
   fields: ReadonlyMap<string, unknown>,
-): Pick<Identity, 'isData' | 'hasHostedReplicas' | 'appliedLevel' | 'foundedLevel' | 'isBlank'> => ({
+): Pick<Identity, 'isData' | 'hasHostedReplicas' | 'appliedLevel' | 'foundedLevel' | 'isBlank' | 'isAbandoned'> => ({
   ...(fields.get('isData') === true && { isData: true }),
+  ...(fields.get('isAbandoned') === true && { isAbandoned: true }),
   ...(fields.get('isBlank') === true && { isBlank: true }),
   ...(fields.get('hasHostedReplicas') === true && { hasHostedReplicas: true }),
   ...(Number.isSafeInteger(fields.get('appliedLevel')) && { appliedLevel: Number(fields.get('appliedLevel')) }),

@@ -3,7 +3,6 @@
  * accept each other, so a majority of them would otherwise serve a new cluster beside the old one.
  */
 import { equalBytes, memberId } from '../../../platform/base/index.ts'
-import type { Address } from '../../../platform/world/index.ts'
 import type { Member } from '../../../protocol/etcd/index.ts'
 import type { MemberState } from '../member.ts'
 import { stopPermanently, stopUntilRestart } from './removal.ts'
@@ -12,7 +11,7 @@ import { stopPermanently, stopUntilRestart } from './removal.ts'
 const PROBATION_MS = 30_000
 
 /** Whether no client has written anything. Users and spaces need a feature level above 0. */
-function isBlank({ identity, levels, homeReplica }: MemberState): boolean {
+export function isBlank({ identity, levels, homeReplica }: MemberState): boolean {
   return identity.current.isData !== true && levels.current === 0 && homeReplica()?.status().revision === 1
 }
 
@@ -40,23 +39,23 @@ export function stopIfFoundedAgain(member: MemberState): void {
 
 /** Compares this server with what the other founders know, because peers with new member ids do not recognise it. */
 export interface FormerSelfCheck {
-  /** The founders to ask. Empty once the feature level has risen, for which they all have accepted this server. */
-  addresses(): readonly Address[]
+  isPending(): boolean
   /** Takes a founder's member list, with instance ids. */
   onMembers(members: readonly Member[]): void
 }
 
+/** False once the feature level has risen, for which all founders have accepted this server. */
+export function isUnconfirmedFounder(member: MemberState): boolean {
+  const { options, identity, levels } = member
+  if (options.isEmbedded !== true || identity.current.joined || member.isClosed || member.isLeaving) return false
+  return (levels.isClusterNew() && levels.current === 0) || isBlank(member)
+}
+
 export function createFormerSelfCheck(member: MemberState): FormerSelfCheck {
-  const { options, identity, levels, self } = member
-  const isUnconfirmed = (): boolean =>
-    options.isEmbedded === true &&
-    !identity.current.joined &&
-    !member.isClosed &&
-    !member.isLeaving &&
-    ((levels.isClusterNew() && levels.current === 0) || isBlank(member))
+  const { identity, self } = member
+  const isUnconfirmed = (): boolean => isUnconfirmedFounder(member)
   return {
-    addresses: () =>
-      isUnconfirmed() ? identity.current.bootstrap.flatMap(({ id, address }) => (id === self ? [] : [address])) : [],
+    isPending: isUnconfirmed,
     onMembers(members) {
       if (!isUnconfirmed()) return
       const listed = members.find(({ id }) => id === self)

@@ -13,24 +13,8 @@ const MAX_PEERS_WITH_FIRST_EVENTS = 8
 
 export function linksHandlers(member: () => MemberState): LinksHandlers {
   return {
-    onFrame(from, _lane, bytes) {
-      const { transport, gracefulShutdown, groups, levels, listener, clocks, eventExchange, feedSource, dataServer } =
-        member()
-      const frame = transport.decode(from, bytes)
-      if (frame?.type === 'metadataRequest') member().directory.noteFed(from)
-      if (frame?.type === 'stopping') gracefulShutdown.onPeerStopping(from)
-      else if (frame?.type === 'spaces' || frame?.type === 'causal') listener().onFrame(from, frame)
-      else if (frame?.type === 'reports' || frame?.type === 'report') listener().onFrame(from, frame)
-      else if (frame?.type === 'level') member().levelAnnouncements.onAnnouncement(frame.level)
-      else if (frame?.type === 'version') levels.onVersion(from, frame.version)
-      else if (frame?.type === 'clock') clocks.onPeerClock(from, frame.wallMs)
-      else if (frame?.type === 'clocks')
-        for (const { server, wallMs } of frame.clocks) clocks.onPeerClock(server, wallMs)
-      else if (frame?.type === 'pastKnown' || frame?.type === 'pastEvents') eventExchange.onFrame(from, frame)
-      else if (frame?.type === 'metadataRequest') feedSource.onRequest(from, frame)
-      else if (frame?.type === 'metadataRecords' || frame?.type === 'metadataReply') dataServer?.onFrame(from, frame)
-      else if (frame !== undefined) groups.onFrame(from, frame)
-    },
+    lineage: () => member().lineage,
+    onFrame: (from, _lane, bytes) => onFrame(member(), from, bytes),
     onUp(peer, lane, protocol) {
       const {
         world,
@@ -55,6 +39,8 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
         transport.send(peer, { type: 'version', version: VERSION })
       listener().onUp(peer, lane)
       if (lane !== 'control') return
+      member().lineage.onUp(peer, protocol)
+      if (protocol >= protocolOf(LEVELS.lineage)) sendAddresses(member(), peer)
       clocks.onUp(peer)
       member().dataServer?.wake()
       eventExchange.onUp(peer, protocol)
@@ -101,6 +87,37 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
   }
 }
 
+function onFrame(member: MemberState, from: MemberId, bytes: Uint8Array): void {
+  const { transport, gracefulShutdown, groups, levels, listener, clocks, eventExchange, feedSource, dataServer } =
+    member
+  const frame = transport.decode(from, bytes)
+  if (frame?.type === 'metadataRequest') member.directory.noteFed(from)
+  if (frame?.type === 'stopping') gracefulShutdown.onPeerStopping(from)
+  else if (frame?.type === 'spaces' || frame?.type === 'causal') listener().onFrame(from, frame)
+  else if (frame?.type === 'reports' || frame?.type === 'report') listener().onFrame(from, frame)
+  else if (frame?.type === 'level') member.levelAnnouncements.onAnnouncement(frame.level)
+  else if (frame?.type === 'version') levels.onVersion(from, frame.version)
+  else if (frame?.type === 'clock') clocks.onPeerClock(from, frame.wallMs)
+  else if (frame?.type === 'clocks') for (const { server, wallMs } of frame.clocks) clocks.onPeerClock(server, wallMs)
+  else if (frame?.type === 'pastKnown' || frame?.type === 'pastEvents') eventExchange.onFrame(from, frame)
+  else if (frame?.type === 'metadataRequest') feedSource.onRequest(from, frame)
+  else if (frame?.type === 'metadataRecords' || frame?.type === 'metadataReply') dataServer?.onFrame(from, frame)
+  else if (frame?.type === 'mark') member.lineage.onMark(from, frame.mark)
+  else if (frame?.type === 'markRequest') member.lineage.advance()
+  else if (frame?.type === 'addresses') member.directory.learnAddresses(frame.servers, from)
+  else if (frame !== undefined && member.discovery.mayVote()) groups.onFrame(from, frame)
+}
+
+/** Publishing an address needs a leader. After all have moved, servers that know one common peer find each other here. */
+function sendAddresses({ self, settings, directory, links, transport }: MemberState, peer: MemberId): void {
+  const servers = [{ server: self, address: settings.address }]
+  for (const server of directory.homeServers()) {
+    const address = directory.lastAddressOf(server)
+    if (server !== peer && address !== undefined && links.isUp(server, 'control')) servers.push({ server, address })
+  }
+  transport.send(peer, { type: 'addresses', servers })
+}
+
 function onRefused(member: MemberState, peer: MemberId | undefined, reason: Failure): void {
   const { world, directory } = member
   const { code, message } = reason
@@ -120,8 +137,10 @@ function onRefused(member: MemberState, peer: MemberId | undefined, reason: Fail
  * Whether a `wrong-member` rejection is due to stale membership: another member has legitimately taken over the peer's
  * address. Only the dialling side decides this.
  */
-function isOutdated({ directory }: MemberState, peer: MemberId | undefined, { details }: Failure): boolean {
+function isOutdated({ directory, settings }: MemberState, peer: MemberId | undefined, { details }: Failure): boolean {
   const { reason, address, member } = { ...details }
   if (reason !== 'wrong-member') return false
+  // An address in `join` names no member, and may be that of a load balancer.
+  if (settings.join.includes(String(address))) return true
   return peer === undefined || directory.mayBeAt(String(address), member as bigint | undefined)
 }

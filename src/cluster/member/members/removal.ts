@@ -1,4 +1,5 @@
 /** Handles removal from the cluster: the server stops and never restarts on this data directory. */
+import type { Failure } from '../../../platform/base/index.ts'
 import { lostDiskFailure, removedFailure } from './identity.ts'
 import type { MemberState } from '../member.ts'
 
@@ -12,6 +13,20 @@ export function stopUntilRestart(member: MemberState): void {
   const reason = lostDiskFailure(member.identity.current, member.options.dataDirectory)
   member.world.diagnostics.log('error', 'lost-disk', { message: reason.message })
   member.onEvent({ type: 'removed', reason })
+}
+
+/**
+ * Stops a server that must not vote or acknowledge anything more, even while it drains. It stops also if `save` fails,
+ * because the next start meets the same evidence.
+ */
+export function stopDisconnected(member: MemberState, reason: Failure, save: (done: () => void) => void): void {
+  if (member.isLeaving || member.isClosed) return
+  member.isLeaving = true
+  const { world, links } = member
+  world.diagnostics.log('error', 'directory-refused', { code: reason.code, message: reason.message })
+  // The caller may be a handler of these links.
+  world.endOfTurn(() => links.close())
+  save(() => member.onEvent({ type: 'removed', reason }))
 }
 
 /** Permanently stops a server that was removed, or that lost its disk and bootstrapped again. */

@@ -109,7 +109,8 @@ export function createMaintenanceRequests(
     alarms: () => replica.alarms(),
     whenOldVersionsRemoved: (revision, callback) => replica.whenOldVersionsRemoved(revision, callback),
     hashKeys: (kind, revision, done) => replica.hashKeys(kind, revision, done),
-    problem: (condition) => readiness.problem(condition),
+    problem: (condition) =>
+      readiness.problem(condition) ?? (condition === 'vote' ? undefined : member.discovery.problem()),
     refusalOfClients: () => replica.refusalOfClients(),
     catchUp: (deadlineMs, done) =>
       replica.linearizable(Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs), done),

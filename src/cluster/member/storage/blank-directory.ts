@@ -1,10 +1,10 @@
-/** Empties the data directory of a server that has found its disk lost before any client wrote to it. */
+/** Empties the data directory of a server that has found its disk lost, or another cluster, before any client wrote to it. */
 import { err, ok, type Done, type Result } from '../../../platform/base/index.ts'
 import type { Disk, World } from '../../../platform/world/index.ts'
 import { IDENTITY_FILE, lostDiskFailure, readIdentity } from '../members/identity.ts'
 
 const SUBDIRECTORIES = ['log', 'engine'] as const
-const MEMBER_FILES = /^(?:copies\.json|incarnation|past\.[\w.-]+)$/
+const MEMBER_FILES = /^(?:copies\.json|incarnation|lineage|past\.[\w.-]+)$/
 
 /**
  * Does nothing if there is no identity. Errors: those of the disk, and wrong-instance unless the identity is marked as
@@ -23,15 +23,28 @@ export function discardBlankDirectory(world: World, directory: string, done: Don
       const identity = read.value
       if (identity === undefined) return finish(ok())
       if (!identity.lostDisk || identity.isBlank !== true) return finish(err(lostDiskFailure(identity, directory)))
-      // The identity goes last: until then, a start after a crash resumes here.
-      const steps: Step[] = [
-        ...SUBDIRECTORIES.map((name) => removeFiles(disk, `${directory}/${name}`, () => true)),
-        removeFiles(disk, directory, (name) => MEMBER_FILES.test(name)),
-        removeFiles(disk, directory, (name) => name === IDENTITY_FILE),
-      ]
-      return inSequence(steps, finish)
+      return removeMemberFiles(disk, directory, finish)
     })
   })
+}
+
+/** Lets a founder that has met another cluster join it. The caller has locked the directory. */
+export function discardIfAbandoned(world: World, directory: string, name: string, done: Done<void>): void {
+  readIdentity(world, directory, (read) => {
+    if (!read.ok) return done(read)
+    const isAbandoned = read.value?.isAbandoned === true && read.value.name === name
+    return isAbandoned ? removeMemberFiles(world.disk, directory, done) : done(ok())
+  })
+}
+
+function removeMemberFiles(disk: Disk, directory: string, done: Done<void>): void {
+  // The identity goes last: until then, a start after a crash resumes here.
+  const steps: Step[] = [
+    ...SUBDIRECTORIES.map((name) => removeFiles(disk, `${directory}/${name}`, () => true)),
+    removeFiles(disk, directory, (name) => MEMBER_FILES.test(name)),
+    removeFiles(disk, directory, (name) => name === IDENTITY_FILE),
+  ]
+  return inSequence(steps, done)
 }
 
 type Step = (done: Done<void>) => void

@@ -135,6 +135,8 @@ export interface Applier {
   close(): void
   /** Whether the proposal with this sequence number, from this server's current incarnation, has been applied. */
   wasApplied(sequence: number): boolean
+  /** Whether a later incarnation of this server has proposed, so that all proposals of this one are dropped. */
+  isSuperseded(): boolean
   /**
    * Where the log may be compacted now, or undefined if that would free too little. Followers still need the entries
    * after `neededFrom`.
@@ -239,6 +241,7 @@ export function createApplier(
       state.oldVersions.close()
       state.logCompaction.close()
     },
+    isSuperseded: () => state.windows.incarnationOf(options.self) > options.incarnation,
     wasApplied: (sequence) => state.windows.applied(options.self, options.incarnation, sequence),
     compactionBase(firstIndex, neededFrom, snapshotBytes) {
       if (state.isRestoring) return undefined

@@ -38,6 +38,8 @@ export interface DedupWindows {
    * Whether the command would take effect if applied now: it is neither a duplicate nor from an outdated incarnation.
    */
   isOpen(origin: Origin): boolean
+  /** The newest incarnation of the server that has proposed, or 0. */
+  incarnationOf(server: bigint): bigint
   /** Whether this proposal of the server's current incarnation has been applied. */
   applied(server: bigint, incarnation: bigint, sequence: number): boolean
   /**
@@ -129,6 +131,7 @@ export function createDedupWindows(): DedupWindows {
       if (window === undefined || incarnation > window.incarnation) return true
       return incarnation === window.incarnation && !has(window, sequence)
     },
+    incarnationOf: (server) => windowOf(server)?.incarnation ?? 0n,
     applied(server, incarnation, sequence) {
       const window = windowOf(server)
       return window !== undefined && window.incarnation === incarnation && has(window, sequence)

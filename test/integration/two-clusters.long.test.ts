@@ -1,0 +1,90 @@
+/** Servers find their own cluster at new addresses, and neither they nor clients take another one for it. */
+import assert from 'node:assert/strict'
+import { addressOf, listOf, machinesTest } from './machines.testkit.ts'
+
+const LIST = listOf('a1', 'a2', 'a3')
+const NAMES_JOIN = { code: 'wrong-cluster', hint: /join: \['a1:7701'\]/ }
+
+machinesTest('empty founders that meet a cluster stop before they vote, and can then join it', async (it) => {
+  await (await it.startAll(['a1']))[0].stop()
+  const [old] = await it.startAll(['a1'], LIST)
+  for (const machine of ['a2', 'a3']) it.simulation.process(machine)
+  // The response takes longer than an election.
+  const undo = ['a2', 'a3'].map((machine) => it.simulation.link('a1', machine).impair({ addedMs: 400 }))
+  for (let starts = 0; starts < 2; starts++) {
+    const founders = await Promise.all(
+      ['a2', 'a3'].map(async (at) => it.start(at, { ...LIST, electionTimeoutMs: 100 })),
+    )
+    for (const founder of founders) await assert.rejects(founder.ready(), NAMES_JOIN)
+    for (const founder of founders) assert.equal(founder.status().lastIndex, 1)
+  }
+  for (const heal of undo) heal()
+  await it.assertServes(old)
+  await old.client.put('paid', 'yes')
+  const [joined] = await it.startAll(['a2', 'a3'], { join: [old.address] })
+  assert.ok(await joined.client.get('paid'))
+})
+
+machinesTest('a second cluster with writes becomes unready and keeps them, and the first one serves', async (it) => {
+  await (await it.startAll(['a1']))[0].stop()
+  const [second, third] = await it.startAll(['a2', 'a3'], LIST)
+  await second.client.put('new', 'yes')
+  const [old] = await it.startAll(['a1'], LIST)
+  await it.simulation.sleep(5_000)
+  assert.match((await second.readiness()).reason ?? '', /a1:7701 belongs to another cluster.*join/)
+  await assert.rejects(third.ready({ timeoutMs: 1_000 }), { message: /the store is split/ })
+  assert.deepEqual(await old.readiness(), { isReady: true })
+  assert.match(it.events, /a1 warning: a2:7701 belongs to another cluster/)
+  await second.stop()
+  const restarted = await it.start('a2', { join: [old.address] })
+  await assert.rejects(restarted.ready({ timeoutMs: 5_000 }), { message: /the store is split/ })
+  assert.equal(restarted.status().revision, third.status().revision)
+})
+
+machinesTest('a directory that was abandoned, and then written to, is not discarded', async (it) => {
+  const [old] = await it.startAll(['a1'])
+  await assert.rejects((await it.start('a2', LIST)).ready(), NAMES_JOIN)
+  await old.stop()
+  const [second] = await it.startAll(['a2', 'a3'], LIST)
+  await second.stop()
+  await it.startAll(['a2'], { join: [addressOf('a3')] })
+})
+
+machinesTest('a stranger at the address of a founder causes only a warning', async (it) => {
+  const [first] = await it.startAll(['a1', 'a2'], LIST)
+  const beside = async (clusterKey: Uint8Array, dataDirectory: string): Promise<void> => {
+    const [stranger] = await it.startAll(['a3'], { clusterKey, dataDirectory })
+    await it.simulation.sleep(5_000)
+    assert.deepEqual(await first.readiness(), { isReady: true })
+    await stranger.stop()
+  }
+  await beside(new Uint8Array(32).fill(1), 'other-key')
+  assert.match(it.events, /a1 warning: a3:7701 belongs to another cluster/)
+  await (await it.startAll(['a3'], LIST))[0].stop()
+  await beside(new Uint8Array(32), 'same-key')
+})
+
+machinesTest('of founders with different tokens, only the one without a quorum stops', async (it) => {
+  const odd = await it.start('a3', { ...LIST, clusterToken: 'typo' })
+  await it.startAll(['a1', 'a2'], LIST)
+  await assert.rejects(odd.ready(), { code: 'wrong-cluster' })
+})
+
+machinesTest('servers with join find each other after all have moved', async (it) => {
+  const on = (site: string): string[] => [1, 2, 3].map((number) => `${site}${number}`)
+  let servers = await it.startAll(on('a'))
+  for (const [from, to, seeds] of [
+    ['a', 'b', 3],
+    ['b', 'c', 1],
+  ] as const) {
+    await it.simulation.sleep(2_000)
+    await Promise.all(servers.map(async (server) => server.stop()))
+    for (const [i, machine] of on(to).entries()) await it.mount(machine, await it.snapshot(`${from}${i + 1}`))
+    const join = on(to).slice(0, seeds).map(addressOf)
+    // The seed is slow to campaign, so the others must also find each other.
+    const seed = await it.start(`${to}1`, { join, electionTimeoutMs: 5_000 })
+    const [second, third] = await it.startAll(on(to).slice(1), { join })
+    await it.assertServes(seed)
+    servers = [seed, second, third]
+  }
+})
