@@ -46,7 +46,7 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
   'certificate-refused':
     'The server accepts only valid, unrevoked certificates that its CA signed and that have an allowed name.',
   'wrong-cluster': 'The peer belongs to a different cluster.',
-  'wrong-instance': 'A member’s instance id has changed: it has lost its data directory.',
+  'wrong-instance': 'A member has lost its data directory, or runs on an outdated copy of it.',
   'version-mismatch': 'A server is too old for its peer, or for the cluster feature level.',
   'address-in-use': 'Another process listens on this address.',
   'insecure-address': 'A non-loopback address without TLS would be open to the whole network.',

@@ -42,7 +42,8 @@ export interface EmbeddedServer extends ServerHandle {
   readonly client: Client
   /**
    * Resolves once a quorum is up and this server knows its leader. Until then, calls can fail at once with `no-leader`.
-   * Rejects with `timed-out`, `cancelled`, `wrong-instance` if this server has lost its disk, or `stopping` if it stops
+   * Rejects with `timed-out`, `cancelled`, `wrong-instance` if its directory is empty or outdated, `wrong-cluster` if
+   * it would found a second cluster, or `stopping` if it stops
    * first.
    *
    * ```ts

@@ -210,8 +210,7 @@ export function createDirectory(context: DirectoryContext): Directory {
       return viewOf(self)
     },
     list: () => memberList(context, membership),
-    mayBeAt: (address, id) =>
-      id === undefined || learned.get(memberId(id)) === address || mayBeAt(context, address, id, viewOf(memberId(id))),
+    mayBeAt: (address, id) => id === undefined || mayBeAt(context, address, id, viewOf(memberId(id))),
     knows: (id) => membership.removed.has(id) || viewOf(id) !== undefined,
     isRemoved: (id) => membership.removed.has(id),
     perMember(collection) {

@@ -115,11 +115,11 @@ clusterTest('a member added at a never-started member’s address is not mistake
 })
 
 clusterTest(
-  'servers with wrong addresses report it, and connect once that is fixed',
+  'servers with swapped addresses report it, and find each other',
   { problems: /^peers: S\d refused a peer: wrong-cluster/ },
   async (it) => {
     const { servers } = it.cluster
-    const undos = servers.map((server) => {
+    for (const server of servers) {
       const [one, other] = servers.filter((another) => another !== server) as [SimServer, SimServer]
       const cluster = [
         { name: server.name, address: server.address },
@@ -127,17 +127,10 @@ clusterTest(
         { name: other.name, address: one.address },
       ]
       server.crash({ keepWrites: false })
-      const undo = server.configure?.(() => ({ cluster }))
-      server.start()
-      return undo
-    })
-    await it.until('all say so', () => it.count('peer-refused', { code: 'wrong-cluster' }) >= servers.length)
-    assert.equal(it.cluster.leader(), undefined)
-    for (const [i, server] of servers.entries()) {
-      undos[i]?.()
-      server.crash()
+      server.configure?.(() => ({ cluster }))
       server.start()
     }
+    await it.until('it is reported', () => it.count('peer-refused', { code: 'wrong-cluster' }) > 0)
     await it.leader()
   },
 )
