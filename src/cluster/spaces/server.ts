@@ -136,7 +136,10 @@ export function openServer(
 function lifeCycleOf(
   context: SpacesContext,
   spaces: Spaces,
-): Pick<Server, 'objectUptime' | 'need' | 'levels' | 'formerSelf' | 'discovery' | 'homePeers' | 'hasJoined' | 'replicaView'> {
+): Pick<
+  Server,
+  'objectUptime' | 'need' | 'levels' | 'formerSelf' | 'discovery' | 'homePeers' | 'hasJoined' | 'replicaView'
+> {
   const { levels, directory } = context.member
   return {
     objectUptime: objectUptime(context.member),
