@@ -12,9 +12,9 @@ import {
   createRuleCache,
 } from '../objects/s3/index.ts'
 import { clientTlsOf, type ServerOptions } from '../cluster/member/index.ts'
-import { createBlobStorage, type BlobStorage, type BlobMetrics } from '../objects/placement-groups/index.ts'
+import { createBlobStorage, type BlobStorage, type BlobMetrics, openScrubFile } from '../objects/placement-groups/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
-import { OBJECT_METADATA_SPACE } from '../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE, OBJECT_PATHS } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 import { measureObjectSpace } from './object-disk-space.ts'
 import { createObjectPacking } from './object-packing.ts'
@@ -103,6 +103,7 @@ export function startObjectStorage(
     leads,
     followers: [rules.follower, packing.follower],
     ...(scrubMs !== undefined && { scrubMs }),
+    scrubFile: openScrubFile(world, server.tasks, `${options.dataDirectory}/past.scrub`),
     pageRecords,
     roomBytes,
     openChunks: (generation) =>
@@ -129,6 +130,7 @@ export function startObjectStorage(
   const background = [expireUploads(clusterClockWorld, expiration), s3.applyRules(expiration), replicas, packing]
   return {
     ...s3,
+    unary: new Map([...s3.unary, [OBJECT_PATHS.scrub, blobStorage.scrub]]),
     resize: replicas.resize,
     streaming: backupStreams(world, server, routes, s3.streaming, { store, blobs: blobStorage.blobs }),
     services: blobStorage.services,

@@ -12,6 +12,7 @@ import { createAccessKey, deleteAccessKey, listAccessKeys } from './access-keys.
 import { copyTo, createBucket, deleteBucket, listBuckets, openRestored } from './bucket.ts'
 import { checkBucket } from './bucket-check.ts'
 import { changePublicAccess } from './bucket-public.ts'
+import { scrubBuckets } from './bucket-scrub.ts'
 import { changeVersions, undelete } from './bucket-versions.ts'
 import type { ObjectClient } from './object-client.ts'
 import { requireBucket } from './require-bucket.ts'
@@ -137,6 +138,16 @@ export const BUCKET_COMMAND: Command = noun({
       ignores: [...IGNORED_BY_READS, 'recursive'],
       examples: ['verify --without S1,S2'],
       run: async ([bucket], parsed, output) => checkBucket(bucket, parsed, output),
+    },
+    {
+      name: 'scrub',
+      summary: 'read all blobs on every server now, compare their checksums, and repair damage',
+      usage: '',
+      details: [
+        'Blobs hold the large and the packed objects of all buckets. If this command is interrupted, the servers continue, and running it again waits for them.',
+        'Exits with 1 if a blob could not be repaired, or a server could not be scrubbed.',
+      ],
+      run: connected(async ({ client, session, output }) => scrubBuckets(client, session, output)),
     },
     {
       name: 'open',

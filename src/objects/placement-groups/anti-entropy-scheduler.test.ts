@@ -9,7 +9,8 @@ import { type SchedulerContext, createAntiEntropyScheduler } from './anti-entrop
 import { createDeletions } from './deletions.ts'
 import { replicaOn, memoryMetadata } from './fake-space.testkit.ts'
 import { encodePlacementGroup } from './records.ts'
-import { scrub } from './scrubber.ts'
+import type { ScrubFile, ScrubProgress } from './scrub-progress.ts'
+import { startScrubber } from './scrubber.ts'
 
 const DAY_MS = 86_400_000
 const SELF = memberId(1n)
@@ -180,6 +181,11 @@ test('a failed chunk removal is reported, and only recent deletions are remember
   }
 })
 
+function memoryFile(): ScrubFile {
+  let stored: ScrubProgress = {}
+  return { load: (done) => done({ ...stored }), save: (progress) => void (stored = { ...progress }) }
+}
+
 test('the scrubber reads each committed local blob once a month, even if a response is lost', () => {
   const { around, metadata, record } = begin()
   for (let group = 41; group < PLACEMENT_GROUPS; group++)
@@ -197,12 +203,13 @@ test('the scrubber reads each committed local blob once a month, even if a respo
   around.onRequest = () => (questions++ === 0 ? 'lost before' : 'answered')
   const checked: BlobName[] = []
   const { world } = around
-  scrub({
+  startScrubber({
+    scrubFile: memoryFile(),
     world,
     self: SELF,
     metadata,
     tasks: createTasks(world),
-    check: ({ blob }, done) => (checked.push(blob), done()),
+    check: ({ blob }, done) => (checked.push(blob), done('intact')),
   })
   around.pass(30 * DAY_MS + 60_000)
   // The wall clock decides where the cycle begins.
@@ -222,10 +229,64 @@ test('a server that restarts often scrubs every placement group in a month', () 
     const { world } = around
     const context = { world, self: SELF, metadata, tasks: createTasks(world) }
     for (let passedMs = 0; passedMs <= 30 * DAY_MS; passedMs += uptimeMs) {
-      const task = scrub({ ...context, check: ({ blob }, done) => (checked.add(blob.group), done()) })
+      const task = startScrubber({ ...context, scrubFile: memoryFile(), check: ({ blob }, done) => (checked.add(blob.group), done('intact')) })
       around.pass(uptimeMs)
       task.end()
     }
     assert.deepEqual(checked, new Set(groups), `with an uptime of ${uptimeMs} ms`)
   }
+})
+
+test('an interrupted scrub resumes at its blob, and makes up for the turns that it missed', () => {
+  const { around, metadata, record } = begin()
+  const blobs = [3, 4, 5, 20].flatMap((group) => ['a', 'b', 'c'].map((letter) => blobOf(letter, group)))
+  for (const blob of blobs) record(blob, 1)
+  const { world } = around
+  const context = { world, self: SELF, metadata, tasks: createTasks(world), scrubFile: memoryFile() }
+  const checked = new Set<string>()
+  // The server runs for four hours a day, and stops in its second blob.
+  for (let day = 0; day < 50; day++) {
+    let started = 0
+    const scrubber = startScrubber({
+      ...context,
+      check({ blob }, done) {
+        if (started++ > 0) return
+        checked.add(JSON.stringify(blob))
+        done('intact')
+      },
+    })
+    around.pass(DAY_MS / 6)
+    scrubber.end()
+    around.pass((DAY_MS * 5) / 6)
+  }
+  assert.deepEqual(checked, new Set(blobs.map((blob) => JSON.stringify(blob))))
+})
+
+test('a scrub on demand counts each blob once across a restart, and only lasting damage as unrepaired', () => {
+  const { around, metadata, record } = begin()
+  for (const letter of 'abcd') record(blobOf(letter, 7), 10)
+  const verdicts = ['busy', 'repaired', undefined, 'unrepaired', 'intact', 'unrepaired', 'unrepaired', 'intact'] as const
+  const { world } = around
+  const context = { world, self: SELF, metadata, tasks: createTasks(world), scrubFile: memoryFile() }
+  let checked = ''
+  const start = () =>
+    startScrubber({
+      ...context,
+      check({ blob }, done) {
+        const verdict = verdicts[checked.length]
+        checked += blob.id.charAt(0)
+        if (verdict !== undefined) done(verdict)
+      },
+    })
+  const first = start()
+  first.request('one')
+  around.pass(10_000)
+  assert.equal(first.request('joins').blobs, 1)
+  first.end()
+  const second = start()
+  around.pass(10_000)
+  assert.equal(checked, 'aabbbccd')
+  const counts = { groups: PLACEMENT_GROUPS, blobs: 4, bytes: 40, repaired: 1, unrepaired: 1, isComplete: true }
+  for (const id of ['one', 'joins']) assert.deepEqual(second.request(id), { ...counts, memberId: SELF, error: '' })
+  assert.equal(second.request('new').isComplete, false)
 })

@@ -25,6 +25,10 @@ import { createReplicaSets, type BlobReplicaSets } from './replica-sets.ts'
 import { repairSources } from './read-sources.ts'
 import type { InspectBlobs, MetadataSpace, MetadataSpaceContext, PrefixWatcher } from '../metadata/index.ts'
 import { createMetadataSpace, createBlobLeases } from '../metadata/index.ts'
+import type { ScrubFile } from './scrub-progress.ts'
+import { startScrubber, type Scrubber } from './scrubber.ts'
+import { clusterScrubHandler, serverScrubHandler, type ScrubHandlersContext } from './scrub-handlers.ts'
+import type { UnaryHandler } from '../../api/listener/index.ts'
 
 /** How often a server checks whether the object metadata space has been created. */
 const POLL_MS = 5_000
@@ -48,6 +52,7 @@ export type BlobStorageContext = MetadataSpaceContext &
     readonly followers: readonly PrefixWatcher[]
     /** The duration of one full scrub cycle. */
     readonly scrubMs?: number
+    readonly scrubFile: ScrubFile
     /** Returns the local disk's free space for blobs. */
     readonly roomBytes: () => number
     /** Opens the local chunk store for one generation of the object metadata space. */
@@ -60,6 +65,8 @@ export type BlobStorage = {
   readonly packBlobs: Blobs
   readonly follow: MetadataSpace['follow']
   readonly services: ChunkServices
+  /** Serves `OBJECT_PATHS.scrub`. */
+  readonly scrub: UnaryHandler
   readonly inspect: InspectBlobs
   readonly replicaSets: BlobReplicaSets
   readonly metrics: () => BlobMetrics
@@ -87,6 +94,7 @@ export function createBlobStorage(options: BlobStorageContext): BlobStorage {
   const peers = createPeers(context)
   let chunks: ChunkStore | undefined
   let reconciler: Reconciler | undefined
+  let scrubber: Scrubber | undefined
   let watches: BlobWatches | undefined
   let waiting: ((chunks: ChunkStore | undefined) => void)[] = []
   let isClosed = false
@@ -137,7 +145,9 @@ export function createBlobStorage(options: BlobStorageContext): BlobStorage {
       if (generation.ok && !isClosed) {
         chunks = observeWrites(openChunks(generation.value.toString(16)), (blob) => reconciler?.onWritten(blob))
         reconciler = createReconciler({ ...context, metadata, readAnywhere: readAnywhere(chunks), map, chunks })
+        scrubber = startScrubber({ ...context, metadata, check: reconciler.verify })
         const working = [
+          scrubber,
           collectGarbage({ ...context, metadata }),
           expirePins({ ...context, metadata, leastRoomBytes: capacity.minFreeBytes }),
           rebalanceGroups({ ...fenced, map, capacities: capacity }),
@@ -168,6 +178,12 @@ export function createBlobStorage(options: BlobStorageContext): BlobStorage {
   const emptiedTask = recordEmptiedServers({ ...context, metadata, isOn: map.isOn })
   emptiedTask.wake()
 
+  const scrubHere: ScrubHandlersContext['scrubHere'] = (id, done) => {
+    if (scrubber !== undefined) return done(ok(scrubber.request(id)))
+    opening.wake()
+    return done(METADATA_UNAVAILABLE)
+  }
+
   const blobsOver = (space: MetadataSpace, waitsForAll: boolean): Blobs => {
     const leases = createBlobLeases(world, space)
     return createBlobs({ world, self, metadata: space, map, leases, peers, places, open, onDamage, waitsForAll })
@@ -177,7 +193,8 @@ export function createBlobStorage(options: BlobStorageContext): BlobStorage {
     blobs: blobsOver(metadata, false),
     packBlobs: blobsOver(beyondQuota(metadata), true),
     follow: metadata.follow,
-    services: chunkServices({ ...context, open, localStats, onDamage, onMissing }),
+    services: chunkServices({ ...context, open, localStats, onDamage, onMissing, scrub: serverScrubHandler({ ...context, peers, scrubHere }) }),
+    scrub: clusterScrubHandler({ ...context, peers, scrubHere }),
     inspect: createInspection({ ...survey, world, metadata, expected: context.expected }),
     replicaSets: createReplicaSets(world, map, survey),
     metrics: () => collectMetrics(map, reconciler, context),

@@ -55,6 +55,7 @@ test('a server deletes no blobs of another generation of the metadata space', ()
       leads: () => false,
       uptime: { timers: () => undefined },
       followers: [],
+      scrubFile: { load() {} },
       closings: { pending: () => [] },
       openChunks: (name: string) => (opened = createChunkStore(world, `files/${name}`)),
     }

@@ -1,16 +1,19 @@
 /**
  * The client for blob transfers between servers. It uses dedicated connections, so that blobs never delay Raft traffic.
  */
-import { EMPTY, err, failure, ok, type Failure } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, ok, type Failure, type Done } from '../../platform/base/index.ts'
 import type { BlobEvents, BlobName, BlobReader, BlobWriter } from '../../storage/blobs/index.ts'
 import type { CallResult, OpenStream, ServerConnection } from '../../client/rpc/index.ts'
-import type { BlobStatsResponse } from '../../protocol/wire/index.ts'
-import { BLOB_PATHS, BLOB_STATS_RESPONSE, BLOB_RANGE } from '../../protocol/wire/index.ts'
+import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import type { BlobStatsResponse, ScrubRequest, ServerScrub } from '../../protocol/wire/index.ts'
+import { BLOB_PATHS, BLOB_STATS_RESPONSE, BLOB_RANGE, SCRUB_REQUEST, SERVER_SCRUB } from '../../protocol/wire/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
 
 /** The write deadline is long enough for a 5 GiB blob. PING detects dead peers much sooner. */
 const WRITE_MS = 86_400_000
 const READ_MS = 10_000
+/** Less than a client waits for the status of all servers. */
+const SCRUB_STATUS_MS = 3_000
 /** What one call asks for. It must arrive within `READ_MS`, also on a slow link that many reads share. */
 const READ_BYTES = 262_144
 /**
@@ -24,6 +27,7 @@ export type Peers = {
   readonly read: (server: Address, blob: BlobName, from: number, to: number) => BlobReader
   /** Fetches a server's statistics per placement group. Calls back with undefined on failure or timeout. */
   readonly tallies: (server: Address, untilMs: number, done: (response: BlobStatsResponse | undefined) => void) => void
+  readonly scrub: (server: Address, request: ScrubRequest, done: Done<ServerScrub>) => void
 }
 
 export type PeersContext = {
@@ -151,6 +155,8 @@ export function createPeers({ world, token, borrow }: PeersContext): Peers {
       }
     },
 
+    scrub: (server, request, done) => requestScrub({ world, token, borrow }, server, request, done),
+
     tallies(server, untilMs, done) {
       const requestRange = (isFirst: boolean): void => {
         const { connection, release } = borrow(server)
@@ -167,6 +173,18 @@ export function createPeers({ world, token, borrow }: PeersContext): Peers {
       requestRange(true)
     },
   }
+}
+
+function requestScrub(context: PeersContext, server: Address, request: ScrubRequest, done: Done<ServerScrub>): void {
+  const { connection, release } = context.borrow(server)
+  const metadata = (): ReadonlyMap<string, string> => new Map([['token', context.token()]])
+  const deadlineMs = context.world.clock.monotonicMs() + SCRUB_STATUS_MS
+  connection.call({ path: BLOB_PATHS.scrub, metadata, message: SCRUB_REQUEST.encode(request), deadlineMs }, (result) => {
+    release()
+    if (result.message !== undefined) return done(SERVER_SCRUB.decode(result.message))
+    if (result.status.code === GRPC_STATUS.unimplemented) return done(err(failure('unimplemented', 'it needs version 0.9.0 or newer')))
+    return done(err(failure('unreachable', result.status.message || 'it does not respond')))
+  })
 }
 
 const PEER_CODES = ['disk-full', 'not-found', 'data-corrupt', 'disk-failed', 'too-many-requests'] as const

@@ -27,6 +27,7 @@ export type ServingContext = {
   readonly open: (done: (chunks: ChunkStore | undefined) => void) => void
   /** Returns this server's statistics per placement group. */
   readonly localStats: () => BlobStatsResponse
+  readonly scrub: UnaryHandler
   /** Called when a peer's read finds the local replica corrupt. */
   readonly onDamage: (blob: BlobName) => void
   /** Called when a peer's read finds a chunk missing locally. */
@@ -50,7 +51,7 @@ function rangeIn(message: Uint8Array): Result<BlobRange> {
   )
 }
 
-export function chunkServices({ world, isServer, open, localStats, ...found }: ServingContext): ChunkServices {
+export function chunkServices({ world, isServer, open, localStats, scrub, ...found }: ServingContext): ChunkServices {
   const read: UnaryHandler = (message, call) => {
     if (!isServer(call.metadata.get('token'))) return call.fail(toStatus(NOT_A_PEER))
     const range = rangeIn(message)
@@ -148,6 +149,7 @@ export function chunkServices({ world, isServer, open, localStats, ...found }: S
     unary: new Map([
       [BLOB_PATHS.read, read],
       [BLOB_PATHS.tallies, stats],
+      [BLOB_PATHS.scrub, scrub],
     ]),
     streaming: new Map([[BLOB_PATHS.write, write]]),
   }

@@ -18,7 +18,7 @@ import type { BlobState } from './lost-blobs.ts'
 import { repairBlob } from './repair.ts'
 import type { PlacementGroup, PlacementGroupRecord } from './records.ts'
 import { needsAntiEntropy, fingerprintOf, afterVerified } from './records.ts'
-import { verifyBlob, scrub } from './scrubber.ts'
+import { verifyBlob, type BlobVerdict } from './scrubber.ts'
 import type { PlacementMap } from './placement-map.ts'
 import { readBlobState } from './group-scan.ts'
 import { createGroupStats, sizeOf, type GroupStatsTable } from './group-stats.ts'
@@ -52,6 +52,8 @@ export interface Reconciler {
   compareAll(): void
   /** Verifies a local blob that is suspected to be corrupt, and repairs its bad chunks. */
   check(blob: BlobName): void
+  /** The same for a scrub, which has read the blob's records. */
+  readonly verify: (state: BlobState, done: (verdict: BlobVerdict) => void) => void
   /** Schedules anti-entropy after a peer failed to find a blob on this server. */
   miss(blob: BlobName): void
   close(): void
@@ -61,7 +63,6 @@ export type ReconcilerContext = Omit<AntiEntropyContext, 'fetchSlots'> & {
   readonly tasks: Tasks
   readonly map: PlacementMap
   readonly chunks: ChunkStore
-  readonly scrubMs?: number
 }
 
 export function createReconciler(options: ReconcilerContext): Reconciler {
@@ -148,14 +149,14 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
     })
   }
 
-  const repair = (state: BlobState, done: () => void): void => {
+  const repair = (state: BlobState, done: (verdict: BlobVerdict) => void): void => {
     const { blob, note } = state
-    if (checking.has(blob.id) || isClosed) return done()
+    if (checking.has(blob.id) || isClosed) return done('busy')
     checking.add(blob.id)
     return verifyBlob(world, chunks, { blob, sizeBytes: note.sizeBytes }, (missing, damaged) => {
       if (missing.length === 0) {
         checking.delete(blob.id)
-        return done()
+        return done('intact')
       }
       return repairBlob(context, chunks, { asked: state, missing }, (outcome) => {
         checking.delete(blob.id)
@@ -164,16 +165,15 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
         if (outcome === 'whole') damage.repaired += damaged
         if (damaged > 0) world.diagnostics.log('warn', 'files-damaged', { part: blob.id, chunks: damaged, outcome })
         compare(blob.group)
-        done()
+        done(outcome === 'whole' ? 'repaired' : 'unrepaired')
       })
     })
   }
 
-  const checks = scrub({ ...context, check: repair })
-
   return {
     tallies: stats,
     damage,
+    verify: repair,
     onBlob({ stored, isDeleted, before }) {
       const blob = blobOfKey(stored.key)
       const { id } = blob
@@ -233,7 +233,6 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
     },
     close() {
       isClosed = true
-      checks.end()
       antiEntropy.close()
     },
   }

@@ -75,6 +75,9 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     OBJECT_BACKUP_PATHS.readBlob,
     BLOB_PATHS.read,
     BLOB_PATHS.tallies,
+    // A scrub changes nothing that a client can read, and its id makes a duplicate start none.
+    OBJECT_PATHS.scrub,
+    BLOB_PATHS.scrub,
   ],
   session: [
     ...etcd('KV', 'Put DeleteRange Txn Compact'),

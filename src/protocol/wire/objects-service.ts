@@ -30,6 +30,8 @@ export const OBJECT_PATHS = {
   allow: '/skein.v1.Files/Allow',
   listUsers: '/skein.v1.Files/ListUsers',
   check: '/skein.v1.Files/Check',
+  /** Scrubs every server: `ScrubRequest` → `ScrubResponse` (`blob-service.ts`). Since 0.9.0. */
+  scrub: '/skein.v1.Files/Scrub',
   /** Reads or sets a bucket's versioning: `VersioningRequest` → `VersioningResponse` (`objects-versioning.ts`). */
   keep: '/skein.v1.Files/KeepVersions',
   /** Undeletes objects: `UndeleteRequest` → `UndeleteResponse`. Requires write permission on the bucket. */

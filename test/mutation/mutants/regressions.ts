@@ -205,8 +205,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/placement-groups/scrubber.ts',
-        text: 'Math.floor(startMs / everyMs) % PLACEMENT_GROUPS',
-        replacement: '0',
+        text: 'group: (turn + PLACEMENT_GROUPS) % PLACEMENT_GROUPS',
+        replacement: 'group: turn - currentTurn',
       },
     ],
     test: {
