@@ -21,7 +21,10 @@ export async function scrubCluster(
   let workedMs = clock.monotonicMs()
   try {
     for (;;) {
-      const response = await call({ path: OBJECT_PATHS.scrub, message, writes: false, decode: SCRUB_RESPONSE.decode }, {})
+      const response = await call(
+        { path: OBJECT_PATHS.scrub, message, writes: false, decode: SCRUB_RESPONSE.decode },
+        {},
+      )
       for (const server of response.servers) if (server.isComplete) completed.set(server.memberId, server)
       const servers = response.servers.map((server) => completed.get(server.memberId) ?? server)
       const pending = servers.filter(({ isComplete }) => !isComplete)

@@ -10,6 +10,8 @@ const RESERVED_BYTES = 2_147_483_648
 const RESERVED_FRACTION = 0.05
 /** Each blob is a file, so small ones can exhaust the inodes of a half-empty disk, and the WAL needs new segments. */
 const RESERVED_INODES = 65_536
+/** The part of the reserve that rewrites of packs may use, because they free more than they take. */
+const SPARE_FRACTION = 1 / 2
 const POLL_MS = 5_000
 
 /** What objects may still use. Infinity if unknown. Without an inode, no bytes are available either. */
@@ -24,6 +26,18 @@ export function objectSpaceOf(space: DiskSpace | undefined): ObjectSpace {
   // A file system without a limit, such as ramfs, reports a size of 0.
   const bytes = space.sizeBytes === 0 ? Infinity : beyondReserve(space.freeBytes, space.sizeBytes, RESERVED_BYTES)
   return { bytes: inodes === 0 ? 0 : bytes, inodes }
+}
+
+/** The bytes of the reserve that rewrites of packs may still use. */
+export function spareBytesOf(space: DiskSpace | undefined): number {
+  if (space === undefined) return 0
+  const spareOf = (free: number, total: number, maxReserve: number): number => {
+    const reserve = Math.min(maxReserve, total * RESERVED_FRACTION)
+    return Math.max(0, Math.floor(Math.min(free, reserve) - reserve * (1 - SPARE_FRACTION)))
+  }
+  const { inodes, freeBytes, sizeBytes } = space
+  if (inodes !== undefined && spareOf(inodes.free, inodes.total, RESERVED_INODES) === 0) return 0
+  return spareOf(freeBytes, sizeBytes, RESERVED_BYTES)
 }
 
 /** Returns a getter for the space available to objects. While `isUsed`, logs when it runs out or recovers. */

@@ -16,7 +16,7 @@ type PackingParts = {
   readonly store: MetadataStore
   readonly leads: () => boolean
   /** The blob storage runs the packing's watch, and so is created later. */
-  readonly blobs: () => Pick<BlobStorage, 'packBlobs' | 'follow'>
+  readonly blobs: () => Pick<BlobStorage, 'packBlobs' | 'follow' | 'rewriteRoom'>
 }
 
 export function createObjectPacking(
@@ -41,6 +41,7 @@ export function createObjectPacking(
     store,
     blobs: blobs().packBlobs,
     follow: blobs().follow,
+    room: blobs().rewriteRoom,
     leads,
     isDue: () => quota.wantsPacks(0),
     isSendingSnapshot: () => spaces.isSendingSnapshot(OBJECT_METADATA_SPACE),

@@ -12,11 +12,16 @@ import {
   createRuleCache,
 } from '../objects/s3/index.ts'
 import { clientTlsOf, type ServerOptions } from '../cluster/member/index.ts'
-import { createBlobStorage, type BlobStorage, type BlobMetrics, openScrubFile } from '../objects/placement-groups/index.ts'
+import {
+  createBlobStorage,
+  type BlobStorage,
+  type BlobMetrics,
+  openScrubFile,
+} from '../objects/placement-groups/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import { OBJECT_METADATA_SPACE, OBJECT_PATHS } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
-import { measureObjectSpace } from './object-disk-space.ts'
+import { measureObjectSpace, spareBytesOf } from './object-disk-space.ts'
 import { createObjectPacking } from './object-packing.ts'
 import { knownHosts } from './known-hosts.ts'
 import { manageMetadataReplicas, type MetadataReplicas } from './metadata-replicas.ts'
@@ -74,7 +79,7 @@ export function startObjectStorage(
   { routes, supportsChecksums }: ObjectRoutes,
 ): ObjectStorage {
   const { spaces } = server
-  const { scrubMs, dayMs, pageRecords, chunkBytes, blockBytes } = { ...SIZES, ...options.tuning?.files }
+  const { scrubMs, dayMs, pageRecords } = { ...options.tuning?.files }
   const calls = createInnerCalls(world, routes)
   // Use the cluster's clock, so one skewed server cannot affect upload expiry, signature checks or object dates.
   const clusterClockWorld: World = { ...world, clock: server.clock }
@@ -103,11 +108,8 @@ export function startObjectStorage(
     leads,
     followers: [rules.follower, packing.follower],
     ...(scrubMs !== undefined && { scrubMs }),
-    scrubFile: openScrubFile(world, server.tasks, `${options.dataDirectory}/past.scrub`),
     pageRecords,
-    roomBytes,
-    openChunks: (generation) =>
-      createChunkStore(world, `${options.dataDirectory}/files/${generation}`, { chunkBytes, blockBytes }, roomBytes),
+    ...localDiskOf(world, options, server, roomBytes),
   })
   server.setBlobLocations({ ...blobStorage, blobBytes: () => blobStorage.metrics().stored.bytes })
   const counters = countRequests(world)
@@ -149,6 +151,31 @@ export function startObjectStorage(
       blobStorage.close()
       pool.close()
     },
+  }
+}
+
+/** What the blob store keeps on this server's disk, and the room that it has there. */
+function localDiskOf(
+  world: World,
+  { dataDirectory, tuning }: ServerOptions,
+  { tasks }: Server,
+  roomBytes: () => number,
+): Pick<Parameters<typeof createBlobStorage>[0], 'roomBytes' | 'spareBytes' | 'scrubFile' | 'openChunks'> {
+  const { chunkBytes, blockBytes } = { ...SIZES, ...tuning?.files }
+  const spareBytes = (): number => spareBytesOf(world.diskSpace?.(dataDirectory))
+  const rewriteRoomBytes = (): number => roomBytes() + spareBytes()
+  return {
+    roomBytes,
+    spareBytes,
+    scrubFile: openScrubFile(world, tasks, `${dataDirectory}/past.scrub`),
+    openChunks: (generation) =>
+      createChunkStore(
+        world,
+        `${dataDirectory}/files/${generation}`,
+        { chunkBytes, blockBytes },
+        roomBytes,
+        rewriteRoomBytes,
+      ),
   }
 }
 

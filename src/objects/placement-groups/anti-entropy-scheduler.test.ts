@@ -229,7 +229,11 @@ test('a server that restarts often scrubs every placement group in a month', () 
     const { world } = around
     const context = { world, self: SELF, metadata, tasks: createTasks(world) }
     for (let passedMs = 0; passedMs <= 30 * DAY_MS; passedMs += uptimeMs) {
-      const task = startScrubber({ ...context, scrubFile: memoryFile(), check: ({ blob }, done) => (checked.add(blob.group), done('intact')) })
+      const task = startScrubber({
+        ...context,
+        scrubFile: memoryFile(),
+        check: ({ blob }, done) => (checked.add(blob.group), done('intact')),
+      })
       around.pass(uptimeMs)
       task.end()
     }
@@ -265,7 +269,16 @@ test('an interrupted scrub resumes at its blob, and makes up for the turns that 
 test('a scrub on demand counts each blob once across a restart, and only lasting damage as unrepaired', () => {
   const { around, metadata, record } = begin()
   for (const letter of 'abcd') record(blobOf(letter, 7), 10)
-  const verdicts = ['busy', 'repaired', undefined, 'unrepaired', 'intact', 'unrepaired', 'unrepaired', 'intact'] as const
+  const verdicts = [
+    'busy',
+    'repaired',
+    undefined,
+    'unrepaired',
+    'intact',
+    'unrepaired',
+    'unrepaired',
+    'intact',
+  ] as const
   const { world } = around
   const context = { world, self: SELF, metadata, tasks: createTasks(world), scrubFile: memoryFile() }
   let checked = ''

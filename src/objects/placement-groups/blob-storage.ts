@@ -19,7 +19,7 @@ import { watchBlobs, type BlobWatches } from './blob-watches.ts'
 import { createBlobs } from './blobs.ts'
 import { createPeers, type PeersContext } from './peer-client.ts'
 import { chunkServices, type ChunkServices } from './peer-handlers.ts'
-import { createCapacityTracker } from './capacity.ts'
+import { createCapacityTracker, type CapacityTracker } from './capacity.ts'
 import { createPlacementMap, type PlacementMap } from './placement-map.ts'
 import { createReplicaSets, type BlobReplicaSets } from './replica-sets.ts'
 import { repairSources } from './read-sources.ts'
@@ -55,6 +55,8 @@ export type BlobStorageContext = MetadataSpaceContext &
     readonly scrubFile: ScrubFile
     /** Returns the local disk's free space for blobs. */
     readonly roomBytes: () => number
+    /** Returns what rewrites of packs may use beyond that. */
+    readonly spareBytes: () => number
     /** Opens the local chunk store for one generation of the object metadata space. */
     readonly openChunks: (generation: string) => ChunkStore
   }
@@ -63,6 +65,7 @@ export type BlobStorage = {
   readonly blobs: Blobs
   /** For packs, which free quota and so may exceed it. No client waits for one, so it goes to all replicas. */
   readonly packBlobs: Blobs
+  readonly rewriteRoom: CapacityTracker['rewriteRoom']
   readonly follow: MetadataSpace['follow']
   readonly services: ChunkServices
   /** Serves `OBJECT_PATHS.scrub`. */
@@ -127,7 +130,10 @@ export function createBlobStorage(options: BlobStorageContext): BlobStorage {
         repairSources({ world, self, places, peers, map }, here, blob, from / here.chunkBytes),
       )
 
-  const localStats = (): BlobStatsResponse => listGroupStats(reconciler?.tallies, roomBytes())
+  const localStats = (): BlobStatsResponse => ({
+    ...listGroupStats(reconciler?.tallies, roomBytes()),
+    spareBytes: context.spareBytes(),
+  })
   const survey = { self, places, localStats, fetchStats: peers.tallies }
   const capacity = createCapacityTracker({ ...survey, world, map })
   const onDamage = (blob: BlobName): void => reconciler?.check(blob)
@@ -192,8 +198,16 @@ export function createBlobStorage(options: BlobStorageContext): BlobStorage {
   return {
     blobs: blobsOver(metadata, false),
     packBlobs: blobsOver(beyondQuota(metadata), true),
+    rewriteRoom: capacity.rewriteRoom,
     follow: metadata.follow,
-    services: chunkServices({ ...context, open, localStats, onDamage, onMissing, scrub: serverScrubHandler({ ...context, peers, scrubHere }) }),
+    services: chunkServices({
+      ...context,
+      open,
+      localStats,
+      onDamage,
+      onMissing,
+      scrub: serverScrubHandler({ ...context, peers, scrubHere }),
+    }),
     scrub: clusterScrubHandler({ ...context, peers, scrubHere }),
     inspect: createInspection({ ...survey, world, metadata, expected: context.expected }),
     replicaSets: createReplicaSets(world, map, survey),

@@ -98,7 +98,7 @@ export function createBlobs(context: BlobsContext): Blobs {
     giveUp(blob)
   }
 
-  const begin: Blobs['begin'] = ({ onRoom, onFailure }) => {
+  const begin: Blobs['begin'] = ({ onRoom, onFailure, rewriteBytes }) => {
     /** The upload's blob id and lease, set once the blob's metadata record has been written. */
     let named: ReservedBlob | undefined
     let isFinished = false
@@ -125,7 +125,7 @@ export function createBlobs(context: BlobsContext): Blobs {
           named = taken
           const group = map.get(taken.blob.group)
           if (group === undefined) return upload.fail(TOO_FEW_SERVERS)
-          const targets = targetsOf(context, choice, group, localChunks)
+          const targets = targetsOf(context, choice, group, localChunks, rewriteBytes)
           const pieceBytes =
             localChunks === undefined ? undefined : Math.min(PIECE_BYTES, localChunks.chunkBytes / MIN_PIECES)
           return upload.open(taken.blob, targets, durabilityCheck(context, taken.blob, targets), pieceBytes)

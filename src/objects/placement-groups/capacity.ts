@@ -18,6 +18,8 @@ export type CapacityTracker = {
   readonly poll: (done: (room: Capacity) => void) => void
   /** Calls back with the free space of the fullest server. */
   readonly minFreeBytes: (done: (bytes: number) => void) => void
+  /** How much a sweep of packs may write, and whether uploads are refused, on most servers as of the last poll. */
+  readonly rewriteRoom: () => { readonly bytes: number; readonly isFull: boolean }
 }
 
 export type CapacityContext = SurveyContext & {
@@ -35,6 +37,7 @@ export function createCapacityTracker(context: CapacityContext): CapacityTracker
   /** The last reported free space of each server, kept through short outages. */
   const capacities = new Map<MemberId, number>()
   const sizes = new Map<GroupId, number>()
+  let rewriteRoom = { bytes: UNLIMITED, isFull: false }
   let polledMs = Number.NEGATIVE_INFINITY
   let joiningReplicas: readonly JoiningReplica[] = []
 
@@ -55,6 +58,7 @@ export function createCapacityTracker(context: CapacityContext): CapacityTracker
   const record = (responses: Survey): void => {
     const members = new Set(context.places().map(({ server }) => server))
     deleteWhere(capacities, (server) => !members.has(server))
+    rewriteRoom = rewriteRoomOf(responses)
     const reportedSizes = new Map<GroupId, number>()
     for (const [server, { roomAndOne, groups }] of responses) {
       capacities.set(server, roomAndOne === 0 ? UNLIMITED : roomAndOne - 1)
@@ -82,6 +86,17 @@ export function createCapacityTracker(context: CapacityContext): CapacityTracker
 
   return {
     poll,
+    rewriteRoom: () => rewriteRoom,
     minFreeBytes: (done) => poll(({ of }) => done(Math.min(...context.places().map(({ server }) => of(server))))),
   }
+}
+
+/** The median counts, because a pack needs only most of its replicas. */
+function rewriteRoomOf(responses: Survey): ReturnType<CapacityTracker['rewriteRoom']> {
+  const rooms = Array.from(responses.values(), ({ roomAndOne, spareBytes = 0 }) => ({
+    // Uploads compete for the room outside the reserve.
+    bytes: roomAndOne === 0 ? Number.MAX_SAFE_INTEGER : (roomAndOne - 1) / 2 + spareBytes,
+    isFull: roomAndOne === 1,
+  })).toSorted((a, b) => a.bytes - b.bytes)
+  return rooms[Math.floor((rooms.length - 1) / 2)] ?? { bytes: UNLIMITED, isFull: false }
 }

@@ -2,7 +2,7 @@
  * The client for blob transfers between servers. It uses dedicated connections, so that blobs never delay Raft traffic.
  */
 import { EMPTY, err, failure, ok, type Failure, type Done } from '../../platform/base/index.ts'
-import type { BlobEvents, BlobName, BlobReader, BlobWriter } from '../../storage/blobs/index.ts'
+import type { BlobName, BlobReader, BlobWriter, BlobWrite } from '../../storage/blobs/index.ts'
 import type { CallResult, OpenStream, ServerConnection } from '../../client/rpc/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { BlobStatsResponse, ScrubRequest, ServerScrub } from '../../protocol/wire/index.ts'
@@ -23,7 +23,7 @@ const READ_BYTES = 262_144
 const MAX_WAITING_BYTES = 524_288
 
 export type Peers = {
-  readonly write: (server: Address, blob: BlobName, events: BlobEvents) => BlobWriter
+  readonly write: (server: Address, blob: BlobName, write: BlobWrite) => BlobWriter
   readonly read: (server: Address, blob: BlobName, from: number, to: number) => BlobReader
   /** Fetches a server's statistics per placement group. Calls back with undefined on failure or timeout. */
   readonly tallies: (server: Address, untilMs: number, done: (response: BlobStatsResponse | undefined) => void) => void
@@ -40,7 +40,7 @@ export type PeersContext = {
 export function createPeers({ world, token, borrow }: PeersContext): Peers {
   const metadata = (): ReadonlyMap<string, string> => new Map([['token', token()]])
   return {
-    write(server, blob, { onRoom, onFailure }) {
+    write(server, blob, { onRoom, onFailure, rewriteBytes }) {
       const { connection, release } = borrow(server)
       let stream: OpenStream | undefined
       /** Blob data buffered until the gRPC stream to the peer opens. */
@@ -68,7 +68,9 @@ export function createPeers({ world, token, borrow }: PeersContext): Peers {
         { path: BLOB_PATHS.write, metadata: metadata(), deadlineMs: world.clock.monotonicMs() + WRITE_MS },
         (opened) => {
           stream = opened
-          opened.send(BLOB_RANGE.encode({ ...blob, from: 0, to: 0 }))
+          opened.send(
+            BLOB_RANGE.encode({ ...blob, from: 0, to: 0, ...(rewriteBytes !== undefined && { rewriteBytes }) }),
+          )
           for (const bytes of buffered) opened.send(bytes)
           buffered = []
           if (finished !== undefined) opened.halfClose()
@@ -179,12 +181,16 @@ function requestScrub(context: PeersContext, server: Address, request: ScrubRequ
   const { connection, release } = context.borrow(server)
   const metadata = (): ReadonlyMap<string, string> => new Map([['token', context.token()]])
   const deadlineMs = context.world.clock.monotonicMs() + SCRUB_STATUS_MS
-  connection.call({ path: BLOB_PATHS.scrub, metadata, message: SCRUB_REQUEST.encode(request), deadlineMs }, (result) => {
-    release()
-    if (result.message !== undefined) return done(SERVER_SCRUB.decode(result.message))
-    if (result.status.code === GRPC_STATUS.unimplemented) return done(err(failure('unimplemented', 'it needs version 0.9.0 or newer')))
-    return done(err(failure('unreachable', result.status.message || 'it does not respond')))
-  })
+  connection.call(
+    { path: BLOB_PATHS.scrub, metadata, message: SCRUB_REQUEST.encode(request), deadlineMs },
+    (result) => {
+      release()
+      if (result.message !== undefined) return done(SERVER_SCRUB.decode(result.message))
+      if (result.status.code === GRPC_STATUS.unimplemented)
+        return done(err(failure('unimplemented', 'it needs version 0.9.0 or newer')))
+      return done(err(failure('unreachable', result.status.message || 'it does not respond')))
+    },
+  )
 }
 
 const PEER_CODES = ['disk-full', 'not-found', 'data-corrupt', 'disk-failed', 'too-many-requests'] as const

@@ -114,8 +114,11 @@ export function chunkServices({ world, isServer, open, localStats, scrub, ...fou
       return open((chunks) => {
         if (isFinished) return undefined
         if (chunks === undefined) return fail(CLOSED)
-        const { group, id } = name.value
-        writer = chunks.begin({ group, id }, { onRoom: acknowledge, onFailure: fail })
+        const { group, id, rewriteBytes = 0 } = name.value
+        writer = chunks.begin(
+          { group, id },
+          { onRoom: acknowledge, onFailure: fail, ...(rewriteBytes > 0 && { rewriteBytes }) },
+        )
         const first = buffered
         buffered = []
         for (const bytes of first) take(writer, bytes)

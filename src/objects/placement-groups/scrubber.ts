@@ -86,7 +86,8 @@ export function startScrubber(context: ScrubbingContext): Scrubber {
     if (!hasEnded) running = { cycle: scrubMonthly(context, progress), onDemand: scrubOnDemand(context, progress) }
   })
   return {
-    request: (id) => running?.onDemand.request(id) ?? { ...NOTHING_SCRUBBED, memberId: context.self, error: 'it is starting' },
+    request: (id) =>
+      running?.onDemand.request(id) ?? { ...NOTHING_SCRUBBED, memberId: context.self, error: 'it is starting' },
     end() {
       hasEnded = true
       running?.cycle.end()

@@ -19,12 +19,14 @@ export function targetsOf(
   { onFull }: Pick<GroupChooser, 'onFull'>,
   group: PlacementGroupRecord,
   localChunks: Pick<ChunkStore, 'begin'> | undefined,
+  rewriteBytes?: number,
 ): readonly Target[] {
   const trackingFull =
-    (server: MemberId, begin: Target['begin']): Target['begin'] =>
+    (server: MemberId, begin: ChunkStore['begin']): Target['begin'] =>
     (blob, events) =>
       begin(blob, {
         ...events,
+        rewriteBytes,
         onFailure(reason) {
           if (reason.code === 'disk-full') onFull(server)
           events.onFailure(reason)

@@ -2,7 +2,16 @@
  * `skein.v1.Chunks`: server-only calls that transfer the blobs of large objects. Field numbers never change; fields may
  * be added.
  */
-import { message, stringField, uint64Field, type MessageCodec, boolField, repeatedField, bigUint64Field } from '../etcd/index.ts'
+import {
+  message,
+  stringField,
+  uint64Field,
+  type MessageCodec,
+  boolField,
+  repeatedField,
+  bigUint64Field,
+  optional,
+} from '../etcd/index.ts'
 
 export const BLOB_PATHS = {
   /**
@@ -19,13 +28,21 @@ export const BLOB_PATHS = {
 } as const
 
 /** The byte range [from, to) of a blob. */
-export type BlobRange = { readonly group: number; readonly id: string; readonly from: number; readonly to: number }
+export type BlobRange = {
+  readonly group: number
+  readonly id: string
+  readonly from: number
+  readonly to: number
+  /** Of a write that may use a part of the disk's reserve: the blob's size. Since 0.9.0. */
+  readonly rewriteBytes?: number
+}
 
 export const BLOB_RANGE: MessageCodec<BlobRange> = message('BlobRange', {
   group: uint64Field(1),
   id: stringField(2),
   from: uint64Field(3),
   to: uint64Field(4),
+  rewriteBytes: optional(uint64Field(5)),
 })
 
 /** A new `id` starts a scrub, or joins the running one. A known one only asks for its progress. */
@@ -43,7 +60,14 @@ export type ScrubCounts = {
   readonly unrepaired: number
   readonly isComplete: boolean
 }
-export const NOTHING_SCRUBBED: ScrubCounts = { groups: 0, blobs: 0, bytes: 0, repaired: 0, unrepaired: 0, isComplete: false }
+export const NOTHING_SCRUBBED: ScrubCounts = {
+  groups: 0,
+  blobs: 0,
+  bytes: 0,
+  repaired: 0,
+  unrepaired: 0,
+  isComplete: false,
+}
 
 /** `error` says why the server makes no progress, or is empty. */
 export type ServerScrub = ScrubCounts & { readonly memberId: bigint; readonly error: string }

@@ -2,7 +2,7 @@
  * Messages that check whether all objects are fully replicated, and that report each server's blob statistics. Field
  * numbers never change; fields may be added.
  */
-import type { MessageCodec } from '../etcd/index.ts'
+import { type MessageCodec, optional } from '../etcd/index.ts'
 import {
   BIG_UINT64,
   bigUint64Field,
@@ -112,6 +112,8 @@ export type BlobStatsResponse = {
   readonly groups: readonly PlacementGroupStats[]
   /** Free disk bytes for blobs, plus one, so that protobuf's default 0 means unknown. */
   readonly roomAndOne: number
+  /** What rewrites of packs may use beyond that. Since 0.9.0. */
+  readonly spareBytes?: number
 }
 
 const PLACEMENT_GROUP_STATS: MessageCodec<PlacementGroupStats> = message('ShardTally', {
@@ -124,4 +126,5 @@ const PLACEMENT_GROUP_STATS: MessageCodec<PlacementGroupStats> = message('ShardT
 export const BLOB_STATS_RESPONSE: MessageCodec<BlobStatsResponse> = message('ShardTallies', {
   groups: repeatedField(1, PLACEMENT_GROUP_STATS),
   roomAndOne: uint64Field(2),
+  spareBytes: optional(uint64Field(3)),
 })

@@ -25,6 +25,7 @@ export type {
   ChunkName,
   ChunkStore,
   BlobEvents,
+  BlobWrite,
   BlobName,
   BlobReader,
   Blobs,

@@ -5,7 +5,7 @@ import { chunkOf, directoryOf, pathOf, SIZES, TEMP_SUFFIX, type ChunkContext, ty
 import { readBlob } from './blob-reader.ts'
 import { createBlobWriter } from './blob-writer.ts'
 import { createSemaphore } from './semaphore.ts'
-import type { ChunkName, ChunkStore, BlobEvents, BlobName, BlobWriter } from './types.ts'
+import type { ChunkName, ChunkStore, BlobEvents, BlobName, BlobWriter, BlobWrite } from './types.ts'
 
 /** Maximum number of concurrent disk operations. */
 const MAX_CONCURRENT_IO = 2
@@ -20,12 +20,13 @@ const MAX_BACKLOG_BLOBS = 1_024
 
 type ActiveWriter = ReturnType<typeof createBlobWriter>
 
-/** Creates the blob store. It starts no new chunk unless `freeBytes()` is positive. */
+/** Creates the blob store. It starts no new chunk unless `freeBytes()` is positive, or a rewrite fits its room. */
 export function createChunkStore(
   world: World,
   directory: string,
   sizes: Sizes = SIZES,
   freeBytes: () => number = () => Number.POSITIVE_INFINITY,
+  rewriteRoomBytes: () => number = freeBytes,
 ): ChunkStore {
   const { disk, checksum } = world
   const hasFreeSpace = (): boolean => freeBytes() > 0
@@ -78,7 +79,8 @@ export function createChunkStore(
       done,
     )
 
-  const write = (blob: BlobName, events: BlobEvents, chunk: number | undefined): BlobWriter => {
+  const write = (blob: BlobName, events: BlobWrite, chunk: number | undefined): BlobWriter => {
+    const { rewriteBytes } = events
     let isReleased = false
     const release = (): void => {
       isReleased = true
@@ -88,7 +90,7 @@ export function createChunkStore(
       if (writers?.size === 0) writing.delete(blob.id)
     }
     const writer: ActiveWriter = createBlobWriter(
-      context,
+      rewriteBytes === undefined ? context : { ...context, hasRoom: () => rewriteBytes <= rewriteRoomBytes() },
       blob,
       {
         ...events,
@@ -126,21 +128,17 @@ export function createChunkStore(
     if (completed.size > MAX_RECENT_BLOBS && oldest !== undefined) completed.delete(oldest)
   }
 
-  const rejectWrite = ({ onFailure }: BlobEvents, why: Failure): BlobWriter => {
-    world.endOfTurn(() => onFailure(why))
-    return { waitingBytes: 0, write: () => false, finish() {}, drop() {} }
-  }
-
   const store: ChunkStore = {
     begin(blob, events) {
       const keepsUp = backlogBytes < MAX_BACKLOG_BYTES && flushing.size < MAX_BACKLOG_BLOBS
-      return keepsUp ? write(blob, events, undefined) : rejectWrite(events, TOO_SLOW)
+      return keepsUp ? write(blob, events, undefined) : rejectWrite(world, events, TOO_SLOW)
     },
     stateOf: (blob) => (writing.has(blob.id) ? 'coming' : completed.has(blob.id) ? 'here' : undefined),
     restore({ blob, number }, events) {
       const writers = writing.get(blob.id)
       if (writers !== undefined && (writers.has(undefined) || writers.has(number)))
         return rejectWrite(
+          world,
           events,
           failure('already-exists', `cannot restore the chunk: the blob ${blob.id} is being written`),
         )
@@ -180,6 +178,11 @@ export function createChunkStore(
     chunkBytes: sizes.chunkBytes,
   }
   return store
+}
+
+function rejectWrite(world: World, { onFailure }: BlobEvents, why: Failure): BlobWriter {
+  world.endOfTurn(() => onFailure(why))
+  return { waitingBytes: 0, write: () => false, finish() {}, drop() {} }
 }
 
 const REMOVED = failure('not-found', 'the blob was removed while it was being written')

@@ -21,6 +21,11 @@ export type BlobEvents = {
   readonly onFailure: (why: Failure) => void
 }
 
+export type BlobWrite = BlobEvents & {
+  /** The blob's size, if it replaces larger ones. It may then use a part of the disk's reserve. */
+  readonly rewriteBytes?: number | undefined
+}
+
 export interface BlobWriter {
   /** Bytes of the blob that were accepted but are not yet written to disk. */
   readonly waitingBytes: number
@@ -66,7 +71,7 @@ export interface Blobs {
   /**
    * Starts an upload. A finished blob must be committed by a transaction (`commitBlobOps`) or abandoned with `abandon`.
    */
-  begin(events: BlobEvents): BlobUpload
+  begin(write: BlobWrite): BlobUpload
   /**
    * Call after the transaction to commit the blob failed, possibly because its placement group changed. Yields the same
    * blob if it is still sufficiently replicated, or else a new copy. Yields undefined, and abandons the blob, if the
@@ -81,7 +86,7 @@ export interface Blobs {
 
 /** The blobs on one server's disk. */
 export interface ChunkStore {
-  begin(blob: BlobName, events: BlobEvents): BlobWriter
+  begin(blob: BlobName, write: BlobWrite): BlobWriter
   /** Reads the byte range `[from, to)` of a blob from the local disk. */
   read(blob: BlobName, from: number, to: number): BlobReader
   /**

@@ -92,7 +92,7 @@ export const PACK_MUTANTS: readonly Mutant[] = [
   {
     name: 'packs-old-dead-bytes-kept',
     bug: 'deleted content stays for ever in a pack that is mostly alive',
-    edits: [{ file: SWEEP, text: '(isOld(pack) ? 1 : SPARSE_FRACTION)', replacement: 'SPARSE_FRACTION' }],
+    edits: [{ file: SWEEP, text: '(isOld(pack) ? 1 : sparseFraction)', replacement: 'sparseFraction' }],
     test: {
       file: PACKS_TEST,
       name: 'a pack is rewritten if less than half is alive, or if it is old and has dead bytes',
@@ -143,7 +143,7 @@ export const PACK_MUTANTS: readonly Mutant[] = [
   {
     name: 'packs-damaged-not-rewritten',
     bug: 'the intact objects of a damaged pack stay in it, where repair cannot copy them',
-    edits: [{ file: SWEEP, text: '[...damaged, ...due]', replacement: '[...damaged.slice(0, 0), ...due]' }],
+    edits: [{ file: SWEEP, text: '[...damaged, ...fitting]', replacement: '[...damaged.slice(0, 0), ...fitting]' }],
     test: {
       file: PACKS_TEST,
       name: 'a new loss marker starts one sweep, which empties the damaged pack, on whatever page the marker is',

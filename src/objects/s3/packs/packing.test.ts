@@ -17,6 +17,7 @@ test('objects spill during a snapshot only once much content was written in it',
   let isSending = false
   let revision = 1
   const packing = createPacking(() => ({
+    room: () => ({ bytes: Infinity, isFull: false }),
     uptime: processUptime(world.clock),
     store,
     blobs,
@@ -70,6 +71,7 @@ test('packs are written concurrently, and only one that fails is written again',
   const watchers: PrefixWatcher[] = []
   let uploads = 0
   const packing = createPacking(() => ({
+    room: () => ({ bytes: Infinity, isFull: false }),
     uptime: processUptime(world.clock),
     store,
     blobs: {

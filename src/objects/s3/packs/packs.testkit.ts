@@ -65,6 +65,7 @@ export function openSweeper(service: Service): Sweeper {
       },
     },
     sweepMs: DAY_MS,
+    room: () => ({ bytes: Infinity, isFull: false }),
     uptime: processUptime({ monotonicMs: () => aheadMs }),
     removals: () => removals,
   })

@@ -1,6 +1,6 @@
 /**
- * Runs sweeps (`sweep.ts`): daily, during and after many deletions, after a blob was found damaged, and again after one
- * that has emptied packs. A new leader resumes a long one.
+ * Runs sweeps (`sweep.ts`): daily, during and after many deletions, after any on full disks, after a blob was found
+ * damaged, and again after one that has emptied packs. A new leader resumes a long one.
  */
 import { ok, type AnyFailure, type Done } from '../../../platform/base/index.ts'
 import {
@@ -24,6 +24,7 @@ import {
   type SweepOutcome,
   type SweepResult,
   type SweepCheckpoint,
+  type RewriteRoom,
 } from './sweep.ts'
 import { deadlineOf, moveToPack, type Content, type PackContext } from './write-pack.ts'
 
@@ -37,13 +38,16 @@ const REMOVED_FRACTION = 1 / 10
 const MIN_REMOVALS = 1_000
 /** A sweep checks all loss markers, but those beyond this many new ones may start another. */
 const MAX_NEW_LOSSES = 256
-/** On full disks no pack can be written, and only a later sweep frees any. */
+/** Packs that found no room wait until the grace period of those freed before is over. */
+const RETRY_MS = 720_000
+/** If no pack can be written, only a later sweep frees any. */
 const MAX_REWRITE_FAILURES = 3
 
 export type SweepContext = PackContext &
   Pick<World, 'diagnostics'> & {
     readonly tasks: Pick<Tasks, 'begin'>
     readonly uptime: Uptime
+    readonly room: () => RewriteRoom
     readonly packBytes: number
     readonly pageRecords: number
     /** The longest time between two sweeps. */
@@ -67,6 +71,8 @@ export function startSweeping(context: SweepContext): Task {
   let lossRevision = 0
   let last: SweepOutcome | undefined
   let failures = 0
+  /** Whether this leader's last sweep was one for full disks. */
+  let wasFull = false
 
   const newLosses = (): RangeRequest => ({
     ...lossesFrom(LOST_BLOBS, MAX_NEW_LOSSES),
@@ -83,7 +89,10 @@ export function startSweeping(context: SweepContext): Task {
       const isAgeCheckDue = sinceAgeCheckMs !== undefined && sinceAgeCheckMs >= sweepMs
       const resumeFrom = progress.saved()
       const isStale = record?.ok !== true || Math.abs(nowMs - record.value.createdMs) >= sweepMs
-      const isOverdue = isStale || isAgeCheckDue || resumeFrom !== undefined
+      const room = context.room()
+      const mayFreeRoom = room.isFull && (!wasFull || removals() > removalsAtStart)
+      const isRetryDue = (timers()?.ageMs('retry') ?? 0) >= RETRY_MS
+      const isOverdue = isStale || mayFreeRoom || isRetryDue || isAgeCheckDue || resumeFrom !== undefined
       const manyRemovals = Math.max(MIN_REMOVALS, (last?.pointers ?? 0) * REMOVED_FRACTION)
       const unswept = removals() - removalsAtStart
       const isQuiet = removals() - removalsAtPoll < MIN_REMOVALS
@@ -97,11 +106,12 @@ export function startSweeping(context: SweepContext): Task {
       lossRevision = Math.max(lossRevision, ...losses)
       isInBurst ||= unswept >= manyRemovals
       removalsAtStart = removals()
+      wasFull = room.isFull
       // In an old store every deletion makes a pack due, so a sweep that only follows up would never be the last.
       isFollowUp =
         record?.ok === true && record.value.createdMs === 0 && sinceAgeCheckMs !== undefined && !isAgeCheckDue
       const maxAgeMs = isFollowUp ? Infinity : MAX_AGE_SWEEPS * sweepMs
-      sweep = createSweep({ packBytes, pageRecords, nowMs, maxAgeMs, hasLosses, resumeFrom })
+      sweep = createSweep({ packBytes, pageRecords, nowMs, maxAgeMs, hasLosses, room, resumeFrom })
       return done(ok(), 0)
     })
 
@@ -112,8 +122,11 @@ export function startSweeping(context: SweepContext): Task {
     store.commit({ compare: [], success, failure: [] }, { untilMs: deadlineOf(context), frees: true }, (response) => {
       if (!response.ok) return done(response)
       progress.complete()
+      const hasPostponedPacks = sweep?.hasPostponedPacks() === true
+      if (hasPostponedPacks || failures >= MAX_REWRITE_FAILURES) timers()?.start('retry', RETRY_MS)
+      else timers()?.stop('retry')
       if (!isFollowUp) {
-        const mayFollowUp = outcome.movedObjects > 0 && sweep?.hasPostponedPacks() !== true
+        const mayFollowUp = outcome.movedObjects > 0 && !hasPostponedPacks
         if (mayFollowUp) timers()?.start('age-check', sweepMs)
         else timers()?.stop('age-check')
       }
@@ -164,7 +177,9 @@ export function perform(
       )
     case 'pack':
       // Survivors that have not moved are left to the next sweep.
-      return moveToPack(context, action.contents, (moved) => done(moved.ok ? ok({ type: 'pack' }) : moved))
+      return moveToPack({ ...context, isRewriting: true }, action.contents, (moved) =>
+        done(moved.ok ? ok({ type: 'pack' }) : moved),
+      )
     default:
       action satisfies never
   }

@@ -200,3 +200,15 @@ test('a sweep resumes from each checkpoint, and spares a pack that was written s
     if (at > 6) assert.ok(!resumed.steps.includes('d/'), 'it scans from the start')
   }
 })
+
+test('with little room a sweep empties the sparsest packs that fit, and on full disks also fuller ones', () => {
+  const packs = [{ live: keysOf(3, 'd/a') }, { live: keysOf(2, 'd/b') }, { live: keysOf(6, 'd/c') }]
+  const movedWith = (objects: number, isFull: boolean) => {
+    const { moved, hasPostponed } = sweepOf(packs, { room: { bytes: objects * OBJECT_BYTES, isFull } })
+    return [moved.map((key) => key.charAt(2)).join(''), hasPostponed]
+  }
+  assert.deepEqual(movedWith(1, true), ['', true])
+  assert.deepEqual(movedWith(4, true), ['bb', true])
+  assert.deepEqual(movedWith(99, false), ['aaabb', false])
+  assert.deepEqual(movedWith(99, true), ['aaabbcccccc', false])
+})

@@ -35,6 +35,9 @@ const PACKS_PER_TXN = 100
 const MAX_REWRITTEN_PACKS = 512
 /** A pack is rewritten once less than this fraction of it is alive. */
 const SPARSE_FRACTION = 1 / 2
+const SPARSE_FRACTION_ON_FULL_DISKS = 7 / 8
+/** Of the room for rewrites. The rest is for checksums, and for the WAL's growth. */
+const USABLE_FRACTION = 3 / 4
 
 /** Bounds a checkpoint to about 500 KB. A resumed sweep leaves the fuller packs to the next one. */
 const MAX_CHECKPOINT_PACKS = 10_000
@@ -48,6 +51,9 @@ export type SweepCheckpoint = {
   readonly counts: Omit<SweepOutcome, 'packs'>
 }
 
+/** How many bytes rewrites may take, and whether uploads are refused. */
+export type RewriteRoom = { readonly bytes: number; readonly isFull: boolean }
+
 export type SweepOptions = {
   readonly packBytes: number
   readonly pageRecords: number
@@ -56,6 +62,8 @@ export type SweepOptions = {
   readonly maxAgeMs: number
   /** Whether any blob has a loss marker. */
   readonly hasLosses?: boolean
+  /** Default: unlimited. */
+  readonly room?: RewriteRoom
   readonly resumeFrom?: SweepCheckpoint | undefined
 }
 
@@ -295,21 +303,35 @@ function afterAllMarked(state: State): Phase {
   const damaged = packs.filter(({ blob, liveBytes }) => liveBytes > 0 && state.damaged.has(blob.id))
   const intact = packs.filter(({ blob }) => !state.damaged.has(blob.id))
   const due = packsToRewrite(state, intact)
-  state.hasPostponedPacks = due.length === MAX_REWRITTEN_PACKS
-  for (const { blob } of [...damaged, ...due]) state.rewritten.add(blob.id)
+  const fitting = packsThatFit(due, (state.room?.bytes ?? Infinity) * USABLE_FRACTION)
+  state.hasPostponedPacks = due.length === MAX_REWRITTEN_PACKS || fitting.length < due.length
+  for (const { blob } of [...damaged, ...fitting]) state.rewritten.add(blob.id)
   const empty = packs.filter(({ liveBytes }) => liveBytes === 0).map(({ blob }) => blob)
   return freeOrRewrite(state, empty)
 }
 
 const liveFraction = ({ blob, liveBytes }: SealedPack): number => liveBytes / blob.sizeBytes
 
-function packsToRewrite({ nowMs, maxAgeMs }: State, packs: readonly SealedPack[]): readonly SealedPack[] {
+function packsToRewrite({ nowMs, maxAgeMs, room }: State, packs: readonly SealedPack[]): readonly SealedPack[] {
+  const sparseFraction = room?.isFull === true ? SPARSE_FRACTION_ON_FULL_DISKS : SPARSE_FRACTION
   // A pack that a wrong clock has dated far ahead counts as old.
   const isOld = ({ createdMs }: SealedPack): boolean => Math.abs(nowMs - createdMs) >= maxAgeMs
   return packs
-    .filter((pack) => pack.liveBytes > 0 && liveFraction(pack) < (isOld(pack) ? 1 : SPARSE_FRACTION))
+    .filter((pack) => pack.liveBytes > 0 && liveFraction(pack) < (isOld(pack) ? 1 : sparseFraction))
     .toSorted((a, b) => Number(isOld(b)) - Number(isOld(a)) || liveFraction(a) - liveFraction(b))
     .slice(0, MAX_REWRITTEN_PACKS)
+}
+
+/** Survivors move in key order, so a rewrite that ran out of room could leave one in every pack, and free nothing. */
+function packsThatFit(packs: readonly SealedPack[], roomBytes: number): readonly SealedPack[] {
+  const fitting: SealedPack[] = []
+  let leftBytes = roomBytes
+  for (const pack of packs.toSorted((a, b) => liveFraction(a) - liveFraction(b))) {
+    if (pack.liveBytes > leftBytes) continue
+    leftBytes -= pack.liveBytes
+    fitting.push(pack)
+  }
+  return fitting
 }
 
 function freeOrRewrite(state: State, empty: readonly StoredBlob[]): Phase {

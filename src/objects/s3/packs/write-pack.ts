@@ -38,6 +38,8 @@ export type PackContext = {
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>
   readonly store: Pick<SpaceStore<AnyFailure>, 'read' | 'commit'>
   readonly blobs: Blobs
+  /** Whether its packs replace larger ones, and so may use a part of the disks' reserve. */
+  readonly isRewriting?: boolean
 }
 
 /** The content that a content key had, or pointed to, at its mod revision `revision`. */
@@ -84,7 +86,8 @@ export function writePack(
     commitPack(context, written, (committed) =>
       done(committed.ok ? ok(openPack(committed.value, contents)) : committed),
     )
-  const upload = context.blobs.begin({ onRoom: send, onFailure: (reason) => done(err(reason)) })
+  const rewriteBytes = context.isRewriting === true ? bytes.length : undefined
+  const upload = context.blobs.begin({ rewriteBytes, onRoom: send, onFailure: (reason) => done(err(reason)) })
   send()
 }
 
