@@ -93,7 +93,7 @@ function check(
   const first = pieces.next().value ?? ''
   const format = requestedFormat ?? guessFormat(first)
   const model = requestedModel ?? guessModel(first, format)
-  const result = checkHistory(joined(first, pieces), { format, model, ...options })
+  const result = checkHistory(joined(first, pieces), { format, model, needsRead: true, ...options })
   pieces.return()
   if (!result.ok) {
     const hint = `The file was read as ${format}, ${model}. If that is wrong, give --format and --model.`

@@ -155,7 +155,7 @@ async function awaitRecovery(
 function checkRecorded(text: string): ChaosVerdict {
   if (text === '')
     return { verdict: 'unknown', operations: 0, objects: 0, explanation: ['nothing was recorded'], lines: [] }
-  const found = checkHistory(text, { format: 'skein', model: 'cas-register' })
+  const found = checkHistory(text, { format: 'skein', model: 'cas-register', needsRead: true })
   if (!found.ok)
     throw new SkeinError(failure('internal', `the recorded history cannot be read: ${found.error.message}`))
   const { verdict, operations, objects, explanation, lines } = found.value

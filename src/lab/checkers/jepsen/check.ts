@@ -27,6 +27,8 @@ export type CheckHistoryOptions = SearchLimits &
     readonly model: ModelName
     /** A register's initial value, in EDN. The default depends on the format. */
     readonly initial?: string
+    /** Makes a register or key-value history without a successful read `unknown`, as `skein lab check` does. */
+    readonly needsRead?: boolean
   }
 
 /** Whether a history satisfies its model, and if not, why. */
@@ -66,11 +68,11 @@ function check(chunks: Iterable<string>, options: CheckHistoryOptions): HistoryV
     case 'cas-register': {
       const initial = options.initial ?? dialect.initial
       const objects = registersOf(model === 'register' ? withoutCas(recorded) : recorded, dialect)
-      return linearizabilityVerdict(recorded.count, objects, (list) => linearizeRegister(list, initial, options))
+      return linearizabilityVerdict(recorded, options, objects, (list) => linearizeRegister(list, initial, options))
     }
     case 'kv': {
       const objects = textsOf(recorded)
-      return linearizabilityVerdict(recorded.count, objects, (list) => linearizeText(list, options))
+      return linearizabilityVerdict(recorded, options, objects, (list) => linearizeText(list, options))
     }
     case 'append':
       return transactionVerdict(recorded, checkAppend(recorded, options))
@@ -89,16 +91,26 @@ function check(chunks: Iterable<string>, options: CheckHistoryOptions): HistoryV
   }
 }
 
+/** `observations` are the successful operations whose result depends on a register's value. */
+type Counts = { readonly count: number; readonly observations: number }
+
+const BLIND_WRITES: ReadonlySet<string> = new Set(['write', 'put', 'append', 'delete'])
+
 /** Counts operations while yielding them; `count` is final after iteration. Throws `HistoryParseError` if there are none. */
-function counted(recorded: Iterable<Recorded>, format: Format): Iterable<Recorded> & { readonly count: number } {
+function counted(recorded: Iterable<Recorded>, format: Format): Iterable<Recorded> & Counts {
   let count = 0
+  let observations = 0
   return {
+    get observations() {
+      return observations
+    },
     get count() {
       return count
     },
     *[Symbol.iterator]() {
       for (const one of recorded) {
         count++
+        if (one.end === 'ok' && !BLIND_WRITES.has(one.f)) observations++
         yield one
       }
       if (count === 0) throw new HistoryParseError(1, `it contains no operation: is its format ${format}?`)
@@ -114,12 +126,15 @@ function* withoutCas(recorded: Iterable<Recorded>): Generator<Recorded, void> {
 }
 
 function linearizabilityVerdict<Call, Answer>(
-  operations: number,
+  { count: operations, observations }: Counts,
+  { needsRead = false }: CheckHistoryOptions,
   objects: Objects<Call, Answer>,
   decide: (list: readonly LocatedOperation<Call, Answer>[]) => LinearizabilityResult<LocatedOperation<Call, Answer>>,
 ): HistoryVerdict {
   const summary = { operations, objects: objects.size, lines: [], anomalies: [] }
   const found = linearizeObjects(objects, decide)
+  if (found.verdict === 'yes' && needsRead && observations === 0)
+    return { ...summary, verdict: 'unknown', explanation: ['no read or compare-and-set succeeded'] }
   if (found.verdict === 'yes') return { ...summary, verdict: 'yes', explanation: [] }
   const name = found.key === '' ? 'the register' : `key ${found.key}`
   if (found.verdict === 'unknown') return { ...summary, verdict: 'unknown', explanation: [`${name}: ${found.why}`] }
