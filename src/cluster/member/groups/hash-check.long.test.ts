@@ -74,3 +74,25 @@ clusterTest('equal replicas never mismatch under writes, compactions and restart
   assert.ok(it.count('replicas-compared', { compared: 3 }) > 3)
   assert.equal(it.count('replica-differs'), 0)
 })
+
+clusterTest('the hash check fails while it cannot compare a replica', COMPARED, async (it) => {
+  const leader = await it.leader()
+  const client = connectClient(it.simulation.process('operator').world, { endpoints: [leader.address] })
+  const untilFailing = async (isExpected: boolean): Promise<void> => {
+    const isFailing = async (): Promise<boolean> =>
+      ((await client.status(leader.address)).tasks ?? []).some(
+        ({ name, failingMs }) => name === 'compare replicas' && failingMs > 0,
+      )
+    for (
+      const endMs = it.simulation.nowMs + 240_000;
+      (await isFailing()) !== isExpected;
+      await it.simulation.sleep(5_000)
+    )
+      assert.ok(it.simulation.nowMs < endMs)
+  }
+  const [follower = assert.fail()] = await it.followers()
+  follower.crash()
+  await untilFailing(true)
+  follower.start()
+  await untilFailing(false)
+})

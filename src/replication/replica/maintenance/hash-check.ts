@@ -3,10 +3,10 @@
  * members, and raises CORRUPT for those that differ from the majority (even itself) or, without a majority, from the
  * leader.
  *
- * Only hashes with equal revision and compacted revision are compared; lagging or silent members are skipped. Source:
- * etcd 3.4 `etcdserver/corrupt.go`, and etcd 3.5 for the majority rule.
+ * Only hashes with equal revision and compacted revision are compared; lagging or silent members are skipped. The
+ * task fails while a member is skipped again and again. Source: etcd 3.4 `etcdserver/corrupt.go`, and etcd 3.5 for the majority rule.
  */
-import { failure, type GroupId, type MemberId, type Result } from '../../../platform/base/index.ts'
+import { err, failure, ok, type GroupId, type MemberId, type Result } from '../../../platform/base/index.ts'
 import type { KeysHash } from '../../../storage/mvcc/index.ts'
 import type { StepDone, Tasks, Uptime } from '../../../platform/tasks/index.ts'
 import type { PeerFrame } from '../../../protocol/wire/index.ts'
@@ -17,6 +17,9 @@ const RESPONSE_TIMEOUT_MS = 60_000
 const POLL_MS = 10_000
 /** Below the feature level of the stored uptime, servers may restart more often than the check's interval. */
 const MAX_FIRST_DELAY_MS = 300_000
+
+/** One skip is routine: the member lagged, or a compaction came in between. */
+const MAX_SKIPPED_ROUNDS = 3
 
 export type HashCheckHost = {
   readonly group: GroupId
@@ -54,8 +57,21 @@ export function createHashCheck(
   let nextId = 1
   let isClosed = false
 
+  /** How many rounds in a row have skipped each member. */
+  let skips = new Map<MemberId, number>()
+
+  const outcome = (): Result<void> => {
+    if (!host.leads()) skips.clear()
+    const skipped = host.others().filter((member) => (skips.get(member) ?? 0) >= MAX_SKIPPED_ROUNDS)
+    if (skipped.length === 0) return ok()
+    const names = skipped.map((member) => member.toString(16)).join(', ')
+    return err(
+      failure('timed-out', `the last ${MAX_SKIPPED_ROUNDS} hash checks could not compare the replica ${names}`),
+    )
+  }
+
   const startRound = (ended: StepDone): void => {
-    if (!host.leads()) return ended()
+    if (!host.leads()) return ended(outcome())
     return host.hash(0, (own) => {
       if (isClosed || !own.ok || !host.leads()) return ended(own)
       const members = host.others()
@@ -74,15 +90,18 @@ export function createHashCheck(
     round = undefined
     timer.cancel()
     if (everyMs !== undefined && everyMs > POLL_MS) host.uptime.timers('hash-check')?.start('interval', everyMs)
-    ended()
-    if (isClosed || !host.leads()) return
+    if (isClosed || !host.leads()) return ended()
     const compared = new Map<MemberId, number>([[host.self, own.hash]])
     for (const [member, reply] of replies) {
       const isSame = reply?.revision === own.revision && reply.compactedRevision === own.compactedRevision
       if (isSame) compared.set(member, reply.hash)
     }
+    skips = new Map(members.map((member) => [member, compared.has(member) ? 0 : (skips.get(member) ?? 0) + 1]))
+    ended(outcome())
     const { revision, compactedRevision } = own
     const details = { revision, compactedRevision, compared: compared.size, of: members.length + 1 }
+    if (compared.size === 1 && members.length > 0)
+      return world.diagnostics.log('info', 'replicas-not-compared', details)
     const divergent = divergentMembers(compared, host.self)
     if (divergent.length === 0) return world.diagnostics.log('info', 'replicas-compared', details)
     for (const member of divergent) {
@@ -108,7 +127,7 @@ export function createHashCheck(
       : tasks?.begin({
           name: 'compare-replicas',
           everyMs: Math.min(everyMs, POLL_MS),
-          step: (ended) => (isDue(everyMs) ? startRound(ended) : ended()),
+          step: (ended) => (isDue(everyMs) ? startRound(ended) : ended(outcome())),
         })
   return {
     onRequest(from, { id, revision }) {
