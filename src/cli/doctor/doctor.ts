@@ -64,6 +64,7 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
       live,
       large: largeCluster,
       history,
+      denied,
       findings: reported,
     } = await diagnose({ ...surveyorOf(session), world, options, commands }, parsed.flag('all'))
     const dataDirectory = directory ?? endpoints.directory
@@ -76,7 +77,14 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
     ]
     const servers = isClusterUnreachable(live.cluster) ? 0 : live.cluster.probes.length
     const publicObjects = await publicPatternsOf(session, live.cluster)
-    const examined = { servers, large: largeCluster, logs, publicObjects, findings: withSince(findings, history) }
+    const examined = {
+      servers,
+      large: largeCluster,
+      logs,
+      publicObjects,
+      denied,
+      findings: withSince(findings, history),
+    }
     return report(output, examined, live.cluster)
   })
 }
@@ -117,11 +125,13 @@ type Examined = {
   readonly logs: readonly ServerLog[]
   /** What anonymous clients can read. That is intended, so it is no finding. */
   readonly publicObjects?: readonly string[]
+  /** What this user may not examine. */
+  readonly denied?: readonly string[]
   readonly findings: readonly Finding[]
 }
 
 function report(output: Output, examined: Examined, cluster?: LiveState['cluster']): number {
-  const { servers, large: largeCluster, logs, publicObjects = [], findings } = examined
+  const { servers, large: largeCluster, logs, publicObjects = [], denied = [], findings } = examined
   const rootCauses = errorsFirst(rootCausesOf(findings, cluster)).map((finding) =>
     Object.assign({}, finding, { fix: withFlags(finding.fix) }),
   )
@@ -132,6 +142,7 @@ function report(output: Output, examined: Examined, cluster?: LiveState['cluster
       ...(largeCluster && { members: largeCluster.servers }),
       logs: logs.map(({ path }) => path),
       ...(publicObjects.length > 0 && { public: publicObjects }),
+      ...(denied.length > 0 && { denied }),
       findings: rootCauses,
     })
   } else for (const line of render({ ...examined, findings: rootCauses }, output)) output.print(line)
@@ -139,7 +150,7 @@ function report(output: Output, examined: Examined, cluster?: LiveState['cluster
 }
 
 function render(
-  { findings, servers, large: largeCluster, logs, publicObjects = [] }: Examined,
+  { findings, servers, large: largeCluster, logs, publicObjects = [], denied = [] }: Examined,
   output: Output,
 ): string[] {
   const scopeText = [
@@ -169,6 +180,7 @@ function render(
   return [
     ...lines,
     ...publicLines,
+    ...(denied.length === 0 ? [] : [`Not examined, for lack of permission: ${denied.join(', ')}`]),
     conclusion,
     ...(largeCluster ? [`${truncationNote}Pass --all to examine every server.`] : []),
   ]

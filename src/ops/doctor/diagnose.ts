@@ -21,6 +21,7 @@ import {
 import { fanOut } from './fan-out.ts'
 import { fetchHistory } from './fetch-history.ts'
 import { examineLifecycle } from './lifecycle.ts'
+import { SkippedChecks, type Skip } from './skipped-checks.ts'
 import { surveyCluster, type Surveyor } from './survey.ts'
 import { examineUnfinishedCommands } from './unfinished-commands.ts'
 
@@ -37,6 +38,8 @@ export type Diagnosis = {
   readonly history: OnsetSources
   /** Causes and consequences alike. `rootCausesOf` reduces them. */
   readonly findings: readonly Finding[]
+  /** What this user may not examine. */
+  readonly denied: readonly string[]
 }
 
 const SCRAPE_MS = 2_000
@@ -66,16 +69,19 @@ export async function diagnose(examiner: Examiner, queriesAll: boolean): Promise
     commands,
   }
   const history = await examineHistory(examiner, live)
+  const skipped = new SkippedChecks()
   const findings = [
     ...(largeCluster === undefined ? [] : examineUnexamined(largeCluster, commands.line)),
     ...examineCluster(live, clock.wallMs()),
     ...examineKeyRotation(cluster, largeCluster === undefined, commands.line),
     ...history.findings,
     ...unreadMetrics(cluster, scrapes),
-    ...(await examineSpacesOf(examiner, live)),
+    ...(await examineSpacesOf(examiner, live, skipped.skip)),
     ...examineObjectGroups({ ...live, spaces: undefined }),
   ]
-  return { live, large: largeCluster, history, findings }
+  // Any other finding is the likelier cause, and fails the command too.
+  if (findings.length === 0) findings.push(...skipped.findings())
+  return { live, large: largeCluster, history, findings, denied: [...skipped.denied].toSorted() }
 }
 
 /** Fetches the servers' event history and past metrics, and checks them for slow writes and disk growth. */
@@ -105,7 +111,11 @@ async function examineHistory(
   }
 }
 
-async function examineSpacesOf({ connect }: Examiner, { cluster, commands }: LiveState): Promise<readonly Finding[]> {
+async function examineSpacesOf(
+  { connect }: Examiner,
+  { cluster, commands }: LiveState,
+  skipping: Skip,
+): Promise<readonly Finding[]> {
   const endpoints = cluster.probes.flatMap(({ address, status }) => (status === undefined ? [] : [address]))
   // If no server is reachable, skip the spaces: the cluster check already reports the outage.
   if (endpoints.length === 0) return []
@@ -115,14 +125,21 @@ async function examineSpacesOf({ connect }: Examiner, { cluster, commands }: Liv
   try {
     const client = connect(endpoints)
     const spaces = await client.spaces.list({ timeoutMs: SCRAPE_MS, serializable })
+    const scaling = await client.scaling
+      .status({ timeoutMs: SCRAPE_MS, serializable })
+      .catch(skipping('the scaling policy'))
     return [
       ...examineSpaces(spaces, commands),
       ...examineLeaving(cluster.probes, spaces, commands),
-      // A cluster before the feature level `scaling` has no policy, and other checks report outages.
-      ...(await client.scaling.status({ timeoutMs: SCRAPE_MS, serializable }).then(examineScaling, () => [])),
+      ...(scaling === undefined ? [] : examineScaling(scaling)),
       ...(serializable
         ? []
-        : (await Promise.all([examineLifecycle(client), examineUnfinishedCommands(client, spaces, commands)])).flat()),
+        : (
+            await Promise.all([
+              examineLifecycle(client, skipping),
+              examineUnfinishedCommands(client, spaces, commands, skipping),
+            ])
+          ).flat()),
     ]
   } catch (error) {
     // `unimplemented` is not a finding: the server may be etcd, which has no spaces.

@@ -11,7 +11,10 @@ test('flawed rules of all buckets are named, although another bucket is deleted 
     if (name === 'b3') throw new SkeinError(failure('invalid-request', 'there is no such bucket'))
     return { state: 'never', ...(name === 'b39' && { flaws: [{ id: 'scraps', flaw: 'It has two prefixes.' }] }) }
   }
-  const findings = await examineLifecycle({ buckets: { list, versions } as unknown as Client['buckets'] })
+  const findings = await examineLifecycle(
+    { buckets: { list, versions } as unknown as Client['buckets'] },
+    () => () => undefined,
+  )
   assert.deepEqual(
     findings.map(({ what, evidence }) => [what, evidence.join()]),
     [['Lifecycle rule "scraps" of bucket b39 does not work as written', 'It has two prefixes.']],

@@ -16,7 +16,7 @@ import {
 } from '../../protocol/wire/index.ts'
 import { count, type Commands, type Finding } from '../health/index.ts'
 import { fanOut } from './fan-out.ts'
-import { skip } from './lifecycle.ts'
+import type { Skip } from './skipped-checks.ts'
 
 const LIMIT = { timeoutMs: 2_000 } as const
 /** Each space may need a login, and servers limit the password checks that wait. */
@@ -26,11 +26,13 @@ export async function examineUnfinishedCommands(
   client: Client,
   spaces: readonly SpaceInfo[],
   { line }: Pick<Commands, 'line'>,
+  skipping: Skip,
 ): Promise<readonly Finding[]> {
   // A space without a leader would only time out, and has a finding of its own.
   const serving = spaces.filter(({ kind, leader }) => kind === 'available' || leader !== undefined)
   const kinds = new Map(serving.map(({ name, part, kind }) => [part?.of ?? name, kind]))
   const examine = async ([name, kind]: readonly [string, SpaceInfo['kind']]): Promise<readonly Finding[]> => {
+    const skip = skipping(`restores and undos in ${name}`)
     const [marker, holders = [], users = []] = await Promise.all([
       readMarker(client, name, kind).catch(skip),
       kind === 'strong' ? strongSpace(client, name).leaseHolders(LIMIT).catch(skip) : undefined,
@@ -47,8 +49,8 @@ export async function examineUnfinishedCommands(
   }
   const [ofSpaces, buckets = [], missing = []] = await Promise.all([
     fanOut([...kinds], examine, CONCURRENCY),
-    client.buckets.restoring(LIMIT).catch(skip),
-    kinds.has('default') ? missingParts(client, line).catch(skip) : undefined,
+    client.buckets.restoring(LIMIT).catch(skipping('restores of buckets')),
+    kinds.has('default') ? missingParts(client, line).catch(skipping('restores and undos in default')) : undefined,
   ])
   return [...missing, ...ofSpaces.flat(), ...buckets.map((bucket) => closedBucket(bucket, line))]
 }

@@ -25,6 +25,7 @@ test('status shows the progress of an etcd migration', () => {
     'This cluster follows the etcd a1, and has refused clients for 5 min: at revision 88, 2 behind. Its follower last reported 900 ms ago.',
   )
   assert.match(say({ phase: 'equal', seen: 88 }), /is equal to the etcd a1, .* nothing behind/)
+  assert.match(say({ seen: 88, silentMs: MINUTE_MS }), /at revision 88, with an unknown lag/)
   assert.match(
     say({ silentMs: 2 * MINUTE_MS }),
     /\nThe follower .* for 2 min. Start it again: skein follow run ADDRESS$/,

@@ -23,8 +23,12 @@ export function migrationStateIn({ probes }: ClusterState): MigrationState | und
 
 const isSilent = ({ silentMs }: MigrationState): boolean => silentMs > SILENT_MS
 
-const distance = ({ seen, revision }: MigrationState): string =>
-  `at revision ${revision}, ${seen > revision ? `${seen - revision} behind` : 'nothing behind'}`
+function distance(state: MigrationState): string {
+  const { seen, revision } = state
+  // Only the follower sees the etcd's revision.
+  if (isSilent(state) || state.etcd === 0n) return `at revision ${revision}, with an unknown lag`
+  return `at revision ${revision}, ${seen > revision ? `${seen - revision} behind` : 'nothing behind'}`
+}
 
 /** Describes the migration for `skein status`. Empty if there is none. `line` builds a command for this cluster. */
 export function describeMigration(cluster: ClusterState, line: Commands['line']): readonly string[] {

@@ -80,7 +80,12 @@ async function assertMissing({ client, cluster }: Stage, expected: readonly stri
   const { done, steps } = (await client.status(cluster.endpoints[0] ?? '')).restore ?? assert.fail()
   assert.equal(done < steps, expected.length > 0, 'what awaitRestore waits for')
   assert.equal((await client.get(MISSING_PARTS_KEY)) !== undefined, expected.length > 0)
-  const findings = await examineUnfinishedCommands(client, await client.spaces.list(), { line: (words) => words })
+  const findings = await examineUnfinishedCommands(
+    client,
+    await client.spaces.list(),
+    { line: (words) => words },
+    () => () => undefined,
+  )
   assert.deepEqual(
     findings.flatMap(({ evidence }) => evidence),
     expected.map((part) => `missing: ${part}`),

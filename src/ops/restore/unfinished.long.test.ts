@@ -44,7 +44,12 @@ async function interrupt(operator: Operator, snapshot: SaveReport, kind: Kind): 
 }
 
 async function findingsOf(client: Client): Promise<readonly string[]> {
-  const findings = await examineUnfinishedCommands(client, await client.spaces.list(), { line: (words) => words })
+  const findings = await examineUnfinishedCommands(
+    client,
+    await client.spaces.list(),
+    { line: (words) => words },
+    () => () => undefined,
+  )
   return findings.map(({ code }) => code)
 }
 
