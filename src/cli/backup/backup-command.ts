@@ -65,7 +65,9 @@ export const BACKUP_COMMAND: Command = noun({
       summary: 'read a backup or an etcd snapshot, and verify its checksums',
       usage: 'FILE | DIR | TARGET [--at SNAPSHOT]',
       options: { at: option('SNAPSHOT', 'only this snapshot of a target, as named by backup list (default: all)') },
-      details: ['Exits with 1 if anything is damaged. The next backup to a target sends damaged content again.'],
+      details: [
+        'Exits with 1 if anything is damaged, and with 7 or 8 if the newest backup is incomplete. The next backup to a target sends damaged content again.',
+      ],
       examples: ['verify monday.skein', 'verify /mnt/backup'],
       run: async ([location = ''], parsed, output) => verifyBackup(location, parsed, output),
     },

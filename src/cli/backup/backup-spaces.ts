@@ -85,7 +85,7 @@ function printSaved(output: Output, file: string, saved: VerifiedFile): number {
     saved.type === 'etcd'
       ? printEtcdSummary(output, file, 'written for etcd', saved.summary)
       : printSummary(output, file, saved.summary, 'written')
-  if (saved.isPartial !== true) return saved.tear === undefined ? code : EXIT.withoutSome
+  if (!saved.isPartial) return saved.tear === undefined ? code : EXIT.withoutSome
   output.progress(`warning: ${file} has only a part of the space: ${PARTLY_RESTORED}`)
   return EXIT.withoutSome
 }

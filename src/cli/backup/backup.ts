@@ -41,15 +41,16 @@ export async function verifyBackup(location: string, parsed: Parsed, output: Out
   if (parsed.text('at') !== undefined && !output.json)
     output.progress(`warning: ${location} has no snapshots, so --at is ignored`)
   const { keysOfDirectory, verifyFile } = await import('../../ops/node/backup/index.ts')
-  const { TORN } = await import('../../ops/backup/index.ts')
+  const { PARTLY_RESTORED, TORN } = await import('../../ops/backup/index.ts')
   const cipher = await cipherOf(parsed)
   const verify = async (path: string, key: FileKey): Promise<number> => {
     requireFile(path)
-    const { type, summary, tear } = await verifyFile(path, key)
+    const { type, summary, tear, isPartial } = await verifyFile(path, key)
     if (tear !== undefined) output.progress(`warning: ${path} ${TORN}: ${tear}`)
-    if (type === 'skein')
-      return Math.max(printSummary(output, path, summary, 'is intact'), tear === undefined ? 0 : EXIT.withoutSome)
-    return printEtcdSummary(output, path, `is intact: a ${summary.kind} of etcd ${summary.version}`, summary)
+    if (isPartial) output.progress(`warning: ${path} has only a part of the space: ${PARTLY_RESTORED}`)
+    if (type === 'skein') printSummary(output, path, summary, 'is intact')
+    else printEtcdSummary(output, path, `is intact: a ${summary.kind} of etcd ${summary.version}`, summary)
+    return tear === undefined && !isPartial ? EXIT.ok : EXIT.withoutSome
   }
   const files = allSpaceFilesIn(location)
   if (files.length === 0) return verify(location, { cipher })

@@ -9,6 +9,7 @@ import {
   readManifests,
   requireTarget,
   type BackupContext,
+  type Manifest,
 } from '../../ops/backup/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
@@ -102,9 +103,19 @@ async function check(context: BackupContext, parsed: Parsed, output: Output): Pr
   if (damage.length > 0) return EXIT.refused
   // The newest that was checked is the one that a restore would choose.
   const newest = (await readManifests(context)).findLast(({ name }) => moments.includes(name))
-  const torn = newest?.manifest?.staleSpaces?.filter(({ isTorn }) => isTorn === true) ?? []
-  for (const stale of torn) output.progress(`warning: in the snapshot ${newest?.name}, ${describeStale(stale)}`)
-  return torn.length === 0 ? EXIT.ok : EXIT.withoutSome
+  return newest?.manifest === undefined ? EXIT.ok : printContents(output, newest.name, newest.manifest)
+}
+
+/** What a snapshot lacks cannot be damaged, and must not pass for intact. Returns the exit code of its backup. */
+function printContents(output: Output, name: string, { spaces, files, staleSpaces = [] }: Manifest): number {
+  if (!output.json)
+    output.print(
+      `  The newest, ${name}, has ${count(spaces.length, 'space')} and ${count(files?.count ?? 0, 'object')}.`,
+    )
+  for (const stale of staleSpaces) output.progress(`warning: in the snapshot ${name}, ${describeStale(stale)}`)
+  if (files !== undefined) return staleSpaces.length === 0 ? EXIT.ok : EXIT.withoutSome
+  output.progress(`warning: the snapshot ${name} lacks the objects, which could not be saved`)
+  return EXIT.withoutFiles
 }
 
 async function pruneSnapshots(context: BackupContext, parsed: Parsed, output: Output): Promise<number> {

@@ -14,10 +14,8 @@ import { dirname, join, resolve } from 'node:path'
 import type { BackupSummary } from '../../../cluster/member/index.ts'
 import { refuse, SkeinError } from '../../../platform/base/index.ts'
 import { nodeChecksums } from '../../../platform/world/node/index.ts'
-import { createBackupDecoder, type BackupHeader } from '../../../protocol/wire/index.ts'
 import {
   hasMarkerAfter,
-  isShardedBackup,
   isUnavailable,
   tearIn,
   verifiedChunks,
@@ -43,8 +41,8 @@ export type VerifiedFile = (
   | { readonly type: 'skein'; readonly summary: BackupSummary }
   | { readonly type: 'etcd'; readonly summary: EtcdFileSummary }
 ) & {
-  /** The space has just been saved during an unfinished restore. */
-  readonly isPartial?: boolean
+  /** The space was saved during an unfinished restore. */
+  readonly isPartial: boolean
   /** Why a sharded space may have half of a transaction across shards. */
   readonly tear?: string | undefined
 }
@@ -54,27 +52,29 @@ export async function verifyFile(path: string, key: FileKey): Promise<VerifiedFi
   const plaintext = decrypted(path, key)
   if (plaintext !== undefined) return verifyChunks(plaintext)
   return withBackup(path, async (file, etcd) => {
-    if (etcd !== undefined) return { type: 'etcd', summary: etcd, isPartial: await fileHasMarker(file) }
-    const summary = await summaryOf(file)
-    return isShardedBackup(summary) ? verifyChunks(createReadStream(file)) : { type: 'skein', summary }
+    if (etcd !== undefined)
+      return { type: 'etcd', summary: etcd, isPartial: (await verifyChunks(createReadStream(file))).isPartial }
+    return verifyChunks(createReadStream(file)).catch(async (error: unknown) => {
+      // This reader's errors name the file.
+      await summaryOf(file)
+      throw error
+    })
   })
 }
 
 async function verifyChunks(plaintext: AsyncIterable<Uint8Array>): Promise<VerifiedFile> {
   let tear: string | undefined
+  let isPartial = false
   const chunks = verifiedChunks({ world: nodeChecksums }, plaintext, {
-    onPairs: (pairs, header) => void (tear ??= tearIn(header, pairs)),
+    onPairs(pairs, header) {
+      tear ??= tearIn(header, pairs)
+      isPartial = hasMarkerAfter(header, pairs, isPartial)
+    },
   })
   for (;;) {
     const chunk = await chunks.next()
-    if (chunk.done === true) return { type: 'skein', summary: chunk.value, tear }
+    if (chunk.done === true) return { type: 'skein', summary: chunk.value, tear, isPartial }
   }
-}
-
-async function fileHasMarker(file: string): Promise<boolean> {
-  const { chunks, hasMarker } = watchForMarker(createReadStream(file))
-  for await (const _ of chunks) if (hasMarker()) return true
-  return false
 }
 
 export function rejectExisting(file: string, { replaces }: SaveFileOptions): void {
@@ -90,10 +90,9 @@ export async function saveFile(source: SpaceSource, file: string, options: SaveF
   const path = resolve(file)
   const { path: unfinished, remove } = temporaryAt(`${path}.unfinished`)
   try {
-    const saved = await receiveSince(minRevision, source, async (received) => {
-      const { chunks, hasMarker } = watchForMarker(received)
+    const saved = await receiveSince(minRevision, source, async (chunks) => {
       await write(options.cipher?.encrypt(chunks, options.label ?? '') ?? chunks, path, unfinished)
-      return { isPartial: hasMarker(), ...(await verifyFile(unfinished, options)) }
+      return verifyFile(unfinished, options)
     })
     if (options.isForEtcd && saved.type !== 'etcd')
       refuse('unimplemented', `${file} was not written, because etcd could not load it`, ETCD_FORMAT_LIMITS)
@@ -106,7 +105,7 @@ export async function saveFile(source: SpaceSource, file: string, options: SaveF
       )
     // Check again: another program may have created the destination file during the download.
     rejectExisting(file, options)
-    if (saved.isPartial === true && existsSync(path))
+    if (saved.isPartial && existsSync(path))
       refuse(
         'restoring',
         `a part of the space must not replace ${file}: ${PARTLY_RESTORED}`,
@@ -134,27 +133,6 @@ async function isConsistentBackup(path: string, key: FileKey): Promise<boolean> 
     if (!(error instanceof SkeinError)) throw error
     return error.code !== 'backup-damaged'
   }
-}
-
-/** Passes a backup through. One in etcd's format does not decode, so `verifyFile` checks its conversion. */
-function watchForMarker(received: AsyncIterable<Uint8Array>): {
-  readonly chunks: AsyncIterable<Uint8Array>
-  readonly hasMarker: () => boolean
-} {
-  let header: BackupHeader | undefined
-  let hasMarker = false
-  const decoder = createBackupDecoder(nodeChecksums, {
-    onHeader: (found) => void (header = found),
-    onPairs: (pairs) => void (hasMarker = header !== undefined && hasMarkerAfter(header, pairs, hasMarker)),
-  })
-  async function* chunks(): AsyncGenerator<Uint8Array> {
-    let isDecodable = true
-    for await (const bytes of received) {
-      isDecodable &&= decoder.push(bytes) === undefined
-      yield bytes
-    }
-  }
-  return { chunks: chunks(), hasMarker: () => hasMarker }
 }
 
 const UNAVAILABLE: ReadonlySet<string> = new Set(['unreachable', 'no-leader', 'connection-lost'])
