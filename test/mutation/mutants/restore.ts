@@ -1,4 +1,4 @@
-/** Bugs in the restore of a strong space with its revisions. */
+/** Bugs in restores and rescue backups. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const RESTORING = 'src/replication/replica/spaces/restoring.ts'
@@ -145,5 +145,97 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
     bug: 'a cluster restore begins although a space was created after the command had checked',
     edits: [{ file: RESTORING, text: 'if (hasSpaces ||', replacement: 'if ((hasSpaces && steps === 0) ||' }],
     test: { file: WHOLE, name: 'a restore never mixes with what clients have written' },
+  },
+  {
+    name: 'rescue-takes-oldest-replica',
+    bug: 'a rescue backup reads the survivor that lags most',
+    edits: [
+      { file: 'src/ops/backup/survivors.ts', text: 'b.position - a.position', replacement: 'a.position - b.position' },
+    ],
+    test: {
+      file: 'src/ops/restore/rescue.long.test.ts',
+      name: 'each part comes from the survivor that has its newest state',
+    },
+  },
+  {
+    name: 'rescue-ignores-parent-shard',
+    bug: 'a rescue backup loses the keys that a split is moving',
+    edits: [
+      {
+        file: 'src/ops/backup/rescue-shards.ts',
+        text: 'findReplica(survivors, parent, bounds)',
+        replacement: 'findReplica(survivors, shard.name, bounds)',
+      },
+    ],
+    test: { file: 'src/ops/restore/rescue.long.test.ts', name: 'a shard that was being split is rescued whole' },
+  },
+  {
+    name: 'rescue-restore-ends-early',
+    bug: 'the restore of a rescue backup finishes while one part is missing',
+    edits: [{ file: 'src/ops/restore/missing-parts.ts', text: 'parts.length > 0', replacement: 'parts.length > 1' }],
+    test: {
+      file: 'src/ops/restore/rescue.long.test.ts',
+      name: 'a missing space that a client has filled stays missing until it is abandoned',
+    },
+  },
+  {
+    name: 'rescue-fills-surviving-shards',
+    bug: 'an older backup revives the deleted keys of shards that have survived',
+    edits: [
+      {
+        file: 'src/ops/restore/fill-missing.ts',
+        text: 'pairs.filter(isLost)',
+        replacement: 'pairs.filter((pair) => isLost(pair) || isShardedKey(pair))',
+      },
+    ],
+    test: {
+      file: 'src/ops/restore/rescue.long.test.ts',
+      name: 'the restore waits for what no survivor had, and takes only that from a backup',
+    },
+  },
+  {
+    name: 'restore-revives-deleted-object',
+    bug: 'a noncurrent version becomes current if its delete marker has expired',
+    edits: [
+      {
+        file: 'src/objects/s3/backup-restore/restore-version.ts',
+        text: 'isOld && savedCurrent !== undefined',
+        replacement: 'isOld && savedCurrent?.isMarker === false',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/backup-restore/beside-lifecycle.test.ts',
+      name: 'a deleted object stays deleted in every order of its restore and the expiration of its marker',
+    },
+  },
+  {
+    name: 'lifecycle-promotes-restored-version',
+    bug: 'a lifecycle rule removes a delete marker that is no longer alone',
+    edits: [
+      {
+        file: 'src/objects/s3/versioning/delete-version.ts',
+        text: 'isOld === false && newest !== undefined',
+        replacement: 'isOld === false && newest?.modRevision === -1',
+      },
+    ],
+    test: {
+      file: 'src/objects/s3/backup-restore/beside-lifecycle.test.ts',
+      name: 'a deleted object stays deleted in every order of its restore and the expiration of its marker',
+    },
+  },
+  {
+    name: 'restore-moves-past-instant',
+    bug: 'a version from after the instant of a backup becomes current',
+    edits: [
+      {
+        file: 'src/ops/backup/saved-objects.ts',
+        text: 'merge.isFixed && sourceIndex > 0',
+        replacement: 'merge.isFixed && sourceIndex > 1',
+      },
+    ],
+    test: {
+      file: 'src/ops/backup/saved-objects.test.ts',
+      name: 'after the instant of a backup, only the creation of an object counts',
+    },
   },
 ]
