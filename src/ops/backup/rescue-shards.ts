@@ -1,6 +1,6 @@
 /** Saves a sharded space from the survivors' replicas of its shards, and records the key ranges that none has. */
-import type { Client, SpaceInfo } from '../../client/index.ts'
-import { compareBytes, concatBytes, EMPTY, refuse, SkeinError } from '../../platform/base/index.ts'
+import { createScan, type Client, type SpaceInfo } from '../../client/index.ts'
+import { compareBytes, EMPTY, refuse, SkeinError } from '../../platform/base/index.ts'
 import { describeKeyRange, type BackupPair, type ShardBounds } from '../../protocol/wire/index.ts'
 import { encodeShardedSpace, type ShardedSpaceInfo } from './formats/index.ts'
 import { isUnavailable, TORN } from './save-spaces.ts'
@@ -31,20 +31,8 @@ export async function* rescueShards(
 async function* pairsOf(ranges: readonly KeyRange[]): AsyncGenerator<BackupPair> {
   for (const { replica, ...bounds } of ranges) {
     if (replica === undefined) continue
-    const page = {
-      ...intervalOf(bounds),
-      serializable: true,
-      revision: replica.position,
-      limit: 32,
-      withoutCount: true,
-    }
-    for (;;) {
-      const { kvs, more } = await replica.shard.range(page)
-      yield* kvs
-      const last = kvs.at(-1)
-      if (!more || last === undefined) break
-      page.key = concatBytes([last.key, UNBOUNDED])
-    }
+    const range: Client['range'] = async (request) => replica.shard.range({ ...request, serializable: true })
+    yield* createScan(range, intervalOf(bounds), { revision: replica.position }, (pair) => pair)
   }
 }
 
