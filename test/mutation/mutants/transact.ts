@@ -69,7 +69,7 @@ export const TRANSACT_MUTANTS: readonly Mutant[] = [
     name: 'transact-misses-an-intent',
     bug: 'a second read misses an acknowledged transaction across shards',
     edits: edit('sharded/transact-stores.ts', 'partition.length < 2', 'partition.length > 0'),
-    test: ACROSS,
+    test: inOutages('a later read sees a transaction across shards that its shard has yet to apply'),
   },
   {
     name: 'transact-mixes-revisions-of-shards',

@@ -1,5 +1,8 @@
 /** Tests transaction functions through outages and lost responses, and against another client's load. */
 import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { createSimCluster, createSimulation } from '../../../lab/index.ts'
+import { yieldMacrotask } from '../../../platform/world/node/index.ts'
 import { connectClient, type Client } from '../../index.ts'
 import { clusterTest } from '../../simulated.testkit.ts'
 
@@ -70,3 +73,27 @@ for (const [title, write] of [
     await Promise.all(load)
     assert.equal(await countOf(bob), count)
   })
+
+test('a later read sees a transaction across shards that its shard has yet to apply', async () => {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  const { endpoints, servers } = createSimCluster(simulation, 3)
+  const links = servers.flatMap((one, i) => servers.slice(0, i).map((other) => [one.name, other.name] as const))
+  await simulation.runAsync(async () => {
+    await simulation.sleep(5_000)
+    const client = connectClient(simulation.process('ann').world, { endpoints })
+    await client.spaces.createSharded('s', { splits: ['m/'], replicas: 1 })
+    const space = client.space('s', { kind: 'sharded' })
+    const writeBoth = async (value: string): Promise<void> =>
+      space.transact((tx) => tx.do(space.op.put('a/x', value), space.op.put('z/x', value)), { acrossPartitions: true })
+    await simulation.sleep(3_000)
+    await writeBoth('old')
+    await simulation.sleep(1_000)
+    // The client still reaches both shards, but the primary's decision does not reach the other.
+    for (const link of links) simulation.partition(...link)
+    await writeBoth('new')
+    assert.equal((await space.get('z/x', { serializable: true }))?.value, 'old')
+    simulation.at(simulation.nowMs + 200, () => links.forEach((link) => simulation.heal(...link)))
+    assert.equal(await space.transact(async (tx) => (await tx.get(space, 'z/other')) ?? tx.get(space, 'z/x')), 'new')
+    client.close()
+  })
+})

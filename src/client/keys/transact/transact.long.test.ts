@@ -261,10 +261,4 @@ clusterTest('across partition keys, no inconsistent read reaches the caller', as
     ours.transact(async (tx) => tx.range(ours, { prefix: 'a/' }), across),
     /single keys/,
   )
-
-  for (const key of ['z/other', 'z/another']) {
-    await ours.transact((tx) => tx.do(ours.op.put('a/', key), ours.op.put('z/', key)), across)
-    // The second shard has not applied that yet.
-    assert.equal(await ours.transact(async (tx) => (await tx.get(ours, key)) ?? tx.get(ours, 'z/')), key)
-  }
 })

@@ -69,21 +69,21 @@ inEveryDispatchMode('queue operations commit once through tx.do', async ({ clien
   for (const kind of ['job', 'client']) {
     if (kind === 'job') await queue.push('own')
     const caller = kind === 'job' ? await queue.take() : ann
-    const cancelled = await queue.pushMany(['x'])
+    const cancelled = await queue.pushMany(['x', 'y'])
     for (const id of ['promoted', 'moved']) await queue.push('old', { id, delay: '1h' })
     await dataOf(ann).delete('sum')
     await caller.transact(async (tx) => {
       if ((await add(tx, ann)) === 1) await dataOf(bob).put('sum', 5)
       tx.do(...cancelled.map((id) => queue.op.cancel(id)), queue.op.promote('promoted'), queue.op.push('plain'))
-      tx.do(queue.op.push('new', { id: 'moved', delay: '2h' }))
-      tx.do(queue.op.push('new', { id: 'debounced' }))
+      tx.do(queue.op.push('new', { id: 'moved', delay: '2h', replace: true }))
+      tx.do(queue.op.push('new', { id: 'debounced', replace: true, afterActive: true }))
     })
     const waiting = await Promise.all(
       (await waitingIds(queue, 9)).map(async (id) => (await queue.get(id))?.value ?? ''),
     )
     assert.deepEqual(
       [waiting.toSorted(), (await queue.get('moved'))?.value, await sumOf(ann)],
-      [['new', 'old', 'plain'], 'old', 6],
+      [['new', 'old', 'plain'], 'new', 6],
     )
     await queue.purge()
   }
@@ -124,6 +124,8 @@ clusterTest('a failed unchangedSince without an else completes its job with a wa
 clusterTest('a handler’s calls follow the writes that earlier jobs returned', async (scene) => {
   const [ann] = scene.clients
   const data = dataOf(ann)
+  // Their commit reads the keys that they write, and must not wait for itself.
+  const { op } = ann.queue('other')
   const deposit = (before = 0) => data.op.put('sum', before + 5)
   const deposits: Record<string, (job: Job<string>) => Promise<unknown>> = {
     get: async () => deposit((await Promise.all([sumOf(ann), sumOf(ann)]))[1]),
@@ -136,7 +138,12 @@ clusterTest('a handler’s calls follow the writes that earlier jobs returned', 
     await data.delete('sum')
     await queueOf(ann).pushMany(numbers(32))
     // The first job is so quick that the next ones are prefetched.
-    const opening = () => [data.op.put('sum', 100), ann.queue('other').op.cancel('reminder')]
+    const opening = () => [
+      data.op.put('sum', 100),
+      op.cancel('a'),
+      op.promote('b'),
+      op.push(1, { id: 'c', replace: true }),
+    ]
     const errors = await workOff(scene, async (job) =>
       job.value === '1' ? opening() : job.value === '2' && handle(job),
     )
