@@ -41,7 +41,7 @@ const LOST = 'each time the worker that had the job was lost'
 const which = fc.nat({ max: 20 })
 const by = fc.constantFrom<By>(0, 1)
 const some = <T>(...values: readonly T[]): fc.Arbitrary<T | undefined> =>
-  fc.option(fc.constantFrom(...values), { nil: undefined, freq: 1 })
+  fc.option(fc.constantFrom(...values), { nil: undefined, freq: 2 })
 const options: fc.Arbitrary<PushOptions> = fc
   .record({
     id: some('a', 'b', 'c'),
@@ -112,6 +112,8 @@ class Play {
   readonly dead = new Map<string, Dead>()
   /** Jobs whose claims were lost. */
   lost: Job<string>[] = []
+  /** Those of them whose time limit has already recorded a failure. */
+  readonly #timedOut = new Set<Job<string> | undefined>()
   isPaused = false
   #place = 0
   #pushed = 0
@@ -142,8 +144,10 @@ class Play {
     while ([...this.jobs.values()].some(({ atMs, followUp }) => isNear(atMs) || isNear(followUp?.atMs ?? 0)))
       await this.#scene.simulation.sleep(CLEAR_MS)
     for (const kept of this.jobs.values())
-      if (kept.state === 'active' && kept.atMs > 0 && kept.atMs < this.#nowMs)
+      if (kept.state === 'active' && kept.atMs > 0 && kept.atMs < this.#nowMs) {
+        this.#timedOut.add(kept.holder?.job)
         this.#failed(kept, `the job ${kept.id} took longer than its limit of ${kept.options.timeLimitMs} ms`, kept.atMs)
+      }
   }
 
   async play(one: Step): Promise<void> {
@@ -179,6 +183,8 @@ class Play {
   }
 
   async #push({ by: of, inTransaction, options: given }: Extract<Step, { type: 'push' }>): Promise<void> {
+    // The model does not rename dead jobs.
+    if (this.dead.has(given.id ?? '')) return
     const value = `${this.#pushed++}`
     const isNew = given.id === undefined || !this.jobs.has(given.id)
     const pushedMs = this.#nowMs
@@ -331,7 +337,7 @@ class Play {
     const late = this.lost.pop()
     if (late !== undefined) {
       // A worker that lost its claim can neither complete nor fail the job.
-      const ending = type === 'fail' ? late.fail(new Error('late')) : late.complete()
+      const ending = type === 'fail' && !this.#timedOut.has(late) ? late.fail(new Error('late')) : late.complete()
       assert.equal(await codeOf(ending), 'lease-lost')
       this.#seen.refused++
     }
