@@ -31,6 +31,7 @@ import { QUEUE_FLOW_MUTANTS } from './mutants/queue-flow.ts'
 import { IMPERFECT_CLIENT_MUTANTS } from './mutants/imperfect-clients.ts'
 import { JOB_CONTROL_MUTANTS } from './mutants/job-control.ts'
 import { TRANSACT_MUTANTS } from './mutants/transact.ts'
+import { JOB_STATE_MUTANTS } from './mutants/job-state.ts'
 import { WORKER_MUTANTS } from './mutants/worker.ts'
 import { QUEUE_MUTANTS } from './mutants/queue.ts'
 import { RAFT_MUTANTS } from './mutants/raft.ts'
@@ -72,6 +73,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...WORKER_MUTANTS,
   ...TRANSACT_MUTANTS,
   ...JOB_CONTROL_MUTANTS,
+  ...JOB_STATE_MUTANTS,
   ...QUEUE_FLOW_MUTANTS,
   ...SCHEDULE_MUTANTS,
   ...BULLMQ_MUTANTS,

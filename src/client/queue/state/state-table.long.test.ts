@@ -281,7 +281,11 @@ partialRow('a successor', {
 })
 
 partialRow('a successor with replace', {
-  calls: [succeed({ replace: true }), succeed(DEBOUNCED)],
+  calls: [
+    succeed({ replace: true }),
+    succeed(DEBOUNCED),
+    end(async (job, { queue }) => job.transact(async (tx) => tx.do(queue.op.push('heir', { ...KEPT, ...DEBOUNCED })))),
+  ],
   cells: { active: '-: heir', followed: '-: ~next' },
 })
 
