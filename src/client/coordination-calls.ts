@@ -27,6 +27,7 @@ import { lock, tryLock, type Lock, type LockName, type LockOptions } from './loc
 import type { ClientEnvironment } from './wait-scope.ts'
 import type { StoreCalls } from './store-calls.ts'
 import { encodeWritableName, rejectWritesIfMalformed } from './well-formed-names.ts'
+import { inMilliseconds, type Duration } from './durations.ts'
 
 /**
  * Locks, elections, queues and other primitives, shared by all clients that use the same name. Names become keys or key
@@ -76,11 +77,14 @@ export interface CoordinationCalls {
    * Returns a per-subject rate limiter, shared by all instances of an application.
    *
    * ```ts
-   * const logins = client.rateLimiter('logins', { limit: 5, windowMs: 60_000 })
+   * const logins = client.rateLimiter('logins', { limit: 5, window: '1m' })
    * const { allowed, retryAfterMs } = await logins.take(address)
    * ```
    */
-  rateLimiter(name: Bytes, limit: RateLimit): RateLimiter
+  rateLimiter(
+    name: Bytes,
+    limit: RateLimit | (Omit<RateLimit, 'windowMs'> & { readonly window: Duration }),
+  ): RateLimiter
   /**
    * Returns a job queue. A job is claimed by one worker at a time, runs at least once, and is completed once.
    * Values are JSON unless a codec is given. `T` is their type, and `R` that of the jobs' results.
@@ -164,7 +168,8 @@ export function createCoordination(
         'add',
         'compareAndSet',
       ]),
-    rateLimiter: (name, limit) => {
+    rateLimiter: (name, given) => {
+      const limit = withWindowMs(given, warnSparingly)
       const created = createRateLimiter({ client: clientOf(), casUpdater: casUpdater(), names, time }, name, limit)
       return rejectWritesIfMalformed([name], created, ['take'])
     },
@@ -187,4 +192,11 @@ export function createCoordination(
     },
     queues: async (options) => listQueues(clientOf(), options),
   }
+}
+
+/** Both forms only warn, because existing programs may pass a `window` that had no effect. */
+function withWindowMs(given: { readonly windowMs?: number; readonly window?: Duration }, warn: Warn): RateLimit {
+  const hasBoth = typeof given?.windowMs === 'number' && typeof given.window === 'string'
+  if (hasBoth) warn('option-ignored', 'rateLimiter ignores window when it has windowMs: pass only one of them')
+  return (hasBoth ? given : inMilliseconds(given, ['window'])) as RateLimit
 }

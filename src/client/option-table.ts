@@ -1,5 +1,5 @@
 /** The valid option names of every client method. `unknown-options.ts` says which methods refuse others. */
-import type { OptionNames, Warn } from '../platform/base/index.ts'
+import { isAwaitable, type OptionNames, type Warn } from '../platform/base/index.ts'
 import type { TlsOptions } from '../platform/world/index.ts'
 import type {
   AvailableCounter,
@@ -22,6 +22,7 @@ import type { Barrier, DoubleBarrier } from './locks/barrier.ts'
 import type { Election } from './locks/election.ts'
 import type { PushOptions } from './queue/producer/push-options.ts'
 import type { JobQueue } from './queue/types.ts'
+import { createOverlapCheck } from './queue/view-overlap.ts'
 import type { HoldOptions, WaitOptions } from './wait-scope.ts'
 import type { Counter } from './primitives/counter.ts'
 import type { RateLimiter } from './primitives/rate-limiter.ts'
@@ -190,7 +191,13 @@ const QUEUE: Table<JobQueue<unknown>> = {
   deleteRepeated: [1, CALL, 'rejects'],
   delayed: [0, { ...CALL, limit: true }],
 }
-const RATE: OptionNames<RateLimit> = { limit: true, windowMs: true, kind: true, by: true }
+const RATE: OptionNames<RateLimit & { window: unknown }> = {
+  limit: true,
+  windowMs: true,
+  window: true,
+  kind: true,
+  by: true,
+}
 const ELECTION: Table<Election> = { campaign: [1, HOLD], leader: [0, CALL], observe: [0, { signal: true }] }
 const BARRIER: Table<Barrier> = { raise: [0, { ...CALL, lease: true }], lift: [0, CALL], wait: [0, CALL] }
 const DOUBLE_BARRIER: Table<DoubleBarrier> = { enter: [0, HOLD] }
@@ -273,6 +280,12 @@ const SPACES: Table<Client['spaces']> = {
   users: [1, SERIALIZABLE],
 }
 const SCALING: Table<Client['scaling']> = { status: [0, SERIALIZABLE], setPolicy: [1, CALL], clearPolicy: [0, CALL] }
+const POLICY: OptionNames<Parameters<Client['scaling']['setPolicy']>[0]> = {
+  min: true,
+  max: true,
+  shrinkAfterMs: true,
+  targetUtilizationPercent: true,
+}
 const USERS: Table<Client['users']> = {
   login: [2, CALL],
   enable: [0, CALL],
@@ -385,23 +398,33 @@ const CLIENT_OPTIONS: OptionNames<ClientOptions> = {
 /** Wraps a client to warn about unknown options. Internal calls use the unwrapped client. */
 export function withNameChecks(client: Client, warn: Warn): Client {
   const check = createNameCheck(warn)
-  const view = <T>(target: View<T>): View<T> => {
+  const overlaps = createOverlapCheck(warn)
+  const view = <T>(target: View<T>, prefix: string | undefined): View<T> => {
     const checked = check('view', target, VIEW as Table<View<T>>)
     const op = check('view.op', target.op, OPERATIONS as Table<Operations<T>>)
-    return { ...checked, op, with: (options) => view(checked.with(options)) }
+    return { ...checked, op, with: (options) => view(checked.with(options), overlaps.useView(options, prefix)) }
   }
   const queue = <T, R>(target: JobQueue<T, R>): JobQueue<T, R> => ({
-    ...check('queue', target, QUEUE as Table<JobQueue<T, R>>),
+    ...check('queue', withCheckedEach(target, warn), QUEUE as Table<JobQueue<T, R>>),
     dead: check('queue.dead', target.dead, DEAD as Table<JobQueue<T>['dead']>),
     done: check('queue.done', target.done, DONE as Table<JobQueue<T>['done']>),
     schedules: check('queue.schedules', target.schedules, SCHEDULES as Table<JobQueue<T>['schedules']>),
     op: check('queue.op', target.op, PUSHES as Table<JobQueue<T>['op']>),
   })
   const checked = check('client', client, CLIENT)
+  const { space } = client
+  const scaling = check('scaling', client.scaling, SCALING)
   const wrapped: Client = {
     ...checked,
-    with: (options) => view(checked.with(options)),
-    queue: (name, codec) => queue(client.queue(name, codec)),
+    with: (options) => view(checked.with(options), overlaps.useView(options, '')),
+    queue(name, codec) {
+      overlaps.useQueue(name)
+      return queue(client.queue(name, codec))
+    },
+    space: ((name: string, chosen: { readonly kind: 'sharded' }) => {
+      warnUnknownOptions(warn, 'client.space', chosen, { kind: true })
+      return space(name, chosen)
+    }) as Client['space'],
     election: (name) => check('election', client.election(name), ELECTION),
     barrier: (name) => check('barrier', client.barrier(name), BARRIER),
     doubleBarrier: (name, parties) => check('doubleBarrier', client.doubleBarrier(name, parties), DOUBLE_BARRIER),
@@ -411,7 +434,13 @@ export function withNameChecks(client: Client, warn: Warn): Client {
       return check('rateLimiter', client.rateLimiter(name, limit), LIMITER)
     },
     spaces: check('spaces', client.spaces, SPACES),
-    scaling: check('scaling', client.scaling, SCALING),
+    scaling: {
+      ...scaling,
+      async setPolicy(policy, options) {
+        warnUnknownOptions(warn, 'scaling.setPolicy', policy, POLICY)
+        return scaling.setPolicy(policy, options)
+      },
+    },
     users: { ...check('users', client.users, USERS), roles: check('users.roles', client.users.roles, ROLES) },
     bucket: (name) => check('bucket', client.bucket(name), BUCKET as Table<Bucket>),
     buckets: check('buckets', client.buckets, BUCKETS),
@@ -420,6 +449,29 @@ export function withNameChecks(client: Client, warn: Warn): Client {
   }
   useReplacements(client, wrapped)
   return wrapped
+}
+
+/** Checks the options that the function `each` of `pushMany` returns, up to the first mistake of a call. */
+function withCheckedEach<T, R>(queue: JobQueue<T, R>, warn: Warn): JobQueue<T, R> {
+  const pushMany: JobQueue<T, R>['pushMany'] = (values, options) => {
+    const given = options?.each
+    if (typeof given !== 'function') return queue.pushMany(values, options)
+    let hasWarned = false
+    const warnOnce: Warn = (code, message) => {
+      if (!hasWarned) warn(code, message)
+      hasWarned = true
+    }
+    const each: typeof given = (value, index) => {
+      const own = given(value, index)
+      if (!own) return own
+      if (typeof own !== 'object' || isAwaitable(own))
+        warnOnce('option-ignored', 'the function each must return options, such as { id }, and must not be async')
+      else warnUnknownOptions(warnOnce, 'queue.pushMany’s each', own, PUSH)
+      return own
+    }
+    return queue.pushMany(values, { ...options, each })
+  }
+  return { ...queue, pushMany }
 }
 
 /** If the application monkey-patches a client method (to count calls, say), internal calls use the patch too. */
@@ -477,6 +529,9 @@ export function shardedWithNameChecks(space: ShardedSpace, warn: Warn): ShardedS
 export function checkClientOptions(options: ClientOptions, warn: Warn | undefined): void {
   warnUnknownOptions(warn, 'Skein.connect', options, CLIENT_OPTIONS)
   checkTlsOptions(options.tls, warn)
+  const { auth, hedgeReads } = options
+  if (auth !== undefined) warnUnknownOptions(warn, 'auth', auth, { username: true, password: true, token: true })
+  if (typeof hedgeReads === 'object') warnUnknownOptions(warn, 'hedgeReads', hedgeReads, { afterMs: true })
 }
 
 /** Warns about unknown `tls` options: with a misspelt CA or restriction, the wrong certificates would be accepted. */

@@ -39,6 +39,10 @@ const PITFALLS = {
     'option-ignored',
     'with() on a view of a sharded space dropped its prefix, because both calls name a codec: name it in only one to nest the views',
   ],
+  numbersByBytes: [
+    'byte-order',
+    'value.greaterThan and value.lessThan compare bytes, by which 9 is greater than 10: read and compare numbers in transact',
+  ],
   onePartition: [
     'one-partition',
     'the prefix of a view puts all its keys under one partition key, which no split can divide: unless that is intended, use a prefix without a slash, such as "user:"',

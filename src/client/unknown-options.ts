@@ -3,7 +3,7 @@
  * warn, because existing programs may pass them. Newer calls refuse them. `option-table.ts` lists the valid options.
  */
 import { failure, SkeinError, unknownOption, type OptionNames, type Warn } from '../platform/base/index.ts'
-import { knownNames } from './durations.ts'
+import { knownNames, takesTime } from './durations.ts'
 
 type Function = (...args: never[]) => unknown
 type LastOf<Items extends readonly unknown[]> = Items extends readonly [...infer Before, infer Last]
@@ -69,6 +69,8 @@ export function warnUnknownOptions<Options extends object>(
   given: Options,
   names: OptionNames<Options>,
 ): void {
+  // This may run for every job of a bulk push.
+  if (Object.keys(given ?? {}).every((name) => Object.hasOwn(names, name) && !takesTime(name))) return
   const problem = unknownOption(owner, given, knownNames(given, Object.keys(names)))
   if (problem !== undefined) warn?.('unknown-option', problem)
 }

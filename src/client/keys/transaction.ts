@@ -324,7 +324,7 @@ export interface Relations<V> {
   equals(operand: V): Comparison
   /** Holds if the property differs from the operand. */
   notEquals(operand: V): Comparison
-  /** Values compare in unsigned byte order. */
+  /** Values compare in unsigned byte order, so as JSON 9 is greater than 10. Compare numbers in `transact`. */
   greaterThan(operand: V): Comparison
   /** Holds if the property is less than the operand. */
   lessThan(operand: V): Comparison
@@ -355,16 +355,19 @@ export interface When<T> {
   readonly lease: Relations<bigint>
 }
 
-export function when<T>(codec: Codec<T>, key: Uint8Array, space?: string): When<T> {
+export function when<T>(codec: Codec<T>, key: Uint8Array, space?: string, warnOnce?: WarnOnce): When<T> {
   const compare = (result: number, target: number, operand: Compare['operand']): Comparison => ({
     compare: { result, key, rangeEnd: EMPTY, target, operand },
     space,
   })
-  const relations = <V>(target: number, operandOf: (value: V) => Compare['operand']): Relations<V> => ({
+  const relations = <V>(
+    target: number,
+    operandOf: (value: V, isOrdered?: boolean) => Compare['operand'],
+  ): Relations<V> => ({
     equals: (value) => compare(COMPARE_RESULT.equal, target, operandOf(value)),
     notEquals: (value) => compare(COMPARE_RESULT.notEqual, target, operandOf(value)),
-    greaterThan: (value) => compare(COMPARE_RESULT.greater, target, operandOf(value)),
-    lessThan: (value) => compare(COMPARE_RESULT.less, target, operandOf(value)),
+    greaterThan: (value) => compare(COMPARE_RESULT.greater, target, operandOf(value, true)),
+    lessThan: (value) => compare(COMPARE_RESULT.less, target, operandOf(value, true)),
   })
   const counted = (target: number, type: 'version' | 'create' | 'mod'): Relations<number> =>
     relations(target, (revision) => ({ type, revision }))
@@ -374,7 +377,13 @@ export function when<T>(codec: Codec<T>, key: Uint8Array, space?: string): When<
     exists: () => version.greaterThan(0),
     missing: () => version.equals(0),
     unchangedSince: (entry) => modRevision.equals(entry?.modRevision ?? 0),
-    value: relations(COMPARE_TARGET.value, (value) => ({ type: 'value', value: encodeValue(codec, key, value) })),
+    value: relations(COMPARE_TARGET.value, (value, isOrdered) => {
+      const bytes = encodeValue(codec, key, value)
+      // A codec with a fixed width may keep the order of numbers, but plain digits do not.
+      const isNumber = typeof value === 'number' || typeof value === 'bigint'
+      if (isOrdered === true && isNumber && text(bytes) === String(value)) warnOnce?.('numbersByBytes')
+      return { type: 'value', value: bytes }
+    }),
     version,
     createRevision: counted(COMPARE_TARGET.create, 'create'),
     modRevision,

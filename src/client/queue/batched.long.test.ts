@@ -13,8 +13,8 @@ const pushAll = async (queue: JobQueue<string>, values: readonly string[]): Prom
 /** The number of keys in each section of the queue, without its settings and workers. */
 async function sections(client: Client): Promise<Record<string, number>> {
   const counts: Record<string, number> = {}
-  for await (const { key } of client.with({ codec: codecs.bytes, prefix: 'q/' }).scan()) {
-    const [section = ''] = key.split('/')
+  for await (const { key } of client.with({ codec: codecs.bytes }).scan({ prefix: 'q/' })) {
+    const [, section = ''] = key.split('/')
     if (section !== 'settings' && section !== 'workers') counts[section] = (counts[section] ?? 0) + 1
   }
   return counts

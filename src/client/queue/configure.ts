@@ -1,7 +1,7 @@
 /** Changes a queue's settings, and with them whether its jobs are packed. */
 import { failure, refuse, SkeinError, text } from '../../platform/base/index.ts'
-import { flowIn, locateJob, type FlowSettings } from '../../protocol/wire/index.ts'
-import { inMilliseconds, type Duration } from '../durations.ts'
+import { flowIn, locateJob, type FlowSettings, type QueueLimits, type StartRate } from '../../protocol/wire/index.ts'
+import { inMilliseconds, inOneUnit, type Duration } from '../durations.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../rpc/index.ts'
@@ -14,7 +14,11 @@ import { hasPackedKeys, unpackOnClient } from './unpack.ts'
 import { batchingIn, changeSettings, isJitter, secondsOf, type QueueSettings } from './settings.ts'
 
 /** The settings that `JobQueue.configure` changes. */
-export type QueueConfiguration = Partial<Omit<QueueSettings, 'paused' | 'defaults'>> & {
+export type QueueConfiguration = Partial<Omit<QueueSettings, 'paused' | 'defaults' | 'rate' | 'groups'>> & {
+  /** The most jobs that start within `windowMs`, or within a `window` such as `'1m'`. */
+  readonly rate?: StartRate | { readonly limit: number; readonly window: Duration } | undefined
+  /** The limits for each group. They do not apply to jobs without a group. */
+  readonly groups?: (Omit<QueueLimits, 'rate'> & { readonly rate?: QueueConfiguration['rate'] }) | undefined
   /** The options of each job whose push does not give them. `backoff` and `timeLimit` take a time such as `'5m'`. */
   readonly defaults?:
     | (QueueSettings['defaults'] & { readonly backoff?: Duration; readonly timeLimit?: Duration })
@@ -31,7 +35,7 @@ export async function configureQueue(
     throw new SkeinError(failure('invalid-request', 'configure takes an object of settings'))
   const { keepDone, batched } = given
   // `{}` turns retention off, but a misspelt setting must not.
-  const retention = 'keepDone' in given || Object.keys(given).length === 0 ? { keepDone } : {}
+  const retention = 'keepDone' in given || Object.keys(given).length === 0 ? { keepDone: inOneUnit(keepDone) } : {}
   if (batched !== undefined && typeof batched !== 'boolean')
     throw new SkeinError(failure('invalid-request', `batched is true or false, not ${JSON.stringify(batched)}`))
   const expiry = await prepareKeepDead(client, records, given, options)
@@ -63,7 +67,7 @@ async function prepareKeepDead(
   given: QueueConfiguration,
   options?: CallOptions,
 ): Promise<Pick<QueueConfiguration, 'keepDead'>> {
-  const { keepDead } = given
+  const keepDead = inOneUnit(given.keepDead)
   if (keepDead === undefined) return 'keepDead' in given ? { keepDead } : {}
   if (secondsOf(keepDead) === undefined)
     refuse('invalid-request', `keepDead is a time such as 12h or 14d, up to ten years, not ${JSON.stringify(keepDead)}`)
@@ -84,15 +88,18 @@ async function prepareFlowChange(
   const names = FLOW_NAMES.filter((name) => name in given)
   if (names.length === 0) return {}
   const { defaults, ...jitter } = splitDefaults(given)
-  const flow: FlowSettings = Object.fromEntries(
-    names.map((name) => [name, name === 'defaults' ? defaults : given[name]]),
-  )
+  const converted = { ...withWindowMs(given), defaults, groups: withWindowMs(given.groups) }
+  const flow: FlowSettings = Object.fromEntries(names.map((name) => [name, converted[name]]))
   checkFlowChange(flow)
   if (flowIn(flow) !== undefined)
     await commitUnconditionally(client, [packedOperation(records, 'control')], options).catch((error: unknown) => {
       throw explainRefusal(records, error)
     })
   return { flow, ...jitter }
+}
+
+function withWindowMs(limits: QueueConfiguration['groups']): QueueConfiguration['groups'] {
+  return limits?.rate === undefined ? limits : { ...limits, rate: inMilliseconds(limits.rate, ['window']) }
 }
 
 /** Separates the defaults that servers apply from `jitter`, which is present only if it changes. */

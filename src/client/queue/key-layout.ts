@@ -61,6 +61,9 @@ export type Records = {
 /** The sub-prefixes under a queue's key prefix, as in `QUEUE/jobs/`. */
 export const SECTIONS: readonly string[] = ['jobs', 'claims', 'later', 'due', 'about', 'dead', 'why', 'ticks']
 
+/** Marks the options of a queue's own views, about which `view-overlap.ts` does not warn. */
+export const QUEUE_VIEW: unique symbol = Symbol('queue view')
+
 export const SETTINGS = 'settings'
 export const CURSOR = 'cursor'
 
@@ -82,8 +85,9 @@ const RANKED_BY_METADATA = 'p'
 
 export function recordsOf(client: StoreCalls, name: Bytes): Records {
   const prefix = concatBytes([toBytes('the name', name), utf8('/')])
+  const mark = { [QUEUE_VIEW]: true }
   const view = <T>(codec: Codec<T>, section: string): View<T> =>
-    client.with({ codec, prefix: concatBytes([prefix, utf8(section)]) })
+    client.with({ ...mark, codec, prefix: concatBytes([prefix, utf8(section)]) })
   return {
     space: spaceOfTransactions(client),
     name: text(toBytes('the name', name)),

@@ -18,8 +18,8 @@ import { changedFlow } from './flow-settings.ts'
 import { SETTINGS, type Records } from './key-layout.ts'
 import type { Batching } from './packed.ts'
 
-/** A whole number of seconds, minutes, hours or days. */
-export type KeepTime = `${number}${'s' | 'm' | 'h' | 'd'}`
+/** A time of whole seconds, such as `'14d'` or `'1h30m'`. It is stored in one unit, as `'90m'`. */
+export type KeepTime = `${number}${'s' | 'm' | 'h' | 'd'}${string}`
 
 /** A queue's settings, shared by all clients. */
 export type QueueSettings = FlowSettings & {

@@ -176,7 +176,7 @@ export interface JobQueue<T, R = unknown> {
    * etcd and before an upgrade is finished, jobs with an `id` or a `priority` are ignored.
    */
   waitingSince(options?: CallOptions): Promise<number | undefined>
-  /** Resolves with the last and the next scheduled time of each job that `repeat` adds. */
+  /** Resolves with the last and the next scheduled time of each job that `repeat` adds. See also `schedules.list`. */
   repeated(options?: CallOptions): Promise<readonly RepeatedJob[]>
   /** Lists the delayed jobs, earliest first. Prefer `list({ state: 'delayed' })`, which also has their values. */
   delayed(options?: CallOptions & { readonly limit?: number }): Promise<readonly DelayedJob[]>

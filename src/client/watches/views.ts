@@ -85,7 +85,7 @@ export function createPartitionView<T>(
     },
     update: async (key, change, options) =>
       update({ transactions, pause, warnOnce, view, scope: of, codec, key, change, options }),
-    when: (key) => when(codec, keyOf(key), space),
+    when: (key) => when(codec, keyOf(key), space, warnOnce),
     op,
     txn: () => client.txn(),
     transact: async (body, options) => transact(transactions, body, options),

@@ -60,6 +60,32 @@ const START_OPTION_NAMES: OptionNames<StartOptions> = {
   awaitRestore: true,
 }
 
+type NamesIn<Option extends keyof StartOptions> = OptionNames<NonNullable<StartOptions[Option]>>
+
+const NESTED_NAMES = {
+  jwt: { signMethod: true, privateKey: true, publicKey: true, ttlMs: true } satisfies NamesIn<'jwt'>,
+  access: { ignoresCommonNames: true, disablesGateway: true, hostWhitelist: true } satisfies NamesIn<'access'>,
+  autoCompaction: { mode: true, retentionMs: true, revisions: true },
+  cluster: { name: true, address: true },
+  tuning: {
+    keepEntries: true,
+    maxHeldLogBytes: true,
+    checkpointBytes: true,
+    checkpointDelayMs: true,
+    maxOverlayBytes: true,
+    segmentBytes: true,
+    snapshotTimeoutMs: true,
+    stepsPerSlice: true,
+    givenKeptMs: true,
+    cutBytes: true,
+    cutWritesPerSecond: true,
+    load: true,
+    fullMeshServers: true,
+    watchProgressMs: true,
+    files: true,
+  } satisfies NamesIn<'tuning'>,
+} as const
+
 export type ResolvedOptions = {
   readonly server: ServerOptions
   readonly client: Partial<ClientOptions>
@@ -114,6 +140,11 @@ function checkStartOptions(options: Partial<StartOptions>, warn: Warn): void {
   const why = unknownOption('Skein.start', options, Object.keys(START_OPTION_NAMES))
   if (why !== undefined) warn('unknown-option', why)
   for (const tls of [options.tls, options.peerTls]) checkTlsOptions(tls, warn)
+  for (const [option, names] of Object.entries(NESTED_NAMES)) {
+    const given: readonly unknown[] = [options[option as keyof typeof NESTED_NAMES]].flat()
+    const [problem] = given.flatMap((nested) => unknownOption(option, nested, Object.keys(names)) ?? [])
+    if (problem !== undefined) warn('unknown-option', problem)
+  }
 }
 
 /** Decodes the content of a key file. Anything else is left to the server's validation. */

@@ -12,6 +12,8 @@ const WARNINGS = [
   ['`ttl-removed`', '`update` removed the TTL or lease of a key, and had no option that says so.'],
   ['`wrong-space`', 'A transaction has a step that was built in the space `default`, and acts on its own space.'],
   ['`one-partition`', 'A sharded view’s prefix puts all its keys under one partition key.'],
+  ['`prefix-overlap`', 'A view lies in a queue’s prefix, where workers may run its keys as jobs and delete them.'],
+  ['`byte-order`', 'A condition orders numbers by their bytes, by which 9 is greater than 10.'],
   ['`transform-repeats`', 'A schema’s transform changes a value each time it is read and written back.'],
   ['`operation-dropped`', 'A transaction lacks a step that it was given, for example after a second `do`.'],
   ['`SKEIN_DEVICES`', 'The application could not issue a token to an offline client.'],

@@ -92,7 +92,7 @@ export async function* sectionPages(
   options: CallOptions = {},
 ): AsyncGenerator<readonly Entry<Uint8Array>[], void, void> {
   const limit = Math.min(pageSize, PAGE)
-  const view = client.with({ codec: codecs.bytes, prefix: keyIn(records.all, `${section}/`) })
+  const view = records.all.with({ codec: codecs.bytes, prefix: `${section}/` })
   let isIndexed = true
   for (let last = ''; ;) {
     const list = sectionOperation(records, section, { after: utf8(last), limit })

@@ -1,7 +1,7 @@
 /** The options of a push: their types, their validation, and the metadata that they give a job. */
 import { failure, refuse, SkeinError } from '../../../platform/base/index.ts'
 import { isGeneratedId, MAX_PRIORITY, MAX_TIME_LIMIT_MS } from '../../../protocol/wire/index.ts'
-import type { Duration } from '../../durations.ts'
+import { inOneUnit, type Duration } from '../../durations.ts'
 import { checkTypes, type CallOptions } from '../../rpc/index.ts'
 import { checkGroup } from '../groups.ts'
 import { pushed, RETRY_OPTIONS, type JobMetadata } from '../job-metadata.ts'
@@ -111,7 +111,7 @@ export function metadataOfPush(id: string, options: PushTimes, nowMs: number): J
     ...(priority !== undefined && { priority }),
     ...(options.front === true && { front: true }),
     ...(pushedMs(id) === undefined && { pushedMs: Math.round(nowMs) }),
-    ...(keepResult !== undefined && { keepResult }),
+    ...(keepResult !== undefined && { keepResult: inOneUnit(keepResult) }),
     ...(atMs !== undefined && { atMs }),
     ...(group !== undefined && { group }),
     ...(options.afterActive === true && { afterActive: true }),
@@ -164,7 +164,7 @@ export function checkOptions(options: SinglePushOptions, mayReplace = false): vo
     bad(`maxStalls is a whole number, 0 or more, not ${String(maxStalls)}`)
   if (timeLimitMs !== undefined && !(timeLimitMs > 0 && timeLimitMs <= MAX_TIME_LIMIT_MS))
     bad(`timeLimitMs is above 0 and up to ${MAX_TIME_LIMIT_MS} (a week), not ${String(timeLimitMs)}`)
-  if (options.keepResult !== undefined && secondsOf(options.keepResult) === undefined)
+  if (options.keepResult !== undefined && secondsOf(inOneUnit(options.keepResult)) === undefined)
     bad(`keepResult is a time such as 30m, 12h or 1d, up to ten years, not ${options.keepResult}`)
   if (backoffMs !== undefined && !(backoffMs >= 0)) bad(`backoffMs is 0 or more, not ${String(backoffMs)}`)
   const { maxBackoffMs, jitter } = options

@@ -140,7 +140,7 @@ clusterTest('push options are accepted up to their limits and rejected beyond', 
     assert.throws(() => queue.op.push('a', options), { code: 'invalid-request' })
   }
   for (const keepDone of ['1s', '3650d'] as const) assert.equal(await codeOf(queue.configure({ keepDone })), 'ok')
-  for (const keepDone of ['0s', '3651d', '1.5h', '1w', '', 's'])
+  for (const keepDone of ['0s', '3651d', '1.5s', '1w', '', 's'])
     assert.equal(await codeOf(queue.configure({ keepDone: keepDone as '1s' })), 'invalid-request', keepDone)
   assert.throws(() => queue.work(async () => undefined, { concurrency: 10_001 }), { code: 'invalid-request' })
   assert.equal(await queue.size(), taken.length - 1)

@@ -1,6 +1,7 @@
 /** Schedules of repeated jobs. All instances of an application compute the same run times (ticks) from them. */
 import { failure, SkeinError, unknownOption } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
+import { inMilliseconds, type Duration } from '../../durations.ts'
 import { timeText } from '../key-layout.ts'
 import { nextTick, parseCron } from './cron.ts'
 import { nextTickIn } from './time-zone.ts'
@@ -11,13 +12,14 @@ import { nextTickIn } from './time-zone.ts'
  * - `'0 6 * * *'`: a cron expression in UTC.
  * - `{ cron: '0 9 * * mon-fri', zone: 'Europe/Berlin' }`: cron in a time zone. With fixed hours, a time that DST
  *   skips fires right after the gap, and a repeated time fires once.
- * - `{ everyMs: 90_000 }`: every multiple of an interval from a second to a year.
+ * - `{ every: '1m30s' }` or `{ everyMs: 90_000 }`: every multiple of an interval from a second to a year.
  * - A function from the previous tick (at first, the start time) to the next one, or undefined to stop.
  */
 export type Schedule =
   | string
   | { readonly cron: string; readonly zone?: string }
   | { readonly everyMs: number }
+  | { readonly every: Duration }
   | ((afterMs: number) => number | undefined)
 
 export type TickAfter = (afterMs: number) => number | undefined
@@ -35,7 +37,10 @@ const MAX_INTERVAL_MS = 31_622_400_000
 export function tickOf(schedule: Schedule, { zone }: Pick<World, 'zone'>): TickAfter {
   if (typeof schedule === 'function') return (afterMs) => checked(schedule(afterMs), afterMs)
   if (typeof schedule === 'string') return tickOf({ cron: schedule }, {})
-  const given: { readonly cron?: unknown; readonly zone?: string; readonly everyMs?: unknown } = schedule ?? {}
+  const given: { readonly cron?: unknown; readonly zone?: string; readonly everyMs?: unknown } = inMilliseconds<object>(
+    schedule ?? {},
+    ['every'],
+  )
   // Reject unknown options: with a misspelt `zone`, the job would run at the wrong hour.
   const why = unknownOption('a schedule', given, FIELDS)
   if (why !== undefined) return reject(why)

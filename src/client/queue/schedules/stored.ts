@@ -8,7 +8,7 @@ import { EMPTY, equalBytes, refuse, SkeinError } from '../../../platform/base/in
 import { decodeScheduleRecord, encodeScheduleRecord, type ScheduleRecord } from '../../../protocol/wire/index.ts'
 import { decodeValue, encodeValue, type Codec } from '../../codec.ts'
 import type { Entry } from '../../keys/entry.ts'
-import { inMilliseconds, type Duration } from '../../durations.ts'
+import { inMilliseconds, inOneUnit, type Duration } from '../../durations.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import type { ClusterTime } from '../../primitives/cluster-time.ts'
 import { checkTypes, type CallOptions } from '../../rpc/index.ts'
@@ -60,7 +60,7 @@ export interface Schedules<T> {
    */
   set(
     name: string,
-    schedule: string | StoredSchedule<T>['schedule'],
+    schedule: string | StoredSchedule<T>['schedule'] | { readonly every: Duration },
     value: T,
     options?: CallOptions & ScheduleOptions,
   ): Promise<void>
@@ -95,7 +95,11 @@ export function schedulesOf<T>(host: ScheduleHost, codec: Codec<T>, changes: Lat
       checkName(name)
       checkTypes(given)
       const { signal, timeoutMs, ...options } = inMilliseconds(given) ?? {}
-      const definition = definitionOf(schedule, encodeValue(codec, keyIn(schedules, name), value), options)
+      const definition = definitionOf(
+        inMilliseconds(schedule, ['every']),
+        encodeValue(codec, keyIn(schedules, name), value),
+        options,
+      )
       const callOptions = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
       const write = prepareSet(host, name, definition, callOptions)
       await changes(`the schedule ${name}`, write, callOptions).catch((error: unknown) => {
@@ -139,7 +143,7 @@ function definitionOf(schedule: Schedule, value: Uint8Array, options: ScheduleOp
     const message = `the value of a schedule has at most ${MAX_VALUE_BYTES} bytes, not ${value.length}`
     refuse('request-too-large', message, 'Store the data under a key, and schedule that key’s name.')
   }
-  const stored = canonical(options)
+  const stored = canonical({ ...options, keepResult: inOneUnit(options.keepResult) })
   for (const name of PER_JOB_OPTIONS)
     if (name in stored) refuse('invalid-request', `a schedule has no option ${name}: each tick pushes a new job`)
   if ((options.catchUpMs ?? 0) < 0) refuse('invalid-request', `catchUpMs is 0 or more, not ${options.catchUpMs}`)
