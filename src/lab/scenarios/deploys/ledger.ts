@@ -7,6 +7,7 @@ import type { SimDisk } from '../../sim/disk.ts'
 export const OBJECT_TUNING = { inlineBytes: 2_000, packFromBytes: 0, packBytes: 3_000 } as const
 const PACKED_BYTES = 900
 const LARGE_BYTES = 8_000
+const REPLICAS = 3
 const BUCKET = 'documents'
 /** Written before any step, so only another cluster lacks it. */
 const FIRST_KEY = 'founded'
@@ -61,7 +62,7 @@ export const KIND_NAMES = Object.keys(KINDS) as readonly KindName[]
 type LedgerEntry = { readonly kind: KindName; readonly id: string }
 
 export async function setUp(client: Client): Promise<void> {
-  const options = { replicas: 3, ifNotExists: true }
+  const options = { replicas: REPLICAS, ifNotExists: true }
   await client.spaces.create('orders', options)
   await client.spaces.create('carts', { ...options, kind: 'available' })
   await client.spaces.createSharded('customers', { ...options, splits: ['5/'] })
@@ -76,9 +77,13 @@ export const startWorker = (client: Client): ReturnType<ReturnType<typeof mails>
 
 export const isFirstCluster = async (client: Client): Promise<boolean> => (await client.get(FIRST_KEY)) !== undefined
 
-/** Whether the content of a small object is in a blob. */
-export const holdsPack = (disk: SimDisk): boolean =>
-  disk.files().some(({ path }) => path.includes('/files/') && latin1(disk.peek(path) ?? EMPTY).includes('/packed-'))
+/** The ids of the objects whose content is in a blob on the disk. */
+function objectsOn(disk: SimDisk): ReadonlySet<string> {
+  const blobs = disk.files().filter(({ path }) => path.includes('/files/'))
+  return new Set(blobs.flatMap(({ path }) => latin1(disk.peek(path) ?? EMPTY).match(/(?<= )\d\/[a-z]+-\d+(?= )/g) ?? []))
+}
+
+export const holdsPack = (disk: SimDisk): boolean => Array.from(objectsOn(disk)).some((id) => id.includes('packed'))
 
 /** Resolves with a call's `SkeinError`. Any other error is a bug. */
 export async function orError<T>(call: Promise<T>): Promise<T | SkeinError> {
@@ -87,6 +92,7 @@ export async function orError<T>(call: Promise<T>): Promise<T | SkeinError> {
 
 export class Ledger {
   readonly acknowledged: LedgerEntry[] = []
+  readonly #replicated = new Set<string>()
   #writes = 0
 
   async write(client: Client, kind: KindName, servers: number): Promise<void> {
@@ -94,6 +100,18 @@ export class Ledger {
     const id = `${number % 10}/${kind}-${number}`
     await KINDS[kind].write(client, id, servers)
     this.acknowledged.push({ kind, id })
+  }
+
+  /** Describes a large object that is on fewer than two disks, or on fewer than three after it had all its replicas. */
+  findUnderReplicated(disks: readonly SimDisk[]): string | undefined {
+    const contents = disks.map(objectsOn)
+    for (const { id } of this.acknowledged.filter(({ kind }) => kind === 'large')) {
+      const replicas = contents.filter((objects) => objects.has(id)).length
+      const required = Math.min(disks.length, this.#replicated.has(id) ? REPLICAS : 2)
+      if (replicas < required) return `${id} is on ${replicas} disks instead of ${required}`
+      if (replicas >= Math.min(disks.length, REPLICAS)) this.#replicated.add(id)
+    }
+    return undefined
   }
 }
 

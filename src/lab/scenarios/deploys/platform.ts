@@ -28,6 +28,8 @@ export class Platform {
   isIdle = true
   /** The log of the instances, which the platform never reads. */
   readonly warnings: string[] = []
+  /** Checks the invariants that hold whenever all instances are ready. */
+  onAllReady: () => void = () => undefined
   readonly #instances = new Map<string, Instance>()
   readonly #machines: SimProcess[] = []
   readonly #hasSlowLinks: boolean
@@ -129,6 +131,7 @@ export class Platform {
         throw new Halt(`becomes-ready: ${exited.name} has stopped: ${exited.exitCause()?.message}`)
       return (await Promise.all(this.instances().map(whyUnready))).find((why) => why !== undefined)
     })
+    this.onAllReady()
   }
 
   /** The client of a ready instance. */

@@ -74,6 +74,7 @@ async function run({ seed, workload }: Case, runOptions: ScenarioRunOptions): Pr
   const onBug = (error: unknown): void => report(error instanceof Halt ? error.message : describeAbortedRun(error))
   const platform = new Platform(simulation, seed % 2 === 1, onBug)
   const context = { platform, ledger: new Ledger(), report, onBug }
+  platform.onAllReady = () => checkReplicated(context)
   const play = async (): Promise<void> => {
     await deployFirst(context, servers)
     if (seed % 4 >= 2) platform.peersIn = 'join'
@@ -129,6 +130,7 @@ async function deployFirst({ platform, ledger }: Deployment, servers: number): P
     await insist(platform, 'set-up', async () => ledger.write(client, kind, servers))
   const hasPack = (): boolean => platform.instances().some(({ machine }) => holdsPack(machine.disk))
   await platform.poll(async () => (hasPack() ? undefined : 'coverage: no object was packed'))
+  await platform.awaitAllReady()
 }
 
 /** An open loop, because the request of a killed process never returns. */
@@ -146,6 +148,13 @@ function sendRequests(context: Deployment, number: number): void {
     return ledger.write(client, KIND_NAMES[number % KIND_NAMES.length] as KindName, platform.slots.size)
   }
   orError(request()).catch(onBug)
+}
+
+/** The platform may now discard any disk, so this does not wait for it to choose the wrong one. */
+function checkReplicated({ platform, ledger }: Deployment): void {
+  const disks = platform.instances().map(({ machine }) => machine.disk)
+  const lack = ledger.findUnderReplicated(disks)
+  if (lack !== undefined) throw new Halt(`replicated: all instances are ready, but ${lack}`)
 }
 
 async function checkDurable({ platform, ledger }: Deployment): Promise<void> {

@@ -107,9 +107,9 @@ async function growByList(platform: Platform, { size }: { readonly size: number 
   const names = platform.addSlots(size)
   if (platform.draw(2) === 0) await roll(platform, () => undefined)
   const added = names.map((name) => platform.start(name))
-  for (const instance of added) await awaitRefusal(platform, instance, /`join`/)
+  for (const instance of added) await awaitRefusal(platform, instance, /`join\b/)
   platform.peersIn = 'join'
-  for (const instance of added) startEmpty(platform, instance)
+  for (const name of names) platform.start(name)
 }
 
 async function shrink(platform: Platform, { size }: { readonly size: number }): Promise<void> {
@@ -163,7 +163,8 @@ async function rollBack(platform: Platform): Promise<void> {
   // The platform restarts a process that has exited.
   for (let starts = 0; starts < 2; starts++)
     await awaitRefusal(platform, platform.start(original.name), /replaceLostDisk/)
-  startEmpty(platform, original)
+  emptyDisk(platform, original)
+  platform.start(original.name)
 }
 
 async function startCopy(platform: Platform): Promise<void> {
@@ -180,9 +181,4 @@ async function awaitRefusal(platform: Platform, instance: Instance, remedy: RegE
   if (cause === undefined) throw new Halt(`refuses: ${instance.name} on ${instance.machine.name} is ready`)
   if (!remedy.test(cause.hint)) throw new Halt(`names-remedy: ${instance.name}: ${cause.message}. ${cause.hint}`)
   instance.kill()
-}
-
-function startEmpty(platform: Platform, instance: Instance): void {
-  emptyDisk(platform, instance)
-  platform.start(instance.name)
 }
