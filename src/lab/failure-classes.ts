@@ -8,6 +8,7 @@ const LIVENESS: ReadonlySet<string> = new Set([
   // The run, and its clients.
   'alive',
   'answers',
+  'becomes-ready',
   'completes',
   'coverage',
   'hangs',
@@ -28,6 +29,7 @@ const LIVENESS: ReadonlySet<string> = new Set([
   // Repair and rebalancing.
   'addresses',
   'catches-up',
+  'compacts',
   'members-converge',
   'moves',
   'repairs',
@@ -49,6 +51,7 @@ const REPORTING: ReadonlySet<string> = new Set([
   'doctor-advice',
   'doctor-healthy',
   'event-history',
+  'names-remedy',
   'outage-spurious',
   'outage-unreported',
   'reports',

@@ -51,6 +51,7 @@ import { RETURNED } from './scenarios/returning-servers.ts'
 import { USERS } from './scenarios/auth.ts'
 import { SHARDING } from './scenarios/sharding.ts'
 import { BOOTSTRAP_CRASHES } from './scenarios/bootstrap-crashes.ts'
+import { DEPLOYS } from './scenarios/deploys/scenario.ts'
 import { MIXED } from './scenarios/mixed/scenario.ts'
 import { withDataServers } from './with-data-servers.ts'
 import { scenarioFrom } from './scenarios/scenario-template.ts'
@@ -116,6 +117,7 @@ export const SCENARIOS: readonly Scenario[] = [
   BURSTS,
   CROSS_SHARD,
   scenarioFrom(BULLMQ),
+  DEPLOYS,
 ].map(withDataServers)
 
 /** Returns the scenario of this current or former name, if there is one. Its `name` is the one given. */

@@ -80,7 +80,9 @@ export const isFirstCluster = async (client: Client): Promise<boolean> => (await
 /** The ids of the objects whose content is in a blob on the disk. */
 function objectsOn(disk: SimDisk): ReadonlySet<string> {
   const blobs = disk.files().filter(({ path }) => path.includes('/files/'))
-  return new Set(blobs.flatMap(({ path }) => latin1(disk.peek(path) ?? EMPTY).match(/(?<= )\d\/[a-z]+-\d+(?= )/g) ?? []))
+  return new Set(
+    blobs.flatMap(({ path }) => latin1(disk.peek(path) ?? EMPTY).match(/(?<= )\d\/[a-z]+-\d+(?= )/g) ?? []),
+  )
 }
 
 export const holdsPack = (disk: SimDisk): boolean => Array.from(objectsOn(disk)).some((id) => id.includes('packed'))

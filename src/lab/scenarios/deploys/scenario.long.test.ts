@@ -1,4 +1,4 @@
-/** Directed runs of `deploys`, which together take every step. */
+/** Directed runs of `deploys`, which together take every kind of step. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
@@ -20,4 +20,7 @@ function passes(title: string, seed: number, servers: number, ...steps: readonly
 passes('a rolling move to empty disks over slow links loses nothing', SLOW_LINKS, 3, 'empty-disks')
 passes('one instance grows, moves and shrinks again', JOIN, 1, 'join-to-three', 'new-machines', 'leave-to-one')
 passes('six instances are redeployed, and shrink to three', CLUSTER, 3, 'join-to-six', 'redeploy', 'leave-to-three')
+passes('a longer cluster list founds no second cluster', CLUSTER, 1, 'list-to-three')
+passes('join follows new addresses', JOIN, 3, 'all-new-addresses')
+passes('an older copy of a directory stops', CLUSTER, 3, 'staging-copy', 'rollback')
 passes('frequent restarts do not stop compaction', CLUSTER, 1, 'new-addresses', 'frequent-restarts')

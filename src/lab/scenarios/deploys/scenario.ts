@@ -13,8 +13,8 @@ import { addressOf, Halt, Platform } from './platform.ts'
 import { COMPACTED_WITHIN_MS, STEPS } from './steps.ts'
 
 const STEPS_PER_SEED = 3
-/** One seed in this many restarts its instances for hours, which takes minutes to simulate. */
-const HOURS_ODDS = 50
+/** Only one seed in this many may restart for hours, or have six instances on slow links: each takes minutes to simulate. */
+const COSTLY_ODDS = 25
 const HOURS_MS = 7_200_000
 const MAX_STEP_MS = 1_800_000
 const REQUEST_EVERY_MS = 400
@@ -28,22 +28,26 @@ export const DEPLOYS: Scenario = {
   draw(seed, changes = {}) {
     const draws = drawsOf(seed, 'deploys', 'shape')
     const { servers = draws.integer(0, 2) === 0 ? 1 : 3 } = changes
-    const durationMs = draws.integer(1, HOURS_ODDS) === 0 ? HOURS_MS : COMPACTED_WITHIN_MS
+    const isCostly = draws.integer(1, COSTLY_ODDS) === 0
+    const durationMs = isCostly ? HOURS_MS : COMPACTED_WITHIN_MS
+    const steps = drawSteps(seed, servers, hasSlowLinks(seed) && !isCostly ? 3 : 6)
     return {
       seed,
       plan: [],
-      workload: { servers, clients: 1, durationMs, steps: drawSteps(seed, servers), ...changes },
+      workload: { servers, clients: 1, durationMs, steps, ...changes },
     }
   },
   run,
 }
 
-function drawSteps(seed: number, servers: number): readonly string[] {
+const hasSlowLinks = (seed: number): boolean => seed % 2 === 1
+
+function drawSteps(seed: number, servers: number, maxSize: number): readonly string[] {
   const draws = drawsOf(seed, 'deploys', 'steps')
   const steps: string[] = []
   for (let size = servers; steps.length < STEPS_PER_SEED;) {
     const possible = Object.keys(STEPS).filter(
-      (name) => !steps.includes(name) && STEPS[name]?.sizeAfter(size) !== undefined,
+      (name) => !steps.includes(name) && (STEPS[name]?.sizeAfter(size) ?? Infinity) <= Math.max(size, maxSize),
     )
     const name = possible[draws.integer(steps.length, possible.length)] as string
     steps.push(name)
@@ -59,7 +63,7 @@ type Deployment = {
   readonly onBug: (error: unknown) => void
 }
 
-/** Odd seeds have slow links. Seeds 2 and 3 of every four replace `cluster` with `join` after the first deploy. */
+/** Seeds 2 and 3 of every four replace `cluster` with `join` after the first deploy. */
 async function run({ seed, workload }: Case, runOptions: ScenarioRunOptions): Promise<ScenarioRun> {
   const { servers, steps = [], durationMs, only } = workload
   const simulation = simulationOf({ seed, ...runOptions })
@@ -72,7 +76,7 @@ async function run({ seed, workload }: Case, runOptions: ScenarioRunOptions): Pr
     problems.add(inPart(phase, problem))
   }
   const onBug = (error: unknown): void => report(error instanceof Halt ? error.message : describeAbortedRun(error))
-  const platform = new Platform(simulation, seed % 2 === 1, onBug)
+  const platform = new Platform(simulation, hasSlowLinks(seed), onBug)
   const context = { platform, ledger: new Ledger(), report, onBug }
   platform.onAllReady = () => checkReplicated(context)
   const play = async (): Promise<void> => {
