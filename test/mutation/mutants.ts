@@ -20,6 +20,7 @@ import { PUBLIC_ACCESS_MUTANTS } from './mutants/public-access.ts'
 import { MIXED_MUTANTS } from './mutants/mixed.ts'
 import { MANY_OBJECTS_MUTANTS } from './mutants/objects-many.ts'
 import { OBJECT_MUTANTS } from './mutants/objects.ts'
+import { MAINTENANCE_MUTANTS } from './mutants/maintenance.ts'
 import { PACK_MUTANTS } from './mutants/packs.ts'
 import { LOAD_MUTANTS } from './mutants/load.ts'
 import { LAB_MUTANTS } from './mutants/lab.ts'
@@ -101,6 +102,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...OBJECT_MUTANTS,
   ...MANY_OBJECTS_MUTANTS,
   ...PACK_MUTANTS,
+  ...MAINTENANCE_MUTANTS,
   ...OBJECT_VERSION_MUTANTS,
   ...PUBLIC_ACCESS_MUTANTS,
   ...BUCKET_CLIENT_MUTANTS,
