@@ -5,6 +5,7 @@ import { APPLICATION_MUTANTS } from './mutants/application.ts'
 import { ASSERTION_MUTANTS } from './mutants/assertions.ts'
 import { CRDT_MUTANTS } from './mutants/crdt.ts'
 import { CLIENT_MUTANTS } from './mutants/client.ts'
+import { DEPLOY_MUTANTS } from './mutants/deploys.ts'
 import { EMBEDDED_MUTANTS } from './mutants/embedded.ts'
 import { ENGINE_MUTANTS } from './mutants/engine.ts'
 import { FAILOVER_MUTANTS } from './mutants/failover.ts'
@@ -63,6 +64,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CAPACITY_MUTANTS,
   ...WAL_MUTANTS,
   ...ENGINE_MUTANTS,
+  ...DEPLOY_MUTANTS,
   ...EMBEDDED_MUTANTS,
   ...ASSERTION_MUTANTS,
   ...REGRESSION_MUTANTS,
