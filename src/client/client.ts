@@ -8,6 +8,7 @@ import { createExchanges } from './available/exchange.ts'
 import { createOwnWrites } from './available/read-your-writes.ts'
 import {
   createCalls,
+  withClusterPin,
   streamServersOf,
   checkTypes,
   withCallReports,
@@ -60,9 +61,9 @@ import { openWatch, type WatchHost } from './watches/watch.ts'
  * await client.put('greeting', 'hello')
  * ```
  */
-export function connectClient(world: World, options: ClientOptions): Client {
-  const core = createCore(world, options)
-  const { calls, closed, warnThrottled } = core
+export function connectClient(world: World, given: ClientOptions): Client {
+  const core = createCore(world, given)
+  const { options, calls, closed, warnThrottled } = core
 
   /** One client per space, because sessions, watches and leases are per space. */
   const opened = new Map<string, Client>()
@@ -127,6 +128,8 @@ export type CoreCalls = Omit<
 type Core = {
   /** Features are added to this object, so that they all call each other through it. */
   readonly client: CoreCalls
+  /** With the cluster pin, which the clients of spaces share. */
+  readonly options: ClientOptions
   readonly calls: Calls
   readonly environment: ClientEnvironment
   readonly ttlLeases: TtlLeases
@@ -143,8 +146,22 @@ type Core = {
   readonly close: (children: Iterable<Client>) => void
 }
 
-export function createCore(world: World, options: ClientOptions): Core {
-  checkOptions(options)
+function environmentOf(world: World, signals: Calls['signals'], name: string | undefined): ClientEnvironment {
+  const { clock, random, warn, zone, normalizeStack } = world
+  return {
+    clock,
+    random,
+    signals,
+    ...(name !== undefined && { name }),
+    ...(warn && { warn }),
+    ...(zone && { zone }),
+    ...(normalizeStack && { normalizeStack }),
+  }
+}
+
+export function createCore(world: World, given: ClientOptions): Core {
+  checkOptions(given)
+  const options = withClusterPin(world, given)
   const calls = withCallReports(createCalls(world, options), options.onCall)
   const { call, signals } = calls
   const name = options.name ?? world.processName
@@ -155,7 +172,7 @@ export function createCore(world: World, options: ClientOptions): Core {
   const availableSpaces = createAvailableSpaces(world, options)
   const shardedSpaces = createShardedSpaces(calls, options.onCall)
   const closing = new AbortController()
-  const { clock, random, warn, zone, normalizeStack } = world
+  const { clock, warn } = world
   const warnThrottled = throttleWarnings(warn)
   const warnOnce = createWarnOnce(warn)
   const inOwnSpace = { warnOnce, space: spaceOf(options.metadata), hasQueue: createHasQueue(() => client) }
@@ -169,15 +186,7 @@ export function createCore(world: World, options: ClientOptions): Core {
     pause: createConflictBackoff(world),
     warn: warnThrottled,
   }
-  const environment = {
-    clock,
-    random,
-    signals,
-    ...(name !== undefined && { name }),
-    ...(warn && { warn }),
-    ...(zone && { zone }),
-    ...(normalizeStack && { normalizeStack }),
-  }
+  const environment = environmentOf(world, signals, name)
   const time = createClusterTime(clock, calls, inOwnSpace.space)
   const client: CoreCalls = {
     ...leases.calls,
@@ -212,6 +221,7 @@ export function createCore(world: World, options: ClientOptions): Core {
     return keyCalls
   }
   return {
+    options,
     client,
     keyCallsWith,
     transactions,

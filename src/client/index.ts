@@ -85,7 +85,7 @@ export { describeFlow, flowStatus, WAIT_REASONS, waitReason, type WaitReason } f
 export { idsInOrderOfDeath, isErrorOfOneJob } from './queue/inspection/inspect.ts'
 export { findJob } from './queue/inspection/find-job.ts'
 export { mayRetry, retry } from './retry.ts'
-export { createSignals } from './rpc/index.ts'
+export { boundToServer, createSignals } from './rpc/index.ts'
 export { createWaitScope, isTransient } from './wait-scope.ts'
 export { bullmqSummaryOf } from './queue/bullmq-queues.ts'
 // For the BullMQ back end.

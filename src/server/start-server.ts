@@ -268,6 +268,7 @@ function createRunningServer(
   const closeStorage = (done: () => void): void => guards.backfill.close(() => server.close(done))
   startDiscovery(world, server, options)
   return {
+    clusterId: server.requests.clusterId,
     memberId: server.memberId,
     address,
     status: () => server.status(),

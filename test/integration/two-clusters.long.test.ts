@@ -1,5 +1,7 @@
 /** Servers find their own cluster at new addresses, and neither they nor clients take another one for it. */
 import assert from 'node:assert/strict'
+import { connectClient, type Client } from '../../src/client/index.ts'
+import { examine } from '../../src/lab/doctor.ts'
 import { addressOf, listOf, machinesTest } from './machines.testkit.ts'
 
 const LIST = listOf('a1', 'a2', 'a3')
@@ -20,9 +22,13 @@ machinesTest('empty founders that meet a cluster stop before they vote, and can 
   }
   for (const heal of undo) heal()
   await it.assertServes(old)
+  const operator = { world: it.simulation.process('client').world, options: { endpoints: [old.address] } }
+  const doctor = async (): Promise<string> => JSON.stringify(await examine(operator, [old.address]))
+  assert.match(await doctor(), /list of S1 has grown by S2 and S3.*--join/)
   await old.client.put('paid', 'yes')
   const [joined] = await it.startAll(['a2', 'a3'], { join: [old.address] })
   assert.ok(await joined.client.get('paid'))
+  assert.doesNotMatch(await doctor(), /not-joined/)
 })
 
 machinesTest('a second cluster with writes becomes unready and keeps them, and the first one serves', async (it) => {
@@ -87,4 +93,59 @@ machinesTest('servers with join find each other after all have moved', async (it
     await it.assertServes(seed)
     servers = [seed, second, third]
   }
+})
+
+async function fill(client: Client): Promise<void> {
+  await client.spaces.create('orders')
+  await client.buckets.create('files')
+  for (const space of [client, client.space('orders')]) await space.put('paid', 'yes')
+  await client.bucket('files').put('paid', 'yes')
+}
+
+/** Concurrent calls spread over all endpoints. */
+async function assertFilled(client: Client): Promise<void> {
+  for (const store of [client.bucket('files'), client.space('orders'), client]) {
+    const found = await Promise.all(Array.from({ length: 12 }, async () => store.get('paid')))
+    assert.ok(found.every((value) => value !== undefined))
+  }
+}
+
+machinesTest('no client mixes two clusters', async (it) => {
+  // These have the same name and cluster id.
+  const endpoints = ['a1', 'b1'].map(addressOf)
+  const [before] = await it.startAll(['a1'])
+  await fill(before.client)
+  await before.stop()
+  const [twin] = await it.startAll(['b1'])
+  await it.startAll(['c2'])
+  const options = { client: { endpoints: [...endpoints, addressOf('c2')] } }
+  let [own] = await it.startAll(['a1'], options)
+  await assertFilled(own.client)
+
+  const client = connectClient(it.simulation.process('client').world, { endpoints })
+  assert.ok(await client.get('paid'))
+  await assertFilled(client)
+  assert.ok(await client.status(twin.address))
+  await own.stop()
+  await assert.rejects(client.get('paid', { timeoutMs: 3_000 }))
+  ;[own] = await it.startAll(['a1'], options)
+  await assertFilled(client)
+
+  await own.stop()
+  for (let calls = 0; calls < 20; calls++) {
+    await client.get('paid', { timeoutMs: 1_000 }).catch(() => undefined)
+    await it.simulation.sleep(1_000)
+  }
+  assert.equal(await client.get('paid'), undefined)
+})
+
+machinesTest('a client follows a cluster that replaces its own', async (it) => {
+  const servers = await it.startAll(['a1', 'a2', 'a3'])
+  const client = connectClient(it.simulation.process('client').world, {
+    endpoints: servers.map(({ address }) => address),
+  })
+  await client.put('paid', 'yes')
+  for (const server of servers) await server.stop()
+  await it.startAll(['a2', 'a3'], { ...LIST, dataDirectory: 'restored', clusterToken: 'new' })
+  assert.equal(await client.get('paid'), undefined)
 })

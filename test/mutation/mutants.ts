@@ -24,6 +24,7 @@ import { OBJECT_MUTANTS } from './mutants/objects.ts'
 import { MAINTENANCE_MUTANTS } from './mutants/maintenance.ts'
 import { PACK_MUTANTS } from './mutants/packs.ts'
 import { LOAD_MUTANTS } from './mutants/load.ts'
+import { IDENTITY_MUTANTS } from './mutants/identity.ts'
 import { LAB_MUTANTS } from './mutants/lab.ts'
 import { TRANSPORT_MUTANTS } from './mutants/transport.ts'
 import { WAL_MUTANTS } from './mutants/wal.ts'
@@ -99,6 +100,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DEVICE_MUTANTS,
   ...APPLICATION_MUTANTS,
   ...CRDT_READ_MUTANTS,
+  ...IDENTITY_MUTANTS,
   ...LAB_MUTANTS,
   ...USERS_MUTANTS,
   ...OBJECT_MUTANTS,

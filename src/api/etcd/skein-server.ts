@@ -52,8 +52,14 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
     // Every server answers for the space `default`, so Describe omits the routing hints `isHere` and `leads` for it.
     const { processId, address } = requests.contact
     const space = call.metadata.get(SPACE_METADATA)
-    if (space === undefined)
-      return call.respond([DESCRIBE_RESPONSE.encode({ clusterId, memberId, appliedIndex, ...times, processId })])
+    if (space === undefined) {
+      const identity = requests.knownIdentity()
+      // Enough to tell two clusters apart. Only users get all of it.
+      const known = identity === undefined ? {} : { identity: BigInt.asUintN(32, identity) }
+      return call.respond([
+        DESCRIBE_RESPONSE.encode({ clusterId, memberId, appliedIndex, ...times, processId, ...known }),
+      ])
+    }
     const isHere = !call.metadata.has(FORWARDED_METADATA) && leader !== undefined && !isLearner && role !== 'data'
     const leads = leader === memberId
     // Like `MemberList`, reveal an address only to users. Shards have the users of `default`.

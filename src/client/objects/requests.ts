@@ -274,7 +274,7 @@ async function presign({ requests, request, options, silenceMs }: Transfer, host
     ...(isDownload ? { uploadOrigin: '', isInline: true } : { uploadOrigin: ORIGIN }),
     ...(!isPlain && { upload: { operation, uploadId, partNumber, metadata } }),
   })
-  const rpc = { path: OBJECT_PATHS.address, message, writes: false, decode: PRESIGN_RESPONSE.decode }
+  const rpc = { path: OBJECT_PATHS.address, message, writes: false, isPinned: true, decode: PRESIGN_RESPONSE.decode }
   const callOptions = { timeoutMs: silenceMs, ...(options.signal && { signal: options.signal }) }
   const presigned = await requests.calls.callAt(host, rpc, callOptions).catch((error: unknown) => {
     throw errorOfRpc(bucket, error)

@@ -21,6 +21,7 @@ import type { StreamServers } from './failover-stream.ts'
 import type { HandshakeListener } from './dialling.ts'
 import { createHedging } from './hedging.ts'
 import { createKnownCluster, type KnownCluster } from './cluster-identity.ts'
+import { clusterPinOf } from './cluster-pin.ts'
 import { createLeaderRouting } from './leader-routing.ts'
 import { checkTypes } from './option-type-checks.ts'
 import { createRoles, type RolesDependencies } from './server-roles.ts'
@@ -36,6 +37,8 @@ export type Rpc<T> = {
   readonly writes: boolean
   /** How long an attempt in flight outlasts the deadline. No retry starts in that time. */
   readonly graceMs?: number
+  /** For `callAt`: the server must be of the client's cluster. */
+  readonly isPinned?: boolean
   readonly decode: (bytes: Uint8Array) => Result<T>
 }
 
@@ -104,9 +107,13 @@ export function createCalls(world: World, options: CallsOptions): Calls {
   const base = metadataOf(options)
   const connect = (address: Address): DialledConnection =>
     createServerConnection(world, address, options.tls, DIAL_TIMEOUT_MS, base.get(SPACE_METADATA))
-  const newConnections = (): readonly DialledConnection[] =>
+  const pin = clusterPinOf(options)
+  const pinned = (connection: DialledConnection): DialledConnection => (pin ? connection.behind(pin) : connection)
+  const connectAll = (): readonly DialledConnection[] =>
     options.endpoints.map((endpoint) => connect(checkedEndpoint(endpoint)))
-  const connections = newConnections()
+  // A call that names its endpoint, such as `status`, reaches it in any cluster.
+  const unpinned = connectAll()
+  const connections = unpinned.map(pinned)
   const deadlineOf = (call: CallOptions | undefined): number =>
     world.clock.monotonicMs() + (call?.timeoutMs ?? options.timeoutMs ?? DEFAULT_TIMEOUT_MS)
 
@@ -134,9 +141,9 @@ export function createCalls(world: World, options: CallsOptions): Calls {
     const deadlineMs = deadlineOf(callOptions)
     return { path, message, writes, trustsClocks, deadlineMs, graceMs, signal: callOptions?.signal }
   }
-  const connectionTo = (endpoint: Address): BorrowedConnection => {
+  const connectionTo = (endpoint: Address, isPinned = false): BorrowedConnection => {
     const address = checkedEndpoint(endpoint)
-    const cached = connections.find((connection) => connection.address === address)
+    const cached = (isPinned ? connections : unpinned).find((connection) => connection.address === address)
     if (cached !== undefined) return { to: cached, release: () => undefined }
     const to = connect(address)
     return { to, release: () => to.close() }
@@ -164,7 +171,7 @@ export function createCalls(world: World, options: CallsOptions): Calls {
     deadlineOf,
     onHandshake: (listener) => connections.forEach((connection) => connection.onHandshake(listener)),
     connectionTo,
-    newConnections,
+    newConnections: () => connectAll().map(pinned),
     call: callWith(invoker, cluster),
     over(others, first) {
       const own = {
@@ -174,7 +181,7 @@ export function createCalls(world: World, options: CallsOptions): Calls {
       return { ...calls, ...own, connections: others, firstServer: first, call: callWith(own.invoker, own.cluster) }
     },
     async callAt(endpoint, rpc, callOptions) {
-      const { to, release } = connectionTo(endpoint)
+      const { to, release } = connectionTo(endpoint, rpc.isPinned)
       try {
         const end = await invoker.invokeAt(to, requestOf(rpc, callOptions))
         if (!end.ok) throw new SkeinError(end.verdict.error)

@@ -7,8 +7,16 @@ import { GRPC_STATUS, type GrpcStatus, type Metadata } from '../../protocol/http
 import { SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { Address, Timer, TlsOptions, World } from '../../platform/world/index.ts'
 import { isFromSkein, notFound, type ServerIdentity } from './handshake.ts'
-import type { Endpoint, HandshakeListener } from './dialling.ts'
-import { dial, failWaiting, repeatHandshakeIfNeeded, startHandshake, pump, flagNewSpace } from './dialling.ts'
+import type { ClusterGate, Endpoint, HandshakeListener } from './dialling.ts'
+import {
+  dial,
+  failWaiting,
+  isForeign,
+  repeatHandshakeIfNeeded,
+  startHandshake,
+  pump,
+  flagNewSpace,
+} from './dialling.ts'
 import type { CallResult, OpenStream, StreamHandlers, Transport } from './transport.ts'
 
 export type { ServerIdentity } from './handshake.ts'
@@ -57,6 +65,8 @@ export interface DialledConnection extends ServerConnection {
   /** The server's identity if a call would be sent without waiting, otherwise undefined. Never dials. */
   ready(): ServerIdentity
   onHandshake(listener: HandshakeListener): void
+  /** Returns this connection behind a gate: its calls fail unsent while the server is of another cluster. */
+  behind(gate: ClusterGate): DialledConnection
 }
 
 /** The limit on calls queued for a connection; further ones are rejected. */
@@ -95,14 +105,28 @@ export function createServerConnection(
     consecutiveRejections: 0,
     hasServed: false,
     onHandshake: undefined,
+    gate: undefined,
+    cluster: undefined,
   }
+  return connectionOf(endpoint, false)
+}
+
+const ofOtherCluster = (address: Address): Failure =>
+  failure('unreachable', `${address} belongs to another cluster than the one that this client uses`)
+
+function connectionOf(endpoint: Endpoint, isGated: boolean): DialledConnection {
   return {
-    address,
-    call: (request, done) => call(endpoint, request, done),
-    stream: (request, opened, handlers) => stream(endpoint, request, opened, handlers),
+    address: endpoint.address,
+    behind(gate) {
+      endpoint.gate = gate
+      return connectionOf(endpoint, true)
+    },
+    call: (request, done) => call(endpoint, isGated, request, done),
+    stream: (request, opened, handlers) => stream(endpoint, isGated, request, opened, handlers),
     ready: () => (endpoint.state.type === 'ready' && endpoint.waiting.length === 0 ? endpoint.state.server : undefined),
     onHandshake: (listener) => void (endpoint.onHandshake = listener),
-    ensureHandshake: (deadlineMs, done) => identify(endpoint, deadlineMs, done),
+    ensureHandshake: (deadlineMs, done) =>
+      identify(endpoint, deadlineMs, (server) => done(isGated && isForeign(endpoint) ? undefined : server)),
     resetHandshake() {
       if (endpoint.state.type === 'ready') startHandshake(endpoint, endpoint.state.transport, endpoint.state.server)
     },
@@ -121,7 +145,12 @@ function stillSearching({ state, address, handshakeOptions }: Endpoint): CallRes
   return status && { status, outcome: 'answered', message: undefined }
 }
 
-function call(endpoint: Endpoint, request: UnaryRequest, done: (ended: CallResult) => void): () => boolean {
+function call(
+  endpoint: Endpoint,
+  isGated: boolean,
+  request: UnaryRequest,
+  done: (ended: CallResult) => void,
+): () => boolean {
   const { world, address } = endpoint
   let settled = false
   let cancel: (() => void) | undefined
@@ -152,6 +181,10 @@ function call(endpoint: Endpoint, request: UnaryRequest, done: (ended: CallResul
   })
   const start = (transport: Transport): boolean => {
     if (settled) return true
+    if (isGated && isForeign(endpoint)) {
+      fail(ofOtherCluster(address))
+      return true
+    }
     const server = endpoint.state.type === 'ready' ? endpoint.state.server : undefined
     const metadata = request.metadata(server)
     if (metadata === undefined) {
@@ -205,6 +238,7 @@ function call(endpoint: Endpoint, request: UnaryRequest, done: (ended: CallResul
 
 function stream(
   endpoint: Endpoint,
+  isGated: boolean,
   ...[request, opened, handlers]: Parameters<ServerConnection['stream']>
 ): () => void {
   const { world, address } = endpoint
@@ -225,6 +259,10 @@ function stream(
   )
   const start = (transport: Transport): boolean => {
     if (isSettled) return true
+    if (isGated && isForeign(endpoint)) {
+      world.endOfTurn(() => fail(ofOtherCluster(address)))
+      return true
+    }
     open = transport.stream(request.path, request.metadata, {
       onMessage: handlers.onMessage,
       onWritable: handlers.onWritable,

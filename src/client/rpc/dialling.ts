@@ -3,7 +3,8 @@ import { failure, TLS_CAUSES, type Failure, type Result, PHRASE } from '../../pl
 import { GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
 import { SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { Address, Connection, TlsOptions, World } from '../../platform/world/index.ts'
-import { handshake, type ServerIdentity, type HandshakeOptions } from './handshake.ts'
+import { handshake, type ServerIdentity, type HandshakeOptions, type HandshakeResult } from './handshake.ts'
+import type { ClusterName } from './cluster-choice.ts'
 import { classifyStatus } from './error-status.ts'
 import { createTransport, type CallResult, type Transport } from './transport.ts'
 
@@ -36,6 +37,13 @@ type ConnectionState =
 /** Receives a server's handshake response, and the monotonic time at which it was requested. */
 export type HandshakeListener = (server: ServerIdentity, beganMs: number) => void
 
+/** Decides which endpoints may get calls. See `cluster-pin.ts`. */
+export interface ClusterGate {
+  /** The endpoint's calls wait for `done`. */
+  onHandshake(address: Address, cluster: ClusterName, done: () => void): void
+  admits(cluster: ClusterName): boolean
+}
+
 /** The client's state for one endpoint. */
 export type Endpoint = {
   readonly world: World
@@ -54,7 +62,13 @@ export type Endpoint = {
   /** Whether a handshake with this endpoint has ever succeeded. */
   hasServed: boolean
   onHandshake: HandshakeListener | undefined
+  gate: ClusterGate | undefined
+  /** The cluster in the last handshake, if there is a gate and the server is Skein. */
+  cluster: ClusterName | undefined
 }
+
+export const isForeign = ({ gate, cluster }: Endpoint): boolean =>
+  cluster !== undefined && gate?.admits(cluster) === false
 
 /** Starts queued calls until the connection's stream limit is reached. */
 export function pump(endpoint: Endpoint): void {
@@ -122,8 +136,8 @@ export function startHandshake(endpoint: Endpoint, transport: Transport, known: 
     if (isCurrent()) endpoint.state = { type: 'introducing', transport, isSilent: true }
   }
   const beganMs = endpoint.world.clock.monotonicMs()
-  const wasRequested = handshake(
-    endpoint.world,
+  const wasRequested = gatedHandshake(
+    endpoint,
     transport,
     { ...endpoint.handshakeOptions, onSilent },
     (handshakeOptions) => {
@@ -140,6 +154,32 @@ export function startHandshake(endpoint: Endpoint, transport: Transport, known: 
     },
   )
   if (!wasRequested) isReady(endpoint, transport, known)
+}
+
+/** A space's handshake has the id of its generation, or none, so a second one asks for the cluster at the same time. */
+function gatedHandshake(
+  endpoint: Endpoint,
+  transport: Transport,
+  options: HandshakeOptions,
+  done: (result: HandshakeResult) => void,
+): boolean {
+  const { world, gate, address } = endpoint
+  if (gate === undefined) return handshake(world, transport, options, done)
+  const finish = (own: HandshakeResult, home: HandshakeResult): void => {
+    if (own.type !== 'serves') return done(own)
+    if (home.type !== 'serves') return done(home)
+    if (endpoint.state.type !== 'introducing' || endpoint.state.transport !== transport) return undefined
+    endpoint.cluster = home.server
+    return home.server === undefined ? done(own) : gate.onHandshake(address, home.server, () => done(own))
+  }
+  if (!options.metadata.has(SPACE_METADATA)) return handshake(world, transport, options, (own) => finish(own, own))
+  const results: { own?: HandshakeResult; home?: HandshakeResult } = {}
+  const ask = (which: keyof typeof results, metadata: HandshakeOptions['metadata']): boolean =>
+    handshake(world, transport, { ...options, metadata }, (result) => {
+      results[which] = result
+      if (results.own !== undefined && results.home !== undefined) finish(results.own, results.home)
+    })
+  return ask('home', new Map()) && ask('own', options.metadata)
 }
 
 function isReady(endpoint: Endpoint, transport: Transport, server: ServerIdentity): void {

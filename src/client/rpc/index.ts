@@ -28,6 +28,7 @@ export {
   type ServerConnection,
   type UnaryRequest,
 } from './connection.ts'
+export { boundToServer, withClusterPin } from './cluster-pin.ts'
 export type { UserOptions } from './credentials.ts'
 export { checkedEndpoint } from './endpoints.ts'
 export { classifyStatus } from './error-status.ts'

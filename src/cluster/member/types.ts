@@ -295,6 +295,7 @@ export type ServerEvent =
   | { readonly type: 'failed'; readonly violation: InvariantViolation }
 
 export interface RunningServer {
+  readonly clusterId: bigint
   readonly memberId: MemberId
   readonly address: Address
   readonly status: () => ServerStatus

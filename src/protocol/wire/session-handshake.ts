@@ -43,6 +43,8 @@ export type DescribeResponse = {
   readonly processId?: bigint
   /** The responding server's address, if the call was forwarded to it and the caller is authenticated. */
   readonly address?: string
+  /** 32 bits of the cluster's identity, if no space was named and the server knows it. Omitted before 0.9.0. */
+  readonly identity?: bigint
 }
 
 export const DESCRIBE_RESPONSE: MessageCodec<DescribeResponse> = message('DescribeResponse', {
@@ -57,6 +59,7 @@ export const DESCRIBE_RESPONSE: MessageCodec<DescribeResponse> = message('Descri
   isMedian: optional(boolField(17)),
   clusterMs: optional(uint64Field(18)),
   lacksMedian: optional(boolField(19)),
+  identity: optional(bigUint64Field(20)),
 })
 
 /**

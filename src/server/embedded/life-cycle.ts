@@ -81,7 +81,7 @@ class LifeCycle {
       return this.#launchReplacement()
     })
     const { address } = this.#hosted
-    const client = (this.#client = this.#runtime.connect(clientOptionsOf(this.#options, address)))
+    const client = (this.#client = this.#runtime.connect(clientOptionsOf(this.#options, this.#hosted)))
     const readyHost = {
       runtime: this.#runtime,
       client,

@@ -34,6 +34,7 @@ export type Runtime = {
 
 /** A started server, in whichever thread. */
 export type Hosted = Pick<ServerHandle, 'address' | 'status'> & {
+  readonly clusterId: bigint
   /** Undefined once the server is stopping, or has failed. */
   condition(): Promise<ServerCondition | undefined>
   /** Resolves with the spaces that have lost their quorum by it. */
@@ -80,6 +81,7 @@ export function startInProcess(
       }
       resolve({
         address: running.address,
+        clusterId: running.clusterId,
         status: running.status,
         condition: () => Promise.resolve(hasFailed ? undefined : running.condition()),
         stop() {

@@ -8,8 +8,9 @@ import {
   type OptionNames,
   type Warn,
 } from '../../platform/base/index.ts'
-import { checkTlsOptions, type ClientOptions } from '../../client/index.ts'
+import { boundToServer, checkTlsOptions, type ClientOptions } from '../../client/index.ts'
 import { peerTlsOf, type ServerOptions } from '../../cluster/member/index.ts'
+import type { Hosted } from './runtime.ts'
 import type { SingleServerOptions, StartOptions } from './types.ts'
 
 const START_OPTION_NAMES: OptionNames<StartOptions> = {
@@ -124,7 +125,10 @@ function withDefaults(options: StartOptions | SingleServerOptions): StartOptions
 }
 
 /** The options of `server.client`. The local server is listed first, as it is the fastest. */
-export function clientOptionsOf({ server, client }: ResolvedOptions, address: string): ClientOptions {
+export function clientOptionsOf(
+  { server, client }: ResolvedOptions,
+  { address, clusterId }: Pick<Hosted, 'address' | 'clusterId'>,
+): ClientOptions {
   const { name, advertise, cluster = [], join = [] } = server
   const own = advertise ?? cluster.find((member) => member.name === name)?.address ?? address
   // With port 0, only the listener knows the real one.
@@ -132,7 +136,10 @@ export function clientOptionsOf({ server, client }: ResolvedOptions, address: st
     one.endsWith(':0') ? address : one,
   )
   const { endpoints = [...new Set(known)], tls = peerTlsOf(server), ...rest } = client
-  return { ...rest, endpoints, ...(tls !== undefined && { tls }) }
+  const options = { ...rest, endpoints, ...(tls !== undefined && { tls }) }
+  // A space's own port answers with the id of that space.
+  const mayUseSpacePorts = client.endpoints !== undefined && server.listenSpaces !== undefined
+  return mayUseSpacePorts ? options : boundToServer(options, { clusterId, address: known[0] ?? address })
 }
 
 /** Warns about unknown options, such as a misspelt `quotaBytes`. Existing programs may pass them, so it is no error. */

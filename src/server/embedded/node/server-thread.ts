@@ -53,7 +53,7 @@ function run(port: NonNullable<typeof host>): void {
       }
       const running = result.value
       status = () => running.status()
-      send({ type: 'started', address: running.address, status: status() })
+      send({ type: 'started', clusterId: running.clusterId, address: running.address, status: status() })
       pollStatus()
       let lost: readonly DependentSpace[] = []
       const onStopped = (): void => {

@@ -7,7 +7,7 @@ import { CANCELLED, createLatch, startError, type Hosted, type Lost, type OnEven
 
 /** Messages from the worker thread. Errors are plain data, because structured cloning loses their class. */
 export type FromThread =
-  | { readonly type: 'started'; readonly address: string; readonly status: ServerStatus }
+  | { readonly type: 'started'; readonly clusterId: bigint; readonly address: string; readonly status: ServerStatus }
   | { readonly type: 'refused'; readonly error: Failure }
   | { readonly type: 'status'; readonly status: ServerStatus }
   | { readonly type: 'event'; readonly event: Exclude<ServerEvent, { readonly type: 'failed' }> }
@@ -54,6 +54,7 @@ export function startInThread(
             lastStatus = message.status
             return resolve({
               address: message.address,
+              clusterId: message.clusterId,
               status: () => lastStatus ?? message.status,
               condition() {
                 if (isExitExpected) return Promise.resolve(undefined)
