@@ -69,6 +69,8 @@ const CODECS: Readonly<Record<string, Again>> = {
   QuotaResponse: again(wire.OBJECT_QUOTA_RESPONSE.decode, wire.OBJECT_QUOTA_RESPONSE.encode),
   CheckFilesRequest: again(wire.CHECK_OBJECTS_REQUEST.decode, wire.CHECK_OBJECTS_REQUEST.encode),
   CheckFilesResponse: again(wire.CHECK_OBJECTS_RESPONSE.decode, wire.CHECK_OBJECTS_RESPONSE.encode),
+  ScrubRequest: again(wire.SCRUB_REQUEST.decode, wire.SCRUB_REQUEST.encode),
+  ScrubResponse: again(wire.SCRUB_RESPONSE.decode, wire.SCRUB_RESPONSE.encode),
   KeepRequest: again(wire.VERSIONING_REQUEST.decode, wire.VERSIONING_REQUEST.encode),
   KeepResponse: again(wire.VERSIONING_RESPONSE.decode, wire.VERSIONING_RESPONSE.encode),
   UndeleteRequest: again(wire.UNDELETE_REQUEST.decode, wire.UNDELETE_REQUEST.encode),
