@@ -59,7 +59,7 @@ test('every option that takes a value states its default, or that it is required
 
 test('every numeric option states its unit', () => {
   const numeric = found(/\.number\(\s*'([a-z-]+)'/g, /^src\/cli\//)
-  const units = ['MS', 'SECONDS', 'MINUTES', 'DAYS', 'BYTES', 'PORT', 'REVISION', 'SEED', 'COST']
+  const units = ['MS', 'SECONDS', 'MINUTES', 'DAYS', 'BYTES', 'PERCENT', 'PORT', 'REVISION', 'SEED', 'COST']
   // `--to` is a time in `lab show`, and a name elsewhere.
   const names = ['BUCKET', 'FORMAT', 'PREFIX']
   const lacking = OPTIONS.filter(({ name, value }) => numeric.includes(name) || /^[A-Z]$/.test(value)).filter(
