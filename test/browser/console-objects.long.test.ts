@@ -138,7 +138,7 @@ describe('objects in the console', { skip: missing('chromium') }, () => {
     await page.getByRole('dialog').getByRole('button', { name: 'Restore' }).click()
     await row('notes.txt').getByRole('button', { name: 'Download' }).waitFor()
     await page.getByRole('button', { name: 'Check for damaged objects' }).click()
-    await shows(page, 'Every object is fully readable.')
+    await shows(page, 'No server knows of a damaged object.')
     await isSound(tab)
   })
 })

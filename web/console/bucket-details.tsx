@@ -73,7 +73,7 @@ function versionsIn({ state, days, rules }: BucketVersions): string {
 }
 
 function DamagedObjects({ checked: { files, hasMore } }: { readonly checked: BucketCheck }): JSX.Element {
-  if (files.length === 0) return <p>Every object is fully readable.</p>
+  if (files.length === 0) return <p>No server knows of a damaged object.</p>
   return (
     <>
       <p class="problem">

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BucketCheck } from '../../client/index.ts'
-import { describeCheck } from './bucket-check.ts'
+import { describeCheck, describeScope } from './bucket-check.ts'
 
 const nameOf = (id: bigint): string => `S${id}`
 const server = { memberId: 1n, isAway: false, parts: 9, bytes: 900, late: 0, unchecked: 0, isFull: false }
@@ -72,4 +72,9 @@ test('--without reports the object data and metadata that would be lost', () => 
     describeResult({ servers: [away], nameCopiesLeft: 0 }, [1n, 3n]),
     /^Without S1 and S3 no object could be read/,
   )
+})
+
+test('only the replicas that a server has compared count as compared', () => {
+  const servers = [server, { ...server, unchecked: 4 }, { ...server, isAway: true }]
+  assert.match(describeScope({ ...whole, servers }), /: 14 blob replicas on 2 of 3 servers\./)
 })

@@ -1,5 +1,5 @@
 /** `skein bucket verify`: reports under-replicated and lost objects, or what would be lost without given servers. */
-import { formatSize } from '../../ops/health/index.ts'
+import { count as counted, formatSize } from '../../ops/health/index.ts'
 import type { BucketCheck, UnreadableObject } from '../../client/index.ts'
 import { withClient } from '../client-session.ts'
 import { selectMember } from '../cluster/member-lookup.ts'
@@ -24,7 +24,7 @@ export function checkBucket(bucket: string | undefined, parsed: Parsed, output: 
     const check = await client.buckets.check({ ...(bucket !== undefined && { bucket }), without })
     const isHealthy = without.length > 0 ? !wouldLose(check) : isFullyReplicated(check)
     if (output.json) output.object({ isWell: isHealthy, ...check })
-    else for (const line of describeCheck(check, without, nameOf)) output.print(line)
+    else for (const line of [...describeCheck(check, without, nameOf), describeScope(check)]) output.print(line)
     return isHealthy ? EXIT.ok : EXIT.refused
   })
 }
@@ -58,6 +58,14 @@ export function describeCheck(check: BucketCheck, without: readonly bigint[], na
     ]
   }
   return [present(check, nameOf), ...check.files.map(lineOf), ...moreLine(check)]
+}
+
+/** Says what the verdict rests on, which is not the content. */
+export function describeScope({ servers }: BucketCheck): string {
+  const reached = servers.filter(({ isAway }) => !isAway)
+  const replicas = reached.reduce((sum, { parts, unchecked }) => sum + parts - unchecked, 0)
+  const scope = `${counted(replicas, 'blob replica')} on ${reached.length} of ${counted(servers.length, 'server')}`
+  return `Compared by name and size, at each server’s start and daily: ${scope}. To read their content: ${commandName()} bucket scrub`
 }
 
 /** Server names for `skein bucket verify --without`: assumed lost, not yet done verifying their objects, and down. */

@@ -30,6 +30,7 @@ function begin() {
     others: undefined as FailureCode | undefined,
     fails: '',
     deleted: 0,
+    isUnreadable: false,
     listed: [] as string[],
     told: [] as string[],
   }
@@ -47,6 +48,7 @@ function begin() {
         ),
       )
     },
+    hasSize: (_chunk, _bytes, done) => done(ok(true)),
     sync: (_group, done) => done(unless('sync', undefined)),
     remove({ id }, count, done) {
       if (stage.fails !== 'remove')
@@ -76,6 +78,7 @@ function begin() {
     isElsewhere: () => false,
     deletions: () => stage.deleted,
     onBegin() {},
+    onUnreadable: () => void (stage.isUnreadable = true),
     onCompared: (_shard, { blobs, bytes, late, lost, repaired }) =>
       stage.told.push([blobs, bytes, late, lost, repaired].join(' ')),
   } satisfies SchedulerContext)
@@ -107,6 +110,7 @@ test('anti-entropy reruns with backoff after a problem, rarely for lost blobs, a
       [stage.listed.slice(0, Math.max(3, seconds.length)), stage.told[0]],
       [seconds.map((at) => `0 at ${at}`), told],
     )
+    assert.equal(stage.isUnreadable, 'fails' in trouble)
     comparisons.close()
     comparisons.begin(0)
     const { length } = stage.listed

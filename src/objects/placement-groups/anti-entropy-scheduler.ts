@@ -2,7 +2,7 @@
  * Schedules anti-entropy passes. Many placement groups are checked at once, because that mostly waits on metadata
  * reads. Only a few are repaired at once, to limit network and disk load.
  */
-import { createSemaphore, type ChunkStore } from '../../storage/blobs/index.ts'
+import { createSemaphore, type BlobName, type ChunkStore } from '../../storage/blobs/index.ts'
 import { reconcileGroup, type AntiEntropyResult, type AntiEntropyContext, type PassContext } from './anti-entropy.ts'
 import { MAX_CONCURRENT_FETCHES } from './fetch-chunks.ts'
 import { batchReads } from '../metadata/index.ts'
@@ -21,11 +21,17 @@ const RETRY_MS = 30_000
 /** The delay before repair is retried for lost blobs: the operator may bring an old disk back. */
 const LOST_RETRY_MS = 600_000
 
+/** Beyond this, the next scrub finds a corrupt blob again. */
+const MAX_CORRUPT_BLOBS = 100_000
+const DISK_ERRORS: ReadonlySet<string> = new Set(['disk-failed', 'permission-denied'])
+
 export interface AntiEntropyScheduler {
   /** Schedules an anti-entropy pass for the placement group now. */
   begin(group: number): void
   /** Schedules an anti-entropy pass for the placement group in 30 seconds. */
   beginLater(group: number): void
+  /** Counts a corrupt blob as incomplete until a pass has repaired it. */
+  markCorrupt(blob: BlobName): void
   close(): void
 }
 
@@ -42,6 +48,8 @@ export type SchedulerContext = AntiEntropyContext & {
    */
   readonly deletions: (group: number) => number
   readonly onBegin: (group: number) => void
+  /** Called if a pass could not read the disk, so that the last result no longer counts. */
+  readonly onUnreadable: (group: number) => void
   readonly onCompared: (group: number, compared: AntiEntropyResult) => void
 }
 
@@ -49,8 +57,13 @@ export function createAntiEntropyScheduler(options: SchedulerContext): AntiEntro
   const { world, metadata, chunks, all, deletions, onBegin, onCompared } = options
   /** The number of blobs in each placement group, as of its last pass. Ids are random, so all have about as many. */
   const sizes = new Map<number, number>()
+  /** Chunk sizes are checked after a start, and then daily. */
+  const measured = new Set<number>()
+  const corrupt = new Set<string>()
   const context: SchedulerContext & PassContext = {
     ...options,
+    measured,
+    corrupt,
     metadata: { ...metadata, read: batchReads(world, metadata.read) },
     repairSlots: createSemaphore(MAX_CONCURRENT_FETCHES),
     onRead(group, blobs) {
@@ -119,8 +132,10 @@ export function createAntiEntropyScheduler(options: SchedulerContext): AntiEntro
       if (isClosed) return
       world.endOfTurn(next)
       options.tasks.record('repair-blobs', result, group)
+      if (!result.ok && DISK_ERRORS.has(result.error.code)) options.onUnreadable(group)
       if (!result.ok) return retry(group)
       const compared = result.value
+      if (compared.damaged === 0) measured.add(group)
       const lostBefore = lost.get(group) ?? 0
       lost.set(group, compared.lost)
       onCompared(group, compared)
@@ -134,10 +149,18 @@ export function createAntiEntropyScheduler(options: SchedulerContext): AntiEntro
 
   const daily = (): void =>
     void world.clock.setTimer(DAY_MS, () => {
+      measured.clear()
       for (const group of all()) begin(group)
       daily()
     })
   daily()
 
-  return { begin, beginLater: (group) => later(group, RETRY_MS), close: () => void (isClosed = true) }
+  return {
+    begin,
+    beginLater: (group) => later(group, RETRY_MS),
+    markCorrupt({ id }) {
+      if (corrupt.size < MAX_CORRUPT_BLOBS) corrupt.add(id)
+    },
+    close: () => void (isClosed = true),
+  }
 }

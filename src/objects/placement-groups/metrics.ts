@@ -2,6 +2,7 @@
 import { DEFAULT_REPLICAS, type MemberId } from '../../platform/base/index.ts'
 import type { AddressedServer } from '../../cluster/placement/index.ts'
 import { failureMargin } from '../../protocol/wire/index.ts'
+import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
 import type { Damage, Reconciler } from './reconciler.ts'
 import { completeReplicas, type PlacementGroupRecord } from './records.ts'
 import type { PlacementMap } from './placement-map.ts'
@@ -29,11 +30,13 @@ export type BlobMetricsContext = {
 }
 
 export function collectMetrics(
-  map: Pick<PlacementMap, 'all'>,
+  map: Pick<PlacementMap, 'all' | 'isLoading'>,
   reconciler: Pick<Reconciler, 'tallies' | 'damage'> | undefined,
   { self, places, expected }: BlobMetricsContext,
 ): BlobMetrics {
-  const stored = { blobs: 0, bytes: 0, late: 0, lost: 0, underReplicated: 0, uncheckedGroups: 0 }
+  // Without the map, which needs a quorum, any placement group may be here.
+  const uncheckedGroups = map.isLoading() ? PLACEMENT_GROUPS : 0
+  const stored = { blobs: 0, bytes: 0, late: 0, lost: 0, underReplicated: 0, uncheckedGroups }
   const reached = new Set(places().flatMap(({ server, awayMs }) => (awayMs === 0 ? [server] : [])))
   const possible = Math.min(DEFAULT_REPLICAS, expected())
   let weakest: BlobMetrics['weakest']

@@ -34,6 +34,8 @@ export interface PlacementMap {
   start(): void
   get(group: number): PlacementGroup | undefined
   all(): readonly PlacementGroup[]
+  /** Whether it has started, and still waits for its first read. */
+  isLoading(): boolean
   /** The same, or undefined while the map's watch is down. */
   current(): readonly PlacementGroup[] | undefined
   /**
@@ -197,6 +199,7 @@ export function createPlacementMap({
 
   return {
     start: startWatching,
+    isLoading: () => stop !== undefined && !isRead,
     get: (group) => groups.get(group),
     all,
     current,

@@ -72,7 +72,7 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
   const damage = { found: 0, repaired: 0 }
   let written = new Map<string, SizedBlob>()
   /** The blobs that were still being written at the last collection, each with the end of its count as incomplete. */
-  let slowWrites = new Map<string, (() => void) | undefined>()
+  let slowWrites: SlowWrites = new Map()
   const deletions = createDeletions(chunks)
   /** Placement groups for which a blob record's watch event arrived before the placement map knew the group. */
   const early = new Set<number>()
@@ -110,11 +110,14 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
     isElsewhere: (number) => map.get(number) !== undefined && !isLocal(map.get(number)),
     deletions: deletions.countOf,
     onBegin: stats.begin,
+    onUnreadable: (number) => stats.set(number, undefined),
     onCompared(number, compared) {
       // If this server became a replica during the anti-entropy pass, that pass checked nothing, so discard its counts.
       stats.set(number, isLocal(compared) && isLocal(map.get(number)) ? compared : undefined)
       verifiedFingerprints.delete(number)
       if (compared.late > 0) return
+      damage.found += compared.damaged
+      if (compared.lost === 0) damage.repaired += compared.damaged
       verifiedFingerprints.set(number, fingerprintOf(compared))
       reportComplete(number)
     },
@@ -123,15 +126,6 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
 
   const fetchMissing = createCatchUp({ ...options, stats, antiEntropy, deletions: deletions.countOf })
 
-  /** A write that spans two collections is on a slow or stalled disk. A shorter one is normal for the last replica. */
-  const countSlowWrites = (): void => {
-    const before = slowWrites
-    for (const endCount of before.values()) endCount?.()
-    slowWrites = new Map(
-      Array.from(written, ([id, { blob }]) => [id, before.has(id) ? stats.pending(blob.group, 1) : undefined]),
-    )
-  }
-
   const collect = (): void => {
     collecting ??= world.clock.setTimer(COLLECT_MS, () => {
       collecting = undefined
@@ -139,7 +133,7 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
       written = new Map()
       for (const lateBlob of late)
         if (chunks.stateOf(lateBlob.blob) === 'coming') written.set(lateBlob.blob.id, lateBlob)
-      countSlowWrites()
+      slowWrites = countSlowWrites(stats, slowWrites, written)
       if (written.size > 0) collect()
       const missing = late.flatMap((lateBlob) =>
         chunks.stateOf(lateBlob.blob) === undefined ? missingOf(lateBlob, chunks, undefined) : [],
@@ -162,6 +156,10 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
         checking.delete(blob.id)
         // Do not count corruption that cannot be repaired yet: it will be found again.
         if (outcome !== 'late') damage.found += damaged
+        else if (damaged > 0) {
+          antiEntropy.markCorrupt(blob)
+          stats.defer(blob.group, 1)
+        }
         if (outcome === 'whole') damage.repaired += damaged
         if (damaged > 0) world.diagnostics.log('warn', 'files-damaged', { part: blob.id, chunks: damaged, outcome })
         compare(blob.group)
@@ -236,6 +234,16 @@ export function createReconciler(options: ReconcilerContext): Reconciler {
       antiEntropy.close()
     },
   }
+}
+
+type SlowWrites = ReadonlyMap<string, (() => void) | undefined>
+
+/** A write that spans two collections is on a slow or stalled disk. A shorter one is normal for the last replica. */
+function countSlowWrites(stats: GroupStatsTable, before: SlowWrites, written: Map<string, SizedBlob>): SlowWrites {
+  for (const endCount of before.values()) endCount?.()
+  return new Map(
+    Array.from(written, ([id, { blob }]) => [id, before.has(id) ? stats.pending(blob.group, 1) : undefined]),
+  )
 }
 
 /** The id is empty if the key is no blob's. */

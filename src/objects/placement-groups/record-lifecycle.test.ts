@@ -242,12 +242,14 @@ test('metrics sum over placement groups, and count blobs with unreachable or inc
   const places = () => Array.from(placesOf(1, 2, 3), (place, at) => ({ ...place, awayMs: at === 2 ? 1 : 0 }))
   const context = { self: SELF, places, expected: () => 2 }
   const damage = { found: 2, repaired: 1 }
-  assert.deepEqual(collectMetrics(map, { tallies: { get }, damage }, context), {
+  const loaded = { ...map, isLoading: () => false }
+  assert.equal(collectMetrics({ all: () => [], isLoading: () => true }, undefined, context).stored.uncheckedGroups, 256)
+  assert.deepEqual(collectMetrics(loaded, { tallies: { get }, damage }, context), {
     stored: { blobs: 111, bytes: 15, late: 6, lost: 3, underReplicated: 110, uncheckedGroups: 1 },
     weakest: { number: 1, margin: 0 },
     damage,
   })
-  assert.deepEqual(collectMetrics(map, undefined, context), {
+  assert.deepEqual(collectMetrics(loaded, undefined, context), {
     stored: { blobs: 0, bytes: 0, late: 0, lost: 0, underReplicated: 0, uncheckedGroups: 4 },
     weakest: { number: 1, margin: 0 },
     damage: { found: 0, repaired: 0 },

@@ -1,7 +1,16 @@
 /** The local blob store: writes, reads, repairs and removes the chunk files on one server's disk. */
 import { failure, ok, type Done, type Failure } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { chunkOf, directoryOf, pathOf, SIZES, TEMP_SUFFIX, type ChunkContext, type Sizes } from './layout.ts'
+import {
+  BLOCK_CHECKSUM_BYTES,
+  chunkOf,
+  directoryOf,
+  pathOf,
+  SIZES,
+  TEMP_SUFFIX,
+  type ChunkContext,
+  type Sizes,
+} from './layout.ts'
 import { readBlob } from './blob-reader.ts'
 import { createBlobWriter } from './blob-writer.ts'
 import { createSemaphore } from './semaphore.ts'
@@ -172,6 +181,7 @@ export function createChunkStore(
         },
       )
     },
+    hasSize: (chunk, contentBytes, done) => hasSize(context, chunk, contentBytes, done),
     sync: (group, done) =>
       context.semaphore<void>((release) => disk.syncDirectory(directoryOf(context, group), release), done),
     hasRoom: hasFreeSpace,
@@ -183,6 +193,17 @@ export function createChunkStore(
 function rejectWrite(world: World, { onFailure }: BlobEvents, why: Failure): BlobWriter {
   world.endOfTurn(() => onFailure(why))
   return { waitingBytes: 0, write: () => false, finish() {}, drop() {} }
+}
+
+function hasSize(context: ChunkContext, chunk: ChunkName, contentBytes: number, done: Done<boolean>): void {
+  const fileBytes = contentBytes + Math.ceil(contentBytes / context.sizes.blockBytes) * BLOCK_CHECKSUM_BYTES
+  const measure = (release: Done<number>): void =>
+    context.disk.open(pathOf(context, chunk), { create: false }, (opened) => {
+      if (!opened.ok) return release(opened)
+      const file = opened.value
+      return file.size((size) => file.close(() => release(size)))
+    })
+  context.semaphore<number>(measure, (size) => done(size.ok ? ok(size.value === fileBytes) : size))
 }
 
 const REMOVED = failure('not-found', 'the blob was removed while it was being written')

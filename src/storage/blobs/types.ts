@@ -101,6 +101,8 @@ export interface ChunkStore {
   hasRoom(): boolean
   /** Lists the complete chunks of a placement group, and removes temporary files left by a crash. */
   list(group: number, done: Done<readonly ChunkName[]>): void
+  /** Whether a chunk's file has the size for this much content. It reads none of it. */
+  hasSize(chunk: ChunkName, contentBytes: number, done: Done<boolean>): void
   /** Makes the chunks that `list` has returned durable. Their writer may not have reached its directory fsync. */
   sync(group: number, done: Done<void>): void
   /** Maximum size of a blob's chunk. */
