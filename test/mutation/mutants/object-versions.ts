@@ -61,8 +61,8 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/s3/versioning/delete-version.ts',
-        text: 'newest === undefined ? [] : [unchanged(newest.key, newest.modRevision)]',
-        replacement: 'newest === undefined ? [] : [unchanged(newest.key, newest.modRevision)].slice(1)',
+        text: '[unchanged(newest.key, newest.modRevision)]',
+        replacement: '[unchanged(newest.key, newest.modRevision)].slice(1)',
       },
     ],
     ...found('version-history', 30),
