@@ -60,6 +60,7 @@ import {
   encodeRestoreRecord,
   encodeSpaceSettings,
 } from './restore.ts'
+import { decodeMissingParts, encodeMissingParts } from './missing-parts.ts'
 import { decodeClusterIdentity, encodeClusterIdentity } from './cluster-identity.ts'
 import { decodeScalingRecord, encodeScalingRecord } from './scaling.ts'
 import { decodeSpaceChange, decodeSpaceRecord, encodeSpaceChange, encodeSpaceRecord } from './space-change.ts'
@@ -484,6 +485,17 @@ export const SAMPLES: readonly Sample[] = [
       hasAuth: true,
       authRevision: 4,
       cluster: { snapshot: 'monday', steps: 3, bumpRevision: 9, done: 2, failed: [1] },
+    },
+  }),
+  ...samplesOf('missing parts of a restore', encodeMissingParts, decodeMissingParts, {
+    all: {
+      backup: utf8('digest'),
+      parts: [
+        { type: 'space', name: 'orders' },
+        { type: 'shards', name: 'users', gaps: [{ start: utf8('m'), end: utf8('t') }] },
+        { type: 'object', name: 'photos/cat' },
+        { type: 'objects' },
+      ],
     },
   }),
   ...samplesOf('settings of a space', encodeSpaceSettings, decodeSpaceSettings, {

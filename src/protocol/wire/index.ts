@@ -261,6 +261,7 @@ export type {
 } from './peer-types.ts'
 export * from './blob-service.ts'
 export * from './objects-check.ts'
+export * from './missing-parts.ts'
 export * from './objects-backup.ts'
 export * from './objects-service.ts'
 export {
