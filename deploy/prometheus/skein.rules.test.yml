@@ -392,6 +392,22 @@ tests:
             exp_annotations:
               summary: 'No backup of never-saved has ever succeeded.'
               action: 'See why `skein backup create TARGET --all-spaces --files` does not run, or fails. What happened: `skein status --since 15m`.'
+  # The first backup had no common instant. One server was cut off, and does not know the second.
+  - interval: 1h
+    input_series:
+      - { series: 'skein_backup_last_success_timestamp_seconds{job="skein", instance="a"}', values: '_ 3600 7200' }
+      - { series: 'skein_backup_last_without_instant{job="skein", instance="a"}', values: '_ 1 0' }
+      - { series: 'skein_backup_last_success_timestamp_seconds{job="skein", instance="b"}', values: '_ 3600 3600' }
+      - { series: 'skein_backup_last_without_instant{job="skein", instance="b"}', values: '_ 1 1' }
+    alert_rule_test:
+      - eval_time: 1h
+        alertname: SkeinBackupWithoutInstant
+        exp_alerts:
+          - exp_labels: { severity: warning, job: skein }
+            exp_annotations:
+              summary: 'The last backup of skein did not save its spaces at one instant.'
+              action: 'See the reason in the output of `skein backup create`, and run it again. What happened: `skein status --since 15m`.'
+      - { eval_time: 2h, alertname: SkeinBackupWithoutInstant, exp_alerts: [] }
   # Backups were made after 1 and 25 hours, and then no more. One server was cut off, and knows the first one only.
   - interval: 1h
     input_series:

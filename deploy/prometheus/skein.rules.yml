@@ -168,6 +168,12 @@ groups:
         annotations:
           summary: 'The last backup of {{ $labels.job }} was made {{ $value | humanizeDuration }} ago.'
           action: 'See why `skein backup create TARGET --all-spaces --files` no longer runs, or fails. What happened: `skein status --since 15m`.'
+      - alert: SkeinBackupWithoutInstant
+        expr: max by (namespace, job) (skein_backup_last_success_timestamp_seconds and skein_backup_last_without_instant == 1) == max by (namespace, job) (skein_backup_last_success_timestamp_seconds)
+        labels: { severity: warning }
+        annotations:
+          summary: 'The last backup of {{ $labels.job }} did not save its spaces at one instant.'
+          action: 'See the reason in the output of `skein backup create`, and run it again. What happened: `skein status --since 15m`.'
       - alert: SkeinFilesFail
         expr: sum by (namespace, job) (rate(skein_files_requests_total{code=~"InternalError|ServiceUnavailable|SlowDown"}[5m])) / sum by (namespace, job) (rate(skein_files_requests_total[5m])) > 0.01
         for: 10m

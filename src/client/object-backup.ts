@@ -20,6 +20,7 @@ import {
   RESTORE_KEY_REQUEST,
   NOTE_BACKUP_REQUEST,
   OBJECT_BACKUP_PATHS,
+  type NoteBackupRequest,
   type ObjectBlob,
   type PinAction,
   type BlobRange,
@@ -56,7 +57,7 @@ export interface ObjectBackupCalls {
   restoreBucket(bucket: RestoreBucketRequest): Promise<RestoreResponse>
   restoreKey(key: RestoreKeyRequest): Promise<RestoreResponse>
   /** Records in the cluster that a full backup has completed, just now or at `madeMs`. */
-  noteBackup(madeMs?: number): Promise<void>
+  noteBackup(backup?: Partial<NoteBackupRequest>): Promise<void>
   close(): void
 }
 
@@ -85,8 +86,13 @@ export function connectObjectBackup(world: World, options: ClientOptions): Objec
       invoke(OBJECT_BACKUP_PATHS.restoreBucket, true, encodeRestoreBucketRequest(bucket), RESTORE_RESPONSE.decode),
     restoreKey: (key) =>
       invoke(OBJECT_BACKUP_PATHS.restoreKey, true, RESTORE_KEY_REQUEST.encode(key), RESTORE_RESPONSE.decode),
-    noteBackup: async (madeMs = 0) =>
-      void (await invoke(OBJECT_BACKUP_PATHS.noteBackup, true, NOTE_BACKUP_REQUEST.encode({ madeMs }), () => ok({}))),
+    noteBackup: async ({ madeMs = 0, lacksInstant = false } = {}) =>
+      void (await invoke(
+        OBJECT_BACKUP_PATHS.noteBackup,
+        true,
+        NOTE_BACKUP_REQUEST.encode({ madeMs, lacksInstant }),
+        () => ok({}),
+      )),
     close: () => calls.invoker.close(),
   }
 }

@@ -101,7 +101,7 @@ export function addStorage(
 }
 
 function addBlobs(metrics: Metrics, objects: ObjectStorageMetrics): void {
-  const { stored, damage, refused, roomBytes, freeInodes, lastBackupMs } = objects
+  const { stored, damage, refused, roomBytes, freeInodes, lastBackup } = objects
   metrics.gauge('skein_files_parts', 'Blobs (data of large objects) placed on this server.', stored.blobs)
   metrics.gauge('skein_files_bytes', 'Size of the blobs placed on this server.', stored.bytes)
   metrics.gauge(
@@ -131,8 +131,10 @@ function addBlobs(metrics: Metrics, objects: ObjectStorageMetrics): void {
   const help = 'Valid uploads that the server had to reject, by S3 error code.'
   for (const [code, count] of refused) metrics.counter('skein_files_refused_uploads_total', help, count, { code })
   const backupHelp = 'Unix time of the last complete backup.'
-  if (lastBackupMs !== undefined)
-    metrics.gauge('skein_backup_last_success_timestamp_seconds', backupHelp, lastBackupMs / 1000)
+  if (lastBackup === undefined) return
+  metrics.gauge('skein_backup_last_success_timestamp_seconds', backupHelp, lastBackup.madeMs / 1000)
+  const instantHelp = '1 if the last complete backup has no common instant.'
+  metrics.gauge('skein_backup_last_without_instant', instantHelp, lastBackup.lacksInstant ? 1 : 0)
 }
 
 /**

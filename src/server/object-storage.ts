@@ -19,7 +19,7 @@ import {
   openScrubFile,
 } from '../objects/placement-groups/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
-import { OBJECT_METADATA_SPACE, OBJECT_PATHS } from '../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE, OBJECT_PATHS, type NoteBackupRequest } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 import { measureObjectSpace, spareBytesOf } from './object-disk-space.ts'
 import { createObjectPacking } from './object-packing.ts'
@@ -57,8 +57,8 @@ export type ObjectStorageMetrics = BlobMetrics & {
   readonly roomBytes: number
   /** Inodes available to objects. Infinity if unknown. */
   readonly freeInodes: number
-  /** Unix time of the last full backup, if any. */
-  readonly lastBackupMs: number | undefined
+  /** The last full backup, if any. */
+  readonly lastBackup: NoteBackupRequest | undefined
 }
 
 export type ObjectStorage = S3Api &
@@ -92,7 +92,7 @@ export function startObjectStorage(
     return location.type === 'here' && location.requests.status().role === 'leader'
   }
   const exists = (): boolean => spaces.locate(OBJECT_METADATA_SPACE).type !== 'unknown'
-  const lastBackupMs = readLastBackup(world, server.tasks, store, exists)
+  const lastBackup = readLastBackup(world, server.tasks, store, exists)
   const space = measureObjectSpace(world, server.tasks, options.dataDirectory, exists)
   const roomBytes = (): number => space().bytes
   const rules = createRuleCache(dayMs)
@@ -144,7 +144,7 @@ export function startObjectStorage(
       requests: counters.counts.metrics(),
       roomBytes: roomBytes(),
       freeInodes: space().inodes,
-      lastBackupMs: lastBackupMs(),
+      lastBackup: lastBackup(),
     }),
     close() {
       for (const task of background) task.end()

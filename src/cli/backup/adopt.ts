@@ -31,7 +31,8 @@ export async function adopt(location: string, parsed: Parsed, output: Output): P
 /** Gives the cluster a snapshot's time as that of its last backup, so that it warns if no other follows. */
 async function noteLastBackup(session: CommandSession, output: Output, snapshot: Manifest | undefined): Promise<void> {
   if (snapshot === undefined) return
-  await withObjectCalls(session, async (calls) => calls.noteBackup(snapshot.endedMs)).catch(({ message }: Error) =>
+  const backup = { madeMs: snapshot.endedMs, lacksInstant: snapshot.instant?.isCommon === false }
+  await withObjectCalls(session, async (calls) => calls.noteBackup(backup)).catch(({ message }: Error) =>
     output.progress(`warning: the cluster will not report missing backups until it has made one: ${message}`),
   )
 }

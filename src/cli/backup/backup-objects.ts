@@ -52,7 +52,8 @@ export async function saveWithObjects(parsed: Parsed, output: Output, location: 
       // A backup that lacks some object chunks or writes does not update the cluster's last-backup time.
       if (report.lostChunks > 0 || report.manifest.staleSpaces !== undefined) return EXIT.withoutSome
       // Failing to record the backup's time does not fail the backup.
-      await objectCalls.noteBackup().catch(({ message }: Error) => {
+      const lacksInstant = report.manifest.instant?.isCommon === false
+      await objectCalls.noteBackup({ lacksInstant }).catch(({ message }: Error) => {
         output.progress(
           `The cluster could not record the time of this backup, and may report the last one as old: ${message}`,
         )

@@ -65,10 +65,11 @@ export type PinAction = 'begin' | 'renew' | 'end'
 /** The object metadata revision at which the backup pin was taken. 0 if there is no such pin, or no objects at all. */
 export type PinResponse = { readonly revision: number }
 
-/** `madeMs` is when the backup was made, in Unix milliseconds. 0 means now. */
-type NoteBackupRequest = { readonly madeMs: number }
+/** `madeMs` is when the backup was made, in Unix milliseconds. 0 means now. The cluster stores the same message. */
+export type NoteBackupRequest = { readonly madeMs: number; readonly lacksInstant: boolean }
 export const NOTE_BACKUP_REQUEST: MessageCodec<NoteBackupRequest> = message('NoteBackupRequest', {
   madeMs: uint64Field(1),
+  lacksInstant: boolField(2),
 })
 
 type WirePinRequest = { readonly id: string; readonly act: string }
@@ -260,4 +261,3 @@ export const RESTORE_RESPONSE: MessageCodec<CompleteResponse> = message('Restore
 })
 export const encodeRestoreResponse = (response: RestoreResponse): Uint8Array =>
   RESTORE_RESPONSE.encode({ ...OPTIONAL, ...response })
-export * from './missing-parts.ts'

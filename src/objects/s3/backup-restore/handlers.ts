@@ -105,14 +105,13 @@ export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, U
   const note: UnaryHandler = (message, call) => {
     const request = NOTE_BACKUP_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
-    const { madeMs } = request.value
     const untilMs = untilOf(call)
     const end = (recorded: Result<void>): void =>
       recorded.ok ? call.respond([EMPTY]) : call.fail(toStatus(recorded.error))
     // A cluster without buckets has no object metadata space yet.
     return withPins(call, () =>
       context.prepare(untilMs, (ready) =>
-        ready.ok ? recordBackup(world, store, { madeMs, untilMs }, end) : end(ready),
+        ready.ok ? recordBackup(world, store, { ...request.value, untilMs }, end) : end(ready),
       ),
     )
   }

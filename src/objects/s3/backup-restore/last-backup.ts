@@ -3,10 +3,11 @@
  * polls it, even one without a replica of that space.
  */
 import { err, ok, type Result } from '../../../platform/base/index.ts'
-import { decodeCreation, encodeCreation, LAST_BACKUP_KEY, putOp, range } from '../../metadata/index.ts'
+import { LAST_BACKUP_KEY, putOp, range } from '../../metadata/index.ts'
 import type { MetadataStore } from '../../metadata/index.ts'
 import type { StepDone, Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
+import { NOTE_BACKUP_REQUEST, type NoteBackupRequest } from '../../../protocol/wire/index.ts'
 import { failureOf } from '../admin-handlers.ts'
 import type { Store } from '../store.ts'
 
@@ -24,35 +25,36 @@ type Clock = Pick<World, 'clock'>
 export function recordBackup(
   { clock }: Clock,
   store: Store,
-  { madeMs, untilMs }: { readonly madeMs: number; readonly untilMs: number },
+  { madeMs, lacksInstant, untilMs }: NoteBackupRequest & { readonly untilMs: number },
   done: (recorded: Result<void>) => void,
 ): void {
   const nowMs = Math.floor(clock.wallMs())
   const createdMs = madeMs > 0 ? Math.min(madeMs, nowMs) : nowMs
-  const success = [putOp(LAST_BACKUP_KEY, encodeCreation({ createdMs }))]
+  // Servers before 0.9.0 read only the time, and skip the other field.
+  const success = [putOp(LAST_BACKUP_KEY, NOTE_BACKUP_REQUEST.encode({ madeMs: createdMs, lacksInstant }))]
   store.commit({ compare: [], success, failure: [] }, { untilMs }, (recorded) =>
     done(recorded.ok ? ok() : err(failureOf(recorded.error))),
   )
 }
 
-/** Returns a getter for the time of the last backup, in Unix milliseconds, or undefined if there was none. */
+/** Returns a getter for the last backup, or undefined if there was none. */
 export function readLastBackup(
   { clock }: Clock,
   tasks: Tasks,
   store: Pick<MetadataStore, 'read'>,
   exists: () => boolean,
-): () => number | undefined {
-  let lastMs: number | undefined
+): () => NoteBackupRequest | undefined {
+  let last: NoteBackupRequest | undefined
   const step = (ended: StepDone): void => {
     if (!exists()) return ended()
     return store.read([range(LAST_BACKUP_KEY)], clock.monotonicMs() + TIMEOUT_MS, (responses) => {
       if (!responses.ok) return ended(responses)
       const [found] = responses.value[0]?.kvs ?? []
-      const record = found && decodeCreation(found.value)
-      lastMs = record?.ok === true ? record.value.createdMs : undefined
+      const record = found && NOTE_BACKUP_REQUEST.decode(found.value)
+      last = record?.ok === true ? record.value : undefined
       return ended(ok(), POLL_MS)
     })
   }
   tasks.begin({ name: 'read-last-backup', everyMs: FIRST_POLL_MS, step })
-  return () => lastMs
+  return () => last
 }
