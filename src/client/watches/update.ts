@@ -45,7 +45,11 @@ export async function update<T>(call: UpdateCall<T>): Promise<Updated<T>> {
   try {
     const acquired = locks.acquire([], new Set([name]))
     if (acquired === undefined) return await compareAndSwap(call, locks, name, undefined)
-    const gaveUp = (): SkeinError => contended(key, 'this client’s earlier writes to it took until the timeout')
+    const commitsBefore = locks.commitsOf(name)
+    const gaveUp = (): SkeinError =>
+      locks.commitsOf(name) > commitsBefore
+        ? contended(key, 'this client’s earlier writes to it took until the timeout')
+        : stalled(key)
     await deadline.race(acquired, gaveUp)
     if (deadline.isNear()) throw gaveUp()
     return await compareAndSwap(
@@ -141,9 +145,17 @@ function putOptionsOf(exists: boolean, options: UpdateOptions | undefined): PutO
   return options?.keepTtl === true && exists ? { ignoreLease: true } : { ...options, keepTtl: false }
 }
 
+const quoted = (key: Bytes): string => JSON.stringify(typeof key === 'string' ? key : Array.from(key))
+
 function contended(key: Bytes, reason: string): SkeinError {
-  const name = JSON.stringify(typeof key === 'string' ? key : Array.from(key))
-  return new SkeinError(failure('contended', `cannot update ${name}: ${reason}`))
+  return new SkeinError(failure('contended', `cannot update ${quoted(key)}: ${reason}`))
+}
+
+/** A queue that does not move points to an outage, not to contention. */
+function stalled(key: Bytes): SkeinError {
+  const message = `the update of ${quoted(key)} was not sent: this client’s earlier write to it did not commit in time`
+  const hint = 'Check that the cluster responds, or raise timeoutMs.'
+  return new SkeinError({ ...failure('timed-out', message), retryable: true, hint })
 }
 
 /** Whether the caller has said what becomes of the key's TTL. */

@@ -69,6 +69,11 @@ export class LockHolder {
     return this.#used.get(name)?.latest
   }
 
+  /** Grows with each of this client's commits to the key. */
+  commitsOf(name: string): number {
+    return this.#lockOf(name).commits
+  }
+
   learn(name: string, state: KeyState): void {
     const lock = this.#lockOf(name)
     if (state.revision >= (lock.latest?.revision ?? 0)) lock.latest = state
