@@ -2,11 +2,11 @@
  * Read-your-writes for operations that a client has accepted but not sent: a worker collects the completions of
  * prefetched jobs. A request that uses their keys commits them first.
  */
-import { failure, SkeinError } from '../../platform/base/index.ts'
-import type { RequestOp } from '../../protocol/etcd/index.ts'
+import { failure, latin1, SkeinError } from '../../platform/base/index.ts'
+import { isReadOnlyAction, type RequestOp } from '../../protocol/etcd/index.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { Deadline, type DeadlineHost } from './deadline.ts'
-import { footprintOf, type WriteSet } from './footprint.ts'
+import { footprintOf, type Footprint, type WriteSet } from './footprint.ts'
 
 export type DeferredBatch = {
   readonly written: WriteSet
@@ -20,6 +20,14 @@ type MarkedOptions = CallOptions & { readonly [IS_FLUSH]?: true }
 /** The options of the requests that commit deferred writes, which would otherwise wait for themselves. */
 export const FLUSHING: MarkedOptions = { [IS_FLUSH]: true }
 
+/** A read of a queue's index names no keys, but depends on all under `NAME/`. */
+function queuesReadBy(request: RequestOp): Footprint['reads'] {
+  if (request.type === 'txn') return request.txn.success.flatMap(queuesReadBy)
+  if (request.type !== 'packed' || !isReadOnlyAction(request.packed.action)) return []
+  const name = latin1(request.packed.queue)
+  return [{ key: `${name}/`, end: `${name}0` }]
+}
+
 export class DeferredWrites {
   readonly batches: Set<DeferredBatch> = new Set()
   readonly #host: DeadlineHost
@@ -32,6 +40,7 @@ export class DeferredWrites {
   before(request: RequestOp, options: MarkedOptions | undefined): Promise<CallOptions> | undefined {
     if (this.batches.size === 0 || options?.[IS_FLUSH] === true) return undefined
     const footprint = footprintOf([request])
+    footprint.reads.push(...queuesReadBy(request))
     const earlier = [...this.batches].filter(({ written }) => written.conflictsWith(footprint))
     if (earlier.length === 0) return undefined
     const deadline = new Deadline(this.#host, options)
