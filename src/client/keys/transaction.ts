@@ -12,6 +12,8 @@ import { EMPTY, refuse, text } from '../../platform/base/index.ts'
 import type { Compare, PutRequest, RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 import { encodeValue, type Codec } from '../codec.ts'
+import { createConflictBackoff } from '../conflict-backoff.ts'
+import { Deadline, type DeadlineHost } from './deadline.ts'
 import type { Entry } from './entry.ts'
 import type { WarnOnce } from '../pitfalls.ts'
 import type { CallOptions } from '../rpc/index.ts'
@@ -112,13 +114,16 @@ export type SpaceContext = {
   readonly warnOnce: WarnOnce
   /** Missing in a sharded space, which has no queues. */
   readonly hasQueue?: (name: Uint8Array, options: CallOptions | undefined) => Promise<boolean>
+  /** Times the attempts to change a job, so a sharded space does not need it. */
+  readonly transactions?: DeadlineHost
 }
 
 /** The space in which a client's transactions commit. */
 export const spaceOfTransactions = (client: { txn(): Transaction }): string => client.txn().nested().space
 
-export function createTransaction(call: TxnCall, { space, warnOnce, hasQueue }: SpaceContext): Transaction {
-  const host = { call, space, warnOnce, ...(hasQueue && { hasQueue }) }
+export function createTransaction(call: TxnCall, context: SpaceContext): Transaction {
+  const { space, warnOnce, hasQueue, transactions } = context
+  const host = { call, space, warnOnce, ...(hasQueue && { hasQueue }), ...(transactions && { transactions }) }
   return transactionOf(host, { compare: [], done: [], otherwise: [] }, () => undefined) as Transaction
 }
 
@@ -185,7 +190,7 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
       isCommitted = true
       if (space !== 'default') for (const queue of queuesIn(steps)) await checkQueue(host, queue, options)
       const response = await (needsPreparation(steps)
-        ? commitPrepared(call, steps, request, options)
+        ? commitPrepared(host, steps, request, options)
         : call(request, options))
       return { ...read(response), revision: response.header?.revision ?? 0 }
     },
@@ -236,12 +241,22 @@ const MAX_PREPARATIONS = 100
 
 /** Neither branch runs unless the guards hold, so a stale preparation has no effect. */
 async function commitPrepared(
-  call: TxnCall,
+  { call, transactions }: TransactionHost,
   steps: Steps,
   request: TxnRequest,
-  options: CallOptions | undefined,
+  given: CallOptions | undefined,
 ): Promise<TxnResponse> {
+  const timing = transactions && {
+    deadline: new Deadline(transactions, given),
+    pause: createConflictBackoff(transactions.world),
+  }
+  let options = given
   for (let attempt = 1; attempt <= MAX_PREPARATIONS; attempt++) {
+    if (attempt > 1 && timing !== undefined) {
+      await timing.pause(attempt - 1)
+      if (timing.deadline.isNear()) break
+      options = { ...given, ...timing.deadline.limits() }
+    }
     await prepareAll(steps, options, request)
     const guards = guardsOf(steps)
     if (guards.length === 0) return call(request, options)
@@ -257,7 +272,7 @@ async function commitPrepared(
     const guarded = expected(response.responses[0], 'txn').txn
     if (guarded.succeeded) return { ...response, responses: guarded.responses }
   }
-  return refuse('contended', `a job changed during each of ${MAX_PREPARATIONS} attempts to commit the transaction`)
+  return refuse('contended', 'a job changed during each attempt to commit the transaction')
 }
 
 /** A job of `default` would be written into this space, where it is lost unless a queue has the same name. */

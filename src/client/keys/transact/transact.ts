@@ -129,7 +129,8 @@ class RetryLoop<R> {
   async #acquireLocks({ reads, writes }: Run): Promise<Hint | undefined> {
     // Functions that insert different keys into the range that they have read meet at its start.
     const changedRanges = reads.ranges.filter(({ requested }) => writes.changes(requested))
-    const exclusive = new Set([...writes.keys.keys(), ...changedRanges.map(({ requested }) => latin1(requested.key))])
+    const rangeStarts = changedRanges.map(({ requested }) => latin1(requested.key))
+    const exclusive = new Set([...writes.keys.keys(), ...writes.jobKeys, ...rangeStarts])
     const acquired = this.#locks.acquire(reads.keys.keys(), exclusive)
     if (acquired !== undefined) {
       this.#obstacle ??= 'contention'
@@ -241,9 +242,11 @@ function overLimit(
   code: SkeinError['code'],
   cause?: SkeinError,
 ): SkeinError {
+  const changesJobs = operations.some(({ guards }) => guards !== undefined)
   const message =
     `the function read ${compares.length} keys and ranges and has ${operations.length} operations, which exceed one transaction: ` +
-    `it has room for ${MAX_TXN_ITEMS} of each, a few less with jobs, and for 1.5 MiB, or 1 MiB across partition keys`
+    `it has room for ${MAX_TXN_ITEMS} of each, a few less with jobs, and for 1.5 MiB, or 1 MiB across partition keys` +
+    (changesJobs ? '; a job’s cancellation counts as about 2 reads, and a promotion or replacement as up to 8' : '')
   const hint = 'Give ranges a limit, and split the work into several transactions.'
   return new SkeinError({ ...failure(code, message, { maxItems: MAX_TXN_ITEMS }), hint }, { cause })
 }

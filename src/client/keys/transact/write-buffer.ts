@@ -19,6 +19,8 @@ export type Overlay = { readonly puts: readonly ExpiringPut[]; readonly hides: (
 export class WriteBuffer {
   /** By key in Latin-1. They are newer than the range deletions. */
   readonly keys: Map<string, KeyWrite> = new Map()
+  /** The keys of the jobs that the commit reads and changes, on which it can conflict too. */
+  readonly jobKeys: string[] = []
   /** In the order of the calls, which is that of pushed jobs. A string stands for an entry of `keys`. */
   readonly #order = new Set<string | Operation<unknown>>()
   readonly #deletedRanges: Interval[] = []
@@ -33,6 +35,7 @@ export class WriteBuffer {
     // A nested transaction's compares would not see the earlier write.
     if ((isPlain ? this.#opaque : this.#plain).conflictsWith(footprint)) refuseOpaque()
     ;(isPlain ? this.#plain : this.#opaque).add(footprint)
+    if (operation.guards !== undefined) this.jobKeys.push(...footprint.writes.map(({ key }) => key))
     if (write !== undefined) this.#writeKey(write)
     else if (request.type === 'deleteRange') this.#deleteRange(request.deleteRange)
     else this.#order.add(operation)
