@@ -90,3 +90,23 @@ clusterTest('a wait ends with the result of its job, although that has a success
   await (await queue.take()).completeWith('first', queue.op.push('2', options))
   assert.equal(await waiting, 'first')
 })
+
+clusterTest('the wait for a follow-up’s result survives a compaction', async ({ clients: [ann, bob], simulation }) => {
+  const queue = bob.queue('q')
+  const options = { id: 'a', keepResult: '1h', replace: true, afterActive: true } as const
+  await queue.push('old', options)
+  const old = await queue.take()
+  await queue.push('new', options)
+  const { range } = ann
+  let compaction: Promise<unknown> | undefined
+  ann.range = async (request, limits) => {
+    if (request.revision) await (compaction ??= bob.put('k', 'v').then(async ({ revision }) => bob.compact(revision)))
+    return range(request, limits)
+  }
+  const result = ann.queue('q').result('a', { timeoutMs: 10_000 })
+  await simulation.sleep(200)
+  await old.transact(async () => 'old')
+  await (await queue.take()).transact(async () => 'new')
+  assert.equal(await result, 'new')
+  assert.ok(compaction)
+})

@@ -105,13 +105,14 @@ async function awaitFollowUp(
   const { signal } = scope
   const revision = await nextChange(client, { key: keyIn(later, id) }, since, signal, true)
   if (revision === undefined) return 0
-  try {
-    const { kvs } = await scope.retry(async () =>
-      client.range({ key: keyIn(jobs, id), keysOnly: true, revision }, { signal }),
-    )
-    return kvs[0]?.createRevision === revision ? revision : 'cancelled'
-  } catch (error) {
-    if (error instanceof SkeinError && error.code === 'compacted') return 0
-    throw error
-  }
+  return scope.retry(async () => {
+    try {
+      const { kvs } = await client.range({ key: keyIn(jobs, id), keysOnly: true, revision }, { signal })
+      return kvs[0]?.createRevision === revision ? revision : 'cancelled'
+    } catch (error) {
+      // `retry` would repeat this read for ever.
+      if (error instanceof SkeinError && error.code === 'compacted') return 0
+      throw error
+    }
+  })
 }
