@@ -108,7 +108,7 @@ export const JOB_STATE_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'mixed',
-    check: 'queue-lost',
+    check: 'queue-starved',
     seeds: 200,
     needs: ({ seed, workload }) => hasDeadlines(seed) && workload.mix?.workloads.includes('queue') === true,
   },

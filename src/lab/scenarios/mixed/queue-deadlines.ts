@@ -81,7 +81,8 @@ async function promote({ client, id }: DeadlineTurn, { problems, reached }: Stat
   if (results[0] === true) reached.promotions++
   const after = (await queue.delayed()).findLast((job) => job.id === id)
   const pushedMs = (await queue.get(id))?.pushedMs ?? Infinity
-  if (after !== undefined && after.atMs > pushedMs + FAR_MS / 2)
+  // More of these would crowd a lost job out of the report.
+  if (problems.length === 0 && after !== undefined && after.atMs > pushedMs + FAR_MS / 2)
     problems.push(`queue-starved: ${id} was promoted, and keeps its deadline`)
 }
 
