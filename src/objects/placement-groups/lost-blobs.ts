@@ -77,7 +77,8 @@ function change(
     success: [lost === undefined ? deleteOp(lostKey(blob)) : putOp(lostKey(blob), encodeLostBlob(lost))],
     failure: [],
   }
-  metadata.commit(request, { untilMs: world.clock.monotonicMs() + TIMEOUT_MS }, (result) =>
+  // A full store must take the marker too, or no replica of this placement group could move.
+  metadata.commit(request, { untilMs: world.clock.monotonicMs() + TIMEOUT_MS, frees: 'later' }, (result) =>
     done(result.ok && result.value.succeeded),
   )
 }

@@ -59,10 +59,13 @@ function blockerOf(
   survey: Survey,
   down: ReadonlySet<MemberId>,
 ): Blocker | undefined {
-  const joining = serversIn(copies, 'joining').map((server) => survey.get(server))
+  const joining = serversIn(copies, 'joining')
+    .filter((server) => !down.has(server))
+    .map((server) => survey.get(server))
   if (joining.length === 0) return undefined
   if (joining.every((stats) => stats?.roomAndOne === 1)) return 'no-target'
-  if (!serversIn(copies, 'stays').some((server) => down.has(server))) return undefined
+  // Repair gives up on a leaving replica that is down, but waits for any other.
+  if (!copies.some(({ server, state }) => state !== 'leaving' && down.has(server))) return undefined
   // Anti-entropy has fetched what the reachable replicas hold, and the rest may be on the one that is down.
   const lacksBlobs = joining.every((stats) => stats?.groups.some(({ group, late }) => group === number && late > 0))
   return lacksBlobs ? 'no-source' : undefined
