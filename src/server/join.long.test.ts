@@ -204,11 +204,15 @@ inCluster(
   },
 )
 
-test('joining an unreachable cluster warns once, then gives up', async () => {
+test('joining an unreachable cluster warns once about another server, then gives up', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const heard: string[] = []
   const options = { name: 'S4', dataDirectory: 'data', listen: 'S4:2379', engine: 'memory' } as const
-  const asking = { join: ['S1:2379', 'S2:2379'], clusterKey: new Uint8Array(32).fill(9), insecure: true }
+  const asking = {
+    join: ['S1:2379', 'S2:2379', options.listen],
+    clusterKey: new Uint8Array(32).fill(9),
+    insecure: true,
+  }
   await simulation.runAsync(
     () =>
       new Promise<void>((resolve) => {

@@ -71,7 +71,10 @@ export function askToJoin(
   warn: (message: string) => void,
   wrap = (connection: ServerConnection, _clusterKey: Uint8Array): ServerConnection => connection,
 ): JoinCluster {
-  return ({ endpoints, address, name, keys }, done) => {
+  return ({ endpoints: listed, address, name, keys }, done) => {
+    // Servers share one list. This one does not listen yet, and that error would hide the cluster's.
+    const others = listed.filter((endpoint) => endpoint !== address)
+    const endpoints = others.length > 0 ? others : listed
     let lastBusyMs = world.clock.monotonicMs()
     let callMs = FIRST_CALL_TIMEOUT_MS
     const memory: JoinMemory = { predecessors: undefined }
