@@ -37,3 +37,11 @@ test('what cannot move holds again once it can, but a later repair does not', ()
     'holding released released holding finished',
   )
 })
+
+test('moves that complete between polls keep it holding', () => {
+  const last = { c: 'waiting' } as const
+  assert.equal(
+    statesAfter({ a: 'waiting', b: 'waiting', ...last }, { b: 'waiting', ...last }, last, last),
+    'holding holding holding released',
+  )
+})

@@ -50,7 +50,9 @@ export function nextBackfill(state: BackfillState, all: readonly Pending[], nowM
   const pending = all.filter(({ name, repair }) => repair !== 'complete' && before?.only?.has(name) !== false)
   if (pending.length === 0) return { type: 'finished' }
   const phase = phaseOf(pending, before?.only === undefined && all.some(({ isMoving }) => isMoving))
-  const sinceMs = before?.phase === phase ? before.sinceMs : nowMs
+  // Small replicas move between two polls, and show only in what is left.
+  const hasProgressed = before?.type === 'holding' && pending.length < before.pending.length
+  const sinceMs = before?.phase === phase && !hasProgressed ? before.sinceMs : nowMs
   const isReleased = nowMs - sinceMs >= PATIENCE_MS[phase] || (state.type === 'released' && phase === 'blocked')
   if (!isReleased) return { type: 'holding', phase, sinceMs, pending, only: before?.only }
   return { type: 'released', phase, sinceMs, pending, only: new Set(pending.map(({ name }) => name)) }
