@@ -14,7 +14,7 @@ function statesAfter(...observations: readonly Repairs[]): string {
       repair: repair === 'rebalancing' ? 'complete' : repair,
       isMoving: repair === 'rebalancing' || repair === 'copying',
     }))
-    state = nextBackfill(state, all, minute * 60_000)
+    state = nextBackfill(state, all, minute * 60_000, 1_000)
     return state.type
   })
   return types.join(' ')
@@ -44,4 +44,13 @@ test('moves that complete between polls keep it holding', () => {
     statesAfter({ a: 'waiting', b: 'waiting', ...last }, { b: 'waiting', ...last }, last, last),
     'holding holding holding released',
   )
+})
+
+test('a slow election does not pass for a lost quorum', () => {
+  const electionTimeoutMs = 10_000
+  const leaderless: Pending[] = [{ name: 'a', kind: 'strong', repair: 'no-quorum', isMoving: false }]
+  const first = nextBackfill({ type: 'starting' }, leaderless, 0, electionTimeoutMs)
+  const after = (timeouts: number): string =>
+    nextBackfill(first, leaderless, timeouts * electionTimeoutMs, electionTimeoutMs).type
+  assert.deepEqual([after(4), after(10)], ['holding', 'released'])
 })

@@ -6,7 +6,7 @@
  */
 import { createSaver } from '../cluster/member/index.ts'
 import type { Blocker } from '../cluster/placement/index.ts'
-import { equalBytes, groupBy, ok, utf8, type MemberId } from '../platform/base/index.ts'
+import { equalBytes, groupBy, ok, SERVER_DEFAULTS, utf8, type MemberId } from '../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Tasks } from '../platform/tasks/index.ts'
 import type { World } from '../platform/world/index.ts'
 import type { DataRisk } from './data-risks.ts'
@@ -44,7 +44,12 @@ export type BackfillState =
       readonly only: ReadonlySet<string> | undefined
     }
 
-export function nextBackfill(state: BackfillState, all: readonly Pending[], nowMs: number): BackfillState {
+export function nextBackfill(
+  state: BackfillState,
+  all: readonly Pending[],
+  nowMs: number,
+  electionTimeoutMs: number,
+): BackfillState {
   if (state.type === 'finished') return state
   const before = 'phase' in state ? state : undefined
   const pending = all.filter(({ name, repair }) => repair !== 'complete' && before?.only?.has(name) !== false)
@@ -53,7 +58,9 @@ export function nextBackfill(state: BackfillState, all: readonly Pending[], nowM
   // Small replicas move between two polls, and show only in what is left.
   const hasProgressed = before?.type === 'holding' && pending.length < before.pending.length
   const sinceMs = before?.phase === phase && !hasProgressed ? before.sinceMs : nowMs
-  const isReleased = nowMs - sinceMs >= PATIENCE_MS[phase] || (state.type === 'released' && phase === 'blocked')
+  // Elections and the rebalancer's steps take longer with a longer election timeout.
+  const patienceMs = PATIENCE_MS[phase] * Math.max(1, electionTimeoutMs / SERVER_DEFAULTS.electionTimeoutMs)
+  const isReleased = nowMs - sinceMs >= patienceMs || (state.type === 'released' && phase === 'blocked')
   if (!isReleased) return { type: 'holding', phase, sinceMs, pending, only: before?.only }
   return { type: 'released', phase, sinceMs, pending, only: new Set(pending.map(({ name }) => name)) }
 }
@@ -77,6 +84,7 @@ type BackfillContext = {
   readonly tasks: Tasks
   readonly self: MemberId
   readonly dataDirectory: string
+  readonly electionTimeoutMs: number
   /** Undefined until this server knows the current members and spaces. */
   readonly risks: () => readonly Pending[] | undefined
   readonly pollJoining: (done: () => void) => void
@@ -95,7 +103,7 @@ export function startBackfill(context: BackfillContext): Backfill {
     if (state.type === 'finished') return
     const risks = context.risks()
     const before = state
-    if (risks !== undefined) state = nextBackfill(state, risks, clock.monotonicMs())
+    if (risks !== undefined) state = nextBackfill(state, risks, clock.monotonicMs(), context.electionTimeoutMs)
     else if (state.type === 'holding') state = { ...state, sinceMs: clock.monotonicMs() }
     if (state.type !== 'released' || before.type === 'released') return
     for (const [repair, stuck] of groupBy(state.pending, (one) => one.repair))

@@ -1,7 +1,7 @@
 /** Collects what an embedding application's waits depend on. */
-import { NEWEST_FEATURE } from '../platform/base/index.ts'
+import { NEWEST_FEATURE, SERVER_DEFAULTS } from '../platform/base/index.ts'
 import { whyNotReady } from '../api/etcd/index.ts'
-import { rootToken, type ServerCondition } from '../cluster/member/index.ts'
+import { rootToken, type ServerCondition, type ServerOptions } from '../cluster/member/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import type { BlobReplicaSets } from '../objects/placement-groups/index.ts'
 import type { World } from '../platform/world/index.ts'
@@ -13,7 +13,7 @@ export type Guards = { readonly risks: DataRisks; readonly backfill: Backfill }
 
 export function startGuards(
   world: World,
-  dataDirectory: string,
+  { dataDirectory, electionTimeoutMs = SERVER_DEFAULTS.electionTimeoutMs }: ServerOptions,
   server: Server,
   blobs: BlobReplicaSets,
   warn: (message: string) => void,
@@ -26,6 +26,7 @@ export function startGuards(
     tasks,
     self,
     dataDirectory,
+    electionTimeoutMs,
     risks: () => (requests.problem() === undefined ? risks.withoutReplaced() : undefined),
     pollJoining: (done) => blobs.pollJoining(done),
     warn,

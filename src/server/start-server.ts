@@ -108,7 +108,7 @@ export function startServer(
       routes: services,
       supportsChecksums,
     })
-    const guards: Guards = startGuards(world, options.dataDirectory, server, objectStorage.replicaSets, warn)
+    const guards: Guards = startGuards(world, options, server, objectStorage.replicaSets, warn)
     const portOptions = portOptionsOf(options)
     const refuse = (error: Failure): void => server.close(() => started(err(error)))
     const listening = ([main, ...extraPorts]: readonly [Port, ...Port[]]): void =>
