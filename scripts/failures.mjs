@@ -1,10 +1,14 @@
 // A node:test reporter that prints each failure's error at once, in case the run is stopped, and the failures, their
 // locations and the totals at the end of a long log.
 import { relative } from 'node:path'
+import { inspect } from 'node:util'
 import { placeOf } from './place.mjs'
 
 /** Lines of stderr to show for a test process that failed without a failing test. */
 const LAST_LINES = 12
+
+/** A test can throw an object without a prototype, which `String` refuses. */
+const textOf = (thrown) => (typeof thrown === 'string' ? thrown : inspect(thrown))
 
 /** How a test process exited. The runner itself only says 'test failed'. */
 function endOf({ exitCode, signal }) {
@@ -31,7 +35,7 @@ export default async function* failures(source) {
     if (type === 'test:fail' && data.details?.error?.failureType !== 'subtestsFailed') {
       failed.push(data)
       const { error } = data.details ?? {}
-      yield `error in ${data.name}: ${error?.cause?.stack ?? error?.cause ?? error?.message}\n`
+      yield `error in ${data.name}: ${textOf(error?.cause?.stack ?? error?.cause ?? error?.message)}\n`
     }
     // The runner does not report a killed process if one of its tests had already failed, although the rest never ran.
     const { failureType, signal } = data?.details?.error ?? {}
@@ -50,7 +54,7 @@ export default async function* failures(source) {
   for (const test of failed) {
     const { name, file, details } = test
     const { cause, message } = details?.error ?? {}
-    const [why] = String(cause?.message ?? cause ?? message ?? '').split('\n')
+    const [why] = textOf(cause?.message ?? cause ?? message ?? '').split('\n')
     const end = endOf(details?.error ?? {})
     const last = end === '' ? [] : (stderr.get(file ?? name) ?? [])
     for (const text of last) yield `stderr: ${text}\n`
