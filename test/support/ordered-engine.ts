@@ -4,7 +4,7 @@ import type { EngineReader, EngineWriter } from '../../src/storage/engine/types.
 
 export function createOrderedEngine(): EngineReader & { readonly writer: EngineWriter } {
   const map = new OrderedMap<Uint8Array>()
-  const put = (key: Uint8Array, value: Uint8Array): void => map.set(key, value)
+  const put = (key: Uint8Array, value: Uint8Array): void => void map.set(key, value)
   const remove = (key: Uint8Array): void => void map.delete(key)
   return {
     get: (key) => map.get(key),

@@ -4,11 +4,13 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Client, SnapshotPart } from '../../client/index.ts'
+import { stateOf } from '../../ops/backup/index.ts'
+import { saveFile } from '../../ops/node/backup/index.ts'
 import { freePortRange, startCluster, temporaryDirectory } from '../cli.testkit.ts'
 import { DATA_OPTIONS, withWorld } from '../client-session.ts'
 import { parseOptions } from '../options.ts'
 import type { Output } from '../output.ts'
-import { createBackup } from './backup.ts'
+import { sourceOptions } from './sources.ts'
 
 async function partsOf(parts: AsyncIterable<SnapshotPart>): Promise<readonly SnapshotPart[]> {
   const all: SnapshotPart[] = []
@@ -39,7 +41,6 @@ test('a stale backup is retried on other servers, and rejected if all are stale'
   const cluster = await startCluster(['--servers', '1', '--port', String(port), '--data', join(directory.path, 'one')])
   t.after(() => cluster.child.kill('SIGKILL'))
   const address = `127.0.0.1:${port}`
-  const told: string[] = []
   const output: Output = {
     json: true,
     colour: false,
@@ -47,7 +48,7 @@ test('a stale backup is retried on other servers, and rejected if all are stale'
     columns: undefined,
     print() {},
     raw() {},
-    object: (value) => void told.push(String((value as { revision: number }).revision)),
+    object() {},
     progress() {},
   }
   await withWorld(async (connect) => {
@@ -55,13 +56,14 @@ test('a stale backup is retried on other servers, and rejected if all are stale'
     await client.put('order', 'old')
     const old = await partsOf(client.maintenance.snapshot())
     const { header } = await client.put('order', 'new')
-    const save = async (name: string, late: readonly string[]): Promise<number> => {
+    const save = async (name: string, late: readonly string[]) => {
       const parsed = parseOptions('backup', ['--endpoints', address], DATA_OPTIONS)
       const asked = behind(client, old, late)
-      return createBackup(join(directory.path, name), parsed, output, async (use) => use(asked, asked))
+      const source = stateOf(asked, sourceOptions(parsed, output))
+      return saveFile(source, join(directory.path, name), { replaces: false, isForEtcd: false, cipher: undefined })
     }
-    assert.equal(await save('whole', []), 0)
-    assert.deepEqual(told, [String(header?.revision)])
+    const { summary } = await save('whole', [])
+    assert.equal('revision' in summary && summary.revision, header?.revision)
     await assert.rejects(save('late', [address]), { code: 'no-leader' })
     assert.ok(!existsSync(join(directory.path, 'late')))
   })

@@ -46,7 +46,7 @@ export type OnEvent = (event: ServerEvent) => void
 
 export const startError = (error: Failure): SkeinError => new SkeinError(withLibraryHint(error))
 
-export const CANCELLED = failure('cancelled', 'the server was stopped while it started')
+export const CANCELLED: Failure = failure('cancelled', 'the server was stopped while it started')
 
 /** Starts a server in this thread. Rejects with `SkeinError`. `signal` ends a start, which may wait for a quorum to join. */
 export function startInProcess(

@@ -1,5 +1,5 @@
 /** The application's data: what it writes, and the check that every acknowledged write is still there (`durable`). */
-import { codecs, type Client } from '../../../client/index.ts'
+import { codecs, type Client, type Queue } from '../../../client/index.ts'
 import { EMPTY, equalBytes, latin1, SkeinError, utf8 } from '../../../platform/base/index.ts'
 import type { SimDisk } from '../../sim/disk.ts'
 
@@ -36,10 +36,12 @@ function objectsOf(sizeBytes: number): DataKind {
   }
 }
 
-const mails = (client: Client) => client.queue('mails', codecs.text)
+const mails = (client: Client): Queue<string> => client.queue('mails', codecs.text)
 const cart = (client: Client) => client.space('carts', { kind: 'available' }).set('cart')
 
-const KINDS = {
+export type KindName = 'key' | 'order' | 'customer' | 'job' | 'crdt' | 'large' | 'packed'
+
+const KINDS: Readonly<Record<KindName, DataKind>> = {
   key: keysIn((client) => client),
   order: keysIn((client) => client.space('orders')),
   customer: keysIn((client) => client.space('customers', { kind: 'sharded' })),
@@ -55,9 +57,8 @@ const KINDS = {
   },
   large: objectsOf(LARGE_BYTES),
   packed: objectsOf(PACKED_BYTES),
-} as const satisfies Readonly<Record<string, DataKind>>
+}
 
-export type KindName = keyof typeof KINDS
 export const KIND_NAMES = Object.keys(KINDS) as readonly KindName[]
 type LedgerEntry = { readonly kind: KindName; readonly id: string }
 
@@ -70,7 +71,7 @@ export async function setUp(client: Client): Promise<void> {
   await client.put(FIRST_KEY, '')
 }
 
-export const startWorker = (client: Client): ReturnType<ReturnType<typeof mails>['work']> =>
+export const startWorker = (client: Client): ReturnType<Queue<string>['work']> =>
   mails(client).work(async ({ value }) => client.with({ codec: codecs.text }).op.put(value, 'sent'), {
     onError: () => undefined,
   })

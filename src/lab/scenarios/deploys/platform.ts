@@ -21,7 +21,7 @@ export const addressOf = ({ name }: SimProcess): string => `${name}:7701`
 export class Platform {
   readonly simulation: Simulation
   /** The machine of each instance that should run, by the instance's name. */
-  readonly slots = new Map<string, SimProcess>()
+  readonly slots: Map<string, SimProcess> = new Map()
   /** The option that lists the instances' addresses. */
   peersIn: 'cluster' | 'join' = 'cluster'
   /** Whether users send no requests. */
@@ -110,7 +110,7 @@ export class Platform {
   }
 
   /** Polls until `obstacle` returns undefined. Halts the run with the last obstacle if that takes too long. */
-  async poll(obstacle: () => Promise<string | undefined>, withinMs = READY_WITHIN_MS): Promise<void> {
+  async poll(obstacle: () => Promise<string | undefined>, withinMs: number = READY_WITHIN_MS): Promise<void> {
     const { simulation } = this
     const endMs = simulation.nowMs + withinMs
     for (let problem = await obstacle(); problem !== undefined; problem = await obstacle()) {

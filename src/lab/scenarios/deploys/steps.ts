@@ -13,7 +13,7 @@ export type PlatformStep = {
 
 const RESTART_EVERY_MS = 120_000
 /** Compaction runs once in each period of retention, and a restart may forget some of the uptime. */
-export const COMPACTED_WITHIN_MS = 2 * RETENTION_MS + RESTART_EVERY_MS
+export const COMPACTED_WITHIN_MS: number = 2 * RETENTION_MS + RESTART_EVERY_MS
 /** Long enough for several writes. */
 const AGEING_MS = 3_000
 
