@@ -195,10 +195,13 @@ export function createEdge(
   let isClosed = false
   const close = async (isForgotten: boolean): Promise<void> => {
     isClosed = true
-    handles.close()
-    return new Promise((resolve) => {
+    // As in Firestore, `sent` stays pending: the write is sent after the next opening, so it must not be repeated.
+    listeners.delete(handles.settle)
+    await new Promise<void>((resolve) => {
       client.close(resolve, isForgotten)
     })
+    // Only now, because an unhandled rejection ends a Node.js process.
+    if (isForgotten) handles.rejectPending()
   }
   const write = (
     entryKey: EntryKey,

@@ -287,19 +287,27 @@ test('a token that no server has accepted is replaced after any failure', async 
     }
 })
 
-test('`sent` rejects although the refusal is dismissed first, and if the client is closed first', async () => {
-  for (const end of [(edge: Edge) => edge.close(), (edge: Edge) => edge.forget({ force: true })]) {
+test('`sent` rejects although the refusal is dismissed first, and if the write is forgotten, but not at close', async () => {
+  for (const isForgotten of [false, true]) {
     const { edge, tell, answer } = await open()
     edge.subscribe(() => edge.state.refused[0]?.dismiss())
     const [accepted, refused] = [edge.register('a1').put('text'), edge.register('a2').put('text')]
     tell()
     await answer({ results: [{ run: '5', number: '1' }, { refusal: 'not yours' }] })
     const unsent = edge.register('a3').put('text')
-    await end(edge)
+    await (isForgotten ? edge.forget({ force: true }) : edge.close())
     await accepted.sent
     await assert.rejects(refused.sent, { code: 'permission-denied' })
-    await assert.rejects(unsent.sent, { code: 'outcome-unknown' })
+    if (isForgotten) await assert.rejects(unsent.sent, { code: 'outcome-unknown' })
+    else assert.equal(await Promise.race([unsent.sent, turn('pending')]), 'pending')
   }
+})
+
+test('an element that the application pushes to a result appears in no later read', async () => {
+  const { edge } = await open()
+  edge.set('a1').add('kept')
+  for (const name of ['a1', 'a2']) (edge.set(name).values as string[]).push('draft')
+  assert.deepEqual([edge.set('a1').values, edge.register('a3').value, edge.state.refused], [['kept'], undefined, []])
 })
 
 test('a subscriber can retry all refused writes, each once', async () => {

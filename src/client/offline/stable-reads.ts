@@ -3,7 +3,7 @@
  * like compare snapshots by identity, and would otherwise render for ever.
  */
 const MIN_SWEEP_SIZE = 1_024
-const NONE: readonly never[] = []
+const NO_CODEC = {} as const
 
 type Memo = {
   readonly readInputs: () => readonly unknown[]
@@ -29,6 +29,7 @@ const isSame = (a: readonly unknown[], b: readonly unknown[]): boolean =>
 export function createStableReads(): StableReads {
   const memos = new Map<string, Memo>()
   let sweepSize = MIN_SWEEP_SIZE
+  let none: readonly never[] = []
 
   /** Drops outdated memos, such as those of deleted values, which may never be read again. */
   const sweep = (): void => {
@@ -36,16 +37,19 @@ export function createStableReads(): StableReads {
     sweepSize = Math.max(MIN_SWEEP_SIZE, 2 * memos.size)
   }
   return {
-    read(key, readInputs, decode, codec = NONE) {
+    read(key, readInputs, decode, codec = NO_CODEC) {
       const inputs = readInputs()
-      if (inputs.length === 0) return NONE
+      // What an application pushes to a result, or pops from it, must not show in later reads.
+      if (none.length > 0) none = []
+      if (inputs.length === 0) return none
       let memo = memos.get(key)
       if (memo === undefined || !isSame(memo.inputs, inputs)) {
         if (memos.size >= sweepSize) sweep()
         memo = { readInputs, inputs, results: new WeakMap() }
         memos.set(key, memo)
       }
-      const result = memo.results.get(codec) ?? inputs.map((input) => decode(input))
+      const last = memo.results.get(codec)
+      const result = last?.length === inputs.length ? last : inputs.map((input) => decode(input))
       memo.results.set(codec, result)
       return result as readonly ReturnType<typeof decode>[]
     },

@@ -11,7 +11,7 @@ export interface EdgeWrite {
   readonly kept: Promise<void>
   /**
    * Resolves when a server has the write on disk. Rejects if the write was rejected, and with `outcome-unknown` if the
-   * client is closed first.
+   * local data is deleted first. Stays pending if the client is closed first.
    */
   readonly sent: Promise<void>
 }
@@ -21,15 +21,15 @@ export interface WriteHandles {
   /** Settles `sent` for the writes whose outcome is known. Call it after each change, before any subscriber. */
   readonly settle: () => void
   /** Rejects `sent` for all other writes. */
-  close(): void
+  rejectPending(): void
 }
 
 type Settle = (error: Failure | undefined) => void
 
-const UNKNOWN: Failure = {
-  ...failure('outcome-unknown', 'the offline client was closed, or lost its local data, before a server responded'),
-  hint: 'A write that is in local storage is sent when the client is opened again.',
-}
+const UNKNOWN: Failure = failure(
+  'outcome-unknown',
+  'the write’s local data was deleted or lost before a server responded',
+)
 
 export function createWriteHandles(client: SharedOfflineClient): WriteHandles {
   const pending = new Map<number, Settle>()
@@ -59,7 +59,7 @@ export function createWriteHandles(client: SharedOfflineClient): WriteHandles {
     settle() {
       if (!isWriting) for (const [id, settle] of pending) check(id, settle)
     },
-    close() {
+    rejectPending() {
       for (const settle of pending.values()) settle(UNKNOWN)
       pending.clear()
     },
