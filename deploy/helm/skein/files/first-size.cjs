@@ -14,8 +14,11 @@ async function call(method, body) {
     request(options, resolve).on('error', reject).end(JSON.stringify(body))
   })
   const answer = await text(response)
-  if (response.statusCode !== 200) throw new Error(`${method} ${path}: ${answer}`)
-  return JSON.parse(answer)
+  // A proxy may answer 200 in the apiserver's place.
+  const scale = response.statusCode === 200 && answer.startsWith('{') ? JSON.parse(answer) : {}
+  const isResult = scale.kind === 'Scale' && (body === undefined || scale.spec.replicas === body.spec.replicas)
+  if (!isResult) throw new Error(`Kubernetes answered ${response.statusCode} to ${method} ${path}: ${answer}`)
+  return scale
 }
 
 void call('GET').then(
