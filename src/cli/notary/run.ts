@@ -16,7 +16,7 @@ import { spaceName, withSpace } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
-import { listenForStop } from '../../ops/node/index.ts'
+import { ignoreSecret, listenForStop } from '../../ops/node/index.ts'
 import { createNotaryApi, type NotaryApi } from './http-api.ts'
 import { makeKey, readSignature } from './key.ts'
 import { DEFAULT_LISTEN } from './defaults.ts'
@@ -47,6 +47,7 @@ export async function runNotary(parsed: Parsed, output: Output): Promise<number>
     if (note.space !== space)
       refuse('data-mismatch', `${directory} has the tree of the space ${note.space}, and not of ${space}`, OTHER_SPACE)
     const signer = await readSignature(disk, directory, note.origin)
+    ignoreSecret(`${directory}/key.pem`)
     const journal = await openJournal(disk, directory, note, signer)
     const api = createNotaryApi(journal, keyText(signer.key))
     const address = await listening(api, listen)

@@ -1,6 +1,7 @@
 /** `skein keygen FILE` creates a cluster key, with which members authenticate each other, or a key for backups. */
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
+import { ignoreSecretInWorkTree } from '../../ops/node/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
@@ -21,6 +22,7 @@ export function keygen(parsed: Parsed, output: Output): number {
     if (code === 'ENOENT') refuse('not-found', `the directory of ${path} does not exist`)
     refuse('permission-denied', `${path} cannot be written: ${message}`)
   }
+  ignoreSecretInWorkTree(path)
   if (output.json) output.object({ event: 'key-made', path })
   else
     output.print(

@@ -18,6 +18,7 @@ import { spaceName, withClient } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
+import { ignoreSecret, ignoreSecretInWorkTree } from '../../ops/node/index.ts'
 import { printable } from '../printable.ts'
 import { argumentsOf, required, withLock } from './directory.ts'
 import { STATUS_FILE } from './status.ts'
@@ -42,6 +43,8 @@ export async function invite(parsed: Parsed, output: Output): Promise<number> {
       // The key file first: from it, `join` can complete this end after a crash.
       await writeSecret(out, key)
       await writeSecret(linkFile, { ...key, self })
+      ignoreSecretInWorkTree(out)
+      ignoreSecret(linkFile)
       if (output.json) output.object({ space, site: self, peer, keyFile: out })
       else output.print(`Anyone with ${out} can read and change all of ${space}.`)
       return EXIT.ok
@@ -65,6 +68,7 @@ export async function join(parsed: Parsed, output: Output): Promise<number> {
       if (hasLink && !isDeepStrictEqual(readLink(directory), link)) rejectOtherLink(directory)
       await joinSpace(await client.space(space, { kind: 'available' }).exchange(), markerOf(link))
       if (!hasLink) await writeSecret(linkFile, link)
+      ignoreSecret(linkFile)
       if (!hasLink && self === key.sites[0] && !output.json)
         output.progress(`${self} is the site that invited. The invited site joins with --as ${peerOf(link)}.`)
       if (output.json) output.object({ space, site: self, peer: peerOf(link) })

@@ -5,6 +5,7 @@
  * Guarantees: (1) temporary files are removed on exit and on stop signals. Never: is loaded by the library.
  */
 export { commandLine, commandName, DEFAULT_DATA, EXIT_REMOVED } from './command.ts'
+export { ignoreSecret, ignoreSecretInWorkTree } from './ignore-secret.ts'
 export { runGuarded } from './guarded-program.ts'
 export { hangupEnvironment, OUTLIVES_TERMINAL } from './nohup.ts'
 export { listenForStop, STOP_SIGNALS, type StopSignals } from './stop-signals.ts'
