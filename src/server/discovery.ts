@@ -42,7 +42,8 @@ export function startDiscovery(world: World, server: Server, options: ServerOpti
     if (pending === 0) onAnswered()
     for (const address of addresses) ask(asker, address, onAnswered)
   }
-  server.tasks.begin({ name: 'discover-peers', everyMs: MAX_PAUSE_MS, step }).wake()
+  // The name is a released metric label.
+  server.tasks.begin({ name: 'find-former-self', everyMs: MAX_PAUSE_MS, step }).wake()
 }
 
 /** A server that is down is no failure: it says nothing about this one. */

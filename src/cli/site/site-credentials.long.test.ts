@@ -119,8 +119,9 @@ test('a command reads its TLS files again for a new connection', { skip: missing
     ...at,
   ])
   const errors = async (): Promise<string> => {
-    const { code, stdout } = await runHere(['site', 'status', '--dir', link])
-    assert.equal(code, /error:/.test(stdout) ? 1 : 0)
+    await succeed('site', 'status', '--dir', link)
+    const { code, stdout } = await runHere(['site', 'status', '--dir', link, '--check'])
+    assert.equal(code, /error:|not synced yet/.test(stdout) ? 1 : 0)
     return stdout
   }
   await untilTrue('the server is not trusted', async () => /error:/.test(await errors()))

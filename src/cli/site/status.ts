@@ -28,8 +28,8 @@ export function status(parsed: Parsed, output: Output): number {
   const path = join(directory, STATUS_FILE)
   const saved = existsSync(path) ? readStatus(path) : undefined
   printStatus(link, saved, output)
-  const isFailing = saved !== undefined && (saved.errors.length > 0 || isOverdue(saved))
-  return isFailing ? EXIT.refused : EXIT.ok
+  const isFailing = saved === undefined || saved.errors.length > 0 || isOverdue(saved)
+  return parsed.flag('check') && isFailing ? EXIT.refused : EXIT.ok
 }
 
 function readStatus(path: string): SavedStatus {
