@@ -121,6 +121,12 @@ clusterTest('a failed unchangedSince without an else completes its job with a wa
   assert.match(await warningsAfter(ann.txn().do(stale().nested())), /^operation-dropped.*job\.transact/)
 })
 
+clusterTest('a transaction function that is returned without job.transact warns', async (scene) => {
+  await queueOf(scene.clients[0]).push('a')
+  assert.deepEqual(await workOff(scene, async () => async () => assert.fail('it ran')), [])
+  assert.match(scene.warnings.join(), /^operation-dropped.*returned a function.*job\.transact/)
+})
+
 clusterTest('a handler’s calls follow the writes that earlier jobs returned', async (scene) => {
   const [ann] = scene.clients
   const data = dataOf(ann)
