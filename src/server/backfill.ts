@@ -30,6 +30,12 @@ const REMEDIES: Readonly<Record<Blocker | 'waiting', string>> = {
   waiting: 'no move has started. Check the free disk space, and run skein doctor',
 }
 
+/** A slow copy looks like a failing one, and a release would let the platform discard its source. So it is only reported. */
+const STALLED_MS = 120_000
+const STALLED =
+  `No replica has completed for ${STALLED_MS / 60_000} minutes. Unless they are large, check the disks and logs of the new servers, ` +
+  'replace one that cannot write, and run skein doctor to find alarms'
+
 export type Pending = Pick<DataRisk, 'name' | 'kind' | 'repair' | 'isMoving'>
 
 export type BackfillState =
@@ -98,6 +104,21 @@ export function startBackfill(context: BackfillContext): Backfill {
   const content = utf8(`${context.self.toString(16)}\n`)
   let state: BackfillState = { type: 'starting' }
   const saver = createSaver((done) => disk.replace(path, [content], done))
+  /** When the last reported stall began. */
+  let reportedStallMs: number | undefined
+
+  const reason = (): string | undefined => {
+    if (state.type !== 'holding') return undefined
+    const progress = `copying replicas: waiting for ${describe(state.pending)}`
+    return state.sinceMs === reportedStallMs ? `${progress}. ${STALLED}` : progress
+  }
+
+  const reportStall = (): void => {
+    if (state.type !== 'holding' || state.sinceMs === reportedStallMs) return
+    if (clock.monotonicMs() - state.sinceMs < STALLED_MS) return
+    reportedStallMs = state.sinceMs
+    context.warn(`this server is still ${reason()}`)
+  }
 
   const advance = (): void => {
     if (state.type === 'finished') return
@@ -105,6 +126,7 @@ export function startBackfill(context: BackfillContext): Backfill {
     const before = state
     if (risks !== undefined) state = nextBackfill(state, risks, clock.monotonicMs(), context.electionTimeoutMs)
     else if (state.type === 'holding') state = { ...state, sinceMs: clock.monotonicMs() }
+    reportStall()
     if (state.type !== 'released' || before.type === 'released') return
     for (const [repair, stuck] of groupBy(state.pending, (one) => one.repair))
       if (repair !== 'complete' && repair !== 'copying')
@@ -131,7 +153,7 @@ export function startBackfill(context: BackfillContext): Backfill {
       const before = state
       advance()
       if (state.type === 'finished' && before !== state) context.world.endOfTurn(task.wake)
-      return state.type === 'holding' ? `copying replicas: waiting for ${describe(state.pending)}` : undefined
+      return reason()
     },
     close(done) {
       task.end()

@@ -16,7 +16,7 @@ type Rig = {
   readonly instance: (name: string) => Instance
   /** Kills an instance, and starts it on an empty disk. */
   readonly replace: (name: string) => Instance
-  readonly untilReason: (name: string, reason: RegExp) => Promise<void>
+  readonly untilReason: (name: string, reason: RegExp, timeoutMs?: number) => Promise<void>
 }
 
 function deployed(title: string, servers: number, body: (rig: Rig) => Promise<void>): void {
@@ -29,11 +29,11 @@ function deployed(title: string, servers: number, body: (rig: Rig) => Promise<vo
       instance(name).machine.disk.lose(DATA)
       return platform.start(name)
     }
-    const untilReason: Rig['untilReason'] = async (name, pattern) =>
+    const untilReason: Rig['untilReason'] = async (name, pattern, timeoutMs = 60_000) =>
       platform.poll(async () => {
         const { reason = 'ready' } = await instance(name).readiness()
         return pattern.test(reason) ? undefined : `${name}: ${reason}`
-      }, 60_000)
+      }, timeoutMs)
     const play = async (): Promise<void> => {
       for (const name of platform.addSlots(servers)) platform.start(name)
       const client = await platform.client()
@@ -122,4 +122,14 @@ deployed('an empty directory does not replace the only holder of objects', 1, as
   platform.start('S1')
   const client = await platform.client()
   for (const write of rig.ledger.acknowledged) assert.equal(await whyMissing(client, write), undefined)
+})
+
+deployed('a replacement that cannot write blobs stays unready, and names the remedy', 3, async (rig) => {
+  const remedy = /object content.*No replica has completed.*check the disks/
+  const resume = stallBlobs(rig.replace('S3'))
+  await rig.untilReason('S3', remedy, 180_000)
+  assert.equal((await rig.instance('S3').readiness()).isReady, false)
+  assert.equal(rig.platform.warnings.filter((warning) => remedy.test(warning)).length, 1)
+  resume()
+  await rig.platform.awaitAllReady()
 })
