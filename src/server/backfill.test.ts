@@ -54,3 +54,24 @@ test('a slow election does not pass for a lost quorum', () => {
     nextBackfill(first, leaderless, timeouts * electionTimeoutMs, electionTimeoutMs).type
   assert.deepEqual([after(4), after(10)], ['holding', 'released'])
 })
+
+test('after a release only the stuck placement groups count, or all if they were unknown', () => {
+  const blobs = (repair: Pending['repair'], group?: number): Pending => ({
+    name: 'object content',
+    group,
+    kind: 'blobs',
+    repair,
+    isMoving: repair === 'copying',
+  })
+  const after = (...observations: readonly Pending[][]): string => {
+    let state: BackfillState = { type: 'starting' }
+    for (const [minute, all] of observations.entries()) state = nextBackfill(state, all, minute * 60_000, 1_000)
+    return state.type
+  }
+  const stuck = [blobs('no-source', 0)]
+  const unknown = [blobs('no-quorum')]
+  assert.equal(after(stuck, stuck, [...stuck, blobs('copying', 1)]), 'released')
+  assert.equal(after(stuck, stuck, unknown, [...stuck, blobs('copying', 1)]), 'released')
+  assert.equal(after(stuck, stuck, unknown, [blobs('copying', 0)]), 'holding')
+  assert.equal(after(unknown, unknown, [blobs('copying', 1)]), 'holding')
+})

@@ -36,7 +36,7 @@ const STALLED =
   `No replica has completed for ${STALLED_MS / 60_000} minutes. Unless they are large, check the disks and logs of the new servers, ` +
   'replace one that cannot write, and run skein doctor to find alarms'
 
-export type Pending = Pick<DataRisk, 'name' | 'kind' | 'repair' | 'isMoving'>
+export type Pending = Pick<DataRisk, 'name' | 'group' | 'kind' | 'repair' | 'isMoving'>
 
 export type BackfillState =
   | { readonly type: 'starting' | 'finished' }
@@ -46,8 +46,8 @@ export type BackfillState =
       readonly phase: Phase
       readonly sinceMs: number
       readonly pending: readonly Pending[]
-      /** After a release, the only data that still counts. */
-      readonly only: ReadonlySet<string> | undefined
+      /** After a release, the only data that still counts: names, and numbers of placement groups. */
+      readonly only: ReadonlySet<string | number> | undefined
     }
 
 export function nextBackfill(
@@ -58,7 +58,7 @@ export function nextBackfill(
 ): BackfillState {
   if (state.type === 'finished') return state
   const before = 'phase' in state ? state : undefined
-  const pending = all.filter(({ name, repair }) => repair !== 'complete' && before?.only?.has(name) !== false)
+  const pending = all.filter((one) => one.repair !== 'complete' && isAmong(one, before?.only))
   if (pending.length === 0) return { type: 'finished' }
   const phase = phaseOf(pending, before?.only === undefined && all.some(({ isMoving }) => isMoving))
   // Small replicas move between two polls, and show only in what is left.
@@ -68,7 +68,18 @@ export function nextBackfill(
   const patienceMs = PATIENCE_MS[phase] * Math.max(1, electionTimeoutMs / SERVER_DEFAULTS.electionTimeoutMs)
   const isReleased = nowMs - sinceMs >= patienceMs || (state.type === 'released' && phase === 'blocked')
   if (!isReleased) return { type: 'holding', phase, sinceMs, pending, only: before?.only }
-  return { type: 'released', phase, sinceMs, pending, only: new Set(pending.map(({ name }) => name)) }
+  const only = state.type === 'released' && pending.some(isUnknownBlobs) ? state.only : new Set(pending.map(keyOf))
+  return { type: 'released', phase, sinceMs, pending, only }
+}
+
+const keyOf = ({ name, group }: Pending): string | number => group ?? name
+
+/** While the placement map cannot be read, one entry stands for all placement groups. */
+const isUnknownBlobs = ({ kind, group }: Pending): boolean => kind === 'blobs' && group === undefined
+
+function isAmong(one: Pending, only: ReadonlySet<string | number> | undefined): boolean {
+  if (only === undefined || only.has(one.name)) return true
+  return isUnknownBlobs(one) ? [...only].some((key) => typeof key === 'number') : only.has(keyOf(one))
 }
 
 /** Few replicas move at once, so a move that has not started may be queued behind others. */

@@ -6,7 +6,7 @@ import { BLOBS_NAME, type BlobReplicaSets } from '../objects/placement-groups/in
 import type { MemberId } from '../platform/base/index.ts'
 import { OBJECT_METADATA_SPACE } from '../protocol/wire/index.ts'
 
-export type DataRisk = Risk & Pick<ReplicaSet, 'name' | 'kind'> & { readonly isHosted: boolean }
+export type DataRisk = Risk & Pick<ReplicaSet, 'name' | 'group' | 'kind'> & { readonly isHosted: boolean }
 
 export type DataRisks = {
   /** Without this server, and the peers that are stopping. */
@@ -22,8 +22,8 @@ export function createDataRisks(
 ): DataRisks {
   const risksWithout = (view: ReplicaView, isAbsent: (server: MemberId) => boolean): readonly DataRisk[] => {
     const assess = (set: ReplicaSet): DataRisk => {
-      const { name, kind, complete } = set
-      return { name, kind, isHosted: complete.includes(self), ...riskOf(set, view, isAbsent) }
+      const { name, group, kind, complete } = set
+      return { name, group, kind, isHosted: complete.includes(self), ...riskOf(set, view, isAbsent) }
     }
     const spaces = view.spaces.map(assess)
     const metadata = spaces.find(({ name }) => name === OBJECT_METADATA_SPACE)

@@ -8,6 +8,8 @@ import { failureMargin } from '../../protocol/wire/index.ts'
 export type ReplicaSet = {
   /** The space or shard. All placement groups have one name. */
   readonly name: string
+  /** The number of a placement group. */
+  readonly group?: number | undefined
   readonly kind: 'strong' | 'available' | 'blobs'
   readonly wanted: number
   /** The servers that have all its data, or a vote. */

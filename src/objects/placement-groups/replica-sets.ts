@@ -34,6 +34,7 @@ export function createReplicaSets(
         const blocker = blockerOf(group, survey, down)
         return {
           name: BLOBS_NAME,
+          group: group.number,
           kind: 'blobs',
           wanted: DEFAULT_REPLICAS,
           complete: complete.map(({ server }) => server),
