@@ -96,6 +96,26 @@ machinesTest('a copy that only a returning peer accepts does not turn it against
   assert.doesNotMatch(it.events, /a\d removed/)
 })
 
+machinesTest('a copy that has formed a quorum with a returning peer outdates its original', async (it) => {
+  const servers = await found(it)
+  await it.simulation.sleep(1_000)
+  it.simulation.process('a2').crash({ keepWrites: true, silent: false })
+  await it.mount('b3', await it.snapshot('a3'))
+  await servers[2].stop()
+  await servers[0].stop()
+  const [second, copy] = await Promise.all([it.start('a2', LIST), it.start('b3', listOf(...STAGING))])
+  await it.assertServes(copy)
+  await it.simulation.sleep(4_000)
+  await it.startAll(['a1'], LIST)
+  await it.simulation.sleep(4_000)
+  assert.match(it.events, /b3 removed: .*S1 has seen a later state/)
+  await it.start('a3', LIST)
+  await it.simulation.sleep(4_000)
+  assert.match(it.events, /a3 removed: .*S2 has seen a later state/)
+  await it.assertServes(second)
+  await it.startAll(['a3'], { ...LIST, dataDirectory: 'empty', replaceLostDisk: true })
+})
+
 machinesTest('a copy of the whole cluster that has run by itself stops no original', async (it) => {
   for (const server of await found(it)) await server.stop()
   for (const [i, copy] of STAGING.entries()) await it.mount(copy, await it.snapshot(`a${i + 1}`))
