@@ -206,22 +206,25 @@ clusterTest('a stopped worker requeues its unstarted jobs', async (scene) => {
 })
 
 for (const retries of [false, true])
-  clusterTest(`a guarded write after a stale read is ${retries ? 'retried by else' : 'skipped'}`, async (scene) => {
-    const [client] = scene.clients
-    await push(scene, 100)
-    const totals = client.with({ codec: codecs.json<number>(), prefix: 'total/' })
-    await totals.put('jobs', 0)
-    const queue = client.queue('q', codecs.json<number>())
-    const worker = queue.work(async (job) => {
-      if (job.value < 30) return totals.op.put('jobs', job.value + 1)
-      const total = (await totals.get('jobs')) ?? assert.fail()
-      const guarded = client
-        .txn()
-        .if(totals.when('jobs').unchangedSince(total))
-        .do(totals.op.put('jobs', total.value + 1))
-      return retries ? guarded.else(queue.op.push(job.value)) : guarded
-    })
-    await untilEmpty(scene)
-    await worker.stop()
-    assert.equal((await totals.get('jobs'))?.value, retries ? 100 : 99)
-  })
+  clusterTest(
+    `a guarded write behind prefetched jobs commits once, ${retries ? 'with' : 'without'} an else`,
+    async (scene) => {
+      const [client] = scene.clients
+      await push(scene, 100)
+      const totals = client.with({ codec: codecs.json<number>(), prefix: 'total/' })
+      await totals.put('jobs', 0)
+      const queue = client.queue('q', codecs.json<number>())
+      const worker = queue.work(async (job) => {
+        if (job.value < 30) return totals.op.put('jobs', job.value + 1)
+        const total = (await totals.get('jobs')) ?? assert.fail()
+        const guarded = client
+          .txn()
+          .if(totals.when('jobs').unchangedSince(total))
+          .do(totals.op.put('jobs', total.value + 1))
+        return retries ? guarded.else(queue.op.push(job.value)) : guarded
+      })
+      await untilEmpty(scene)
+      await worker.stop()
+      assert.equal((await totals.get('jobs'))?.value, 100)
+    },
+  )
