@@ -1,5 +1,6 @@
 /** Starts real servers on the wrong directories, and follows the advice of `skein doctor` until the data is back. */
 import assert from 'node:assert/strict'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Finding } from '../../ops/health/index.ts'
@@ -65,7 +66,8 @@ test('doctor names the majority that started on empty disks, and its advice brin
   const [, backup = ''] = /skein (backup create DIR .*?),/.exec(finding?.fix ?? '') ?? []
   const saved = await skein(backup.split(' ').map((word) => (word === 'DIR' ? join(directory.path, 'saved') : word)))
   assert.equal(saved.code, 0, saved.stderr)
-  assert.match(saved.stdout, /revision 2\b/)
+  const files = readdirSync(join(directory.path, 'saved'), { recursive: true, withFileTypes: true })
+  assert.ok(files.some((file) => file.isFile() && readFileSync(join(file.parentPath, file.name)).includes('paid')))
 
   await Promise.all(['S1', 'S2'].map(stop))
   await Promise.all(['S1', 'S2'].map((name) => start(name, 'original')))
