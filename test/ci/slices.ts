@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { Mutant } from '../../src/cli/lab/mutants.ts'
 import { repository } from '../architecture/sources.ts'
 
-export const SLICES = 8
+export const SLICES = 16
 
 /** Paths of test sources, and names of mutants. */
 export type Slice = { readonly tests: readonly string[]; readonly mutants: readonly string[] }
