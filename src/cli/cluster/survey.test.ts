@@ -59,7 +59,9 @@ async function withMetrics(peers: readonly bigint[], use: (address: string) => P
   const lines = MEMBERS.map(
     ({ id }) => `etcd_network_active_peers{Local="1",Remote="${id}"} ${peers.includes(id) ? 1 : 0}`,
   )
-  const server: Server = createServer((_, response) => response.end(`# TYPE etcd_network_active_peers gauge\n${lines.join('\n')}\n`))
+  const server: Server = createServer((_, response) =>
+    response.end(`# TYPE etcd_network_active_peers gauge\n${lines.join('\n')}\n`),
+  )
   await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening))
   try {
     await use(`127.0.0.1:${(server.address() as AddressInfo).port}`)

@@ -41,7 +41,7 @@ const fail = end(async (job) => job.fail('broken', LATER))
 const kill = end(async (job) => job.fail('broken', { final: true }))
 const requeue = end(async (job) => job.requeue())
 const succeed = (options = {}): Action =>
-  end(async (job, { queue }) => job.complete(queue.op.push('heir', { ...KEPT, id: job.id, ...options })))
+  end(async (job, { queue }) => job.complete(queue.op.push('successor', { ...KEPT, id: job.id, ...options })))
 
 async function pushPacked(cell: Cell): Promise<void> {
   await cell.queue.configure({ batched: true })
@@ -101,7 +101,7 @@ const UNCHANGED: Readonly<Record<State, string>> = {
   active: '',
   followed: '~next',
   requeued: 'old ~next',
-  successor: '~heir',
+  successor: '~successor',
   dead: '',
   secondRun: 'old',
   done: '',
@@ -162,7 +162,7 @@ row('get and list', {
     active: 'active old in [active old]',
     followed: 'active old in [active old, delayed next]',
     requeued: 'waiting old in [waiting old, delayed next]',
-    successor: 'delayed heir in [delayed heir]',
+    successor: 'delayed successor in [delayed successor]',
     dead: 'dead old in [dead old]',
     secondRun: 'waiting old in [waiting old, dead first]',
     done: 'done old in []',
@@ -185,7 +185,7 @@ row('result', {
     active: 'old:',
     followed: 'next:',
     requeued: 'next:',
-    successor: 'heir:',
+    successor: 'successor:',
     dead: 'job-failed',
     secondRun: 'old:',
     done: 'old',
@@ -228,7 +228,7 @@ row('promote', {
     delayed: 'true: old',
     followed: 'true: next',
     requeued: 'true: old next',
-    successor: 'true: heir',
+    successor: 'true: successor',
   }),
 })
 
@@ -277,16 +277,18 @@ partialRow('job.setValue', {
 
 partialRow('a successor', {
   calls: [succeed()],
-  cells: { active: '-: heir', followed: '-: ~next', inBatch: '-: heir' },
+  cells: { active: '-: successor', followed: '-: ~next', inBatch: '-: successor' },
 })
 
 partialRow('a successor with replace', {
   calls: [
     succeed({ replace: true }),
     succeed(DEBOUNCED),
-    end(async (job, { queue }) => job.transact(async (tx) => tx.do(queue.op.push('heir', { ...KEPT, ...DEBOUNCED })))),
+    end(async (job, { queue }) =>
+      job.transact(async (tx) => tx.do(queue.op.push('successor', { ...KEPT, ...DEBOUNCED }))),
+    ),
   ],
-  cells: { active: '-: heir', followed: '-: ~next' },
+  cells: { active: '-: successor', followed: '-: ~next' },
 })
 
 const describe = (job: { readonly state: string; readonly value: string | undefined } | undefined): string =>

@@ -106,7 +106,7 @@ bothWays('finished jobs are kept for as long as the queue says', async (it, queu
   assert.equal((await queue.done.get('a'))?.value, 'second')
   await it.simulation.sleep(30_000)
   assert.equal(await queue.done.get('a'), undefined)
-  await assert.rejects(queue.configure({ keepDone: '1 day' as '1d' }), /keepDone is a time such as/)
+  await assert.rejects(queue.configure({ keepDone: '1 day' }), /keepDone is a time such as/)
   await queue.configure({ keepDone: undefined })
   assert.deepEqual(await queue.settings(), { paused: false, keepDone: undefined })
 })

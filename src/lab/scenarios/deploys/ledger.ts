@@ -1,5 +1,5 @@
 /** The application's data: what it writes, and the check that every acknowledged write is still there (`durable`). */
-import { codecs, type Client, type Queue } from '../../../client/index.ts'
+import { codecs, type Client, type JobQueue } from '../../../client/index.ts'
 import { EMPTY, equalBytes, latin1, SkeinError, utf8 } from '../../../platform/base/index.ts'
 import type { SimDisk } from '../../sim/disk.ts'
 
@@ -36,7 +36,7 @@ function objectsOf(sizeBytes: number): DataKind {
   }
 }
 
-const mails = (client: Client): Queue<string> => client.queue('mails', codecs.text)
+const mails = (client: Client): JobQueue<string> => client.queue('mails', codecs.text)
 const cart = (client: Client) => client.space('carts', { kind: 'available' }).set('cart')
 
 export type KindName = 'key' | 'order' | 'customer' | 'job' | 'crdt' | 'large' | 'packed'
@@ -71,7 +71,7 @@ export async function setUp(client: Client): Promise<void> {
   await client.put(FIRST_KEY, '')
 }
 
-export const startWorker = (client: Client): ReturnType<Queue<string>['work']> =>
+export const startWorker = (client: Client): ReturnType<JobQueue<string>['work']> =>
   mails(client).work(async ({ value }) => client.with({ codec: codecs.text }).op.put(value, 'sent'), {
     onError: () => undefined,
   })
