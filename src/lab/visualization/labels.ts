@@ -234,6 +234,7 @@ const REQUESTS: ReadonlyMap<string, Words> = new Map<string, Words>([
 ])
 
 const ANSWERS: ReadonlyMap<string, Words> = new Map<string, Words>([
+  ['/skein.v1.Server/ProveKey', () => 'proves the cluster key'],
   [
     '/etcdserverpb.KV/Range',
     (bytes) =>
