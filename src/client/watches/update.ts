@@ -158,7 +158,7 @@ function stalled(key: Bytes): SkeinError {
   return new SkeinError({ ...failure('timed-out', message), retryable: true, hint })
 }
 
-/** Whether the caller has said what becomes of the key's TTL. */
+/** Whether the caller has specified the key's TTL. */
 function decidesTtl(options: UpdateOptions | undefined): boolean {
   return (options?.keepTtl ?? options?.ttlSeconds ?? options?.lease ?? options?.ignoreLease) !== undefined
 }

@@ -1,6 +1,6 @@
 /**
  * The last step of a rescue backup's restore. It stays open while parts are missing, which keeps `awaitRestore` waiting:
- * an application would create a missing space anew, and a later restore would then leave it alone.
+ * an application would recreate a missing space, and a later restore would then leave it alone.
  */
 import { codecs, type Client } from '../../client/index.ts'
 import { utf8 } from '../../platform/base/index.ts'
