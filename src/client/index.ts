@@ -83,6 +83,7 @@ export { lockLines, type Contender, type LockQueue } from './locks/list-locks.ts
 export type { FoundJob } from './queue/inspection/find-job.ts'
 export { describeFlow, flowStatus, WAIT_REASONS, waitReason, type WaitReason } from './queue/inspection/wait-reasons.ts'
 export { idsInOrderOfDeath, isErrorOfOneJob } from './queue/inspection/inspect.ts'
+export { describeFailure } from './queue/job-failure.ts'
 export { findJob } from './queue/inspection/find-job.ts'
 export { mayRetry, retry } from './retry.ts'
 export { boundToServer, createSignals } from './rpc/index.ts'

@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { strictText, toHex, utf8 } from '../../src/platform/base/index.ts'
-import { bullmqSummaryOf, type JobFailure } from '../../src/client/index.ts'
+import { bullmqSummaryOf, describeFailure, type JobFailure } from '../../src/client/index.ts'
 import { escapeLines, escapeText } from './escape.ts'
 import { Formatted } from './formatted-value.tsx'
 
@@ -94,10 +94,11 @@ export function JobRow({
   )
 }
 
-function LastFailure({ error, stack, cause, attempt, worker }: JobFailure): JSX.Element {
+function LastFailure(failure: JobFailure): JSX.Element {
+  const { stack, cause, attempt, worker } = failure
   return (
     <>
-      <p>{escapeLines(error)}</p>
+      <p>{escapeLines(describeFailure(failure))}</p>
       {cause !== undefined && <p>Caused by: {escapeLines(cause)}</p>}
       {attempt !== undefined && (
         <p class="dim">

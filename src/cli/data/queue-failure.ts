@@ -31,12 +31,15 @@ export function printLatestFailure(
   if (latest?.failure?.attempt !== undefined) printFailure(output, latest.id, latest.failure)
 }
 
-function printFailure(output: Output, id: string, { error, stack = '', cause, attempt, worker }: JobFailure): void {
+function printFailure(output: Output, id: string, failure: JobFailure): void {
+  const { error, code, status, stack = '', cause, attempt, worker } = failure
   const trace = stack.includes(error) ? stack : `${error}\n${stack}`.trimEnd()
   const lines = [
     '',
     `${id} failed${attempt === undefined ? '' : ` in attempt ${attempt}`}${worker === undefined ? '' : ` on ${worker}`}:`,
     ...trace.split('\n').map((line) => `  ${line}`),
+    ...(code === undefined ? [] : [`  code: ${code}`]),
+    ...(status === undefined ? [] : [`  status: ${status}`]),
     ...(cause === undefined ? [] : [`  caused by: ${cause}`]),
   ]
   for (const line of lines) output.print(inOneLine(line))
