@@ -13,6 +13,7 @@ import { attemptsOf, freeStallsOf, plainMetadata, type JobMetadata } from './job
 import { keyIn, type Records } from './key-layout.ts'
 import type { Batching } from './packed.ts'
 import { claiming } from './state/client-claim.ts'
+import type { StepRecord } from './steps/format.ts'
 
 /** What a worker needs of a job's key. A whole `Entry` is costly to create for every job. */
 export type StoredJob = Pick<Entry<Uint8Array>, 'key' | 'keyBytes' | 'modRevision'> & {
@@ -49,6 +50,8 @@ export type Claim = Taken & {
   readonly defaults: JobDefaults | undefined
   /** Holds as long as the claim does. */
   readonly held: Comparison
+  /** The stored steps by name, if the job has any. */
+  readonly steps?: ReadonlyMap<string, StepRecord>
 }
 
 /** The operations that claim jobs in a transaction. Call either `settle` or `giveUp` afterwards. */

@@ -6,9 +6,10 @@
  */
 import { DEFAULT_ATTEMPTS } from '../../platform/base/index.ts'
 import { DEFAULT_NAMES, type JobDefaults } from '../../protocol/wire/index.ts'
+import type { RunMetadata } from './steps/format.ts'
 
 /** A job's metadata, stored under `about/ID`. */
-export type JobMetadata = {
+export type JobMetadata = RunMetadata & {
   readonly attempts: number
   /** The retry backoff after the job's first failure, and its multiplier for each further one. */
   readonly backoffMs: number
@@ -79,7 +80,16 @@ export const RETRY_OPTIONS = [
 export type AttemptOptions = Partial<Pick<JobMetadata, (typeof RETRY_OPTIONS)[number]>>
 
 /** What a dead job keeps when it is retried. */
-const LASTING = [...RETRY_OPTIONS, 'priority', 'group', 'pushedMs', 'keepResult', 'afterActive'] as const
+const LASTING = [
+  ...RETRY_OPTIONS,
+  'priority',
+  'group',
+  'pushedMs',
+  'keepResult',
+  'afterActive',
+  'run',
+  'parent',
+] as const
 
 /** The number of attempts so far. */
 export const attemptsOf = ({ version, value }: StoredMetadata): number => version - value.writes
@@ -117,7 +127,10 @@ export function pushed(options: AttemptOptions, place: Partial<JobMetadata>): Jo
 }
 
 /** The job waits until `atMs` after an attempt, and then joins the back. */
-export function delayedUntil({ front: _front, ...metadata }: JobMetadata, atMs: number): JobMetadata {
+export function delayedUntil(
+  { front: _front, suspension: _suspension, ...metadata }: JobMetadata,
+  atMs: number,
+): JobMetadata {
   return { ...metadata, atMs }
 }
 
@@ -143,7 +156,7 @@ export function replaced(metadata: JobMetadata, version: number, atMs: number): 
 }
 
 /** The value that has waited behind an active job takes over the key, with that job's options and no attempts. */
-export function inherited(metadata: JobMetadata, version: number, pushedMs: number): JobMetadata {
+export function inherited({ run: _run, ...metadata }: JobMetadata, version: number, pushedMs: number): JobMetadata {
   return withAttempts({ ...revived({ ...metadata, tries: 0 }), pushedMs, afterActive: true }, version, 0)
 }
 

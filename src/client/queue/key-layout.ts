@@ -16,6 +16,7 @@
  *   hung/LEASE     the slots of a worker that hung handlers occupy (`worker/hung-handlers.ts`)
  *   settings       queue-wide settings (`settings.ts`)
  *
+ * Durable steps have `steps/` and `workflows/` (`steps/format.ts`).
  * Stored schedules have `schedules/` and `timetable/` (protocol/wire/schedule-record.ts).
  * A queue with groups or a rate also has `groups/`, which only servers write (protocol/wire/queue-flow.ts).
  * Packed jobs are in `segments/`, `held/` and `cursor`, which only servers write (protocol/wire/packed-jobs.ts).
@@ -26,6 +27,7 @@
 import { concatBytes, EMPTY, SkeinError, text, toHex, utf8, KEY_TOO_LONG } from '../../platform/base/index.ts'
 import { MAX_NARROW_PRIORITY, pushedMsIn } from '../../protocol/wire/index.ts'
 import type { DeadJobMetadata, JobMetadata } from './job-metadata.ts'
+import type { RunHeader, StepRecord } from './steps/format.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { codecs, type Codec } from '../codec.ts'
 import type { ClientEnvironment } from '../wait-scope.ts'
@@ -56,6 +58,8 @@ export type Records = {
   readonly hung: View<string>
   readonly segments: View<Uint8Array>
   readonly held: View<Uint8Array>
+  readonly steps: View<StepRecord>
+  readonly workflows: View<RunHeader>
 }
 
 /** The sub-prefixes under a queue's key prefix, as in `QUEUE/jobs/`. */
@@ -110,6 +114,8 @@ export function recordsOf(client: StoreCalls, name: Bytes): Records {
     hung: view(codecs.text, 'hung/'),
     segments: view(codecs.bytes, 'segments/'),
     held: view(codecs.bytes, 'held/'),
+    steps: view(codecs.json<StepRecord>(), 'steps/'),
+    workflows: view(codecs.json<RunHeader>(), 'workflows/'),
   }
 }
 

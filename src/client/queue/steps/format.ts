@@ -1,0 +1,97 @@
+/**
+ * What is stored of a run, which is a job that has called a step. All values are JSON, below `QUEUE/`:
+ *
+ *   about/ID        `RunMetadata`. Its `run` names the other keys, so a later job with this id inherits nothing
+ *   steps/RUN/NAME  a `StepRecord`
+ *   workflows/RUN   the `RunHeader`. It sorts last, so an undo restores it last, and no run resumes without it
+ *
+ * Every checkpoint compares the claim and the header. So deleting them with the job cancels an active run.
+ */
+import { crc32, toHex, utf8 } from '../../../platform/base/index.ts'
+import type { JobFailure } from '../job-failure.ts'
+
+/** The fields that steps add to a job's metadata. */
+export type RunMetadata = {
+  readonly run?: string
+  /** Why the job was last delayed. It is current only while the job is delayed. */
+  readonly suspension?: Suspension
+  /** The job whose `map` has pushed this one. */
+  readonly parent?: { readonly queue: string; readonly id: string }
+  /** How long the handler may await something other than a step before the run is suspended. */
+  readonly lingerMs?: number
+  /** Since when workers have found no header. */
+  readonly headerMissingMs?: number
+}
+
+export type Suspension = {
+  /** Whether the run is in `waitFor` or `map`, so that `op.wake` applies. */
+  readonly isWakeable: boolean
+  /** The earliest sleep or backoff, which `promote` ends. */
+  readonly timer?: { readonly name: string; readonly untilMs: number }
+}
+
+export type RunHeader = {
+  readonly id: string
+  /** The job's push time, marked by `markPushTime`. */
+  readonly pushedMs: number
+  /** The queues in which the run has pushed children. Their ids start with `childPrefix(run)`. */
+  readonly childQueues?: readonly string[]
+}
+
+export type StepKind = 'step' | 'sleep' | 'waitFor' | 'map'
+
+export type StepRecord = {
+  readonly kind: StepKind
+  /** A step is stored as `running` only once it has taken a second, and stays so if its worker is lost. */
+  readonly state: 'running' | 'waiting' | 'retrying' | 'completed' | 'timed-out' | 'failed'
+  /**
+   * The position among the run's outcomes. A record that has one never changes. A `failed` step gets it only once the
+   * handler has continued, and otherwise starts afresh after `dead.retry`.
+   */
+  readonly order?: number
+  readonly startedMs: number
+  readonly endedMs?: number
+  /** When a sleep ends, or a `waitFor` times out. */
+  readonly deadlineMs?: number
+  /** When the backoff of a `retrying` step ends. */
+  readonly retryMs?: number
+  /** How many attempts have thrown, and the last `MAX_KEPT_FAILURES` of them, oldest first. */
+  readonly failedAttempts?: number
+  readonly failures?: readonly JobFailure[]
+  /** The ids of a map's children are `prefix` and an index below `count`. The first `pushed` have been pushed. */
+  readonly children?: {
+    readonly queue: string
+    readonly prefix: string
+    readonly count: number
+    readonly pushed: number
+  }
+  readonly result?: unknown
+}
+
+export const MAX_KEPT_FAILURES = 3
+export const RUN_RANDOM_BYTES = 12
+
+/** What the names of all runs with this job id start with. */
+export const runPrefix = (id: string): string => (crc32(utf8(id)) >>> 0).toString(16).padStart(8, '0')
+
+export const runName = (id: string, random: Uint8Array): string => runPrefix(id) + toHex(random)
+
+/** An application may have keys of its own in `steps/` and `workflows/`. */
+export const isRunName = (name: unknown): name is string => typeof name === 'string' && /^[0-9a-f]{32}$/.test(name)
+
+/** A key of `steps/`, or without `name` the prefix of the run's keys there. */
+export const stepKey = (run: string, name = ''): string => `${run}/${name}`
+
+/** What the ids of one map's children start with, or without `name` those of all the run's children. */
+export const childPrefix = (run: string, name?: string): string =>
+  name === undefined ? `${run}:` : `${run}:${encodeURIComponent(name)}:`
+
+/**
+ * `dead.retry` of a client before 0.9.0 drops `run` but keeps `pushedMs`, by which the header is found again. Two jobs can
+ * share a push time, so a run adds a random fraction, which no push has. `Math.floor` restores the time.
+ */
+export const markPushTime = (pushedMs: number, fraction: number): number =>
+  Math.floor(pushedMs) + 0.001 + 0.998 * fraction
+
+export const isMarkedPushTime = (pushedMs: number | undefined): boolean =>
+  typeof pushedMs === 'number' && !Number.isInteger(pushedMs)

@@ -1,0 +1,127 @@
+/** The public types of durable steps. */
+import type { Duration } from '../../durations.ts'
+import type { TransactionFunction } from '../../keys/transact/types.ts'
+import type { PushOptions } from '../producer/push-options.ts'
+import type { JobQueue } from '../types.ts'
+
+/** What JSON makes of a `V`: a `Date` becomes a string, and methods are dropped. `never` if a step may not return it. */
+export type AsJson<V> = unknown extends V
+  ? V
+  : V extends string | number | boolean | null | undefined | void
+    ? V
+    : V extends { toJSON(): infer Json }
+      ? Json
+      : V extends
+            | bigint
+            | symbol
+            | CallableFunction
+            | ReadonlyMap<unknown, unknown>
+            | ReadonlySet<unknown>
+            | ArrayBufferView
+        ? never
+        : V extends readonly unknown[]
+          ? { [I in keyof V]: undefined extends V[I] ? AsJson<Exclude<V[I], void>> | null : AsJson<V[I]> }
+          : { [K in keyof V as unknown extends V[K] ? K : V[K] extends CallableFunction ? never : K]: AsJson<V[K]> }
+
+/** What the body of a step gets. */
+export interface Step {
+  /** The same in every attempt of this step, and in no other step or run. Pass it to external services. */
+  readonly idempotencyKey: string
+  /** The attempt number, from 1. Thrown errors count; lost workers count for the job. */
+  readonly attempt: number
+  /**
+   * Like `Client.transact`, and completes the step in the same commit, so the writes commit exactly once. Return its
+   * value from the step. A conflict repeats only this function.
+   */
+  transact<V>(body: TransactionFunction<V>): Promise<V>
+  /** Throws `error`. With `final` the step is not retried, and `delay` replaces the backoff of this retry. */
+  fail(
+    error: unknown,
+    options?: { readonly final?: boolean; readonly delayMs?: number; readonly delay?: Duration },
+  ): never
+}
+
+/** How a step is retried. Each option defaults to the job's. */
+export type StepOptions = Pick<
+  PushOptions,
+  'attempts' | 'backoff' | 'backoffMs' | 'backoffFactor' | 'maxBackoff' | 'maxBackoffMs' | 'jitter'
+>
+
+/** The options of `job.waitFor`, which needs `timeout` or `timeoutMs`. */
+export type WaitForOptions = {
+  /** How long to wait, such as `'3d'`. */
+  readonly timeout?: Duration
+  /** The same in milliseconds. */
+  readonly timeoutMs?: number
+  /** Also checks at this interval, for events that come without `op.wake`. */
+  readonly every?: Duration
+  /** The same in milliseconds. */
+  readonly everyMs?: number
+}
+
+/** The push options of the children of `job.map`. `keepResult` must outlast the slowest child. Default: `'30d'`. */
+export type MapOptions<T> = Omit<PushOptions, 'id'> & {
+  /** Returns the options of one child, which override the shared ones. */
+  readonly each?: (value: T, index: number) => Omit<PushOptions, 'id'>
+}
+
+/** How a child of `job.map` has ended. */
+export type ChildOutcome<R> =
+  | {
+      /** What the child's handler returned. */
+      readonly result: R
+      /** Absent, since the child has completed. */
+      readonly error?: undefined
+    }
+  | {
+      /** Why the child was dead-lettered, or that it was cancelled. */
+      readonly error: string
+      /** The `code` of the child's last error. */
+      readonly code?: string | number
+      /** The `status` of the child's last error. */
+      readonly status?: string | number
+      /** Absent, since the child has failed. */
+      readonly result?: undefined
+    }
+
+/**
+ * Durable steps, for the handlers of `work`. After a crash or a wait the handler runs again from the top, and finished
+ * steps return their stored outcomes. Names are unique within a job. Experimental.
+ */
+export interface Steps {
+  /**
+   * Runs `body` at least once, stores its result as JSON, and resolves with that. Rejects with a `StepError` after the
+   * step's last attempt.
+   *
+   * ```ts
+   * client.queue<string>('pages').work(async (job) => {
+   *   const page = await job.step('fetch', async () => (await fetch(job.value)).text(), { attempts: 5 })
+   *   return page.length
+   * })
+   * ```
+   */
+  step<V>(name: string, body: (step: Step) => V | PromiseLike<V>, options?: StepOptions): Promise<AsJson<V>>
+  /** Waits without a worker: for a time such as `'3d'`, for milliseconds, or until a date. `promote` ends it early. */
+  sleep(name: string, time: Duration | number | Date): Promise<void>
+  /**
+   * Waits without a worker until `check` returns anything but undefined, and commits that run's writes. It checks at
+   * once, after each `op.wake`, and at the timeout, when it resolves with undefined.
+   *
+   * ```ts
+   * const payments = client.with({ prefix: 'payments/' })
+   * client.queue('orders').work(async (job) => job.waitFor('paid', (tx) => tx.get(payments, job.id), { timeout: '3d' }))
+   * ```
+   */
+  waitFor<V>(
+    name: string,
+    check: TransactionFunction<V | undefined>,
+    options: WaitForOptions,
+  ): Promise<AsJson<V> | undefined>
+  /** Pushes a child job for each value, waits without a worker until all have ended, and resolves with their outcomes. */
+  map<T, R>(
+    name: string,
+    queue: JobQueue<T, R>,
+    values: readonly T[],
+    options?: MapOptions<T>,
+  ): Promise<ChildOutcome<AsJson<R>>[]>
+}
