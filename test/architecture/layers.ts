@@ -140,7 +140,7 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
   'lab/checkers': ['client', ...PROTOCOL],
   lab: 'any',
   'lab/real': ['lab', 'lab/checkers', 'client', NODE_WORLD, ...PROTOCOL],
-  'lab/sandbox': ['lab', 'lab/checkers', NODE_WORLD],
+  'lab/sandbox': ['lab', 'lab/checkers', 'server', NODE_WORLD],
   '': [
     'client',
     'client/bullmq',

@@ -6,6 +6,7 @@ import { createSimulation, type Simulation } from '../../src/lab/index.ts'
 import type { Done, Result } from '../../src/platform/base/index.ts'
 import { yieldMacrotask } from '../../src/platform/world/node/index.ts'
 import { startEmbedded, type EmbeddedServer, type Runtime, type StartOptions } from '../../src/server/embedded/index.ts'
+import { startServer } from '../../src/server/index.ts'
 
 export type Three = [EmbeddedServer, EmbeddedServer, EmbeddedServer]
 type Files = ReadonlyMap<string, Uint8Array>
@@ -37,6 +38,7 @@ export class Machines {
     const { world } = process
     const runtime: Runtime = {
       openWorld: () => ({ ...world, stop: () => undefined }),
+      startServer,
       connect: (client) => connectClient(world, client),
       warn: () => undefined,
       guardExitHandler: (handler) => handler,

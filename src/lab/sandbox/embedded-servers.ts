@@ -1,12 +1,13 @@
 /** Gives `Skein.start` the World of its simulated process. `platform/world/node/sandbox.ts` is the other side. */
 import type { Sandbox } from '../../platform/world/node/index.ts'
+import { startServer } from '../../server/index.ts'
 import type { Guest } from './guest.ts'
 import type { Replacer } from './monkey-patch.ts'
 
 export function hostEmbeddedServers({ put }: Replacer, inside: () => Guest | undefined): void {
   put(globalThis, 'skein.sandbox', (): Sandbox | undefined => {
     const world = inside()?.serverWorld
-    return world && { world, adapt }
+    return world && { world, startServer, adapt }
   })
 }
 

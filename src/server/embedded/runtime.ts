@@ -10,7 +10,7 @@ import type {
 import { err, failure, SkeinError } from '../../platform/base/index.ts'
 import type { Failure, InvariantViolation, Result, Warn } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { startServer } from '../index.ts'
+import type * as Server from '../index.ts'
 import { withLibraryHint } from './hints.ts'
 import type { ServerHandle } from './types.ts'
 
@@ -24,6 +24,8 @@ export type Runtime = {
     fallback?: () => Promise<Hosted>,
     signal?: AbortSignal,
   ) => Promise<Hosted>
+  /** Undefined loads the server's code on demand. A simulation provides it, because an import takes real time. */
+  readonly startServer: typeof Server.startServer | undefined
   /** The console's static files. */
   readonly pageFiles?: () => ReadonlyMap<string, Uint8Array> | undefined
   readonly connect: (options: ClientOptions) => Client
@@ -55,6 +57,12 @@ export function startInProcess(
   onEvent: OnEvent,
   signal?: AbortSignal,
 ): Promise<Hosted> {
+  const { startServer } = runtime
+  if (startServer === undefined)
+    return import('../index.ts').then((loaded) => {
+      if (signal?.aborted === true) throw startError(CANCELLED)
+      return startInProcess({ ...runtime, startServer: loaded.startServer }, options, onEvent, signal)
+    })
   return new Promise((resolve, reject) => {
     const stopped = createLatch()
     let hasFailed = false

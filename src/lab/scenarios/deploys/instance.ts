@@ -3,6 +3,7 @@ import { connectClient, type Client } from '../../../client/index.ts'
 import { SkeinError, type Failure } from '../../../platform/base/index.ts'
 import { startEmbedded, type EmbeddedServer, type Readiness, type Runtime } from '../../../server/embedded/index.ts'
 import type { OnEvent, StartOptions } from '../../../server/embedded/index.ts'
+import { startServer } from '../../../server/index.ts'
 import type { SimProcess } from '../../sim/simulation.ts'
 import { orError, startWorker } from './ledger.ts'
 
@@ -14,6 +15,7 @@ type State =
 
 const runtimeOf = ({ world }: SimProcess): Runtime => ({
   openWorld: () => ({ ...world, stop() {} }),
+  startServer,
   connect: (options) => connectClient(world, options),
   warn: () => undefined,
   guardExitHandler: (handler) => handler,

@@ -8,6 +8,8 @@ const SANDBOX_KEY = 'skein.sandbox'
 
 export type Sandbox = {
   readonly world: World
+  /** That of `src/server`, whose type this layer cannot name. Sandboxed code cannot await its import. */
+  readonly startServer: unknown
   /** Replaces the options of `Skein.start` that this World cannot serve. */
   readonly adapt: <Options extends object>(options: Options) => Options
 }

@@ -22,6 +22,7 @@ export async function startOnNode(
       sandboxWorld() ??
       openNodeWorld(onFail ? { tracing: loadTracing(), walThread: true, onFail } : { onFail: () => undefined }),
     startInThread,
+    startServer: currentSandbox()?.startServer as Runtime['startServer'],
     // In a CommonJS bundle `import.meta.url` is undefined, so the files cannot be located.
     pageFiles: () => (currentSandbox() ? undefined : readPageFiles(import.meta.url)),
     connect,
