@@ -289,6 +289,17 @@ export class SkeinError extends Error {
   }
 }
 
+// A bundler or a test runner may load Skein twice, for `import` and for `require`. `instanceof` holds across both.
+const IS_SKEIN_ERROR = Symbol.for('skein.SkeinError')
+Object.defineProperty(SkeinError.prototype, IS_SKEIN_ERROR, { value: true })
+Object.defineProperty(SkeinError, Symbol.hasInstance, {
+  value(this: unknown, value: unknown): boolean {
+    const isSubclass = this !== SkeinError
+    if (isSubclass) return Function.prototype[Symbol.hasInstance].call(this, value)
+    return typeof value === 'object' && value !== null && IS_SKEIN_ERROR in value
+  },
+})
+
 /** Throws a `SkeinError`. `hint` overrides the code's default hint. */
 export function refuse(code: FailureCode, message: string, hint?: string): never {
   throw new SkeinError({ ...failure(code, message), ...(hint !== undefined && { hint }) })
