@@ -8,14 +8,13 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, uti
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { beAlone } from './alone.mjs'
+import { bundle, COMPACT } from './bundle.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const dist = join(root, 'dist')
 const stamp = join(dist, '.built')
 /** The CommonJS bundle looks for the worker thread's entry point beside itself. */
 const THREAD_SHIM = join('src', 'server-thread.js')
-/** V8 keeps a bundle's text in memory. Names and short lines stay, so that stack traces can be read. */
-const COMPACT = { minifyWhitespace: true, lineLimit: 200 }
 const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
 
 /** Folders count too: their mtime changes when a file is added or removed. */
@@ -128,7 +127,7 @@ function buildCommonJs(buildSync) {
   writeFileSync(join(from, 'index.cjs'), "module.exports = require('./commonjs.cjs').skein\n")
   for (const name of ['bullmq', 'client', 'edge', 'lab', 'proof'])
     writeFileSync(join(from, `${name}.cjs`), `module.exports = require('./commonjs.cjs').${name}\n`)
-  writeFileSync(join(dist, THREAD_SHIM), "import './server/embedded/node/server-thread.js'\n")
+  writeFileSync(join(dist, THREAD_SHIM), "import '../lib/server-thread.js'\n")
 }
 
 /** The page that every server serves at `/console/`, and those of `skein up --breakable` and `skein demo train`. */
@@ -153,37 +152,6 @@ async function buildConsole(build) {
       target: 'es2022',
       logLevel: 'warning',
     })
-}
-
-/**
- * Bundles the CLI: loading its three hundred modules would take over a third of its startup CPU time. Tests and the
- * library use the unbundled modules.
- */
-async function bundleCommand(build) {
-  const folder = join(root, 'src', 'cli')
-  await build({
-    entryPoints: [join(folder, 'main.ts')],
-    outdir: join(dist, 'src', 'cli'),
-    chunkNames: 'part-[hash]',
-    bundle: true,
-    splitting: true,
-    platform: 'node',
-    format: 'esm',
-    target: 'node20',
-    packages: 'external',
-    ...COMPACT,
-    sourcemap: true,
-    logLevel: 'warning',
-    plugins: [{ name: 'places', setup: keepPlaces }],
-  })
-
-  /** Rewrites `import.meta.url` to the module's original location, so that sibling files such as workers are found. */
-  function keepPlaces({ onLoad }) {
-    onLoad({ filter: /\.ts$/ }, ({ path }) => {
-      const place = `new URL(${JSON.stringify(relative(folder, path))}, import.meta.url).href`
-      return { contents: readFileSync(path, 'utf8').replaceAll('import.meta.url', place), loader: 'ts' }
-    })
-  }
 }
 
 /** In the source the compiler demands the space of each step of a transaction. Applications may build one without it. */
@@ -244,7 +212,7 @@ if (status === 0) {
   relaxStepTypes()
   await buildConsole(build)
   buildCommonJs(buildSync)
-  await bundleCommand(build)
+  await bundle(build)
   mkdirSync(dist, { recursive: true })
   writeFileSync(stamp, '')
   utimesSync(stamp, began, began)

@@ -24,6 +24,7 @@ FROM node:24-slim
 ENV NODE_ENV=production
 COPY --from=build /build/package.json /build/LICENSE /opt/skein/
 COPY --from=build /build/node_modules /opt/skein/node_modules
+COPY --from=build /build/dist/lib /opt/skein/dist/lib
 COPY --from=build /build/dist/src /opt/skein/dist/src
 COPY --from=build /build/dist/console /opt/skein/dist/console
 COPY deploy/docker/healthcheck.mjs /opt/skein/healthcheck.mjs

@@ -5,7 +5,7 @@
  * - `throttle`: an instance holds all but its first jobs until its SIGTERM, so that an upload outlasts a deploy.
  */
 import { existsSync, rmSync } from 'node:fs'
-import { Skein, type Client, type JobQueue } from '../../src/index.ts'
+import { Skein, type Client, type JobQueue } from 'skein'
 import { pause } from '../support/processes.testkit.ts'
 
 const UNTHROTTLED_JOBS = 20

@@ -1,7 +1,7 @@
 /** Tests applications bundled into one file, without the package's other files beside them. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
@@ -61,7 +61,8 @@ for (const [part, name] of [
 
 for (const [format, file] of [
   ['cjs', 'application.cjs'],
-  ['esm', 'application.mjs'],
+  // The layout of Skein's own package.
+  ['esm', 'dist/lib/index.mjs'],
 ] as const)
   describe(`an application bundled as ${format}`, () => {
     let directory: string
@@ -80,7 +81,7 @@ for (const [format, file] of [
         platform: 'node',
         format,
         logLevel: 'error',
-        alias: { skein: join(repository(), 'dist', 'src', 'index.js') },
+        alias: { skein: join(repository(), 'dist', 'lib', 'index.js') },
       })
     })
     after(() => rmSync(directory, { recursive: true, force: true }))
@@ -89,7 +90,10 @@ for (const [format, file] of [
       assert.deepEqual(await run({}), ['unreachable', '2'])
     })
 
-    test('says why it has no console', async () => {
+    test('says why it has no console, and does not serve the application’s files', async () => {
+      mkdirSync(join(directory, 'dist', 'console'), { recursive: true })
+      writeFileSync(join(directory, 'dist', 'console', 'index.html'), 'private')
+      writeFileSync(join(directory, 'package.json'), '{ "name": "application" }')
       assert.match((await run({ console: true }))[1] ?? '', /no console.*bundled/)
     })
 

@@ -5,9 +5,9 @@ import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import * as skein from 'skein'
+import * as lab from 'skein/lab'
 import * as edge from '../../src/edge-web.ts'
-import * as skein from '../../src/index.ts'
-import * as lab from '../../src/lab.ts'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 import { repository } from '../architecture/sources.ts'
 
@@ -18,6 +18,18 @@ test('require gives the very same modules as import, so that errors are of one c
   assert.equal((require('skein') as typeof skein).SkeinError, skein.SkeinError)
   assert.equal(typeof (require('skein/bullmq') as Record<string, unknown>)['createSkeinBackend'], 'function')
   assert.equal((require('skein/lab') as typeof lab).lab, lab.lab)
+})
+
+test('instanceof holds between the CommonJS build and the ES modules, and still tells subclasses apart', () => {
+  const commonJs = require('./dist/src/index.cjs') as typeof skein
+  const failure = { code: 'cancelled', message: 'cancelled', retryable: false, hint: '' } as const
+  class Special extends skein.SkeinError {}
+  assert.ok(new commonJs.SkeinError(failure) instanceof skein.SkeinError)
+  assert.ok(new Special(failure) instanceof commonJs.SkeinError)
+  assert.ok(new Special(failure) instanceof Special)
+  assert.ok(!(new skein.SkeinError(failure) instanceof Special))
+  const others: unknown[] = [null, 'text', failure, Object.assign(new Error(), new skein.SkeinError(failure))]
+  for (const other of others) assert.ok(!(other instanceof skein.SkeinError))
 })
 
 test('the CommonJS build has the same exports', () => {

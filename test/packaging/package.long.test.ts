@@ -151,7 +151,7 @@ describe('the package installs and works', { skip: cannotInstall() }, () => {
     assert.ok(packed !== undefined)
     const application = installAndRun('from-file', join(clone, packed))
 
-    // Modules and functions keep their names when they are compiled, so a stack can be read without source maps.
+    // Functions keep their names, and chunks have those of their layers, so a stack can be read without source maps.
     const own = readdirSync(join(application, 'node_modules', 'skein'), { recursive: true, encoding: 'utf8' })
     assert.deepEqual(
       own.filter((file) => file.endsWith('.map')),
@@ -159,7 +159,7 @@ describe('the package installs and works', { skip: cannotInstall() }, () => {
     )
     writeFileSync(join(application, 'wrong.js'), "import { Skein } from 'skein'\nSkein.connect({ endpoints: 7 })\n")
     const wrong = spawnSync(process.execPath, ['wrong.js'], { cwd: application, env: environment, encoding: 'utf8' })
-    assert.match(wrong.stderr, /at connectClient .*dist\/src\/client\/client\.js:\d+/)
+    assert.match(wrong.stderr, /at connectClient .*dist\/lib\/client-[\w-]+\.js:\d+/)
 
     // The manual refers to these files, and runs the examples from the installed package.
     const examples = filesIn('examples').flatMap((file) => [file, join('dist', file.replace(/\.ts$/, '.js'))])

@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events'
 import process from 'node:process'
-import { Skein, SkeinError } from '../../src/index.ts'
+import { Skein, SkeinError } from 'skein'
 
 const [dataDirectory = '', listen = ''] = process.argv.slice(2)
 const options = { dataDirectory, listen, thread: true }

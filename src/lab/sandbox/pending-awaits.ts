@@ -3,10 +3,11 @@
  * slow, so it runs only on a rerun.
  */
 import { readFileSync } from 'node:fs'
-import { relative } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath } from 'node:url'
 import { promiseHooks } from 'node:v8'
+import { memoizeRecent } from '../../platform/base/index.ts'
 
 type CallSite = { readonly stack: string }
 /** A pending promise. `by` is the process that created it, and `awaited` where it was last awaited. */
@@ -21,6 +22,7 @@ export interface Waits {
 const MAX_REPORTED = 8
 /** The stack depth to capture: library and client frames may precede the user's. */
 const FRAMES = 40
+const MAX_CACHED_FRAMES = 1_000
 
 /** The call site of the simulator's own await of the scenario. */
 const OUTSIDE: CallSite = { stack: '' }
@@ -39,9 +41,13 @@ const KINDS: readonly (readonly [RegExp, string])[] = [
   [/\bnode:events\b/, 'an event'],
   [/\bnode:internal\/(?:streams|webstreams)\b/, 'a stream'],
 ]
-/** The folders of Skein's own code, as it is compiled and as source maps name it. */
-const COMPILED = fileURLToPath(new URL('../../', import.meta.url))
-const OWN: readonly string[] = [COMPILED, COMPILED.replace(/\/dist\/src\/$/, '/src/')]
+const FOLDER = dirname(fileURLToPath(import.meta.url))
+const IS_BUNDLED = FOLDER.endsWith(join('dist', 'lib'))
+/** The folders of Skein's own code, as it is built and as source maps name it. */
+const BUILT = join(FOLDER, IS_BUNDLED ? './' : '../../')
+const OWN: readonly string[] = [BUILT, BUILT.replace(/\/dist\/(?:src|lib)\/$/, '/src/')]
+/** The comment with which `scripts/bundle.mjs` starts each module. */
+const MODULE_HEADER = /\/\* +(src\/\S+) \*\//g
 
 /**
  * Starts tracking pending promises. `who` returns the name of the currently running simulated process, or undefined
@@ -62,7 +68,10 @@ export function watchWaits(who: () => string | undefined): Waits {
   const stopWatching = promiseHooks.createHook({ init, settled: (promise: object) => void pending.delete(promise) })
   return {
     report() {
-      const found = [...pending.values()].map(sentenceOf).filter((sentence) => sentence !== undefined)
+      const sourceOf = memoizeRecent(MAX_CACHED_FRAMES, unbundled)
+      const found = [...pending.values()]
+        .map((made) => sentenceOf(made, sourceOf))
+        .filter((sentence) => sentence !== undefined)
       const sentences = [...new Set(found)].sort((a, b) => rank(a) - rank(b))
       const more = sentences.length - MAX_REPORTED
       return more > 0 ? [...sentences.slice(0, MAX_REPORTED), `and ${more} more`] : sentences
@@ -86,13 +95,16 @@ function placeOf(from: (...args: never[]) => unknown): CallSite {
  * Describes what a pending promise waits for, and where. Undefined if it is not awaited, or itself awaits another
  * promise.
  */
-function sentenceOf({ by, at, awaited }: Made): string | undefined {
+function sentenceOf({ by, at, awaited }: Made, sourceOf: (frame: string) => string): string | undefined {
   const frames = framesOf(at)
   if (awaited === undefined || !MADE_BY_HAND.test(frames[0] ?? '')) return undefined
   const users = usersFrame(framesOf(awaited)) ?? usersFrame(frames)
   if (users === undefined) return undefined
   const first = frames.findIndex(isForeign)
-  const between = frames.slice(0, first < 0 ? frames.length : first).join('\n')
+  const between = frames
+    .slice(0, first < 0 ? frames.length : first)
+    .map(sourceOf)
+    .join('\n')
   const kind = KINDS.find(([pattern]) => pattern.test(between))?.[1] ?? 'a promise'
   return `${by} waits for ${kind} at ${lineIn(users)}`
 }
@@ -114,14 +126,31 @@ function isForeign(frame: string): boolean {
   return !OWN.some((folder) => frame.includes(folder)) || /\.test\.[jt]s/.test(frame)
 }
 
+function positionOf(frame: string): { file: string; line: number; column: number } | undefined {
+  const [, url, line, column] = /((?:file:\/\/)?\/[^()]*?):(\d+):(\d+)\)?$/.exec(frame) ?? []
+  if (url === undefined) return undefined
+  const file = url.startsWith('file:') ? fileURLToPath(url.replace(/[?#].*/, '')) : url
+  return { file, line: Number(line), column: Number(column) }
+}
+
+/** Replaces a frame in one of Skein's bundles by the path of its module. */
+function unbundled(frame: string): string {
+  const position = positionOf(frame)
+  if (!IS_BUNDLED || position === undefined || dirname(position.file) !== FOLDER) return frame
+  const lines = readFileSync(position.file, 'utf8').split('\n', position.line)
+  const before = [...lines.slice(0, -1), lines.at(-1)?.slice(0, position.column)].join('\n')
+  const path = [...before.matchAll(MODULE_HEADER)].at(-1)?.[1]
+  return path === undefined ? frame : `/${path}`
+}
+
 /** Formats a stack frame as `file:line`, plus that line's source code if the file can be read. */
 function lineIn(frame: string): string {
-  const [, url = '', line = ''] = /((?:file:\/\/)?\/[^()]*?):(\d+):\d+\)?$/.exec(frame) ?? []
-  if (url === '') return frame.replace(/^at /, '')
-  const file = url.startsWith('file:') ? fileURLToPath(url.replace(/[?#].*/, '')) : url
+  const position = positionOf(frame)
+  if (position === undefined) return frame.replace(/^at /, '')
+  const { file, line } = position
   const place = `${relative(process.cwd(), file)}:${line}`
   try {
-    const code = (readFileSync(file, 'utf8').split('\n')[Number(line) - 1] ?? '').trim().slice(0, MAX_CODE_LENGTH)
+    const code = (readFileSync(file, 'utf8').split('\n')[line - 1] ?? '').trim().slice(0, MAX_CODE_LENGTH)
     return code === '' ? place : `${place}: ${code}`
   } catch {
     return place

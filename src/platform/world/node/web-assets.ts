@@ -1,9 +1,8 @@
 /** Locates the built assets of Skein's web pages in the installed package. */
 import { readdirSync, readFileSync } from 'node:fs'
 
-/** Matches the URLs of Skein's modules that serve web pages. The pages' assets are in `dist/`, beside `src`. */
-const CALLER_MODULES =
-  /^(file:.*\/dist\/)src\/(?:server\/embedded\/node\/(?:start|server-thread)\.js|commonjs\.cjs|cli\/(?:server\/serving|up\/(?:up|break)|demo\/train-page)\.[jt]s)$/
+/** Matches the URLs of compiled and of bundled modules. The pages' assets are beside them in `dist/`. */
+const BUILT_MODULE = /^(file:.*\/dist\/)(?:src|lib)\//
 
 /**
  * Returns a web page's assets by file name, or undefined. `module` is the caller's URL. If a bundler has moved Skein's
@@ -13,10 +12,12 @@ export function readPageFiles(
   module: string | undefined,
   page: 'console' | 'break' | 'train' = 'console',
 ): ReadonlyMap<string, Uint8Array> | undefined {
-  const [, dist] = CALLER_MODULES.exec(module ?? '') ?? []
+  const [, dist] = BUILT_MODULE.exec(module ?? '') ?? []
   if (dist === undefined) return undefined
   const folder = new URL(`${page}/`, dist)
   try {
+    const { name: owner } = JSON.parse(readFileSync(new URL('../package.json', dist), 'utf8')) as { name?: string }
+    if (owner !== 'skein') return undefined
     const files = readdirSync(folder, { withFileTypes: true }).filter((entry) => entry.isFile())
     return new Map(files.map(({ name }) => [name, readFileSync(new URL(encodeURIComponent(name), folder))]))
   } catch {
