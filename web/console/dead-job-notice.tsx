@@ -1,46 +1,51 @@
 /** The overview's notice about dead-lettered jobs, with a link to each queue that has some. */
 import type { JSX } from 'preact'
 import { utf8 } from '../../src/platform/base/index.ts'
-import type { Cluster } from './cluster.ts'
+import type { QueueHistory } from '../../src/protocol/wire/index.ts'
+import { type Cluster, HOME } from './cluster.ts'
 import { Badge } from './controls.tsx'
 import { escapeText } from './escape.ts'
 import { createHistoryReader } from './history-reader.ts'
 import { useMemo } from 'preact/hooks'
 import { usePage } from './page.tsx'
-import { usePolledRequest } from './poll.ts'
+import { type PollState, usePolledRequest } from './poll.ts'
 import { hrefOf } from './route.ts'
 import { READ_MS } from './stale-reads.ts'
 import { count } from './units.ts'
 
-const EVERY_MS = 15_000
-/** Each further space costs connections, of which a browser has few. */
-const MAX_QUEUES = 8
+const EVERY_MS = 5_000
+/** The most queues whose keys are counted. Each further space costs connections, of which a browser has few. */
+const MAX_COUNTED = 8
 
-type QueueName = { readonly space: string; readonly queue: string }
+type DeadLetterQueue = { readonly space: string; readonly queue: string; readonly dead: number }
 
-/** Undefined if the queue cannot be read, for example without a login to its space. */
-async function deadIn(cluster: Cluster, { space, queue }: QueueName): Promise<number | undefined> {
+/** Zero if the queue cannot be read, for example without a login to its space. */
+async function deadIn(cluster: Cluster, { space, queue }: QueueHistory): Promise<number> {
   // `counts()` would read the whole backlog too.
   const dead = cluster.client(space).range({ prefix: `${queue}/dead/`, countOnly: true }, { timeoutMs: READ_MS })
-  return (await dead.catch(() => undefined))?.count
+  return (await dead.catch(() => undefined))?.count ?? 0
 }
 
-export function DeadJobNotice(): JSX.Element | null {
+/** The dead-letter queues that have jobs, largest first. */
+export function useDeadLetterQueues(): PollState<readonly DeadLetterQueue[]> {
   const { cluster, logins } = usePage()
   const reader = useMemo(() => createHistoryReader(cluster), [cluster])
-  // The servers know which queues have dead-lettered a job in the last week, which saves a scan of all keys.
-  const read = async (): Promise<readonly (QueueName & { readonly dead: number })[]> => {
+  const read = async (): Promise<readonly DeadLetterQueue[]> => {
     const all = (await reader.readSection('queues')).flatMap(({ queues = [] }) => queues)
-    const failing = all.filter(({ failed }) => failed.some(Boolean))
-    const names = [...new Map(failing.map((one) => [`${one.space} ${one.queue}`, one])).values()]
-    const found = []
-    for (const { space, queue } of names) {
-      const dead = (await deadIn(cluster, { space, queue })) ?? 0
-      if (dead > 0 && found.push({ space, queue, dead }) === MAX_QUEUES) break
+    const byName = (queues: readonly QueueHistory[]) => new Map(queues.map((one) => [`${one.space} ${one.queue}`, one]))
+    const reported = byName(all.filter(({ dead }) => dead !== undefined))
+    const found = [...reported.values()].map(({ space, queue, dead = 0 }) => ({ space, queue, dead }))
+    // Without an index, the servers know only which queues have dead-lettered a job in the last week.
+    for (const [name, one] of byName(all.filter(({ failed }) => failed.some(Boolean)))) {
+      const dead = reported.has(name) ? 0 : await deadIn(cluster, one)
+      if (dead > 0 && found.push({ ...one, dead }) === reported.size + MAX_COUNTED) break
     }
-    return found
+    return found.toSorted((a, b) => b.dead - a.dead)
   }
-  const { value: queues = [] } = usePolledRequest(read, [logins], { everyMs: EVERY_MS })
+  return usePolledRequest(read, [logins], { everyMs: EVERY_MS })
+}
+
+export function DeadJobNotice({ queues }: { readonly queues: readonly DeadLetterQueue[] }): JSX.Element | null {
   if (queues.length === 0) return null
   return (
     <p class="card readable">
@@ -48,6 +53,7 @@ export function DeadJobNotice(): JSX.Element | null {
       {queues.map(({ space, queue, dead }) => (
         <a key={`${space} ${queue}`} href={hrefOf({ view: 'queues', space, place: utf8(queue), item: utf8('dead') })}>
           {count(dead, 'job')} in <bdi>{escapeText(queue)}</bdi>
+{space !== HOME && ` (${space})`}
         </a>
       ))}
     </p>

@@ -78,9 +78,10 @@ function marginFigure({ margin: { servers, group, isComplete }, cluster }: Healt
 
 /** Covers the last minute, rounded to the range's steps. */
 function trafficMetrics(record: HistoryRecord | undefined): readonly Figure[] {
-  const { responses = [], eventHistory, range: { stepMs } = { stepMs: RECENT_MS } } = record ?? {}
+  if (record === undefined) return ['Throughput', 'Write p99', 'Errors'].map((name) => ({ name, value: '–', note: '' }))
+  const { responses, eventHistory, range: { stepMs } } = record
   const lengthMs = Math.max(RECENT_MS, stepMs)
-  const nowMs = eventHistory?.toMs ?? 0
+  const nowMs = eventHistory.toMs
   const recent = { fromMs: nowMs - lengthMs, toMs: nowMs + stepMs, stepMs }
   const [writes, reads] = (['writes', 'reads'] as const).map((metric) => rate(responses, recent, metric, 1)[0])
   const [failed] = series(responses, recent, 'failed', 1)

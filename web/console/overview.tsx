@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { keepsNoHistory } from '../../src/ops/health/index.ts'
 import { useEffect, useRef } from 'preact/hooks'
 import { HOME } from './cluster.ts'
-import { DeadJobNotice } from './dead-job-notice.tsx'
+import { DeadJobNotice, useDeadLetterQueues } from './dead-job-notice.tsx'
 import { EventHistory, useEventHistory } from './event-history.tsx'
 import { escapeText } from './escape.ts'
 import { KeyMetrics } from './key-figures.tsx'
@@ -26,6 +26,10 @@ export function Overview(): JSX.Element {
   }
   const lately = useEventHistory()
   const survey = usePoll(look, [], { times: 2 })
+  const deadLetters = useDeadLetterQueues()
+  // A problem is reported at once, but an all-clear waits for the dead-letter queues.
+  const hasVerdict = ({ isWhole, health }: Survey): boolean =>
+    isWhole && (health.findings.length > 0 || (deadLetters.value ?? deadLetters.problem) !== undefined)
   const up = survey.value?.up.join()
   // The incidents must not lag behind the verdict when a server goes down or returns.
   useEffect(() => {
@@ -36,8 +40,8 @@ export function Overview(): JSX.Element {
       {(found) => (
         <div class="stack">
           <p class="eyebrow">{escapeText(identityOf(found))}</p>
-          {found.isWhole ? <HealthSummary health={found.health} known={lately.known} /> : <HealthLoading />}
-          <DeadJobNotice />
+          {hasVerdict(found) ? <HealthSummary health={found.health} known={lately.known} /> : <HealthLoading />}
+          <DeadJobNotice queues={deadLetters.value ?? []} />
           <KeyMetrics survey={found} record={lately.known?.record} />
           <EventHistory
             {...lately}

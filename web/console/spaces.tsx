@@ -112,7 +112,7 @@ type RowProps = {
   readonly size: ComponentChildren
 }
 
-function Row({ table: { columns, survey }, name, kind, placement, notes = [], uptime, size }: RowProps): JSX.Element {
+function Row({ table: { columns, survey, uptimes }, name, kind, placement, notes = [], uptime, size }: RowProps): JSX.Element {
   return (
     <tr class={kind === 'shard' ? 'shard' : undefined}>
       <th scope="row">{name}</th>
@@ -132,7 +132,7 @@ function Row({ table: { columns, survey }, name, kind, placement, notes = [], up
         ))}
       </td>
       <td data-title="90 days">
-        {uptime ? <Days uptime={uptime} /> : kind !== 'shard' && <small>not measured yet</small>}
+        {uptime ? <Days uptime={uptime} /> : uptimes && kind !== 'shard' && <small>not measured yet</small>}
       </td>
       <td data-title="Data" class="number">
         {size}

@@ -37,8 +37,10 @@ export type QueueHistory = JobSeries & {
   readonly queue: string
   /** The last hour by the minute. Omitted if this server has counted none of the queue's jobs, and before 0.5.0. */
   readonly minutes?: JobSeries
-  /** Whether this server currently leads the queue's space. Only the leader reports `workers` and `waitsMs`. */
+  /** Whether this server currently leads the queue's space. Only the leader reports the fields below. */
   readonly leads: boolean
+  /** The jobs in the dead-letter queue. Omitted if there are none, and before 0.9.0. */
+  readonly dead?: number
   /** The number of clients with idle workers for this queue. */
   readonly workers?: number
   /** How long the next job has waited. Omitted if the queue has none. */

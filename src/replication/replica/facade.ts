@@ -1,7 +1,7 @@
 /** Implements the `Replica` interface over a replica's state: requests, status, metrics and shutdown. */
 import { NO_CLOCKS } from './cluster-time.ts'
 import { err, invariant } from '../../platform/base/index.ts'
-import { countWorkers, readQueueMetrics } from '../../storage/mvcc/index.ts'
+import { countDeadJobs, countWorkers, readQueueMetrics } from '../../storage/mvcc/index.ts'
 import { checkClientsAllowed } from './etcd-mirror.ts'
 import { neededByFollowers, onRaft, onFrame, onPeerDown, onPeerUp, successor } from './peers.ts'
 import { confirmRead, propose, checkReadable, STOPPING, transferLeadership } from './requests.ts'
@@ -152,6 +152,7 @@ function statsOf(replica: ReplicaState): ReplicaStats {
       return {
         nowMs,
         metrics: readQueueMetrics(engine, options.space, applier.store, nowMs),
+        deadJobs: () => countDeadJobs(engine, options.space),
         workersOf: (queue) => countWorkers(engine, options.space, applier.store, queue),
       }
     },

@@ -251,6 +251,8 @@ export type ReplicaStats = {
   readonly queues: () => {
     readonly nowMs: number
     readonly metrics: readonly QueueMetrics[]
+    /** Counts the dead jobs of each queue that has some. */
+    readonly deadJobs: () => ReadonlyMap<string, number>
     /** Counts the clients whose workers recently waited for a job from this queue. */
     readonly workersOf: (queue: string) => number
   }

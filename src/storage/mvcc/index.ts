@@ -34,7 +34,7 @@ export type { MvccStore, ReadRequest } from './store.ts'
 export { openStore, revisionsOf } from './store.ts'
 export type { WrittenChange } from './write.ts'
 export {
-  countWorkers,
+  countDeadJobs, countWorkers,
   type JobOutcomes,
   jobOutcomesIn,
   type QueueMetrics,

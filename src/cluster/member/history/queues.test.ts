@@ -15,6 +15,7 @@ test('no step counts the workers of more than one queue, and none begins once th
       queues: () => ({
         nowMs: 5_000,
         metrics: names.map((name) => ({ name, waitsSinceMs: name === 'mails' ? 2_000 : undefined, ticks: [] })),
+        deadJobs: () => new Map(),
         workersOf: () => ++counted,
       }),
     }),

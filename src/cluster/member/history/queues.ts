@@ -31,22 +31,22 @@ function* queuesIn(
     )
   const [hourly, minutely] = [byQueue(counted.hours), byQueue(counted.minutes)]
   const waits = new Map(live?.metrics.map(({ name, waitsSinceMs }) => [name, waitsSinceMs]))
-  const names = new Set([...hourly.keys(), ...minutely.keys(), ...waits.keys()])
+  const deadJobs = live?.deadJobs() ?? new Map<string, number>()
+  const names = new Set([...hourly.keys(), ...minutely.keys(), ...waits.keys(), ...deadJobs.keys()])
   if (names.size === 0) yield undefined
   for (const queue of names) {
     // The server may have closed its storage engine since this generator last yielded.
     if (member.isClosed) return
-    const { from, done, failed } = hourly.get(queue) ?? untracked
+    const dead = deadJobs.get(queue)
     const minutes = minutely.get(queue)
     const waitsSinceMs = waits.get(queue)
     yield {
       space,
       queue,
-      from,
-      done,
-      failed,
+      ...(hourly.get(queue) ?? untracked),
       ...(minutes && { minutes }),
       leads: isLeader,
+      ...(dead !== undefined && { dead }),
       ...(live && { workers: live.workersOf(queue) }),
       ...(live && waitsSinceMs !== undefined && { waitsMs: Math.max(0, live.nowMs - waitsSinceMs) }),
     }

@@ -29,6 +29,8 @@ export type QueueMetrics = {
 /** Maximum queues reported, and maximum repeating jobs across all queues. */
 const MAX_QUEUES = 100
 const MAX_TICKS = 100
+/** Maximum queues searched for dead jobs, at one read each. */
+const MAX_SEARCHED_QUEUES = 2_000
 /** Maximum records scanned when reading job schedules or counting workers; tombstones count too. */
 const MAX_SCAN_STEPS = 1_000
 /** The key ranges with the next run time of each repeating job and each stored schedule, in Unix milliseconds. */
@@ -85,6 +87,19 @@ export function readQueueMetrics(
     const unattendedSinceMs = isUnattended ? firstMs : undefined
     return { name: text(prefix.subarray(0, -1)), waitsSinceMs, groups, hungHandlers, unattendedSinceMs, ticks }
   })
+}
+
+/** The size of each dead-letter queue that is not empty, by its queue's name. */
+export function countDeadJobs(reader: EngineReader, space: SpaceId): ReadonlyMap<string, number> {
+  const index = new QueueIndex(reader, space)
+  const counts = new Map<string, number>()
+  let left = MAX_SEARCHED_QUEUES
+  index.visitQueues(new Uint8Array(0), (queue) => {
+    const { dead } = index.counts.totals(queue)
+    if (dead > 0) counts.set(text(queue.prefix.subarray(0, -1)), dead)
+    return --left > 0 && counts.size < MAX_QUEUES
+  })
+  return counts
 }
 
 /** Only a worker's `take` makes a due job ready. */
