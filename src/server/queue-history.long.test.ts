@@ -72,6 +72,10 @@ stage('done and failed jobs are counted once, and those that come again are not'
       .flatMap(of)
       .reduce<number>((all, count) => all + (count ?? 0), 0)
   assert.deepEqual([sum('mails', ({ done }) => done), sum('mails', ({ failed }) => failed)], [6, 2])
+  assert.equal(
+    sum('mails', ({ failedAttempts = [] }) => failedAttempts),
+    4,
+  )
   const minutes = queues.flatMap((one) => (one.queue === 'mails' ? (one.minutes?.done ?? []) : []))
   assert.equal(
     minutes.reduce<number>((all, count) => all + (count ?? 0), 0),
@@ -88,6 +92,25 @@ stage('done and failed jobs are counted once, and those that come again are not'
     ],
   )
   await idle.stop()
+})
+
+stage('the leader reports dead jobs, although a crash has lost their count', async (it) => {
+  const { simulation, cluster, client } = it
+  const queue = client.queue('mails', codecs.text)
+  await queue.push('bad', { attempts: 1 })
+  await (await queue.take()).fail(new Error('no such address'))
+  // The next leader would count an entry that it has yet to apply.
+  await simulation.sleep(1_000)
+  const first = cluster.leader()
+  first?.crash({ keepWrites: true, silent: false })
+  await simulation.sleep(5_000)
+  first?.start()
+  await simulation.sleep(5_000)
+  const queues = (await it.ask('queues')).flatMap((answer) => answer.queues ?? [])
+  assert.deepEqual(
+    queues.map(({ queue: name, dead, failed }) => [name, dead, failed.some(Boolean)]),
+    [['mails', 1, false]],
+  )
 })
 
 stage('a part of a wide space knows its size, and the cut by which it got its keys', async (it) => {

@@ -53,7 +53,7 @@ export function DeadJobNotice({ queues }: { readonly queues: readonly DeadLetter
       {queues.map(({ space, queue, dead }) => (
         <a key={`${space} ${queue}`} href={hrefOf({ view: 'queues', space, place: utf8(queue), item: utf8('dead') })}>
           {count(dead, 'job')} in <bdi>{escapeText(queue)}</bdi>
-{space !== HOME && ` (${space})`}
+          {space !== HOME && ` (${space})`}
         </a>
       ))}
     </p>

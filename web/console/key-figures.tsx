@@ -79,7 +79,11 @@ function marginFigure({ margin: { servers, group, isComplete }, cluster }: Healt
 /** Covers the last minute, rounded to the range's steps. */
 function trafficMetrics(record: HistoryRecord | undefined): readonly Figure[] {
   if (record === undefined) return ['Throughput', 'Write p99', 'Errors'].map((name) => ({ name, value: '–', note: '' }))
-  const { responses, eventHistory, range: { stepMs } } = record
+  const {
+    responses,
+    eventHistory,
+    range: { stepMs },
+  } = record
   const lengthMs = Math.max(RECENT_MS, stepMs)
   const nowMs = eventHistory.toMs
   const recent = { fromMs: nowMs - lengthMs, toMs: nowMs + stepMs, stepMs }

@@ -1,4 +1,4 @@
-/** Charts a queue's completed and dead-lettered jobs: the last hour by the minute, or the last week by the hour. */
+/** Charts a queue's finished jobs and failed attempts: the last hour by the minute, or the last week by the hour. */
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import type { EventHistoryResponse, JobSeries, QueueHistory } from '../../src/protocol/wire/index.ts'
@@ -7,7 +7,7 @@ import { usePage } from './page.tsx'
 import { usePolledRequest } from './poll.ts'
 import { createHistoryReader } from './history-reader.ts'
 import { Timeline } from './strip/timeline.tsx'
-import { compact } from './units.ts'
+import { compact, count } from './units.ts'
 
 type Period = {
   readonly name: string
@@ -37,23 +37,30 @@ const activityIn = (responses: readonly EventHistoryResponse[], space: string): 
 })
 
 /** Each server counts jobs only while it leads the space, so the servers' counts are summed. */
-function seriesOf({ nowMs, queues }: Activity, name: string, { stepMs, steps, of }: Period): JobSeries {
+function seriesOf({ nowMs, queues }: Activity, name: string, { stepMs, steps, of }: Period): Required<JobSeries> {
   const from = Math.floor(nowMs / stepMs) - steps + 1
   const counted = queues.flatMap((one) => (one.queue === name ? (of(one) ?? []) : []))
-  const column = (kind: 'done' | 'failed'): JobSeries['done'] =>
+  const column = (kind: Exclude<keyof JobSeries, 'from'>): JobSeries['done'] =>
     Array.from({ length: steps }, (_, i) => {
-      const counts = counted.flatMap((one) => one[kind][from + i - one.from] ?? [])
+      const counts = counted.flatMap((one) => one[kind]?.[from + i - one.from] ?? [])
       return counts.length === 0 ? null : sumOf(counts)
     })
-  return { from, done: column('done'), failed: column('failed') }
+  return { from, done: column('done'), failed: column('failed'), failedAttempts: column('failedAttempts') }
 }
 
 const sumOf = (counts: JobSeries['done']): number => counts.reduce<number>((sum, value) => sum + (value ?? 0), 0)
 const write = (value: number): string => value.toLocaleString('en-US')
 
-function totalsOf({ done, failed }: JobSeries): string {
+function totalsOf({ done, failed, failedAttempts = [] }: JobSeries): string {
   if (done.every((value) => value === null)) return 'no jobs recorded'
-  return `${write(sumOf(done))} completed${sumOf(failed) > 0 ? `, ${write(sumOf(failed))} dead-lettered` : ''}`
+  const [attempts, dead] = [sumOf(failedAttempts), sumOf(failed)]
+  return [
+    `${write(sumOf(done))} completed`,
+    attempts > 0 && count(attempts, 'failed attempt'),
+    dead > 0 && `${write(dead)} dead-lettered`,
+  ]
+    .filter(Boolean)
+    .join(', ')
 }
 
 type Props = { readonly activity: Activity; readonly name: string }
@@ -120,6 +127,7 @@ export function ActivityChart({ activity, name }: Props): JSX.Element {
             isBars: true,
             series: [
               { title: 'Completed', values: series.done, write, colour: 'blue' },
+              { title: 'Failed attempts', values: series.failedAttempts, write, colour: 'amber' },
               { title: 'Dead-lettered', values: series.failed, write, colour: 'red' },
             ],
           },

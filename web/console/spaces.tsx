@@ -112,7 +112,15 @@ type RowProps = {
   readonly size: ComponentChildren
 }
 
-function Row({ table: { columns, survey, uptimes }, name, kind, placement, notes = [], uptime, size }: RowProps): JSX.Element {
+function Row({
+  table: { columns, survey, uptimes },
+  name,
+  kind,
+  placement,
+  notes = [],
+  uptime,
+  size,
+}: RowProps): JSX.Element {
   return (
     <tr class={kind === 'shard' ? 'shard' : undefined}>
       <th scope="row">{name}</th>

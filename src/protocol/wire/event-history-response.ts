@@ -29,6 +29,8 @@ export type JobSeries = {
   readonly done: readonly (number | null)[]
   /** Jobs that exhausted their retries. */
   readonly failed: readonly (number | null)[]
+  /** Attempts of jobs and steps that ended with an error. Omitted if none were counted, and before 0.9.0. */
+  readonly failedAttempts?: readonly (number | null)[]
 }
 
 /** A queue's last week by the hour. A server counts only while it leads the space, so sum over all servers. */

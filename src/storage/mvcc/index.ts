@@ -34,7 +34,8 @@ export type { MvccStore, ReadRequest } from './store.ts'
 export { openStore, revisionsOf } from './store.ts'
 export type { WrittenChange } from './write.ts'
 export {
-  countDeadJobs, countWorkers,
+  countDeadJobs,
+  countWorkers,
   type JobOutcomes,
   jobOutcomesIn,
   type QueueMetrics,

@@ -5,7 +5,7 @@ import { type Plot, summaryOf } from './plot.tsx'
 import { type Scale, type ScaleKind, scaleOf } from './scale.ts'
 
 /** The first series of a line chart is filled and the third dashed, so that colour is not the only difference. */
-export type Series = Plot & { readonly colour: 'blue' | 'teal' | 'violet' | 'red' }
+export type Series = Plot & { readonly colour: 'blue' | 'teal' | 'violet' | 'amber' | 'red' }
 
 export type Chart = {
   readonly title: string

@@ -33,15 +33,16 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
 
 stage('hours before a queue was seen are unknown, and old ones are forgotten, also after a restart', async (it) => {
   const first = await it.open()
-  first.add(HOME, [{ queue: 'mails', done: 3, failed: 1 }])
+  first.add(HOME, [{ queue: 'mails', done: 3, failed: 1, failedAttempts: 1 }])
   it.wallMs += 2 * HOUR_MS
-  first.add(HOME, [{ queue: 'mails', done: 4, failed: 0 }])
+  first.add(HOME, [{ queue: 'mails', done: 4, failed: 0, failedAttempts: 5 }])
   await it.close(first)
   const next = await it.open()
   const [mails] = next.hours()
   assert.deepEqual([mails?.space, mails?.queue, mails?.from, mails?.done.length], [1, 'mails', 500_002 - 167, 168])
   assert.deepEqual(mails?.done.slice(-4), [null, 3, 0, 4])
   assert.deepEqual(mails?.failed.slice(-4), [null, 1, 0, 0])
+  assert.deepEqual(mails?.failedAttempts?.slice(-4), [null, 1, 0, 5])
   it.wallMs += 167 * HOUR_MS
   assert.deepEqual(next.hours()[0]?.done.slice(0, 2), [4, 0])
   it.wallMs += HOUR_MS
@@ -50,19 +51,19 @@ stage('hours before a queue was seen are unknown, and old ones are forgotten, al
 
 stage('fifty queues have room, and a busier one takes the place of the least busy', async (it) => {
   const jobs = await it.open()
-  for (let i = 0; i < 50; i++) jobs.add(HOME, [{ queue: `q${i}`, done: 10 + i, failed: 0 }])
+  for (let i = 0; i < 50; i++) jobs.add(HOME, [{ queue: `q${i}`, done: 10 + i, failed: 0, failedAttempts: 0 }])
   const names = (): readonly string[] => jobs.hours().map(({ queue }) => queue)
-  for (let i = 0; i < 10; i++) jobs.add(HOME, [{ queue: 'new', done: 1, failed: 0 }])
+  for (let i = 0; i < 10; i++) jobs.add(HOME, [{ queue: 'new', done: 1, failed: 0, failedAttempts: 0 }])
   assert.ok(!names().includes('new'))
-  jobs.add(HOME, [{ queue: 'new', done: 1, failed: 0 }])
+  jobs.add(HOME, [{ queue: 'new', done: 1, failed: 0, failedAttempts: 0 }])
   assert.ok(names().includes('new') && !names().includes('q0') && names().length === 50)
-  jobs.add(HOME, [{ queue: 'x'.repeat(300), done: 1_000, failed: 0 }])
+  jobs.add(HOME, [{ queue: 'x'.repeat(300), done: 1_000, failed: 0, failedAttempts: 0 }])
   assert.ok(names().every((name) => name.length < 10))
 })
 
 stage('queues of deleted spaces are forgotten', async (it) => {
   const jobs = await it.open()
-  for (const space of [1, 2, 5]) jobs.add(groupId(space), [{ queue: 'mails', done: 1, failed: 0 }])
+  for (const space of [1, 2, 5]) jobs.add(groupId(space), [{ queue: 'mails', done: 1, failed: 0, failedAttempts: 0 }])
   jobs.keepOnly(new Set([1, 3]))
   assert.deepEqual(
     jobs.hours().map(({ space }) => space),
@@ -72,9 +73,9 @@ stage('queues of deleted spaces are forgotten', async (it) => {
 
 stage('the last hour is counted by the minute, also across a restart', async (it) => {
   const first = await it.open()
-  first.add(HOME, [{ queue: 'mails', done: 3, failed: 1 }])
+  first.add(HOME, [{ queue: 'mails', done: 3, failed: 1, failedAttempts: 1 }])
   it.wallMs += 120_000
-  first.add(HOME, [{ queue: 'mails', done: 4, failed: 0 }])
+  first.add(HOME, [{ queue: 'mails', done: 4, failed: 0, failedAttempts: 0 }])
   await it.close(first)
   const next = await it.open()
   const [mails] = next.minutes()

@@ -1,6 +1,6 @@
 /**
- * Counts of completed and dead-lettered jobs per queue: the last week by the hour, and the last hour by the minute. Only
- * a space's leader counts, so the sum over all servers is the total. Tracks the 50 busiest queues.
+ * Counts of completed jobs, dead-lettered jobs and failed attempts per queue: the last week by the hour, and the last hour
+ * by the minute. Only a space's leader counts, so the sum over all servers is the total. Tracks the 50 busiest queues.
  */
 import { strictText, utf8, type GroupId } from '../../../platform/base/index.ts'
 import type { JobSeries } from '../../../protocol/wire/index.ts'
@@ -23,7 +23,7 @@ const NAME_BYTES = 256
  */
 const [SPACE, SINCE, NEWEST, LENGTH, NAME] = [1, 2, 3, 4, 5] as const
 const CELL_BYTES = 4
-const DONE = NAME + NAME_BYTES / CELL_BYTES
+const COUNTS = NAME + NAME_BYTES / CELL_BYTES
 /** Maximum untracked queues whose jobs are counted in memory, as candidates to replace a less busy tracked queue. */
 const MAX_CANDIDATES = 1_000
 
@@ -44,7 +44,9 @@ export interface JobCounts {
   close(done: () => void): void
 }
 
-type CountsAtResolution = Omit<JobCounts, 'hours' | 'minutes'> & { series(): readonly CountedJobs[] }
+type Kind = Exclude<keyof JobOutcomes, 'queue'>
+type Series<K extends Kind> = Pick<CountedJobs, 'space' | 'queue' | 'from'> & Readonly<Record<K, JobSeries['done']>>
+type Counts<S> = Pick<JobCounts, 'add' | 'keepOnly' | 'close'> & { series(): readonly S[] }
 
 type JobsContext = {
   readonly world: Pick<World, 'clock' | 'disk' | 'checksum' | 'diagnostics' | 'endOfTurn'>
@@ -57,29 +59,55 @@ type JobsContext = {
 }
 
 export function createJobCounts(context: JobsContext): JobCounts {
-  const [hours, minutes] = [openCounts(context, HOURLY), openCounts(context, MINUTELY)]
+  const [hours, minutes] = [openResolution(context, HOURLY), openResolution(context, MINUTELY)]
   return {
-    add(space, outcomes) {
-      hours.add(space, outcomes)
-      minutes.add(space, outcomes)
-    },
-    keepOnly(spaces) {
-      hours.keepOnly(spaces)
-      minutes.keepOnly(spaces)
-    },
+    ...both(hours, minutes),
     hours: () => hours.series(),
     minutes: () => minutes.series(),
-    unknown: () => hours.unknown(),
-    close: (done) => hours.close(() => minutes.close(done)),
+    unknown() {
+      const { steps, stepMs } = HOURLY
+      const nulls = Array.from({ length: steps }, () => null)
+      return { from: Math.floor(context.wallMs() / stepMs) - steps + 1, done: nulls, failed: nulls }
+    },
   }
 }
 
-function openCounts(
+function both(first: Counts<unknown>, second: Counts<unknown>): Omit<Counts<unknown>, 'series'> {
+  return {
+    add(space, outcomes) {
+      first.add(space, outcomes)
+      second.add(space, outcomes)
+    },
+    keepOnly(spaces) {
+      first.keepOnly(spaces)
+      second.keepOnly(spaces)
+    },
+    close: (done) => first.close(() => second.close(done)),
+  }
+}
+
+/** Failed attempts have a file of their own, so that the other counts survive an upgrade from 0.8.0 and a rollback. */
+function openResolution(context: JobsContext, resolution: Resolution): Counts<CountedJobs> {
+  const jobs = openCounts(context, resolution, ['done', 'failed'])
+  const attempts = openCounts(context, { ...resolution, name: `${resolution.name}-attempts` }, ['failedAttempts'])
+  return {
+    ...both(jobs, attempts),
+    series() {
+      const failing = new Map(attempts.series().map((one) => [keyOf(one.space, one.queue), one]))
+      return Array.from(jobs.series(), (one) => ({ ...failing.get(keyOf(one.space, one.queue)), ...one }))
+    },
+  }
+}
+
+const keyOf = (space: number, queue: string): string => `${space} ${queue}`
+
+function openCounts<K extends Kind>(
   { world, directory, onSaved, owner, wallMs }: JobsContext,
   { name: fileName, stepMs, steps }: Resolution,
-): CountsAtResolution {
-  const failedColumn = DONE + steps
-  const rowCells = failedColumn + steps
+  kinds: readonly K[],
+): Counts<Series<K>> {
+  const columns = kinds.map((kind, i) => ({ kind, first: COUNTS + i * steps }))
+  const rowCells = COUNTS + kinds.length * steps
   const rowOf = new Map<string, number>()
   /** Total jobs of each queue that has no row in the file, since the queue was first seen. */
   const untracked = new Map<string, number>()
@@ -97,7 +125,6 @@ function openCounts(
   )
   const cells = new Uint32Array(file.bytes.buffer)
   const stepNow = (): number => Math.floor(wallMs() / stepMs)
-  const keyOf = (space: number, queue: string): string => `${space} ${queue}`
   const spaceIn = (row: number): number => cells[row * rowCells + SPACE] as number
   const nameIn = (row: number): string => {
     const from = row * rowBytes + NAME * CELL_BYTES
@@ -109,11 +136,11 @@ function openCounts(
     const offset = row * rowCells
     const newest = cells[offset + NEWEST] as number
     for (let next = Math.max(newest, step - steps) + 1; next <= step; next++)
-      for (const first of [DONE, failedColumn]) cells[offset + first + (next % steps)] = 0
+      for (const { first } of columns) cells[offset + first + (next % steps)] = 0
     cells[offset + NEWEST] = Math.max(newest, step)
   }
   const sumOf = (row: number): number =>
-    cells.subarray(row * rowCells + DONE, (row + 1) * rowCells).reduce((sum, count) => sum + count, 0)
+    cells.subarray(row * rowCells + COUNTS, (row + 1) * rowCells).reduce((sum, count) => sum + count, 0)
 
   /** Returns a free row of the file, evicting a queue with fewer than `count` jobs if necessary. */
   const rowFor = (count: number): number | undefined => {
@@ -153,9 +180,10 @@ function openCounts(
   return {
     add(space, outcomes) {
       if (!isLoaded) return
-      for (const { queue, done, failed } of outcomes) {
+      for (const outcome of outcomes) {
+        const { queue } = outcome
         const key = keyOf(space, queue)
-        const count = (untracked.get(key) ?? 0) + done + failed
+        const count = kinds.reduce((sum, kind) => sum + outcome[kind], untracked.get(key) ?? 0)
         const row = rowOf.get(key) ?? startTracking(space, queue, count)
         if (row === undefined) {
           if (untracked.size >= MAX_CANDIDATES) untracked.clear()
@@ -166,8 +194,7 @@ function openCounts(
         const step = stepNow()
         advanceTo(row, step)
         const offset = row * rowCells + (step % steps)
-        cells[offset + DONE] = (cells[offset + DONE] as number) + done
-        cells[offset + failedColumn] = (cells[offset + failedColumn] as number) + failed
+        for (const { kind, first } of columns) cells[offset + first] = (cells[offset + first] as number) + outcome[kind]
         file.markDirty(row)
       }
     },
@@ -182,7 +209,7 @@ function openCounts(
     },
     series() {
       const step = stepNow()
-      return [...rowOf.values()].map((row) => {
+      return Array.from(rowOf.values(), (row) => {
         advanceTo(row, step)
         const offset = row * rowCells
         const column = (first: number): readonly (number | null)[] =>
@@ -192,18 +219,9 @@ function openCounts(
               ? null
               : (cells[offset + first + (pastStep % steps)] as number)
           })
-        return {
-          space: spaceIn(row),
-          queue: nameIn(row),
-          from: step - steps + 1,
-          done: column(DONE),
-          failed: column(failedColumn),
-        }
+        const counts = Object.fromEntries(columns.map(({ kind, first }) => [kind, column(first)]))
+        return { space: spaceIn(row), queue: nameIn(row), from: step - steps + 1, ...counts } as Series<K>
       })
-    },
-    unknown() {
-      const nulls = Array.from({ length: steps }, () => null)
-      return { from: stepNow() - steps + 1, done: nulls, failed: nulls }
     },
     close: file.close,
   }

@@ -19,8 +19,8 @@ test('a job counts as done or as failed only if it leaves its queue together wit
     return ends
   }
   assert.deepEqual(endsOf([...ending('ä', '1'), ...ending('ä', '2'), ...ending('b', '1'), putOp('b/dead/1', '')]), [
-    { queue: 'ä', done: 2, failed: 0 },
-    { queue: 'b', done: 0, failed: 1 },
+    { queue: 'ä', done: 2, failed: 0, failedAttempts: 0 },
+    { queue: 'b', done: 0, failed: 1, failedAttempts: 1 },
   ])
   for (const operations of [
     [...ending('b', '1'), putOp('b/later/1', '')],
@@ -30,6 +30,30 @@ test('a job counts as done or as failed only if it leaves its queue together wit
     ending('', '1'),
   ])
     assert.deepEqual(endsOf(operations), [])
+})
+
+test('a failed attempt counts once, and an error that is only carried along does not', () => {
+  const step = `q/steps/${'a'.repeat(32)}/charge`
+  const cases: readonly (readonly [key: string, before: object, after: object, count: number])[] = [
+    ['q/about/1', {}, { error: 'no', failedMs: 1 }, 1],
+    ['q/about/1', { error: 'no', failedMs: 1 }, { error: 'no', failedMs: 2 }, 1],
+    ['q/about/1', { error: 'no', failedMs: 1 }, { error: 'no', failedMs: 1, atMs: 9 }, 0],
+    ['q/about/1', { error: 'of BullMQ', writes: 1 }, { error: 'of BullMQ', writes: 2 }, 1],
+    ['q/about/1', { error: 'of BullMQ', writes: 1 }, { error: 'of BullMQ', writes: 3 }, 0],
+    [step, { failedAttempts: 1 }, { state: 'retrying', failedAttempts: 2 }, 1],
+    [step, { failedAttempts: 1 }, { state: 'completed', failedAttempts: 1, order: 0 }, 0],
+    [step, {}, { state: 'failed', failedAttempts: 1 }, 0],
+    [step, { state: 'failed', failedAttempts: 1 }, { state: 'failed', failedAttempts: 1, order: 0 }, 1],
+    ['q/steps/of-an-application', {}, { failedAttempts: 1 }, 0],
+  ]
+  for (const [key, before, after, count] of cases) {
+    let outcomes: readonly JobOutcomes[] = []
+    const { put, txn } = testStore(undefined, [], { onWritten: (changes) => void (outcomes = jobOutcomesIn(changes)) })
+    put('q/claims/1', '')
+    put(key, JSON.stringify(before))
+    txn([], [putOp(key, JSON.stringify(after)), ...(key === step ? [] : [deleteOp('q/claims/1')])])
+    assert.equal(outcomes[0]?.failedAttempts ?? 0, count, JSON.stringify(after))
+  }
 })
 
 test('the attempt of a lost worker counts once, whatever its queue is called', () => {

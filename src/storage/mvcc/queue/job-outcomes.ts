@@ -5,25 +5,38 @@
  */
 import { fromLatin1, latin1, text } from '../../../platform/base/index.ts'
 import { isTombstone } from '../version-encoding.ts'
+import { mayBeStep, queueOfFailedStep, recordsFailure } from './failed-attempts.ts'
 import { storedBatch } from './stored-jobs.ts'
 import type { WrittenChange } from '../write.ts'
 
-export type JobOutcomes = { readonly queue: string; readonly done: number; readonly failed: number }
+export type JobOutcomes = {
+  readonly queue: string
+  readonly done: number
+  /** Dead-lettered jobs. */
+  readonly failed: number
+  /** Of jobs and of steps, with those that dead-letter a job. */
+  readonly failedAttempts: number
+}
+type Outcome = Exclude<keyof JobOutcomes, 'queue'>
 
 const NONE: readonly JobOutcomes[] = []
 const CLAIMS = '/claims/'
 const HELD = /^(.+?)\/held\/[0-9a-f]{16}\//s
 
-/** Counts, per queue, the jobs that one write's `changes` complete or dead-letter. Cheap if there are none. */
+/** Counts, per queue, the jobs that one write's `changes` complete or fail. Cheap if there are none. */
 export function jobOutcomesIn(changes: readonly WrittenChange[]): readonly JobOutcomes[] {
-  if (!changes.some(mayEndJob)) return NONE
-  let keys: ReadonlyMap<string, boolean> | undefined
-  const ends = new Map<string, { done: number; failed: number }>()
+  if (!changes.some(mayEndJob) && !changes.some(mayBeStep)) return NONE
+  let keys: ReadonlyMap<string, WrittenChange> | undefined
+  const ends = new Map<string, Record<Outcome, number>>()
+  const changeOf = (key: string): WrittenChange | undefined =>
+    (keys ??= new Map(changes.map((one) => [latin1(one.key), one]))).get(key)
   /** Whether a key exists now. Undefined if this write did not change it. */
-  const exists = (key: string): boolean | undefined =>
-    (keys ??= new Map(changes.map((one) => [latin1(one.key), !isTombstone(one.stored)]))).get(key)
-  const count = (queue: string, outcome: 'done' | 'failed'): void => {
-    const end = ends.get(queue) ?? { done: 0, failed: 0 }
+  const exists = (key: string): boolean | undefined => {
+    const change = changeOf(key)
+    return change && !isTombstone(change.stored)
+  }
+  const count = (queue: string, outcome: Outcome): void => {
+    const end = ends.get(queue) ?? { done: 0, failed: 0, failedAttempts: 0 }
     ends.set(queue, end)
     end[outcome]++
   }
@@ -38,9 +51,14 @@ export function jobOutcomesIn(changes: readonly WrittenChange[]): readonly JobOu
     const at = name.indexOf(CLAIMS)
     if (at <= 0 || !isTombstone(stored)) continue
     const [queue, id] = [name.slice(0, at), name.slice(at + CLAIMS.length)]
+    const isDead = exists(`${queue}/dead/${id}`) === true
+    const metadata = changeOf(`${queue}/about/${id}`)
+    if (isDead || (metadata !== undefined && recordsFailure(metadata))) count(queue, 'failedAttempts')
     if (exists(`${queue}/jobs/${id}`) !== false || exists(`${queue}/later/${id}`) === true) continue
-    count(queue, exists(`${queue}/dead/${id}`) === true ? 'failed' : 'done')
+    count(queue, isDead ? 'failed' : 'done')
   }
+  for (const queue of changes.filter(mayBeStep).map(queueOfFailedStep))
+    if (queue !== undefined) count(queue, 'failedAttempts')
   return Array.from(ends, ([queue, end]) => ({ queue: text(fromLatin1(queue)), ...end }))
 }
 
