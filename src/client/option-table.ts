@@ -171,7 +171,7 @@ const QUEUE: Table<JobQueue<unknown>> = {
   result: [1, CALL],
   list: [0, { ...CALL, state: true, limit: true }, 'throws'],
   promote: [1, CALL, 'rejects'],
-  cancel: [1, CALL],
+  cancel: [1, { ...CALL, active: true }],
   purge: [0, CALL],
   groups: [0, CALL],
   idle: [0, CALL],

@@ -57,6 +57,7 @@ import {
   retryDeadJobs,
 } from './inspection/inspect.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
+import { Sweeper } from './steps/sweep.ts'
 import type { JobQueue } from './types.ts'
 import type { Job } from './worker/job-types.ts'
 import { callbacksOf, jobOf } from './worker/job.ts'
@@ -89,6 +90,7 @@ type KnownQueue = Pick<Session, 'records' | 'batching' | 'warnings' | 'pacer'> &
   readonly outcomeListeners: Dispatcher['outcomeListeners']
   readonly pusher: Pusher
   readonly scheduler: Scheduler
+  readonly sweeper: Sweeper
   /** Orders this client's changes of the settings and of each schedule. */
   readonly changes: LatestWins<unknown>
   /** By lease id or TTL. */
@@ -166,7 +168,12 @@ function knownOf(
   const pusher = createPusher(world, client, { records, batching }, lastObserved)
   const scheduler = createScheduler({ world, client, time, records, pusher }, closed)
   const shared = { records, batching, warnings, pacer, pusher, scheduler, changes: createLatestWins(world) }
-  return { ...shared, outcomeListeners: new Set(), dispatchers: new Map() }
+  return {
+    ...shared,
+    sweeper: new Sweeper({ world, client, records }),
+    outcomeListeners: new Set(),
+    dispatchers: new Map(),
+  }
 }
 
 /** Returns the dispatcher shared by this client's consumers with the same lease TTL, or the same lease of their own. */
@@ -217,7 +224,11 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
       const onEvent = options.onEvent ? callback(parts.world.warn, name, options.onEvent) : undefined
       const worker = startWork(dispatcher, callbacksOf(codec, handle, onEvent), options)
       known.scheduler.join(worker, onError && ((error) => onError(error, undefined)))
-      const leave = (): void => known.scheduler.leave(worker)
+      const stopSweeping = known.sweeper.join(parts.closed)
+      const leave = (): void => {
+        known.scheduler.leave(worker)
+        stopSweeping()
+      }
       worker.stopped.then(leave, leave)
       return worker
     },

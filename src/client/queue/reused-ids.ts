@@ -22,6 +22,9 @@ type QueueHost = { readonly client: StoreCalls; readonly records: Records }
 /** The part of an id that is kept when a dead job is renamed, so that the new key is within the size limit. */
 const MAX_RENAMED_LENGTH = 256
 
+/** What the ids that `renameDeadJob` gives a job start with. */
+export const renamedPrefix = (id: string): string => `${Array.from(id).slice(0, MAX_RENAMED_LENGTH).join('')}~`
+
 /** Reads a key's mod revision without its value. 0 means that the key does not exist. */
 export function revisionOf<T>(view: View<T>, id: string): Operation<number> {
   const { request, space } = view.op.get(id)
@@ -116,9 +119,8 @@ export async function renameDeadJob(
   const { dead, why } = records
   const { key: id } = job
   const reason = await why.get(id)
-  const kept = Array.from(id).slice(0, MAX_RENAMED_LENGTH).join('')
   for (let number = job.modRevision; ; number++) {
-    const renamed = `${kept}~${number}`
+    const renamed = `${renamedPrefix(id)}${number}`
     const move = txnOf(client, renameDead(records, job, reason?.bytes, renamed)).else(revisionOf(dead, renamed))
     const outcome = await client.txn().if(held).do(move.nested()).commit()
     if (!outcome.succeeded) return false

@@ -95,8 +95,11 @@ export interface JobQueue<T, R = unknown> {
   /**
    * Cancels a waiting or delayed job, including one awaiting a retry, and resolves with whether there was one. An active
    * job continues, and loses only the `afterActive` value that waits behind it.
+   *
+   * With `active: true` it also cancels an active job, whose worker can then commit no step and no completion, and the
+   * unfinished children of `job.map` with their descendants.
    */
-  cancel(id: string, options?: CallOptions): Promise<boolean>
+  cancel(id: string, options?: CallOptions & { readonly active?: boolean }): Promise<boolean>
   /** Removes all waiting and delayed jobs, and resolves with their number. Active and dead-lettered jobs stay. */
   purge(options?: CallOptions): Promise<number>
   /** Claims the next job, waiting for one if necessary. */

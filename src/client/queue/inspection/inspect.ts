@@ -19,6 +19,7 @@ import { resumingPages } from '../resuming-scan.ts'
 import { hasCode } from '../session.ts'
 import { removeDead, revive } from '../state/finished.ts'
 import { txnOf } from '../state/transition.ts'
+import { readOwned } from '../steps/cleanup.ts'
 
 /** Jobs per page. A page's failure reasons are read in one transaction. */
 const PAGE = 100
@@ -315,7 +316,8 @@ export async function deleteDeadJob(
   options?: CallOptions,
 ): Promise<boolean> {
   await refuseIfBullmq(records, 'job.remove() or queue.clean()', options)
-  return (await commitUnconditionally(client, [removeDead(records, id)], options)).results[0]
+  const owned = await readOwned({ client, records }, 'why', [id], options)
+  return (await commitUnconditionally(client, [removeDead(records, id, owned.get(id))], options)).results[0]
 }
 
 /** Damaged metadata must not hide its job, or those after it. */

@@ -12,7 +12,10 @@ import type { Session } from '../session.ts'
 import { cancelPacked } from '../state/segments.ts'
 import { branch } from '../state/transition.ts'
 import { cancel } from '../state/unclaimed.ts'
+import { cancelWithDescendants } from '../steps/cancel-run.ts'
+import { withOwned } from '../steps/cleanup.ts'
 import { planPackedCancellations, type Cancellation } from './cancel-packed.ts'
+import { checkBoolean } from './push-options.ts'
 import { changeIn, commitPlanned, isPushOf, readFirst, type Plan, type Sibling } from './read-first.ts'
 
 type CancelHost = Pick<Session, 'client' | 'records' | 'warnSparingly'>
@@ -20,8 +23,15 @@ type CancelHost = Pick<Session, 'client' | 'records' | 'warnSparingly'>
 const USE_REPLACE = 'To move or change a job, use op.push(value, { id, replace: true }) alone.'
 
 /** Resolves with false if nothing with this id is waiting or delayed. */
-export async function cancelJob(host: CancelHost, id: string, options?: CallOptions): Promise<boolean> {
+export async function cancelJob(
+  host: CancelHost,
+  id: string,
+  given?: CallOptions & { readonly active?: boolean },
+): Promise<boolean> {
   const { client, records } = host
+  const { active, ...options } = given ?? {}
+  checkBoolean('active', active)
+  if (active === true) return cancelWithDescendants(host, id, options)
   await refuseIfBullmq(records, 'job.remove()', options)
   const plan = async (): Promise<Plan<boolean>> => {
     const segment = locateJob(id)?.segment
@@ -30,7 +40,8 @@ export async function cancelJob(host: CancelHost, id: string, options?: CallOpti
       ...(segment === undefined ? [] : [revisionOf(records.segments, segment)]),
     ] as const
     const [job, segmentAt = 0] = (await commitUnconditionally(client, reads, options)).results
-    const { guards, removal } = cancel(records, await withDueTime(host, job, options))
+    const owner = await withOwned(host, job, options)
+    const { guards, removal } = cancel(records, await withDueTime(host, owner, options))
     return { guards, operation: segmentAt === 0 ? removal : either(host, removal, cancelPacked(records, id)) }
   }
   const outcome = await commitPlanned(client, id, plan, options)
@@ -54,7 +65,9 @@ export function cancelOperation(host: CancelHost, id: string): Operation<boolean
       commitUnconditionally(client, [observe(host, id)], options),
       planPackedCancellations(client, change, siblings, options),
     ])
-    const { guards, removal } = cancel(records, await withDueTime(host, results[0], options))
+    // A step that cancels its own job writes a checkpoint in this transaction, which must not also delete it.
+    const owner = results[0].state.type === 'active' ? results[0] : await withOwned(host, results[0], options, siblings)
+    const { guards, removal } = cancel(records, await withDueTime(host, owner, options))
     const { read, ...both } = packed === undefined ? removal : either(host, removal, packed.operation)
     return {
       guards: [...guards, ...(packed?.guards ?? [])],

@@ -12,6 +12,7 @@ import type { Session } from '../session.ts'
 import { removeSegment } from '../state/segments.ts'
 import { branch, type JobTransition } from '../state/transition.ts'
 import { purgeDelayed, purgeWaiting } from '../state/unclaimed.ts'
+import { readOwned } from '../steps/cleanup.ts'
 
 type PurgedQueue = Pick<Session, 'client' | 'records'>
 type Removal = { readonly id: string; readonly transition: JobTransition }
@@ -31,16 +32,22 @@ export async function purgeJobs(host: PurgedQueue, options: CallOptions = {}): P
     // A stale entry may name a job a second time, and a transaction changes a key only once.
     const entries = page.filter(({ key }) => DUE_KEY.test(key)).map(({ key }) => readDueKey(key))
     const byId = new Map(entries.map(({ id, atMs }) => [id, atMs]))
-    const removals = Array.from(byId, ([id, atMs]) => ({ id, transition: purgeDelayed(records, id, atMs) }))
+    const owned = await readOwned(host, 'about', [...byId.keys()], options)
+    const removals = Array.from(byId, ([id, atMs]) => ({
+      id,
+      transition: purgeDelayed(records, id, atMs, owned.get(id)),
+    }))
     removed += await remove(host, removals, options)
   }
   for await (const page of resumingPages(segments, scan))
     for (const { key } of page) if (isSegmentName(key)) removed += await purgeSegment(host, key, options)
   for await (const page of resumingPages(jobs, scan)) {
     const own = page.filter(({ key, lease }) => lease === 0n && !isNested(key))
+    const ids = own.map(({ key }) => key)
+    const owned = await readOwned(host, 'about', ids, options)
     const removals = own.map(({ key: id, createRevision }) => ({
       id,
-      transition: purgeWaiting(records, id, createRevision),
+      transition: purgeWaiting(records, id, createRevision, owned.get(id)),
     }))
     removed += await remove(host, removals, options)
   }

@@ -11,6 +11,7 @@ import type { Records } from '../key-layout.ts'
 import type { Session } from '../session.ts'
 import { branch, txnOf } from '../state/transition.ts'
 import { add, replace, type NewJob, type ObservedJob, type Replacement } from '../state/unclaimed.ts'
+import { withOwned } from '../steps/cleanup.ts'
 import { newJobOf, type PushHost } from './addition.ts'
 import { inClusterTime } from './due-time.ts'
 import { checkOptions, type PushOutcome, type PushTimes } from './push-options.ts'
@@ -37,7 +38,8 @@ export async function replaceJob(host: PushHost, job: NewJob, options: CallOptio
     const first = [additionOf(records, job, clock.wallMs()), observe(host, job.id)] as const
     const [isNew, old] = (await commitUnconditionally(client, first, options)).results
     if (isNew) return true
-    const { promotion, ...replacement } = await planReplacement(host, old, job, clock.wallMs(), options)
+    const owner = await withOwned(host, old, options)
+    const { promotion, ...replacement } = await planReplacement(host, owner, job, clock.wallMs(), options)
     const { succeeded, revision } = await txnOf(client, replacement).commit(options)
     if (!succeeded) {
       await createConflictBackoff(host)(attempt)
@@ -76,7 +78,8 @@ export function replaceOperation(
       refuse('invalid-request', `a transaction that replaces the job ${id} cannot also push, promote or cancel it`)
     await time.synced(options)
     const [old] = (await commitUnconditionally(client, [observe(host, id)], options)).results
-    const { guards, writes } = await planReplacement(host, old, dated(), time.clusterMs(), options)
+    const owner = await withOwned(host, old, options, siblings)
+    const { guards, writes } = await planReplacement(host, owner, dated(), time.clusterMs(), options)
     const outcome = { id, isNew: old.state.type === 'absent' }
     return { guards, operation: { ...branch(records, [], writes), read: () => outcome } }
   })

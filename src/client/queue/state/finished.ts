@@ -4,7 +4,8 @@ import type { Entry } from '../../keys/entry.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
 import { revived, type DeadJobMetadata } from '../job-metadata.ts'
 import { keyIn, type Records } from '../key-layout.ts'
-import { branch, missing, removeJob, type JobTransition } from './transition.ts'
+import { childPrefix } from '../steps/format.ts'
+import { branch, missing, removeJob, type JobTransition, type Writes } from './transition.ts'
 
 export const RETAINED = ['results', 'done'] as const
 
@@ -23,9 +24,9 @@ export function revive(
 }
 
 /** Its result is whether there was such a job. */
-export function removeDead(records: Records, id: string): Operation<boolean> {
+export function removeDead(records: Records, id: string, owned?: Writes): Operation<boolean> {
   return {
-    ...branch(records, [], removeJob(records, id, ['dead', 'why'])),
+    ...branch(records, [], removeJob(records, id, ['dead', 'why'], owned)),
     read: (response) => expected(expected(response, 'txn').txn.responses[0], 'deleteRange').deleteRange.deleted > 0,
   }
 }
@@ -56,6 +57,11 @@ export function supersedeDead({ space, dead }: Records, id: string, modRevision:
 
 export function dropRetained(records: Records, section: (typeof RETAINED)[number], id: string): Operation<unknown> {
   return records[section].op.delete(id)
+}
+
+/** Deletes the results that a run's children have in this queue. */
+export function dropChildResults({ results }: Records, run: string): Operation<unknown> {
+  return results.op.deleteRange({ prefix: childPrefix(run) })
 }
 
 /** Spares the records of a job that has completed since `revision`. */

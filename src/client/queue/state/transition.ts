@@ -63,12 +63,13 @@ export function delay({ later, due }: Records, id: string, value: Uint8Array, at
 /**
  * Ends a job for good, and deletes its keys in `sections`, in that order. The others are missing, or pass to the next job
  * with its id. Every removal of a job with keys of its own comes through here, and no move does, so this is the place to
- * free whatever else a job owns.
+ * free what else it has `owned`: its steps, and its children's results. `../steps/sweep.ts` covers the servers' removals.
  */
 export function removeJob(
   records: Records,
   id: string,
   sections: readonly ('jobs' | 'claims' | 'later' | 'about' | 'dead' | 'why')[],
+  owned: Writes = [],
 ): Writes {
-  return sections.map((section) => records[section].op.delete(id))
+  return [...sections.map((section) => records[section].op.delete(id)), ...owned]
 }

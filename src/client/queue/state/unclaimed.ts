@@ -1,4 +1,4 @@
-/** The transitions that producers and operators make. None changes a job that a worker has, only its follow-up. */
+/** The transitions that producers and operators make. Only `terminate` changes a job that a worker has. */
 import type { Entry } from '../../keys/entry.ts'
 import { expected, type Operation } from '../../keys/transaction.ts'
 import { promoted, replaced, withAttempts, type JobMetadata, type StoredMetadata } from '../job-metadata.ts'
@@ -17,6 +17,8 @@ export type ObservedJob = {
   readonly about: Entry<JobMetadata> | undefined
   /** The time of its entry in `due/`, if that is known. An entry that is left behind is dropped when it is due. */
   readonly dueMs: number | undefined
+  /** Deletes the steps that `about` names (`../steps/cleanup.ts`). */
+  readonly owned?: Writes
 }
 
 export type NewJob = {
@@ -104,13 +106,13 @@ function overwrite(records: Records, old: ObservedJob, job: NewJob, nowMs: numbe
   const guards = [...isUnchanged(records, old), ...(old.state.type === 'waiting' ? [missing(claims, id)] : [])]
   const before = beforeAdding(records, job)
   if (atMs <= nowMs && old.state.type === 'delayed') {
-    const removal = [...removeJob(records, id, ['later']), ...dropDue(records, old)]
+    const removal = [...removeJob(records, id, ['later'], old.owned), ...dropDue(records, old)]
     const ready = [about.op.put(id, withAttempts(job.metadata, version, 0)), jobs.op.put(id, value)]
     return { guards, writes: [...before, ...removal, ...ready] }
   }
   // A transaction cannot delete and recreate `jobs/ID`, and a put would keep the old job's place.
   const metadata = replaced(job.metadata, version, atMs)
-  const removal = [...removeJob(records, id, ['jobs']), ...dropDue(records, old, atMs)]
+  const removal = [...removeJob(records, id, ['jobs'], old.owned), ...dropDue(records, old, atMs)]
   const writes = [...before, ...removal, about.op.put(id, metadata), ...delay(records, id, value, atMs)]
   if (atMs > nowMs) return { guards, writes }
   const promotion = (revision: number): JobTransition => ({
@@ -163,7 +165,7 @@ export function cancel(
   const { id } = job
   const index = dropDue(records, job)
   const isActive = [exists(claims, id), exists(jobs, id)]
-  const whole = [...removeJob(records, id, ['later', 'jobs', 'about']), ...index]
+  const whole = [...removeJob(records, id, ['later', 'jobs', 'about'], job.owned), ...index]
   const read: Operation<boolean>['read'] = (response) => {
     const { succeeded, responses } = expected(response, 'txn').txn
     const ofValues = responses.slice(0, succeeded ? 1 : 2)
@@ -173,20 +175,26 @@ export function cancel(
   return { guards: [about.when(id).unchangedSince(job.about)], removal: { ...removal, read } }
 }
 
+/** Removes a job in any state, with its follow-up. Without the claim, its worker can commit nothing more. */
+export function terminate(records: Records, job: ObservedJob): JobTransition {
+  const removal = removeJob(records, job.id, ['later', 'jobs', 'claims', 'about'], job.owned)
+  return { guards: isUnchanged(records, job), writes: [...removal, ...dropDue(records, job)] }
+}
+
 /** Removes the delayed job or the follow-up that an entry of `due/` names. The metadata is not a follow-up's. */
-export function purgeDelayed(records: Records, id: string, dueMs: number): JobTransition {
+export function purgeDelayed(records: Records, id: string, dueMs: number, owned?: Writes): JobTransition {
   const { jobs, later } = records
-  const removal = branch(records, [missing(jobs, id)], removeJob(records, id, ['later', 'about']), [
+  const removal = branch(records, [missing(jobs, id)], removeJob(records, id, ['later', 'about'], owned), [
     later.op.delete(id),
   ])
   return { guards: [exists(later, id)], writes: [...dropDue(records, { id, dueMs }), removal] }
 }
 
 /** Spares a later job with the same id. */
-export function purgeWaiting(records: Records, id: string, createRevision: number): JobTransition {
+export function purgeWaiting(records: Records, id: string, createRevision: number, owned?: Writes): JobTransition {
   return {
     guards: [missing(records.claims, id), records.jobs.when(id).createRevision.equals(createRevision)],
-    writes: removeJob(records, id, ['jobs', 'about']),
+    writes: removeJob(records, id, ['jobs', 'about'], owned),
   }
 }
 
