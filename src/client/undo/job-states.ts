@@ -48,7 +48,12 @@ export function stateAt(side: Side, { own, claim, waiting, held }: JobAtRevision
   })
 }
 
-export type QueueReader = { readonly snapshots: Snapshots; readonly jobs: JobStates }
+export type QueueReader = {
+  readonly snapshots: Snapshots
+  readonly jobs: JobStates
+  /** The runs that the plan has dealt with, each after its queue's prefix. */
+  readonly plannedRuns: Set<KeyName>
+}
 
 export interface JobStates {
   /** Reads the keys of many jobs ahead of `of`. */

@@ -6,6 +6,7 @@ import { BULLMQ_MARKER, refuseBullmqChange } from '../queue/bullmq-queues.ts'
 import { JobOrder } from './job-order.ts'
 import { createJobStates, jobsNamedBy, type QueueReader } from './job-states.ts'
 import { queueSteps } from './queue-steps.ts'
+import { isDeletedChildResult } from './revert-run.ts'
 import { hasCode, hasLease, type Snapshots, type Versions } from './snapshots.ts'
 import type { UndoStep } from './step.ts'
 
@@ -22,7 +23,15 @@ const READY = '/ready'
 const BULLMQ_KEY = /^([^:]*:[^/]*)\/(?:jobs|later|due|about|dead|why|bullmq)\//
 
 export async function* plan(snapshots: Snapshots, includeLeased: boolean): AsyncGenerator<UndoStep> {
-  const reader = { snapshots, jobs: createJobStates(snapshots) }
+  const last: UndoStep[] = []
+  for await (const step of planInKeyOrder(snapshots, includeLeased))
+    if (step.type === 'write' && step.isLast === true) last.push(step)
+    else yield step
+  yield* last
+}
+
+async function* planInKeyOrder(snapshots: Snapshots, includeLeased: boolean): AsyncGenerator<UndoStep> {
+  const reader = { snapshots, jobs: createJobStates(snapshots), plannedRuns: new Set<string>() }
   const order = new JobOrder(snapshots, async (difference) => stepsOf(reader, difference, includeLeased))
   for await (const differences of inGroups(snapshots.differences())) {
     snapshots.clearCache()
@@ -65,6 +74,7 @@ async function stepsOf(
   if (isOwned || (await isClaim(snapshots, difference)) || (await isOfDoubleBarrier(snapshots, difference)))
     return now === undefined ? [] : [{ type: 'skip', change: difference, outcome: 'held' }]
   if (!hasLease(old) && !hasLease(now)) return (await queueSteps(reader, difference)) ?? [write]
+  if (isDeletedChildResult(difference)) return [write]
   return [includeLeased ? write : { type: 'skip', change: difference, outcome: 'leased' }]
 }
 

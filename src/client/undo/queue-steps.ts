@@ -19,6 +19,7 @@ import type { JobName, JobAtRevisions, QueueReader } from './job-states.ts'
 import { jobsNamedBy, keepsWaiting, SECTIONS, segmentKey, stateAt } from './job-states.ts'
 import { enforces, hasOrderedGroups, queueRulesIn } from './queue-rules.ts'
 import { dueKeysOf, revertJob } from './revert-job.ts'
+import { keepRuns, runKeySteps, withRuns } from './revert-run.ts'
 import { isLatestTick, revertSchedule } from './schedule-steps.ts'
 import { settingsIn, settingsSteps } from './settings-steps.ts'
 import { differs, hasCode, type KeyName, type Versions } from './snapshots.ts'
@@ -44,6 +45,8 @@ export async function queueSteps(reader: QueueReader, difference: Versions): Pro
     if (isSegment) return await segmentSteps(reader, name, segmentQueue, segment)
     if (held.length > 0) return await jobSteps(reader, name, batchQueue ?? '', new Set(held.map(({ id }) => id)))
     if (isCursor) return await cursorSteps(reader, name, stored)
+    const ofRun = await runKeySteps(reader, name)
+    if (ofRun !== undefined) return ofRun
     const schedule = await revertSchedule(reader.snapshots, difference)
     if (schedule !== undefined) return schedule.step ? [withinRange(reader, schedule.step, schedule.queue)] : []
     return settingsSteps(name, difference) ?? (await ownKeySteps(reader, name, difference))
@@ -114,10 +117,14 @@ async function firstHome({ snapshots }: QueueReader, job: JobAtRevisions): Promi
 }
 
 async function stepsOfJob(reader: QueueReader, cause: KeyName, job: JobAtRevisions): Promise<readonly UndoStep[]> {
-  if ((await firstHome(reader, job)) !== cause || (await isLatestTick(reader.snapshots, job))) return []
+  if ((await firstHome(reader, job)) !== cause) return []
+  if (await isLatestTick(reader.snapshots, job)) {
+    keepRuns(reader, job)
+    return []
+  }
   const steps: UndoStep[] = []
   for (const step of await revertJob(reader, job)) steps.push(await withQueueRules(reader, job, step))
-  return steps
+  return withRuns(reader, job, steps)
 }
 
 async function withQueueRules(reader: QueueReader, job: JobAtRevisions, step: UndoStep): Promise<UndoStep> {

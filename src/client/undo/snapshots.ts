@@ -29,6 +29,8 @@ export interface Snapshots {
    * precede that range.
    */
   differences(prefix?: Uint8Array): AsyncIterable<Versions>
+  /** The same for any keys, also outside that range. */
+  differencesIn(keys: Interval): AsyncIterable<Versions>
   isInRange(key: Uint8Array): boolean
   scan(side: Side, keys: Interval, limit?: number): Promise<readonly KeyValue[]>
   pages(side: Side, keys: Interval): AsyncIterable<readonly KeyValue[]>
@@ -121,6 +123,7 @@ export function createSnapshots(
   return {
     beforeDeletion,
     differences: (prefix) => (prefix ? differencesUnder(prefix) : merge(scanAt('old', range), scanAt('now', range))),
+    differencesIn: (keys) => merge(scanAt('old', keys), scanAt('now', keys)),
     isInRange,
     scan: async (side, keys, limit) => scanAt(side, keys, limit).all(),
     pages: (side, keys) => scanAt(side, keys).pages(),

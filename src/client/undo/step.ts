@@ -14,6 +14,8 @@ export type Write = {
   readonly changes: readonly KeyChange[]
   /** It restricts a queue, and so is applied before all other steps. */
   readonly isRestriction?: boolean
+  /** It lets a parent see its children, which may be in a later queue, and so is applied after all other steps. */
+  readonly isLast?: boolean
   /**
    * For a step that lets a job run: its queue's prefix as Latin-1 text, whether it had strictly ordered groups, and
    * whether it may have had packed jobs.

@@ -5,8 +5,8 @@
  * Guarantees: (1) it overwrites nothing that changed after `untilRevision`, but does not notice a missing key that is
  * created and deleted again while the transaction for it is under way; (2) it can be interrupted anywhere and run again,
  * because each step is atomic and the history stays pinned, or else it warns; (3) no job returns before the pause
- * and the limits of its queue; (4) memory grows only with the keys that it lists in its result, the groups of its queues,
- * and the keys that change after `untilRevision`.
+ * and the limits of its queue; (4) memory grows only with the keys that it lists in its result, the groups and changed
+ * runs of its queues, and the keys that change after `untilRevision`.
  */
 import type { Warn } from '../../platform/base/index.ts'
 import {
