@@ -6,20 +6,15 @@
  */
 import { createSaver } from '../cluster/member/index.ts'
 import type { Blocker } from '../cluster/placement/index.ts'
-import { equalBytes, groupBy, ok, SERVER_DEFAULTS, utf8, type MemberId } from '../platform/base/index.ts'
+import { equalBytes, groupBy, ok, utf8, type MemberId } from '../platform/base/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Tasks } from '../platform/tasks/index.ts'
 import type { World } from '../platform/world/index.ts'
-import type { DataRisk } from './data-risks.ts'
+import { nextBackfill, type BackfillState, type Pending } from './backfill-state.ts'
 
 const FILE = 'backfilled'
 const MAX_FILE_BYTES = 64
 const EVERY_MS = 1_000
 const MAX_NAMES = 5
-
-type Phase = 'copying' | 'waiting' | 'blocked'
-
-/** How long a phase holds the server back. An election or a reconnect must not pass for data that cannot move. */
-const PATIENCE_MS: Readonly<Record<Phase, number>> = { copying: Infinity, waiting: 30_000, blocked: 10_000 }
 
 const REMEDIES: Readonly<Record<Blocker | 'waiting', string>> = {
   'no-quorum':
@@ -35,59 +30,6 @@ const STALLED_MS = 120_000
 const STALLED =
   `No replica has completed for ${STALLED_MS / 60_000} minutes. Unless they are large, check the disks and logs of the new servers, ` +
   'replace one that cannot write, and run skein doctor to find alarms'
-
-export type Pending = Pick<DataRisk, 'name' | 'group' | 'kind' | 'repair' | 'isMoving'>
-
-export type BackfillState =
-  | { readonly type: 'starting' | 'finished' }
-  | {
-      /** `released`: the server is ready, because what remains cannot move. It holds again if that changes. */
-      readonly type: 'holding' | 'released'
-      readonly phase: Phase
-      readonly sinceMs: number
-      readonly pending: readonly Pending[]
-      /** After a release, the only data that still counts: names, and numbers of placement groups. */
-      readonly only: ReadonlySet<string | number> | undefined
-    }
-
-export function nextBackfill(
-  state: BackfillState,
-  all: readonly Pending[],
-  nowMs: number,
-  electionTimeoutMs: number,
-): BackfillState {
-  if (state.type === 'finished') return state
-  const before = 'phase' in state ? state : undefined
-  const pending = all.filter((one) => one.repair !== 'complete' && isAmong(one, before?.only))
-  if (pending.length === 0) return { type: 'finished' }
-  const phase = phaseOf(pending, before?.only === undefined && all.some(({ isMoving }) => isMoving))
-  // Small replicas move between two polls, and show only in what is left.
-  const hasProgressed = before?.type === 'holding' && pending.length < before.pending.length
-  const sinceMs = before?.phase === phase && !hasProgressed ? before.sinceMs : nowMs
-  // Elections and the rebalancer's steps take longer with a longer election timeout.
-  const patienceMs = PATIENCE_MS[phase] * Math.max(1, electionTimeoutMs / SERVER_DEFAULTS.electionTimeoutMs)
-  const isReleased = nowMs - sinceMs >= patienceMs || (state.type === 'released' && phase === 'blocked')
-  if (!isReleased) return { type: 'holding', phase, sinceMs, pending, only: before?.only }
-  const only = state.type === 'released' && pending.some(isUnknownBlobs) ? state.only : new Set(pending.map(keyOf))
-  return { type: 'released', phase, sinceMs, pending, only }
-}
-
-const keyOf = ({ name, group }: Pending): string | number => group ?? name
-
-/** While the placement map cannot be read, one entry stands for all placement groups. */
-const isUnknownBlobs = ({ kind, group }: Pending): boolean => kind === 'blobs' && group === undefined
-
-function isAmong(one: Pending, only: ReadonlySet<string | number> | undefined): boolean {
-  if (only === undefined || only.has(one.name)) return true
-  return isUnknownBlobs(one) ? [...only].some((key) => typeof key === 'number') : only.has(keyOf(one))
-}
-
-/** Few replicas move at once, so a move that has not started may be queued behind others. */
-function phaseOf(pending: readonly Pending[], mayBeQueued: boolean): Phase {
-  if (pending.some(({ repair }) => repair === 'copying')) return 'copying'
-  if (pending.some(({ repair }) => repair === 'waiting')) return mayBeQueued ? 'copying' : 'waiting'
-  return 'blocked'
-}
 
 export type Backfill = {
   /** Why the server is not ready, if its backfill is the reason. */

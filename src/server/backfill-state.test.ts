@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { nextBackfill, type BackfillState, type Pending } from './backfill.ts'
+import { nextBackfill, type BackfillState, type Pending } from './backfill-state.ts'
 
 type Repairs = Readonly<Record<string, Pending['repair'] | 'rebalancing'>>
 
