@@ -1,13 +1,15 @@
 /**
- * `npm run bench -- flow`: jobs a second with job options and with ordered groups, from push to start. The peers are
+ * `npm run bench -- flow`: jobs a second with retry options, ids, delays and ordered groups, from push to start. The peers are
  * BullMQ on one Redis with `appendfsync always`, and on one PostgreSQL with fsync. Neither is replicated.
  */
+import { inspect } from 'node:util'
 import { createPostgresBackend, Queue, withBackend, Worker } from 'bullmq'
 import { createSkeinBackend } from '../src/bullmq.ts'
 import type { FlowSettings, PushOptions } from '../src/client/index.ts'
 import { Skein } from '../src/index.ts'
 import { startPostgres } from '../test/support/postgres.testkit.ts'
 import { startSkein, type Cluster } from './cluster.ts'
+import { tableOf } from './performance/page.ts'
 import { CHECKPOINT_WAIT_MS, ratioCell, shown, WRITE_ROUND_MS } from './performance/section.ts'
 import { medianOf, pause } from './operations/row.ts'
 import { startRedis } from './redis.ts'
@@ -119,7 +121,7 @@ async function startLoad({ push, work }: Broker): Promise<Load> {
 async function measureRates(own: readonly Load[], peers: readonly Load[], isSmoke: boolean): Promise<number[][]> {
   const scale = isSmoke ? 1 / 50 : 1
   const rates = new Map([...own, ...peers].map((load) => [load, [] as number[]]))
-  await own[0]?.round(WARM_UP_MS * scale)
+  for (const load of own.slice(0, 2)) await load.round(WARM_UP_MS * scale)
   for (let round = 0; round <= ROUNDS; round++)
     for (const [load, measured] of rates) {
       if (load === peers[0]) await pause(CHECKPOINT_WAIT_MS * scale)
@@ -148,19 +150,35 @@ async function printEverydayLoads(
   }
 }
 
+/** A row of the table. Its label is computed, so that it cannot leave out a setting. */
+type Case = { readonly servers: 1 | 3; readonly settings: Settings; readonly options?: (n: number) => PushOptions }
+
+/** The first two also run the everyday loads. */
+const CASES: readonly Case[] = [
+  { servers: 3, settings: {}, options: () => RETRIES },
+  { servers: 1, settings: {}, options: () => RETRIES },
+  { servers: 1, settings: {}, options: (n) => ({ id: `job-${n}` }) },
+  { servers: 1, settings: {}, options: () => ({ delayMs: 1 }) },
+  { servers: 1, settings: { groups: { concurrency: 1 } }, options: (n) => ({ group: `g${n % GROUPS}` }) },
+  { servers: 3, settings: { groups: { concurrency: 1 } }, options: (n) => ({ group: `g${n % GROUPS}` }) },
+  { servers: 3, settings: { batched: true }, options: () => RETRIES },
+]
+
+function labelOf({ servers, settings, options }: Case): readonly string[] {
+  const given = Object.entries(settings).map(([name, value]) => `\`${name}: ${inspect(value)}\``)
+  const pushed = Object.keys(options?.(0) ?? {}).map((name) => `\`${name}\``)
+  return ['Skein', `${servers}`, given.join(', '), pushed.join(', ')]
+}
+
 export async function benchFlow(isSmoke: boolean): Promise<void> {
   const [skein, redis, postgres] = [await startSkein(3), await startRedis(), await startPostgres({ isDurable: true })]
   const single = await startSkein(1)
   try {
     const ownBrokers = [
-      skeinBroker(skein, 'plain', { batched: true }),
-      skeinBroker(skein, 'defaults', { batched: true, defaults: RETRIES }),
-      skeinBroker(skein, 'groups', { groups: { concurrency: 1 } }, (n) => ({ group: `g${n % GROUPS}` })),
-      skeinBroker(skein, 'options', {}, () => RETRIES),
-      skeinBroker(single, 'options', {}, () => RETRIES),
+      ...CASES.map(({ servers, settings, options }, i) =>
+        skeinBroker(servers === 1 ? single : skein, `case-${i}`, settings, options),
+      ),
       bullmqBroker(withBackend(createSkeinBackend) as unknown as Backend, { endpoints: skein.endpoints }),
-      skeinBroker(skein, 'batched-options', { batched: true }, () => RETRIES),
-      skeinBroker(skein, 'default', {}),
     ]
     const peerBrokers = [
       bullmqBroker({ Queue, Worker }, { host: '127.0.0.1', port: redis.port, maxRetriesPerRequest: null }),
@@ -169,28 +187,25 @@ export async function benchFlow(isSmoke: boolean): Promise<void> {
         migrate: true,
       }),
     ]
+    const labels = [
+      ...CASES.map(labelOf),
+      ...Object.entries({ Skein: 3, Redis: 1, PostgreSQL: 1 }).map(([store, servers]) => [
+        `BullMQ on ${store}`,
+        `${servers}`,
+        '',
+        '`attempts`, `backoff`',
+      ]),
+    ]
     const [own, peers] = [await Promise.all(ownBrokers.map(startLoad)), await Promise.all(peerBrokers.map(startLoad))]
     const rates = await measureRates(own, peers, isSmoke)
-    const [batched = [], unconfigured = []] = rates.slice(own.length - 2)
-    const [plain = [], defaults = [], groups = [], options = [], onOneServer = [], adapted = []] = rates
-    const [onRedis = [], onPostgres = []] = rates.slice(own.length)
-    const rows = [
-      ['`attempts: 3` as a default', defaults, 'a batched queue without options', plain],
-      ['`attempts: 3` as a default', defaults, 'BullMQ on Redis', onRedis],
-      ['`attempts: 3` on each push', options, 'BullMQ on Redis', onRedis],
-      ['the same on one server', onOneServer, 'BullMQ on Redis, with equal guarantees', onRedis],
-      ['`attempts: 3` on each push, `batched: true`', batched, 'BullMQ on Redis', onRedis],
-      ['no options', unconfigured, 'BullMQ on Redis', onRedis],
-      ['1,000 ordered groups', groups, 'BullMQ on PostgreSQL, without groups', onPostgres],
-      ['BullMQ on Skein', adapted, 'BullMQ on PostgreSQL', onPostgres],
-      ['BullMQ on Skein', adapted, 'BullMQ on Redis', onRedis],
-    ] as const
-    console.log('| work | jobs a second | beside | jobs a second | ratio |\n| --- | --- | --- | --- | --- |')
-    for (const [work, ours, peer, theirs] of rows)
-      console.log(
-        `| ${work} | ${shown(medianOf(ours))} | ${peer} | ${shown(medianOf(theirs))} | ${ratioCell([ours, theirs])} |`,
-      )
-    await printEverydayLoads([own[4], own[3], peers[0]] as [Load, Load, Load], isSmoke)
+    const onRedis = rates[own.length] ?? []
+    const rows = rates.map((ours, i) =>
+      (labels[i] ?? []).concat(shown(medianOf(ours)), ours === onRedis ? '' : ratioCell([ours, onRedis])),
+    )
+    console.log(
+      tableOf([['system', 'servers', 'queue settings', 'job options', 'jobs a second', 'ratio to Redis'], ...rows]),
+    )
+    await printEverydayLoads([own[1], own[0], peers[0]] as [Load, Load, Load], isSmoke)
     for (const { stop } of [...own, ...peers]) await stop()
   } finally {
     await Promise.all([skein.stop(), single.stop(), redis.stop(), postgres.close()])
