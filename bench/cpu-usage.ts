@@ -1,5 +1,5 @@
 /** Reads from Linux's /proc how much CPU time a benchmark and other programs have used. */
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { childPids } from './cleanup.ts'
 
 /** The kernel counts CPU time in ticks of 10 ms. */
@@ -10,6 +10,12 @@ export function spentMs(pid: number): number {
   // The second field is the program's name in brackets. The times are fields 14 to 17.
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? []
   return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) * TICK_MS
+}
+
+/** The voluntary context switches of a process's threads so far. */
+export function wakeUpsOf(pid: number): number {
+  const statuses = readdirSync(`/proc/${pid}/task`).map((id) => readFileSync(`/proc/${pid}/task/${id}/status`, 'utf8'))
+  return statuses.reduce((sum, status) => sum + Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(status)?.[1]), 0)
 }
 
 type Look = { readonly allMs: number; readonly idleMs: number; readonly ownMs: number }
