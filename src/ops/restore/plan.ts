@@ -122,7 +122,7 @@ export function refusalOfLimits(
   if (packedQueue !== undefined && level?.lacksJobPacking === true)
     return refusal(
       'unimplemented',
-      `the queue ${JSON.stringify(packedQueue)} of ${name} has packed jobs with retry options, which this cluster would drop`,
+      `the queue ${JSON.stringify(packedQueue)} of ${name} has segments of jobs with retry options, which this cluster would drop`,
       `Upgrade all servers to 0.8.0 or newer, and finish that: ${commandLine('upgrade finish')}`,
     )
   if (orderedQueue !== undefined && level?.lacksJobOrder === true)

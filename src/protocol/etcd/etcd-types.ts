@@ -155,7 +155,7 @@ export type Compare = {
     | undefined
   /**
    * Skein extension for a key `QUEUE/claims/ID`: the batch (`LEASE/MARK`) that stands for this claim while the job is
-   * packed. A server that ignores it finds no claim, so fencing fails safe.
+   * in it. A server that ignores it finds no claim, so fencing fails safe.
    */
   readonly batch?: string
 }
