@@ -36,6 +36,18 @@ const RAFT = [
 const TARGETS = {
   'src/raft': { election: ['election'], replication: ['replication', 'heartbeats'], commit: ['commit', ...RAFT] },
   'src/replication/replica/spaces': { intents: ['intents'] },
+  'src/cluster/member/members': {
+    lineage: ['lineage'],
+    'lost-disk': ['lost-disk-decisions'],
+    readiness: ['readiness'],
+  },
+  'src/cluster/member/users': { tokens: ['tokens'] },
+  'src/cluster/placement': { risk: ['risk'] },
+  'src/server': { 'backfill-state': ['backfill-state'] },
+  'src/client/rpc': { 'cluster-choice': ['cluster-choice'] },
+  'src/client/keys': { coalescing: ['coalescing-batches'] },
+  'src/client/bullmq': { 'call-order': ['call-order'] },
+  'src/client/offline': { batches: ['outbox'], 'retained-writes': ['outbox'], 'commit-queue': ['commit-queue'] },
   'src/cluster/spaces/sharding': { resolver: ['resolver'] },
   'src/replication/replica/proposals': { 'dedup-window': ['dedup-window'], sessions: ['sessions', 'session-bodies'] },
   'src/storage/mvcc/queue': {

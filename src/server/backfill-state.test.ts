@@ -74,4 +74,23 @@ test('after a release only the stuck placement groups count, or all if they were
   assert.equal(after(stuck, stuck, unknown, [...stuck, blobs('copying', 1)]), 'released')
   assert.equal(after(stuck, stuck, unknown, [blobs('copying', 0)]), 'holding')
   assert.equal(after(unknown, unknown, [blobs('copying', 1)]), 'holding')
+
+  const space = (name: string, repair: Pending['repair']): Pending => ({ ...blobs(repair), name, kind: 'strong' })
+  const lost = space('lost', 'no-quorum')
+  const both = [...stuck, lost]
+  assert.equal(after(both, both, unknown), 'released')
+  assert.equal(after(both, both, [...unknown, lost], [...both, blobs('copying', 1)]), 'released')
+  assert.equal(after([lost], [lost], unknown), 'finished')
+  assert.equal(after(stuck, stuck, [space('other', 'copying')]), 'finished')
+})
+
+test('data that has been repaired after a release no longer counts', () => {
+  const [one, both] = [{ a: 'no-source' }, { a: 'no-source', b: 'no-source' }] as const
+  assert.equal(statesAfter(both, both, one, { ...one, b: 'copying' }), 'holding released released released')
+})
+
+test('a move that can start holds the server again beside stuck data, but not behind later repairs', () => {
+  const stuck = { a: 'no-target', b: 'no-source' } as const
+  const waiting = { ...stuck, a: 'waiting', c: 'copying' } as const
+  assert.equal(statesAfter(stuck, stuck, waiting, waiting), 'holding released holding released')
 })
