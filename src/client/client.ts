@@ -147,7 +147,7 @@ type Core = {
 }
 
 function environmentOf(world: World, signals: Calls['signals'], name: string | undefined): ClientEnvironment {
-  const { clock, random, warn, zone, normalizeStack } = world
+  const { clock, random, warn, zone, normalizeStack, asyncContext } = world
   return {
     clock,
     random,
@@ -156,6 +156,7 @@ function environmentOf(world: World, signals: Calls['signals'], name: string | u
     ...(warn && { warn }),
     ...(zone && { zone }),
     ...(normalizeStack && { normalizeStack }),
+    ...(asyncContext && { asyncContext }),
   }
 }
 

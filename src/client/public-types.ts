@@ -112,6 +112,16 @@ export type { Repetition } from './queue/schedules/repeat.ts'
 export type { Schedule } from './queue/schedules/schedule.ts'
 export type { KeepTime, QueueSettings } from './queue/settings.ts'
 export type { ScheduleOptions, Schedules, StoredSchedule } from './queue/schedules/stored.ts'
+export type {
+  AsJson,
+  ChildOutcome,
+  ChildQueue,
+  MapOptions,
+  StepContext,
+  StepOptions,
+  JobSteps,
+  WaitForOptions,
+} from './queue/steps/types.ts'
 export type { HandlerResult, Job } from './queue/worker/job-types.ts'
 export type { JobQueue, RepeatOptions } from './queue/types.ts'
 export type { StopOptions, WorkOptions, Worker } from './queue/worker/worker.ts'

@@ -65,7 +65,10 @@ export function isTransient(error: unknown): boolean {
 const BACKOFF = { firstMs: 20, longestMs: 500 } as const
 
 /** The environment of locks, barriers and queues, apart from the client. */
-export type ClientEnvironment = Pick<World, 'clock' | 'random' | 'warn' | 'zone' | 'normalizeStack'> & {
+export type ClientEnvironment = Pick<
+  World,
+  'clock' | 'random' | 'warn' | 'zone' | 'normalizeStack' | 'asyncContext'
+> & {
   readonly signals: Signals
   /** This client's name in lock and job listings. */
   readonly name?: string

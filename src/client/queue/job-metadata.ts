@@ -6,7 +6,7 @@
  */
 import { DEFAULT_ATTEMPTS } from '../../platform/base/index.ts'
 import { DEFAULT_NAMES, type JobDefaults } from '../../protocol/wire/index.ts'
-import type { RunMetadata } from './steps/format.ts'
+import type { RunMetadata } from './steps/metadata.ts'
 
 /** A job's metadata, stored under `about/ID`. */
 export type JobMetadata = RunMetadata & {
@@ -128,7 +128,7 @@ export function pushed(options: AttemptOptions, place: Partial<JobMetadata>): Jo
 
 /** The job waits until `atMs` after an attempt, and then joins the back. */
 export function delayedUntil(
-  { front: _front, suspension: _suspension, ...metadata }: JobMetadata,
+  { front: _front, suspension: _suspension, headerMissingMs: _missingMs, ...metadata }: JobMetadata,
   atMs: number,
 ): JobMetadata {
   return { ...metadata, atMs }
@@ -147,7 +147,15 @@ export function requeued(metadata: JobMetadata, stored: StoredMetadata | undefin
 /** A delayed job becomes ready. With its start time, the next claim would delay it again. */
 export function promoted(stored: StoredMetadata): JobMetadata {
   const { atMs: _atMs, ...metadata } = stored.value
+  if (metadata.suspension !== undefined) metadata.suspension = { ...metadata.suspension, isPromoted: true }
   return withAttempts(metadata, stored.version, attemptsOf(stored))
+}
+
+/** A step has finished, so the running attempt counts as the first. Undefined if it does already. */
+export function progressed(stored: StoredMetadata | undefined): JobMetadata | undefined {
+  if (stored === undefined) return undefined
+  const { failures: _failures, interruptions, ...metadata } = stored.value
+  return attemptsOf(stored) === 1 && interruptions === undefined ? undefined : withAttempts(metadata, stored.version, 1)
 }
 
 /** Another job takes over the key, and waits until `atMs`. */

@@ -58,6 +58,8 @@ import {
 } from './inspection/inspect.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
 import { Sweeper } from './steps/sweep.ts'
+import { QUEUE_RECORDS } from './steps/map.ts'
+import { wakeOperation } from './steps/wake.ts'
 import type { JobQueue } from './types.ts'
 import type { Job } from './worker/job-types.ts'
 import { callbacksOf, jobOf } from './worker/job.ts'
@@ -132,7 +134,7 @@ export function createQueues(given: QueueDependencies): Queues {
     if (all.size >= MAX_CACHED_QUEUES)
       for (const [other, { dispatchers }] of all) if (dispatchers.size === 0) all.delete(other)
     all.set(key, known)
-    return queueOf(parts, known, sound)
+    return Object.assign(queueOf<T, R>(parts, known, sound), { [QUEUE_RECORDS]: known.records })
   }
 }
 
@@ -374,5 +376,6 @@ function operationsOf<T>(
     },
     cancel: (id) => cancelOperation(host, id),
     promote: (id) => promoteOperation(host, id),
+    wake: (id) => wakeOperation(host, id),
   }
 }

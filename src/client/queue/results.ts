@@ -14,7 +14,7 @@ import { followUpOf, stateOf } from './state/job-state.ts'
 /** The limit on a job's result as JSON. It shares a size-limited request with the application's writes. */
 export const MAX_RESULT_BYTES = 262_144
 
-type StoredResult = { readonly result?: unknown; readonly problem?: string }
+export type StoredResult = { readonly result?: unknown; readonly problem?: string }
 
 /** A result that cannot be kept does not fail the job, whose side effects have already happened. */
 export function resultRecordOf(warnSparingly: Warn, result: unknown): Uint8Array {

@@ -90,7 +90,7 @@ export interface JobQueue<T, R = unknown> {
   list<State extends JobState = JobState>(
     options?: ListJobsOptions<State>,
   ): AsyncIterable<JobStatus<T> & { readonly state: State }>
-  /** Ends the delay of a job, a retry or an `afterActive` value. Resolves with false if nothing with this id is delayed. */
+  /** Ends the delay of a job, a retry, a `job.sleep` or an `afterActive` value. Resolves with false if there is none. */
   promote(id: string, options?: CallOptions): Promise<boolean>
   /**
    * Cancels a waiting or delayed job, including one awaiting a retry, and resolves with whether there was one. An active
@@ -239,5 +239,15 @@ export interface JobQueue<T, R = unknown> {
      * ```
      */
     promote(id: string): Operation<boolean>
+    /**
+     * Returns a transaction operation that makes a job in `job.waitFor` check again. Its result is whether the job was
+     * suspended there. Any other job finds the event by itself. Experimental.
+     *
+     * ```ts
+     * const payments = client.with({ prefix: 'payments/' })
+     * await client.txn().do(payments.op.put('7', 'paid'), client.queue('orders').op.wake('7')).commit()
+     * ```
+     */
+    wake(id: string): Operation<boolean>
   }
 }

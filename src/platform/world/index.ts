@@ -99,6 +99,8 @@ export interface World {
   readonly openStore?: (directory: string, done: Done<Store>) => void
   /** Removes what differs between runs from a stack trace that is to be stored. Undefined outside the simulator. */
   readonly normalizeStack?: (stack: string) => string
+  /** Carries a value across `await`, as `AsyncLocalStorage` does. Undefined outside Node.js. */
+  readonly asyncContext?: { run<R>(value: unknown, body: () => R): R; getStore(): unknown }
   /** Reports that a coverage probe was hit. Undefined outside the lab. */
   readonly probe?: (name: ProbeName) => void
   /** Records OpenTelemetry spans of calls. Undefined if the application does not use OpenTelemetry. */

@@ -15,7 +15,14 @@ const WARNINGS = [
   ['`prefix-overlap`', 'A view lies in a queue’s prefix, where workers may run its keys as jobs and delete them.'],
   ['`byte-order`', 'A condition orders numbers by their bytes, by which 9 is greater than 10.'],
   ['`transform-repeats`', 'A schema’s transform changes a value each time it is read and written back.'],
-  ['`operation-dropped`', 'A transaction lacks a step that it was given, for example after a second `do`.'],
+  [
+    '`operation-dropped`',
+    'A transaction lacks an operation that it was given, for example after a second `do`, or a job has not awaited a step.',
+  ],
+  [
+    '`step-delayed`',
+    'A job with steps waits longer than it should: an event came without `op.wake`, or I/O is outside a step.',
+  ],
   ['`SKEIN_DEVICES`', 'The application could not issue a token to an offline client.'],
   ['an error code', 'An error in the background, for example in a worker without `onError`.'],
 ]

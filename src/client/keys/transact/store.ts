@@ -87,7 +87,7 @@ export function storeOf(clientOf: () => Pick<KeyCalls, 'range' | 'txn'>, space: 
   }
 }
 
-const mayCoalesce = ({ compares, operations, limits }: Proposal<unknown>): boolean =>
+export const mayCoalesce = ({ compares, operations, limits }: Proposal<unknown>): boolean =>
   limits === undefined &&
   compares.length + operations.length <= MAX_COALESCED_ITEMS &&
   operations.every(({ prepare }) => prepare === undefined) &&

@@ -10,6 +10,7 @@ import { footprintOf, WriteSet, type Footprint } from '../../keys/footprint.ts'
 import { claimText, lost, type Claim, type ClaimRequest } from '../claims.ts'
 import { commitFenced, hasCode, type Session } from '../session.ts'
 import { leaveBatch, rewriteClaim, rewriteValue } from '../state/claimed.ts'
+import { removeRun } from '../state/runs.ts'
 import type { Completion, Ending } from '../worker/attempt.ts'
 import {
   completeAlone,
@@ -34,7 +35,7 @@ export class ClaimWriter {
   /** Resolves when the writes so far have been answered. */
   lastWrite: Promise<unknown> | undefined
   readonly #session: Session
-  readonly #claim: Claim
+  #claim: Claim
   #packedIn: string | undefined
   /** The backoff counts from the first try to record a failure. */
   #failedMs: number | undefined
@@ -46,16 +47,26 @@ export class ClaimWriter {
     this.#packedIn = claim.batch
   }
 
+  /** The claim as this attempt's steps have left it. */
+  get claim(): Claim {
+    return this.#claim
+  }
+
+  /** Notes what a write of the journal has changed. */
+  advance(change: Partial<Pick<Claim, 'about' | 'batch' | 'steps'>>): void {
+    this.#claim = { ...this.#claim, ...change }
+  }
+
   /** Resolves with whether the job was dead-lettered. Rejects with `lease-lost`, writing nothing, if the claim is lost. */
   async end(ending: Ending, earlierJobs?: Promise<unknown>): Promise<boolean> {
-    const [session, claim] = [this.#session, this.#claim]
-    return this.#inOrder(async () => {
+    return this.inOrder(async () => {
+      const [session, claim] = [this.#session, this.#claim]
       if (earlierJobs !== undefined) await earlierJobs
       if (ending.type === 'complete') {
         if (!(await completeAlone(session, finishedJobOf(session, claim, ending)))) throw lost(claim.job.key)
         return false
       }
-      await this.#unpack()
+      await this.unpack()
       if (ending.type === 'requeue') return writeRequeue(session, claim, ending).then(() => false)
       this.#failedMs ??= session.world.clock.wallMs()
       return writeFailure(session, claim, ending, this.#failedMs)
@@ -64,7 +75,7 @@ export class ClaimWriter {
 
   /** Writes progress into the claim, and resolves with false if that is lost. A newer report replaces an unsent one. */
   async progress(json: string | undefined): Promise<boolean> {
-    this.#unsentProgress ??= { json, written: this.#inOrder(async () => this.#writeProgress()) }
+    this.#unsentProgress ??= { json, written: this.inOrder(async () => this.#writeProgress()) }
     this.#unsentProgress.json = json
     return this.#unsentProgress.written
   }
@@ -72,8 +83,8 @@ export class ClaimWriter {
   /** Replaces the job's value, and resolves with false if the claim is lost. */
   async setValue(bytes: Uint8Array): Promise<boolean> {
     const [session, claim] = [this.#session, this.#claim]
-    return this.#inOrder(async () => {
-      await this.#unpack()
+    return this.inOrder(async () => {
+      await this.unpack()
       const isHeld = await commitFenced(session, claim, [rewriteValue(session.records, claim, bytes)])
       // A retry, a delay and the records of a finished job write the value from here.
       if (isHeld) claim.job.bytes = bytes
@@ -86,7 +97,7 @@ export class ClaimWriter {
     const { sinceMs } = this.#claim
     const put = rewriteClaim(records, this.#claim, claimText(mark, sinceMs, this.#unsentProgress?.json))
     this.#unsentProgress = undefined
-    await this.#unpack()
+    await this.unpack()
     try {
       return await commitFenced(this.#session, this.#claim, [put])
     } catch (error) {
@@ -97,14 +108,14 @@ export class ClaimWriter {
     }
   }
 
-  async #inOrder<T>(write: () => Promise<T>): Promise<T> {
+  async inOrder<T>(write: () => Promise<T>): Promise<T> {
     const written = Promise.resolve(this.lastWrite).then(write)
     this.lastWrite = written.catch(() => undefined)
     return written
   }
 
-  /** Gives a packed job its own keys and claim, which everything but completion needs. */
-  async #unpack(): Promise<void> {
+  /** Gives a packed job its own keys and claim, which everything but completion needs. Call it within `inOrder`. */
+  async unpack(): Promise<void> {
     const { client, records } = this.#session
     if (this.#packedIn === undefined) return
     const unpack = leaveBatch(records, 'unpack', this.#packedIn, [this.#claim.job.key])
@@ -204,6 +215,7 @@ function footprintOfJob(
 ): Footprint {
   const footprint = footprintOf(operations.map(({ request }) => request))
   footprint.operations += claim.batch === undefined ? OWN_OPERATIONS : kept.length / OPERATIONS_PER_NESTED_TXN
+  footprint.operations += removeRun(records, claim.about?.value.run).length
   for (const { value } of kept) footprint.sizeBytes += value.length
   if (!withOwnKeys) return footprint
   // Another handler may push a job with this id, or compare this claim.

@@ -118,6 +118,8 @@ export async function completeAlone(session: Session, job: FinishedJob): Promise
       hasLeases = true
       return (await writeOne(session, { ...job, kept })).succeeded
     } catch (error) {
+      // Without its result, the parent would take the child for cancelled.
+      if (job.claim.about?.value.parent !== undefined && hasCode(error, 'quota-exceeded')) throw error
       const isRefused = hasCode(error, 'quota-exceeded', 'request-too-large', 'lease-not-found', 'permission-denied')
       if (!isRefused && !isKeyTooLong(error) && (hasLeases || isTransient(error))) throw error
     }

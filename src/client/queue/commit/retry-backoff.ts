@@ -52,7 +52,7 @@ export async function writeFailure(
 }
 
 /** Jitter only shortens the backoff, and comes after the cap, so that jobs at the cap spread out too. */
-function retryDelayMs({ world, settings }: Session, policy: JobMetadata, failures: number): number {
+export function retryDelayMs({ world, settings }: Session, policy: JobMetadata, failures: number): number {
   const { backoffMs, backoffFactor, maxBackoffMs = MAX_BACKOFF_MS, jitter = settings.defaults?.jitter } = policy
   // The power may overflow, and zero times infinity is not a number.
   const cappedMs = backoffMs === 0 ? 0 : Math.min(maxBackoffMs, backoffMs * backoffFactor ** (failures - 1))

@@ -314,7 +314,9 @@ async function admit(
 function obstacleTo(claim: Claim, nowMs: number): FailedEnding | Requeue | undefined {
   const about = claim.about?.value
   if (about === undefined) return undefined
-  if (about.atMs !== undefined && about.atMs > nowMs) return { type: 'requeue', atMs: about.atMs }
+  // A suspended run checks its own deadlines, and may have missed an `op.wake` while it was ready.
+  if (about.atMs !== undefined && about.atMs > nowMs && about.suspension === undefined)
+    return { type: 'requeue', atMs: about.atMs }
   if (attemptOf(claim) <= about.attempts + freeStallsOf(about, attemptOf(claim))) return undefined
   return { type: 'fail', error: 'each time the worker that had the job was lost' }
 }

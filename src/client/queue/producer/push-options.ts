@@ -80,10 +80,17 @@ export type PushOutcome = {
   readonly isNew: boolean
 }
 
-/** Push options plus `atMs`, an internal form of the `at` date in Unix milliseconds. */
-export type PushTimes = PushOptions & { readonly atMs?: number; readonly afterActive?: boolean }
+/** The option with which `job.map` names a child's parent. */
+export const PARENT: unique symbol = Symbol('parent')
 
-const MAX_DELAY_MS = 3_155_760_000_000
+/** Push options plus `atMs`, an internal form of the `at` date in Unix milliseconds. */
+export type PushTimes = PushOptions & {
+  readonly atMs?: number
+  readonly afterActive?: boolean
+  readonly [PARENT]?: JobMetadata['parent']
+}
+
+export const MAX_DELAY_MS = 3_155_760_000_000
 
 export const hasRetryOptions = (options: PushOptions): boolean =>
   RETRY_OPTIONS.some((name) => typeof options[name] === 'number')
@@ -115,6 +122,7 @@ export function metadataOfPush(id: string, options: PushTimes, nowMs: number): J
     ...(atMs !== undefined && { atMs }),
     ...(group !== undefined && { group }),
     ...(options.afterActive === true && { afterActive: true }),
+    ...(options[PARENT] && { parent: options[PARENT] }),
   })
 }
 

@@ -11,6 +11,7 @@ import { metadataOf, type Claim } from '../claims.ts'
 import { inherited, replaced, type DeadJobMetadata, type JobMetadata } from '../job-metadata.ts'
 import type { Records } from '../key-layout.ts'
 import { packedOperation } from '../packed.ts'
+import { removeRun } from './runs.ts'
 import { branch, delay, exists, missing, removeJob, type JobTransition, type Writes } from './transition.ts'
 
 /** Only a job with a custom id can be replaced. */
@@ -54,11 +55,16 @@ export function completionGuards(records: Records, completed: readonly Completed
   return guards
 }
 
+function removeClaimed(records: Records, { job, about }: Claim, sections: readonly ('jobs' | 'claims')[]): Writes {
+  const removal = removeJob(records, job.key, sections)
+  return about?.value.run === undefined ? removal : [...removal, ...removeRun(records, about.value.run)]
+}
+
 /** Completes a job with keys of its own. */
 export function complete(records: Records, completed: CompletedClaim, nowMs: number): Writes {
   const { claim, hasSuccessor, expectsFollowUp } = completed
   // The job goes before its claim, or the servers would index it as free in between.
-  const removal = removeJob(records, claim.job.key, ['jobs', 'claims'])
+  const removal = removeClaimed(records, claim, ['jobs', 'claims'])
   if (claim.about === undefined || hasSuccessor) return removal
   if (!expectsFollowUp) return [...removal, records.about.op.delete(claim.job.key)]
   return [...removal, ...releaseMetadata(records, claim, nowMs)]
@@ -97,7 +103,7 @@ export function addSuccessor(
 export function retryAt(records: Records, claim: Claim, metadata: JobMetadata, atMs: number, nowMs: number): Writes {
   const { key: id, bytes } = claim.job
   const retry = [records.about.op.put(id, metadata), ...delay(records, id, bytes, atMs)]
-  const next = unlessFollowedUp(records, claim, nowMs, retry, removeJob(records, id, []))
+  const next = unlessFollowedUp(records, claim, nowMs, retry, removeClaimed(records, claim, []))
   return [records.jobs.op.delete(id), records.claims.op.delete(id), ...next]
 }
 

@@ -7,7 +7,7 @@
  *   claimed.ts       complete, retry, requeue and dead-letter
  *   finished.ts      dead jobs and retained records, which are no states: they stay beside a later job with their id
  *   segments.ts      packed jobs
- *   runs.ts          durable steps
+ *   runs.ts          durable steps, with wake.ts
  *   reverted.ts      undo
  *
  * `state-table.long.test.ts` has the result of every call in every state.

@@ -16,6 +16,9 @@ type Cell = {
   id: string
   /** The claim on the job, while it is active. */
   job?: Job<string> | undefined
+  /** Resolves when the worker of a run has let go of it. */
+  stopped?: Promise<void>
+  isSuspending?: boolean
 }
 type Action = (cell: Cell) => Promise<unknown>
 
@@ -49,30 +52,79 @@ async function pushPacked(cell: Cell): Promise<void> {
   assert.equal((await cell.client.range({ prefix: `${cell.name}/segments/` })).count, 1)
 }
 
+/** Like `take`, but a worker has the job, and has run a step. It claims no other. */
+const run: Action = async (cell) =>
+  new Promise((resolve) => {
+    const handle = async (job: Job<string>): Promise<void> => {
+      await job.step('first', () => 1)
+      resolve((cell.job = job))
+      await new Promise((ended) => job.signal.addEventListener('abort', () => ended(void worker.stop())))
+      // A handler that continues after a suspension has its run woken.
+      if (cell.isSuspending === true) await new Promise(() => undefined)
+    }
+    const worker = cell.queue.work(handle, { onError: () => undefined })
+    cell.stopped = worker.stopped
+  })
+const suspend = (wait: (job: Job<string>, cell: Cell) => Promise<unknown>): Action =>
+  end(async (job, cell) => {
+    cell.isSuspending = true
+    await Promise.race([wait(job, cell), cell.stopped])
+  })
+const sleep = suspend(async (job) => job.sleep('nap', '1h'))
+const backOff = suspend(async (job) => job.step('second', (step) => step.fail('broken', LATER)))
+const waitFor = suspend(async (job, { client }) =>
+  job.waitFor('event', async (tx) => tx.get(client.with({ prefix: 'events/' }), job.id), { timeout: '1h' }),
+)
+const map = suspend(async (job, { client, name }) => job.map('all', client.queue(`children-of-${name}`), [1, 2]))
+const wake: Action = async (cell) => commit(cell, cell.queue.op.wake(cell.id))
+
 /** The ways into each state. They must all behave alike. */
 const STATES = {
   absent: [[]],
-  waiting: [[push('old')], [push('first'), take, complete, push('old')]],
+  waiting: [[push('old')], [push('first'), take, complete, push('old')], [push('old'), run, waitFor, wake]],
   delayed: [
     [push('old', LATER)],
     [push('old'), take, fail],
     [push('first'), take, push('old', { ...DEBOUNCED, ...LATER }), complete],
+    [push('old'), run, sleep],
+    [push('old'), run, backOff],
+  ],
+  /** A run in `waitFor` or `map`. */
+  suspended: [
+    [push('old'), run, waitFor],
+    [push('old'), run, map],
   ],
   active: [[push('old'), take]],
+  activeRun: [[push('old'), run]],
+  followedRun: [[push('old'), run, follow]],
   followed: [
     [push('old', DEBOUNCED), take, follow],
     [push('old'), take, follow],
   ],
   requeued: [[push('old', DEBOUNCED), take, follow, requeue]],
   successor: [[push('first'), take, succeed(LATER)]],
-  dead: [[push('old'), take, kill]],
+  dead: [
+    [push('old'), take, kill],
+    [push('old'), run, kill],
+  ],
   secondRun: [[push('first'), take, kill, push('old')]],
   done: [[push('old'), take, complete]],
   inSegment: [[pushPacked]],
   inBatch: [[pushPacked, take]],
 } as const satisfies Record<string, readonly (readonly Action[])[]>
 type State = keyof typeof STATES
-type Row<Cells = Readonly<Record<State, string>>> = {
+
+/** A run behaves like any other job, unless a row has a cell for it. */
+const RUN_STATES = { suspended: 'delayed', activeRun: 'active', followedRun: 'followed' } as const
+type RunState = keyof typeof RUN_STATES
+type AllCells = Readonly<Record<Exclude<State, RunState>, string> & Partial<Record<RunState, string>>>
+
+function withRuns(cells: Partial<AllCells>): Partial<AllCells> {
+  const alike = Object.entries(RUN_STATES).filter(([, like]) => like in cells)
+  return { ...Object.fromEntries(alike.map(([state, like]) => [state, cells[like]])), ...cells }
+}
+
+type Row<Cells = AllCells> = {
   /** They are equivalent. */
   readonly calls: readonly Action[]
   /** Each is `RESULT: RUNS`, or only the result if the call changes nothing. */
@@ -94,7 +146,7 @@ const pushes = (options: object): readonly Action[] => [
 ]
 
 /** The values that run in each state if no call changes it. `~` marks one that is not due yet. */
-const UNCHANGED: Readonly<Record<State, string>> = {
+const UNCHANGED: AllCells = {
   absent: '',
   waiting: 'old',
   delayed: '~old',
@@ -111,7 +163,7 @@ const UNCHANGED: Readonly<Record<State, string>> = {
 
 /** The cells of a row whose call has this result, and changes nothing, in most states. */
 const mostly = (result: string, others: Partial<Row['cells']> = {}): Row['cells'] => ({
-  ...(Object.fromEntries(Object.keys(STATES).map((state) => [state, result])) as Row['cells']),
+  ...(Object.fromEntries(Object.keys(UNCHANGED).map((state) => [state, result])) as Row['cells']),
   ...others,
 })
 
@@ -232,6 +284,8 @@ row('promote', {
   }),
 })
 
+row('op.wake', { calls: [wake], cells: mostly('false', { suspended: 'true: old' }) })
+
 row('dead.retry', {
   calls: [async ({ queue, id }) => queue.dead.retry(id)],
   cells: mostly('not-found', { dead: '-: old', secondRun: 'already-exists' }),
@@ -273,6 +327,25 @@ partialRow('job.requeue', {
 partialRow('job.setValue', {
   calls: [end(async (job) => job.setValue('set').then(async () => job.requeue()))],
   cells: { active: '-: set', followed: '-: set ~next', inBatch: '-: set' },
+})
+
+partialRow('job.step', {
+  calls: [
+    async ({ job }) => job?.step('second', () => 2),
+    async ({ job }) => job?.step('second', async (step) => step.transact(() => 2)),
+  ],
+  cells: {
+    active: 'invalid-request',
+    followed: 'invalid-request',
+    inBatch: 'invalid-request',
+    activeRun: '2',
+    followedRun: '2',
+  },
+})
+
+partialRow('a suspension', {
+  calls: [sleep, backOff, waitFor, map],
+  cells: { activeRun: '-: ~old', followedRun: '-: ~next' },
 })
 
 partialRow('a successor', {
@@ -350,6 +423,8 @@ async function play({ clients: [client] }: Scene, name: string, way: readonly Ac
   const result = await outcomeOf(call(cell))
   await listed(cell)
   const runs = await drain(cell)
+  // A dead job keeps its steps.
+  await cell.queue.dead.delete(cell.id)
   const keys = (await client.range({ prefix: `${name}/` })).kvs.map(({ key }) => text(key))
   const left = keys.filter((key) => !/\/(settings|workers|done|results|dead|why)\b/.test(key))
   return [`${result}: ${runs}`, ...left].join(' ').trim()
@@ -364,13 +439,13 @@ function partialRow(title: string, { calls, cells, needsFeatureLevel }: Row<Part
     clusterTest(
       isServed ? title : `${title}, if clients choose`,
       async (scene) => {
-        const plays = (Object.entries(cells) as [State, string][])
+        const plays = (Object.entries(withRuns(cells)) as [State, string][])
           .filter(([state]) => isServed || (state !== 'inSegment' && state !== 'inBatch'))
           .flatMap(([state, cell]) =>
             STATES[state].flatMap((way, i) =>
               calls.map(async (call, j) => {
                 const name = `${state}-${i}-${j}`
-                const wanted = cell.includes(':') ? cell : `${cell}: ${UNCHANGED[state]}`.trim()
+                const wanted = cell.includes(':') ? cell : `${cell}: ${withRuns(UNCHANGED)[state]}`.trim()
                 const found = await play(scene, name, way, call).catch(String)
                 return found === wanted ? [] : [`${name}: "${found}" instead of "${wanted}"`]
               }),

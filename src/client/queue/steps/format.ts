@@ -10,26 +10,6 @@
 import { crc32, toHex, utf8 } from '../../../platform/base/index.ts'
 import type { JobFailure } from '../job-failure.ts'
 
-/** The fields that steps add to a job's metadata. */
-export type RunMetadata = {
-  readonly run?: string
-  /** Why the job was last delayed. It is current only while the job is delayed. */
-  readonly suspension?: Suspension
-  /** The job whose `map` has pushed this one. */
-  readonly parent?: { readonly queue: string; readonly id: string }
-  /** How long the handler may await something other than a step before the run is suspended. */
-  readonly lingerMs?: number
-  /** Since when workers have found no header. */
-  readonly headerMissingMs?: number
-}
-
-export type Suspension = {
-  /** Whether the run is in `waitFor` or `map`, so that `op.wake` applies. */
-  readonly isWakeable: boolean
-  /** The earliest sleep or backoff, which `promote` ends. */
-  readonly timer?: { readonly name: string; readonly untilMs: number }
-}
-
 export type RunHeader = {
   readonly id: string
   /** The job's push time, marked by `markPushTime`. */

@@ -1,8 +1,8 @@
 /** The public types of durable steps. */
 import type { Duration } from '../../durations.ts'
 import type { TransactionFunction } from '../../keys/transact/types.ts'
+import type { Operation } from '../../keys/transaction.ts'
 import type { PushOptions } from '../producer/push-options.ts'
-import type { JobQueue } from '../types.ts'
 
 /** What JSON makes of a `V`: a `Date` becomes a string, and methods are dropped. `never` if a step may not return it. */
 export type AsJson<V> = unknown extends V
@@ -24,7 +24,7 @@ export type AsJson<V> = unknown extends V
           : { [K in keyof V as unknown extends V[K] ? K : V[K] extends CallableFunction ? never : K]: AsJson<V[K]> }
 
 /** What the body of a step gets. */
-export interface Step {
+export interface StepContext {
   /** The same in every attempt of this step, and in no other step or run. Pass it to external services. */
   readonly idempotencyKey: string
   /** The attempt number, from 1. Thrown errors count; lost workers count for the job. */
@@ -59,6 +59,14 @@ export type WaitForOptions = {
   readonly everyMs?: number
 }
 
+/** A `JobQueue<T, R>` of the parent's space, as `job.map` takes it. */
+export type ChildQueue<T, R> = {
+  /** Pushes the children. */
+  readonly op: { push(value: T, options?: PushOptions): Operation<string> }
+  /** Gives the types of their values and results. */
+  take(): Promise<{ readonly value: T; completeWith(result: R): Promise<void> }>
+}
+
 /** The push options of the children of `job.map`. `keepResult` must outlast the slowest child. Default: `'30d'`. */
 export type MapOptions<T> = Omit<PushOptions, 'id'> & {
   /** Returns the options of one child, which override the shared ones. */
@@ -88,7 +96,7 @@ export type ChildOutcome<R> =
  * Durable steps, for the handlers of `work`. After a crash or a wait the handler runs again from the top, and finished
  * steps return their stored outcomes. Names are unique within a job. Experimental.
  */
-export interface Steps {
+export interface JobSteps {
   /**
    * Runs `body` at least once, stores its result as JSON, and resolves with that. Rejects with a `StepError` after the
    * step's last attempt.
@@ -100,7 +108,7 @@ export interface Steps {
    * })
    * ```
    */
-  step<V>(name: string, body: (step: Step) => V | PromiseLike<V>, options?: StepOptions): Promise<AsJson<V>>
+  step<V>(name: string, body: (step: StepContext) => V | PromiseLike<V>, options?: StepOptions): Promise<AsJson<V>>
   /** Waits without a worker: for a time such as `'3d'`, for milliseconds, or until a date. `promote` ends it early. */
   sleep(name: string, time: Duration | number | Date): Promise<void>
   /**
@@ -120,7 +128,7 @@ export interface Steps {
   /** Pushes a child job for each value, waits without a worker until all have ended, and resolves with their outcomes. */
   map<T, R>(
     name: string,
-    queue: JobQueue<T, R>,
+    queue: ChildQueue<T, R>,
     values: readonly T[],
     options?: MapOptions<T>,
   ): Promise<ChildOutcome<AsJson<R>>[]>

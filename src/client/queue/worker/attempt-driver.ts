@@ -1,12 +1,21 @@
 /** Drives one attempt: turns timers, the lease and the store's answers into events, and carries out the effects. */
-import { failure, SkeinError } from '../../../platform/base/index.ts'
+import { failure, handleRejection, SkeinError } from '../../../platform/base/index.ts'
 import { isTransient } from '../../wait-scope.ts'
 import { lost, metadataOf, type Claim } from '../claims.ts'
 import { ClaimWriter, type PendingCompletion } from '../commit/committer.ts'
 import { explainMalformed } from '../commit/completion.ts'
 import { backoffMs, hasCode, pause, release, retain, type Session } from '../session.ts'
+import { wakeParent } from '../steps/wake.ts'
 import { CLAIMED, isReleased, transition } from './attempt.ts'
-import type { AttemptEffect, AttemptEvent, AttemptNotice, AttemptState, Ending } from './attempt.ts'
+import type {
+  AttemptEffect,
+  AttemptEvent,
+  AttemptNotice,
+  AttemptState,
+  Completion,
+  Ending,
+  FailedEnding,
+} from './attempt.ts'
 import { outcomeOf, type AttemptOutcome } from './events.ts'
 import { warnOf } from './reporting.ts'
 
@@ -24,6 +33,12 @@ export interface AttemptOwner {
   flushWrites(): Promise<unknown> | undefined
 }
 
+/** The steps of an attempt (`../steps/run-driver.ts`), which then decide when its handler counts as settled. */
+type AttemptRun = {
+  hold(call: Promise<unknown>): void
+  onSettled(ending: Completion | FailedEnding): void
+}
+
 /** How long a handler has to react to its signal before it counts as hung. */
 const GRACE_MS = 1_000
 const DISOWNED = { complete: 'the job is done', fail: 'the job has failed', requeue: 'the job was requeued' } as const
@@ -37,6 +52,8 @@ export class AttemptDriver {
   malformed: SkeinError | undefined
   /** The call of `job.transact` that is under way. */
   transaction: Promise<unknown> | undefined
+  /** Exists once the job has steps. */
+  run: AttemptRun | undefined
   #state: AttemptState = CLAIMED
   /** Hears of an attempt that ends before any slot has it, because lost workers have used up the job's attempts. */
   #standIn: OutcomeListener | undefined
@@ -83,6 +100,8 @@ export class AttemptDriver {
     this.#state = state
     if (state.type === 'parked' && event.type === 'rejected') this.#onParked(event.error)
     if (state.type === 'ended' && before.type !== 'ended') this.#onEnded()
+    if (event.type === 'committed' && 'ending' in before && (event.isDead || before.ending.type === 'complete'))
+      this.#onJobEnded()
     if (state.handler !== before.handler) this.#onHandlerChange()
     for (const effect of effects) this.#perform(effect)
     for (const waiter of this.#waiters.splice(0)) {
@@ -110,18 +129,24 @@ export class AttemptDriver {
     const before = this.#state
     this.dispatch({ type: 'called', ending })
     const isAccepted = this.#state !== before
-    if (isAccepted && ending.type !== 'requeue') return this.#awaitAnswer(ending)
+    if (isAccepted && ending.type !== 'requeue') return this.holding(this.#awaitAnswer(ending))
     const hasTimedOut = ending.type === 'fail' && hasCode(this.#abortReason?.(), 'timed-out')
     if (ending.type !== 'requeue' && !hasTimedOut) throw lost(this.claim.job.key)
     return this.until(isReleased)
   }
 
   async reportProgress(json: string | undefined): Promise<void> {
-    if (!(await this.writer.progress(json))) this.#onFenced()
+    if (!(await this.holding(this.writer.progress(json)))) this.#onFenced()
   }
 
   async setValue(bytes: Uint8Array): Promise<void> {
-    if (!(await this.writer.setValue(bytes))) this.#onFenced()
+    if (!(await this.holding(this.writer.setValue(bytes)))) this.#onFenced()
+  }
+
+  /** Keeps a run from being suspended during one of the job's calls. */
+  holding<T>(call: Promise<T>): Promise<T> {
+    this.run?.hold(call)
+    return call
   }
 
   #onFenced(): never {
@@ -194,6 +219,12 @@ export class AttemptDriver {
     release(session, this)
   }
 
+  /** If the wake-up fails, the parent's poll finds this child. */
+  #onJobEnded(): void {
+    const { job, about } = this.claim
+    if (about?.value.parent !== undefined) handleRejection(wakeParent(this.session, job.key, about.value.parent))
+  }
+
   #perform(effect: AttemptEffect): void {
     if (effect.type === 'write') this.#scheduleWrite(effect.ending, effect.rejections)
     else if (effect.type === 'abort') this.#abort(() => effect.reason)
@@ -212,7 +243,7 @@ export class AttemptDriver {
     if (ending.type !== 'complete' || this.#state.type === 'requested' || this.owner === undefined)
       return this.#write(ending)
     return this.owner.defer({
-      claim: this.claim,
+      claim: this.writer.claim,
       completion: ending,
       slot: this.owner,
       onCommitted: () => this.dispatch({ type: 'committed', isDead: false }),

@@ -20,7 +20,8 @@
  */
 import { invariant } from '../../../platform/base/index.ts'
 import type { Proposal } from '../../keys/transact/store.ts'
-import type { Operation } from '../../keys/transaction.ts'
+import type { Comparison, Operation } from '../../keys/transaction.ts'
+import type { RunMetadata } from '../steps/metadata.ts'
 
 export type Completion = {
   readonly type: 'complete'
@@ -40,7 +41,14 @@ export type FailedEnding = {
   readonly delayMs?: number
 }
 /** Counts no attempt. With `atMs`, the job joins the back at that time. */
-export type Requeue = { readonly type: 'requeue'; readonly atMs?: number; readonly interruptions?: number }
+export type Requeue = {
+  readonly type: 'requeue'
+  readonly atMs?: number
+  readonly interruptions?: number
+  /** What a run stores with its delay, which applies only if the `guards` hold. */
+  readonly run?: RunMetadata
+  readonly guards?: readonly Comparison[]
+}
 
 /** The write that ends an attempt. */
 export type Ending = Completion | FailedEnding | Requeue
@@ -66,8 +74,8 @@ export type AttemptEvent =
   | { readonly type: 'declined'; readonly ending: FailedEnding | Requeue }
   /** The application has called `complete`, `fail` or `requeue`. */
   | { readonly type: 'called'; readonly ending: Ending }
-  /** The handler has returned or thrown. */
-  | { readonly type: 'settled'; readonly ending: Completion | FailedEnding }
+  /** The handler has returned or thrown, or is suspended. */
+  | { readonly type: 'settled'; readonly ending: Ending }
   /** The job's time limit, or the deadline of `stop`, has passed. */
   | { readonly type: 'timed-out'; readonly ending: FailedEnding | Requeue; readonly reason: unknown }
   /** The handler's time to react to its signal is over. */
@@ -83,6 +91,7 @@ export type AttemptNotice =
   | { readonly type: 'threw-late'; readonly error: unknown }
   | { readonly type: 'failure-recorded'; readonly error: unknown; readonly isDead: boolean }
   | { readonly type: 'failure-unrecorded'; readonly error: unknown; readonly rejection: unknown }
+  | { readonly type: 'step-retried'; readonly step: string; readonly error: unknown }
   | { readonly type: 'lost' | 'operations-dropped' }
 
 export type AttemptEffect =
@@ -169,7 +178,7 @@ function onCalled(state: AttemptState, ending: Ending): Transition {
   ]
 }
 
-function onSettled(state: AttemptState, ending: Completion | FailedEnding): Transition {
+function onSettled(state: AttemptState, ending: Ending): Transition {
   if (state.handler === 'none' || state.handler === 'settled') return [state]
   if (state.type === 'held') return commit('settled', ending)
   const settled = { ...state, handler: 'settled' } as const

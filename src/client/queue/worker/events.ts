@@ -20,8 +20,20 @@ export type AttemptOutcome =
       /** Why the attempt failed. */
       readonly error: unknown
     }
+  | {
+      /** An attempt of one of the job's steps has failed, and that is committed. */
+      readonly type: 'step-failed'
+      /** The step's name. */
+      readonly step: string
+      /** The number of the step's attempt, from 1. */
+      readonly attempt: number
+      /** If false, the handler gets a `StepError`. */
+      readonly willRetry: boolean
+      /** What the step threw. */
+      readonly error: unknown
+    }
 
-/** What a worker passes to `onEvent`. A requeue has no event. */
+/** What a worker passes to `onEvent`. A requeue or a suspension has no event. */
 export type WorkerEvent<T, R = unknown> = AttemptOutcome & {
   /** The job, as its handler got it. */
   readonly job: Job<T, R>

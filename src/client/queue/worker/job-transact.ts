@@ -15,7 +15,7 @@ export function transactJob<R>(
   body: TransactionFunction<R>,
   options: CallOptions | undefined,
 ): Promise<R> {
-  const running: Promise<R> = run(attempt, body, options).finally(() => {
+  const running: Promise<R> = attempt.holding(run(attempt, body, options)).finally(() => {
     if (attempt.transaction === running) attempt.transaction = undefined
   })
   attempt.transaction ??= running

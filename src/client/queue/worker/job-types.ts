@@ -3,9 +3,10 @@ import type { Duration } from '../../durations.ts'
 import type { TransactionFunction } from '../../keys/transact/types.ts'
 import type { Comparison, Operation } from '../../keys/transaction.ts'
 import type { CallOptions } from '../../rpc/index.ts'
+import type { JobSteps } from '../steps/types.ts'
 
 /** A job that a worker has claimed. `T` is the type of its value, and `R` that of its result. */
-export interface Job<T, R = unknown> {
+export interface Job<T, R = unknown> extends JobSteps {
   /** The job's id, as `push` returned it. */
   readonly id: string
   /** The job's value. Throws `codec-failed` if decoding fails; the job can still be completed or requeued. */
@@ -24,7 +25,8 @@ export interface Job<T, R = unknown> {
    */
   readonly pushedMs: number | undefined
   /**
-   * Aborted once this worker no longer owns the job: its lease was lost, or the job was completed, requeued or failed.
+   * Aborted once this worker no longer owns the job: its lease was lost, or the job was completed, requeued, suspended
+   * or failed.
    */
   readonly signal: AbortSignal
   /** A compare that fences a transaction: it holds only while this worker owns the job. */

@@ -8,6 +8,10 @@ import { warnUnknownOptions } from '../../unknown-options.ts'
 import { attemptOf, maxAttemptsOf, pushTimeField } from '../claims.ts'
 import { pushedMs } from '../key-layout.ts'
 import { checkBoolean, checkDelay } from '../producer/push-options.ts'
+import { callStep } from '../steps/calls.ts'
+import { planMap } from '../steps/map.ts'
+import { planStep } from '../steps/step.ts'
+import { planSleep, planWait } from '../steps/waits.ts'
 import type { Job } from './job-types.ts'
 import type { AttemptDriver } from './attempt-driver.ts'
 import type { WorkerEvent } from './events.ts'
@@ -44,13 +48,14 @@ export function callbacksOf<T>(
 export function jobOf<T>(attempt: AttemptDriver, codec: Codec<T>): Job<T> {
   const { claim, session } = attempt
   const { job, held } = claim
+  const { pushedMs: storedMs } = pushTimeField(claim)
   let decoded: { readonly value: T } | undefined
   return {
     id: job.key,
     token: claim.token,
     attempt: attemptOf(claim),
     maxAttempts: maxAttemptsOf(claim),
-    pushedMs: pushTimeField(claim).pushedMs ?? pushedMs(job.key),
+    pushedMs: storedMs === undefined ? pushedMs(job.key) : Math.floor(storedMs),
     group: claim.about?.value.group,
     held,
     complete: async (...operations) => complete(attempt, undefined, operations),
@@ -71,6 +76,10 @@ export function jobOf<T>(attempt: AttemptDriver, codec: Codec<T>): Job<T> {
         progress === undefined ? undefined : text(encodeValue(json, held.compare.key, progress)),
       )
     },
+    step: (name, body, options) => callStep(attempt, name, () => planStep(body, options)),
+    sleep: (name, time) => callStep(attempt, name, () => planSleep(time)),
+    waitFor: (name, check, options) => callStep(attempt, name, () => planWait(check, options)),
+    map: (name, queue, values, options) => callStep(attempt, name, () => planMap(queue, values, options)),
     // Getters come last: V8 adds each property after one through a slow path.
     get value() {
       decoded ??= { value: decodeValue(codec, job.keyBytes, job.modRevision, job.bytes) }

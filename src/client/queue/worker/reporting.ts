@@ -9,6 +9,7 @@ import type { AttemptNotice } from './attempt.ts'
 export function errorOf({ job }: Claim, notice: AttemptNotice): { readonly error: unknown } | undefined {
   switch (notice.type) {
     case 'failed':
+    case 'step-retried':
     case 'threw-late':
       return notice
     case 'failure-unrecorded':
@@ -31,6 +32,10 @@ export function errorOf({ job }: Claim, notice: AttemptNotice): { readonly error
 export function warnOf({ warnings }: Session, claim: Claim, notice: AttemptNotice): void {
   if (notice.type === 'lost' || notice.type === 'operations-dropped')
     return warnings.dropped.report(new Error(messageOf(errorOf(claim, notice)?.error)))
+  if (notice.type === 'step-retried') {
+    const { error } = describeThrown(notice.error)
+    return warnings.failed.report(new Error(`${claim.job.key}: ${error}. Its step ${notice.step} will be retried.`))
+  }
   if (notice.type !== 'failure-recorded' && notice.type !== 'failure-unrecorded' && notice.type !== 'threw-late')
     return undefined
   const { error, cause } = describeThrown(notice.error)

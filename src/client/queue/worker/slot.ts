@@ -10,6 +10,7 @@ import { DeferredCompletions } from '../commit/deferred-completions.ts'
 import type { GroupCommit } from '../commit/group-commit.ts'
 import { PREFETCH_THRESHOLD, type Dispatcher } from '../dispatch/dispatcher.ts'
 import { backoffMs, mayParkMore, pause } from '../session.ts'
+import { hasSteps, resumeRun } from '../steps/calls.ts'
 import type { AttemptDriver, AttemptOwner } from './attempt-driver.ts'
 import { isReleased, type AttemptEvent, type AttemptState, type Completion, type FailedEnding } from './attempt.ts'
 import { endingOf } from './handler-result.ts'
@@ -152,6 +153,8 @@ const mayReadWrites = ({ hasWaited, hasWritten }: Work): boolean => hasWaited &&
 /** Runs the handler if it may start. Resolves once the slot is free, or has the job's completion to commit. */
 async function runAttempt(work: Work, attempt: AttemptDriver): Promise<void> {
   const { pacer } = attempt.session
+  if (attempt.state.type === 'held' && hasSteps(attempt.claim))
+    await Promise.race([resumeRun(attempt), attempt.until(isReleased)])
   if (attempt.state.type === 'held') pacer.admit(() => void runHandler(work, attempt).then(() => pacer.onSettled()))
   await attempt.until((state) => isCompleting(state) || isSlotFree(work, attempt))
   // Progress that the handler has not awaited goes before the completion.
@@ -183,7 +186,8 @@ async function runHandler(work: Work, attempt: AttemptDriver): Promise<void> {
   lease.renewIfBlocked?.()
   work.hasWaited ||= pacer.turn !== turn
   work.hasWritten ||= ending.type === 'complete' && ending.operations.length > 0
-  attempt.dispatch({ type: 'settled', ending })
+  if (attempt.run === undefined) attempt.dispatch({ type: 'settled', ending })
+  else attempt.run.onSettled(ending)
 }
 
 const isCompleting = (state: AttemptState): boolean => state.type === 'committing' && state.ending.type === 'complete'

@@ -136,7 +136,7 @@ export function startWork(
  * single-attempt job never starts twice, and a poison job that stops its machines cannot move on for ever.
  */
 function interrupt(attempt: AttemptDriver): void {
-  const { attempts, maxStalls = 0, interruptions = 0 } = metadataOf(attempt.claim)
+  const { attempts, maxStalls = 0, interruptions = 0 } = metadataOf(attempt.writer.claim)
   const times = interruptions === 0 ? '' : `, as ${interruptions} before it`
   const reason = new SkeinError(failure('cancelled', `its worker was stopped before the job was done${times}`))
   const isFree = interruptions + 1 < attempts + maxStalls

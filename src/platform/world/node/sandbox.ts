@@ -3,6 +3,7 @@
  * application's bundle may contain a second copy of this file.
  */
 import type { World } from '../index.ts'
+import { asyncContext } from './async-context.ts'
 
 const SANDBOX_KEY = 'skein.sandbox'
 
@@ -21,5 +22,5 @@ export const currentSandbox = (): Sandbox | undefined =>
 /** The World of the sandboxed process, which outlives `stop`. */
 export function sandboxWorld(): (World & { stop(): void }) | undefined {
   const world = currentSandbox()?.world
-  return world && { ...world, stop() {} }
+  return world && { ...world, asyncContext, stop() {} }
 }

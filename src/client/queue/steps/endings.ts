@@ -1,0 +1,46 @@
+/** How the attempt of a run ends if its handler does not decide that. */
+import { failure, SkeinError } from '../../../platform/base/index.ts'
+import type { Claim } from '../claims.ts'
+import { hasCode } from '../session.ts'
+import type { Ending, FailedEnding, Requeue } from '../worker/attempt.ts'
+import { mistake } from './errors.ts'
+import { Interruption } from './journal.ts'
+import type { RunEnding, Wait } from './run.ts'
+
+/** The suspension's own writes need the rest of a transaction's 128. */
+const MAX_GUARDS = 100
+const HEADER_WAIT_MS = { first: 1_000, longest: 60_000, total: 3_600_000 } as const
+
+export function faultOf(error: unknown): FailedEnding | Requeue {
+  if (error instanceof Interruption) return { type: 'requeue' }
+  return { type: 'fail', error, isFinal: hasCode(error, 'invalid-request', 'request-too-large') }
+}
+
+export function attemptEndingOf(ending: RunEnding): Ending {
+  if (ending.type === 'suspend') return suspensionOf(ending.waits)
+  if (ending.type !== 'unawaited') return ending
+  return faultOf(mistake(`the handler returned before the step ${ending.name} could start`, 'Await every step.'))
+}
+
+function suspensionOf(waits: readonly Wait[]): Ending {
+  const guards = waits.flatMap((wait) => wait.guards ?? [])
+  if (guards.length > MAX_GUARDS) {
+    const problem = `the job waits for ${guards.length} keys and ranges at once, above the limit of ${MAX_GUARDS}`
+    return faultOf(mistake(problem, 'Wait for them one after the other, or count the events in one key.'))
+  }
+  const [timer] = waits.filter((wait) => wait.guards === undefined).toSorted((a, b) => a.untilMs - b.untilMs)
+  const suspension = { isWakeable: waits.some((wait) => wait.guards !== undefined), ...(timer && { timer }) }
+  const atMs = Math.ceil(Math.min(...waits.map(({ untilMs }) => untilMs)))
+  return { type: 'requeue', atMs, guards, run: { suspension } }
+}
+
+/** An undo or a restore may still be writing the steps, so the job waits for them, without using an attempt. */
+export function withoutHeader({ job, about }: Claim, nowMs: number): FailedEnding | Requeue {
+  const { first, longest, total } = HEADER_WAIT_MS
+  const headerMissingMs = about?.value.headerMissingMs ?? Math.floor(nowMs)
+  const waitedMs = nowMs - headerMissingMs
+  if (waitedMs < total)
+    return { type: 'requeue', atMs: nowMs + Math.min(longest, Math.max(first, waitedMs)), run: { headerMissingMs } }
+  const message = `the steps of the job ${job.key} were deleted: undo that and retry the job, or push it again to repeat them`
+  return { type: 'fail', error: new SkeinError(failure('not-found', message)), isFinal: true }
+}

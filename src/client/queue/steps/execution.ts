@@ -1,0 +1,100 @@
+/** What every kind of step shares: its context, the record that it continues, and what a thrown error leads to. */
+import { metadataOf } from '../claims.ts'
+import { retryDelayMs } from '../commit/retry-backoff.ts'
+import { describeThrown } from '../job-failure.ts'
+import type { AttemptOptions } from '../job-metadata.ts'
+import type { AttemptDriver } from '../worker/attempt-driver.ts'
+import type { FailedEnding } from '../worker/attempt.ts'
+import { MAX_KEPT_FAILURES, type StepKind, type StepRecord } from './format.ts'
+import type { Journal, StepCommit } from './journal.ts'
+import type { RunEvent } from './run.ts'
+
+/** One start of a call. */
+export type Execution = {
+  readonly attempt: AttemptDriver
+  readonly journal: Journal
+  readonly name: string
+  /** The stored record without its backoff, or a new one. */
+  readonly record: StepRecord
+  /** Runs the application's code, inside which no step may be called. */
+  readonly runBody: <R>(body: () => R) => Promise<Awaited<R>>
+  /** Ends the attempt with an error that the application must not catch. Never settles. */
+  readonly fault: (error: unknown) => Promise<never>
+  readonly onCommitted: (written: StepCommit) => void
+}
+
+export type Progress = Extract<RunEvent, { readonly type: 'finished' | 'blocked' }>
+
+/** A checked call. If `execute` rejects, that is a fault, and no outcome of the step. */
+export type StepPlan = { readonly kind: StepKind; readonly execute: (execution: Execution) => Promise<Progress> }
+
+export const nowMsOf = ({ attempt }: Pick<Execution, 'attempt'>): number =>
+  Math.floor(attempt.session.world.clock.wallMs())
+
+export const finished = ({ name }: Execution, { order }: StepCommit): Progress => ({
+  type: 'finished',
+  name,
+  order,
+  isTentative: false,
+})
+
+export function completedRecord(execution: Execution, result: unknown): StepRecord {
+  return { ...execution.record, state: 'completed', endedMs: nowMsOf(execution), result }
+}
+
+export async function execute(context: Omit<Execution, 'record'>, { kind, execute: run }: StepPlan): Promise<Progress> {
+  const { journal, name } = context
+  await journal.open()
+  journal.checkHeld()
+  const {
+    retryMs,
+    endedMs: _endedMs,
+    ...record
+  }: StepRecord = journal.get(name) ?? { kind, state: 'running', startedMs: nowMsOf(context) }
+  if (retryMs !== undefined && !isDue(context, retryMs)) return { type: 'blocked', wait: { name, untilMs: retryMs } }
+  return run({ ...context, record: record.state === 'failed' ? { ...record, failedAttempts: 0 } : record })
+}
+
+/** Whether a timer has expired, or `promote` has ended it. */
+export function isDue(context: Pick<Execution, 'attempt' | 'name'>, untilMs: number): boolean {
+  const { isPromoted, timer } = context.attempt.claim.about?.value.suspension ?? {}
+  return (
+    untilMs <= nowMsOf(context) || (isPromoted === true && timer?.name === context.name && timer.untilMs === untilMs)
+  )
+}
+
+/** Stores a failed attempt of a step, which then backs off, or has failed for good. */
+export async function recordFailure(
+  execution: Execution,
+  { error, isFinal, delayMs }: Omit<FailedEnding, 'type'>,
+  options: AttemptOptions,
+): Promise<Progress> {
+  const { attempt, journal, name, record } = execution
+  const { session } = attempt
+  const { normalizeStack, name: worker } = session.world
+  const policy = { ...metadataOf(attempt.claim), ...options }
+  const failedMs = nowMsOf(execution)
+  const failedAttempts = (record.failedAttempts ?? 0) + 1
+  const failure = {
+    ...describeThrown(error, normalizeStack),
+    failedMs,
+    attempt: failedAttempts,
+    ...(worker !== undefined && { worker }),
+  }
+  const failed = {
+    ...record,
+    failedAttempts,
+    failures: [...(record.failures ?? []), failure].slice(-MAX_KEPT_FAILURES),
+  }
+
+  const willRetry = isFinal !== true && failedAttempts < policy.attempts
+  const retryMs = Math.ceil(failedMs + (delayMs ?? retryDelayMs(session, policy, failedAttempts)))
+  const { order } = await journal.write(
+    name,
+    willRetry ? { ...failed, state: 'retrying', retryMs } : { ...failed, state: 'failed', endedMs: failedMs },
+  )
+  attempt.owner?.onOutcome?.(attempt, { type: 'step-failed', step: name, attempt: failedAttempts, willRetry, error })
+  if (!willRetry) return { type: 'finished', name, order, isTentative: true }
+  attempt.notify({ type: 'step-retried', step: name, error })
+  return { type: 'blocked', wait: { name, untilMs: retryMs } }
+}

@@ -1,0 +1,189 @@
+/**
+ * `job.map`. The children share an id prefix, and every way in which a job ends deletes its `about/ID`. So the parent
+ * waits until none is left under that prefix. The last child wakes it, and a poll covers children that could not.
+ */
+import { messageOf, refuse, text } from '../../../platform/base/index.ts'
+import { COMPARE_RESULT } from '../../../protocol/etcd/index.ts'
+import { prefixEnd } from '../../bytes.ts'
+import { footprintOf } from '../../keys/footprint.ts'
+import { compareOf } from '../../keys/messages.ts'
+import type { Comparison, Operation } from '../../keys/transaction.ts'
+import { failureIn } from '../job-failure.ts'
+import { RETRY_OPTIONS } from '../job-metadata.ts'
+import { keyIn, recordsOf, type Records } from '../key-layout.ts'
+import { PARENT } from '../producer/push-options.ts'
+import { MAX_RESULT_BYTES, type StoredResult } from '../results.ts'
+import { dropCollectedResults } from '../state/runs.ts'
+import { exists } from '../state/transition.ts'
+import { optionsOf } from './arguments.ts'
+import { mistake } from './errors.ts'
+import { completedRecord, finished, nowMsOf, type Execution, type StepPlan, type Progress } from './execution.ts'
+import { childPrefix, type StepRecord } from './format.ts'
+import { asJson, resultTooLarge } from './result.ts'
+import type { ChildOutcome, ChildQueue, MapOptions } from './types.ts'
+
+/** The property of a `JobQueue` that has its `Records`. */
+export const QUEUE_RECORDS: unique symbol = Symbol('queue records')
+
+const MAX_CHILDREN = 10_000
+const PUSHES_PER_CHECKPOINT = 50
+const BYTES_PER_CHECKPOINT = 262_144
+const POLL_MS = 60_000
+/** All outcomes share one result. The dead child has the whole message. */
+const MAX_ERROR_LENGTH = 200
+const MISSING = { error: 'the child was cancelled or deleted, or its result has expired' } as const
+const PUSH_OPTIONS: readonly (keyof MapOptions<unknown>)[] = [
+  ...RETRY_OPTIONS,
+  'backoff',
+  'maxBackoff',
+  'timeLimit',
+  'delay',
+  'delayMs',
+  'at',
+  'priority',
+  'front',
+  'group',
+  'keepResult',
+]
+
+type MapChildren = NonNullable<StepRecord['children']>
+type Mapping<T> = {
+  readonly queue: ChildQueue<T, never>
+  readonly records: Records
+  readonly values: readonly T[]
+  readonly options: MapOptions<T>
+}
+
+export function planMap<T>(
+  queue: ChildQueue<T, never>,
+  values: readonly T[],
+  given: MapOptions<T> | undefined,
+): StepPlan {
+  const records = (queue as { readonly [QUEUE_RECORDS]?: Records } | undefined)?.[QUEUE_RECORDS]
+  if (records === undefined || !Array.isArray(values))
+    refuse('invalid-request', 'job.map takes a name, a queue from client.queue, and an array of values')
+  if (values.length > MAX_CHILDREN)
+    throw mistake(`job.map takes up to ${MAX_CHILDREN} values, not ${values.length}`, 'Give each child several values.')
+  const options = optionsOf('job.map', given, [...PUSH_OPTIONS, 'each'])
+  const mapping: Mapping<T> = { queue, records, values: Array.from<T>(values), options }
+  return { kind: 'map', execute: async (execution) => collect(execution, await pushChildren(execution, mapping)) }
+}
+
+async function pushChildren<T>(execution: Execution, mapping: Mapping<T>): Promise<MapChildren> {
+  const { journal, name, record } = execution
+  const wanted = { queue: mapping.records.name, prefix: childPrefix(journal.run, name), count: mapping.values.length }
+  const children = record.children ?? { ...wanted, pushed: 0 }
+  if (children.pushed === children.count) return children
+  if (children.count !== wanted.count || children.queue !== wanted.queue)
+    throw mistake(
+      `the map ${name} has other values or another queue than when it began`,
+      'Compute its values in a step.',
+    )
+  let { pushed } = children
+  for (const pushes of inChunks(pushesOf(execution, mapping, children.prefix).slice(pushed))) {
+    pushed += pushes.length
+    await journal.write(name, { ...record, state: 'waiting', children: { ...children, pushed } }, pushes)
+  }
+  return { ...children, pushed }
+}
+
+/** All are checked before the first is sent. */
+function pushesOf<T>(
+  { attempt, name }: Execution,
+  { queue, records, values, options }: Mapping<T>,
+  prefix: string,
+): readonly Operation<unknown>[] {
+  const { session, claim } = attempt
+  const { each, ...shared } = options
+  const parent = { queue: session.records.name, id: claim.job.key }
+  const isOrdered = records.name === parent.queue && session.settings.groups?.concurrency === 1
+  try {
+    if (records.space !== session.records.space) throw new Error('their queue is in another space')
+    return values.map((value, i) => {
+      const own = optionsOf('job.map’s each', each?.(value, i), PUSH_OPTIONS)
+      const push = { keepResult: '30d', ...shared, ...own, id: `${prefix}${i}`, [PARENT]: parent } as const
+      if (isOrdered && push.group !== undefined && push.group === claim.about?.value.group)
+        throw new Error(`they would wait for ever behind their parent in the ordered group ${push.group}`)
+      return queue.op.push(value, push)
+    })
+  } catch (error) {
+    throw mistake(
+      `the map ${name} cannot push its children: ${messageOf(error)}`,
+      'Correct the handler, and retry the dead job.',
+    )
+  }
+}
+
+function* inChunks(pushes: readonly Operation<unknown>[]): Generator<readonly Operation<unknown>[]> {
+  let chunk: Operation<unknown>[] = []
+  let chunkBytes = 0
+  for (const push of pushes) {
+    const { sizeBytes } = footprintOf([push.request])
+    if (chunk.length === PUSHES_PER_CHECKPOINT || (chunk.length > 0 && chunkBytes + sizeBytes > BYTES_PER_CHECKPOINT)) {
+      yield chunk
+      chunk = []
+      chunkBytes = 0
+    }
+    chunk.push(push)
+    chunkBytes += sizeBytes
+  }
+  yield chunk
+}
+
+async function collect(execution: Execution, children: MapChildren): Promise<Progress> {
+  const { attempt, journal, name } = execution
+  const { client } = attempt.session
+  const { prefix } = children
+  const records = recordsOf(client, children.queue)
+  for (;;) {
+    // The last child is the least likely to end before the suspension, which would cost a replay.
+    const { unfinished, revision } = await journal.retrying(async () => {
+      const last = records.about.scan({ prefix, limit: 1, reverse: true, keysOnly: true })
+      return { unfinished: (await last.all())[0], revision: last.revision ?? 0 }
+    })
+    if (unfinished !== undefined)
+      return {
+        type: 'blocked',
+        wait: { name, untilMs: nowMsOf(execution) + POLL_MS, guards: [exists(records.about, unfinished.key)] },
+      }
+    const outcomes = await journal.retrying(async () => readOutcomes(name, records, children))
+    // A dead child may be retried while the pages are read.
+    const compares = [keyIn(records.about, prefix), keyIn(records.results, prefix), keyIn(records.why, prefix)].map(
+      (key): Comparison => ({
+        space: undefined,
+        compare: compareOf(key, prefixEnd(key), 'mod', COMPARE_RESULT.less, revision + 1),
+      }),
+    )
+    const record = { ...completedRecord(execution, asJson(name, outcomes)), children }
+    const written = await journal.commit(name, record, {
+      compares,
+      operations: [dropCollectedResults(records, prefix)],
+    })
+    if (written !== undefined) return finished(execution, written)
+  }
+}
+
+async function readOutcomes(
+  name: string,
+  { why, results }: Records,
+  { prefix, count }: MapChildren,
+): Promise<readonly ChildOutcome<unknown>[]> {
+  const outcomes = new Map<string, ChildOutcome<unknown>>()
+  for await (const { key, value } of why.scan({ prefix })) {
+    const { error = '', code, status } = failureIn(value).failure ?? {}
+    // An empty message would pass for success in `if (outcome.error)`.
+    const message = error.slice(0, MAX_ERROR_LENGTH) || 'the child was dead-lettered'
+    outcomes.set(key, { error: message, ...(code !== undefined && { code }), ...(status !== undefined && { status }) })
+  }
+  let sizeBytes = 0
+  for await (const { key, bytes } of results.scan({ prefix })) {
+    sizeBytes += bytes.length
+    if (sizeBytes > MAX_RESULT_BYTES) throw resultTooLarge(name)
+    const { result, problem } = JSON.parse(text(bytes)) as StoredResult
+    outcomes.set(
+      key,
+      problem === undefined ? { result } : { error: `the child completed without its result: ${problem}` },
+    )
+  }
+  return Array.from({ length: count }, (_, i) => outcomes.get(`${prefix}${i}`) ?? MISSING)
+}

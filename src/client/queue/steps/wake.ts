@@ -1,0 +1,44 @@
+/** Makes a suspended run ready, so that it checks its waits again. Unlike a promotion, this ends no timer. */
+import { merged } from '../../keys/coalescing.ts'
+import type { Operation } from '../../keys/transaction.ts'
+import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
+import type { CallOptions } from '../../rpc/index.ts'
+import { observe } from '../inspection/observe-job.ts'
+import { recordsOf } from '../key-layout.ts'
+import { commitPlanned, readFirst, type Plan } from '../producer/read-first.ts'
+import type { Session } from '../session.ts'
+import { branch } from '../state/transition.ts'
+import { wake, type Lingering } from '../state/wake.ts'
+import type { RunMetadata } from './metadata.ts'
+
+type WakeHost = Pick<Session, 'client' | 'records'>
+
+export function wakeOperation(host: WakeHost, id: string): Operation<boolean> {
+  return readFirst({ type: 'promote', records: host.records, id }, async (options) => planWake(host, id, options))
+}
+
+export async function wakeJob(host: WakeHost, id: string, lingering?: Lingering): Promise<void> {
+  await commitPlanned(host.client, id, async () => planWake(host, id, undefined, lingering), undefined)
+}
+
+/** Call it after a child of `host`'s queue has ended. Each looks after its own commit, so the last sees no sibling. */
+export async function wakeParent(
+  { client, records }: WakeHost,
+  childId: string,
+  parent: NonNullable<RunMetadata['parent']>,
+): Promise<void> {
+  const prefix = childId.slice(0, childId.lastIndexOf(':') + 1)
+  const { result } = await merged(client).read(records.about.op.list({ prefix, limit: 1, keysOnly: true }))
+  if (result.entries.length === 0) await wakeJob({ client, records: recordsOf(client, parent.queue) }, parent.id)
+}
+
+async function planWake(
+  host: WakeHost,
+  id: string,
+  options: CallOptions | undefined,
+  lingering?: Lingering,
+): Promise<Plan<boolean>> {
+  const [job] = (await commitUnconditionally(host.client, [observe(host, id, 'promotion')], options)).results
+  const { guards, writes } = wake(host.records, job, lingering)
+  return { guards, operation: { ...branch(host.records, [], writes), read: () => writes.length > 0 } }
+}
