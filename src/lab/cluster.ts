@@ -20,7 +20,14 @@ import { createPackInvariant, type PackCounts } from './invariants/packs.ts'
 import { createIdentityDurability } from './invariants/identity-durability.ts'
 import { countTargets, trackHomeState } from './invariants/home-state.ts'
 import { allObservers } from './sim/run-observer.ts'
-import { createSimServer, MOVED_PORT, PORT, type SharedCluster, type SimServer } from './sim-server.ts'
+import {
+  createSimServer,
+  MOVED_PORT,
+  PORT,
+  type SharedCluster,
+  type SimClusterOptions,
+  type SimServer,
+} from './sim-server.ts'
 import { createFaultTriggers, type FaultTriggers } from './fault-triggers.ts'
 import type { Simulation } from './sim/simulation.ts'
 
@@ -101,7 +108,7 @@ export interface SimCluster {
 export function createSimCluster(
   simulation: Simulation,
   count: number,
-  options: Partial<ServerOptions> = {},
+  options: SimClusterOptions = {},
   joining: readonly string[] = [],
   first = 1,
 ): SimCluster {

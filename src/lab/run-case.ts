@@ -3,7 +3,6 @@
  * waits for the clients, then checks the run. A scenario supplies only its clients and checkers.
  */
 import type { ClientOptions } from '../client/index.ts'
-import type { ServerOptions } from '../cluster/member/index.ts'
 import type { MemberId } from '../platform/base/index.ts'
 import { MAX_MEMBERS } from '../replication/replica/index.ts'
 import { type LossBudget, createLossBudget, NO_BUDGET } from './faults/loss-budget.ts'
@@ -20,6 +19,7 @@ import { eventHistoryOf } from './event-history.ts'
 import { createHealthChecker } from './health-reports.ts'
 import type { Case, ScenarioRun, Workload } from './scenario.ts'
 import { createSimCluster, movedAddresses, type SimCluster, type SimServer } from './cluster.ts'
+import type { SimClusterOptions } from './sim-server.ts'
 import { drawsOf } from './sim/keyed-random.ts'
 import { type ScenarioRunOptions, type Simulation, simulationOf } from './sim/simulation.ts'
 
@@ -91,7 +91,7 @@ const LAZY_REPLICATION_DELAYS_MS = [0, 5, 0, 40] as const
 export async function runCase(
   { seed, plan, workload }: Case,
   runOptions: ScenarioRunOptions,
-  server: Partial<ServerOptions>,
+  server: SimClusterOptions,
   direct: (stage: Stage) => ScenarioHooks,
 ): Promise<ScenarioRun> {
   const simulation = simulationOf({ seed, ...runOptions })
@@ -206,7 +206,7 @@ function startFaults(
   )
 }
 
-function optionsOf(seed: number, workload: Workload, server: Partial<ServerOptions>): Partial<ServerOptions> {
+function optionsOf(seed: number, workload: Workload, server: SimClusterOptions): SimClusterOptions {
   const { servers, dataServers = 0 } = workload
   const voterCount = dataServers === 0 ? MAX_MEMBERS : Math.max(1, servers - dataServers)
   const options = { spareCopyDelayMs: lazyReplicationDelayOf(seed), voterCount, ...server }

@@ -105,10 +105,19 @@ export interface SimServer {
   readonly configure?: (change: Reconfigured) => () => void
 }
 
+/** The options of all servers of a simulated cluster. */
+export type SimClusterOptions = Partial<ServerOptions> & {
+  /** Servers take these zones in turn, by the number in their name. */
+  readonly zones?: readonly string[]
+}
+
+export const zoneOf = (name: string, zones: readonly string[]): string | undefined =>
+  zones[Number(/\d*$/.exec(name)?.[0]) % zones.length]
+
 /** State shared by all servers of a simulated cluster. */
 export type SharedCluster = {
   readonly simulation: Simulation
-  readonly options: Partial<ServerOptions>
+  readonly options: SimClusterOptions
   readonly servers: readonly SimServer[]
   readonly endpoints: readonly string[]
   /** The founding servers with their current addresses. */
@@ -238,6 +247,8 @@ function isFull({ process }: ServerState): boolean {
 
 function settingsOf(server: ServerState): ServerOptions {
   const { name, shared, beginning } = server
+  const { zones, ...options } = shared.options
+  const zone = zones && zoneOf(name, zones)
   const settings: ServerOptions = {
     name,
     dataDirectory: 'data',
@@ -246,7 +257,8 @@ function settingsOf(server: ServerState): ServerOptions {
     // Without TLS a server otherwise accepts only loopback addresses, which simulated machines lack.
     insecure: true,
     ...shared.watched(server.messages, name, server.hasLostDisk ? server.id : undefined),
-    ...shared.options,
+    ...options,
+    ...(zone !== undefined && { zone }),
     ...beginning,
     ...(server.hasMoved && shared.listNow().some((one) => one.name === name) && { cluster: shared.listNow() }),
   }
