@@ -24,7 +24,7 @@ import { scenarioFrom, type OperationContext, type ScenarioTemplate } from './sc
 import { CHECKSUM_CIPHER, createCarrier, memoryTarget, mortal, type Files, type SimCarrier } from './site-carrier.ts'
 import { createSpaceWithRetries, drawWithSpaces } from './space-plan.ts'
 
-const SPACE = 'crew'
+export const SITE_SPACE = 'crew'
 const NAMES = ['earth', 'mars'] as const
 /** A short log, which an agent misses whenever it is down for long. */
 const TUNING = { keepEntries: 16, checkpointBytes: 8_192, checkpointDelayMs: 300, segmentBytes: 65_536 } as const
@@ -35,8 +35,18 @@ const POLL_MS = 250
 type Side = 0 | 1
 type AgentProcess = { agent: Agent | undefined; isAlive: boolean; readonly files: Files }
 
+type Layout = {
+  readonly earthReplicas: number
+  readonly marsServers: number
+  /** The number in the name of the first server at Mars. */
+  readonly firstAtMars: number
+  /** Whether a replica at Earth moves while the agents catch up at the end. */
+  readonly movesReplica: boolean
+}
+
 type State = {
   readonly stage: Stage
+  readonly layout: Layout
   readonly mars: SimCluster
   /** A client of each server at Mars, which reads its own writes. */
   readonly martians: readonly Client[]
@@ -51,11 +61,11 @@ type State = {
   device: OfflineClient | undefined
 }
 
-const spaceOf = (client: Client): AvailableSpace => client.space(SPACE, { kind: 'available' })
+const spaceOf = (client: Client): AvailableSpace => client.space(SITE_SPACE, { kind: 'available' })
 
-function begin(stage: Stage): State {
+function begin(stage: Stage, layout: Layout): State {
   const { simulation, seed } = stage
-  const mars = createSimCluster(simulation, 3, { tuning: TUNING }, [], 101)
+  const mars = createSimCluster(simulation, layout.marsServers, { tuning: TUNING }, [], layout.firstAtMars)
   const draws = drawsOf(seed, 'sites', 'carrier')
   let drawn = 0
   const random = (): number => draws.fraction(drawn++)
@@ -64,6 +74,7 @@ function begin(stage: Stage): State {
   const down = (): AgentProcess => ({ agent: undefined, isAlive: false, files: new Map() })
   return {
     stage,
+    layout,
     mars,
     martians: mars.servers.map(({ address }) => connectClient(world, { endpoints: [address], timeoutMs: 3_000 })),
     carrier: createCarrier(simulation.process('carrier').world.clock, random, weather, seed % 2 === 0),
@@ -125,11 +136,10 @@ async function persistently<T>(sleep: (ms: number) => Promise<void>, act: () => 
 }
 
 async function prepare(client: Client, state: State, sleep: (ms: number) => Promise<void>): Promise<void> {
-  const { stage, martians, mars } = state
+  const { stage, layout, martians, mars } = state
   const [martian] = martians as [Client]
-  // Two replicas, so that some servers must forward the agent's streams.
-  await createSpaceWithRetries(client, SPACE, { kind: 'available', copies: 2 }, sleep)
-  await createSpaceWithRetries(martian, SPACE, { kind: 'available', copies: 3 }, sleep)
+  await createSpaceWithRetries(client, SITE_SPACE, { kind: 'available', copies: layout.earthReplicas }, sleep)
+  await createSpaceWithRetries(martian, SITE_SPACE, { kind: 'available', copies: layout.marsServers }, sleep)
   const { world } = stage.simulation.process('martian')
   const marker = await persistently(sleep, async () => {
     const written = await markSpace(world, await spaceOf(client).exchange())
@@ -139,7 +149,7 @@ async function prepare(client: Client, state: State, sleep: (ms: number) => Prom
   await persistently(sleep, async () => joinSpace(await spaceOf(martian).exchange(), marker).then(() => true))
   const token = await persistently(sleep, () => spaceOf(martian).deviceToken({ person: 'ann', write: ['steps'] }))
   const remote = createHttpRemote({
-    url: `/skein/${SPACE}`,
+    url: `/skein/${SITE_SPACE}`,
     person: 'ann',
     ask: askSimulated(world, () => mars.endpoints[0]),
     token: (_isRefused, done) => done(token),
@@ -197,7 +207,7 @@ async function settle(client: Client, state: State, sleep: (ms: number) => Promi
     await sleep(30)
   }
   for (const side of [0, 1] as const) startAgent(state, side)
-  await moveReplica(client, state)
+  if (state.layout.movesReplica) await moveReplica(client, state)
   const isLate = deadlineAfter(WAIT_LIMIT_MS, sleep)
   let found: readonly string[] = []
   do {
@@ -217,7 +227,7 @@ async function settle(client: Client, state: State, sleep: (ms: number) => Promi
 }
 
 const replicasOf = async (client: Client) =>
-  (await client.spaces.list()).find(({ name }) => name === SPACE)?.copies ?? []
+  (await client.spaces.list()).find(({ name }) => name === SITE_SPACE)?.copies ?? []
 
 /** Moves a replica while Earth's agent catches up, unless the faults have left no server to move it to. */
 async function moveReplica(client: Client, { stage }: State): Promise<void> {
@@ -225,7 +235,7 @@ async function moveReplica(client: Client, { stage }: State): Promise<void> {
   const members = stage.cluster.servers.flatMap(({ running, removed }) => (removed ? [] : (running?.memberId ?? [])))
   const [from, to] = [holders[0], members.find((member) => !holders.includes(member))]
   if (from === undefined || to === undefined) return
-  await client.spaces.move(SPACE, from, to).catch((error: unknown) => {
+  await client.spaces.move(SITE_SPACE, from, to).catch((error: unknown) => {
     if (!(error instanceof SkeinError)) throw error
   })
 }
@@ -255,19 +265,20 @@ async function differences(state: State, earth: AvailableSpace, mars: AvailableS
   return found
 }
 
-const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
+export const linkedSites = (layout: Layout): ScenarioTemplate<State, readonly [stage: Stage]> => ({
   name: 'sites',
   summary: 'two clusters share an available space through a lossy carrier, while servers and agents crash',
   server: { tuning: TUNING },
-  begin,
+  begin: (stage) => begin(stage, layout),
   prepare,
   act,
   settle,
   check: ({ problems, mars }) => [...mars.problems, ...problems],
   tally: ({ tally, carrier, deleted }) => ({ ...tally, ...carrier.tally, deleted: deleted.size }),
-}
+})
 
-const drawn = scenarioFrom(TEMPLATE)
+// Two replicas, so that some servers must forward the agent's streams.
+const drawn = scenarioFrom(linkedSites({ earthReplicas: 2, marsServers: 3, firstAtMars: 101, movesReplica: true }))
 
 export const SITES: Scenario = {
   ...drawn,
