@@ -30,6 +30,7 @@ const LIVENESS: ReadonlySet<string> = new Set([
   'addresses',
   'catches-up',
   'compacts',
+  'leader-zone',
   'members-converge',
   'moves',
   'repairs',

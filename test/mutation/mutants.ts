@@ -18,6 +18,7 @@ import { DATA_SERVER_MUTANTS } from './mutants/data-servers.ts'
 import { DEVICE_MUTANTS } from './mutants/devices.ts'
 import { OBJECT_VERSION_MUTANTS } from './mutants/object-versions.ts'
 import { PUBLIC_ACCESS_MUTANTS } from './mutants/public-access.ts'
+import { MIXED_FEATURE_MUTANTS } from './mutants/mixed-features.ts'
 import { MIXED_MUTANTS } from './mutants/mixed.ts'
 import { MANY_OBJECTS_MUTANTS } from './mutants/objects-many.ts'
 import { OBJECT_MUTANTS } from './mutants/objects.ts'
@@ -112,6 +113,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...BUCKET_CLIENT_MUTANTS,
   ...MIGRATION_MUTANTS,
   ...MIXED_MUTANTS,
+  ...MIXED_FEATURE_MUTANTS,
   ...NOTARY_MUTANTS,
   ...RESTORE_MUTANTS,
   ...SAME_DATA_MUTANTS,

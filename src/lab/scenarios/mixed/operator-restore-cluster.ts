@@ -19,7 +19,8 @@ import { levelOfMix } from './shape.ts'
 import type { CommandProcess } from './command-process.ts'
 import { bucketDifferences, fillBucket, objectsAt, SMALL_CHUNKS, withObjectBackups } from './operator-restore-bucket.ts'
 import { onceConverged } from './operator-restore.ts'
-import type { MixedOperator, OperatorStage } from './operator.ts'
+import { expectLeaderZones, LEAD } from './operator-zones.ts'
+import { checkWithWorkloads, type MixedOperator, type OperatorStage } from './operator.ts'
 import { withSecondCluster } from './second-cluster.ts'
 import { ROOT } from './users.ts'
 
@@ -48,14 +49,23 @@ export const RESTORE_CLUSTER: MixedOperator = {
       const backups = backupsOf(operator, 'restore-cluster')
       const signer = await fillBucket(operator, BUCKET)
       await operator.insist(async () => operator.client.bucket(BUCKET).put(LINKED_OBJECT, 'private'))
+      const checkLeaderZones = expectLeaderZones(operator)
       const snapshot = await whileChainGrows(operator, async () => completeBackup(operator, backups))
       if (snapshot === undefined) return
-      await withSecondCluster(operator, { first: 101, server: SMALL_CHUNKS }, async (fresh, client) => {
+      const server = { ...SMALL_CHUNKS, ...(operator.mix.operators.includes(LEAD.name) && LEAD.server) }
+      await withSecondCluster(operator, { first: 101, server }, async (fresh, client) => {
         const link = { bucket: BUCKET, key: LINKED_OBJECT, address: fresh.endpoints[0] ?? '' }
         const hasLinks = operator.mix.hasUsers === true && levelOfMix(operator.mix) >= LEVELS.identity
         const followOldLink = hasLinks ? await presignAfterBackup(operator, link) : undefined
         const stopHook = operator.draw('hook') < 0.5 ? await startHook(operator, client) : undefined
-        const isDone = await restoreInto(operator, backups, snapshot, { fresh, client })
+        const printed: string[] = []
+        const isDone = await restoreInto(
+          operator,
+          backups,
+          snapshot,
+          { fresh, client },
+          (line) => void printed.push(line),
+        )
         await stopHook?.()
         if (!isDone) return
         operator.count('restores')
@@ -64,6 +74,9 @@ export const RESTORE_CLUSTER: MixedOperator = {
           operator.report(problem)
         await checkChain(operator, snapshot, client)
         await followOldLink?.(client)
+        await checkLeaderZones(client, printed)
+        for (const { name, revision } of snapshot.manifest.spaces)
+          await checkWithWorkloads(operator, name, { root: client, name, revision })
       })
     },
   }),
@@ -110,11 +123,12 @@ async function restoreInto(
   backups: OperatorBackups,
   snapshot: SaveReport,
   { fresh, client }: Destination,
+  print: (line: string) => void,
 ): Promise<boolean> {
   const open = async ({ world, options: given, ...process }: CommandProcess) => {
     const options: ClientOptions = { ...given, endpoints: fresh.endpoints, auth: ROOT }
     const own = { ...process, world, options, client: connectClient(world, options) }
-    const restore = await backups.within(own, async (context) => openRestore(own, context, snapshot.name))
+    const restore = await backups.within(own, async (context) => openRestore(own, context, snapshot.name, print))
     return { ...restore, status: await inspectCluster(restore), snapshot: snapshot.name, hasCredentials: true }
   }
   const crash = async (): Promise<void> => {

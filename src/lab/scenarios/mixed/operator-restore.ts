@@ -11,7 +11,7 @@ import { revisionsOf, savedContents } from './backup-model.ts'
 import type { CommandProcess } from './command-process.ts'
 import type { Command } from './command.ts'
 import { createGuardedQueue, startGreedyWorker, type GuardedQueue } from './guarded-queue.ts'
-import type { MixedOperator, OperatorStage } from './operator.ts'
+import { checkWithWorkloads, type MixedOperator, type OperatorStage } from './operator.ts'
 import { createRestoreWriter } from './restore-writer.ts'
 import { hasCode } from './retry.ts'
 
@@ -170,8 +170,13 @@ async function restoreOnce(operator: OperatorStage, backups: OperatorBackups, jo
   if (keepsRevisions) problems.push(...(await historyDifferences(operator, job)))
   if (isFilled && result.type === 'done') problems.push('it succeeds although the space was in use')
   for (const problem of problems) report(`outcome: ${command.title}: ${problem}`)
-  return undefined
+  if (isFilled) return undefined
+  const revision = keepsRevisions ? savedRevisionOf(job) : undefined
+  return checkWithWorkloads(operator, source.name, { root: client, name, revision })
 }
+
+const savedRevisionOf = ({ snapshot, source }: Job): number =>
+  snapshot.manifest.spaces.find((space) => space.name === source.name)?.revision ?? 0
 
 /** An earlier run may have completed the restore. */
 const isInUse = ({ code }: SkeinError): boolean | 'race' => code === 'already-exists' && 'race'
@@ -271,11 +276,9 @@ export async function onceConverged(
 }
 
 /** At the backup's revision, both spaces have the same keys with the same revisions, versions and leases. */
-async function historyDifferences(
-  { client, insist }: OperatorStage,
-  { snapshot, source, name }: Job,
-): Promise<string[]> {
-  const revision = snapshot.manifest.spaces.find((space) => space.name === source.name)?.revision ?? 0
+async function historyDifferences({ client, insist }: OperatorStage, job: Job): Promise<string[]> {
+  const { source, name } = job
+  const revision = savedRevisionOf(job)
   const read = async (space: Client): Promise<string> =>
     (await insist(async () => space.range({ prefix: '', keysOnly: true, revision }))).kvs
       .map((kv) => `${kv.createRevision} ${kv.modRevision} ${kv.version} ${kv.lease}`)

@@ -1,18 +1,20 @@
 /** What an operator gives the scenario `mixed`: commands of the CLI, and a model of what they must do. */
 import type { Client } from '../../../client/index.ts'
-import type { ServerOptions } from '../../../cluster/member/index.ts'
 import type { FaultKind } from '../../faults/fault.ts'
 import type { Stage } from '../../run-case.ts'
 import type { Mix } from '../../scenario.ts'
+import type { SimClusterOptions } from '../../sim-server.ts'
 import type { Command, CommandResult } from './command.ts'
 import type { ClusterShape } from './shape.ts'
-import type { DataSet, Revertible } from './workload.ts'
+import type { CompletedRestore, DataSet, Revertible, WorkloadHooks } from './workload.ts'
 
 export interface MixedOperator {
   /** Also the name of the process that runs its commands. */
   readonly name: string
   /** How often it is drawn, relative to the others. Default: 1. */
   readonly weight?: number
+  /** Seeds below `LOW_SEEDS` do not draw it, so that those recorded for mutants keep their cases. */
+  readonly skipsLowSeeds?: true
   /** How often it acts in a run. Default: 1. */
   readonly rounds?: number
   /** Every run of it has one of these workloads. */
@@ -23,7 +25,7 @@ export interface MixedOperator {
   readonly excludes?: readonly string[]
   /** The faults under which its model cannot decide. */
   readonly withoutFaults?: Iterable<FaultKind>
-  readonly server?: Partial<ServerOptions>
+  readonly server?: SimClusterOptions
   /** Whether it enables authentication, so that clients need their passwords. */
   readonly needsPasswords?: true
   /** Changes the drawn cluster to one that it can work on. */
@@ -42,7 +44,11 @@ export type OperatorHooks = {
 }
 
 /** A running workload, as operators see it. */
-export type WorkloadData = DataSet & { readonly workload: string; readonly revertible: Revertible | undefined }
+export type WorkloadData = DataSet & {
+  readonly workload: string
+  readonly revertible: Revertible | undefined
+  readonly checkRestored: WorkloadHooks['checkRestored']
+}
 
 /** The strong space that most workloads share. Operators keep their own keys there too. */
 export type SharedSpace = {
@@ -80,3 +86,16 @@ export interface OperatorStage {
 
 /** The client for a strong space. */
 export const spaceOf = (root: Client, name: string): Client => (name === 'default' ? root : root.space(name))
+
+/** Lets the workloads of the space `source` check its restore. */
+export async function checkWithWorkloads(
+  { workloads, count }: OperatorStage,
+  source: string,
+  restored: CompletedRestore,
+): Promise<void> {
+  for (const { name, workload, checkRestored } of workloads) {
+    if (name !== source || checkRestored === undefined) continue
+    await checkRestored(restored)
+    count(`checked by ${workload}`)
+  }
+}

@@ -11,6 +11,7 @@ import { ROTATE_KEY } from './operator-rotate-key.ts'
 import { SCALE } from './operator-scaling.ts'
 import { UNDO } from './operator-undo.ts'
 import { UPGRADE } from './operator-upgrade.ts'
+import { LEAD } from './operator-zones.ts'
 import type { MixedOperator } from './operator.ts'
 
 export const OPERATORS: readonly MixedOperator[] = [
@@ -31,4 +32,5 @@ export const OPERATORS: readonly MixedOperator[] = [
   RESTORE_CLUSTER,
   DOCTOR,
   ROTATE_KEY,
+  LEAD,
 ]

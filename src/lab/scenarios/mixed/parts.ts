@@ -4,7 +4,6 @@ import { SPACE_METADATA } from '../../../protocol/wire/index.ts'
 import type { Interval } from '../../checkers/index.ts'
 import { inPart } from '../../problems.ts'
 import type { ScenarioHooks, Stage } from '../../run-case.ts'
-import type { Mix, Workload } from '../../scenario.ts'
 import { drawsOf } from '../../sim/keyed-random.ts'
 import { abandon, perform } from './command.ts'
 import type { MixedOperator, OperatorStage, WorkloadData } from './operator.ts'
@@ -12,7 +11,7 @@ import type { Activity } from './pairs.ts'
 import { insist } from './retry.ts'
 import { SET_UP_MS } from './shape.ts'
 import { APPLICATION_USER } from './users.ts'
-import type { MixedWorkload, WorkloadHooks } from './workload.ts'
+import type { MixedRun, MixedWorkload, WorkloadHooks } from './workload.ts'
 
 export type RunningWorkload = Activity & {
   readonly data: WorkloadData
@@ -45,7 +44,7 @@ function stageOf(stage: Stage, part: string, own: Partial<Pick<Stage, 'access' |
 export function startWorkload(
   stage: Stage,
   workload: MixedWorkload,
-  given: Workload & { readonly mix: Mix },
+  given: MixedRun,
   sharedSpace: string,
 ): RunningWorkload {
   const { name, data = { kind: 'strong', name: sharedSpace } } = workload
@@ -81,7 +80,7 @@ export function startWorkload(
   return {
     name,
     spans,
-    data: { ...data, workload: name, revertible: hooks.revertible },
+    data: { ...data, workload: name, revertible: hooks.revertible, checkRestored: hooks.checkRestored },
     hooks: { ...hooks, check },
     settlesLast: workload.settlesLast === true,
   }

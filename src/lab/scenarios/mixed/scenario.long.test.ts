@@ -7,6 +7,7 @@ import type { Case } from '../../index.ts'
 import { causeOf, createFilm, formatReproducer, pairCoverageOf, parseReproducer, shrink } from '../../index.ts'
 import { inPart } from '../../problems.ts'
 import { DAY_MS } from '../s3-lifecycle.ts'
+import { LOW_SEEDS } from './draw.ts'
 import { COMPACT } from './operator-compaction.ts'
 import type { OperatorStage } from './operator.ts'
 import { overlapsOf } from './pairs.ts'
@@ -20,7 +21,7 @@ const saved = (given: Case): string =>
 // Whether a drawn pair also overlaps is known only from its run, and shown by a campaign.
 test('each cycle of seeds draws every possible pair, and no impossible one', () => {
   const cycle = OPERATORS.length * Math.ceil(WORKLOADS.length / 2)
-  for (const first of [0, cycle, cycle * 9_999_999]) {
+  for (const first of [0, 1, 9_999_999].map((later) => cycle * (Math.ceil(LOW_SEEDS / cycle) + later))) {
     const drawn = Array.from({ length: cycle }, (_, i) => {
       const { workloads, operators } = MIXED.draw(first + i).workload.mix ?? assert.fail()
       return { overlaps: workloads.flatMap((workload) => operators.map((operator) => `${workload}+${operator}`)) }

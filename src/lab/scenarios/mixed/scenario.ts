@@ -5,10 +5,11 @@
  * Source: FoundationDB's simulation tests, which are lists of concurrent workloads; Groce et al., "Swarm testing" (2012).
  */
 import { connectClient } from '../../../client/index.ts'
-import type { ServerOptions } from '../../../cluster/member/index.ts'
 import { SkeinError } from '../../../platform/base/index.ts'
+import type { ProbeName } from '../../../platform/world/index.ts'
 import { runCase, type ScenarioHooks, type Stage } from '../../run-case.ts'
-import type { Mix, Scenario, Workload } from '../../scenario.ts'
+import type { Mix, Scenario } from '../../scenario.ts'
+import type { SimClusterOptions } from '../../sim-server.ts'
 import { TOPOLOGIES } from '../../topologies.ts'
 import { serverOptionsFor } from '../scenario-template.ts'
 import { awaitStablePlacement } from '../stable-placement.ts'
@@ -20,6 +21,7 @@ import { startOperator, startWorkload } from './parts.ts'
 import { insist } from './retry.ts'
 import { setUp } from './set-up.ts'
 import { ROOT } from './users.ts'
+import type { MixedRun } from './workload.ts'
 import { WORKLOADS } from './workloads.ts'
 
 const AFTER_HEAL_MS = 1_000
@@ -37,17 +39,24 @@ export const MIXED: Scenario = {
   leastServers: 3,
   draw: drawMixed,
   async run(given, runOptions) {
-    const workload = { mix: NOTHING, ...given.workload }
-    return runCase(given, runOptions, serverOptionsOf(workload.mix, given.seed), (stage) => startMix(stage, workload))
+    const probes = new Map<ProbeName, number>()
+    const onProbe = (name: ProbeName): void => {
+      probes.set(name, (probes.get(name) ?? 0) + 1)
+      runOptions.onProbe?.(name)
+    }
+    const run = { mix: NOTHING, ...given.workload, probes }
+    return runCase(given, { ...runOptions, onProbe }, serverOptionsOf(run.mix, given.seed), (stage) =>
+      startMix(stage, run),
+    )
   },
 }
 
 const workloadsOf = (mix: Mix) => WORKLOADS.filter(({ name }) => mix.workloads.includes(name))
 const operatorsOf = (mix: Mix) => OPERATORS.filter(({ name }) => mix.operators.includes(name))
 
-export function serverOptionsOf(mix: Mix, seed: number): Partial<ServerOptions> {
+export function serverOptionsOf(mix: Mix, seed: number): SimClusterOptions {
   const { release, retentionMs, replaceAfterMs } = mix
-  const options: Partial<ServerOptions> = {
+  const options: SimClusterOptions = {
     electionTimeoutMs: TOPOLOGIES.lan.electionTimeoutMs,
     beginsAsOlder: release !== undefined,
     ...(retentionMs !== undefined && { autoCompaction: { mode: 'periodic', retentionMs } }),
@@ -74,7 +83,7 @@ function createSharedSpace({ sharesDefault }: Mix): SharedSpace {
   return shared
 }
 
-function startMix(stage: Stage, given: Workload & { readonly mix: Mix }): ScenarioHooks {
+function startMix(stage: Stage, given: MixedRun): ScenarioHooks {
   const { simulation, cluster, problems } = stage
   const { mix } = given
   const hasPasswords = mix.hasUsers === true || operatorsOf(mix).some(({ needsPasswords }) => needsPasswords === true)

@@ -1,8 +1,8 @@
 /** A cluster of an operator's own beside that of the workloads, which the run's faults do not reach. */
 import { type Client, connectClient } from '../../../client/index.ts'
-import type { ServerOptions } from '../../../cluster/member/index.ts'
 import { MAX_SUPPORTED_LEVEL } from '../../../platform/base/index.ts'
 import { createSimCluster, type SimCluster } from '../../cluster.ts'
+import type { SimClusterOptions } from '../../sim-server.ts'
 import type { OperatorStage } from './operator.ts'
 import { ROOT } from './users.ts'
 
@@ -12,7 +12,7 @@ const POLL_MS = 50
 /** `first` is the number in the name of its first server. The servers stop once `use` has settled. */
 export async function withSecondCluster(
   { stage: { simulation } }: OperatorStage,
-  { first, server }: { readonly first: number; readonly server?: Partial<ServerOptions> },
+  { first, server }: { readonly first: number; readonly server?: SimClusterOptions },
   use: (cluster: SimCluster, client: Client) => Promise<void>,
 ): Promise<void> {
   const cluster = createSimCluster(simulation, SERVERS, server, [], first)

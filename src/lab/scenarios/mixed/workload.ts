@@ -1,5 +1,6 @@
 /** What a workload gives the scenario `mixed`: clients that use one feature, and the checker of what they observed. */
 import type { Client } from '../../../client/index.ts'
+import type { ProbeName } from '../../../platform/world/index.ts'
 import type { FaultKind } from '../../faults/fault.ts'
 import type { ScenarioHooks, Stage } from '../../run-case.ts'
 import type { Mix, Workload } from '../../scenario.ts'
@@ -7,6 +8,12 @@ import type { SeededServerOptions } from '../scenario-template.ts'
 
 /** A space or a bucket. */
 export type DataSet = { readonly kind: 'strong' | 'available' | 'sharded' | 'bucket'; readonly name: string }
+
+export type MixedRun = Workload & {
+  readonly mix: Mix
+  /** How often the servers have reached each probe so far. */
+  readonly probes: ReadonlyMap<ProbeName, number>
+}
 
 export interface MixedWorkload {
   readonly name: string
@@ -17,6 +24,8 @@ export interface MixedWorkload {
   readonly data?: DataSet
   /** How often it is drawn, relative to the others. Default: 1. */
   readonly weight?: number
+  /** Seeds below `LOW_SEEDS` do not draw it, so that those recorded for mutants keep their cases. */
+  readonly skipsLowSeeds?: true
   /** Its checker reads the history from the first revision, so the servers must retain all of it. */
   readonly needsHistory?: true
   /** Its `settle` moves the clocks, and so waits until all other workloads have settled. */
@@ -25,13 +34,23 @@ export interface MixedWorkload {
   readonly withoutFaults?: Iterable<FaultKind>
   readonly server?: SeededServerOptions
   /** The names of its clients must be unique among all workloads and operators. */
-  start(stage: Stage, given: Workload & { readonly mix: Mix }): WorkloadHooks
+  start(stage: Stage, given: MixedRun): WorkloadHooks
 }
 
 export type WorkloadHooks = Omit<ScenarioHooks, 'afterHealMs'> & {
   /** Creates the workload's data. Operators start afterwards. */
   readonly prepare?: () => Promise<void>
   readonly revertible?: Revertible
+  /** Checks a restore of the workload's space, whose contents the operator has compared with the backup. */
+  readonly checkRestored?: (restored: CompletedRestore) => Promise<void>
+}
+
+export type CompletedRestore = {
+  /** A client of the cluster that has the space. */
+  readonly root: Client
+  readonly name: string
+  /** The backup's revision, if the restore has kept the history. */
+  readonly revision: number | undefined
 }
 
 /** Keys that an operator may undo, because their checker knows what an undo does. */

@@ -25,7 +25,10 @@ import { levelOfMix } from './shape.ts'
 import { CONFIG } from './workload-config.ts'
 import { CRDT_SPACE, CRDTS } from './workload-crdts.ts'
 import { ERRANDS, IMPERFECT_CLIENTS } from './workload-imperfect.ts'
+import { LEASE_READS } from './workload-lease-reads.ts'
+import { AUDIT_LOG } from './workload-notary.ts'
 import { JOBS } from './workload-queue.ts'
+import { LINKED_SITES } from './workload-sites.ts'
 import type { MixedWorkload, WorkloadHooks } from './workload.ts'
 
 const BULLMQ_CHANCE = 0.4
@@ -115,4 +118,7 @@ export const WORKLOADS: readonly MixedWorkload[] = [
   fromTemplate(CRDTS, { data: { kind: 'available', name: CRDT_SPACE } }),
   fromTemplate(OFFLINE_CLIENTS, { data: { kind: 'available', name: OFFLINE_SPACE } }),
   fromTemplate(OBJECTS, { data: { kind: 'bucket', name: BUCKET }, settlesLast: true }),
+  LEASE_READS,
+  LINKED_SITES,
+  AUDIT_LOG,
 ]

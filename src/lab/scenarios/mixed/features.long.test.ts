@@ -1,0 +1,36 @@
+/** Leader zones, lease reads, sites and the notary reach their cases in `mixed`, beside users, undo and a restore. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { yieldMacrotask } from '../../../platform/world/node/index.ts'
+import type { Mix } from '../../scenario.ts'
+import { MIXED } from './scenario.ts'
+
+/** With this seed, the first leader zone is set seconds before the backup starts. */
+const SEED = 46
+
+async function reach(mix: Mix, counters: readonly string[]): Promise<void> {
+  const drawn = MIXED.draw(SEED, { mix: { ...mix, hasUsers: true }, servers: 3, dataServers: 0 })
+  const { problems, tally } = await MIXED.run({ ...drawn, plan: [] }, { yieldMacrotask })
+  assert.deepEqual(problems, [])
+  for (const counter of counters) assert.ok((tally[counter] ?? 0) > 0, `no ${counter} in ${JSON.stringify(tally)}`)
+}
+
+test('lease reads and a notary pass while leaders change zones and an operator undoes', async () => {
+  await reach({ workloads: ['lease-reads', 'notary'], operators: ['zones', 'undo'] }, [
+    'zones ledInZone',
+    'lease-reads served',
+    'undo done',
+    'notary kills',
+    'notary auditedKeys',
+  ])
+})
+
+test('a restored cluster keeps its leader zones, is not linked, and fails the notary’s audit', async () => {
+  await reach({ workloads: ['sites', 'notary'], operators: ['zones', 'restore-cluster'] }, [
+    'restore-cluster leaderZones',
+    'restore-cluster checked by sites',
+    'notary rollbacksFound',
+    'sites agentCrashes',
+    'sites deleted',
+  ])
+})
