@@ -10,6 +10,7 @@ import type { Compare, RequestOp } from '../../protocol/etcd/index.ts'
 import { prefixInterval } from '../bytes.ts'
 import { codecs } from '../codec.ts'
 import { when } from '../keys/transaction.ts'
+import { dropChildResultsIn } from '../queue/state/reverted.ts'
 import { headerIn, runNamedBy } from '../queue/steps/cleanup.ts'
 import { childPrefix, stepKey } from '../queue/steps/format.ts'
 import { stateAt, type JobAtRevisions, type QueueReader } from './job-states.ts'
@@ -26,7 +27,7 @@ type ChangedRun = {
 }
 
 /** The job's own write, and those around it. */
-type Reversal = { readonly before: readonly Write[]; readonly own: Write; readonly after: readonly Write[] }
+type JobWrites = { readonly before: readonly Write[]; readonly own: Write; readonly after: readonly Write[] }
 
 const RUN_KEY = /^(.*?\/)(?:steps\/([0-9a-f]{32})\/|workflows\/([0-9a-f]{32})$)/s
 const CHILD_RESULT = /\/results\/[0-9a-f]{32}:[^:]*:\d+$/
@@ -86,7 +87,7 @@ async function revertRuns(
   if (own.type === 'skip') return steps
   const [refusal] = runs.flatMap((run) => refusalOf(snapshots, job, run, own.changes) ?? [])
   if (refusal !== undefined) return [refusal]
-  let reversal: Reversal = { before: [], own, after: [] }
+  let reversal: JobWrites = { before: [], own, after: [] }
   for (const run of runs) reversal = (run.header.now === undefined ? revive : rewind)(job, run, reversal)
   const last = withoutChildResults(snapshots, reversal.own, runs)
   const writes = [...reversal.before, last, ...reversal.after].filter(({ changes }) => changes.length > 0)
@@ -170,7 +171,7 @@ function leaveToWorker(snapshots: Snapshots, job: JobAtRevisions, run: ChangedRu
   ]
 }
 
-function revive(job: JobAtRevisions, run: ChangedRun, { before, own, after }: Reversal): Reversal {
+function revive(job: JobAtRevisions, run: ChangedRun, { before, own, after }: JobWrites): JobWrites {
   const changes = [...own.changes, ...changesOf(run)]
   // A job that waits for its header is requeued again and again, so a write that compares it would conflict.
   const isAwaited = runsAt('now', job).includes(run.name)
@@ -179,7 +180,7 @@ function revive(job: JobAtRevisions, run: ChangedRun, { before, own, after }: Re
   return { before, own, after: [...after, ...inWrites(run.checkpoints), header] }
 }
 
-function rewind(job: JobAtRevisions, run: ChangedRun, { before, own, after }: Reversal): Reversal {
+function rewind(job: JobAtRevisions, run: ChangedRun, { before, own, after }: JobWrites): JobWrites {
   // The sweep may delete the run of a removed job at any time.
   const hasHeader = unchanged(run.header)
   const guarded = { ...own, guards: [...(own.guards ?? []), hasHeader] }
@@ -199,9 +200,9 @@ function withoutChildResults(snapshots: Snapshots, write: Write, runs: readonly 
   for (const { name, header } of runs) {
     if (header.old !== undefined) continue
     for (const queue of headerIn(name, header.now?.value)?.childQueues ?? []) {
-      const keys = prefixInterval(utf8(`${queue}/results/${childPrefix(name)}`))
-      if (snapshots.isInRange(keys.key) && snapshots.isInRange(keys.rangeEnd))
-        deletions.push({ type: 'deleteRange', deleteRange: { ...keys, prevKv: false } })
+      const deletion = dropChildResultsIn(queue, name)
+      const { key, rangeEnd } = deletion.deleteRange
+      if (snapshots.isInRange(key) && snapshots.isInRange(rangeEnd)) deletions.push(deletion)
     }
   }
   return deletions.length === 0 ? write : { ...write, amend: (writes) => [...writes, ...deletions] }

@@ -1,4 +1,8 @@
 /** The transition of an undo: which values a job's keys get, given its state at the target and now. */
+import { utf8 } from '../../../platform/base/index.ts'
+import type { RequestOp } from '../../../protocol/etcd/index.ts'
+import { prefixInterval } from '../../bytes.ts'
+import { childPrefix } from '../steps/format.ts'
 import { followUpOf, laterValueOf, readyValueOf, type LiveState } from './job-state.ts'
 
 export type Reversal<V> =
@@ -22,4 +26,10 @@ export function revert<V>(old: LiveState<V>, now: LiveState<V>): Reversal<V> {
     default:
       return now satisfies never
   }
+}
+
+/** Deletes the results that the children of a deleted run have in a queue. */
+export function dropChildResultsIn(queue: string, run: string): Extract<RequestOp, { readonly type: 'deleteRange' }> {
+  const keys = prefixInterval(utf8(`${queue}/results/${childPrefix(run)}`))
+  return { type: 'deleteRange', deleteRange: { ...keys, prevKv: false } }
 }
