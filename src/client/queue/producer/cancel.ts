@@ -11,8 +11,8 @@ import { dropEarlierRecords, revisionOf } from '../reused-ids.ts'
 import type { Session } from '../session.ts'
 import { cancelPacked } from '../state/segments.ts'
 import { branch } from '../state/transition.ts'
-import { cancel } from '../state/unclaimed.ts'
-import { cancelWithDescendants } from '../steps/cancel-run.ts'
+import { cancel, type ObservedJob } from '../state/unclaimed.ts'
+import { cancelWithDescendants, wakeParentOf } from '../steps/cancel-run.ts'
 import { withOwned } from '../steps/cleanup.ts'
 import { planPackedCancellations, type Cancellation } from './cancel-packed.ts'
 import { checkBoolean } from './push-options.ts'
@@ -33,6 +33,7 @@ export async function cancelJob(
   checkBoolean('active', active)
   if (active === true) return cancelWithDescendants(host, id, options)
   await refuseIfBullmq(records, 'job.remove()', options)
+  let owner: ObservedJob | undefined
   const plan = async (): Promise<Plan<boolean>> => {
     const segment = locateJob(id)?.segment
     const reads = [
@@ -40,7 +41,7 @@ export async function cancelJob(
       ...(segment === undefined ? [] : [revisionOf(records.segments, segment)]),
     ] as const
     const [job, segmentAt = 0] = (await commitUnconditionally(client, reads, options)).results
-    const owner = await withOwned(host, job, options)
+    owner = await withOwned(host, job, options)
     const { guards, removal } = cancel(records, await withDueTime(host, owner, options))
     return { guards, operation: segmentAt === 0 ? removal : either(host, removal, cancelPacked(records, id)) }
   }
@@ -48,6 +49,7 @@ export async function cancelJob(
   if (outcome?.result !== true) return false
   // The job is cancelled even if this fails, as it does for a role that lacks those keys.
   await dropEarlierRecords(host, [id], outcome.revision, options).catch(() => undefined)
+  if (owner !== undefined) await wakeParentOf(host, owner)
   return true
 }
 

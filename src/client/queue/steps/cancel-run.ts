@@ -8,6 +8,7 @@ import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import { refuseIfBullmq } from '../bullmq-queues.ts'
 import { liveEntries } from '../inspection/from-index.ts'
+import { metadataIn } from '../inspection/inspect.ts'
 import { observe, withDueTime } from '../inspection/observe-job.ts'
 import { heldJobsIn } from '../inspection/packed-listing.ts'
 import { recordsOf } from '../key-layout.ts'
@@ -19,13 +20,15 @@ import { dropChildResults } from '../state/finished.ts'
 import { removeRun } from '../state/runs.ts'
 import { cancelPacked } from '../state/segments.ts'
 import { branch } from '../state/transition.ts'
-import { terminate } from '../state/unclaimed.ts'
+import { terminate, type ObservedJob } from '../state/unclaimed.ts'
 import { checkChildAccess, headerIn, runNamedBy, type RunHost } from './cleanup.ts'
 import { childPrefix } from './format.ts'
+import { wakeParent } from './wake.ts'
 
 /** The children of one run in one queue. */
 type Children = RunHost & { readonly run: string }
-type Removed = { readonly result: readonly Children[]; readonly revision: number }
+type Relatives = { readonly job: ObservedJob; readonly children: readonly Children[] }
+type Removed = { readonly result: Relatives; readonly revision: number }
 
 /** The children that are removed at once. */
 const PAGE = 32
@@ -37,7 +40,8 @@ export async function cancelWithDescendants(host: RunHost, id: string, options: 
   const removed = await remove(host, id, options)
   if (removed === undefined) return false
   await dropEarlierRecords(host, [id], removed.revision, options).catch(() => undefined)
-  const pending = [...removed.result]
+  await wakeParentOf(host, removed.result.job)
+  const pending = [...removed.result.children]
   for (let children = pending.pop(); children !== undefined; children = pending.pop())
     try {
       for (const grandchildren of await removeChildren(children, options)) pending.push(grandchildren)
@@ -45,6 +49,12 @@ export async function cancelWithDescendants(host: RunHost, id: string, options: 
       throw withProgress(error, id, children)
     }
   return true
+}
+
+/** If this fails, the parent of a cancelled child finds out at its next poll. */
+export async function wakeParentOf(host: RunHost, { id, about }: ObservedJob): Promise<void> {
+  const parent = metadataIn(about)?.parent
+  if (parent !== undefined) await wakeParent(host, id, parent).catch(() => undefined)
 }
 
 /** Cancels a job in a segment, or gives one in a batch its own keys. A job never moves the other way. */
@@ -64,14 +74,14 @@ async function cancelOrUnpack(host: RunHost, id: string, options: CallOptions): 
 
 async function remove(host: RunHost, id: string, options: CallOptions): Promise<Removed | undefined> {
   const { client, records } = host
-  const plan = async (): Promise<Plan<readonly Children[]> | undefined> => {
+  const plan = async (): Promise<Plan<Relatives> | undefined> => {
     const [job] = (await commitUnconditionally(client, [observe(host, id)], options)).results
     if (job.state.type === 'absent') return undefined
     const run = runNamedBy(job.about?.bytes)
     const dated = await withDueTime(host, job, options)
     const { guards, writes } = terminate(records, { ...dated, owned: removeRun(records, run) })
     const removal = branch(records, [], writes)
-    if (run === undefined) return { guards, operation: { ...removal, read: () => [] } }
+    if (run === undefined) return { guards, operation: { ...removal, read: () => ({ job, children: [] }) } }
 
     const header = await records.workflows.get(run, options)
     const queues = headerIn(run, header?.bytes)?.childQueues ?? []
@@ -79,7 +89,7 @@ async function remove(host: RunHost, id: string, options: CallOptions): Promise<
     for (const some of children) await checkChildAccess(some, run, options)
     return {
       guards: [...guards, records.workflows.when(run).unchangedSince(header)],
-      operation: { ...removal, read: () => children },
+      operation: { ...removal, read: () => ({ job, children }) },
     }
   }
   return commitPlanned(client, id, plan, options)
@@ -92,7 +102,7 @@ async function removeChildren(children: Children, options: CallOptions): Promise
   const scan = { ...options, prefix: childPrefix(run), keysOnly: true, pageSize: PAGE }
   for await (const page of resumingPages(records.about, scan))
     for (const removed of await Promise.all(page.map(async ({ key }) => remove(children, key, options))))
-      next.push(...(removed?.result ?? []))
+      next.push(...(removed?.result.children ?? []))
   await commitUnconditionally(client, [dropChildResults(records, run)], options)
   return next
 }
