@@ -28,10 +28,17 @@ export async function readOwner(directory: string): Promise<Owner | undefined> {
   return processId === undefined ? undefined : { processId: Number(processId), host, text }
 }
 
+export const isThisProcess = ({ processId, host }: Owner): boolean => processId === process.pid && host === hostname()
+
 /** The `data-in-use` error for a lock holder on this machine or in this container, named by its process id. */
 export function usedByProcess(path: string, owner: Owner | undefined): Failure {
   if (owner === undefined) return failure('data-in-use', `${path} is in use by another process`, { path })
   const { processId } = owner
+  if (isThisProcess(owner)) {
+    const message = `${path} is already in use by this process (process ${processId})`
+    const hint = 'Reuse or close what has opened it, or choose another directory.'
+    return { ...failure('data-in-use', message, { path, processId, isThisProcess: true }), hint }
+  }
   return failure('data-in-use', `${path} is in use by process ${processId}`, { path, processId })
 }
 

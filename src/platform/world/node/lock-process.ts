@@ -4,15 +4,21 @@
  */
 import fs from 'node:fs'
 import net from 'node:net'
+import timers from 'node:timers'
 import { err, ok, type Result } from '../../base/index.ts'
 import { diskFailure, errnoOf } from './failures.ts'
-import { describeSelf, ownerFile, readOwner, usedByProcess } from './lock-owner.ts'
+import { describeSelf, isThisProcess, ownerFile, readOwner, usedByProcess, type Owner } from './lock-owner.ts'
 import { majorVersion } from './platform.ts'
 
 export type ProcessLock = { readonly release: () => void }
 
 /** Maximum attempts to create the `LOCK` file while other processes take and release it. */
 const MAX_ATTEMPTS = 8
+
+const OWNER_POLLS = 40
+const OWNER_POLL_MS = 25
+/** Captured at load time, because a test runner may fake it. */
+const setRealTimeout = timers.setTimeout
 
 /** Node.js 20 pads every abstract Unix socket name with zeros to this length. */
 const FILLED_LENGTH = 108
@@ -33,8 +39,18 @@ export async function lockByAbstractName(path: string): Promise<Result<ProcessLo
     return ok({ release })
   } catch (error) {
     release()
-    if (errnoOf(error) === 'EADDRINUSE') return err(usedByProcess(path, await readOwner(path)))
+    if (errnoOf(error) === 'EADDRINUSE') return err(usedByProcess(path, await awaitOwner(path)))
     return err(diskFailure('lock', path, error))
+  }
+}
+
+/** A holder that has only just taken the lock has yet to replace its predecessor's name in the `LOCK` file. */
+async function awaitOwner(path: string): Promise<Owner | undefined> {
+  for (let polls = 0; ; polls++) {
+    const owner = await readOwner(path)
+    const isCurrent = owner !== undefined && (isThisProcess(owner) || isAlive(owner.processId, owner.text))
+    if (isCurrent || polls === OWNER_POLLS) return owner
+    await new Promise((resolve) => setRealTimeout(resolve, OWNER_POLL_MS))
   }
 }
 
