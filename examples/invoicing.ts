@@ -10,7 +10,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { serve } from '@hono/node-server'
 import { Hono } from 'hono'
-import { codecs, Skein, SkeinError, type Client } from 'skein'
+import { codecs, Skein, type Client } from 'skein'
 
 const { NAME: name = 'S1', PORT = '8081', SKEIN_CLUSTER = '', LISTEN, CLUSTER_TOKEN = '' } = process.env
 const { ROOT_PASSWORD = '', APP_PASSWORD = '', REPLACE_LOST_DISK, AWAIT_RESTORE } = process.env
@@ -85,21 +85,13 @@ app.get('/customers/:customer/invoices/:id', async (context) => {
 })
 const http = serve({ fetch: app.fetch, hostname: '127.0.0.1', port: Number(PORT) })
 
-await server.ready({ featureLevel: true })
 const root = Skein.connect({ endpoints, tls, auth: { username: 'root', password: ROOT_PASSWORD } })
-/** An election can outlast a call, and all of these may be repeated. */
-async function provision(): Promise<void> {
-  try {
-    await setUp(root)
-    await billing.configure({ defaults: { attempts: 20 } })
-    await billing.schedules.set('report', '0 6 * * *', 'report')
-  } catch (error) {
-    if (!(error instanceof SkeinError && (error.retryable || ['outcome-unknown', 'timed-out'].includes(error.code))))
-      throw error
-    await server.ready().then(provision)
-  }
-}
-await provision().finally(() => root.close())
+await server.setUp(async () => {
+  await setUp(root)
+  await billing.configure({ defaults: { attempts: 20 } })
+  await billing.schedules.set('report', '0 6 * * *', 'report')
+})
+root.close()
 
 const worker = billing.work(async ({ value }) => {
   if (value === 'report')

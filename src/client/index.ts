@@ -90,7 +90,7 @@ export { boundToServer, createSignals } from './rpc/index.ts'
 export { createWaitScope, isTransient } from './wait-scope.ts'
 export { bullmqSummaryOf } from './queue/bullmq-queues.ts'
 // For the BullMQ back end.
-export { internalsOf, type ClientInternals, type Persist } from './internals.ts'
+export { internalsOf, withWorkerTracking, workerTrackingOf, type ClientInternals, type Persist } from './internals.ts'
 export { lacksIndex } from './queue/inspection/from-index.ts'
 export { createBatcher } from './keys/batcher.ts'
 export { isTxnRejection, merged } from './keys/coalescing.ts'

@@ -37,3 +37,16 @@ export function attachInternals({ txn }: { readonly txn: object }, internals: Cl
 export function internalsOf(client: unknown): ClientInternals | undefined {
   return (client as { readonly txn?: { readonly [INTERNALS]?: ClientInternals } } | undefined)?.txn?.[INTERNALS]
 }
+
+/** Reports an adapter's worker, which a hot reload stops with `stop`. The adapter calls the result when it closes. */
+export type TrackWorker = (queue: string, stop: () => void) => () => void
+
+const TRACK_WORKER: unique symbol = Symbol('track worker')
+
+export function withWorkerTracking<T extends object>(client: T, track: TrackWorker): T {
+  return { ...client, [TRACK_WORKER]: track }
+}
+
+export function workerTrackingOf(client: object): TrackWorker | undefined {
+  return (client as { readonly [TRACK_WORKER]?: TrackWorker })[TRACK_WORKER]
+}

@@ -1,6 +1,7 @@
 /** The part of a back end that is about its connection: names, life cycle, events, and the waits of a worker. */
 import type { KeysMap, StreamReadRaw } from 'bullmq'
 import { refuse, toBase64, utf8 } from '../../platform/base/index.ts'
+import { workerTrackingOf } from '../index.ts'
 import { listClients, type BackendOptions, type BackendRole, type Connection } from './connection.ts'
 import { unsupported } from './errors.ts'
 import { EventReader } from './events.ts'
@@ -31,6 +32,7 @@ export class BackendCore {
   protected readonly bound: BoundQueue
   readonly #listeners = new Map<string, Map<Listener, { readonly isOnce: boolean }>>()
   readonly #events: EventReader
+  readonly #untrack: (() => void) | undefined
   #fetcher: Fetcher | undefined
   #announcing: Promise<unknown> | undefined
   #isReady = false
@@ -42,6 +44,8 @@ export class BackendCore {
     this.bound = { session: connection.session, queue: new QueueKeys(this.qualifiedName) }
     this.#events = new EventReader(this.bound)
     if (role.withBlockingConnection) void this.setName(this.clientName(options.name ? `:w:${options.name}` : ''))
+    if (role.withBlockingConnection && options.connection && 'client' in options.connection)
+      this.#untrack = workerTrackingOf(options.connection.client)?.(this.qualifiedName, () => this.fetcher().retire())
   }
 
   get closing(): Promise<void> | undefined {
@@ -64,6 +68,7 @@ export class BackendCore {
   async close(force: boolean = false): Promise<void> {
     const { connection, role } = this.setup
     if (role.isSibling) return
+    this.#untrack?.()
     this.stopWaiting()
     connection.closing ??= connection.close(this.bound.queue, force).then(() => this.emit('close'))
     return connection.closing

@@ -51,6 +51,7 @@ export class Fetcher {
   #dueOn = Infinity
   /** Whether the last wait has timed out, and BullMQ has not asked for a job since. */
   #hasWaitedInVain = false
+  #isRetired = false
 
   constructor(connection: Connection, queue: QueueKeys, options: BackendOptions) {
     this.#connection = connection
@@ -72,6 +73,7 @@ export class Fetcher {
 
   /** A worker that pauses or closes waits for this, so it then gives up if the cluster is down. */
   async fetch(token: string, workerName: string | undefined): Promise<Fetched> {
+    if (this.#isRetired) return [null, 0, 0, 0]
     const { outages, internals } = this.#session
     const wanted: Wanted = { token, workerName }
     const fetching = this.#fetch(wanted)
@@ -101,6 +103,7 @@ export class Fetcher {
   /** The take that a completion can include for its slot. Undefined if a fetch needs other steps first. */
   demandFor(token: string): Demand | undefined {
     const session = this.#session
+    if (this.#isRetired) return undefined
     if (this.#lease?.signal.aborted !== false || this.#interruption.signal.aborted) return undefined
     if (this.#rate() !== undefined || session.skewMs() !== 0 || this.#dueOn <= session.nowMs()) return undefined
     return this.#demand(this.#lease, 1, workerIdIn(token))
@@ -109,7 +112,7 @@ export class Fetcher {
   /** Like `fetch`, after the take of `demandFor`. */
   async fetchClaimed(claimed: Claimed, token: string, workerName: string | undefined): Promise<Fetched> {
     this.#note(claimed)
-    if (this.#connection.closing !== undefined) {
+    if (this.#connection.closing !== undefined || this.#isRetired) {
       await this.#starter.release(claimed)
       return [null, 0, 0, 0]
     }
@@ -141,6 +144,7 @@ export class Fetcher {
     const { awaitJob, world } = session.internals
     const interrupted = this.#interruption.signal
     this.#hasEmptied = false
+    if (this.#isRetired && !interrupted.aborted) await new Promise<void>((wake) => world.signals.on(interrupted, wake))
     if (interrupted.aborted) return { member: '0', score: Infinity }
     const over = new AbortController()
     const unsubscribe = world.signals.on(interrupted, () => over.abort())
@@ -175,6 +179,15 @@ export class Fetcher {
 
   resume(): void {
     if (this.#interruption.signal.aborted) this.#interruption = new AbortController()
+  }
+
+  /** Takes no more jobs, after a hot reload. A back end cannot close its worker, which idles until the application does. */
+  retire(): void {
+    this.#isRetired = true
+    if (this.#interruption.signal.aborted) return
+    // The current wait would use up a wake-up that the successor needs.
+    this.interrupt()
+    this.resume()
   }
 
   close(): void {
@@ -214,6 +227,10 @@ export class Fetcher {
       if (!isWanted()) break
       const slots = wanted.filter((one) => !fetched.has(one)).slice(0, allowed?.jobs)
       const claimed = await this.#take(slots)
+      if (this.#isRetired) {
+        await this.#starter.release(claimed)
+        break
+      }
       if (claimed.isPreparing) await session.pause(PREPARING_MS)
       await this.#startAll(claimed, slots, fetched)
       if (fetched.size === wanted.length) {

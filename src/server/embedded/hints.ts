@@ -21,6 +21,8 @@ export function withLibraryHint(error: Failure): Failure {
 }
 
 function hintOf({ code, hint, details }: Failure): string {
+  if (code === 'data-in-use' && details?.['isThisProcess'] === true)
+    return 'This process already runs the server of that `dataDirectory`. If a framework evaluates the module again, give `Skein.start` the option `hotReload: true`, and restart once.'
   const isBlank = details?.['isBlank'] === true
   if (code === 'invalid-request' && isBlank)
     return 'Choose another `name`, or replace that member with `replaceLostDisk: true`.'

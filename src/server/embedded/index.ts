@@ -6,6 +6,7 @@
  *
  * Never: exits the application's process.
  */
+export { startShared, type ReloadHost, type SharedServers } from './hot-reload/shared-server.ts'
 export { startEmbedded } from './life-cycle.ts'
 export { CANCELLED, createLatch, startError, type Hosted, type Lost, type OnEvent, type Runtime } from './runtime.ts'
 export type {

@@ -14,7 +14,7 @@ import { keepOutOfGit } from '../../platform/world/index.ts'
 import { withLibraryWording } from './hints.ts'
 import { stopKeepingQuorum } from './keep-quorum.ts'
 import { leaveCluster } from './leave.ts'
-import { awaitReady, REPLACING } from './ready.ts'
+import { awaitReady, REPLACING, runSetUp } from './ready.ts'
 import { isReplaceable, prepareReplacement } from './replace-lost-disk.ts'
 import { startInProcess, type Hosted, type OnEvent, type Runtime } from './runtime.ts'
 import { serializable } from './serializable.ts'
@@ -38,15 +38,26 @@ type State =
 const stoppedError = (cause?: Error): SkeinError =>
   new SkeinError(failure('stopping', `the server has stopped${cause ? `: ${cause.message}` : ''}`), cause && { cause })
 
-export async function startEmbedded(
+export function startEmbedded(
   runtime: Runtime,
   given: StartOptions | SingleServerOptions,
   onEvent: OnEvent | undefined,
 ): Promise<EmbeddedServer> {
+  return startLifeCycle(runtime, given, { onEvent })
+}
+
+/** A hot reload replaces `onEvent`. */
+export type Listeners = { readonly onEvent: OnEvent | undefined }
+
+export async function startLifeCycle(
+  runtime: Runtime,
+  given: StartOptions | SingleServerOptions,
+  listeners: Listeners,
+): Promise<EmbeddedServer> {
   const options = resolveStartOptions(given, runtime.warn)
   // Invalid options of the client must not leave a server running. It does not connect before its first call.
   if (given.client !== undefined) runtime.connect({ endpoints: ['127.0.0.1:1'], ...options.client }).close()
-  const server = new LifeCycle(runtime, options, onEvent)
+  const server = new LifeCycle(runtime, options, listeners)
   const started = await server.start()
   await waitFor(
     runtime,
@@ -60,7 +71,8 @@ export async function startEmbedded(
 class LifeCycle {
   readonly #runtime: Runtime
   readonly #options: ResolvedOptions
-  readonly #onEvent: OnEvent | undefined
+  readonly #listeners: Listeners
+  readonly #stopped = new AbortController()
   #state: State = { type: 'running' }
   /** Set by `start`, before any method can be called. */
   #hosted!: Hosted
@@ -68,10 +80,10 @@ class LifeCycle {
   #lastRefusal: Failure | undefined
   #stopping: Promise<void> | undefined
 
-  constructor(runtime: Runtime, options: ResolvedOptions, onEvent: OnEvent | undefined) {
+  constructor(runtime: Runtime, options: ResolvedOptions, listeners: Listeners) {
     this.#runtime = runtime
     this.#options = options
-    this.#onEvent = onEvent
+    this.#listeners = listeners
   }
 
   async start(): Promise<EmbeddedServer> {
@@ -95,6 +107,8 @@ class LifeCycle {
       client,
       status: () => serializable(this.#hosted.status()),
       ready: (options) => awaitReady(readyHost, options),
+      setUp: (steps, options) => runSetUp(readyHost, steps, options),
+      signal: this.#stopped.signal,
       readiness: () => this.#readiness(),
       stop: (options) => this.#stop(options),
       leave: (options) => this.#leave(options),
@@ -134,6 +148,7 @@ class LifeCycle {
     this.#state = { type: 'stopped', error: isRefused ? cause : stoppedError(cause), hasLeft }
     // The application has asked to leave, and must not take that for a failure.
     if (!hasLeft) this.#emit(event)
+    this.#stopped.abort()
   }
 
   #hasLeft(): boolean {
@@ -141,10 +156,11 @@ class LifeCycle {
   }
 
   #emit(event: ServerEvent): void {
-    if (this.#onEvent === undefined) return
+    const { onEvent } = this.#listeners
+    if (onEvent === undefined) return
     const { guardExitHandler, warn } = this.#runtime
     const isFinal = event.type === 'failed' || event.type === 'removed'
-    const guarded = isFinal ? guardExitHandler(this.#onEvent) : callback(warn, 'the function onEvent', this.#onEvent)
+    const guarded = isFinal ? guardExitHandler(onEvent) : callback(warn, 'the function onEvent', onEvent)
     guarded(serializable(event))
   }
 
@@ -162,6 +178,7 @@ class LifeCycle {
         const { code, message, retryable, hint } = error
         this.#state = { type: 'stopped', error, hasLeft: false }
         this.#emit({ type: 'removed', reason: { code, message, retryable, hint } })
+        this.#stopped.abort()
       }
     }
     this.#state = { type: 'replacing', finished: replace(), cancel }
@@ -211,10 +228,12 @@ class LifeCycle {
       if (lost.length === 0 || hasLeft) return
       const spaces = listOf(lost.map(({ space }) => space))
       const message = `the stop of ${this.#options.server.name} leaves ${spaces} without a quorum. In a deploy, call stop({ keepQuorum: true }); to scale down, call leave()`
-      if (this.#onEvent === undefined) this.#runtime.warn('quorum-lost', message)
+      if (this.#listeners.onEvent === undefined) this.#runtime.warn('quorum-lost', message)
       else this.#emit({ type: 'warning', message })
     }
-    return (this.#stopping ??= stop())
+    this.#stopping ??= stop()
+    this.#stopped.abort()
+    return this.#stopping
   }
 
   async #leave(options: WaitOptions = {}): Promise<void> {

@@ -1,10 +1,17 @@
-/** `server.ready()`: waits for a quorum, which other calls do not, so that they fail fast in an outage. */
-import { isTransient, type Client } from '../../client/index.ts'
+/** `server.ready` and `server.setUp` wait for a quorum, which other calls do not, so that they fail fast in an outage. */
+import { isTransient, type Client, type WaitOptions } from '../../client/index.ts'
 import type { ServerCondition } from '../../cluster/member/index.ts'
-import { refuse, SkeinError, unknownOption, type Failure } from '../../platform/base/index.ts'
+import {
+  jitteredBackoffMs,
+  refuse,
+  SkeinError,
+  throttleWarnings,
+  unknownOption,
+  type Failure,
+} from '../../platform/base/index.ts'
 import type { Runtime } from './runtime.ts'
 import type { ReadyOptions } from './types.ts'
-import { listOf, waitFor, type Obstacle } from './waiting.ts'
+import { listOf, waitFor, type Obstacle, type Wait } from './waiting.ts'
 
 export type ReadyHost = {
   readonly runtime: Runtime
@@ -39,9 +46,47 @@ export const REPLACING: Obstacle = {
   hint: 'That needs a quorum of servers that have kept their disks.',
 }
 
+const SET_UP_BACKOFF = { firstMs: 50, longestMs: 1_000 } as const
+/** More failures of a set-up than an election explains. */
+const QUIET_FAILURES = 5
+
 export async function awaitReady(host: ReadyHost, options: ReadyOptions = {}): Promise<void> {
   const unknown = unknownOption('server.ready', options, ['timeoutMs', 'signal', 'featureLevel'])
   if (unknown !== undefined) refuse('invalid-request', unknown)
+  return whenReady(host, options)
+}
+
+export async function runSetUp(host: ReadyHost, steps: () => unknown, options: WaitOptions = {}): Promise<void> {
+  const unknown = unknownOption('server.setUp', options, ['timeoutMs', 'signal'])
+  if (unknown !== undefined) refuse('invalid-request', unknown)
+  if (typeof steps !== 'function') refuse('invalid-request', 'server.setUp takes a function, which it may call again')
+  const warn = throttleWarnings(host.runtime.warn)
+  let failures = 0
+  return whenReady(host, { ...options, featureLevel: true }, async (wait) => {
+    try {
+      await steps()
+      return true
+    } catch (thrown) {
+      // After a hot reload, the error may be of another copy of the package.
+      const error = thrown instanceof Error && thrown.name === 'SkeinError' && new SkeinError(thrown as SkeinError)
+      if (!error || !isTransient(error)) throw thrown
+      const why = `the set-up failed: ${error.message}`
+      if (failures >= QUIET_FAILURES) warn(error.code, `${why}. It is retried`)
+      await wait.pause(
+        { why, hint: error.hint },
+        jitteredBackoffMs(SET_UP_BACKOFF, failures++, wait.world.random.fraction()),
+      )
+      return false
+    }
+  })
+}
+
+/** Waits until the cluster is ready, and `attempt` has then returned true. */
+async function whenReady(
+  host: ReadyHost,
+  options: ReadyOptions,
+  attempt?: (wait: Wait) => Promise<boolean>,
+): Promise<void> {
   const { featureLevel = false, ...limits } = options
   const obstacleNow = async (signal: AbortSignal): Promise<Obstacle | undefined> => {
     const condition = await host.condition()
@@ -52,8 +97,8 @@ export async function awaitReady(host: ReadyHost, options: ReadyOptions = {}): P
   const waiting = waitFor(host.runtime, 'waiting for the cluster', limits, async (wait) => {
     while (host.stopError() === undefined) {
       const obstacle = await obstacleNow(wait.signal)
-      if (obstacle === undefined) return
-      await wait.pause(obstacle)
+      if (obstacle !== undefined) await wait.pause(obstacle)
+      else if (attempt === undefined || (await attempt(wait))) return
     }
   })
   // A stop closes the client, whose error would hide the cause.

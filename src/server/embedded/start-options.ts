@@ -59,6 +59,7 @@ const START_OPTION_NAMES: OptionNames<StartOptions> = {
   client: true,
   replaceLostDisk: true,
   awaitRestore: true,
+  hotReload: true,
 }
 
 type NamesIn<Option extends keyof StartOptions> = OptionNames<NonNullable<StartOptions[Option]>>
@@ -97,9 +98,16 @@ export type ResolvedOptions = {
 
 export function resolveStartOptions(given: StartOptions | SingleServerOptions, warn: Warn): ResolvedOptions {
   checkStartOptions(given, warn)
-  const { thread, client = {}, replaceLostDisk = false, awaitRestore = false, ...server } = withDefaults(given)
+  const {
+    thread,
+    client = {},
+    replaceLostDisk = false,
+    awaitRestore = false,
+    hotReload = false,
+    ...server
+  } = withDefaults(given)
   // The string 'false' of an environment variable must not pass for either value.
-  for (const [name, value] of Object.entries<unknown>({ replaceLostDisk, awaitRestore }))
+  for (const [name, value] of Object.entries<unknown>({ replaceLostDisk, awaitRestore, hotReload }))
     if (typeof value !== 'boolean') refuse('invalid-request', `the option ${name} must be true or false`)
   if (typeof client !== 'object' || client === null)
     refuse('invalid-request', 'the option client must be an object, such as { auth }')

@@ -25,6 +25,11 @@ export type StartOptions = Omit<ServerOptions, 'listeners' | 'isEmbedded'> & {
    * not write first. Default: false.
    */
   readonly awaitRestore?: boolean
+  /**
+   * Lets a framework evaluate the calling module again: `Skein.start` then returns the running server, and the new
+   * workers of its `client` replace their predecessors. `stop` first gives running jobs ten seconds. Default: false.
+   */
+  readonly hotReload?: boolean
 }
 
 /**
@@ -52,6 +57,18 @@ export interface EmbeddedServer extends ServerHandle {
    * ```
    */
   ready(options?: ReadyOptions): Promise<void>
+  /**
+   * Waits like `ready({ featureLevel: true })`, and runs `steps`. After a transient error, as in an election, it runs
+   * them again, so they must be idempotent. `timeoutMs` and `signal` end the waiting, but not a run.
+   *
+   * ```ts
+   * const server = await Skein.start({ dataDirectory: 'data' })
+   * await server.setUp(() => server.client.buckets.create('documents'))
+   * ```
+   */
+  setUp(steps: () => unknown, options?: WaitOptions): Promise<void>
+  /** Aborted when the server stops, or a hot reload replaces the code that has this handle. */
+  readonly signal: AbortSignal
   /**
    * Checks what `/readyz` checks, for the application's own readiness probe: the server has a leader and its vote, and
    * has caught up. One that has joined also waits until spaces and objects have their replicas.

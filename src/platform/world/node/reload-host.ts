@@ -1,0 +1,22 @@
+/** What the option `hotReload` needs to know about the application's process. */
+import { resolve } from 'node:path'
+import process from 'node:process'
+
+const MAX_FRAMES = 50
+/** The file of a stack frame. Frames after an `await` are no callers, and do not match. */
+const FRAME = /^\s*at (?!async )(?:.*? \()?(.+):\d+:\d+\)?$/gm
+
+export const isProduction = (): boolean => process.env['NODE_ENV'] === 'production'
+
+export const absolutePath = (path: string): string => resolve(path)
+
+/** The files on the stack, from the caller of `callee` outwards, except those of Node.js and of installed packages. */
+export function callingFiles(callee: (...args: never[]) => unknown, skippedFrames: number = 0): readonly string[] {
+  const trace: { stack?: unknown } = {}
+  const { stackTraceLimit } = Error
+  Error.stackTraceLimit = MAX_FRAMES
+  Error.captureStackTrace(trace, callee)
+  Error.stackTraceLimit = stackTraceLimit
+  const files = [...String(trace.stack).matchAll(FRAME)].slice(skippedFrames).map(([, file = '']) => file)
+  return files.filter((file) => !file.startsWith('node:') && !file.includes('node_modules'))
+}

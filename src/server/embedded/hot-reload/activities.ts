@@ -1,0 +1,143 @@
+/**
+ * Stops what the earlier evaluations of a module have left running.
+ *
+ * In development, a new evaluation retires the previous one with everything that it started. In production the code
+ * cannot have changed: another bundle has its own copy of the module, and may not import the workers. There a worker
+ * stops only for a successor.
+ */
+import type { Runtime } from '../runtime.ts'
+import { listOf } from '../waiting.ts'
+
+export type EvaluationHost = {
+  readonly isProduction: boolean
+  /** Whether the running code was called by the module that called `Skein.start`. False if that is unknown. */
+  readonly isInStartModule: () => boolean
+}
+
+/** Something that runs until it is stopped. */
+export type Activity = {
+  /** Equal to that of its successor, such as `the worker of mails`. */
+  readonly name: string
+  /** Running jobs may finish. Idempotent. */
+  readonly stop: () => void
+  /** Resolves once its jobs have finished, or were requeued after `withinMs`. */
+  readonly drain?: (withinMs: number) => Promise<void>
+}
+
+export type Evaluation = {
+  /** Aborted when it is retired, or the server stops. */
+  readonly signal: AbortSignal
+  /** Aborted when it is retired. Undefined in production. */
+  readonly retired: AbortSignal | undefined
+  /** Stops the activity's predecessors. Call the result once it has ended. */
+  readonly add: (activity: Activity) => () => void
+  /** Returns the function that unregisters `stop`. */
+  readonly onRetired: (stop: () => void) => () => void
+}
+
+type Running = Activity & { readonly evaluation: number; readonly tick: object; isStopped: boolean }
+
+const DRAIN_MS = 10_000
+const SUCCESSOR_WAIT_MS = 5_000
+/** Watches do not report their end, so those of requests would pile up. A module's own come first. */
+const MAX_RETIRE_LISTENERS = 1_000
+
+export class Activities {
+  readonly #runtime: Runtime
+  readonly #running = new Set<Running>()
+  /** The controllers of the signals that are not aborted yet. */
+  readonly #live = new Set<AbortController>()
+  /** The names of the activities that a reload has stopped, until they get a successor. */
+  readonly #unreplaced = new Set<string>()
+  #evaluations = 0
+  #tick: object | undefined
+  #retirePrevious: (() => void) | undefined
+  #cancelWarning: (() => void) | undefined
+
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime
+  }
+
+  begin(host: EvaluationHost): Evaluation {
+    if (!host.isProduction) this.#retirePrevious?.()
+    const evaluation = ++this.#evaluations
+    const [ended, retired] = [new AbortController(), new AbortController()]
+    const listeners = new Set<() => void>()
+    this.#live.add(ended)
+    this.#retirePrevious = () => {
+      for (const { name, isStopped } of this.#running) if (!isStopped) this.#unreplaced.add(name)
+      retired.abort()
+      for (const listener of listeners) listener()
+      listeners.clear()
+      this.stop()
+      this.#warnUnlessReplaced()
+    }
+    return {
+      signal: ended.signal,
+      retired: host.isProduction ? undefined : retired.signal,
+      add: (activity) => {
+        const added = { ...activity, evaluation, tick: this.#currentTick(), isStopped: false }
+        this.#running.add(added)
+        if (retired.signal.aborted) this.#stop(added)
+        else this.#replace(added, host)
+        return () => void this.#running.delete(added)
+      },
+      onRetired(listener) {
+        if (!host.isProduction && listeners.size < MAX_RETIRE_LISTENERS) listeners.add(listener)
+        return () => void listeners.delete(listener)
+      },
+    }
+  }
+
+  stop(): void {
+    this.#cancelWarning?.()
+    for (const running of this.#running) this.#stop(running)
+    for (const ended of this.#live) ended.abort()
+    this.#live.clear()
+  }
+
+  /** The application's shutdown handler knows the workers of only one evaluation. */
+  async drain(): Promise<void> {
+    for (const running of this.#running) this.#stop(running)
+    await Promise.all([...this.#running].map(async ({ drain }) => drain?.(DRAIN_MS)))
+  }
+
+  #replace(added: Running, host: EvaluationHost): void {
+    this.#unreplaced.delete(added.name)
+    const namesakes = [...this.#running].filter((one) => one !== added && one.name === added.name && !one.isStopped)
+    if (namesakes.length === 0) return
+    if (namesakes.some(({ evaluation }) => evaluation > added.evaluation)) return this.#stop(added)
+    // A module that only imports the server is evaluated again without a call of `Skein.start`.
+    const mayBeReload = !host.isProduction && !host.isInStartModule()
+    for (const other of namesakes)
+      if (other.evaluation < added.evaluation || (mayBeReload && other.tick !== added.tick)) this.#stop(other)
+  }
+
+  /** The same object until the running code awaits something. */
+  #currentTick(): object {
+    if (this.#tick === undefined) void Promise.resolve().then(() => (this.#tick = undefined))
+    return (this.#tick ??= {})
+  }
+
+  #warnUnlessReplaced(): void {
+    if (this.#unreplaced.size === 0) return
+    const world = this.#runtime.openWorld()
+    const timer = world.clock.setTimer(SUCCESSOR_WAIT_MS, () => {
+      const names = listOf([...this.#unreplaced])
+      const message = `a hot reload has stopped ${names}, without a successor. Unless you removed that code, call it from the module that calls Skein.start`
+      if (names !== '') this.#runtime.warn('not-reloaded', message)
+      this.#unreplaced.clear()
+      world.stop()
+    })
+    this.#cancelWarning = () => {
+      timer.cancel()
+      world.stop()
+    }
+  }
+
+  #stop(running: Running): void {
+    running.isStopped = true
+    running.stop()
+    if (running.drain === undefined) this.#running.delete(running)
+  }
+}
