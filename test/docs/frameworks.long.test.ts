@@ -1,20 +1,19 @@
 /**
- * Runs each recipe of docs/guides/frameworks.md as an application of its own. It must count visits in the cluster,
+ * Runs each client recipe of docs/guides/frameworks.md as an application of its own. It must count visits in the cluster,
  * refuse a caller that asks too often, and end by itself when it is told to.
  */
 import assert from 'node:assert/strict'
-import { execFile, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { promisify } from 'node:util'
 import { build } from 'esbuild'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 import { repository } from '../architecture/sources.ts'
+import { assertTypes, recipeOf } from './recipes.testkit.ts'
 
-const RECIPE = /^```ts\n\/\/ (\S+\.ts)\n([\s\S]*?)^```$/gm
 const LIMIT = 100
 /** Answers requests with the route, as Next.js does. */
 const NEXT = `
@@ -26,7 +25,7 @@ const server = createServer(async ({ headers }, response) => {
   if (!(await allows(new Request('http://localhost/', { headers })))) return response.writeHead(429).end()
   response.end(await (await GET()).text())
 })
-server.listen(Number(process.env.PORT))
+server.listen(Number(process.env.PORT), process.env.HOST)
 process.once('SIGTERM', () => server.close(() => client.close()))
 `
 
@@ -37,9 +36,8 @@ let files: string[] = []
 before(async () => {
   // The directory is inside the package, because only there its name and its dependencies are known.
   directory = mkdtempSync(join(root, 'dist', 'recipes-'))
-  const page = readFileSync(join(root, 'docs/guides/frameworks.md'), 'utf8')
-  const recipes = [...page.matchAll(RECIPE), ['', 'next.ts', NEXT]]
-  for (const [, name = '', code = ''] of recipes) {
+  const recipes = Object.entries({ ...recipeOf('Clients of a separate cluster'), 'next.ts': NEXT })
+  for (const [name, code] of recipes) {
     mkdirSync(dirname(join(directory, name)), { recursive: true })
     writeFileSync(join(directory, name), code)
   }
@@ -50,7 +48,7 @@ before(async () => {
   writeFileSync(join(next, 'package.json'), JSON.stringify({ type: 'module', exports: { './server': found } }))
   writeFileSync(join(next, 'server.js'), 'export const connection = async () => {}')
   writeFileSync(join(next, 'server.d.ts'), 'export declare function connection(): Promise<void>')
-  files = recipes.map(([, name = '']) => name)
+  files = recipes.map(([name]) => name)
   await build({
     entryPoints: files.map((name) => join(directory, name)),
     outbase: directory,
@@ -67,19 +65,19 @@ before(async () => {
 after(() => rmSync(directory, { recursive: true, force: true }))
 
 test('the recipes are correct for the type checker', async () => {
-  const settings = ['--ignoreConfig', '--strict', '--noEmit', '--skipLibCheck', '--experimentalDecorators']
-  const modules = ['--module', 'esnext', '--moduleResolution', 'bundler', '--target', 'es2022', '--types', 'node']
-  const tsc = join(root, 'node_modules/typescript/bin/tsc')
-  const checked = files.filter((name) => name !== 'next.ts').map((name) => join(directory, name))
-  const run = promisify(execFile)(process.execPath, [tsc, ...settings, ...modules, ...checked])
-  await run.catch(({ stdout }) => assert.fail(stdout))
+  await assertTypes(files.filter((name) => name !== 'next.ts').map((name) => join(directory, name)))
 })
 
 for (const name of ['express', 'fastify', 'hono', 'nest', 'next'])
   test(`${name}: counts visits, refuses who asks too often, and ends in order`, async () => {
     const cluster = await startCluster(1)
     const [port] = await freePorts(1)
-    const environment = { ...process.env, PORT: String(port), SKEIN_ENDPOINTS: cluster.endpoints.join() }
+    const environment = {
+      ...process.env,
+      HOST: '127.0.0.1',
+      PORT: String(port),
+      SKEIN_ENDPOINTS: cluster.endpoints.join(),
+    }
     const child = spawn(process.execPath, [join(directory, `${name}.js`)], {
       env: environment,
       stdio: ['ignore', 'inherit', 'inherit'],
@@ -108,7 +106,12 @@ for (const name of ['express', 'fastify', 'hono', 'nest', 'next'])
   test(`${name}: behind a proxy each visitor is a caller, whatever he writes into the header himself`, async () => {
     const cluster = await startCluster(1)
     const [port] = await freePorts(1)
-    const environment = { ...process.env, PORT: String(port), SKEIN_ENDPOINTS: cluster.endpoints.join() }
+    const environment = {
+      ...process.env,
+      HOST: '127.0.0.1',
+      PORT: String(port),
+      SKEIN_ENDPOINTS: cluster.endpoints.join(),
+    }
     const child = spawn(process.execPath, [join(directory, `${name}.js`)], {
       env: { ...environment, PROXIES: 'loopback' },
       stdio: ['ignore', 'inherit', 'inherit'],
