@@ -84,7 +84,7 @@ before(() => {
   writeFiles(root, { 'package.json': JSON.stringify(manifest), 'offline.cjs': OFFLINE })
   execFileSync('npm', ['install', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: root, stdio: 'inherit' })
   // Both frameworks would bundle a linked package.
-  for (const path of ['package.json', 'dist'])
+  for (const path of ['package.json', 'dist/console', 'dist/lib', 'dist/src'])
     cpSync(join(repository(), path), join(root, 'node_modules/skein', path), {
       recursive: true,
       filter: (file) => !/\.(test\.js|map|ts)$/.test(file),
