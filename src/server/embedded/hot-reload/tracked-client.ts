@@ -5,8 +5,8 @@ import { text } from '../../../platform/base/index.ts'
 import type { Evaluation } from './activities.ts'
 
 /** The methods of clients, spaces and views that return something to close, and those that return another view. */
-const WATCHING = ['watch', 'follow', 'followAll']
-const DERIVING = ['with', 'map']
+const WATCHING: readonly string[] = ['watch', 'follow', 'followAll']
+const DERIVING: readonly string[] = ['with', 'map']
 
 export function trackedClient(client: Client, evaluation: Evaluation, space: string = 'default'): Client {
   const nameOf = (queue: Bytes): string =>
