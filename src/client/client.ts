@@ -152,6 +152,7 @@ function environmentOf(world: World, signals: Calls['signals'], name: string | u
     clock,
     random,
     signals,
+    endOfTurn: (callback) => world.endOfTurn(callback),
     ...(name !== undefined && { name }),
     ...(warn && { warn }),
     ...(zone && { zone }),

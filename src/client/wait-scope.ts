@@ -70,6 +70,7 @@ export type ClientEnvironment = Pick<
   'clock' | 'random' | 'warn' | 'zone' | 'normalizeStack' | 'asyncContext'
 > & {
   readonly signals: Signals
+  readonly endOfTurn?: World['endOfTurn']
   /** This client's name in lock and job listings. */
   readonly name?: string
 }

@@ -35,6 +35,7 @@ import { QUEUE_FLOW_MUTANTS } from './mutants/queue-flow.ts'
 import { IMPERFECT_CLIENT_MUTANTS } from './mutants/imperfect-clients.ts'
 import { JOB_CONTROL_MUTANTS } from './mutants/job-control.ts'
 import { TRANSACT_MUTANTS } from './mutants/transact.ts'
+import { EAGER_TAKE_MUTANTS } from './mutants/eager-take.ts'
 import { JOB_STATE_MUTANTS } from './mutants/job-state.ts'
 import { WORKER_MUTANTS } from './mutants/worker.ts'
 import { QUEUE_MUTANTS } from './mutants/queue.ts'
@@ -79,6 +80,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TRANSACT_MUTANTS,
   ...JOB_CONTROL_MUTANTS,
   ...JOB_STATE_MUTANTS,
+  ...EAGER_TAKE_MUTANTS,
   ...QUEUE_FLOW_MUTANTS,
   ...SCHEDULE_MUTANTS,
   ...BULLMQ_MUTANTS,

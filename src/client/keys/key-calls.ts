@@ -27,6 +27,7 @@ import { commitWithLeases, keepingTtl, putResponseIn } from './expiring-puts.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import { createHistory, readBounds } from './history.ts'
 import { createScan } from './scan.ts'
+import { notifySent } from './send-listeners.ts'
 import { touch, type LeaseCaches } from './touch.ts'
 import { createTransaction, type SpaceContext } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'
@@ -125,7 +126,9 @@ function transactionsOf(call: KeyCall, ttlLeases: TtlLeases, context: SpaceConte
     const message = isOwn ? DO_REQUEST.encode(request) : TXN_REQUEST.encode(request)
     const path = isOwn ? DO_PATH : '/etcdserverpb.KV/Txn'
     const rpc = { path, message, writes: !isReadOnlyTxn(request), decode: TXN_RESPONSE.decode }
-    return call({ type: 'txn', txn: request }, rpc, options)
+    const response = call({ type: 'txn', txn: request }, rpc, options)
+    notifySent(request, response)
+    return response
   }
   const commit: typeof send = (request, options) =>
     commitWithLeases(ttlLeases, request, (leased) => send(leased, options))

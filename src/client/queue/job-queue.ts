@@ -60,6 +60,7 @@ import { Dispatcher } from './dispatch/dispatcher.ts'
 import { Sweeper } from './steps/sweep.ts'
 import { QUEUE_RECORDS } from './steps/map.ts'
 import { wakeOperation } from './steps/wake.ts'
+import { EagerTakes } from './dispatch/eager-takes.ts'
 import type { JobQueue } from './types.ts'
 import type { Job } from './worker/job-types.ts'
 import { callbacksOf, jobOf } from './worker/job.ts'
@@ -91,6 +92,7 @@ export type QueueDependencies = {
 type KnownQueue = Pick<Session, 'records' | 'batching' | 'warnings' | 'pacer'> & {
   readonly outcomeListeners: Dispatcher['outcomeListeners']
   readonly pusher: Pusher
+  readonly eagerTakes: EagerTakes
   readonly scheduler: Scheduler
   readonly sweeper: Sweeper
   /** Orders this client's changes of the settings and of each schedule. */
@@ -167,21 +169,24 @@ function knownOf(
     dropped: warning('has discarded a handler’s outcome'),
     hung: warning('has a hung handler'),
   }
-  const pusher = createPusher(world, client, { records, batching }, lastObserved)
+  const dispatchers = new Map<string, Dispatcher>()
+  const eagerTakes = new EagerTakes(world, dispatchers)
+  const pusher = createPusher(world, client, { records, batching }, lastObserved, eagerTakes)
   const scheduler = createScheduler({ world, client, time, records, pusher }, closed)
   const shared = { records, batching, warnings, pacer, pusher, scheduler, changes: createLatestWins(world) }
   return {
     ...shared,
     sweeper: new Sweeper({ world, client, records }),
     outcomeListeners: new Set(),
-    dispatchers: new Map(),
+    dispatchers,
+    eagerTakes,
   }
 }
 
 /** Returns the dispatcher shared by this client's consumers with the same lease TTL, or the same lease of their own. */
 function dispatcherFor(
   parts: QueueDependencies,
-  { dispatchers, outcomeListeners, scheduler, ...queue }: KnownQueue,
+  { dispatchers, outcomeListeners, scheduler, eagerTakes, ...queue }: KnownQueue,
   options: HoldOptions,
 ): Dispatcher {
   checkHold(options)
@@ -194,7 +199,11 @@ function dispatcherFor(
     scheduler.leave(created)
     if (dispatchers.get(name) === created) dispatchers.delete(name)
   }
-  const created = new Dispatcher(createSession({ ...parts, ...queue, options, mark, forget }), outcomeListeners)
+  const created = new Dispatcher(
+    createSession({ ...parts, ...queue, options, mark, forget }),
+    outcomeListeners,
+    eagerTakes,
+  )
   dispatchers.set(name, created)
   return created
 }

@@ -51,7 +51,10 @@ type SessionParts = {
 
 export type Session = SessionParts & {
   /** The attempts that have not ended, by job id. */
-  readonly attempts: Map<string, { readonly claim: Claim; lose(reason: unknown): void }>
+  readonly attempts: Map<
+    string,
+    { readonly claim: Claim; readonly state: { readonly type: string }; lose(reason: unknown): void }
+  >
   /** Claims without a slot, whose failure or delay the store has not accepted yet. */
   readonly parked: Map<Claim, { readonly isStoreFull: boolean }>
   /** The waiters, requests and attempts that need the lease. */

@@ -70,7 +70,7 @@ export function createGroupCommit(busySlots: () => number, stopping: AbortSignal
       open.finished.push(...finished)
       open.slots.push(resolve)
       open.spare = Math.min(open.spare, spare)
-      if (isFull(open) || stopping.aborted) flush()
+      if (stopping.aborted || (isFull(open) && !dispatcher.eagerTakes.deferCompletion(flush))) flush()
       else open.cancelTimer ??= linger(dispatcher)
     })
 }

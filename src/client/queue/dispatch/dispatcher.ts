@@ -16,6 +16,7 @@ import { isReleased, type FailedEnding, type Requeue } from '../worker/attempt.t
 import { registerIdleWorker } from '../worker/idle-workers.ts'
 import { MAX_JOBS_PER_TAKE, type ClaimSource, type Demand } from './claim-source.ts'
 import { createClientDispatch } from './client-dispatch.ts'
+import type { EagerTaker, EagerTakes } from './eager-takes.ts'
 import { OrphanedClaims } from './orphaned-claims.ts'
 import { ServerDispatch } from './server-dispatch.ts'
 
@@ -39,25 +40,30 @@ type Waiter = {
   readonly reject: (error: unknown) => void
 }
 
-export class Dispatcher {
+export class Dispatcher implements EagerTaker {
   readonly session: Session
   /** Those of this client's workers of the queue. */
   readonly outcomeListeners: Set<OutcomeListener>
+  readonly eagerTakes: EagerTakes
   readonly #servers: ServerDispatch
   readonly #fallback: ClaimSource
   readonly #orphans: OrphanedClaims
   readonly #waiters = new Set<Waiter>()
   #requests = 0
+  #requestsInFlight = 0
   #isServing = false
   /** Settles once each job of the request in flight is handed out or requeued. */
   #claiming: Promise<void> | undefined
+  /** The same for the take behind this client's own push. It never rejects. */
+  #claimingEagerly: Promise<boolean> | undefined
   #draining: Promise<void> | undefined
   /** Interrupts the wait for a free job. */
   #sleep: AbortController | undefined
 
-  constructor(session: Session, outcomeListeners: Set<OutcomeListener>) {
+  constructor(session: Session, outcomeListeners: Set<OutcomeListener>, eagerTakes: EagerTakes) {
     this.session = session
     this.outcomeListeners = outcomeListeners
+    this.eagerTakes = eagerTakes
     this.#servers = new ServerDispatch(session)
     this.#fallback = createClientDispatch(session)
     this.#orphans = new OrphanedClaims(session)
@@ -114,14 +120,67 @@ export class Dispatcher {
     const lease = this.session.holderLease?.lease
     if (lease === undefined || lease.signal.aborted) return undefined
     // Waiters go first, unless there are jobs for all: quick slots would keep yielding, and never share a transaction.
-    if (this.#waiters.size > 0 && this.backlog() < (spare > 0 ? PREFETCH_THRESHOLD : 1)) return undefined
+    const yields = this.#waiters.size > 0 && this.backlog() < (spare > 0 ? PREFETCH_THRESHOLD : 1)
+    const pushed = this.eagerTakes.followPush(this)
+    if (yields && pushed === 0) return undefined
+    const demand = yields ? { lease, most: Math.min(most, pushed), spare: 0 } : { lease, most, spare }
     const source: ClaimSource = this.#servers.isOn ? this.#servers : this.#fallback
     source.readAhead?.()
-    const request = this.#request(source, { lease, most, spare })
-    // The slots' next `take` meets the same error, and reports it.
-    return (
-      request && { ...request, settle: async (results, revision) => request.settle(results, revision).catch(() => []) }
-    )
+    const request = this.#request(source, demand)
+    if (request === undefined) return undefined
+    const settle: typeof request.settle = async (results, revision) => {
+      if (pushed > 0) this.eagerTakes.onTaken()
+      // The slots' next `take` meets the same error, and reports it.
+      return request.settle(results, revision).catch(() => [])
+    }
+    return { ...request, settle }
+  }
+
+  idleSlots(): number {
+    // An orphan may be first in the queue.
+    if (!this.#servers.isOn || this.#orphans.mayExist) return 0
+    // A completing slot must not overtake a call of `take`.
+    for (const { spare } of this.#waiters) if (spare === undefined) return 0
+    return Math.min(this.#waiters.size, MAX_JOBS_PER_TAKE)
+  }
+
+  isBusy(): boolean {
+    if (this.#waiters.size > 0 && !this.#servers.isPolling()) return true
+    if (this.#requestsInFlight > 0 || this.#claimingEagerly !== undefined) return true
+    for (const { state } of this.session.attempts.values()) if (state.type === 'held') return true
+    return false
+  }
+
+  takeEagerly(most: number): Promise<boolean> {
+    this.#claimingEagerly = this.#claimBesidePoll(most).then((claimed) => {
+      this.#claimingEagerly = undefined
+      this.#servers.invalidate()
+      // An ordinary take learns the new settings, or meets the same error and reports it.
+      if (claimed === undefined || !this.#servers.isOn) this.#sleep?.abort()
+      // A poll without a waiter would swallow another worker's wake-up.
+      if (this.#waiters.size === 0) this.#sleep?.abort()
+      return (claimed ?? 0) > 0
+    })
+    return this.#claimingEagerly
+  }
+
+  /** Resolves with the number of claimed jobs, or with undefined if the take has failed. */
+  async #claimBesidePoll(most: number): Promise<number | undefined> {
+    const { client, holderLease } = this.session
+    if (holderLease === undefined || holderLease.lease.signal.aborted) return undefined
+    const request = this.#request(this.#servers, { lease: holderLease.lease, most, spare: 0 })
+    if (request === undefined) return undefined
+    const take = client
+      .txn()
+      .if(this.#servers.hasSameSettings())
+      .do(...request.operations)
+    const outcome = await take.commit().catch((error: unknown) => request.giveUp(error))
+    if (outcome?.succeeded === false) request.giveUp()
+    if (outcome?.succeeded !== true) return undefined
+    this.eagerTakes.onTaken()
+    const attempts = await request.settle(outcome.results, outcome.revision).catch(() => undefined)
+    await this.#handOut(attempts ?? [])
+    return attempts?.length
   }
 
   /**
@@ -129,7 +188,7 @@ export class Dispatcher {
    * before that, each would lose an attempt without running, and stay claimed until the lease expires.
    */
   async awaitPendingClaims(): Promise<void> {
-    if (this.#claiming === undefined && !this.#orphans.mayExist) return
+    if ((this.#claiming ?? this.#claimingEagerly) === undefined && !this.#orphans.mayExist) return
     this.#draining ??= this.#drain().finally(() => (this.#draining = undefined))
     await this.#draining
   }
@@ -138,7 +197,7 @@ export class Dispatcher {
     const drained = new AbortController()
     const sweep = async (): Promise<void> => this.#orphans.sweep()
     const finish = (): void => drained.abort()
-    Promise.resolve(this.#claiming).then(sweep, sweep).then(finish, finish)
+    Promise.allSettled([this.#claiming, this.#claimingEagerly]).then(sweep).then(finish, finish)
     await pause(this.session.world, PENDING_CLAIMS_MS, drained.signal)
   }
 
@@ -180,6 +239,8 @@ export class Dispatcher {
 
   async #serveOnce(): Promise<void> {
     const { session } = this
+    // Another take could claim more jobs than there are waiters.
+    if (this.#claimingEagerly !== undefined) return void (await this.#claimingEagerly)
     const asking = [...this.#waiters]
     const source = this.#servers.isWorthAsking() ? this.#servers : this.#fallback
     if (source.isEmpty() && asking.every(({ waits }) => waits)) return this.#awaitJob(source)
@@ -263,10 +324,12 @@ export class Dispatcher {
     const request = source.request({ lease, mark, most, spare })
     if (request === undefined) return undefined
     retain(session, request)
+    this.#requestsInFlight++
     const giveUp = (error?: unknown): void => {
       request.giveUp(error)
       const hadNoEffect = error === undefined || isTxnRejection(error) || hasCode(error, 'unreachable')
       if (!hadNoEffect) this.#orphans.add(lease, mark)
+      this.#requestsInFlight--
       release(session, request)
     }
     const settle = async (results: readonly unknown[], token: number): Promise<Attempts> => {
@@ -284,6 +347,7 @@ export class Dispatcher {
         this.#orphans.add(lease, mark)
         throw error
       } finally {
+        this.#requestsInFlight--
         release(session, request)
       }
     }

@@ -4,17 +4,18 @@
  * etcd and clusters with an unfinished upgrade lack this. Clients then fall back to `client-dispatch.ts` and probe again
  * later.
  */
-import { equalBytes, failure, SkeinError, text } from '../../../platform/base/index.ts'
-import type { KeyValue, TakeResponse } from '../../../protocol/etcd/index.ts'
+import { EMPTY, equalBytes, failure, SkeinError, text } from '../../../platform/base/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET, type KeyValue, type TakeResponse } from '../../../protocol/etcd/index.ts'
 import { batchName, MAX_PARKED_JOBS } from '../../../protocol/wire/index.ts'
 import { codecs, decodeValue } from '../../codec.ts'
-import { expected, type Operation } from '../../keys/transaction.ts'
+import { expected, type Comparison, type Operation } from '../../keys/transaction.ts'
 import type { ClaimRequest, Taken } from '../claims.ts'
 import { hasFirstKey, type JobMetadata } from '../job-metadata.ts'
-import { keyIn } from '../key-layout.ts'
+import { keyIn, SETTINGS } from '../key-layout.ts'
 import { lacksBatches } from '../packed.ts'
 import { hasCode, pause, type Session } from '../session.ts'
 import { batchingIn, changeSettings, hasFlowSettings, settingsOf, type QueueSettings } from '../settings.ts'
+import { missing } from '../state/transition.ts'
 import { hasPackedKeys, unpackOnClient } from '../unpack.ts'
 import { MAX_JOBS_PER_TAKE, type ClaimSource, type Demand } from './claim-source.ts'
 import { isNested, nestedIn } from './read-queue.ts'
@@ -131,7 +132,24 @@ export class ServerDispatch implements ClaimSource {
       if (!this.fallBackOn(error)) throw error
     } finally {
       this.#poll = undefined
+      // What a take has found during the poll is older than the wake-up.
+      this.#isEmpty = false
     }
+  }
+
+  isPolling(): boolean {
+    return this.#poll?.signal.aborted === false
+  }
+
+  /** Holds as long as the queue's settings are those of the last response. A sleeping worker hears of no change. */
+  hasSameSettings(): Comparison {
+    const { all } = this.#session.records
+    const value = this.#parsed?.written ?? EMPTY
+    if (value.length === 0) return missing(all, SETTINGS)
+    const operand = { type: 'value', value } as const
+    const key = keyIn(all, SETTINGS)
+    const compare = { key, rangeEnd: EMPTY, result: COMPARE_RESULT.equal, target: COMPARE_TARGET.value, operand }
+    return { space: undefined, compare }
   }
 
   /**

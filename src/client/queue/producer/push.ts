@@ -6,12 +6,14 @@ import { refuse, SkeinError } from '../../../platform/base/index.ts'
 import { locateJob, MAX_PACKED_JOB_BYTES } from '../../../protocol/wire/index.ts'
 import { createBatcher } from '../../keys/batcher.ts'
 import { merged } from '../../keys/coalescing.ts'
+import { listenForSend } from '../../keys/send-listeners.ts'
 import type { Operation } from '../../keys/transaction.ts'
 import { commitUnconditionally } from '../../keys/unconditional-txn.ts'
 import type { CallOptions } from '../../rpc/index.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import type { ClientEnvironment } from '../../wait-scope.ts'
 import { createLatestWins, type LatestWins } from '../contention.ts'
+import type { EagerTakes } from '../dispatch/eager-takes.ts'
 import { checkGroupedId } from '../groups.ts'
 import { isPacked } from '../inspection/packed-listing.ts'
 import { ascendingParts, keyIn, makeId } from '../key-layout.ts'
@@ -38,6 +40,7 @@ type Producer = PushHost & {
   readonly world: ClientEnvironment
   readonly forms: FormFinder
   readonly observed: () => ObservedRevision
+  readonly eagerTakes: EagerTakes | undefined
 }
 
 type Sending = {
@@ -60,9 +63,10 @@ export function createPusher(
   client: StoreCalls,
   { records, batching }: Pick<PushHost, 'records' | 'batching'>,
   observed: () => ObservedRevision,
+  eagerTakes?: EagerTakes,
 ): Pusher {
   const host = { client, records, batching, clock: world.clock, random: world.random }
-  const producer = { ...host, world, forms: new FormFinder(host), observed }
+  const producer = { ...host, world, forms: new FormFinder(host), observed, eagerTakes }
   const replacements = createLatestWins<boolean>(world)
   const batcherOf = (isOrdered: boolean): ((push: Push) => Promise<Pushed>) =>
     createBatcher(async (pushes: readonly Push[]) => send(producer, pushes, { isOrdered }), MAX_JOBS_IN_FLIGHT)
@@ -106,7 +110,7 @@ export function createPusher(
         const message = `in a batched queue, op.push cannot deduplicate the generated id ${id}`
         refuse('invalid-request', message, 'Use push, omit the id, or give it a prefix.')
       }
-      return addition(host, id ?? makeId(world, observed().revision, options), value, options)
+      return keyedOperation(producer, id ?? makeId(world, observed().revision, options), { value, options })
     },
   }
 }
@@ -181,11 +185,19 @@ async function commit(
 }
 
 function segmentOperation(
-  { records, batching, clock, forms }: Producer,
+  { records, batching, clock, forms, eagerTakes }: Producer,
   pushes: readonly Push[],
 ): Operation<readonly PushOutcome[]> {
   const timeMs = batching.hasPacking === true ? Math.round(clock.wallMs()) : undefined
-  return enqueueOperation(records, pushes, timeMs, (response) => forms.onEnqueued(response))
+  const operation = enqueueOperation(records, pushes, timeMs, (response) => forms.onEnqueued(response))
+  if (eagerTakes?.hasTakers() === true) listenForSend(operation, eagerTakes, pushes)
+  return operation
+}
+
+function keyedOperation(producer: Producer, id: string, push: Push): Operation<PushOutcome> {
+  const operation = addition(producer, id, push.value, push.options)
+  if (producer.eagerTakes?.hasTakers() === true) listenForSend(operation, producer.eagerTakes, [push])
+  return operation
 }
 
 function additionsOf(
@@ -194,8 +206,8 @@ function additionsOf(
   revision: number,
 ): readonly Operation<PushOutcome | readonly PushOutcome[]>[] {
   const parts = ascendingParts(producer.world, pushes.length)
-  return pushes.map(({ value, options }, i) =>
-    addition(producer, options.id ?? makeId(producer.world, revision, options, parts[i]), value, options),
+  return pushes.map((push, i) =>
+    keyedOperation(producer, push.options.id ?? makeId(producer.world, revision, push.options, parts[i]), push),
   )
 }
 

@@ -10,6 +10,9 @@ const SLICE_MS = 50
 const REST_FRACTION = 1 / 50
 const MAX_REST_MS = 50
 const MAX_BURST = 256
+/** A handler that blocks the event loop for longer counts as computing, until that many times its duration has passed. */
+const COMPUTING_MS = 3
+const COMPUTING_MEMORY = 10
 
 export class Pacer {
   /** Changes between a handler's start and its end if it has waited for I/O. */
@@ -21,6 +24,9 @@ export class Pacer {
   #isStarting = false
   /** Starts per turn. A handler may compute after its first wait, so this grows only as handlers prove short. */
   #burst = 1
+  /** When the last handler started, if that was in this turn. */
+  #startedMs: number | undefined
+  #computingUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(clock: Pick<Clock, 'monotonicMs' | 'setTimer'>) {
     this.#clock = clock
@@ -32,7 +38,14 @@ export class Pacer {
     if (!this.#isStarting) this.#startNext()
   }
 
+  hasComputedRecently(): boolean {
+    return this.#clock.monotonicMs() < this.#computingUntilMs
+  }
+
   onSettled(): void {
+    const nowMs = this.#clock.monotonicMs()
+    const blockedMs = nowMs - (this.#startedMs ?? nowMs)
+    if (blockedMs > COMPUTING_MS) this.#computingUntilMs = nowMs + COMPUTING_MEMORY * blockedMs
     this.#burst = Math.min(MAX_BURST, this.#burst + 1)
     this.#startNext()
   }
@@ -46,6 +59,7 @@ export class Pacer {
     else if (nowMs - this.#sliceStartMs > SLICE_MS) return
     this.#waiting.delete(start)
     this.#isStarting = true
+    this.#startedMs = nowMs
     start()
   }
 
@@ -53,6 +67,7 @@ export class Pacer {
     this.#sliceStartMs = startMs
     this.#clock.setTimer(0, () => {
       this.turn++
+      this.#startedMs = undefined
       const tookMs = this.#clock.monotonicMs() - startMs
       if (tookMs <= SLICE_MS) return this.#resume()
       this.#burst = 1
