@@ -41,6 +41,7 @@ import { RATE_LIMIT } from './scenarios/rate-limit.ts'
 import { NOTARY } from './scenarios/notary.ts'
 import { OUTAGE_REPLAYS } from './scenarios/outage-replays.ts'
 import { OUTAGE_HISTORY } from './scenarios/outage-history.ts'
+import { QUEUE_INSTANCES } from './scenarios/queue-instances.ts'
 import { withWorkers } from './scenarios/queue-workers.ts'
 import { hasWorkers, QUEUE } from './scenarios/queue.ts'
 import { REGISTER } from './scenarios/register.ts'
@@ -118,6 +119,7 @@ export const SCENARIOS: readonly Scenario[] = [
   CROSS_SHARD,
   scenarioFrom(BULLMQ),
   DEPLOYS,
+  scenarioFrom(QUEUE_INSTANCES),
 ].map(withDataServers)
 
 /** Returns the scenario of this current or former name, if there is one. Its `name` is the one given. */
