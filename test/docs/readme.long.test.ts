@@ -30,6 +30,7 @@ const PAGES: readonly (readonly [page: string, snippets: number, prints: RegExp,
   ['docs/guides/transactions.md', 2, /^9\n\[\] \[ \{ status: 'paid', cents: 900 \} \]\n$/],
   ['docs/guides/locks.md', 3, /^true \d+\nfalse\n$/],
   ['docs/guides/queues.md', 1, /^\[ 'ann', 'bob', 'eve', 'joe' \]\n$/],
+  ['docs/guides/steps.md', 1, /^shipped for 900\n$/],
   ['docs/guides/rate-limits.md', 3, /^allowed\n1\n$/],
   ['docs/guides/spaces.md', 1, /^\[ 'default', 'orders' \]\n$/],
   [
