@@ -57,7 +57,9 @@ export function completionGuards(records: Records, completed: readonly Completed
 
 function removeClaimed(records: Records, { job, about }: Claim, sections: readonly ('jobs' | 'claims')[]): Writes {
   const removal = removeJob(records, job.key, sections)
-  return about?.value.run === undefined ? removal : [...removal, ...removeRun(records, about.value.run)]
+  if (about?.value.run === undefined) return removal
+  // Nested, to leave a handler as much of the transaction's limit as without steps.
+  return [...removal.slice(0, 1), branch(records, [], [...removal.slice(1), ...removeRun(records, about.value.run)])]
 }
 
 /** Completes a job with keys of its own. */

@@ -58,6 +58,11 @@ export class Journal {
     return this.#records.get(name)
   }
 
+  /** The steps for which the run was suspended, or will be. */
+  waiting(): readonly string[] {
+    return [...this.#records].flatMap(([name, { state }]) => (state === 'waiting' || state === 'retrying' ? name : []))
+  }
+
   /** Loads the steps of earlier attempts. Resolves with false if the run's header is missing. */
   async load(): Promise<boolean> {
     const { claim, session, writer } = this.#attempt

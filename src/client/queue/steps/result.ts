@@ -19,7 +19,8 @@ export function asJson(name: string, result: unknown): unknown {
     if (isOperation(value) || isUncommitted(value))
       throw mistake(`the step ${name} returned an operation`, 'Return step.transact((tx) => tx.do(operation)).')
     const isMethod = typeof value === 'function' && key !== '' && !Array.isArray(this)
-    const found = isMethod ? undefined : describeUnfaithful(value)
+    const isInvalidDate = value === null && (this as Record<string, unknown>)[key] instanceof Date
+    const found = isMethod ? undefined : isInvalidDate ? 'an invalid date' : describeUnfaithful(value)
     if (found !== undefined) throw notJson(`${key === '' ? 'it' : `its field ${key}`} is ${found}`)
     return value
   }

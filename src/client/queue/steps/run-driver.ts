@@ -21,6 +21,7 @@ const MAX_PARALLEL_STEPS = 1_000
 const DRAIN_MS = 10_000
 /** A shorter run learns of its cancellation at a checkpoint. */
 const WATCH_CLAIM_AFTER_MS = 1_000
+const STALLED_REPLAY_MS = 10_000
 
 type PendingStep = {
   readonly plan: StepPlan
@@ -56,6 +57,7 @@ export class RunDriver {
     this.#cleanups.add(
       watchWait(session, { untilMs: Infinity, guards: [claim.held] }, onClaimDeleted, WATCH_CLAIM_AFTER_MS),
     )
+    if (journal.waiting().length > 0) this.#after(STALLED_REPLAY_MS, () => this.#warnIfStalled())
     this.#linger()
     this.#listen(owner?.stopping, () => this.#dispatch({ type: 'stopping' }))
     this.#listen(attempt.signal(), () => this.#onAborted())
@@ -116,6 +118,13 @@ export class RunDriver {
     })
   }
 
+  #warnIfStalled(): void {
+    const { warnSparingly, records } = this.#attempt.session
+    if (this.#pending.size > 0 || this.#journal.waiting().every((name) => this.#promises.has(name))) return
+    const advice = 'any lock from before its suspension is still held, so take locks inside a step'
+    warnSparingly('step-delayed', `a replay in the queue ${records.name} is blocked outside its steps: ${advice}`)
+  }
+
   #warnIfUnawaited(): void {
     const { warnSparingly, records } = this.#attempt.session
     const [name] = [...this.#promises].find(([, { isAwaited }]) => !isAwaited) ?? []
@@ -142,7 +151,7 @@ export class RunDriver {
     const before = this.#state.status.type
     const [state, ...effects] = transition(this.#state, event)
     this.#state = state
-    if (state.status.type === 'draining' && before === 'open') this.#after(DRAIN_MS, { type: 'drain-expired' })
+    if (state.status.type === 'draining' && before === 'open') this.#after(DRAIN_MS, () => this.#dispatch({ type: 'drain-expired' }))
     for (const effect of effects) this.#perform(effect)
     const mayDecide = event.type !== 'turn' || effects[0]?.type === 'deliver'
     if (mayDecide && this.#state.status.type === 'open') this.#scheduleTurn()
@@ -267,11 +276,11 @@ export class RunDriver {
     const lingerMs = this.#attempt.claim.about?.value.lingerMs
     if (lingerMs === undefined) return
     this.#dispatch({ type: 'held' })
-    this.#after(lingerMs, { type: 'released' })
+    this.#after(lingerMs, () => this.#dispatch({ type: 'released' }))
   }
 
-  #after(delayMs: number, event: RunEvent): void {
-    const timer = this.#attempt.session.world.clock.setTimer(delayMs, () => this.#dispatch(event))
+  #after(delayMs: number, callback: () => void): void {
+    const timer = this.#attempt.session.world.clock.setTimer(delayMs, callback)
     this.#cleanups.add(() => timer.cancel())
   }
 
