@@ -60,6 +60,7 @@ const TARGETS = {
   },
   'src/client/queue': { 'job-metadata': ['job-metadata'] },
   'src/client/queue/worker': { attempt: ['attempt'] },
+  'src/client/queue/steps': { run: ['run'] },
   'src/client/queue/producer': { 'push-plan': ['push-plan'] },
   'src/objects/s3/packs': { packer: ['packer'], sweep: ['sweep'] },
   'src/ops/backup': { retention: ['retention', 'prune'] },

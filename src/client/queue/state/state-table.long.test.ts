@@ -272,6 +272,16 @@ row('afterActive', {
 
 row('cancel', { calls: change('cancel'), cells: removing('false', 'true', 'true') })
 
+row('cancel with active', {
+  calls: [
+    async (cell) => {
+      cell.job = undefined
+      return cell.queue.cancel(cell.id, { active: true })
+    },
+  ],
+  cells: { ...removing('false', 'true', 'true'), active: 'true:', inBatch: 'true:' },
+})
+
 row('purge', { calls: [async ({ queue }) => queue.purge()], cells: removing('0', '1', '2') })
 
 row('promote', {

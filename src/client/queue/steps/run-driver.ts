@@ -151,7 +151,8 @@ export class RunDriver {
     const before = this.#state.status.type
     const [state, ...effects] = transition(this.#state, event)
     this.#state = state
-    if (state.status.type === 'draining' && before === 'open') this.#after(DRAIN_MS, () => this.#dispatch({ type: 'drain-expired' }))
+    if (state.status.type === 'draining' && before === 'open')
+      this.#after(DRAIN_MS, () => this.#dispatch({ type: 'drain-expired' }))
     for (const effect of effects) this.#perform(effect)
     const mayDecide = event.type !== 'turn' || effects[0]?.type === 'deliver'
     if (mayDecide && this.#state.status.type === 'open') this.#scheduleTurn()

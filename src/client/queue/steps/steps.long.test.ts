@@ -160,6 +160,12 @@ stepsTest(
   },
 )
 
+stepsTest('a replay that waits for its own lock warns', async ({ client, warnings, work, push, until }) => {
+  work(async (job) => [await client.lock('held'), await job.sleep('nap', '1s')])
+  await push()
+  await until(() => warnings.some((warning) => warning.includes('take locks inside a step')))
+})
+
 stepsTest('stop hands a run on between two steps', async ({ simulation, ran, note, work, push, until, result }) => {
   const handle: Handler = async (job) => [
     await job.step('one', async () => simulation.sleep(2_000 * ran.push('one'))),
@@ -285,6 +291,28 @@ stepsTest('a run may wait for a hundred keys', async ({ data, run }) => {
   const check: Handler = async (job) =>
     job.waitFor('all', async (tx) => void (await tx.getMany(data, numbers(100))), { timeout: '2s' })
   assert.equal(await run(check), undefined)
+})
+
+stepsTest('a run’s handler may return 120 operations, like any other', async ({ client, note, run }) => {
+  const next = client.queue('next')
+  await run(async (job) => [
+    await note(job, 'one'),
+    numbers(120).map((id) => next.op.push(1, { id, delay: '1h', keepResult: '1h' })),
+  ])
+  assert.equal((await next.counts()).delayed, 120)
+})
+
+stepsTest('cancel stops an active run before its next checkpoint', async (scene) => {
+  const { queue, data, ran, errors, note, increment, work, push, until, keysOfRuns } = scene
+  work(async (job) => {
+    await job
+      .step('one', async (step) => ran.push(await queue.cancel('a', { active: true })) && step.transact(increment))
+      .catch(() => ran.push('caught'))
+    await note(job, 'two')
+  })
+  await push()
+  await until(() => errors.length > 0)
+  assert.deepEqual([ran, await data.get('count'), await keysOfRuns()], [[true], undefined, []])
 })
 
 const mistakesIn = ({ client, queue, data, simulation, note }: StepsScene): readonly (readonly [RegExp, Handler])[] => [
