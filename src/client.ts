@@ -273,7 +273,7 @@ export type {
   TxRange,
   TxView,
 } from './client/index.ts'
-export { codecs, networkOf, serveDevices, sessionStore } from './client/index.ts'
+export { codecs, networkOf, serveDevices, sessionStore, StepError } from './client/index.ts'
 
 /** Lets `Skein.connect` be written the same way with `skein` and `skein/client`. */
 export const Skein: { readonly connect: typeof connect } = { connect }

@@ -289,7 +289,7 @@ export type {
   TakeRequest,
   TakeResponse,
 } from './client.ts'
-export { codecs, FAILURES, networkOf, serveDevices, sessionStore, SkeinError } from './client.ts'
+export { codecs, FAILURES, networkOf, serveDevices, sessionStore, StepError, SkeinError } from './client.ts'
 export type { Brand, InvariantViolation, MemberId } from './platform/base/index.ts'
 export type {
   AccessRules,

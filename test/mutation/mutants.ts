@@ -34,7 +34,6 @@ import { NOTARY_MUTANTS } from './mutants/notary.ts'
 import { QUEUE_FLOW_MUTANTS } from './mutants/queue-flow.ts'
 import { IMPERFECT_CLIENT_MUTANTS } from './mutants/imperfect-clients.ts'
 import { JOB_CONTROL_MUTANTS } from './mutants/job-control.ts'
-import { STEP_INVARIANT_MUTANTS } from './mutants/step-invariants.ts'
 import { TRANSACT_MUTANTS } from './mutants/transact.ts'
 import { EAGER_TAKE_MUTANTS } from './mutants/eager-take.ts'
 import { JOB_STATE_MUTANTS } from './mutants/job-state.ts'
@@ -78,7 +77,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...STORE_MUTANTS,
   ...QUEUE_MUTANTS,
   ...WORKER_MUTANTS,
-  ...STEP_INVARIANT_MUTANTS,
   ...TRANSACT_MUTANTS,
   ...JOB_CONTROL_MUTANTS,
   ...JOB_STATE_MUTANTS,

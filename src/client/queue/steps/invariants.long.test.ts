@@ -1,8 +1,7 @@
 /** The invariants of docs/internals/steps.md, each in the case that would break it. */
 import assert from 'node:assert/strict'
 import { failure, SkeinError } from '../../../platform/base/index.ts'
-import type { Operation } from '../../index.ts'
-import { StepError } from './errors.ts'
+import { StepError, type Operation, type Tx } from '../../index.ts'
 import { stepsTest, type Handler } from './steps.testkit.ts'
 
 stepsTest('a worker that has lost its claim commits no step', async ({ client, data, ran, errors, run }) => {
@@ -191,4 +190,24 @@ stepsTest('without its header a run waits, and uses no attempt', async (scene) =
   for (const { key, value } of stored) await client.put(key, value)
   await result()
   assert.deepEqual(ran, ['start', 'one', 'start'])
+})
+
+stepsTest('a failed read repeats the transaction, but not the body', async (scene) => {
+  const { client, cluster, simulation, data, ran, increment, work, push, until, result } = scene
+  let runs = 0
+  const body = async (tx: Tx): Promise<number> => {
+    await tx.get(data, 'first')
+    if (++runs === 1) await client.compact((await data.put('other', 1)).revision)
+    if (runs === 2) for (const { name } of cluster.servers) simulation.partition(name, 'ann', { oneWay: true })
+    await tx.get(data, `key ${runs}`)
+    return increment(tx)
+  }
+  work(async (job) => job.step('one', async (step) => ran.push('external call') && step.transact(body)), {
+    ttlSeconds: 300,
+  })
+  await push()
+  await until(() => runs === 2)
+  await simulation.sleep(40_000)
+  for (const { name } of cluster.servers) simulation.heal(name, 'ann')
+  assert.deepEqual([await result(), ran], [1, ['external call']])
 })

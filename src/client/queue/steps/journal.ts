@@ -8,7 +8,7 @@ import { isTransient } from '../../wait-scope.ts'
 import { attemptOf, lost, metadataOf, pushTimeField, type Claim } from '../claims.ts'
 import { progressed, withAttempts, type JobMetadata } from '../job-metadata.ts'
 import { pushedMs as pushedMsIn } from '../key-layout.ts'
-import { backoffMs, hasCode, pause } from '../session.ts'
+import { backoffMs, commitFenced, hasCode, pause } from '../session.ts'
 import { beginRun, checkpoint } from '../state/runs.ts'
 import { branch, txnOf } from '../state/transition.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
@@ -204,6 +204,12 @@ export class Journal {
       const { result, revision } = await merged(this.#attempt.session.client).write(txn.nested())
       return { ...result, revision }
     })
+  }
+
+  /** Resolves once the store answers, and confirms the claim. */
+  async awaitStore(): Promise<void> {
+    const { session, claim } = this.#attempt
+    if (!(await this.retrying(async () => commitFenced(session, claim, [])))) this.#onFenced()
   }
 
   #onFenced(): never {

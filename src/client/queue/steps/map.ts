@@ -19,7 +19,7 @@ import { optionsOf } from './arguments.ts'
 import { mistake } from './errors.ts'
 import { completedRecord, finished, nowMsOf, type Execution, type StepPlan, type Progress } from './execution.ts'
 import { childPrefix, type StepRecord } from './format.ts'
-import { asJson, resultTooLarge } from './result.ts'
+import { resultTooLarge } from './result.ts'
 import type { ChildOutcome, ChildQueue, MapOptions } from './types.ts'
 
 /** The property of a `JobQueue` that has its `Records`. */
@@ -29,8 +29,8 @@ const MAX_CHILDREN = 10_000
 const PUSHES_PER_CHECKPOINT = 50
 const BYTES_PER_CHECKPOINT = 262_144
 const POLL_MS = 60_000
-/** All outcomes share one result. The dead child has the whole message. */
-const MAX_ERROR_LENGTH = 200
+/** The more children fail, the shorter their messages, so that all fit one checkpoint. A dead child has the whole. */
+const ERROR_LENGTH = { least: 24, most: 1_000, total: 131_072 } as const
 const MISSING = { error: 'the child was cancelled or deleted, or its result has expired' } as const
 const PUSH_OPTIONS: readonly (keyof MapOptions<unknown>)[] = [
   ...RETRY_OPTIONS,
@@ -154,7 +154,7 @@ async function collect(execution: Execution, children: MapChildren): Promise<Pro
         compare: compareOf(key, prefixEnd(key), 'mod', COMPARE_RESULT.less, revision + 1),
       }),
     )
-    const record = { ...completedRecord(execution, asJson(name, outcomes)), children }
+    const record = { ...completedRecord(execution, outcomes), children }
     const written = await journal.commit(name, record, {
       compares,
       operations: [dropCollectedResults(records, prefix)],
@@ -172,7 +172,7 @@ async function readOutcomes(
   for await (const { key, value } of why.scan({ prefix })) {
     const { error = '', code, status } = failureIn(value).failure ?? {}
     // An empty message would pass for success in `if (outcome.error)`.
-    const message = error.slice(0, MAX_ERROR_LENGTH) || 'the child was dead-lettered'
+    const message = error || 'the child was dead-lettered'
     outcomes.set(key, { error: message, ...(code !== undefined && { code }), ...(status !== undefined && { status }) })
   }
   let sizeBytes = 0
@@ -185,5 +185,13 @@ async function readOutcomes(
       problem === undefined ? { result } : { error: `the child completed without its result: ${problem}` },
     )
   }
-  return Array.from({ length: count }, (_, i) => outcomes.get(`${prefix}${i}`) ?? MISSING)
+  const all = Array.from({ length: count }, (_, i) => outcomes.get(`${prefix}${i}`) ?? MISSING)
+  const { least, most, total } = ERROR_LENGTH
+  const length = Math.max(least, Math.min(most, total / all.filter(({ error }) => error !== undefined).length))
+  const shortened = (_key: string, value: unknown): unknown =>
+    typeof value === 'string' ? value.slice(0, length) : value
+  return all.map(
+    (outcome) =>
+      JSON.parse(JSON.stringify(outcome, outcome.error === undefined ? undefined : shortened)) as typeof outcome,
+  )
 }

@@ -7,7 +7,7 @@ import { hasCode } from '../session.ts'
 import type { Execution } from './execution.ts'
 import type { StepCommit } from './journal.ts'
 
-/** After this many timeouts the function itself is taken to hang. An outage so long would have cost the lease. */
+/** After this many timeouts, between which the store has answered, the function itself is taken to hang. */
 const MAX_TIMEOUTS = 3
 
 export type Transacted<V> =
@@ -58,6 +58,7 @@ export async function transactStep<V>(
       const mayPass = error instanceof SkeinError && (error.retryable || error.code === 'contended')
       if (!mayPass || isCommitting) throw error
       if (hasCode(error, 'timed-out') && ++timeouts === MAX_TIMEOUTS) return { type: 'threw', error }
+      await journal.awaitStore()
     }
   }
 }

@@ -1,6 +1,6 @@
 /** Steps through the public calls, and beside the queue's other features. */
 import assert from 'node:assert/strict'
-import { asyncContext } from '../../../platform/world/node/async-context.ts'
+import { asyncContext } from '../../../platform/world/node/index.ts'
 import { connectClient, type WorkerEvent } from '../../index.ts'
 import { inEveryDispatchMode, numbers, watched } from '../workers.testkit.ts'
 import { stepsSceneOf, stepsTest, type Handler, type StepsScene } from './steps.testkit.ts'
@@ -85,8 +85,8 @@ stepsTest('promote ends one sleep but no wait, and wake ends no sleep', async (s
   await after(push())
   assert.deepEqual(await after(client.txn().do(queue.op.wake('a')).commit()), [])
   for (const expected of [['after 1d'], ['after 2d'], []]) assert.deepEqual(await after(queue.promote('a')), expected)
-  await send(false)
-  assert.equal(await result(), false)
+  await send(0)
+  assert.equal(await result(), 0)
 })
 
 stepsTest('an event and a timer are noticed while a step hangs', async ({ simulation, send, waitForEvent, run }) => {
@@ -116,12 +116,12 @@ stepsTest('an event beats a sleep that has ended while no worker ran', async (sc
 
 stepsTest('a check polls, and only its last run writes', async ({ data, ran, warnings, increment, run }) => {
   const result = await run(async (job) =>
-    job.waitFor('third', async (tx) => (ran.push(await increment(tx)) === 3 ? 'found' : undefined), {
+    job.waitFor('third', async (tx) => (ran.push(await increment(tx)) === 3 ? true : null), {
       timeout: '1d',
       every: '2s',
     }),
   )
-  assert.deepEqual([result, ran, (await data.get('count'))?.version, warnings], ['found', [1, 1, 1], 1, []])
+  assert.deepEqual([result, ran, (await data.get('count'))?.version, warnings], [true, [1, 1, 1], 1, []])
 })
 
 stepsTest('a missing wake-up, an untracked check and a missing await each warn', async (scene) => {
@@ -287,6 +287,19 @@ stepsTest(
   },
 )
 
+stepsTest('the errors of many children do not exceed the limit of a result', async ({ queue, work, push, result }) => {
+  work(
+    async (job) => {
+      if (job.id !== 'a') throw new Error('€'.repeat(1_000))
+      const outcomes = await job.map('all', queue, numbers(140), { attempts: 1 })
+      return outcomes.filter(({ error = '' }) => /^€{24,999}$/.test(error)).length
+    },
+    { concurrency: 20 },
+  )
+  await push()
+  assert.equal(await result(), 140)
+})
+
 stepsTest('a run may wait for a hundred keys', async ({ data, run }) => {
   const check: Handler = async (job) =>
     job.waitFor('all', async (tx) => void (await tx.getMany(data, numbers(100))), { timeout: '2s' })
@@ -349,6 +362,9 @@ const mistakesIn = ({ client, queue, data, simulation, note }: StepsScene): read
   [/at least one attempt/, async (job) => job.step('a', () => 1, { attempts: 0 })],
   [/not soon/, async (job) => job.sleep('a', 'soon' as never)],
   [/not Invalid Date/, async (job) => job.sleep('a', new Date(Number.NaN))],
+  // @ts-expect-error -- the type refuses it too.
+  [/returned false/, async (job) => job.waitFor('a', async (tx) => (await tx.get(data, 'a')) === 1, { timeout: '1d' })],
+  [/list without values/, async (job) => job.waitFor('a', async (tx) => tx.range(data), { timeout: '1d' })],
   [/needs a timeout/, async (job) => job.waitFor('a', () => 1, {})],
   [/use timeoutMs/, async (job) => job.waitFor('a', () => 1, { timeout: 5 as never })],
   [

@@ -112,8 +112,9 @@ export interface JobSteps {
   /** Waits without a worker: for a time such as `'3d'`, for milliseconds, or until a date. `promote` ends it early. */
   sleep(name: string, time: Duration | number | Date): Promise<void>
   /**
-   * Waits without a worker until `check` returns anything but undefined, and commits that run's writes. It checks at
-   * once, after each `op.wake`, and at the timeout, when it resolves with undefined.
+   * Waits without a worker as long as `check` returns undefined or null, and commits the writes of its last run. It checks
+   * at once, after each `op.wake`, and at the timeout, when it resolves with undefined. `false` and `[]` are refused as
+   * ambiguous.
    *
    * ```ts
    * const payments = client.with({ prefix: 'payments/' })
@@ -122,9 +123,10 @@ export interface JobSteps {
    */
   waitFor<V>(
     name: string,
-    check: TransactionFunction<V | undefined>,
+    check: TransactionFunction<V> &
+      (unknown extends V ? unknown : false extends Extract<V, false> ? 'return undefined instead of false' : unknown),
     options: WaitForOptions,
-  ): Promise<AsJson<V> | undefined>
+  ): Promise<AsJson<Exclude<V, null>> | undefined>
   /** Pushes a child job for each value, waits without a worker until all have ended, and resolves with their outcomes. */
   map<T, R>(
     name: string,

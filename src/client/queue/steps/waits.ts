@@ -3,6 +3,7 @@ import { durationMs, refuse } from '../../../platform/base/index.ts'
 import type { TransactionFunction } from '../../keys/transact/types.ts'
 import { MAX_DELAY_MS } from '../producer/push-options.ts'
 import { checkFunction, optionsOf } from './arguments.ts'
+import { mistake } from './errors.ts'
 import {
   completedRecord,
   finished,
@@ -73,8 +74,9 @@ async function runCheck(
   const isLast = deadlineMs <= nowMsOf(execution)
   const outcome = await transactStep(
     execution,
-    async (tx) => runBody(() => check(tx)),
+    async (tx) => (await runBody(() => check(tx))) ?? undefined,
     async ({ compares, operations, result }) => {
+      checkUnambiguous(name, result)
       const completed = completedRecord(execution, asJson(name, result))
       if (result !== undefined) return journal.commit(name, completed, { compares, operations })
       return isLast
@@ -109,6 +111,17 @@ async function runCheck(
     default:
       return outcome satisfies never
   }
+}
+
+/** These may mean that the event has not come, or be the event, such as a rejection. Either guess would harm some. */
+function checkUnambiguous(name: string, result: unknown): void {
+  const isEmptyList = Array.isArray(result) && result.every((item) => item === undefined)
+  if (result !== false && !isEmptyList) return
+  const problem = `the check of ${name} returned ${isEmptyList ? 'a list without values' : 'false'}, which is ambiguous`
+  throw mistake(
+    problem,
+    'Return undefined to keep waiting, or an object, such as { approved: false }, to end the wait.',
+  )
 }
 
 function withDeadline(execution: Execution, proposedMs: number): { execution: Execution; deadlineMs: number } {

@@ -7,11 +7,14 @@ import { observe } from '../inspection/observe-job.ts'
 import { recordsOf } from '../key-layout.ts'
 import { commitPlanned, readFirst, type Plan } from '../producer/read-first.ts'
 import type { Session } from '../session.ts'
-import { branch } from '../state/transition.ts'
+import { branch, missing } from '../state/transition.ts'
 import { wake, type Lingering } from '../state/wake.ts'
 import type { RunMetadata } from './metadata.ts'
 
 type WakeHost = Pick<Session, 'client' | 'records'>
+
+/** A range read visits all siblings, which would make a map quadratic. One of these is nearly always unfinished. */
+const NEIGHBOURS = [-1, 1, 8, 64, 512] as const
 
 export function wakeOperation(host: WakeHost, id: string): Operation<boolean> {
   return readFirst({ type: 'promote', records: host.records, id }, async (options) => planWake(host, id, options))
@@ -28,8 +31,15 @@ export async function wakeParent(
   parent: NonNullable<RunMetadata['parent']>,
 ): Promise<void> {
   const prefix = childId.slice(0, childId.lastIndexOf(':') + 1)
-  const { result } = await merged(client).read(records.about.op.list({ prefix, limit: 1, keysOnly: true }))
-  if (result.entries.length === 0) await wakeJob({ client, records: recordsOf(client, parent.queue) }, parent.id)
+  const index = Number(childId.slice(prefix.length))
+  const neighbours = NEIGHBOURS.map((offset) => missing(records.about, `${prefix}${index + offset}`))
+  const siblings = client
+    .txn()
+    .if(...neighbours)
+    .do(records.about.op.list({ prefix, limit: 1, keysOnly: true }))
+  const { result } = await merged(client).read(siblings.nested())
+  if (result.succeeded && result.results[0].entries.length === 0)
+    await wakeJob({ client, records: recordsOf(client, parent.queue) }, parent.id)
 }
 
 async function planWake(

@@ -13,6 +13,7 @@ import timers from 'node:timers'
 import zlib from 'node:zlib'
 import type { InvariantViolation } from '../../base/index.ts'
 import type { Diagnostics, Tracing, World } from '../index.ts'
+import { asyncContext } from './async-context.ts'
 import { createClock } from './clock.ts'
 import { createCpu } from './cpu.ts'
 import { silentDiagnostics } from './diagnostics.ts'
@@ -31,6 +32,7 @@ import { warn } from './warnings.ts'
 import { zone } from './time-zones.ts'
 
 export { watchAddresses } from './address-changes.ts'
+export { asyncContext } from './async-context.ts'
 export { applicationMs, requireBullmq } from './bullmq-host.ts'
 export { opensslCipher } from './ciphers.ts'
 export { damagedCertificatesIn, pemOf, pemProblem, type PemPart } from './pem.ts'
@@ -93,6 +95,7 @@ export function openNodeWorld(options: NodeWorldOptions): NodeWorld {
     vitals,
     cpu: createCpu(loopDelay),
     zone,
+    asyncContext,
     warn,
     fail: turns.fail,
     stop: turns.stop,
