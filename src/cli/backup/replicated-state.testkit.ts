@@ -109,7 +109,7 @@ function replicatedState(): Readonly<Record<string, Item>> {
   }
 }
 
-type FilledCluster = {
+export type FilledCluster = {
   readonly endpoint: string
   /** Reads the state of the cluster at an endpoint. */
   readonly read: (endpoint: string) => Promise<unknown>

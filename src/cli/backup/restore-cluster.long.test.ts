@@ -1,47 +1,68 @@
-/** Restores whole clusters by running the commands that `skein restore` prints, through a shell and as printed. */
+/** Restores one cluster, which has every kind of replicated state, in each way that an operator can. */
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
+import { commandsOf, type Words } from '../../../test/docs/runbooks.testkit.ts'
 import { allReady, startCluster } from '../../../test/support/cluster.testkit.ts'
-import { freePortRange, skein, startSkein, temporaryDirectory, untilTrue, type RunOptions } from '../cli.testkit.ts'
+import {
+  type CommandResult,
+  freePortRange,
+  runHere,
+  skein,
+  startSkein,
+  temporaryDirectory,
+  untilTrue,
+} from '../cli.testkit.ts'
 import { ROOT, withClient } from './backup-files.testkit.ts'
-import { startFilledCluster } from './replicated-state.testkit.ts'
+import { type FilledCluster, startFilledCluster } from './replicated-state.testkit.ts'
+import { advised, pathsOf, run } from './restore-advice.testkit.ts'
+import { startSource, variablesOf } from './targets.testkit.ts'
 
-async function run(args: readonly string[], options?: RunOptions): Promise<string> {
-  const { code, stdout, stderr } = await skein(args, options)
-  assert.equal(code, 0, `${args.join(' ')}: ${stdout}${stderr}`)
+const ROOT_ENV = { SKEIN_USER: `${ROOT.username}:${ROOT.password}` }
+const AS_ROOT = ['--user', ROOT_ENV.SKEIN_USER]
+const MANUAL_TARGET = '/mnt/backup'
+const [BACKUP = []] = commandsOf('backup-and-restore', 'Backup and restore')
+
+test('a whole cluster is restored', async (t) => {
+  const old = await startFilledCluster(t)
+  const { saved } = pathsOf(t)
+  await runFromManual(saved, BACKUP, [old.endpoint])
+
+  await t.test('server by server, with the printed commands', async (t) => restoreByServer(t, old, saved))
+  await t.test('by the runbook, and the target takes the next backup', async (t) => followRunbook(t, old, saved))
+  await t.test('only with root’s password; it reports a missing space, and can be abandoned', async (t) =>
+    failToRestore(t, old),
+  )
+  // Last, because it writes to the old cluster.
+  await t.test('from an encrypted bucket into three servers, despite a kill at each step', async (t) =>
+    killEachStep(t, old),
+  )
+})
+
+async function ends(code: number, ...words: readonly string[]): Promise<CommandResult> {
+  const ran = await runHere(words)
+  assert.equal(ran.code, code, `${words.join(' ')}: ${ran.stdout}${ran.stderr}`)
+  return ran
+}
+
+async function runFromManual(
+  target: string,
+  words: Words,
+  endpoints: readonly string[],
+  exitCode = 0,
+): Promise<string> {
+  const args = words.map((word) => (word === MANUAL_TARGET ? target : word))
+  const { code, stdout, stderr } = await skein(args, { env: { ...ROOT_ENV, SKEIN_ENDPOINTS: endpoints.join(',') } })
+  assert.equal(code, exitCode, `skein ${words.join(' ')}: ${stdout}${stderr}`)
   return stdout
 }
 
-/** The arguments that a shell makes of the command after this label. */
-function advised(printed: string, label: string): readonly string[] {
-  const line = new RegExp(`${label}: skein (.*)`).exec(printed)?.[1]
-  assert.ok(line !== undefined, printed)
-  return execFileSync('sh', ['-c', `printf '%s\\n' ${line}`], { encoding: 'utf8' })
-    .trimEnd()
-    .split('\n')
-}
-
-/** Paths that need quoting. The new data directory looks like a new volume. */
-function pathsOf(t: TestContext): { readonly saved: string; readonly data: string; readonly root: string } {
-  const directory = temporaryDirectory()
-  t.after(async () => directory.remove())
-  const data = join(directory.path, 'new disk')
-  mkdirSync(join(data, 'lost+found'), { recursive: true })
-  return { saved: join(directory.path, "ann's backup"), data, root: directory.path }
-}
-
-test('a cluster that is restored server by server has all replicated state of the old one', async (t) => {
-  const { saved, data, root } = pathsOf(t)
-  const { endpoint, read, before } = await startFilledCluster(t)
-  const env = { SKEIN_USER: `${ROOT.username}:${ROOT.password}` }
-  await run(['backup', saved, '--all-spaces', '--files', '--endpoints', endpoint, '--user', env.SKEIN_USER])
-
+async function restoreByServer(t: TestContext, { read, before }: FilledCluster, saved: string): Promise<void> {
+  const { data, root } = pathsOf(t)
   const address = `127.0.0.1:${await freePortRange(1)}`
   const server = ['--data', data, '--name', 'S1', '--cluster', `S1=${address}`, '--cluster-token', 'a token']
-  const printed = await run(['restore', saved, ...server], { env })
+  const printed = await run(['restore', saved, ...server], { env: ROOT_ENV })
   const keyFile = join(root, 'cluster-key')
   writeFileSync(keyFile, '07'.repeat(32), { mode: 0o600 })
   startSkein([...advised(printed, 'start it with'), '--cluster-key-file', keyFile, '--zone', 'east'])
@@ -51,79 +72,90 @@ test('a cluster that is restored server by server has all replicated state of th
       () => false,
     ),
   )
-  await run(advised(printed, 'restore the rest'), { env })
+  await run(advised(printed, 'restore the rest'), { env: ROOT_ENV })
   assert.deepEqual(await read(address), before)
-})
+}
 
-test('a directory of --all-spaces restores a cluster, and the advice raises an old level first', async (t) => {
-  const { saved, data } = pathsOf(t)
-  const old = await startCluster(1, { beginsAsOlder: true })
-  t.after(async () => old.close())
-  await withClient(old.endpoints, async (client) => {
-    await client.spaces.create('orders')
-    for (const value of ['1', '2']) await client.space('orders').put('a', value)
-  })
-  await run(['backup', saved, '--all-spaces', '--endpoints', old.endpoints.join(',')])
-  assert.equal((await run(['backup', 'status', saved])).match(/is intact/g)?.length, 2)
+async function followRunbook(t: TestContext, { read, before }: FilledCluster, saved: string): Promise<void> {
+  const steps = commandsOf('backup-and-restore', 'Restore a cluster')
+  const check = steps.at(-1) ?? []
+  assert.equal(steps.length, 4)
 
-  const port = await freePortRange(1)
-  const printed = await run([
-    'restore',
-    saved,
-    '--up-data',
-    data,
-    '--servers',
-    '1',
-    '--port',
-    `${port}`,
-    '--bump-revision',
-    '1000',
-  ])
-  await startSkein(advised(printed, 'start it with')).line(/^ready/)
-  await run(advised(printed, 'raise the level first'))
-  assert.match(await run(advised(printed, 'restore the rest')), /orders has 1 key from .*, at revision 1003/)
-  const restored = await withClient([`127.0.0.1:${port}`], async (client) => client.space('orders').get('a'))
-  assert.equal(restored?.version, 2)
-})
-
-test('after a lost quorum, a survivor’s directory restores every space, and the last backup the objects', async (t) => {
-  const { saved, root } = pathsOf(t)
-  const old = await startCluster(3)
-  t.after(async () => old.close())
-  const rescued = join(root, 'rescued')
-  const survivor = old.endpoints.slice(0, 1)
-  await withClient(old.endpoints, async (client) => {
-    await client.spaces.create('orders')
-    await client.spaces.create('carts', { kind: 'available' })
-    await client.space('carts', { kind: 'available' }).counter('views').add(3)
-    await client.spaces.createSharded('users')
-    await client.space('users', { kind: 'sharded' }).put('ann/name', 'Ann')
-    await client.buckets.create('photos')
-    await client.bucket('photos').put('cat', 'purr')
-    await run(['backup', 'create', saved, '--all-spaces', '--files', '--endpoints', old.endpoints.join(',')])
-    await client.space('orders').put('late', 'after the backup')
-  })
-  await untilTrue('the survivor has the late write', async () => {
-    const read = await skein(['get', 'late', '--space', 'orders', '--serializable', '--endpoints', ...survivor])
-    return read.code === 0
-  })
-  for (const { running } of old.servers.slice(1)) await new Promise<void>((resolve) => running.stop(resolve))
-  const rescue = ['backup', 'create', rescued, '--all-spaces', '--serializable', '--timeout', '3s']
-  assert.match((await skein([...rescue, '--endpoints', ...survivor])).stderr, /lacks the objects\. Add --files/)
-
-  const fresh = await startCluster(3)
+  const fresh = await startCluster(1, { bcryptCost: 4, zone: 'east', clusterToken: 'restored' })
   t.after(async () => fresh.close())
-  const at = ['--endpoints', fresh.endpoints.join(',')]
-  assert.match(
-    (await skein(['restore', rescued, '--whole-cluster', ...at])).stdout,
-    /missing:\n {2}objects\n[^]*--whole-cluster --abandon/,
-  )
-  await run(['restore', saved, '--all-spaces', ...at])
-  await withClient(fresh.endpoints, async (client) => {
-    assert.deepEqual((await client.space('orders').get('late'))?.value, new TextEncoder().encode('after the backup'))
-    assert.ok(await client.space('users', { kind: 'sharded' }).get('ann/name'))
-    assert.equal(await (await client.bucket('photos').get('cat'))?.text(), 'purr')
-    const views = client.space('carts', { kind: 'available' }).counter('views')
-    await untilTrue('the counter is back', async () => (await views.get()) === 3)
-  })
-})
+  await allReady(fresh.endpoints)
+  for (const step of steps.slice(0, -1)) await runFromManual(saved, step, fresh.endpoints)
+
+  // The restored replication factors exceed this one server, which the last step must point out.
+  const findings = await runFromManual(saved, check, fresh.endpoints, 1)
+  assert.match(findings, /orders has 1 of 5 replicas/)
+  assert.doesNotMatch(findings, /unfinished/)
+
+  assert.deepEqual(await read(fresh.endpoints[0] ?? ''), before)
+  await runFromManual(saved, BACKUP, fresh.endpoints)
+}
+
+async function failToRestore(t: TestContext, { endpoint }: FilledCluster): Promise<void> {
+  const directory = temporaryDirectory()
+  t.after(async () => directory.remove())
+  await ends(0, 'backup', directory.path, '--all-spaces', '--endpoints', endpoint, ...AS_ROOT)
+  const restoreInto = async (): Promise<readonly [restore: readonly string[], at: readonly string[]]> => {
+    const fresh = await startCluster(1, { bcryptCost: 4 })
+    t.after(async () => fresh.close())
+    const at = ['--endpoints', fresh.endpoints.join(',')]
+    return [['restore', directory.path, '--whole-cluster', ...at], at]
+  }
+  const [restore, at] = await restoreInto()
+  assert.match((await ends(3, ...restore)).stderr, /add --user root/)
+  await ends(1, ...restore, '--user', 'root:wrong')
+  const backUp = ['backup', join(directory.path, 'new'), ...at, ...AS_ROOT]
+  assert.match((await ends(1, ...backUp)).stderr, /until its restore is complete/)
+  assert.match((await ends(0, 'restore', '--whole-cluster', '--abandon', ...at, ...AS_ROOT)).stdout, /is abandoned/)
+  await ends(0, ...backUp)
+
+  rmSync(join(directory.path, 'orders.skein'))
+  const [again] = await restoreInto()
+  const { stdout } = await ends(1, ...again, ...AS_ROOT)
+  assert.match(stdout, /visits has 1 key[^]*these are incomplete: space orders\./)
+}
+
+async function killEachStep(t: TestContext, { endpoint, read, before }: FilledCluster): Promise<void> {
+  const storage = await startSource(t)
+  const key = ['--encryption-key-file', join(storage.directory, 'backup-key')]
+  await ends(0, 'keygen', key[1] ?? '')
+  const env = { ...variablesOf(storage.address, storage.key), TMPDIR: storage.directory }
+  const location = 's3://photos/backups'
+  const backUp = async (): Promise<void> => {
+    const words = ['backup', location, '--all-spaces', '--files', ...key, '--endpoints', endpoint, ...AS_ROOT]
+    const running = startSkein(words, { env })
+    assert.equal((await running.ended()).code, 0, running.stderr())
+  }
+  await backUp()
+  const fresh = await startCluster(3, { bcryptCost: 4, zone: 'east' })
+  t.after(async () => fresh.close())
+  const at = ['--endpoints', fresh.endpoints.join(','), ...AS_ROOT]
+  const start = (): ReturnType<typeof startSkein> =>
+    startSkein(['restore', location, '--whole-cluster', ...key, ...at], { env })
+
+  let unfinished = 0
+  for (const step of [1, 2, 3, 4, 5]) {
+    const running = start()
+    // The process may get further than the line before the signal arrives, in which case the next one starts there.
+    await running.line(new RegExp(`^\\[[${step}-5]/5\\]|is complete`))
+    running.child.kill('SIGKILL')
+    await running.ended()
+    const { stdout } = await runHere(['status', ...at])
+    if (!/restore of this cluster is unfinished/.test(stdout) || unfinished++ > 0) continue
+    assert.match((await ends(1, 'doctor', ...at)).stdout, /unfinished, at step \d of 5[^]*--whole-cluster/)
+    // A newer snapshot must not change what is restored.
+    await withClient([endpoint], async (client) => client.put('newer', ''), ROOT)
+    await backUp()
+  }
+  assert.ok(unfinished > 0, 'a kill has left the restore unfinished')
+  const last = start()
+  assert.equal((await last.ended()).code, 0, last.stderr())
+  assert.match(last.stdout(), /The restore of the cluster is complete/)
+  assert.doesNotMatch((await ends(0, 'status', ...at)).stdout, /unfinished/)
+  assert.match((await ends(0, 'restore', '--whole-cluster', '--abandon', ...at)).stdout, /nothing to abandon/)
+  assert.deepEqual(await read(fresh.endpoints[0] ?? ''), before)
+}

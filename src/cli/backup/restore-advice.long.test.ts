@@ -1,0 +1,81 @@
+/** Restores that need further commands: from an old feature level, and after a lost quorum. */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { startCluster } from '../../../test/support/cluster.testkit.ts'
+import { freePortRange, skein, startSkein, untilTrue } from '../cli.testkit.ts'
+import { withClient } from './backup-files.testkit.ts'
+import { advised, pathsOf, run } from './restore-advice.testkit.ts'
+
+test('a directory of --all-spaces restores a cluster, and the advice raises an old level first', async (t) => {
+  const { saved, data } = pathsOf(t)
+  const old = await startCluster(1, { beginsAsOlder: true })
+  t.after(async () => old.close())
+  await withClient(old.endpoints, async (client) => {
+    await client.spaces.create('orders')
+    for (const value of ['1', '2']) await client.space('orders').put('a', value)
+  })
+  await run(['backup', saved, '--all-spaces', '--endpoints', old.endpoints.join(',')])
+  assert.equal((await run(['backup', 'status', saved])).match(/is intact/g)?.length, 2)
+
+  const port = await freePortRange(1)
+  const printed = await run([
+    'restore',
+    saved,
+    '--up-data',
+    data,
+    '--servers',
+    '1',
+    '--port',
+    `${port}`,
+    '--bump-revision',
+    '1000',
+  ])
+  await startSkein(advised(printed, 'start it with')).line(/^ready/)
+  await run(advised(printed, 'raise the level first'))
+  assert.match(await run(advised(printed, 'restore the rest')), /orders has 1 key from .*, at revision 1003/)
+  const restored = await withClient([`127.0.0.1:${port}`], async (client) => client.space('orders').get('a'))
+  assert.equal(restored?.version, 2)
+})
+
+test('after a lost quorum, a survivor’s directory restores every space, and the last backup the objects', async (t) => {
+  const { saved, root } = pathsOf(t)
+  const old = await startCluster(3)
+  t.after(async () => old.close())
+  const rescued = join(root, 'rescued')
+  const survivor = old.endpoints.slice(0, 1)
+  await withClient(old.endpoints, async (client) => {
+    await client.spaces.create('orders')
+    await client.spaces.create('carts', { kind: 'available' })
+    await client.space('carts', { kind: 'available' }).counter('views').add(3)
+    await client.spaces.createSharded('users')
+    await client.space('users', { kind: 'sharded' }).put('ann/name', 'Ann')
+    await client.buckets.create('photos')
+    await client.bucket('photos').put('cat', 'purr')
+    await run(['backup', 'create', saved, '--all-spaces', '--files', '--endpoints', old.endpoints.join(',')])
+    await client.space('orders').put('late', 'after the backup')
+  })
+  await untilTrue('the survivor has the late write', async () => {
+    const read = await skein(['get', 'late', '--space', 'orders', '--serializable', '--endpoints', ...survivor])
+    return read.code === 0
+  })
+  for (const { running } of old.servers.slice(1)) await new Promise<void>((resolve) => running.stop(resolve))
+  const rescue = ['backup', 'create', rescued, '--all-spaces', '--serializable', '--timeout', '3s']
+  assert.match((await skein([...rescue, '--endpoints', ...survivor])).stderr, /lacks the objects\. Add --files/)
+
+  const fresh = await startCluster(3)
+  t.after(async () => fresh.close())
+  const at = ['--endpoints', fresh.endpoints.join(',')]
+  assert.match(
+    (await skein(['restore', rescued, '--whole-cluster', ...at])).stdout,
+    /missing:\n {2}objects\n[^]*--whole-cluster --abandon/,
+  )
+  await run(['restore', saved, '--all-spaces', ...at])
+  await withClient(fresh.endpoints, async (client) => {
+    assert.deepEqual((await client.space('orders').get('late'))?.value, new TextEncoder().encode('after the backup'))
+    assert.ok(await client.space('users', { kind: 'sharded' }).get('ann/name'))
+    assert.equal(await (await client.bucket('photos').get('cat'))?.text(), 'purr')
+    const views = client.space('carts', { kind: 'available' }).counter('views')
+    await untilTrue('the counter is back', async () => (await views.get()) === 3)
+  })
+})
