@@ -57,7 +57,7 @@ export function createMember(context: MemberContext, stored: StoredMember): Memb
   const peers = { self, links, identity, directory, electionTimeoutMs }
   const levels = createLevels({ ...peers, home, requestTimeoutMs, nowMs })
   const clocks = createMemberClocks({ world, tasks, self, home, directory, levels, transport })
-  const histories = openHistory(context, initialIdentity, { tasks, transport, clocks, directory })
+  const histories = openHistory(context, initialIdentity, { tasks, links, transport, clocks, directory })
   const groups = createGroups(world, storage, transport, levels.ofGroup, {
     tasks,
     clocks: () => clocks.votersClocks(),
@@ -201,7 +201,13 @@ const historyCallbacks = ({ eventHistory, jobCounts }: Pick<MemberState, 'eventH
 function openHistory(
   { world, options, settings }: MemberContext,
   { member, incarnation }: Identity,
-  { tasks, transport, clocks, directory }: Pick<MemberState, 'tasks' | 'transport' | 'clocks' | 'directory'>,
+  {
+    tasks,
+    links,
+    transport,
+    clocks,
+    directory,
+  }: Pick<MemberState, 'tasks' | 'links' | 'transport' | 'clocks' | 'directory'>,
 ): Pick<MemberState, 'eventHistory' | 'eventExchange' | 'metricsHistory' | 'dailyDowntime' | 'jobCounts'> {
   const eventExchange = createEventExchange({
     self: member,
@@ -218,6 +224,7 @@ function openHistory(
     name: settings.name,
     run: `${member.toString(16)}.${incarnation}`,
     agreedMs: clocks.agreedMs,
+    isIsolated: () => links.isIsolated(),
     onRecorded: eventExchange.push,
   })
   const fileContext = {

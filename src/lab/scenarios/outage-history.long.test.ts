@@ -57,3 +57,12 @@ test('an outage is reported if the leader dies while its peers are paused', asyn
     { kind: 'crash', atMs: 5_000, untilMs: 11_000, params },
   )
 })
+
+test('no outage is reported for a replica that accepted writes alone until it lost power', async () => {
+  const params = { targets: [2], keepWrites: false, silent: false }
+  await pass(
+    2,
+    { kind: 'pause', ...LONG, params: { targets: [0, 1] } },
+    { kind: 'crash', atMs: 9_400, untilMs: 9_500, params },
+  )
+})

@@ -70,7 +70,7 @@ function withWrongClock(seed: number, plan: readonly Fault[]): readonly Fault[] 
 const RESYNC_MS = 2_000
 
 /**
- * Allows only one power loss at a time, because the event history is replicated but never fsynced. Other crashes become
+ * Allows only one power loss at a time, because the event history is replicated but seldom fsynced. Other crashes become
  * process kills.
  */
 function limitPowerLosses(plan: readonly Fault[], servers: number): readonly Fault[] {

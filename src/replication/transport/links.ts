@@ -8,7 +8,7 @@ import { INSTANCE_BYTES, PROCESS_BYTES } from './handshake-messages.ts'
 import { createIncoming } from './incoming.ts'
 import { createLink, closeIfTooOld, redialNow, type Link, sendFrame, startLink, statsOf, stopLink } from './link.ts'
 import { createRejectionReporter } from './rejections.ts'
-import { flush, type LinkSession, pause, resume, tick, TICK_MS } from './session.ts'
+import { flush, isOverdue, type LinkSession, pause, resume, tick, TICK_MS } from './session.ts'
 import type { CreateLinks, Lane, Links, Peer } from './types.ts'
 
 export const KEY_BYTES = 32
@@ -138,6 +138,7 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
       for (const peerState of peerStates.values()) for (const link of lanesOf(peerState)) closeIfTooOld(link)
     },
     isUp: (peer, lane) => sessionOf(peer, lane) !== undefined,
+    isIsolated: () => areAllSilent(peerStates),
     isCongested(peer, lane) {
       const session = sessionOf(peer, lane)
       return session !== undefined && (session.isBlocked || session.queue.isCongested)
@@ -183,4 +184,12 @@ function addressAt({ addresses }: PeerState, failures: number): string | undefin
 
 function lanesOf(peerState: PeerState): readonly Link[] {
   return [peerState.lanes.control, peerState.lanes.bulk]
+}
+
+function areAllSilent(peers: ReadonlyMap<bigint, PeerState>): boolean {
+  for (const { lanes } of peers.values()) {
+    const session = lanes.control.open?.session
+    if (session !== undefined && !isOverdue(session)) return false
+  }
+  return peers.size > 0
 }

@@ -143,6 +143,10 @@ export function queuedBytes({ isEnded, queue, connection }: LinkSession): number
   return isEnded ? 0 : queue.sizeBytes + connection.bufferedBytes()
 }
 
+/** Whether the peer has missed a heartbeat, even allowing for one that is sent late. */
+export const isOverdue = ({ world, lastReceivedMs }: LinkSession): boolean =>
+  world.clock.monotonicMs() - lastReceivedMs > 2 * HEARTBEAT_MS + TICK_MS
+
 /** Closes the session if the peer is silent, and sends a heartbeat if idle. `stalledMs` is how late this tick is. */
 export function tick(session: LinkSession, nowMs: number, stalledMs: number): void {
   if (session.isEnded) return

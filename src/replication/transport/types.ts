@@ -120,6 +120,8 @@ export interface Links {
   /** Raises the minimum protocol version. Older peers are rejected, and their connections closed without flushing. */
   requireProtocol(lowest: number): void
   isUp(peer: MemberId, lane: Lane): boolean
+  /** Whether there are peers, and all have missed their heartbeats. That shows before their connections time out. */
+  isIsolated(): boolean
   stats(): readonly LinkStats[]
   /**
    * Stops reading from one of a peer's connections until `resume` is called. Snapshot transfers use it for

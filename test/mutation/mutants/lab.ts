@@ -8,6 +8,21 @@ const READINESS = 'src/cluster/member/members/readiness.ts'
 
 export const LAB_MUTANTS: readonly Mutant[] = [
   {
+    name: 'isolated-heartbeat-not-synced',
+    bug: 'a power loss erases the only record that an isolated replica accepted writes, which then counts as an outage',
+    edits: [
+      {
+        file: 'src/cluster/member/history/events-file.ts',
+        text: 'needsSync = isDurable',
+        replacement: 'needsSync &&= isDurable',
+      },
+    ],
+    test: {
+      file: 'src/lab/scenarios/outage-history.long.test.ts',
+      name: 'no outage is reported for a replica that accepted writes alone until it lost power',
+    },
+  },
+  {
     name: 'ready-for-ever',
     bug: 'a server that has caught up once reports ready, however far it lags',
     edits: [

@@ -55,6 +55,7 @@ function startHosts(simulation: Simulation): ReadonlyMap<bigint, Host> {
         return 'sent'
       },
       isUp: () => true,
+      isIsolated: () => false,
       stats: () => [],
       setPeers() {},
       requireProtocol() {},

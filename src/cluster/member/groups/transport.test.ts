@@ -30,6 +30,7 @@ function rig(isCongested = false): {
       return 'sent'
     },
     isUp: () => true,
+    isIsolated: () => false,
     isCongested: () => isCongested,
     stats: () => [],
     pause() {},

@@ -68,21 +68,16 @@ export type EventHistoryContext = {
   readonly run: string
   /** The cluster's median wall time, or undefined until a majority has reported. */
   readonly agreedMs: () => number | undefined
+  /** Whether this server has lost contact with all of its peers. */
+  readonly isIsolated?: () => boolean
   /** Called with new events of this server. */
   readonly onRecorded: (events: readonly HistoryEvent[]) => void
 }
 
 type PendingEvent = { readonly atMs: number; readonly body: HistoryEventBody; readonly spaces?: number[] }
 
-export function createEventHistory({
-  world,
-  directory,
-  onSaved,
-  name,
-  run,
-  agreedMs,
-  onRecorded,
-}: EventHistoryContext): EventHistory {
+export function createEventHistory(context: EventHistoryContext): EventHistory {
+  const { world, directory, onSaved, name, run, agreedMs, isIsolated, onRecorded } = context
   const { clock } = world
   const startMs = clock.monotonicMs()
   const buffer = createEventBuffer(run)
@@ -160,7 +155,10 @@ export function createEventHistory({
    * last one.
    */
   const writeHeartbeat = (hasStopped: boolean): void => {
-    if (hasStarted) file.writeHeartbeat({ atMs: Math.round(wallMs()), hasStopped })
+    if (!hasStarted) return
+    // An isolated replica of an available space accepts writes, and after a power loss no peer could say until when.
+    const isDurable = serving.size > 0 && isIsolated?.() === true
+    file.writeHeartbeat({ atMs: Math.round(wallMs()), hasStopped }, isDurable)
   }
   const finish = (done: () => void): void => {
     flush()

@@ -1,10 +1,10 @@
 /**
  * Persists the event history across restarts, in at most `MAX_BYTES`.
  *
- * The file is never fsynced, as no guarantee depends on it: a process kill loses nothing, a power failure a few
- * seconds. Lines with a bad checksum are skipped. After a write error the server continues and retries later.
+ * The file is fsynced only on request, as peers replicate the events: a process kill loses nothing, a power failure a
+ * few seconds. Lines with a bad checksum are skipped. After an error the server continues, and rewrites the file later.
  */
-import { strictText, utf8 } from '../../../platform/base/index.ts'
+import { type Result, strictText, utf8 } from '../../../platform/base/index.ts'
 import { decodeHistoryEvent, encodeHistoryEvent, type HistoryEvent } from '../../../protocol/wire/index.ts'
 import type { DiskFile, World } from '../../../platform/world/index.ts'
 import type { OnSaved } from './rows-file.ts'
@@ -31,7 +31,8 @@ export type StoredEvents = {
 
 export interface EventsFile {
   add(events: readonly HistoryEvent[]): void
-  writeHeartbeat(heartbeat: LastHeartbeat): void
+  /** With `isDurable`, the file is then fsynced. */
+  writeHeartbeat(heartbeat: LastHeartbeat, isDurable?: boolean): void
   /** Calls back once pending writes have completed or failed. */
   close(done: () => void): void
 }
@@ -55,6 +56,8 @@ export function openEventsFile(context: EventsFileContext, done: (stored: Stored
   /** The heartbeat currently in the file's first line. */
   let writtenHeartbeat: LastHeartbeat | undefined
   let needsRewrite = false
+  let needsSync = false
+  let isDirectorySynced = false
   let isBusy = true
   let isClosing = false
   let failures = 0
@@ -105,6 +108,21 @@ export function openEventsFile(context: EventsFileContext, done: (stored: Stored
     })
   }
 
+  const sync = (): void => {
+    isBusy = true
+    const onSynced = (synced: Result<void>): void => {
+      isBusy = false
+      if (synced.ok) isDirectorySynced = true
+      else onFailure(synced.error.message)
+      writeNext()
+    }
+    // The file's directory entry may not be durable either.
+    file?.datasync((synced) => {
+      if (synced.ok && !isDirectorySynced) disk.syncDirectory(directory, onSynced)
+      else onSynced(synced)
+    })
+  }
+
   const writeAll = (): void => {
     const lines: Uint8Array[] = []
     let bytes = 0
@@ -145,7 +163,7 @@ export function openEventsFile(context: EventsFileContext, done: (stored: Stored
     if (mayWrite && pendingHeartbeat !== undefined) {
       writtenHeartbeat = pendingHeartbeat
       pendingHeartbeat = undefined
-      return write(0, [firstLine()], () => undefined)
+      return write(0, [firstLine()], () => (needsSync ? sync() : undefined))
     }
     if (onClosed === undefined) return
     const callback = onClosed
@@ -172,7 +190,8 @@ export function openEventsFile(context: EventsFileContext, done: (stored: Stored
       if (!needsRewrite) unsaved.push(...events)
       writeNext()
     },
-    writeHeartbeat(heartbeat) {
+    writeHeartbeat(heartbeat, isDurable = false) {
+      needsSync = isDurable
       pendingHeartbeat = heartbeat
       writeNext()
     },
