@@ -23,7 +23,13 @@ export type PublicAccessCheck = {
 }
 
 /** Builds a POST upload whose policy allows at most `maxBytes`. */
-function formUpload(signer: Signer, nowMs: number, key: string, content: string, maxBytes: number): SimS3Request {
+export function formUpload(
+  signer: Signer,
+  nowMs: number,
+  key: string,
+  content: string,
+  maxBytes: number,
+): SimS3Request {
   const conditions = [{ bucket: PUBLIC_BUCKET }, { key }, ['content-length-range', 0, maxBytes]]
   const fields = { key, ...signedFormFields({ conditions, expiresMs: nowMs + DAY_MS }, signer, nowMs), file: content }
   const parts = Object.entries(fields).map(

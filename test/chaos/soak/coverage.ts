@@ -5,21 +5,47 @@
 import { appendFileSync, existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 
-const CASES = [
-  'jobs retried after an error',
-  'jobs redelivered',
-  'stalled BullMQ jobs',
-  'BullMQ flows',
-  'cron ticks',
-  'stops with a running handler',
-  'stops that kept the quorum',
-  'transfers across partitions',
-  'list transactions',
-  'verified downloads',
-  'packs written',
-  'packs reclaimed',
-] as const
-export type Case = (typeof CASES)[number]
+export type Case =
+  | 'jobs retried after an error'
+  | 'jobs redelivered'
+  | 'stalled BullMQ jobs'
+  | 'BullMQ flows'
+  | 'cron ticks'
+  | 'stops with a running handler'
+  | 'stops that kept the quorum'
+  | 'transfers across partitions'
+  | 'list transactions'
+  | 'verified downloads'
+  | 'packs written'
+  | 'packs reclaimed'
+  | 'outages repaired'
+  | 'servers added'
+  | 'servers drained and removed'
+  | 'leaders moved to their zone'
+  | 'reads under a lease without a quorum'
+  | 'offline writes'
+  | 'proxy faults'
+  | 'device writes converged'
+  | 'lost values returned'
+  | 'site writes converged'
+  | 'agents killed'
+  | 'proofs verified'
+  | 'notaries killed'
+  | 'objects expired'
+  | 'public reads'
+  | 'private reads refused'
+  | 'form uploads'
+  | 'oversized forms refused'
+  | 'transaction functions'
+  | 'transaction conflicts'
+  | 'job transactions'
+  | 'job transaction conflicts'
+  | 'steps retried'
+  | 'runs woken'
+  | 'runs compensated'
+  | 'runs completed'
+  | 'runs resumed after a lost worker'
+  | 'moves to empty disks'
 
 const fileIn = (directory: string): string => join(directory, 'coverage')
 
@@ -29,7 +55,7 @@ export function recordCase(directory: string, name: Case, times: number = 1): vo
 
 export const resetCoverage = (directory: string): void => rmSync(fileIn(directory), { force: true })
 
-export function readCoverage(directory: string): ReadonlyMap<Case, number> {
+export function readCoverage(directory: string, cases: readonly Case[]): ReadonlyMap<Case, number> {
   const lines = existsSync(fileIn(directory)) ? readFileSync(fileIn(directory), 'utf8').split('\n') : []
-  return new Map(CASES.map((name) => [name, lines.filter((line) => line === name).length]))
+  return new Map(cases.map((name) => [name, lines.filter((line) => line === name).length]))
 }

@@ -46,7 +46,7 @@ export async function populate(cluster: SoakCluster): Promise<Pick<Soak, 'signer
     await retry(async () => enableAuth(root.space(STRONG_SPACE)))
     await create(async () => root.spaces.createSharded(SHARDED_SPACE, { splits: [PARTITION_KEYS[2]] }))
     await create(async () =>
-      root.spaces.create(AVAILABLE_SPACE, { kind: 'available', replicas: cluster.endpoints.length }),
+      root.spaces.create(AVAILABLE_SPACE, { kind: 'available', replicas: cluster.layout.voters }),
     )
     for (const space of [SHARDED_SPACE, AVAILABLE_SPACE])
       await retry(async () => root.spaces.allow(space, username, 'readwrite'))
@@ -54,7 +54,9 @@ export async function populate(cluster: SoakCluster): Promise<Pick<Soak, 'signer
       await create(async () => root.buckets.create(bucket))
       await retry(async () => root.buckets.allow(bucket, username, 'readwrite'))
     }
-    await retry(async () => root.buckets.keepVersions(VERSIONED_BUCKET, { days: 1 }))
+    await retry(async () => root.space(AVAILABLE_SPACE, { kind: 'available' }).set('stock').add('stock'))
+    // Longer than any window, also in shortened days.
+    await retry(async () => root.buckets.keepVersions(VERSIONED_BUCKET, { days: 30 }))
     const signer = await retry(async () => root.accessKeys.create({ user: username }))
     const view = root.with({ codec: codecs.text })
     for (let at = 0; at < STOCK_KEYS.length; at += KEYS_PER_TRANSACTION) {
@@ -124,18 +126,24 @@ async function checkStock(cluster: SoakCluster, signer: Signer): Promise<readonl
 }
 
 /** Backs up the idle cluster, stops it, restores the backup into `fresh` on the same hosts, and compares the two. */
-export async function restoreAndCompare(soak: Soak, target: string, fresh: SoakCluster): Promise<void> {
+export async function restoreAndCompare(
+  soak: Soak,
+  target: string,
+  fresh: SoakCluster,
+  afterBackup: () => Promise<void>,
+): Promise<void> {
   const { cluster, signer } = soak
   for (const problem of await retry(async () => checkStock(cluster, signer))) soak.fail(`at the end: ${problem}`)
   await retry(async () => packsIn(cluster.directory).size > 0 || refuse('timed-out', 'no server has a pack'))
-  await retry(async () => cluster.skein('backup', target, '--all-spaces', '--files'))
+  // It exits with 0 only for a complete snapshot, which `backup verify` demands of the newest.
+  await retry(async () => cluster.skein('backup', 'create', target, '--all-spaces', '--files'))
   const expected = await retry(async () => readEverything(cluster, signer))
+  await afterBackup()
   await cluster.stop()
-  await cluster.skein('backup', 'check', target).catch((error: Error) => soak.fail(error.message))
+  await cluster.skein('backup', 'verify', target).catch((error: Error) => soak.fail(error.message))
   // Access keys work only with the old cluster key.
   copyFileSync(join(cluster.directory, 'cluster-key'), join(fresh.directory, 'cluster-key'))
-  for (const server of fresh.processes) server.start()
-  await fresh.awaitHealthy()
+  await fresh.start()
   await fresh.skein('restore', target, '--whole-cluster')
   // An available space is read at any replica, so they must have converged.
   const found = await retry(async () => {

@@ -1,4 +1,4 @@
-/** The soak's producers for the workers of `application.ts`. The queues last, and each window has its own jobs. */
+/** The soak's producers for the workers of `job-workers.ts`. The queues last, and each window has its own jobs. */
 import { withBackend } from 'bullmq'
 import { createSkeinBackend } from '../../../src/bullmq.ts'
 import { type Client, codecs, type JobQueue } from '../../../src/client/index.ts'
@@ -7,7 +7,6 @@ import { checkQueueWork, type ExpectedJob } from '../../../src/lab/scenarios/que
 import { isUnknownOutcome } from '../../../src/lab/scenarios/scenario-template.ts'
 import { DEFAULT_ATTEMPTS, refuse } from '../../../src/platform/base/index.ts'
 import { type Mail, MAILS, tickRunsOf, ticksOf } from './application-queues.ts'
-import { recordCase } from './coverage.ts'
 import { dump } from './strong-workloads.ts'
 import type { SoakWorkload, WindowContext } from './windows.ts'
 
@@ -133,7 +132,7 @@ export const SCHEDULED: SoakWorkload = {
         for await (const { name } of schedules.list()) await schedules.delete(name)
         await expectDrained(ticksOf(client))
         const runs = await tickRunsOf(client).scan({ prefix: scope }).all()
-        recordCase(soak.cluster.directory, 'cron ticks', runs.filter(({ key }) => key.includes(CRON_SUFFIX)).length)
+        soak.reached('cron ticks', runs.filter(({ key }) => key.includes(CRON_SUFFIX)).length)
         return [
           ...problems,
           ...runs.flatMap(({ key, version }) =>
@@ -181,7 +180,7 @@ export const BULLMQ: SoakWorkload = {
         const node = (own: string) => ({ name: 'mail', queueName: MAILS, data, opts: { jobId: own } })
         if (children.length === 0) await queue.add('mail', data, { jobId, ...options })
         else await flows.add({ ...node(jobId), children: children.map(node) })
-        if (children.length > 0) recordCase(soak.cluster.directory, 'BullMQ flows')
+        if (children.length > 0) soak.reached('BullMQ flows')
         for (const child of children) added.set(child, 0)
         added.set(jobId, children.length)
       },

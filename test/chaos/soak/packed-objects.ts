@@ -36,11 +36,14 @@ function listFiles(directory: string): readonly string[] {
 }
 
 /** The full packs that any server under `directory` stores. No other blob of the soak has their size. */
-export function packsIn(directory: string): ReadonlySet<string> {
+export const packsIn = (directory: string): ReadonlySet<string> => blobsIn(directory, PACK_BYTES)
+
+/** The names of the blobs under `directory` that have about this size. */
+export function blobsIn(directory: string, aboutBytes: number): ReadonlySet<string> {
   const paths = listFiles(directory).filter((path) => {
     if (!/\/[0-9a-f]{32}-0$/.test(path)) return false
     const sizeBytes = statSync(join(directory, path), { throwIfNoEntry: false })?.size ?? 0
-    return Math.abs(sizeBytes - PACK_BYTES) <= OBJECT_BYTES
+    return Math.abs(sizeBytes - aboutBytes) <= OBJECT_BYTES
   })
   return new Set(paths.map((path) => basename(path)))
 }

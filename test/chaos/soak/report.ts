@@ -2,7 +2,8 @@
 import { serverName } from '../../../src/lab/real/command-lines.ts'
 import type { Timeline } from '../../../src/lab/real/recorder.ts'
 import { chart, escape, faultTable, type InjectedFault, STYLE } from '../../../src/lab/real/report.ts'
-import { type Resource, RESOURCES, type Sample, SPARED_SERVER, WARM_UP_MS } from './resources.ts'
+import { SPARED_SERVER } from './layout.ts'
+import { type Resource, RESOURCES, type Sample, WARM_UP_MS } from './resources.ts'
 import type { Tally } from './windows.ts'
 
 export type SoakReport = {
@@ -55,7 +56,7 @@ ${plot('Availability, in percent of the operations', [{ name: 'succeeded', point
 <p>An operation may be several requests, and one on a lock includes waiting for it and holding it.</p>
 ${chart(timeline.buckets, timeline.bucketMs, events, endMs)}
 ${resources.join('\n')}
-<h2>Faults and upgrades</h2>
+<h2>Faults, upgrades and procedures</h2>
 ${faultTable(events)}
 </html>
 `

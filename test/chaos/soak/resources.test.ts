@@ -1,54 +1,80 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { checkGrowth, type Sample } from './resources.ts'
+import { FIVE_VOTERS, WITH_DATA_SERVERS } from './layout.ts'
+import { checkGrowth, describeWal, type Sample } from './resources.ts'
 
-const STEADY = { server: 0, memory: 100, heap: 60, descriptors: 60, database: 10, blobs: 5, wal: 64 }
+const STEADY = { server: 0, memory: 100, heap: 60, descriptors: 60, database: 10, blobs: 5, wal: 64, walCreatedMs: 0 }
+const STANDALONE = { ...FIVE_VOTERS, embedded: [] }
+
+const growthIn = (samples: readonly Sample[]) => checkGrowth(samples, STANDALONE)
 
 const run = (minutes: number, at: (minute: number) => Partial<Sample>): readonly Sample[] =>
   Array.from({ length: minutes * 6 + 1 }, (_, i) => ({ ...STEADY, atMs: i * 10_000, ...at(i / 6) }))
 
 test('a warm-up and a sawtooth are no growth', () => {
   const samples = run(90, (minute) => ({ database: Math.min(minute, 25), memory: 100 + 10 * (minute % 7) }))
-  assert.deepEqual(checkGrowth(samples), [])
+  assert.deepEqual(growthIn(samples), [])
 })
 
 test('a leak is found, even under a sawtooth', () => {
   const samples = run(90, (minute) => ({ memory: 100 + 1.5 * minute + 5 * (minute % 5), descriptors: 60 + minute }))
   assert.deepEqual(
-    checkGrowth(samples)?.map((problem) => problem.split(' went')[0]),
+    growthIn(samples)?.map((problem) => problem.split(' went')[0]),
     ['growth: memory of S1', 'growth: descriptors of S1'],
   )
 })
 
 test('a rising floor is found under a high sawtooth, but not in the memory of a server that restarts', () => {
   const memoryAt = (minute: number): number => 100 + minute + 40 * (minute % 5)
-  assert.equal(checkGrowth(run(90, (minute) => ({ memory: memoryAt(minute) })))?.length, 1)
+  assert.equal(growthIn(run(90, (minute) => ({ memory: memoryAt(minute) })))?.length, 1)
   const restarting = run(90, (minute) => ({ server: 1, memory: memoryAt(minute) }))
-  assert.deepEqual(checkGrowth([...restarting, ...run(90, () => ({}))]), [])
-  assert.match(checkGrowth(restarting)?.join() ?? '', /^growth: S1 has no samples[^,]*, so its memory was not checked$/)
+  assert.deepEqual(growthIn([...restarting, ...run(90, () => ({}))]), [])
+  assert.match(growthIn(restarting)?.join() ?? '', /^growth: S1 has no samples[^,]*, so its memory was not checked$/)
 })
 
 test('a leak of a quarter of a MiB a minute is found in the live heap, though resident memory hides it', () => {
   const samples = run(90, (minute) => ({ memory: 150 + minute / 4, heap: 60 + minute / 4 }))
   assert.deepEqual(
-    checkGrowth(samples)?.map((problem) => problem.split(' went')[0]),
+    growthIn(samples)?.map((problem) => problem.split(' went')[0]),
     ['growth: heap of S1'],
   )
 })
 
 test('blobs may be reclaimed late, but must be reclaimed', () => {
   const mibPerMinute = 1.15
-  assert.deepEqual(checkGrowth(run(60, (minute) => ({ blobs: mibPerMinute * (minute < 45 ? 10 : 15) }))), [])
-  assert.equal(checkGrowth(run(46, (minute) => ({ blobs: mibPerMinute * minute })))?.length, 1)
+  assert.deepEqual(growthIn(run(60, (minute) => ({ blobs: mibPerMinute * (minute < 45 ? 10 : 15) }))), [])
+  assert.equal(growthIn(run(46, (minute) => ({ blobs: mibPerMinute * minute })))?.length, 1)
 })
 
 test('the WAL may fill until the cleaner starts, but must then be cleaned', () => {
   const mibPerMinute = 6
   const cleaned = (minute: number): number => mibPerMinute * (minute < 54 ? minute : 44 + (minute % 10))
-  assert.deepEqual(checkGrowth(run(90, (minute) => ({ wal: cleaned(minute) }))), [])
-  assert.equal(checkGrowth(run(90, (minute) => ({ wal: mibPerMinute * minute })))?.length, 1)
+  assert.deepEqual(growthIn(run(90, (minute) => ({ wal: cleaned(minute) }))), [])
+  assert.equal(growthIn(run(90, (minute) => ({ wal: mibPerMinute * minute })))?.length, 1)
 })
 
 test('a short run has no verdict on growth', () => {
-  assert.equal(checkGrowth(run(40, (minute) => ({ memory: 100 * minute }))), undefined)
+  assert.equal(growthIn(run(40, (minute) => ({ memory: 100 * minute }))), undefined)
+})
+
+test('a server may gain replicas until it has as much as the one that has them all', () => {
+  const gaining = (database: number): readonly Sample[] => [
+    ...run(60, (minute) => ({ server: 1, database: minute < 45 ? 1 : database })),
+    ...run(60, () => ({})),
+  ]
+  assert.deepEqual(checkGrowth(gaining(STEADY.database), WITH_DATA_SERVERS), [])
+  assert.equal(checkGrowth(gaining(2 * STEADY.database), WITH_DATA_SERVERS)?.length, 1)
+  assert.equal(checkGrowth(gaining(STEADY.database), FIVE_VOTERS)?.length, 1)
+})
+
+test('the report calls a WAL bounded only if it was cleaned on the same disk', () => {
+  const rising = run(60, (minute) => ({ wal: 3 * minute }))
+  assert.deepEqual(describeWal(rising, FIVE_VOTERS), [
+    'WAL of S1, at most 180 MiB: still grows; its median went from 105 to 165 MiB after the warm-up.',
+  ])
+  assert.match(describeWal(rising, STANDALONE).join(), /not cleaned yet/)
+  const cleaned = run(60, (minute) => ({ wal: 20 + (minute % 5) }))
+  assert.match(describeWal(cleaned, FIVE_VOTERS).join(), /bounded/)
+  const moved = run(60, (minute) => ({ wal: minute % 5, walCreatedMs: Math.floor(minute / 5) }))
+  assert.match(describeWal(moved, FIVE_VOTERS).join(), /disk was replaced/)
 })

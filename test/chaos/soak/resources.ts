@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { serverName } from '../../../src/lab/real/command-lines.ts'
+import { type Layout, SPARED_SERVER } from './layout.ts'
 
 const MIB = 2 ** 20
 /** Longer than it takes to compact the history, to reclaim deleted objects, and to clean up after a shard split. */
@@ -9,8 +10,6 @@ export const WARM_UP_MS: number = 30 * 60_000
 /** Each third of it spans the five minutes between two compactions. */
 const MIN_OBSERVED_MS = 15 * 60_000
 const TOLERANCE = 1.1
-/** Never killed, because a restart hides a leak of memory or descriptors. */
-export const SPARED_SERVER = 0
 
 /**
  * `slack` covers the steps in which a resource is allocated. The WAL is freed in whole segments of 64 MiB. Blobs are
@@ -27,7 +26,14 @@ export const RESOURCES = {
 } as const
 export type Resource = keyof typeof RESOURCES
 
-export type Sample = { readonly atMs: number; readonly server: number } & Readonly<Record<Resource, number>>
+/** The tuning of embedded servers. With the defaults, a light load would not start the WAL cleaner within an hour. */
+export const SMALL_WAL = { segmentBytes: 4_194_304, keepEntries: 1_000 } as const
+/** A server that restarts may retain twice the entries, which the cleaner doubles again. */
+const SMALL_WAL_LIMITS = { floor: 16, slack: 24 } as const
+
+export type Sample = { readonly atMs: number; readonly server: number; readonly walCreatedMs: number } & Readonly<
+  Record<Resource, number>
+>
 
 /** Returns undefined if the server is down, has not yet probed its heap, or deletes a file meanwhile. */
 export function sample(directory: string, server: number, pid: number | undefined, atMs: number): Sample | undefined {
@@ -43,7 +49,8 @@ export function sample(directory: string, server: number, pid: number | undefine
     if (Number.isNaN(memory)) return undefined
     const heap = server === SPARED_SERVER ? heapBytes(join(heapDirectoryOf(directory), String(pid))) / MIB : 0
     if (server === SPARED_SERVER && heap === 0) return undefined
-    return { atMs, server, memory, heap, descriptors: readdirSync(`/proc/${pid}/fd`).length, ...disk }
+    const walCreatedMs = statSync(join(data, 'log')).birthtimeMs
+    return { atMs, server, walCreatedMs, memory, heap, descriptors: readdirSync(`/proc/${pid}/fd`).length, ...disk }
   } catch (error) {
     if (!['ENOENT', 'ESRCH', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
     return undefined
@@ -62,36 +69,76 @@ function diskBytes(path: string): number {
   return readdirSync(path).reduce((sum, name) => sum + diskBytes(join(path, name)), 0)
 }
 
+function limitsOf(layout: Layout, server: number, resource: Resource): { floor: number; slack: number } {
+  return resource === 'wal' && layout.embedded.includes(server)
+    ? SMALL_WAL_LIMITS
+    : { floor: 0, ...RESOURCES[resource] }
+}
+
+const endOf = (samples: readonly Sample[]): number => samples.at(-1)?.atMs ?? 0
+const isTooShort = (samples: readonly Sample[]): boolean => endOf(samples) < WARM_UP_MS + MIN_OBSERVED_MS
+const serversIn = (samples: readonly Sample[]): readonly number[] =>
+  [...new Set(samples.map(({ server }) => server))].toSorted((a, b) => a - b)
+const quantile = (values: readonly number[], q: number): number =>
+  values.toSorted((a, b) => a - b)[Math.floor(q * values.length)] ?? 0
+
+/** The readings in the first and the last third of the time after the warm-up. */
+function thirdsOf(samples: readonly Sample[], server: number, resource: Resource): { first: number[]; last: number[] } {
+  const thirdMs = (endOf(samples) - WARM_UP_MS) / 3
+  const from = (fromMs: number): number[] =>
+    samples
+      .filter((one) => one.server === server && one.atMs >= fromMs && one.atMs <= fromMs + thirdMs)
+      .map((one) => one[resource])
+  return { first: from(WARM_UP_MS), last: from(endOf(samples) - thirdMs) }
+}
+
 /**
- * Compares the first and the last third of the time after the warm-up. Most resources rise and fall, so one has grown if
- * its later median exceeds its earlier 90th percentile, or if its 10th percentile has risen. Returns undefined if the
- * run is too short to tell.
+ * Most resources rise and fall, so one has grown if its later median exceeds its earlier 90th percentile, or if its 10th
+ * percentile has risen. Returns that change.
  */
-export function checkGrowth(samples: readonly Sample[]): readonly string[] | undefined {
-  const endMs = samples.at(-1)?.atMs ?? 0
-  if (endMs < WARM_UP_MS + MIN_OBSERVED_MS) return undefined
-  const thirdMs = (endMs - WARM_UP_MS) / 3
+function growthOf(samples: readonly Sample[], layout: Layout, server: number, resource: Resource): string | undefined {
+  const { first, last } = thirdsOf(samples, server, resource)
+  const { floor, slack } = limitsOf(layout, server, resource)
+  // A server that gains replicas may come to use as much as the one that has them all.
+  const mayGain = layout.movesReplicas && server !== SPARED_SERVER
+  const fullShare = mayGain ? quantile(thirdsOf(samples, SPARED_SERVER, resource).first, 0.9) : 0
+  const grown = [
+    { before: quantile(first, 0.9), after: quantile(last, 0.5) },
+    { before: quantile(first, 0.1), after: quantile(last, 0.1) },
+  ].find(({ before, after }) => after > Math.max(before, floor, fullShare) * TOLERANCE + slack)
+  return grown && `from ${grown.before.toFixed(1)} to ${grown.after.toFixed(1)} ${RESOURCES[resource].unit}`
+}
+
+/** Returns undefined if the run is too short to tell. */
+export function checkGrowth(samples: readonly Sample[], layout: Layout): readonly string[] | undefined {
+  if (isTooShort(samples)) return undefined
   const problems: string[] = []
-  if (!samples.some(({ server, atMs }) => server === SPARED_SERVER && atMs >= endMs - thirdMs))
+  if (thirdsOf(samples, SPARED_SERVER, 'memory').last.length === 0)
     problems.push(`growth: ${serverName(SPARED_SERVER)} has no samples at the end, so its memory was not checked`)
-  for (const server of new Set(samples.map((one) => one.server)))
+  for (const server of serversIn(samples))
     for (const resource of Object.keys(RESOURCES) as Resource[]) {
       // A restarted server's memory shows only how long it has been up.
       if (resource === 'memory' && server !== SPARED_SERVER) continue
-      const quantile = (fromMs: number, q: number): number => {
-        const values = samples
-          .filter((one) => one.server === server && one.atMs >= fromMs && one.atMs <= fromMs + thirdMs)
-          .map((one) => one[resource])
-        return values.toSorted((a, b) => a - b)[Math.floor(q * values.length)] ?? 0
-      }
-      const { unit, slack, floor } = { floor: 0, ...RESOURCES[resource] }
-      const grown = [
-        { before: quantile(WARM_UP_MS, 0.9), after: quantile(endMs - thirdMs, 0.5) },
-        { before: quantile(WARM_UP_MS, 0.1), after: quantile(endMs - thirdMs, 0.1) },
-      ].find(({ before, after }) => after > Math.max(before, floor) * TOLERANCE + slack)
-      if (grown === undefined) continue
-      const change = `from ${grown.before.toFixed(1)} to ${grown.after.toFixed(1)} ${unit}`
-      problems.push(`growth: ${resource} of ${serverName(server)} went ${change}`)
+      const change = growthOf(samples, layout, server, resource)
+      if (change !== undefined) problems.push(`growth: ${resource} of ${serverName(server)} went ${change}`)
     }
   return problems
+}
+
+/** Says for each server whether its WAL still grows. One that is within its limits but never shrank proves nothing. */
+export function describeWal(samples: readonly Sample[], layout: Layout): readonly string[] {
+  return serversIn(samples).map((server) => {
+    const own = samples.filter((one) => one.server === server)
+    const peak = own.reduce((most, { wal }) => Math.max(most, wal), 0)
+    const title = `WAL of ${serverName(server)}, at most ${peak.toFixed(0)} MiB`
+    if (isTooShort(samples)) return `${title}: the run is too short for a verdict.`
+    const { first, last } = thirdsOf(samples, server, 'wal')
+    const medians = `its median went from ${quantile(first, 0.5).toFixed(0)} to ${quantile(last, 0.5).toFixed(0)} MiB after the warm-up`
+    if (growthOf(samples, layout, server, 'wal') !== undefined) return `${title}: still grows; ${medians}.`
+    const later = own.filter(({ atMs }) => atMs >= WARM_UP_MS)
+    if (new Set(later.map(({ walCreatedMs }) => walCreatedMs)).size > 1)
+      return `${title}: no verdict, because its disk was replaced.`
+    const hasShrunk = later.some(({ wal }, i) => wal < (later[i - 1]?.wal ?? 0) - 1)
+    return `${title}: ${hasShrunk ? 'bounded' : 'no verdict, because it was not cleaned yet'}; ${medians}.`
+  })
 }

@@ -14,7 +14,6 @@ import { BUCKET } from '../../../src/lab/scenarios/s3-retries.ts'
 import { isUnknownOutcome } from '../../../src/lab/scenarios/scenario-template.ts'
 import { refuse } from '../../../src/platform/base/index.ts'
 import { retry } from './cluster.ts'
-import { recordCase } from './coverage.ts'
 import { dump } from './strong-workloads.ts'
 import type { Soak, SoakWorkload } from './windows.ts'
 
@@ -75,7 +74,7 @@ export const CROSS_SHARD: SoakWorkload = {
         .if(space.when(from).unchangedSince(payer), space.when(to).unchangedSince(payee))
         .do(space.op.put(from, (payer?.value ?? 0) - amount), space.op.put(to, (payee?.value ?? 0) + amount))
         .commit()
-      if (succeeded) recordCase(soak.cluster.directory, 'transfers across partitions')
+      if (succeeded) soak.reached('transfers across partitions')
     }
     const listKeys = new Set<string>()
     const transact = async (own: Client, id: string, steps: ReturnType<typeof stepsOf>): Promise<void> => {
@@ -84,7 +83,7 @@ export const CROSS_SHARD: SoakWorkload = {
       await lists.run({ process: id, f: 'txn', value: steps }, async () => {
         const committed = await commitSteps(space, space.txn(ACROSS), steps)
         const isWorkload = own !== client
-        if (isWorkload && committed !== undefined) recordCase(soak.cluster.directory, 'list transactions')
+        if (isWorkload && committed !== undefined) soak.reached('list transactions')
         return committed
       })
     }

@@ -14,10 +14,12 @@ import { isUnknownOutcome, type OperationContext } from '../../../src/lab/scenar
 import type { Signer } from '../../../src/objects/s3/index.ts'
 import { SkeinError } from '../../../src/platform/base/index.ts'
 import { retry, type SoakCluster } from './cluster.ts'
+import type { Case } from './coverage.ts'
 
-const WINDOW_MS = 60_000
+export const WINDOW_MS = 60_000
 /** The end of the run shortens the last window, whose checker still needs a history. */
 const MIN_WINDOW_MS = 10_000
+const UPGRADE_POLL_MS = 1_000
 const DRAWS_PER_OPERATION = 32
 const MAX_PROBLEMS_PER_WINDOW = 5
 const NEVER_CAUSED_BY_FAULTS = ['invalid-request', 'permission-denied', 'protocol-error']
@@ -27,6 +29,7 @@ export type Tally = { windows: number; ok: number; readonly errors: Map<string, 
 /** What all parts of a run share. */
 export type Soak = {
   readonly cluster: SoakCluster
+  readonly root: Client
   readonly signer: Signer
   readonly rootSigner: Signer
   readonly seed: number
@@ -37,6 +40,7 @@ export type Soak = {
   readonly ending: AbortSignal
   /** Whether `skein upgrade finish` has succeeded. */
   isUpgraded: boolean
+  reached(name: Case, times?: number): void
   log(line: string): void
   /** Fails the run, which continues. */
   fail(problem: string): void
@@ -70,12 +74,15 @@ export type SoakWorkload = {
   readonly pauseMs: number
   /** Whether client `i` talks only to server `i`. */
   readonly isPinned?: true
+  /** Whether it starts only after the upgrade. */
+  readonly needsUpgrade?: true
   open(context: WindowContext): Window | Promise<Window>
 }
 
 /** Resolves once the soak is ending. The last window's data stays, for the final backup. */
 export async function runWindows(soak: Soak, workload: SoakWorkload): Promise<void> {
   const { name } = workload
+  if (workload.needsUpgrade) while (!soak.isUpgraded && !soak.ending.aborted) await pause(UPGRADE_POLL_MS)
   const tally: Tally = { windows: 0, ok: 0, errors: new Map() }
   soak.tallies.set(name, tally)
   const scopeOf = (index: number): string => `${name}.${String(index).padStart(6, '0')}.`
