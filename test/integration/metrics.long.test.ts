@@ -173,7 +173,7 @@ describe('/metrics', () => {
     let later = familiesOf(await scrape(endpoint))
     const grew = (name: string, labels?: Readonly<Record<string, string>>): number =>
       valueOf(later, name, labels) - valueOf(earlier, name, labels)
-    // Event-loop lag is sampled every 20 ms, and the load may finish sooner.
+    // Event-loop lag is sampled by timers, and the load may finish sooner.
     while (grew('skein_loop_delay_seconds_count') < 1) later = familiesOf(await scrape(endpoint))
     const put = { grpc_service: 'etcdserverpb.KV', grpc_method: 'Put', grpc_type: 'unary' }
     assert.equal(grew('etcd_mvcc_put_total'), 5)

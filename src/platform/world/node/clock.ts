@@ -9,7 +9,8 @@ import type { Turns } from './turns.ts'
 
 const MAX_TIMEOUT_MS = 2 ** 31 - 1
 
-export function createClock(turns: Turns): Clock {
+/** `onTimer` is called before the callback of each timer that has waited. */
+export function createClock(turns: Turns, onTimer: (dueMs: number) => void): Clock {
   return {
     monotonicMs: () => time().performance.now(),
     wallMs: () => time().Date.now(),
@@ -27,6 +28,7 @@ export function createClock(turns: Turns): Clock {
         const restMs = dueMs - time().performance.now()
         if (restMs > 0) return waitFor(restMs)
         forget()
+        if (delayMs > 0) onTimer(dueMs)
         turns.enter(callback, undefined)
       }
       function cancel(): void {

@@ -61,6 +61,8 @@ export type NodeWorldOptions = {
   readonly tracing?: Tracing | undefined
   /** Writes the WAL on a thread of its own, for a server that shares libuv's pool with an application. */
   readonly walThread?: boolean
+  /** Called after each turn, to observe what it has changed. */
+  readonly onTurnEnd?: () => void
   /** Reports that the server fail-stopped. Called at most once; no other callback runs after it. */
   readonly onFail: (violation: InvariantViolation) => void
 }
@@ -72,10 +74,10 @@ export interface NodeWorld extends World {
 /** Creates a World. No file, socket or timer is opened until it is used. */
 export function openNodeWorld(options: NodeWorldOptions): NodeWorld {
   const diagnostics = options.diagnostics ?? silentDiagnostics
-  const turns = createTurns(options.onFail)
-  const { vitals, loopDelay } = createVitals(turns, diagnostics, options.directory ?? '.')
+  const turns = createTurns(options.onFail, options.onTurnEnd)
+  const { vitals, loopDelay, onTimer } = createVitals(turns, diagnostics, options.directory ?? '.')
   return {
-    clock: createClock(turns),
+    clock: createClock(turns, onTimer),
     network: createNetwork(turns, diagnostics),
     disk: createDisk(turns, options.directory ?? '.', options.walThread === true ? startFileThread() : undefined),
     random: {

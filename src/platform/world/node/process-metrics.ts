@@ -11,10 +11,10 @@ import { exponentialBounds, Histogram } from '../../base/index.ts'
 import type { DiskSpace, Diagnostics, Vitals } from '../index.ts'
 import { createClockJumps } from './clock-jumps.ts'
 import { createSpaceReader } from './disk-space.ts'
+import { startLoopSampler, type LoopSampler, type SampledLoop } from './loop-sampler.ts'
 import { time } from './time.ts'
 import type { Turns } from './turns.ts'
 
-const SAMPLE_MS = 20
 /** Histogram buckets for event loop delay and turn duration, from 0.5 ms to 16 s. */
 const BOUNDS = exponentialBounds(0.0005, 2, 16)
 /** An event loop delay above this is logged, at most once per `QUIET_MS`. */
@@ -28,6 +28,17 @@ type SlowVitals = Pick<Vitals, 'virtualBytes' | 'openFiles' | 'diskFreeBytes' | 
 type ProcessMetrics = {
   readonly vitals: (directory: string) => Vitals
   readonly loopDelay: () => Vitals['loopDelaySeconds']
+  readonly onTimer: LoopSampler['onTimer']
+}
+
+const EVENT_LOOP: SampledLoop = {
+  nowMs: () => time().performance.now(),
+  busyMs: () => performance.eventLoopUtilization().active,
+  setTimer(delayMs, callback) {
+    const timer = time().setTimeout(callback, delayMs).unref()
+    // Node.js still wakes up for a timer that was unreferenced when it was cleared.
+    return () => time().clearTimeout(timer.ref())
+  },
 }
 
 export function createVitals(turns: Turns, diagnostics: Diagnostics, root: string): ProcessMetrics {
@@ -36,7 +47,7 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
   const startSeconds = time().Date.now() / 1000 - process.uptime()
   const readSpace = createSpaceReader()
   let clockJumps = 0
-  let isMeasuring = false
+  let loopSampler: LoopSampler | undefined
   let isSampling = false
   let maxFiles: number | undefined
   let lastSample: SlowVitals = {
@@ -50,26 +61,22 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
   const measure = (): void => {
     turns.measure(turnSeconds)
     maxFiles = readMaxFiles()
-    let dueMs = time().performance.now() + SAMPLE_MS
     const clockJump = createClockJumps()
     clockJump()
     let quietUntilMs = 0
-    const timer = time().setInterval(() => {
+    loopSampler = startLoopSampler(EVENT_LOOP, (delayMs) => {
       const nowMs = time().performance.now()
-      const delayMs = nowMs - dueMs
       loopDelaySeconds.observe(delayMs / 1000)
       if (delayMs > LONG_DELAY_MS && nowMs >= quietUntilMs) {
         quietUntilMs = nowMs + QUIET_MS
         diagnostics.log('warn', 'loop-delayed', { delayMs: Math.round(delayMs) })
       }
-      dueMs = nowMs + SAMPLE_MS
       const jumpMs = clockJump()
       if (jumpMs === 0) return
       clockJumps++
       diagnostics.log('warn', 'clock-jumped', { byMs: Math.round(jumpMs) })
-    }, SAMPLE_MS)
-    timer.unref()
-    turns.onStop(() => time().clearInterval(timer))
+    })
+    turns.onStop(loopSampler.stop)
   }
 
   /**
@@ -93,10 +100,7 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
   }
 
   const loopDelay: ProcessMetrics['loopDelay'] = () => {
-    if (!isMeasuring && !turns.stopped) {
-      isMeasuring = true
-      measure()
-    }
+    if (loopSampler === undefined && !turns.stopped) measure()
     return loopDelaySeconds
   }
 
@@ -120,7 +124,7 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
       clockJumps,
     }
   }
-  return { vitals, loopDelay }
+  return { vitals, loopDelay, onTimer: (dueMs) => loopSampler?.onTimer(dueMs) }
 }
 
 /** Returns the soft limit of open files, or undefined if it cannot be read. */

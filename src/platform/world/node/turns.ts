@@ -31,7 +31,7 @@ export interface Turns {
   onStop(cleanUp: () => void): () => void
 }
 
-export function createTurns(onFail: (violation: InvariantViolation) => void): Turns {
+export function createTurns(onFail: (violation: InvariantViolation) => void, onTurnEnd?: () => void): Turns {
   let stopped = false
   let waiting: (() => void)[] = []
   /** True from scheduling the `endOfTurn` callbacks until none is left to run. */
@@ -42,6 +42,7 @@ export function createTurns(onFail: (violation: InvariantViolation) => void): Tu
   let turnBegan: number | undefined
 
   function turnEnds(): void {
+    if (!stopped) onTurnEnd?.()
     if (turnBegan === undefined) return
     lengths?.observe((time().performance.now() - turnBegan) / 1000)
     turnBegan = undefined

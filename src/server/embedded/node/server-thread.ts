@@ -1,48 +1,32 @@
 /** The entry point of an embedded server's worker thread. `thread.ts` is the host's side. */
 import type { FromThread, ToThread } from './thread.ts'
 import { startServer } from '../../index.ts'
-import type { DependentSpace, ServerOptions, ServerStatus } from '../../../cluster/member/index.ts'
+import type { DependentSpace, ServerOptions } from '../../../cluster/member/index.ts'
 import { insideThread, loadTracing, openNodeWorld, readPageFiles } from '../../../platform/world/node/index.ts'
-
-/** How often status changes are sent to the host thread. */
-const STATUS_EVERY_MS = 100
+import { createStatusReporter, type StatusReporter } from './status-reporter.ts'
 
 const host = insideThread()
 if (host !== undefined) run(host)
 
 function run(port: NonNullable<typeof host>): void {
   const send = (message: FromThread): void => port.send(message)
+  let reporter: StatusReporter | undefined
   const world = openNodeWorld({
     tracing: loadTracing(),
     walThread: true,
+    onTurnEnd: () => reporter?.onTurnEnd(),
     onFail(violation) {
       send({ type: 'failed', invariant: violation.invariant, message: violation.message })
       port.close()
     },
   })
-  let status: (() => ServerStatus) | undefined
-  let lastSent = ''
-  const sendStatus = (): void => {
-    if (status === undefined) return
-    const current = status()
-    const serialized = Object.values(current).join(' ')
-    if (serialized === lastSent) return
-    lastSent = serialized
-    send({ type: 'status', status: current })
-  }
-  const pollStatus = (): void => {
-    world.clock.setTimer(STATUS_EVERY_MS, () => {
-      sendStatus()
-      pollStatus()
-    })
-  }
   startServer(
     world,
     port.data as ServerOptions,
     (event) => {
       // Do not forward `failed` events: the World's `onFail` callback has already reported them to the host thread.
       if (event.type === 'failed') return
-      sendStatus()
+      reporter?.flush()
       send({ type: 'event', event })
     },
     (result) => {
@@ -52,12 +36,11 @@ function run(port: NonNullable<typeof host>): void {
         return port.close()
       }
       const running = result.value
-      status = () => running.status()
-      send({ type: 'started', clusterId: running.clusterId, address: running.address, status: status() })
-      pollStatus()
+      send({ type: 'started', clusterId: running.clusterId, address: running.address, status: running.status() })
+      reporter = createStatusReporter(world.clock, running.status, (status) => send({ type: 'status', status }))
       let lost: readonly DependentSpace[] = []
       const onStopped = (): void => {
-        sendStatus()
+        reporter?.flush()
         send({ type: 'stopped', lost })
         world.stop()
         port.close()
