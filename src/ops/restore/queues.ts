@@ -14,6 +14,7 @@ import { keepSecondsOf, MAX_NARROW_PRIORITY } from '../../protocol/wire/index.ts
 
 const SETTINGS = '/settings'
 const DUE_KEY = /\/(?:due|timetable)\/\d{15}-/
+const HEADER_KEY = /\/workflows\/[0-9a-f]{32}$/
 const OPTIONS_KEY = /^(.*?)\/(?:(about|why|schedules)\/.|settings$)/s
 const PACKED_KEY = /^(.*?)\/(segments|held)\/./s
 const JOB_SECTION = /\/(?=(about|jobs|later)\/)/g
@@ -59,6 +60,9 @@ export function queueNeedingPacking({ key, value }: KeyValue): string | undefine
 
 /** Whether a key indexes a delayed job or a schedule. A worker drops one that is due before its target is there. */
 export const isDueKey = ({ key }: KeyValue): boolean => DUE_KEY.test(latin1(key))
+
+/** Whether a key lets a job with steps resume, which needs all of them, its children, and the data that they read. */
+export const isRunHeader = ({ key }: KeyValue): boolean => HEADER_KEY.test(latin1(key))
 
 /** The strictly ordered groups that lose their order if the keys are written as `readKeys` passes them, in key order. */
 export async function findReordered(

@@ -18,7 +18,7 @@ import { observeSpace, type Cluster } from './destination.ts'
 import { isRejection, type Intent } from './intents.ts'
 import { restoreMarker, strongSpace, type RestoreMarker } from './marker.ts'
 import { planSpace, type Destination, type SpacePlan, type SpaceRequest } from './plan.ts'
-import { findReordered, isDueKey, limitedQueueIn, restrictedQueueOf } from './queues.ts'
+import { findReordered, isDueKey, isRunHeader, limitedQueueIn, restrictedQueueOf } from './queues.ts'
 import { beginRestore, completeRestore } from './revisions.ts'
 import { restoreSettings, settingsAt, type CommandLine, type Reporter } from './settings.ts'
 import { readPairs, rejectIfReplaced, restorePairs, type OnProgress, type SpaceBackup } from './space-backup.ts'
@@ -330,15 +330,17 @@ async function restoreStrongValues({ world, file, onProgress }: SpaceRestore, sp
     rejectIfReplaced(file, await readPairs(world, file.path, async (pairs) => write(keysIn(pairs).filter(isWanted))))
   const isRestriction = (kv: KeyValue): boolean => restrictedQueueOf(kv) !== undefined
 
-  // Workers may be running, so the pauses and limits of queues go first, and the index of delayed jobs last.
+  // Workers may be running, so the pauses and limits of queues go first, and what starts a delayed job or a run last.
   if (file.queues.length > 0) await writeOnly(isRestriction)
-  let dueKeys = 0
+  let [dueKeys, headers] = [0, 0]
   const read = await restorePairs(world, file, onProgress, async (pairs) => {
     const keys = keysIn(pairs)
     dueKeys += keys.filter(isDueKey).length
-    await write(keys.filter((kv) => !isRestriction(kv) && !isDueKey(kv)))
+    headers += keys.filter(isRunHeader).length
+    await write(keys.filter((kv) => !isRestriction(kv) && !isDueKey(kv) && !isRunHeader(kv)))
   })
   rejectIfReplaced(file, read)
+  if (headers > 0) await writeOnly(isRunHeader)
   if (dueKeys > 0) await writeOnly(isDueKey)
 }
 
