@@ -22,6 +22,7 @@ import { fanOut } from './fan-out.ts'
 import { fetchHistory } from './fetch-history.ts'
 import { examineLifecycle } from './lifecycle.ts'
 import { SkippedChecks, type Skip } from './skipped-checks.ts'
+import { examineStalledRuns } from './stalled-runs.ts'
 import { surveyCluster, type Surveyor } from './survey.ts'
 import { examineUnfinishedCommands } from './unfinished-commands.ts'
 
@@ -111,9 +112,16 @@ async function examineHistory(
   }
 }
 
+function spacesWithAlarms({ cluster, scrapes }: Pick<LiveState, 'cluster' | 'scrapes'>): readonly string[] {
+  const raised = scrapes.flatMap((scrape) => scrape?.get('skein_space_alarms') ?? []).filter(({ value }) => value > 0)
+  const names = new Set(raised.map(({ labels: { space = 'default' } }) => space))
+  if (cluster.probes.some(({ status }) => status?.errors.some((error) => /nospace/i.test(error)))) names.add('default')
+  return [...names]
+}
+
 async function examineSpacesOf(
   { connect }: Examiner,
-  { cluster, commands }: LiveState,
+  { cluster, scrapes, commands }: LiveState,
   skipping: Skip,
 ): Promise<readonly Finding[]> {
   const endpoints = cluster.probes.flatMap(({ address, status }) => (status === undefined ? [] : [address]))
@@ -138,6 +146,7 @@ async function examineSpacesOf(
             await Promise.all([
               examineLifecycle(client, skipping),
               examineUnfinishedCommands(client, spaces, commands, skipping),
+              examineStalledRuns(client, spacesWithAlarms({ cluster, scrapes }), commands, skipping),
             ])
           ).flat()),
     ]
