@@ -42,6 +42,8 @@ const LIVENESS: ReadonlySet<string> = new Set([
   'limit-under',
   'lock-wait',
   'queue-starved',
+  'step-orphan',
+  'step-stalled',
   'takeover',
   'worker-stalled',
   'worker-unreached',

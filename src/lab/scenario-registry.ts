@@ -30,6 +30,7 @@ import { APPLICATION } from './scenarios/application.ts'
 import { AVAILABLE } from './scenarios/crdt.ts'
 import { BACKUPS } from './scenarios/backups.ts'
 import { BULLMQ } from './scenarios/bullmq.ts'
+import { STEPS_SCENARIO } from './scenarios/steps/scenario.ts'
 import { BURSTS } from './scenarios/bursts.ts'
 import { BANK } from './scenarios/bank.ts'
 import { RESOURCE_LEAKS } from './scenarios/resource-leaks.ts'
@@ -120,6 +121,7 @@ export const SCENARIOS: readonly Scenario[] = [
   scenarioFrom(BULLMQ),
   DEPLOYS,
   scenarioFrom(QUEUE_INSTANCES),
+  STEPS_SCENARIO,
 ].map(withDataServers)
 
 /** Returns the scenario of this current or former name, if there is one. Its `name` is the one given. */

@@ -37,6 +37,7 @@ import { JOB_CONTROL_MUTANTS } from './mutants/job-control.ts'
 import { TRANSACT_MUTANTS } from './mutants/transact.ts'
 import { EAGER_TAKE_MUTANTS } from './mutants/eager-take.ts'
 import { JOB_STATE_MUTANTS } from './mutants/job-state.ts'
+import { RUN_MUTANTS } from './mutants/runs.ts'
 import { WORKER_MUTANTS } from './mutants/worker.ts'
 import { QUEUE_MUTANTS } from './mutants/queue.ts'
 import { RAFT_MUTANTS } from './mutants/raft.ts'
@@ -81,6 +82,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...JOB_CONTROL_MUTANTS,
   ...JOB_STATE_MUTANTS,
   ...EAGER_TAKE_MUTANTS,
+  ...RUN_MUTANTS,
   ...QUEUE_FLOW_MUTANTS,
   ...SCHEDULE_MUTANTS,
   ...BULLMQ_MUTANTS,

@@ -29,6 +29,7 @@ import { LEASE_READS } from './workload-lease-reads.ts'
 import { AUDIT_LOG } from './workload-notary.ts'
 import { JOBS } from './workload-queue.ts'
 import { LINKED_SITES } from './workload-sites.ts'
+import { RUNS } from './workload-steps.ts'
 import type { MixedWorkload, WorkloadHooks } from './workload.ts'
 
 const BULLMQ_CHANCE = 0.4
@@ -121,4 +122,5 @@ export const WORKLOADS: readonly MixedWorkload[] = [
   LEASE_READS,
   LINKED_SITES,
   AUDIT_LOG,
+  RUNS,
 ]

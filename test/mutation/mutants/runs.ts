@@ -1,0 +1,174 @@
+/** Bugs in what removes or revives a job with steps, and those that the scenario `steps` must find. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const CLEANUP = 'src/client/queue/steps/cleanup.long.test.ts'
+const SWEEP = 'src/client/queue/steps/sweep.long.test.ts'
+const UNDO = 'src/client/undo/runs.long.test.ts'
+
+export const RUN_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'runs-cancel-leaves-steps',
+    bug: 'cancel leaves the steps of its job',
+    edits: [
+      {
+        file: 'src/client/queue/state/unclaimed.ts',
+        text: "['later', 'jobs', 'about'], job.owned)",
+        replacement: "['later', 'jobs', 'about'])",
+      },
+    ],
+    test: { file: CLEANUP, name: 'frees the steps of a' },
+  },
+  {
+    name: 'runs-purge-leaves-steps',
+    bug: 'purge leaves the steps of a sleeping job',
+    edits: [
+      {
+        file: 'src/client/queue/state/unclaimed.ts',
+        text: "['later', 'about'], owned)",
+        replacement: "['later', 'about'])",
+      },
+    ],
+    test: { file: CLEANUP, name: 'frees the steps of a' },
+  },
+  {
+    name: 'runs-replace-leaves-steps',
+    bug: 'a replacement leaves the steps of a waiting job',
+    edits: [{ file: 'src/client/queue/state/unclaimed.ts', text: "['jobs'], old.owned)", replacement: "['jobs'])" }],
+    test: { file: CLEANUP, name: 'frees the steps of a' },
+  },
+  {
+    name: 'runs-dead-job-leaves-steps',
+    bug: 'deleting a dead job leaves its steps',
+    edits: [
+      { file: 'src/client/queue/state/finished.ts', text: "['dead', 'why'], owned)", replacement: "['dead', 'why'])" },
+    ],
+    test: { file: CLEANUP, name: 'a dead job keeps its steps' },
+  },
+  {
+    name: 'runs-results-stay',
+    bug: 'the results of a removed parent’s children stay',
+    edits: [
+      {
+        file: 'src/client/queue/steps/cleanup.ts',
+        text: 'if (isAllowed === true)',
+        replacement: 'if (isAllowed === false)',
+      },
+    ],
+    test: { file: CLEANUP, name: 'frees the steps of a' },
+  },
+  {
+    name: 'runs-cancel-keeps-claim',
+    bug: 'the worker of a cancelled job still commits',
+    edits: [
+      {
+        file: 'src/client/queue/state/unclaimed.ts',
+        text: "['later', 'jobs', 'claims', 'about']",
+        replacement: "['later', 'jobs', 'about']",
+      },
+    ],
+    test: { file: CLEANUP, name: 'fences a plain job' },
+  },
+  {
+    name: 'runs-cancel-spares-grandchildren',
+    bug: 'a cancellation stops at the children',
+    edits: [
+      {
+        file: 'src/client/queue/steps/cancel-run.ts',
+        text: 'pending.push(grandchildren)',
+        replacement: 'void grandchildren',
+      },
+    ],
+    test: { file: CLEANUP, name: 'cancels all descendants' },
+  },
+  {
+    name: 'runs-sweep-ignores-renamed',
+    bug: 'the sweep deletes the steps of a renamed dead job',
+    edits: [
+      {
+        file: 'src/client/queue/steps/sweep.ts',
+        text: 'if (names(renamed, suspect)) return',
+        replacement: 'void renamed',
+      },
+    ],
+    test: { file: SWEEP, name: 'spares every run' },
+  },
+  {
+    name: 'runs-sweep-ignores-push-time',
+    bug: 'the sweep deletes the steps of a job that an older client has retried',
+    edits: [{ file: 'src/client/queue/steps/sweep.ts', text: "fields['pushedMs'] === pushedMs", replacement: 'false' }],
+    test: { file: SWEEP, name: 'spares every run' },
+  },
+  {
+    name: 'runs-sweep-takes-foreign-keys',
+    bug: 'the sweep deletes an application’s keys',
+    edits: [{ file: 'src/client/queue/steps/cleanup.ts', text: ' || !run.startsWith(runPrefix(id))', replacement: '' }],
+    test: { file: SWEEP, name: 'spares every run' },
+  },
+  {
+    name: 'runs-sweep-at-first-sighting',
+    bug: 'the sweep does not wait for an undo',
+    edits: [{ file: 'src/client/queue/steps/sweep.ts', text: 'nowMs + SECOND_SIGHTING_MS', replacement: 'nowMs' }],
+    test: { file: SWEEP, name: 'after the first sighting' },
+  },
+  {
+    name: 'runs-undo-rewinds-active-run',
+    bug: 'an undo takes the checkpoints of a job that a worker holds',
+    edits: [
+      {
+        file: 'src/client/undo/revert-run.ts',
+        text: 'inWrites(changes.filter(isRestored))',
+        replacement: 'inWrites(changes)',
+      },
+    ],
+    test: { file: UNDO, name: 'that a worker took' },
+  },
+  {
+    name: 'runs-undo-rewinds-unguarded',
+    bug: 'an undo rewinds a large run that a worker has taken since',
+    edits: [
+      { file: 'src/client/undo/revert-run.ts', text: '[...unchangedJob(job), hasHeader]', replacement: '[hasHeader]' },
+    ],
+    test: { file: UNDO, name: 'that a worker took' },
+  },
+  {
+    name: 'runs-undo-parent-first',
+    bug: 'an undo returns a parent before its children',
+    edits: [{ file: 'src/client/undo/plan.ts', text: 'last.push(step)', replacement: 'yield step' }],
+    test: { file: UNDO, name: 'returns only after its children' },
+  },
+  {
+    name: 'runs-restore-header-early',
+    bug: 'a restore by value lets a parent resume before its children are back',
+    edits: [{ file: 'src/ops/restore/space.ts', text: ' && !isRunHeader(kv)', replacement: '' }],
+    test: { file: 'src/ops/restore/runs.test.ts', name: 'only after all other keys' },
+  },
+  {
+    name: 'runs-forget-steps',
+    bug: 'a worker ignores the outcome of a stored step',
+    edits: [
+      {
+        file: 'src/client/queue/steps/journal.ts',
+        text: 'this.#remember(key.slice(prefix.length), value,',
+        replacement:
+          "this.#remember(key.slice(prefix.length), key.endsWith('/charge') ? { kind: 'step', state: 'running', startedMs: 0 } : value,",
+      },
+    ],
+    scenario: 'steps',
+    check: 'step-twice',
+    seeds: 4,
+  },
+  {
+    name: 'runs-ignore-reads',
+    bug: 'a checkpoint does not compare what its step has read',
+    edits: [
+      {
+        file: 'src/client/queue/steps/journal.ts',
+        text: '...own.guards, ...effects.compares',
+        replacement: '...own.guards',
+      },
+    ],
+    scenario: 'steps',
+    check: 'step-isolation',
+    seeds: 4,
+  },
+]
