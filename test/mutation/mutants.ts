@@ -37,6 +37,7 @@ import { JOB_CONTROL_MUTANTS } from './mutants/job-control.ts'
 import { TRANSACT_MUTANTS } from './mutants/transact.ts'
 import { EAGER_TAKE_MUTANTS } from './mutants/eager-take.ts'
 import { JOB_STATE_MUTANTS } from './mutants/job-state.ts'
+import { TIMELINE_MUTANTS } from './mutants/timeline.ts'
 import { RUN_MUTANTS } from './mutants/runs.ts'
 import { WORKER_MUTANTS } from './mutants/worker.ts'
 import { QUEUE_MUTANTS } from './mutants/queue.ts'
@@ -81,6 +82,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TRANSACT_MUTANTS,
   ...JOB_CONTROL_MUTANTS,
   ...JOB_STATE_MUTANTS,
+  ...TIMELINE_MUTANTS,
   ...EAGER_TAKE_MUTANTS,
   ...RUN_MUTANTS,
   ...QUEUE_FLOW_MUTANTS,

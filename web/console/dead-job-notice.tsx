@@ -14,6 +14,8 @@ import { READ_MS } from './stale-reads.ts'
 import { count } from './units.ts'
 
 const EVERY_MS = 5_000
+/** Longer than usual: a busy leader's silence would read as no dead jobs. */
+const TIMEOUT_MS = 8_000
 /** The most queues whose keys are counted. Each further space costs connections, of which a browser has few. */
 const MAX_COUNTED = 8
 
@@ -31,7 +33,7 @@ export function useDeadLetterQueues(): PollState<readonly DeadLetterQueue[]> {
   const { cluster, logins } = usePage()
   const reader = useMemo(() => createHistoryReader(cluster), [cluster])
   const read = async (): Promise<readonly DeadLetterQueue[]> => {
-    const all = (await reader.readSection('queues')).flatMap(({ queues = [] }) => queues)
+    const all = (await reader.readSection('queues', TIMEOUT_MS)).flatMap(({ queues = [] }) => queues)
     const byName = (queues: readonly QueueHistory[]) => new Map(queues.map((one) => [`${one.space} ${one.queue}`, one]))
     const reported = byName(all.filter(({ dead }) => dead !== undefined))
     const found = [...reported.values()].map(({ space, queue, dead = 0 }) => ({ space, queue, dead }))
@@ -42,7 +44,7 @@ export function useDeadLetterQueues(): PollState<readonly DeadLetterQueue[]> {
     }
     return found.toSorted((a, b) => b.dead - a.dead)
   }
-  return usePolledRequest(read, [logins], { everyMs: EVERY_MS })
+  return usePolledRequest(read, [logins], { everyMs: EVERY_MS, times: 5 })
 }
 
 export function DeadJobNotice({ queues }: { readonly queues: readonly DeadLetterQueue[] }): JSX.Element | null {

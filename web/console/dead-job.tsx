@@ -50,14 +50,15 @@ export function DeadJobRow({ queue, job, isTicked, onTick, onDone }: RowProps): 
       failure={job.failure}
       before={checkbox}
     >
-      <Opened queue={queue} job={job} onDone={onDone} />
+      <DeadJobActions queue={queue} job={job} onDone={onDone} />
     </JobRow>
   )
 }
 
-type Props = { readonly queue: string; readonly job: Dead; readonly onDone: () => void }
+type Props = { readonly queue: string; readonly job: Pick<Dead, 'id' | 'value'>; readonly onDone: () => void }
 
-function Opened({ queue, job, onDone }: Props): JSX.Element {
+/** The job's value, which can be edited, and the buttons. */
+export function DeadJobActions({ queue, job, onDone }: Props): JSX.Element {
   const { ask } = usePage()
   const { dead } = useClient().queue(queue, codecs.bytes)
   const [isChanged, setChanged] = useState(false)

@@ -30,7 +30,7 @@ export interface HistoryReader {
   /** Fetches `names`, and the latency buckets of servers that record them. Rejects if no server responds. */
   read(range: Range, names: readonly HistoryMetric[]): Promise<HistoryRecord>
   /** Fetches one optional section of the history from every server. */
-  readSection(section: HistorySection): Promise<readonly EventHistoryResponse[]>
+  readSection(section: HistorySection, timeoutMs?: number): Promise<readonly EventHistoryResponse[]>
 }
 
 export function createHistoryReader(cluster: Cluster): HistoryReader {
@@ -53,10 +53,10 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
     return response
   }
   /** The first response gives the server's time, which may differ from the browser's. */
-  const lastOf = async (address: string): Promise<EventHistoryResponse | undefined> => {
+  const lastOf = async (address: string, timeoutMs?: number): Promise<EventHistoryResponse | undefined> => {
     const cached = known.get(address)
     if (cached !== undefined && !lost.has(address)) return cached
-    const last = await fetchHistory(address, cached === undefined ? {} : { after: cached.mark })
+    const last = await fetchHistory(address, cached === undefined ? {} : { after: cached.mark }, timeoutMs)
     if (last === undefined) return undefined
     lost.delete(address)
     const { latencyBoundsMs: _, ...metrics } = cached ?? last
@@ -121,13 +121,13 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
   }
   return {
     read,
-    async readSection(section) {
+    async readSection(section, timeoutMs) {
       const servers = await findStarted()
       // An uptime percentage also needs how long the servers were running.
       const wanted = { also: section, ...(section === 'days' && { step: '3600000', figures: 'ranMs' }) }
       const responses = servers.map(async ({ address }) => {
-        const last = await lastOf(address)
-        return last && fetchHistory(address, { ...wanted, after: last.mark })
+        const last = await lastOf(address, timeoutMs)
+        return last && fetchHistory(address, { ...wanted, after: last.mark }, timeoutMs)
       })
       return (await Promise.all(responses)).filter((response) => response !== undefined)
     },

@@ -98,13 +98,8 @@ export function JobList({ queue, state }: { readonly queue: string; readonly sta
                   key={job.id}
                   {...job}
                   actions={
-                    (state === 'delayed' || state === 'waiting') && (
-                      <PendingJobActions
-                        queue={queue}
-                        id={job.id}
-                        isDelayed={state === 'delayed'}
-                        onDone={jobs.refresh}
-                      />
+                    state !== 'completed' && (
+                      <PendingJobActions queue={queue} id={job.id} state={state} onDone={jobs.refresh} />
                     )
                   }
                 />

@@ -1,10 +1,12 @@
 /** A job in a list: a preview of its data, which expands to the whole value and its id. */
 import type { ComponentChildren, JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { strictText, toHex, utf8 } from '../../src/platform/base/index.ts'
+import { strictText, text as toText, toHex, utf8 } from '../../src/platform/base/index.ts'
 import { bullmqSummaryOf, describeFailure, type JobFailure } from '../../src/client/index.ts'
 import { escapeLines, escapeText } from './escape.ts'
 import { Formatted } from './formatted-value.tsx'
+import { usePage } from './page.tsx'
+import { hrefOf, type Route } from './route.ts'
 
 const PREVIEW_BYTES = 300
 const MAX_CHARACTER_BYTES = 4
@@ -82,7 +84,8 @@ export function JobRow({
               Job{' '}
               <code>
                 <bdi>{escapeText(id)}</bdi>
-              </code>
+              </code>{' '}
+              · <JobLink id={id} label="Details and steps" />
             </p>
             {failure !== undefined && <LastFailure {...failure} />}
             {children ?? (value !== undefined && <Formatted bytes={value} />)}
@@ -94,7 +97,34 @@ export function JobRow({
   )
 }
 
-function LastFailure(failure: JobFailure): JSX.Element {
+/** Tells a job's id from the name of a tab, in the route of a queue. */
+const JOB_ITEM = 'job-'
+
+export function jobIdIn({ item }: Route): string | undefined {
+  const name = item && toText(item)
+  return name?.startsWith(JOB_ITEM) ? name.slice(JOB_ITEM.length) : undefined
+}
+
+type LinkProps = { readonly queue?: string; readonly id: string; readonly label?: string }
+
+/** A link to a job's page, by default in the current queue. */
+export function JobLink({ queue, id, label = id }: LinkProps): JSX.Element {
+  const { space, place } = usePage().route
+  return (
+    <a
+      href={hrefOf({
+        view: 'queues',
+        space,
+        place: queue === undefined ? place : utf8(queue),
+        item: utf8(JOB_ITEM + id),
+      })}
+    >
+      <bdi>{escapeText(label)}</bdi>
+    </a>
+  )
+}
+
+export function LastFailure(failure: JobFailure): JSX.Element {
   const { stack, cause, attempt, worker } = failure
   return (
     <>

@@ -3,6 +3,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { findJob, type FoundJob, WAIT_REASONS } from '../../src/client/index.ts'
 import { escapeText } from './escape.ts'
+import { JobLink } from './job-row.tsx'
 import { usePoll } from './poll.ts'
 import { nameOf, type QueueFacts } from './queue-state.ts'
 import { READ_MS } from './stale-reads.ts'
@@ -49,7 +50,7 @@ function Answer({ facts, id }: { readonly facts: QueueFacts; readonly id: string
     <PollResult of={found}>
       {(job) => (
         <p role="status">
-          <bdi>{escapeText(id)}</bdi>: {whyNotDone(job, facts)}
+          <JobLink id={id} />: {whyNotDone(job, facts)}
         </p>
       )}
     </PollResult>
@@ -72,7 +73,7 @@ export function whyNotDone(job: FoundJob, facts: QueueFacts): string {
     case 'done':
       return `It was completed at ${formatTimestamp(job.doneMs)}.`
     case 'unknown':
-      return 'Not found: it was completed and not retained, or never pushed.'
+      return 'Not found: it was completed and not retained, cancelled, or never pushed.'
     default:
       return job satisfies never
   }

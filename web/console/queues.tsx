@@ -6,6 +6,8 @@ import { type AdminClient, listQueuesIn } from '../../src/client/index.ts'
 import { Command } from './command.tsx'
 import { Badge } from './controls.tsx'
 import { escapeText } from './escape.ts'
+import { JobPage } from './job.tsx'
+import { jobIdIn } from './job-row.tsx'
 import { usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
 import { Queue } from './queue.tsx'
@@ -23,7 +25,10 @@ const CONCURRENCY = 8
 const NAMES_MS = 10_000
 
 export function Queues(): JSX.Element {
-  const { place } = usePage().route
+  const { route } = usePage()
+  const { place } = route
+  const id = jobIdIn(route)
+  if (id !== undefined) return <JobPage key={hrefOf(route)} queue={text(place)} id={id} />
   return place.length === 0 ? <List /> : <Queue key={place.join()} name={text(place)} />
 }
 

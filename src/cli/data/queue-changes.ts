@@ -4,12 +4,19 @@ import { EXIT, refuse } from '../exit.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 
-export async function cancel(jobs: JobQueue<Uint8Array>, id: string, output: Output): Promise<number> {
-  if (!(await jobs.cancel(id)))
+export async function cancel(jobs: JobQueue<Uint8Array>, id: string, active: boolean, output: Output): Promise<number> {
+  const isCancelled = await jobs.cancel(id, { active })
+  if (!isCancelled && active)
+    refuse(
+      'not-found',
+      `cannot cancel: the job ${id} is not waiting, delayed or active`,
+      'It is completed or dead-lettered.',
+    )
+  if (!isCancelled)
     refuse(
       'not-found',
       `cannot cancel: the job ${id} is neither waiting nor delayed`,
-      'It is active, completed or dead-lettered.',
+      'It is active, completed or dead-lettered. To cancel an active job, add --active.',
     )
   if (output.json) output.object({ cancelled: [id] })
   else output.print('1 job cancelled')

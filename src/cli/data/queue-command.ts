@@ -10,8 +10,8 @@ import { flag, isGiven, option, type OptionSpecs, type Parsed } from '../options
 import type { Output } from '../output.ts'
 import { listQueues, showQueue } from './queue.ts'
 import { cancel, forDeadJobs, promote } from './queue-changes.ts'
-import { showJob } from './queue-failure.ts'
 import { FLOW_OPTIONS, flowChangeOf, RETENTION_OPTIONS, retentionChangeOf } from './queue-flow.ts'
+import { JOB_OPTIONS, showJob } from './queue-job.ts'
 import { listJobs, LISTING_OPTIONS, listSchedules } from './queue-listings.ts'
 import { checkName, hasQueue, hasUnnamedQueue } from './queue-names.ts'
 
@@ -52,6 +52,9 @@ const pauseVerb = (name: 'pause' | 'resume', summary: string): Verb => ({
 })
 
 const ALL_DEAD: OptionSpecs = { 'all-dead': flag('every job in the dead-letter queue') }
+const ACTIVE: OptionSpecs = {
+  active: flag('cancel it even if it is active, and its unfinished children too'),
+}
 const SETTINGS: OptionSpecs = {
   batched: flag('let workers hold more jobs at once, for more throughput'),
   unbatched: flag('give every job its own keys again'),
@@ -128,12 +131,13 @@ const VERBS: readonly Verb[] = [
   },
   {
     name: 'show',
-    summary: 'show a queue’s state and latest failure, or a job’s, with the stack',
-    usage: 'NAME [ID]',
+    summary: 'show a queue’s state and latest failure, or a job’s, with its steps',
+    usage: 'NAME [ID] [--all-steps]',
+    options: JOB_OPTIONS,
     examples: ['show mails', 'show mails welcome-ann'],
     run: inQueue(async (context, id) => {
-      const { client, name, queue, output } = context
-      if (id !== undefined) return showJob(queue, id, output)
+      const { client, name, parsed, output } = context
+      if (id !== undefined) return showJob(client, { queue: name, id, allSteps: parsed.flag('all-steps') }, output)
       await requireQueue(context)
       await showQueue(client, name, output)
       return EXIT.ok
@@ -170,9 +174,10 @@ const VERBS: readonly Verb[] = [
   },
   {
     name: 'cancel',
-    summary: 'cancel a waiting or delayed job',
-    usage: 'NAME ID',
-    run: inQueue(async ({ queue, output }, id = '') => cancel(queue, id, output)),
+    summary: 'cancel a waiting or delayed job, or with --active a running one',
+    usage: 'NAME ID [--active]',
+    options: ACTIVE,
+    run: inQueue(async ({ queue, parsed, output }, id = '') => cancel(queue, id, parsed.flag('active'), output)),
   },
   RETRY,
   DELETE,
@@ -211,7 +216,7 @@ function translate(parsed: Parsed): Translation | undefined {
   const [name, ...extra] = parsed.positionals
   const given = (options: object): readonly string[] => Object.keys(options).filter((one) => isGiven(parsed, one))
   const [actions, settings] = [given(FORMER_ACTIONS), given(SETTINGS)]
-  const newer = given({ ...LISTING_OPTIONS, ...ALL_DEAD })
+  const newer = given({ ...LISTING_OPTIONS, ...ALL_DEAD, ...JOB_OPTIONS, ...ACTIVE })
   const [first] = [...actions, ...settings, ...newer, ...given({ value: true })]
   if (name === undefined && first !== undefined) usage(`--${first} needs a verb and the name of a queue`)
   if (name === undefined || extra.length > 0 || newer.length > 0) return undefined

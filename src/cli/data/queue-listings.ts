@@ -72,7 +72,7 @@ function stateTimeOf(job: JobStatus<Uint8Array>): number | undefined {
 }
 
 /** Does not split a surrogate pair. */
-const cut = (cell: string): string =>
+export const cut = (cell: string): string =>
   cell.length <= MAX_CELL_LENGTH ? cell : `${cell.slice(0, MAX_CELL_LENGTH - 1).replace(/[\uD800-\uDBFF]$/, '')}…`
 
 export async function listSchedules(queue: JobQueue<Uint8Array>, output: Output): Promise<void> {

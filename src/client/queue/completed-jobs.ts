@@ -8,13 +8,20 @@ import { entryOf, type Entry } from '../keys/entry.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { CallOptions } from '../rpc/index.ts'
 import { attemptOf, pushTimeField, type Claim } from './claims.ts'
+import {
+  expandTimeline,
+  retainTimeline,
+  timelineOf,
+  type JobTimeline,
+  type RetainedTimeline,
+} from './inspection/timeline.ts'
 import { pushedMs, type Records } from './key-layout.ts'
 import { revisionOf } from './reused-ids.ts'
 import type { Session } from './session.ts'
 import { resumingPages } from './resuming-scan.ts'
 
 /** A completed job that the queue retains. */
-export type DoneJob<T> = {
+export type DoneJob<T> = JobTimeline & {
   /** The job's id. */
   readonly id: string
   /** The job's value. Undefined if over 256 KiB, which is not retained. Throws `codec-failed` if decoding fails. */
@@ -38,7 +45,13 @@ export function doneRecordOf(claim: Claim, nowMs: number): Uint8Array {
   const isKept = bytes.length <= MAX_RETAINED_BYTES
   // Servers index the record by its first field.
   const fields = { doneMs: Math.round(nowMs), attempts: attemptOf(claim), ...pushTimeField(claim) }
-  const line = JSON.stringify({ ...fields, ...(!isKept && { cut: true }) })
+  const timeline = claim.steps && retainTimeline(timelineOf(claim.steps, 'done'))
+  const line = JSON.stringify({
+    ...fields,
+    parent: claim.about?.value.parent,
+    ...timeline,
+    ...(!isKept && { cut: true }),
+  })
   return concatBytes([utf8(`${line}\n`), ...(isKept ? [bytes] : [])])
 }
 
@@ -58,7 +71,7 @@ export async function doneJob<T>(
       return [await done.get(id, options), 0, 0] as const
     },
   )
-  return entry === undefined || readyAt + delayedAt > 0 ? undefined : readDone(codec, entry)
+  return entry === undefined || readyAt + delayedAt > 0 ? undefined : readDone(codec, entry, { withSteps: true })
 }
 
 export async function* doneJobs<T>(
@@ -70,7 +83,11 @@ export async function* doneJobs<T>(
 }
 
 /** Parses a `done/` record. Returns undefined if the key holds unrelated data. */
-export function readDone<T>(codec: Codec<T>, entry: Entry<Uint8Array>): DoneJob<T> | undefined {
+export function readDone<T>(
+  codec: Codec<T>,
+  entry: Entry<Uint8Array>,
+  { withSteps = false }: { readonly withSteps?: boolean } = {},
+): DoneJob<T> | undefined {
   const { bytes } = entry
   const end = bytes.indexOf(LINE_END)
   const about = end < 0 ? undefined : readLine(text(bytes.subarray(0, end)))
@@ -84,11 +101,14 @@ export function readDone<T>(codec: Codec<T>, entry: Entry<Uint8Array>): DoneJob<
     },
     doneMs: about.doneMs,
     attempts: about.attempts,
-    ...(atMs !== undefined && { pushedMs: atMs }),
+    ...(atMs !== undefined && { pushedMs: Math.floor(atMs) }),
+    ...(about.parent !== undefined && { parent: about.parent }),
+    ...(withSteps && expandTimeline(about)),
   }
 }
 
-type Line = { readonly doneMs: number; readonly attempts: number; readonly pushedMs?: number; readonly cut?: boolean }
+type Line = RetainedTimeline &
+  Pick<DoneJob<never>, 'doneMs' | 'attempts' | 'pushedMs' | 'parent'> & { readonly cut?: boolean }
 
 function readLine(line: string): Line | undefined {
   try {

@@ -5,7 +5,8 @@ import type { CallOptions } from '../../rpc/index.ts'
 import type { StoreCalls } from '../../store-calls.ts'
 import { recordsOf, SETTINGS } from '../key-layout.ts'
 import { settingsOf } from '../settings.ts'
-import { getJob } from './get-job.ts'
+import { statusOf } from './get-job.ts'
+import { readJobs } from './job-status.ts'
 import { placeOf } from './list-jobs.ts'
 
 export type FoundJob = {
@@ -34,7 +35,8 @@ export type FoundJob = {
 
 export async function findJob(client: StoreCalls, queue: Bytes, id: string, options?: CallOptions): Promise<FoundJob> {
   const records = recordsOf(client, queue)
-  const job = await getJob({ client, records }, codecs.bytes, id, options)
+  const [keys] = await readJobs({ client, records }, [id], undefined, options)
+  const job = keys && (await statusOf({ client, records }, codecs.bytes, keys, options))
   const { paused: isPaused } = settingsOf((await records.all.get(SETTINGS, options))?.bytes)
   if (job === undefined) return { state: 'unknown', isPaused }
   if (job.state === 'done') return { state: 'done', isPaused, doneMs: job.doneMs }

@@ -23,9 +23,10 @@ import { batchingIn, settingsOf } from '../settings.ts'
 import { followUpOf, stateOf, type LiveState } from '../state/job-state.ts'
 import { metadataIn } from './inspect.ts'
 import { heldJobsIn, waitingIn, type HeldJob, type WaitingPackedJob } from './packed-listing.ts'
+import type { JobTimeline } from './timeline.ts'
 
 /** What `JobQueue.get` reports about a job that has not completed. */
-export type JobDetails<T> = {
+export type JobDetails<T> = JobTimeline & {
   /** The job's id. */
   readonly id: string
   /** The job's value. Throws `codec-failed` if decoding fails. */
@@ -68,7 +69,7 @@ export type JobStatus<T> =
       /** When the job is due, in Unix milliseconds. */
       readonly atMs: number | undefined
     })
-  | {
+  | (JobTimeline & {
       /** The job has completed, and the queue retains it: see `keepDone`. */
       readonly state: 'done'
       /** The job's id. */
@@ -81,7 +82,7 @@ export type JobStatus<T> =
       readonly doneMs: number
       /** When the job was pushed, if that is known. */
       readonly pushedMs?: number
-    }
+    })
 
 export type JobReader = Pick<Session, 'client' | 'records'>
 
@@ -306,7 +307,8 @@ function detailsOf(
   const atMs = policy.pushedMs ?? pushedMs(id) ?? createdMs
   return {
     id,
-    ...(atMs !== undefined && { pushedMs: atMs }),
+    ...(atMs !== undefined && { pushedMs: Math.floor(atMs) }),
+    ...(policy.parent !== undefined && { parent: policy.parent }),
     priority: policy.priority ?? priorityOf(id),
     group: policy.group,
     attempts,
