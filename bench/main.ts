@@ -11,6 +11,8 @@ import { benchNetwork } from './network.ts'
 import { benchOperations } from './operations/index.ts'
 import { benchSites } from './sites.ts'
 import { benchSizing } from './sizing/index.ts'
+import { benchSleepers } from './steps/sleepers.ts'
+import { benchSteps } from './steps/throughput.ts'
 import { benchTransactions } from './transactions.ts'
 
 const HELP = `usage: npm run bench -- [BENCHMARK] [--quick | --smoke]
@@ -38,6 +40,10 @@ flow
     Queues with default options and with ordered groups, against BullMQ on Redis and on PostgreSQL.
 transactions
     Transaction functions on spread keys and on a hot key, against PostgreSQL's SERIALIZABLE.
+steps
+    Durable steps against DBOS on PostgreSQL. It installs DBOS from npm into a temporary directory.
+sleepers [RUNS]
+    Worker memory, and the speed of other jobs, with 100,000 sleeping runs.
 backlog [JOBS]
     Job throughput and server memory with a million waiting jobs.
 capacity [LOAD...] [--fraction=F[,F...]] [--scale-quotas] [--older=DIRECTORY]
@@ -80,6 +86,8 @@ else if (what === 'histogram') benchHistogram()
 else if (what === 'applications') await benchApplications(Number(count ?? 4_000), isSmoke, more[0])
 else if (what === 'flow') await benchFlow(isSmoke)
 else if (what === 'transactions') await benchTransactions(isSmoke)
+else if (what === 'steps') await benchSteps(isSmoke)
+else if (what === 'sleepers') await benchSleepers(Number(count ?? (isSmoke ? 1_000 : 100_000)), isSmoke)
 else if (what === 'backlog') await benchBacklog(Number(count ?? (isSmoke ? 5_000 : 1_000_000)))
 else if (what === 'capacity') await benchCapacity(count === undefined ? [] : [count, ...more], options)
 else if (what === 'sites') await benchSites(count === undefined ? [] : [count, ...more], isSmoke)
