@@ -1,20 +1,14 @@
-/** The queue guide's recipes for waits, debouncing and deploys, in the simulator. */
+/** What the manual says of job operations, debouncing and deploys, in the simulator. */
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { test } from 'node:test'
-import { compileFunction } from 'node:vm'
 import { z } from 'zod'
 import { httpGetText } from '../../src/client/index.ts'
 import { codecs, Skein, type Client } from '../../src/index.ts'
 import { lab, type Scene } from '../../src/lab.ts'
 import { examineUnattendedQueues } from '../../src/ops/health/unattended-queues.ts'
 import { parseMetrics } from '../../src/ops/health/prometheus.ts'
-import { repository } from '../architecture/sources.ts'
 
 const DAY_MS = 86_400_000
-const GUIDE = readFileSync(join(repository(), 'docs/guides/queues.md'), 'utf8')
-const [, RECIPE = ''] = /## Wait for an event or a deadline[^]*?```js\n([^]*?)```/.exec(GUIDE) ?? []
 
 function simulated(name: string, seeds: number, body: (client: Client, world: Scene) => Promise<void>): void {
   const scenario = async (world: Scene): Promise<void> => {
@@ -26,7 +20,7 @@ function simulated(name: string, seeds: number, body: (client: Client, world: Sc
 }
 
 simulated('one mail is sent whenever the webhook comes', 3, async (client, world) => {
-  const [charges, mails] = [client.queue('charges'), client.queue('mails')]
+  const [charges, mails] = [client.queue<string>('charges'), client.queue<string>('mails')]
   const sent: string[] = []
   const webhooks: Promise<unknown>[] = []
   // These webhooks race with the charge's completion.
@@ -35,10 +29,17 @@ simulated('one mail is sent whenever the webhook comes', 3, async (client, world
     if (racing.includes(id)) webhooks.push(world.sleep(racing.indexOf(id) / 10).then(async () => onWebhook(id)))
     await world.sleep(1)
   }
-  const send = (id: string, what: string): void => void sent.push(`${what} ${id}`)
-  const scope = { client, codecs, charges, mails, charge, send }
-  const run = compileFunction(`${RECIPE}\nreturn onWebhook`, Object.keys(scope))
-  const onWebhook = run(...Object.values(scope)) as (id: string) => Promise<unknown>
+  const payments = client.with({ codec: codecs.text, prefix: 'payments/' })
+  const onWebhook = async (id: string) => client.txn().do(payments.op.put(id, 'paid'), mails.op.promote(id)).commit()
+  charges.work(async ({ value: id }) => {
+    await charge(id)
+    return client
+      .txn()
+      .if(payments.when(id).exists())
+      .do(mails.op.push(id, { id }))
+      .else(mails.op.push(id, { id, delay: '3d' }))
+  })
+  mails.work(async ({ value: id }) => void sent.push(`${(await payments.get(id)) ? 'receipt' : 'reminder'} ${id}`))
   await onWebhook('early')
   await charges.pushMany(['early', 'late', 'never', ...racing])
   await world.skip(DAY_MS)
