@@ -10,7 +10,7 @@ import { repository } from '../architecture/sources.ts'
 const MAX_LINES = 60
 /** A whole application, and a whole protocol, may be longer. */
 const LONGER: Readonly<Record<string, number>> = {
-  'fan-out.ts': 175,
+  'fan-out.ts': 100,
   'fleet.ts': 150,
   'follow-the-sun.ts': 120,
   'invoicing.ts': 135,

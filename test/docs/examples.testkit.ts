@@ -49,6 +49,7 @@ export const EXAMPLES: Readonly<Record<string, Shown>> = {
   },
   devices: (lines) =>
     assert.deepEqual(lines, ['bob reads: to Bergen by train', 'bob may not write for ann: bob may not write this']),
+  'fan-out': (lines) => assert.equal(lines.at(-2), 'approved by ann, 80 cents left'),
   spaces: (lines) => assert.deepEqual(lines, ['two books', 'a lamp']),
   'wide-users': (lines) =>
     assert.deepEqual(lines, [
@@ -126,7 +127,6 @@ export const LAB_EXAMPLES: Readonly<Record<string, Shown>> = {
 
 /** Examples that need another program or their own servers. Other tests run them, beside this file or in `test/integration/`. */
 export const TESTED_ELSEWHERE = [
-  'fan-out',
   'follow-the-sun',
   'from-bullmq',
   'from-redis',

@@ -1,167 +1,69 @@
-/** Tests the fan-out example as three processes, through a rolling deploy and SIGKILL at the worst moments. */
+/** The document pipeline of `examples/fan-out.ts` in the simulator, with crashing workers and three skipped days. */
 import assert from 'node:assert/strict'
-import { fork, type ChildProcess } from 'node:child_process'
-import { randomBytes, randomUUID } from 'node:crypto'
-import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { test, type TestContext } from 'node:test'
-import { fileURLToPath } from 'node:url'
-import { gunzipSync } from 'node:zlib'
-import { Skein, type Client } from '../../src/index.ts'
-import { freePorts } from '../../src/platform/world/node/index.ts'
-import { pause } from '../support/processes.testkit.ts'
-import { retryRead, untilDrained } from './fleet.testkit.ts'
+import { test } from 'node:test'
+import { approve, startWorkers, type Translate } from '../../examples/fan-out.ts'
+import { Skein } from 'skein'
+import { lab, type Scene } from 'skein/lab'
 
-const PROGRAM = fileURLToPath(new URL('fan-out-instance.js', import.meta.url))
-const INSTANCES = [0, 1, 2]
-const PART_BYTES = 100
-const PAGE_RETRIES = 5
+const DAY_MS = 86_400_000
+/** Each document has an account of its name. */
+const DOCUMENTS = {
+  early: { cents: 100, pages: ['a', 'b'] },
+  late: { cents: 100, pages: ['c', 'd', 'e', 'f', 'g', 'h'] },
+  ignored: { cents: 100, pages: ['i'] },
+  unreadable: { cents: 100, pages: ['j', '?', 'k'] },
+  poor: { cents: 7, pages: ['l', 'm'] },
+}
+const IDS = Object.keys(DOCUMENTS)
+/** The worker crashes within a few milliseconds of these calls to the translator. */
+const FATAL_CALLS = [3, 17, 23]
 
-type Status = { readonly state: string; readonly progress: number; readonly error?: string }
-type Exit = { readonly instance: number; readonly status: number | string }
+async function scenario(world: Scene): Promise<void> {
+  const { endpoints } = await world.cluster(1)
+  const client = Skein.connect({ endpoints })
+  const documents = client.queue<unknown, string>('documents')
+  const balances = client.with<number>({ prefix: 'balances/' })
+  const drafts = client.with<string>({ prefix: 'drafts/' })
+  const calls: { readonly text: string; readonly key: string }[] = []
+  const translate: Translate = async (text, key) => {
+    const isFirst = calls.every((call) => call.text !== text)
+    calls.push({ text, key })
+    if (isFirst || text === '?') throw new Error(isFirst ? 'busy' : 'illegible')
+    return text.toUpperCase()
+  }
+  for (const [id, { cents, pages }] of Object.entries(DOCUMENTS)) {
+    await balances.put(id, cents)
+    await documents.push({ account: id, text: pages.join('\f') }, { id, keepResult: '7d' })
+  }
+  await approve(client, 'early', 'ann')
+  const worker = world.process('worker', () => void startWorkers(Skein.connect({ endpoints }), translate))
+  for (const fatal of FATAL_CALLS) {
+    while (calls.length < fatal) await world.sleep(1 + 5 * Math.random())
+    worker.crash()
+    worker.restart()
+  }
 
-type Deployment = {
-  readonly client: Client
-  readonly pathOf: (file: string) => string
-  readonly site: (instance: number) => string
-  readonly start: (instance: number) => Promise<void>
-  readonly stop: (instance: number) => Promise<Exit>
-  readonly signal: (instance: number, signal: NodeJS.Signals) => void
-  readonly nextExit: () => Promise<Exit>
+  await world.skip(2 * DAY_MS)
+  assert.deepEqual(await documents.counts(), { waiting: 0, active: 0, delayed: 2, dead: 0 })
+  await approve(client, 'late', 'bob')
+  await documents.result('late', { timeoutMs: 5_000 })
+  assert.equal((await drafts.get('ignored'))?.value, 'I')
+  await world.skip(1.1 * DAY_MS)
+
+  const results = await Promise.all(IDS.map(async (id) => documents.result(id, { timeoutMs: 5_000 })))
+  assert.match(
+    results.join('\n'),
+    /^approved by ann\napproved by bob\nexpired\nfailed: .*illegible\nfailed: .*out of credit$/,
+  )
+  assert.deepEqual(await Promise.all(IDS.map(async (id) => (await balances.get(id))?.value)), [90, 70, 95, 100, 7])
+  assert.deepEqual(
+    (await drafts.scan().all()).map(({ value }) => value),
+    ['A\fB', 'C\fD\fE\fF\fG\fH'],
+  )
+  for (const one of calls) for (const other of calls) assert.equal(one.key === other.key, one.text === other.text)
 }
 
-async function deploy(t: TestContext): Promise<Deployment> {
-  const cwd = mkdtempSync(join(tmpdir(), 'skein-fan-out-'))
-  writeFileSync(join(cwd, 'cluster-key'), randomBytes(32))
-  const ports = await freePorts(2 * INSTANCES.length)
-  const endpoints = INSTANCES.map((i) => `127.0.0.1:${ports[INSTANCES.length + i]}`)
-  const client = Skein.connect({ endpoints, timeoutMs: 60_000 })
-  const children: ChildProcess[] = []
-  const exits: Promise<Exit>[] = []
-  t.after(async () => {
-    client.close()
-    for (const child of children) child.kill('SIGKILL')
-    await Promise.all(exits)
-    rmSync(cwd, { recursive: true })
-  })
-  const start = async (instance: number): Promise<void> => {
-    const own = { NAME: `S${instance + 1}`, PORT: String(ports[instance]), SKEIN_CLUSTER: endpoints.join() }
-    const child = fork(PROGRAM, {
-      cwd,
-      env: { ...process.env, ...own },
-      execArgv: ['--no-warnings'],
-      stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
-    })
-    children[instance] = child
-    const exit = once(child, 'exit').then(([code, signal]): Exit => ({ instance, status: code ?? signal }))
-    exits[instance] = exit
-    assert.deepEqual(
-      await Promise.race([once(child.stdout ?? child, 'data').then(() => 'listening'), exit]),
-      'listening',
-    )
-  }
-  await Promise.all(INSTANCES.map(start))
-  return {
-    client,
-    pathOf: (file) => join(cwd, file),
-    site: (instance) => `http://127.0.0.1:${ports[instance]}`,
-    start,
-    async stop(instance) {
-      children[instance]?.kill('SIGTERM')
-      return exits[instance] ?? assert.fail()
-    },
-    signal: (instance, signal) => void children[instance]?.kill(signal),
-    nextExit: async () => Promise.race(exits),
-  }
-}
-
-/** Resolves with the status, which is 503 also if the instance is killed, as from a load balancer. */
-const put = async (url: string, body: Buffer): Promise<number> =>
-  (await fetch(url, { method: 'PUT', body }).catch(() => ({ status: 503 }))).status
-
-/** Uploads as the example's page does, through a load balancer. Resolves with the upload's path. */
-async function upload({ site }: Deployment, body: Buffer, path = `/uploads/${randomUUID()}`): Promise<string> {
-  let status = await put(site(0) + path, body)
-  for (let retries = 1; status === 503 && retries <= PAGE_RETRIES; retries++) {
-    await pause(1_000)
-    status = await put(site(retries % INSTANCES.length) + path, body)
-  }
-  assert.equal(status, 202)
-  return path
-}
-
-/** Reads an upload's events until one is wanted, and reconnects as a browser does. */
-async function statusWhen(url: string, isWanted: (status: Status) => boolean): Promise<Status> {
-  for (; ; await pause(100)) {
-    let unread = ''
-    for await (const chunk of (await fetch(`${url}/events`)).body ?? []) {
-      const events = (unread + Buffer.from(chunk).toString()).split('\n\n')
-      unread = events.pop() ?? ''
-      const wanted = events.map((event) => JSON.parse(event.slice('data: '.length)) as Status).find(isWanted)
-      if (wanted !== undefined) return wanted
-    }
-  }
-}
-
-const hasEnded = ({ state }: Status): boolean => state !== 'running'
-
-test('the fan-out example survives crashes and a deploy', async (t) => {
-  const app = await deploy(t)
-  const { client, site, pathOf } = app
-  const tasks = client.queue('tasks')
-  const phaseOf = async (path: string) => retryRead(async () => client.get(path.replace('/uploads', 'phases')))
-
-  await t.test('500 parts are merged once, after a kill in the fan-out and a rolling deploy', async () => {
-    for (const file of ['throttle', 'kill-in-fan-out']) writeFileSync(pathOf(file), '')
-    const content = Buffer.from(randomBytes(250 * PART_BYTES).toString('hex'))
-    const path = await upload(app, content)
-    const killed = await app.nextExit()
-    assert.equal(killed.status, 'SIGKILL')
-    await app.start(killed.instance)
-    let progress = 0
-    for (const instance of INSTANCES) {
-      assert.equal((await app.stop(instance)).status, 0)
-      await app.start(instance)
-      const before = progress
-      const status = await statusWhen(site(instance) + path, (now) => now.progress > before || hasEnded(now))
-      assert.equal(status.state, 'running')
-      progress = status.progress
-    }
-    rmSync(pathOf('throttle'))
-    assert.deepEqual(await statusWhen(site(0) + path, hasEnded), { state: 'done', progress: 1 })
-    assert.ok(gunzipSync(await (await fetch(`${site(1)}${path}/result.gz`)).arrayBuffer()).equals(content))
-    await untilDrained(tasks)
-    assert.equal((await retryRead(async () => client.range({ prefix: 'markers/', countOnly: true }))).count, 500)
-    assert.equal((await phaseOf(path))?.version, 2, 'one write has started the merge, and one has completed it')
-  })
-
-  await t.test('an upload that meets an outage is repeated, and processed once', async () => {
-    const [path, content] = [`/uploads/${randomUUID()}`, Buffer.from('abc')]
-    for (const instance of [1, 2]) app.signal(instance, 'SIGSTOP')
-    const status = await put(site(0) + path, content)
-    for (const instance of [1, 2]) app.signal(instance, 'SIGCONT')
-    assert.equal(status, 503)
-    await Promise.all([upload(app, content, path), upload(app, content, path)])
-    assert.deepEqual(await statusWhen(site(1) + path, hasEnded), { state: 'done', progress: 1 })
-    await upload(app, content, path)
-    await untilDrained(tasks)
-    assert.equal((await retryRead(async () => client.get(path.slice(1))))?.version, 1)
-  })
-
-  await t.test('a dead part fails its upload, although its worker is killed at once', async () => {
-    writeFileSync(pathOf('kill-after-dead-letter'), '')
-    const content = Buffer.alloc(500 * PART_BYTES, '.')
-    content.write('VIRUS', 7 * PART_BYTES)
-    const path = await upload(app, content)
-    const killed = await app.nextExit()
-    assert.equal(killed.status, 'SIGKILL')
-    const url = site((killed.instance + 1) % INSTANCES.length) + path
-    assert.match((await statusWhen(url, hasEnded)).error ?? '', /part 7 is infected/)
-    await untilDrained(tasks)
-    const { state, progress } = await statusWhen(url, hasEnded)
-    assert.deepEqual([state, progress, await phaseOf(path)], ['failed', 499 / 500, undefined])
-    assert.equal((await fetch(`${url}/result.gz`)).status, 404)
-  })
+test('each page is debited once, and each document is approved, expires or is refunded', async (t) => {
+  t.mock.method(console, 'log', () => undefined)
+  await lab.simulate(scenario, { seeds: 3 })
 })
