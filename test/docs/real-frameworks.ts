@@ -10,6 +10,7 @@ import { join, resolve } from 'node:path'
 import { after, before, test, type TestContext } from 'node:test'
 import { transformSync } from 'esbuild'
 import { freePortRange } from '../../src/cli/cli.testkit.ts'
+import { Skein } from '../../src/index.ts'
 import { repository } from '../architecture/sources.ts'
 import {
   Application,
@@ -162,9 +163,13 @@ for (const framework of FRAMEWORKS) {
 
   test(`${heading}: a build starts nothing, and production stops after its requests and jobs`, async (t) => {
     const { directory, port, run } = await createProject(t, framework)
+    // The directory of a development server, with its lock's socket, must not disturb the bundler.
+    const dataDirectory = join(directory, 'data')
+    await (await Skein.start({ dataDirectory, listen: `127.0.0.1:${port + 1}`, thread: false })).stop()
+    remove(join(dataDirectory, 'LOCK'))
     const build = run('production', cli, 'build')
     assert.equal(await build.exited, 0, build.output)
-    assert.ok(!existsSync(join(directory, 'data')), 'the build has started a server')
+    assert.ok(!existsSync(join(dataDirectory, 'LOCK')), 'the build has started a server')
     const app = run('production', productionServer)
     await app.until('Skein starts without a request', async () => isListening(port + 1))
     await assertDrains(app, port)
