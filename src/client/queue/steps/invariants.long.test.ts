@@ -185,8 +185,11 @@ stepsTest('without its header a run waits, and uses no attempt', async (scene) =
     ...(await client.range({ prefix: 'q/workflows/' })).kvs,
   ]
   for (const { key } of stored) await client.delete(key)
-  await simulation.sleep(20_000)
-  assert.deepEqual([ran, (await queue.counts()).dead], [['start', 'one'], 0])
+  for (let waitedMs = 0; waitedMs < 20_000; waitedMs += 100) {
+    await simulation.sleep(100)
+    assert.deepEqual(ran, ['start', 'one'])
+  }
+  assert.equal((await queue.counts()).dead, 0)
   for (const { key, value } of stored) await client.put(key, value)
   await result()
   assert.deepEqual(ran, ['start', 'one', 'start'])

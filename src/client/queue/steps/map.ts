@@ -2,14 +2,15 @@
  * `job.map`. The children share an id prefix, and every way in which a job ends deletes its `about/ID`. So the parent
  * waits until none is left under that prefix. The last child wakes it, and a poll covers children that could not.
  */
-import { messageOf, refuse, text } from '../../../platform/base/index.ts'
+import { messageOf, refuse } from '../../../platform/base/index.ts'
 import { COMPARE_RESULT } from '../../../protocol/etcd/index.ts'
+import { jsonObjectIn } from '../../../protocol/wire/index.ts'
 import { prefixEnd } from '../../bytes.ts'
 import { footprintOf } from '../../keys/footprint.ts'
 import { compareOf } from '../../keys/messages.ts'
 import type { Comparison, Operation } from '../../keys/transaction.ts'
 import { failureIn } from '../job-failure.ts'
-import { RETRY_OPTIONS } from '../job-metadata.ts'
+import { RETRY_OPTIONS, type JobMetadata } from '../job-metadata.ts'
 import { keyIn, recordsOf, type Records } from '../key-layout.ts'
 import { PARENT } from '../producer/push-options.ts'
 import { MAX_RESULT_BYTES, type StoredResult } from '../results.ts'
@@ -169,8 +170,8 @@ async function readOutcomes(
   { prefix, count }: MapChildren,
 ): Promise<readonly ChildOutcome<unknown>[]> {
   const outcomes = new Map<string, ChildOutcome<unknown>>()
-  for await (const { key, value } of why.scan({ prefix })) {
-    const { error = '', code, status } = failureIn(value).failure ?? {}
+  for await (const { key, bytes } of why.scan({ prefix })) {
+    const { error = '', code, status } = failureIn(jsonObjectIn(bytes) as JobMetadata | undefined).failure ?? {}
     // An empty message would pass for success in `if (outcome.error)`.
     const message = error || 'the child was dead-lettered'
     outcomes.set(key, { error: message, ...(code !== undefined && { code }), ...(status !== undefined && { status }) })
@@ -179,7 +180,7 @@ async function readOutcomes(
   for await (const { key, bytes } of results.scan({ prefix })) {
     sizeBytes += bytes.length
     if (sizeBytes > MAX_RESULT_BYTES) throw resultTooLarge(name)
-    const { result, problem } = JSON.parse(text(bytes)) as StoredResult
+    const { result, problem }: StoredResult = jsonObjectIn(bytes) ?? { problem: 'its record is damaged' }
     outcomes.set(
       key,
       problem === undefined ? { result } : { error: `the child completed without its result: ${problem}` },

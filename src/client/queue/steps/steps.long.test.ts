@@ -300,6 +300,18 @@ stepsTest('the errors of many children do not exceed the limit of a result', asy
   assert.equal(await result(), 140)
 })
 
+stepsTest('a damaged record is the error of its child alone', async ({ client, work, push, result }) => {
+  const children = client.queue('children')
+  work(async (job) => job.map('all', children, [1, 2, 3]))
+  await push()
+  const [done, dead, last] = [await children.take(), await children.take(), await children.take()]
+  await done.complete()
+  await dead.fail('broken', { final: true })
+  for (const key of [`results/${done.id}`, `why/${dead.id}`]) await client.put(`children/${key}`, '{')
+  await last.completeWith('x'.repeat(100_000))
+  assert.match(JSON.stringify(await result()), /is damaged.*was dead-lettered.*"result":"x{100000}"/)
+})
+
 stepsTest('a run may wait for a hundred keys', async ({ data, run }) => {
   const check: Handler = async (job) =>
     job.waitFor('all', async (tx) => void (await tx.getMany(data, numbers(100))), { timeout: '2s' })
