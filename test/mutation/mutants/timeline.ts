@@ -14,7 +14,7 @@ export const TIMELINE_MUTANTS: readonly Mutant[] = [
         replacement: 'job.known ?? job.reason',
       },
     ],
-    test: { file: GET_JOB, name: 'a dead run shows its failed step' },
+    test: { file: GET_JOB, name: 'a dead run shows its failed step, and a later job with its id does not' },
   },
   {
     name: 'timeline-retains-results',
@@ -26,7 +26,7 @@ export const TIMELINE_MUTANTS: readonly Mutant[] = [
         replacement: 'endedMs, ...rest',
       },
     ],
-    test: { file: GET_JOB, name: 'a run has a timeline' },
+    test: { file: GET_JOB, name: 'a run has a timeline, which keepDone retains without results' },
   },
   {
     name: 'timeline-stores-credentials',
@@ -38,6 +38,9 @@ export const TIMELINE_MUTANTS: readonly Mutant[] = [
         replacement: '[...DESCRIPTIVE_FIELDS, name].includes(name)',
       },
     ],
-    test: { file: 'src/client/queue/job-failure.test.ts', name: 'a failure keeps the code' },
+    test: {
+      file: 'src/client/queue/job-failure.test.ts',
+      name: 'a failure keeps the code and the status, and no other property',
+    },
   },
 ]
