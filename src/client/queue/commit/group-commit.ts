@@ -46,7 +46,8 @@ export function createGroupCommit(busySlots: () => number, stopping: AbortSignal
     group?.cancelTimer?.()
     if (group !== undefined) void commit(group)
   }
-  const linger = ({ session: { world } }: Dispatcher): (() => void) => {
+  const linger = ({ session: { world }, eagerTakes }: Dispatcher): (() => void) => {
+    eagerTakes.sendBehindPush(flush)
     const timer = world.clock.setTimer(LINGER_MS, flush)
     // The timers of a closed client may never fire.
     const unsubscribe = world.signals.on(stopping, flush)
@@ -70,7 +71,7 @@ export function createGroupCommit(busySlots: () => number, stopping: AbortSignal
       open.finished.push(...finished)
       open.slots.push(resolve)
       open.spare = Math.min(open.spare, spare)
-      if (stopping.aborted || (isFull(open) && !dispatcher.eagerTakes.deferCompletion(flush))) flush()
+      if (stopping.aborted || (isFull(open) && !dispatcher.eagerTakes.expectsPush())) flush()
       else open.cancelTimer ??= linger(dispatcher)
     })
 }

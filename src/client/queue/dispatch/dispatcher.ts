@@ -127,13 +127,10 @@ export class Dispatcher implements EagerTaker {
     const source: ClaimSource = this.#servers.isOn ? this.#servers : this.#fallback
     source.readAhead?.()
     const request = this.#request(source, demand)
-    if (request === undefined) return undefined
-    const settle: typeof request.settle = async (results, revision) => {
-      if (pushed > 0) this.eagerTakes.onTaken()
-      // The slots' next `take` meets the same error, and reports it.
-      return request.settle(results, revision).catch(() => [])
-    }
-    return { ...request, settle }
+    // The slots' next `take` meets the same error, and reports it.
+    return (
+      request && { ...request, settle: async (results, revision) => request.settle(results, revision).catch(() => []) }
+    )
   }
 
   idleSlots(): number {
@@ -177,7 +174,6 @@ export class Dispatcher implements EagerTaker {
     const outcome = await take.commit().catch((error: unknown) => request.giveUp(error))
     if (outcome?.succeeded === false) request.giveUp()
     if (outcome?.succeeded !== true) return undefined
-    this.eagerTakes.onTaken()
     const attempts = await request.settle(outcome.results, outcome.revision).catch(() => undefined)
     await this.#handOut(attempts ?? [])
     return attempts?.length
@@ -248,6 +244,9 @@ export class Dispatcher implements EagerTaker {
     // Jobs with keys of their own would starve the packed ones.
     if (source === this.#fallback && this.#servers.mustUnpack()) return this.#servers.insist()
     if (hasJobs) {
+      if (this.eagerTakes.expectsPush()) await new Promise<void>((resolve) => this.eagerTakes.sendBehindPush(resolve))
+      // This take serves that push too.
+      this.eagerTakes.followPush(this)
       this.#claiming = this.#claim(source)
       await this.#claiming.finally(() => (this.#claiming = undefined))
     }

@@ -133,6 +133,19 @@ clusterTest('an awaited push costs two entries, because the last completion carr
   }
 })
 
+clusterTest(
+  'takes fall back into step with awaited pushes after a split write',
+  async ({ clients, simulation, callsOf }) => {
+    const queue = queueOf(clients[0])
+    queue.work(async () => undefined, { concurrency: 4 })
+    await simulation.sleep(2_000)
+    const calls = await callsOf(async () => {
+      for (const value of numbers(100)) await queue.push(value, { attempts: 3 })
+    })
+    assert.ok(calls.length <= 225, `${calls.length} writes`)
+  },
+)
+
 clusterTest('no take follows delayed jobs, and few follow duplicates', async (scene) => {
   const queue = queueOf(scene.clients[0])
   await working(scene)

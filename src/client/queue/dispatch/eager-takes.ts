@@ -31,7 +31,7 @@ export class EagerTakes implements SendListener<Push> {
   readonly #takers: ReadonlyMap<unknown, EagerTaker>
   /** The latest push, while it is in flight and no take follows it. */
   #unfollowed: { readonly taker: EagerTaker; readonly jobs: number } | undefined
-  /** The completions that wait for the next push. Undefined outside the turn of `onTaken`. */
+  /** The requests that wait for the next push. Undefined outside the turn of a push's response. */
   #deferred: (() => void)[] | undefined
   /** The transactions in flight that push a job with a single attempt. */
   #singleAttemptPushes = 0
@@ -53,36 +53,40 @@ export class EagerTakes implements SendListener<Push> {
     const taker = [...this.#takers.values()].find((one) => this.#mayTake(one, jobs))
     if (taker === undefined) return undefined
     const push = { taker, jobs }
-    const forget = (): void => {
+    const onResponse = (): void => {
       if (this.#unfollowed === push) this.#unfollowed = undefined
+      this.#expectNextPush()
     }
     this.#unfollowed = push
-    response.then(forget, forget)
+    response.then(onResponse, onResponse)
     if (this.#deferred === undefined) return this.#takeIfIdle()
-    return this.#deferred.splice(0).forEach((complete) => complete())
+    return this.#deferred.splice(0).forEach((send) => send())
   }
 
   /**
-   * Call it with the response to such a take. A quick handler's completion and the producer's next push now race through
-   * the microtasks. Until the turn ends, each waits for the other, so that the completion carries the next take.
+   * The producer's next push now races through the microtasks with a quick handler's completion, or with a woken worker's
+   * take. Until the turn ends, each waits for the other, so that the push needs no take of its own.
    */
-  onTaken(): void {
+  #expectNextPush(): void {
     const { endOfTurn } = this.#world
     if (this.#deferred !== undefined || endOfTurn === undefined) return
     const deferred: (() => void)[] = []
     this.#deferred = deferred
     endOfTurn(() => {
       this.#deferred = undefined
-      for (const complete of deferred) complete()
+      for (const send of deferred) send()
       this.#takeIfIdle()
     })
   }
 
-  /** Returns true if it will call `complete` later in this turn. */
-  deferCompletion(complete: () => void): boolean {
-    if (this.#deferred === undefined || this.#unfollowed !== undefined) return false
-    this.#deferred.push(complete)
-    return true
+  /** Whether a request that is sent now could get ahead of the next push. */
+  expectsPush(): boolean {
+    return this.#deferred !== undefined && this.#unfollowed === undefined
+  }
+
+  /** In the turn of a push's response, calls `send` after the next push, or when the turn ends. Otherwise does nothing. */
+  sendBehindPush(send: () => void): void {
+    this.#deferred?.push(send)
   }
 
   /** How many jobs of a push in flight the request that `taker` sends now should take. */
