@@ -8,7 +8,7 @@ import type { Stage } from '../run-case.ts'
 import { checkQueueWork, type ExpectedJob } from './queue-work-checker.ts'
 import type { OperationContext, ScenarioTemplate } from './scenario-template.ts'
 
-type Task = { readonly name: string; readonly waitMs: number; readonly hasChild: boolean }
+type Errand = { readonly name: string; readonly waitMs: number; readonly hasChild: boolean }
 type Instance = { readonly client: Client; readonly worker: Worker }
 
 type State = {
@@ -29,9 +29,9 @@ const POLL_MS = 500
 const STALL_MS = 90_000
 const CALM_PUSHES = 12
 
-const queueOf = (client: Client): JobQueue<Task> => client.queue<Task>('errands')
+const queueOf = (client: Client): JobQueue<Errand> => client.queue<Errand>('errands')
 const doneOf = (client: Client) => client.with({ codec: codecs.text, prefix: 'errands-done/' })
-const quick = (name: string): Task => ({ name, waitMs: 0, hasChild: false })
+const quick = (name: string): Errand => ({ name, waitMs: 0, hasChild: false })
 
 export const QUEUE_INSTANCES: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'queue-instances',
@@ -53,7 +53,7 @@ function instanceIn({ stage, instances, jobs, lastStarts }: State, process: stri
     endpoints: cluster.endpoints,
     timeoutMs,
   })
-  const handle = async ({ value: { name, waitMs, hasChild }, attempt }: Job<Task>): Promise<unknown> => {
+  const handle = async ({ value: { name, waitMs, hasChild }, attempt }: Job<Errand>): Promise<unknown> => {
     const expected = jobs.get(name) as ExpectedJob
     expected.starts++
     lastStarts.set(name, { process, attempt })
@@ -74,16 +74,16 @@ async function push(
   { jobs }: State,
   { client }: Instance,
   call: (typeof CALLS)[number],
-  task: Task,
+  errand: Errand,
   attempts?: number,
 ): Promise<void> {
   const expected = { attempts: attempts ?? DEFAULT_ATTEMPTS, isAcknowledged: false, starts: 0 }
-  jobs.set(task.name, expected)
+  jobs.set(errand.name, expected)
   const queue = queueOf(client)
   const options = attempts === undefined ? {} : { attempts }
-  if (call === 'push') await queue.push(task, options)
-  else if (call === 'txn') await client.txn().do(queue.op.push(task, options)).commit()
-  else await client.transact((tx) => tx.do(queue.op.push(task, options)))
+  if (call === 'push') await queue.push(errand, options)
+  else if (call === 'txn') await client.txn().do(queue.op.push(errand, options)).commit()
+  else await client.transact((tx) => tx.do(queue.op.push(errand, options)))
   expected.isAcknowledged = true
 }
 
@@ -101,10 +101,10 @@ async function act({ id, fraction, integer }: OperationContext, state: State): P
   // Only an idle instance takes eagerly.
   if (fraction(7) < 0.5) return undefined
   const [call = 'push', attempts] = [CALLS[integer(0, CALLS.length)], ATTEMPTS[integer(1, ATTEMPTS.length)]]
-  const task = { name: id, waitMs: fraction(2) < 0.3 ? integer(3, 100) : 0, hasChild: fraction(4) < 0.2 }
-  if (fraction(5) < 0.05) return shutDown(state, process, push(state, instance, 'txn', task, attempts))
+  const errand = { name: id, waitMs: fraction(2) < 0.3 ? integer(3, 100) : 0, hasChild: fraction(4) < 0.2 }
+  if (fraction(5) < 0.05) return shutDown(state, process, push(state, instance, 'txn', errand, attempts))
   const count = fraction(6) < 0.1 ? 4 : 1
-  for (let i = 0; i < count; i++) await push(state, instance, call, { ...task, name: `${id}.${i}` }, attempts)
+  for (let i = 0; i < count; i++) await push(state, instance, call, { ...errand, name: `${id}.${i}` }, attempts)
   return undefined
 }
 
