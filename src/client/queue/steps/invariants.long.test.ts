@@ -136,8 +136,11 @@ stepsTest('each checkpoint restarts the job’s attempts', async ({ run }) => {
   assert.equal(await run(handle, { attempts: 2, backoffMs: 1 }), 5)
 })
 
-for (const isOlder of [false, true])
-  stepsTest(`dead.retry${isOlder ? ' of an older client' : ''} resumes at the failed step`, async (scene) => {
+for (const [title, isOlder] of [
+  ['dead.retry resumes at the failed step', false],
+  ['an older client’s dead.retry resumes there too', true],
+] as const)
+  stepsTest(title, async (scene) => {
     const { client, queue, ran, note, work, push, reaches, result, keysOfRuns } = scene
     work(async (job) => {
       await note(job, 'one')
