@@ -21,7 +21,7 @@ const WARNINGS = [
   ],
   [
     '`step-delayed`',
-    'A job with steps waits longer than it should: an event came without `op.wake`, or I/O is outside a step.',
+    'A job with steps waits longer than it should: an event came without `op.wake`, I/O is outside a step, or names change between replays.',
   ],
   ['`SKEIN_DEVICES`', 'The application could not issue a token to an offline client.'],
   ['an error code', 'An error in the background, for example in a worker without `onError`.'],

@@ -58,6 +58,10 @@ export class Journal {
     return this.#records.get(name)
   }
 
+  names(): readonly string[] {
+    return [...this.#records.keys()]
+  }
+
   /** The steps for which the run was suspended, or will be. */
   waiting(): readonly string[] {
     return [...this.#records].flatMap(([name, { state }]) => (state === 'waiting' || state === 'retrying' ? name : []))

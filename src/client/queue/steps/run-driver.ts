@@ -22,6 +22,8 @@ const DRAIN_MS = 10_000
 /** A shorter run learns of its cancellation at a checkpoint. */
 const WATCH_CLAIM_AFTER_MS = 1_000
 const STALLED_REPLAY_MS = 10_000
+/** A deploy may well rename or remove this many steps. */
+const TOLERATED_UNMATCHED_STEPS = 2
 
 type PendingStep = {
   readonly plan: StepPlan
@@ -37,6 +39,8 @@ const never = async (): Promise<never> => new Promise(() => undefined)
 export class RunDriver {
   readonly #attempt: AttemptDriver
   readonly #journal: Journal
+  /** The names of the steps that earlier attempts have stored. */
+  readonly #loaded: readonly string[]
   #state: RunState = OPEN
   readonly #promises = new Map<string, StepPromise<unknown>>()
   readonly #pending = new Map<string, PendingStep>()
@@ -52,6 +56,7 @@ export class RunDriver {
   constructor(attempt: AttemptDriver, journal: Journal) {
     this.#attempt = attempt
     this.#journal = journal
+    this.#loaded = journal.names()
     const { session, claim, owner } = attempt
     const onClaimDeleted = (): void => void (attempt.state.type === 'held' && attempt.lose(lost(claim.job.key)))
     this.#cleanups.add(
@@ -75,8 +80,8 @@ export class RunDriver {
       this.#onLate(undefined)
       return never()
     }
-    const outer = this.#startingBody ?? (this.#attempt.session.world.asyncContext?.getStore() as BodyContext)
-    if (this.#bodies.has(outer))
+    const outer = this.#enclosingBody()
+    if (outer !== undefined)
       return this.#fault(
         mistake(
           `the step ${name} is inside the step ${outer.name}`,
@@ -97,6 +102,19 @@ export class RunDriver {
       this.#pending.set(name, { plan, resolve, reject })
       this.#dispatch({ type: 'called', name, kind: plan.kind, order, dueMs })
     })
+  }
+
+  /** Inside a body, a call that completes the job would silently skip all later steps. Undefined elsewhere. */
+  refuseInStep(method: string): Promise<never> | undefined {
+    const body = this.#enclosingBody()
+    if (body === undefined) return undefined
+    const problem = `the step ${body.name} called ${method}, which completes the whole job`
+    return this.#fault(mistake(problem, 'Return step.transact(…) instead.'), body.name)
+  }
+
+  #enclosingBody(): BodyContext | undefined {
+    const body = this.#startingBody ?? (this.#attempt.session.world.asyncContext?.getStore() as BodyContext)
+    return this.#bodies.has(body) ? body : undefined
   }
 
   /** Keeps the run from being suspended while the handler awaits one of the job's other calls. */
@@ -130,6 +148,16 @@ export class RunDriver {
     const [name] = [...this.#promises].find(([, { isAwaited }]) => !isAwaited) ?? []
     if (name !== undefined)
       warnSparingly('operation-dropped', `a handler of the queue ${records.name} never awaited its step ${name}`)
+  }
+
+  /** A name with a time or a random number in it repeats its step at every replay, and its wait never ends. */
+  #warnIfRenamed(): void {
+    const { warnSparingly, records } = this.#attempt.session
+    const unmatched = this.#loaded.filter((name) => !this.#promises.has(name))
+    const hasNewSteps = this.#journal.names().length > this.#loaded.length
+    if (!hasNewSteps || unmatched.length <= TOLERATED_UNMATCHED_STEPS) return
+    const problem = `a replay in the queue ${records.name} ran new steps instead of stored ones, such as ${unmatched[0]}`
+    warnSparingly('step-delayed', `${problem}: a step’s name must be the same in every replay`)
   }
 
   #admit(name: string, { kind }: StepPlan): void {
@@ -256,6 +284,7 @@ export class RunDriver {
     const { world, pacer } = attempt.session
     const ending = attemptEndingOf(given)
     this.#cleanUp()
+    if (given.type === 'suspend' || given.type === 'fail') this.#warnIfRenamed()
     if (given.type === 'suspend' && ending.type === 'requeue') this.#suspendedMs = world.clock.monotonicMs()
     // The attempt may be in the middle of the transition that has aborted this run.
     void Promise.resolve().then(() => {

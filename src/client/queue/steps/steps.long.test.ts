@@ -138,6 +138,20 @@ stepsTest('a missing wake-up, an untracked check and a missing await each warn',
   assert.match(warnings.join(), /only at the timeout.*reads nothing through tx.*never awaited its step nap/)
 })
 
+for (const cause of ['sleep', 'retry'])
+  stepsTest(`a name that changes at each ${cause} warns`, async ({ warnings, note, run }) => {
+    const warned: number[] = []
+    await run(async (job) => {
+      const replay = warned.push(warnings.length)
+      if (replay === 5) return
+      if (cause === 'sleep') await job.sleep(`at ${replay}`, '1s')
+      await note(job, `at ${replay}`)
+      throw new Error('outside a step')
+    })
+    assert.deepEqual(warned, [0, 0, 0, 0, 1])
+    assert.match(warnings.join(), /new steps instead of stored ones, such as at 1/)
+  })
+
 stepsTest('the loser of a race suspends no call of the job', async ({ warnings, ran, note, increment, run }) => {
   const result = await run(async (job) => {
     ran.push('start')
@@ -352,6 +366,12 @@ const mistakesIn = ({ client, queue, data, simulation, note }: StepsScene): read
     async (job) => job.step('a', async () => [await simulation.sleep(10), await job.sleep('b', '1d')]),
   ],
   [/b is inside the step a/, async (job) => job.waitFor('a', async () => note(job, 'b'), { timeout: '1d' })],
+  [
+    /a called job.transact,/,
+    async (job) => job.step('a', async () => simulation.sleep(10).then(async () => job.transact(() => 1))),
+  ],
+  [/a called job.complete,/, async (job) => job.step('a', async () => job.complete(data.op.put('a', 1)))],
+  [/a called job.completeWith,/, async (job) => job.step('a', async () => job.completeWith(1))],
   [/not JSON: its field m is of type Map/, async (job) => job.step('a', () => ({ m: new Map() }))],
   [/not JSON: it is of type BigInt/, async (job) => job.step('a', async (step) => step.transact(() => 1n))],
   [/exceeds 256 KiB/, async (job) => job.step('a', () => 'x'.repeat(300_000))],

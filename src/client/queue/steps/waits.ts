@@ -32,7 +32,7 @@ export function planSleep(time: Parameters<JobSteps['sleep']>[1]): StepPlan {
   if (ms === undefined || !(isDate ? ms <= LATEST_DATE_MS : isDelay(ms)))
     refuse(
       'invalid-request',
-      `job.sleep takes a name and a time such as '3d', milliseconds or a date, not ${String(time)}`,
+      `job.sleep takes a name and a time such as '3d', milliseconds or a Date object, not ${String(time)}`,
     )
   return {
     kind: 'sleep',

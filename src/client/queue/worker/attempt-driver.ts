@@ -36,6 +36,7 @@ export interface AttemptOwner {
 /** The steps of an attempt (`../steps/run-driver.ts`), which then decide when its handler counts as settled. */
 type AttemptRun = {
   hold(call: Promise<unknown>): void
+  refuseInStep(method: string): Promise<never> | undefined
   onSettled(ending: Completion | FailedEnding): void
 }
 

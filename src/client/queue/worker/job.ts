@@ -58,9 +58,11 @@ export function jobOf<T>(attempt: AttemptDriver, codec: Codec<T>): Job<T> {
     pushedMs: storedMs === undefined ? pushedMs(job.key) : Math.floor(storedMs),
     group: claim.about?.value.group,
     held,
-    complete: async (...operations) => complete(attempt, undefined, operations),
-    completeWith: async (result, ...operations) => complete(attempt, result, operations),
-    transact: (body, options) => transactJob(attempt, body, options),
+    complete: async (...operations) =>
+      attempt.run?.refuseInStep('job.complete') ?? complete(attempt, undefined, operations),
+    completeWith: async (result, ...operations) =>
+      attempt.run?.refuseInStep('job.completeWith') ?? complete(attempt, result, operations),
+    transact: (body, options) => attempt.run?.refuseInStep('job.transact') ?? transactJob(attempt, body, options),
     requeue: async (options = {}) => requeue(attempt, 'job.requeue', options),
     giveBack: async (options = {}) => requeue(attempt, 'job.giveBack', options),
     fail: async (error, options) => fail(attempt, error, options ?? {}),
