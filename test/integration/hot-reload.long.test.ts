@@ -114,6 +114,34 @@ simulated('a reload ends the leadership, takes and watches of the old code, with
   assert.deepEqual([...new Set(seen)].sort(), ['new leads', 'new removes', 'new takes', 'new watches', 'old leads'])
 })
 
+simulated('a reload ends the observers of an election, and a leadership won after many watches', async (world) => {
+  const seen: string[] = []
+  const old = (await start()).client
+  for (let i = 0; i < 1_000; i++) old.watch({ key: 'flag' }).close()
+  await old.election('chief').campaign('old')
+  const observe = async (): Promise<void> => {
+    for await (const leader of old.election('chief').observe()) seen.push(leader?.text ?? 'none')
+  }
+  observe().catch((error: unknown) => seen.push(String(error)))
+  await world.sleep(1_000)
+  await (await start()).client.election('chief').campaign('new', { timeoutMs: 5_000 })
+  await world.sleep(1_000)
+  assert.deepEqual(seen, ['old'])
+})
+
+simulated('old code that closes its client stops only its own workers', async (world) => {
+  const old = (await start()).client
+  const worker = old.queue('mails').work(async () => undefined)
+  old.close()
+  await worker.stopped
+  const mails = (await start()).client.queue('mails')
+  mails.work(async () => undefined)
+  await old[Symbol.asyncDispose]()
+  await mails.push(1)
+  await world.sleep(1_000)
+  assert.equal(await mails.size(), 0)
+})
+
 simulated('a set-up outlasts an outage, but not a mistake or its timeout', async (world) => {
   const cluster = [1, 2].map((i) => ({ name: `S${i}`, address: `127.0.0.1:770${i}` }))
   const member = async (i: number): Promise<EmbeddedServer> =>

@@ -31,8 +31,10 @@ export type Evaluation = {
   readonly retired: AbortSignal | undefined
   /** Stops the activity's predecessors. Call the result once it has ended. */
   readonly add: (activity: Activity) => () => void
-  /** Returns the function that unregisters `stop`. */
-  readonly onRetired: (stop: () => void) => () => void
+  /** Stops only this evaluation's activities. */
+  readonly stopActivities: () => void
+  /** For watches. Only the first `MAX_RETIRE_LISTENERS` are called. */
+  readonly onRetired: (close: () => void) => void
 }
 
 type Running = Activity & { readonly evaluation: number; readonly tick: object; isStopped: boolean }
@@ -82,9 +84,11 @@ export class Activities {
         else this.#replace(added, host)
         return () => void this.#running.delete(added)
       },
+      stopActivities: () => {
+        for (const running of this.#running) if (running.evaluation === evaluation) this.#stop(running)
+      },
       onRetired(listener) {
         if (!host.isProduction && listeners.size < MAX_RETIRE_LISTENERS) listeners.add(listener)
-        return () => void listeners.delete(listener)
       },
     }
   }

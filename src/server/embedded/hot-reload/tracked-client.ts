@@ -19,6 +19,9 @@ export function trackedClient(client: Client, evaluation: Evaluation, space: str
       const opened: object = client.space(name, kind)
       return 'queue' in opened ? trackedClient(opened as Client, evaluation, name) : trackedWatches(opened, evaluation)
     }) as Client['space'],
+    // Later evaluations need the shared client, which closes with the server.
+    close: evaluation.stopActivities,
+    [Symbol.asyncDispose]: async () => evaluation.stopActivities(),
   }
   return withWorkerTracking(tracked, (queue, stop) => evaluation.add({ name: `the worker of ${nameOf(queue)}`, stop }))
 }
@@ -52,37 +55,60 @@ function trackedQueue<T, R>(queue: JobQueue<T, R>, evaluation: Evaluation, name:
 }
 
 function trackedElection(election: Election, evaluation: Evaluation): Election {
+  const { retired } = evaluation
+  if (retired === undefined) return election
   return {
     ...election,
     async campaign(value, options) {
       const leadership = await untilRetired(evaluation, options, async (limits) => election.campaign(value, limits))
       // The lease expires if the resignation fails.
       const resign = (): void => void leadership.resign().catch(() => undefined)
-      if (evaluation.retired?.aborted === true) resign()
-      else leadership.signal.addEventListener('abort', evaluation.onRetired(resign))
+      // Node.js warns about more than ten listeners on one signal.
+      const reloaded = AbortSignal.any([retired])
+      if (reloaded.aborted) resign()
+      else reloaded.addEventListener('abort', resign)
+      leadership.signal.addEventListener('abort', () => reloaded.removeEventListener('abort', resign))
       return leadership
+    },
+    async *observe(options) {
+      try {
+        yield* election.observe(withSignal(options, retired))
+      } catch (error) {
+        await rethrowUnlessRetired(error, retired, options?.signal)
+      }
     },
   }
 }
 
-/**
- * Cancels a wait when its evaluation is retired. It rejects only once the caller's own signal aborts:
- * an unhandled rejection would end the development server, and a retry loop would spin.
- */
+/** Cancels a wait when its evaluation is retired. */
 async function untilRetired<T>(
   { retired }: Evaluation,
   options: (HoldOptions & WaitOptions) | undefined,
   wait: (options: (HoldOptions & WaitOptions) | undefined) => Promise<T>,
 ): Promise<T> {
   if (retired === undefined) return wait(options)
-  const own = options?.signal
-  const signal = own === undefined ? retired : AbortSignal.any([own, retired])
   try {
-    return await wait({ ...options, signal })
+    return await wait(withSignal(options, retired))
   } catch (error) {
-    if (!retired.aborted || own?.aborted === true) throw error
-    return new Promise((_resolve, reject) => own?.addEventListener('abort', () => reject(error)))
+    return rethrowUnlessRetired(error, retired, options?.signal)
   }
+}
+
+function withSignal(options: WaitOptions | undefined, signal: AbortSignal): WaitOptions {
+  return { ...options, signal: options?.signal === undefined ? signal : AbortSignal.any([options.signal, signal]) }
+}
+
+/**
+ * After a reload, this rejects only once the caller's own signal aborts: an unhandled rejection would end the
+ * development server, and a retry loop would spin.
+ */
+async function rethrowUnlessRetired(
+  error: unknown,
+  retired: AbortSignal,
+  own: AbortSignal | undefined,
+): Promise<never> {
+  if (!retired.aborted || own?.aborted === true) throw error
+  return new Promise((_resolve, reject) => own?.addEventListener('abort', () => reject(error)))
 }
 
 function trackedWatches<T extends object>(target: T, evaluation: Evaluation): T {
