@@ -39,6 +39,7 @@ import { EAGER_TAKE_MUTANTS } from './mutants/eager-take.ts'
 import { JOB_STATE_MUTANTS } from './mutants/job-state.ts'
 import { TIMELINE_MUTANTS } from './mutants/timeline.ts'
 import { RUN_MUTANTS } from './mutants/runs.ts'
+import { STEP_INVARIANT_MUTANTS } from './mutants/step-invariants.ts'
 import { WORKER_MUTANTS } from './mutants/worker.ts'
 import { QUEUE_MUTANTS } from './mutants/queue.ts'
 import { RAFT_MUTANTS } from './mutants/raft.ts'
@@ -85,6 +86,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TIMELINE_MUTANTS,
   ...EAGER_TAKE_MUTANTS,
   ...RUN_MUTANTS,
+  ...STEP_INVARIANT_MUTANTS,
   ...QUEUE_FLOW_MUTANTS,
   ...SCHEDULE_MUTANTS,
   ...BULLMQ_MUTANTS,

@@ -30,33 +30,6 @@ for (const steps of [1, 70]) {
       assert.deepEqual([await shop.resume(), await shop.resume(), await shop.stored()], [after, [], []])
     })
 
-  for (const since of ['before', 'after'])
-    clusterTest(`a run of ${steps} that a worker took ${since} the last revision keeps its steps`, async (scene) => {
-      const {
-        clients: [ann],
-        simulation,
-      } = scene
-      const shop = new Shop(ann, simulation)
-      const revision = await now(ann)
-      await shop.begin('a', { pause: 'sleep', last: 'hold', steps })
-      const asleep = await now(ann)
-      await shop.orders.promote('a')
-      shop.start()
-      await simulation.sleep(4_000)
-      const count = async (): Promise<number> => (await ann.range({ prefix: 'shop/orders/steps/' })).count
-      const before = await count()
-      const { held, conflicts } = await ann.undo({
-        prefix,
-        revision,
-        ...(since === 'after' && { untilRevision: asleep }),
-      })
-      assert.ok((since === 'before' ? held : conflicts.length) > steps)
-      assert.equal(await count(), before)
-      shop.isOpen = true
-      await shop.stop()
-      assert.deepEqual([await shop.resume(), await shop.stored()], [[], []])
-    })
-
   clusterTest(`a run of ${steps} that was pushed since leaves no key`, async ({ clients: [ann], simulation }) => {
     const shop = new Shop(ann, simulation)
     const revision = await now(ann)
@@ -66,27 +39,58 @@ for (const steps of [1, 70]) {
   })
 }
 
-for (const mistake of ['cancelled', 'continued'])
-  clusterTest(
-    `a parent that was ${mistake} returns only after its children`,
-    async ({ clients: [ann], simulation }) => {
-      const shop = new Shop(ann, simulation)
-      await shop.begin('a', { pause: 'map', last: 'sleep' })
-      const revision = await now(ann)
-      await (mistake === 'cancelled' ? shop.orders.cancel('a', { active: true }) : shop.resume())
-      const { failed, reverted } = await ann.undo({ prefix: 'shop/orders/', revision })
-      assert.equal(reverted, 0)
-      assert.match(failed[0]?.reason ?? '', /together with shop\/parts\/.* undo the queue of its children first/)
-      const keys: string[] = []
-      await ann.undo({
-        prefix,
-        revision,
-        onKey: ({ key, outcome }) => void (outcome === 'reverted' && keys.push(text(key))),
-      })
-      assert.match(keys.at(-1) ?? '', /^shop\/orders\//)
-      assert.deepEqual(await shop.resume(), ['made,made', 'after0'])
-    },
-  )
+for (const [title, steps, since] of [
+  ['an active run keeps its steps', 1, 'before'],
+  ['a run that a worker has taken since keeps its steps', 1, 'after'],
+  ['a large run that a worker has taken since keeps its steps', 70, 'after'],
+] as const)
+  clusterTest(title, async (scene) => {
+    const {
+      clients: [ann],
+      simulation,
+    } = scene
+    const shop = new Shop(ann, simulation)
+    const revision = await now(ann)
+    await shop.begin('a', { pause: 'sleep', last: 'hold', steps })
+    const asleep = await now(ann)
+    await shop.orders.promote('a')
+    shop.start()
+    await simulation.sleep(4_000)
+    const count = async (): Promise<number> => (await ann.range({ prefix: 'shop/orders/steps/' })).count
+    const before = await count()
+    const { held, conflicts } = await ann.undo({
+      prefix,
+      revision,
+      ...(since === 'after' && { untilRevision: asleep }),
+    })
+    assert.ok((since === 'before' ? held : conflicts.length) > steps)
+    assert.equal(await count(), before)
+    shop.isOpen = true
+    await shop.stop()
+    assert.deepEqual([await shop.resume(), await shop.stored()], [[], []])
+  })
+
+for (const [title, mistake] of [
+  ['a cancelled parent returns only after its children', 'cancelled'],
+  ['a parent is rewound only after its children', 'continued'],
+] as const)
+  clusterTest(title, async ({ clients: [ann], simulation }) => {
+    const shop = new Shop(ann, simulation)
+    await shop.begin('a', { pause: 'map', last: 'sleep' })
+    const revision = await now(ann)
+    await (mistake === 'cancelled' ? shop.orders.cancel('a', { active: true }) : shop.resume())
+    const { failed, reverted } = await ann.undo({ prefix: 'shop/orders/', revision })
+    assert.equal(reverted, 0)
+    assert.match(failed[0]?.reason ?? '', /together with shop\/parts\/.* undo the queue of its children first/)
+    const keys: string[] = []
+    await ann.undo({
+      prefix,
+      revision,
+      onKey: ({ key, outcome }) => void (outcome === 'reverted' && keys.push(text(key))),
+    })
+    assert.match(keys.at(-1) ?? '', /^shop\/orders\//)
+    assert.deepEqual(await shop.resume(), ['made,made', 'after0'])
+  })
 
 clusterTest('a header does not return without its steps', async ({ clients: [ann], simulation }) => {
   const shop = new Shop(ann, simulation)

@@ -16,7 +16,7 @@ export const RUN_MUTANTS: readonly Mutant[] = [
         replacement: "['later', 'jobs', 'about'])",
       },
     ],
-    test: { file: CLEANUP, name: 'frees the steps of a' },
+    test: { file: CLEANUP, name: 'each removal frees the steps of a parent, and its children’s results' },
   },
   {
     name: 'runs-purge-leaves-steps',
@@ -28,13 +28,13 @@ export const RUN_MUTANTS: readonly Mutant[] = [
         replacement: "['later', 'about'])",
       },
     ],
-    test: { file: CLEANUP, name: 'frees the steps of a' },
+    test: { file: CLEANUP, name: 'each removal frees the steps of a parent, and its children’s results' },
   },
   {
     name: 'runs-replace-leaves-steps',
     bug: 'a replacement leaves the steps of a waiting job',
     edits: [{ file: 'src/client/queue/state/unclaimed.ts', text: "['jobs'], old.owned)", replacement: "['jobs'])" }],
-    test: { file: CLEANUP, name: 'frees the steps of a' },
+    test: { file: CLEANUP, name: 'each removal frees the steps of a parent, and its children’s results' },
   },
   {
     name: 'runs-dead-job-leaves-steps',
@@ -42,7 +42,7 @@ export const RUN_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: 'src/client/queue/state/finished.ts', text: "['dead', 'why'], owned)", replacement: "['dead', 'why'])" },
     ],
-    test: { file: CLEANUP, name: 'a dead job keeps its steps' },
+    test: { file: CLEANUP, name: 'a dead job keeps its steps until it is deleted, also under another id' },
   },
   {
     name: 'runs-results-stay',
@@ -54,7 +54,7 @@ export const RUN_MUTANTS: readonly Mutant[] = [
         replacement: 'if (isAllowed === false)',
       },
     ],
-    test: { file: CLEANUP, name: 'frees the steps of a' },
+    test: { file: CLEANUP, name: 'each removal frees the steps of a parent, and its children’s results' },
   },
   {
     name: 'runs-cancel-keeps-claim',
@@ -66,7 +66,7 @@ export const RUN_MUTANTS: readonly Mutant[] = [
         replacement: "['later', 'jobs', 'about']",
       },
     ],
-    test: { file: CLEANUP, name: 'fences a plain job' },
+    test: { file: CLEANUP, name: 'the option active fences a plain job' },
   },
   {
     name: 'runs-cancel-spares-grandchildren',
@@ -78,7 +78,7 @@ export const RUN_MUTANTS: readonly Mutant[] = [
         replacement: 'void grandchildren',
       },
     ],
-    test: { file: CLEANUP, name: 'cancels all descendants' },
+    test: { file: CLEANUP, name: 'the option active cancels all descendants, and no other job' },
   },
   {
     name: 'runs-sweep-ignores-renamed',
@@ -90,25 +90,25 @@ export const RUN_MUTANTS: readonly Mutant[] = [
         replacement: 'void renamed',
       },
     ],
-    test: { file: SWEEP, name: 'spares every run' },
+    test: { file: SWEEP, name: 'the sweep spares every run that has a job, and an application’s keys' },
   },
   {
     name: 'runs-sweep-ignores-push-time',
     bug: 'the sweep deletes the steps of a job that an older client has retried',
     edits: [{ file: 'src/client/queue/steps/sweep.ts', text: "fields['pushedMs'] === pushedMs", replacement: 'false' }],
-    test: { file: SWEEP, name: 'spares every run' },
+    test: { file: SWEEP, name: 'the sweep spares every run that has a job, and an application’s keys' },
   },
   {
     name: 'runs-sweep-takes-foreign-keys',
     bug: 'the sweep deletes an application’s keys',
     edits: [{ file: 'src/client/queue/steps/cleanup.ts', text: ' || !run.startsWith(runPrefix(id))', replacement: '' }],
-    test: { file: SWEEP, name: 'spares every run' },
+    test: { file: SWEEP, name: 'the sweep spares every run that has a job, and an application’s keys' },
   },
   {
     name: 'runs-sweep-at-first-sighting',
     bug: 'the sweep does not wait for an undo',
     edits: [{ file: 'src/client/queue/steps/sweep.ts', text: 'nowMs + SECOND_SIGHTING_MS', replacement: 'nowMs' }],
-    test: { file: SWEEP, name: 'after the first sighting' },
+    test: { file: SWEEP, name: 'the sweep spares a run whose job returns after the first sighting' },
   },
   {
     name: 'runs-undo-rewinds-active-run',
@@ -120,7 +120,7 @@ export const RUN_MUTANTS: readonly Mutant[] = [
         replacement: 'inWrites(changes)',
       },
     ],
-    test: { file: UNDO, name: 'that a worker took' },
+    test: { file: UNDO, name: 'an active run keeps its steps' },
   },
   {
     name: 'runs-undo-rewinds-unguarded',
@@ -128,19 +128,22 @@ export const RUN_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: 'src/client/undo/revert-run.ts', text: '[...unchangedJob(job), hasHeader]', replacement: '[hasHeader]' },
     ],
-    test: { file: UNDO, name: 'that a worker took' },
+    test: { file: UNDO, name: 'a large run that a worker has taken since keeps its steps' },
   },
   {
     name: 'runs-undo-parent-first',
     bug: 'an undo returns a parent before its children',
     edits: [{ file: 'src/client/undo/plan.ts', text: 'last.push(step)', replacement: 'yield step' }],
-    test: { file: UNDO, name: 'returns only after its children' },
+    test: { file: UNDO, name: 'a cancelled parent returns only after its children' },
   },
   {
     name: 'runs-restore-header-early',
     bug: 'a restore by value lets a parent resume before its children are back',
     edits: [{ file: 'src/ops/restore/space.ts', text: ' && !isRunHeader(kv)', replacement: '' }],
-    test: { file: 'src/ops/restore/runs.test.ts', name: 'only after all other keys' },
+    test: {
+      file: 'src/ops/restore/runs.test.ts',
+      name: 'a restore by value lets a run resume only after all other keys',
+    },
   },
   {
     name: 'runs-forget-steps',
@@ -150,11 +153,11 @@ export const RUN_MUTANTS: readonly Mutant[] = [
         file: 'src/client/queue/steps/journal.ts',
         text: 'this.#remember(key.slice(prefix.length), value,',
         replacement:
-          "this.#remember(key.slice(prefix.length), key.endsWith('/charge') ? { kind: 'step', state: 'running', startedMs: 0 } : value,",
+          "this.#remember(key.slice(prefix.length), key.endsWith('/reserve') ? { kind: 'step', state: 'running', startedMs: 0 } : value,",
       },
     ],
     scenario: 'steps',
-    check: 'step-twice',
+    check: 'step-replay',
     seeds: 4,
   },
   {

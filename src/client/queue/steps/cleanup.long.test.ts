@@ -19,17 +19,21 @@ const REMOVALS: Readonly<Record<string, (orders: Shop['orders'], client: Client)
   'op.replace': async (orders, client) => client.txn().do(orders.op.push({}, REPLACE)).commit(),
 }
 
-for (const [name, remove] of Object.entries(REMOVALS))
-  for (const state of ['delayed', 'waiting'])
-    clusterTest(`${name} frees the steps of a ${state} parent`, async ({ clients: [ann], simulation }) => {
-      const shop = new Shop(ann, simulation)
+clusterTest('each removal frees the steps of a parent, and its children’s results', async (scene) => {
+  const [ann] = scene.clients
+  const shop = new Shop(ann, scene.simulation)
+  for (const [name, remove] of Object.entries(REMOVALS))
+    for (const state of ['delayed', 'waiting']) {
       await shop.begin('a', { pause: 'map' })
       if (state === 'waiting') await shop.orders.promote('a')
       assert.ok((await shop.stored()).includes('parts/results'))
       if (!name.includes('replace')) await ann.maintenance.raise(FULL)
       await remove(shop.orders, ann)
-      assert.deepEqual(await shop.stored(), OF_CHILD)
-    })
+      assert.deepEqual(await shop.stored(), OF_CHILD, `${name} of a ${state} job`)
+      await ann.maintenance.disarm()
+      await shop.orders.purge()
+    }
+})
 
 clusterTest('a dead job keeps its steps until it is deleted, also under another id', async (scene) => {
   const shop = new Shop(scene.clients[0], scene.simulation)
@@ -67,18 +71,18 @@ clusterTest('only the option active cancels an active run, also in a full store'
   assert.deepEqual([await shop.stored(), await orders.counts(), await orders.delayed()], [[], EMPTY, []])
 })
 
-for (const batched of [false, true])
-  clusterTest(
-    `the option active fences a plain job${batched ? ' of a batch' : ''}`,
-    async ({ clients: [ann, bob] }) => {
-      await queueOf(ann).configure({ batched })
-      const ids = await queueOf(ann).pushMany(['active', 'waiting', 'kept'])
-      const job = await queueOf(ann).take()
-      for (const id of ids.slice(0, 2)) assert.equal(await queueOf(bob).cancel(id, { active: true }), true)
-      await assert.rejects(job.complete(queueOf(ann).op.push('effect')), { code: 'lease-lost' })
-      assert.deepEqual(await queueOf(bob).counts(), { ...EMPTY, waiting: 1 })
-    },
-  )
+for (const [title, batched] of [
+  ['the option active fences a plain job', false],
+  ['the option active fences a job of a batch', true],
+] as const)
+  clusterTest(title, async ({ clients: [ann, bob] }) => {
+    await queueOf(ann).configure({ batched })
+    const ids = await queueOf(ann).pushMany(['active', 'waiting', 'kept'])
+    const job = await queueOf(ann).take()
+    for (const id of ids.slice(0, 2)) assert.equal(await queueOf(bob).cancel(id, { active: true }), true)
+    await assert.rejects(job.complete(queueOf(ann).op.push('effect')), { code: 'lease-lost' })
+    assert.deepEqual(await queueOf(bob).counts(), { ...EMPTY, waiting: 1 })
+  })
 
 clusterTest('the option active cancels all descendants, and no other job', async ({ clients: [ann], simulation }) => {
   const shop = new Shop(ann, simulation)
