@@ -146,8 +146,20 @@ export class RunDriver {
   #warnIfUnawaited(): void {
     const { warnSparingly, records } = this.#attempt.session
     const [name] = [...this.#promises].find(([, { isAwaited }]) => !isAwaited) ?? []
-    if (name !== undefined)
-      warnSparingly('operation-dropped', `a handler of the queue ${records.name} never awaited its step ${name}`)
+    // As after `forEach(async …)`. A sleep or a wait that is left behind has merely lost a race.
+    const [unfinished] = [...this.#pending].find(([, { plan }]) => plan.kind === 'step') ?? []
+    const handler = `a handler of the queue ${records.name}`
+    if (name !== undefined) warnSparingly('operation-dropped', `${handler} never awaited its step ${name}`)
+    else if (unfinished !== undefined)
+      warnSparingly('operation-dropped', `${handler} returned during its step ${unfinished}, so no later step runs`)
+  }
+
+  /** A follow-up and a suspended job share `later/ID`, so `afterActive` cannot wait for the end of the run. */
+  #warnIfReplaceable(): void {
+    const { session, claim } = this.#attempt
+    if (claim.about?.value.afterActive !== true) return
+    const problem = `a push with afterActive replaces a suspended job of the queue ${session.records.name}`
+    session.warnSparingly('operation-dropped', `${problem}, and drops its later steps: use an ordered group instead`)
   }
 
   /** A name with a time or a random number in it repeats its step at every replay, and its wait never ends. */
@@ -285,6 +297,7 @@ export class RunDriver {
     const ending = attemptEndingOf(given)
     this.#cleanUp()
     if (given.type === 'suspend' || given.type === 'fail') this.#warnIfRenamed()
+    if (given.type === 'suspend') this.#warnIfReplaceable()
     if (given.type === 'suspend' && ending.type === 'requeue') this.#suspendedMs = world.clock.monotonicMs()
     // The attempt may be in the middle of the transition that has aborted this run.
     void Promise.resolve().then(() => {

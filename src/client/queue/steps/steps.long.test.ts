@@ -138,6 +138,23 @@ stepsTest('a missing wake-up, an untracked check and a missing await each warn',
   assert.match(warnings.join(), /only at the timeout.*reads nothing through tx.*never awaited its step nap/)
 })
 
+stepsTest('steps that a forEach leaves behind warn', async ({ simulation, warnings, ran, note, run }) => {
+  await run(async (job) => {
+    void job.step('slow', async () => simulation.sleep(100)).then(async () => note(job, 'lost'))
+    await note(job, 'awaited')
+  })
+  assert.deepEqual(ran, ['awaited'])
+  assert.match(warnings.join(), /returned during its step slow/)
+})
+
+stepsTest('a job with afterActive warns only if it is suspended', async ({ warnings, note, run }) => {
+  const debounced = { replace: true, afterActive: true }
+  await run(async (job) => note(job, 'one'), debounced)
+  assert.equal(warnings.length, 0)
+  await run(async (job) => job.sleep('nap', '5s'), debounced)
+  assert.match(warnings.join(), /afterActive replaces a suspended job/)
+})
+
 for (const cause of ['sleep', 'retry'])
   stepsTest(`a name that changes at each ${cause} warns`, async ({ warnings, note, run }) => {
     const warned: number[] = []

@@ -1,7 +1,7 @@
 /** Test helpers: a simulated queue `q`, whose job `a` runs steps. */
 import assert from 'node:assert/strict'
 import { messageOf, text } from '../../../platform/base/index.ts'
-import type { Client, Job, JobQueue, PushOptions, Tx, View, Worker, WorkOptions } from '../../index.ts'
+import type { Client, Job, JobQueue, SinglePushOptions, Tx, View, Worker, WorkOptions } from '../../index.ts'
 import { clusterTest, type Scene } from '../../simulated.testkit.ts'
 
 export type Handler = (job: Job<unknown>) => Promise<unknown>
@@ -17,10 +17,10 @@ export type StepsScene = Scene & {
   readonly note: (job: Job<unknown>, name: string) => Promise<unknown>
   readonly increment: (tx: Tx) => Promise<number>
   readonly work: (handle: Handler, options?: WorkOptions, client?: Client) => Worker
-  readonly push: (options?: PushOptions) => Promise<unknown>
+  readonly push: (options?: SinglePushOptions) => Promise<unknown>
   readonly result: () => Promise<unknown>
   /** Starts a worker, pushes the job, and resolves with its result. */
-  readonly run: (handle: Handler, options?: PushOptions) => Promise<unknown>
+  readonly run: (handle: Handler, options?: SinglePushOptions) => Promise<unknown>
   /** Writes the key `event`, and wakes the job. */
   readonly send: (value: unknown) => Promise<unknown>
   readonly waitForEvent: (job: Job<unknown>) => Promise<unknown>
