@@ -90,7 +90,8 @@ export function startTaskWorker(stage: Stage, processName: string, phase: WorkPh
       )
     // The answer to a failure may arrive after another worker has finished the job.
     const isFinished = expected?.reported === 'completed' || expected?.reported === 'dead'
-    if (expected !== undefined && type !== 'started' && type !== 'lost' && !isFinished) expected.reported = type
+    const isOutcome = type === 'completed' || type === 'failed' || type === 'dead'
+    if (expected !== undefined && isOutcome && !isFinished) expected.reported = type
   }
   const options = { concurrency: CONCURRENCY, ttlSeconds: TTL_SECONDS, onError: () => undefined, onEvent }
   const worker = tasksOf(client).work(handle, options)
