@@ -17,7 +17,7 @@ const WARNINGS = [
   ['`transform-repeats`', 'A schema’s transform changes a value each time it is read and written back.'],
   [
     '`operation-dropped`',
-    'A transaction lacks an operation that it was given, for example after a second `do`, or a job has not awaited a step.',
+    'A transaction lacks an operation that it was given, for example after a second `do`, or a job may drop steps: it has not awaited them, or `afterActive` can replace it.',
   ],
   [
     '`step-delayed`',

@@ -61,8 +61,11 @@ export type WaitForOptions = {
 
 /** A `JobQueue<T, R>` of the parent's space, as `job.map` takes it. */
 export type ChildQueue<T, R> = {
-  /** Pushes the children. */
-  readonly op: { push(value: T, options?: PushOptions): Operation<string> }
+  /** Its operations. */
+  readonly op: {
+    /** Pushes a child. */
+    push(value: T, options?: PushOptions): Operation<string>
+  }
   /** Gives the types of their values and results. */
   take(): Promise<{ readonly value: T; completeWith(result: R): Promise<void> }>
 }
