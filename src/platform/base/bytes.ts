@@ -125,6 +125,14 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   return whole
 }
 
+/** `subarray` for reading, with offsets from 0. A short array is copied, because a view would move it off V8's heap. */
+export function sliceBytes(bytes: Uint8Array, start: number, end: number = bytes.length): Uint8Array {
+  if (bytes.length > MAX_INLINE_BYTES) return bytes.subarray(start, end)
+  const slice = new Uint8Array(Math.max(0, Math.min(end, bytes.length) - start))
+  for (let i = 0; i < slice.length; i++) slice[i] = bytes[start + i] as number
+  return slice
+}
+
 export function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
   if (bytes.length < prefix.length) return false
   for (let i = 0; i < prefix.length; i++) if (bytes[i] !== prefix[i]) return false

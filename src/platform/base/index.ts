@@ -21,6 +21,7 @@ export {
   fromLatin1,
   isWellFormedText,
   latin1,
+  sliceBytes,
   startsWith,
   strictText,
   text,

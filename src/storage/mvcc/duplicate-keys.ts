@@ -5,13 +5,13 @@
  * without upper bound ("\0") is compared with nothing. The order of checks is etcd's too. Source: etcd 3.4
  * `checkIntervals` in `etcdserver/api/v3rpc/key.go`.
  */
-import { concatBytes, failure, toHex, type Failure } from '../../platform/base/index.ts'
+import { concatBytes, failure, latin1, toHex, type Failure } from '../../platform/base/index.ts'
 import type { RequestOp, TxnRequest } from '../../protocol/etcd/index.ts'
 import { createDeletions, type Deletions } from './interval-set.ts'
 
 const ZERO = new Uint8Array(1)
 
-/** The keys that a transaction branch puts (by hex encoding) and the ranges it deletes. */
+/** The keys that a transaction branch puts (in Latin-1) and the ranges it deletes. */
 type Changes = { readonly puts: Map<string, Uint8Array>; readonly deletions: Deletions }
 
 /** Returns an error for the first key that the transaction changes twice, or undefined if there is none. */
@@ -38,9 +38,9 @@ function collect(ops: readonly RequestOp[]): Changes | Failure {
   }
   for (const op of ops) {
     if (op.type !== 'put') continue
-    const hex = toHex(op.put.key)
-    if (puts.has(hex) || deletions.has(op.put.key)) return duplicate(op.put.key)
-    puts.set(hex, op.put.key)
+    const name = latin1(op.put.key)
+    if (puts.has(name) || deletions.has(op.put.key)) return duplicate(op.put.key)
+    puts.set(name, op.put.key)
   }
   return { puts, deletions }
 }
@@ -50,14 +50,14 @@ function collectNested(request: TxnRequest, puts: Map<string, Uint8Array>, delet
   if ('code' in then) return then
   const otherwise = collect(request.failure)
   if ('code' in otherwise) return otherwise
-  for (const [hex, key] of then.puts) {
-    if (puts.has(hex) || deletions.has(key)) return duplicate(key)
-    puts.set(hex, key)
+  for (const [name, key] of then.puts) {
+    if (puts.has(name) || deletions.has(key)) return duplicate(key)
+    puts.set(name, key)
   }
-  for (const [hex, key] of otherwise.puts) {
+  for (const [name, key] of otherwise.puts) {
     // Both branches may put the same key, because only one of them runs.
-    if ((puts.has(hex) && !then.puts.has(hex)) || deletions.has(key)) return duplicate(key)
-    puts.set(hex, key)
+    if ((puts.has(name) && !then.puts.has(name)) || deletions.has(key)) return duplicate(key)
+    puts.set(name, key)
   }
   for (const deletion of then.deletions.all()) deletions.add(deletion)
   for (const deletion of otherwise.deletions.all()) deletions.add(deletion)

@@ -5,7 +5,7 @@
  * would then wait behind them all. So a step takes from each lane, which is a pair of a priority and a group, and the
  * `take` claims no more jobs than every lane has had promoted. While too many lanes have due jobs, it claims none.
  */
-import { latin1 } from '../../../platform/base/index.ts'
+import { latin1, sliceBytes } from '../../../platform/base/index.ts'
 import { PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
 import { keyFits } from '../key-layout.ts'
 import { MAX_PROMOTED, MAX_TAKEN, MAX_TAKEN_BYTES } from '../limits.ts'
@@ -103,7 +103,7 @@ const dueKey = (queue: IndexedQueue, atMs: number, id: Uint8Array): Uint8Array =
 
 /** Promotes a delayed job to ready and returns its stored size. */
 function makeReady({ write, queue, timeMs }: TakeContext, item: Uint8Array): number {
-  const id = item.subarray(TIME_DIGITS + 1)
+  const id = sliceBytes(item, TIME_DIGITS + 1)
   const [due, later, jobs] = [keyOf(queue, 'due', item), keyOf(queue, 'later', id), keyOf(queue, 'jobs', id)]
   if ([due, later, jobs].some((key) => !keyFits(key) || write.hasChanged(key))) return 0
   const waiting = live(write, later)

@@ -21,7 +21,7 @@ import {
   latin1,
   readU32,
   readU53,
-  utf8,
+  sliceBytes,
   writeU32,
   writeU53,
 } from '../../../platform/base/index.ts'
@@ -36,7 +36,7 @@ import {
 } from '../../../protocol/wire/index.ts'
 import type { EngineReader, EngineWriter } from '../../engine/index.ts'
 import { IndexLists, listEnd } from './index-lists.ts'
-import type { IndexedQueue } from './indexed-queue.ts'
+import { sectionKey, type IndexedQueue, type Section } from './indexed-queue.ts'
 import { idAfter, isWide, orderOf, rankInId, rankInMetadata, TURN_BYTES, turnIn } from './job-priority.ts'
 import { groupIn } from './job-record.ts'
 import { escapedLength, keyFits, newestKey, READY_BYTES, readyKey } from '../key-layout.ts'
@@ -97,6 +97,11 @@ export class GroupIndex {
   readonly #space: SpaceId
   readonly #lists: IndexLists
   readonly #onJob: (() => void) | undefined
+  /** The last group record. Without a rate, all groups have the same. */
+  #decoded: { readonly value: Uint8Array; readonly record: GroupRecord | undefined } = {
+    value: EMPTY,
+    record: undefined,
+  }
 
   constructor(reader: EngineReader, space: SpaceId, onJob: (() => void) | undefined) {
     this.#reader = reader
@@ -125,14 +130,18 @@ export class GroupIndex {
   keyOf(queue: IndexedQueue, name: Uint8Array): GroupKey | undefined {
     const stored = this.#live(queue, 'groups', name)
     if (stored === undefined) return undefined
-    return { record: decodeGroupRecord(storedValue(stored)), turn: turnAt(storedMain(stored), storedSub(stored)) }
+    const value = storedValue(stored)
+    if (!equalBytes(value, this.#decoded.value)) this.#decoded = { value, record: decodeGroupRecord(value) }
+    return { record: this.#decoded.record, turn: turnAt(storedMain(stored), storedSub(stored)) }
   }
 
   /** The ids of a group's first ready jobs: those with a slot, then by priority, then FIFO. */
   readyJobs(queue: IndexedQueue, name: Uint8Array, most: number): readonly Uint8Array[] {
     const list = this.#key(queue, 'ready', name, END)
+    const first = most === 1 ? this.#lists.first(list) : undefined
+    if (first !== undefined) return [idAfter(sliceBytes(first, list.length + 1))]
     const ids: Uint8Array[] = []
-    this.#lists.visit(list, (key) => ids.push(idAfter(key.subarray(list.length + 1))) < most)
+    this.#lists.visit(list, (key) => ids.push(idAfter(sliceBytes(key, list.length + 1))) < most)
     return ids
   }
 
@@ -157,25 +166,25 @@ export class GroupIndex {
     timeMs: number,
     visit: (name: Uint8Array, list: number) => boolean,
   ): number {
-    this.#lists.visit(this.#key(queue, 'runnable'), (key) => visit(key.subarray(READY_BYTES + TURN_BYTES), 0))
+    this.#lists.visit(this.#key(queue, 'runnable'), (key) => visit(sliceBytes(key, READY_BYTES + TURN_BYTES), 0))
     const full = this.#key(queue, 'full')
     const stillFull = concurrency === undefined ? listEnd(full) : concatBytes([full, u32(concurrency + 1)])
-    this.#scan(full, stillFull, (key) => visit(key.subarray(READY_BYTES + COUNT_BYTES), 1))
+    this.#scan(full, stillFull, (key) => visit(sliceBytes(key, READY_BYTES + COUNT_BYTES), 1))
 
     const throttled = this.#key(queue, 'throttled')
     const nameAt = READY_BYTES + RATE_BYTES + TIME_BYTES
     const current = rate === undefined ? throttled : concatBytes([throttled, rateBytes(rate)])
     // Groups that were throttled under another rate must be judged again.
     this.#scan(rate === undefined ? throttled : listEnd(current), listEnd(throttled), (key) =>
-      visit(key.subarray(nameAt), 2),
+      visit(sliceBytes(key, nameAt), 2),
     )
     if (rate === undefined) return Infinity
-    this.#scan(throttled, current, (key) => visit(key.subarray(nameAt), 2))
+    this.#scan(throttled, current, (key) => visit(sliceBytes(key, nameAt), 2))
     let nextMs = Infinity
     this.#lists.visit(current, (key) => {
       const untilMs = readU53(key, READY_BYTES + RATE_BYTES)
       if (untilMs > timeMs) nextMs = untilMs
-      return untilMs <= timeMs && visit(key.subarray(nameAt), 3)
+      return untilMs <= timeMs && visit(sliceBytes(key, nameAt), 3)
     })
     return nextMs
   }
@@ -183,7 +192,7 @@ export class GroupIndex {
   /** Visits the groups that have a key but no started or ready job, by the time at which that key expires. */
   visitIdle(queue: IndexedQueue, visit: (name: Uint8Array, expiresMs: number) => boolean): void {
     this.#lists.visit(this.#key(queue, 'idle'), (key) =>
-      visit(key.subarray(READY_BYTES + TIME_BYTES), readU53(key, READY_BYTES)),
+      visit(sliceBytes(key, READY_BYTES + TIME_BYTES), readU53(key, READY_BYTES)),
     )
   }
 
@@ -205,7 +214,7 @@ export class GroupIndex {
   /** The name of one of an application's own keys under `groups/`, if it has any. */
   firstForeign(queue: IndexedQueue): Uint8Array | undefined {
     let name: Uint8Array | undefined
-    this.#lists.visit(this.#key(queue, 'foreign'), (key) => ((name = key.subarray(READY_BYTES)), false))
+    this.#lists.visit(this.#key(queue, 'foreign'), (key) => ((name = sliceBytes(key, READY_BYTES)), false))
     return name
   }
 
@@ -348,14 +357,13 @@ export class GroupIndex {
 
   #firstRevision(queue: IndexedQueue, name: Uint8Array): Uint8Array {
     const list = this.#key(queue, 'ready', name, END)
-    let turn = turnAt(0, 0)
-    this.#lists.visit(list, (key) => ((turn = turnIn(key.subarray(list.length + 1))), false))
-    return turn
+    const first = this.#lists.first(list)
+    return first === undefined ? turnAt(0, 0) : turnIn(sliceBytes(first, list.length + 1))
   }
 
   #summary(queue: IndexedQueue, name: Uint8Array): Summary | undefined {
     const record = this.#reader.get(this.#key(queue, 'summaries', name))
-    return record && { counts: countsIn(record), filed: record.subarray(SUMMARY_BYTES) }
+    return record && { counts: countsIn(record), filed: sliceBytes(record, SUMMARY_BYTES) }
   }
 
   #addTotals(writer: EngineWriter, queue: IndexedQueue, moreActive: number, moreGroups: number): void {
@@ -369,27 +377,39 @@ export class GroupIndex {
     cursor.close()
   }
 
-  #live({ prefix }: IndexedQueue, section: string, id: Uint8Array): Uint8Array | undefined {
-    const key = concatBytes([prefix, utf8(`${section}/`), id])
+  #live({ prefix }: IndexedQueue, section: Section, id: Uint8Array): Uint8Array | undefined {
+    const key = sectionKey(prefix, section, id)
     const stored = keyFits(key) ? this.#reader.get(newestKey(this.#space, key)) : undefined
     return stored === undefined || isTombstone(stored) ? undefined : stored
   }
 
   #key({ number }: IndexedQueue, list: keyof typeof LIST, ...parts: readonly Uint8Array[]): Uint8Array {
-    return concatBytes([readyKey(this.#space, number, LIST[list], 0), ...parts])
+    let sizeBytes = 0
+    for (const part of parts) sizeBytes += part.length
+    const key = readyKey(this.#space, number, LIST[list], sizeBytes)
+    let at = READY_BYTES
+    for (const part of parts) {
+      key.set(part, at)
+      at += part.length
+    }
+    return key
   }
 }
 
 export function turnAt(revision: number, sub: number): Uint8Array {
-  return concatBytes([u53(revision), u32(sub)])
+  const turn = new Uint8Array(TURN_BYTES)
+  writeU53(turn, 0, revision)
+  writeU32(turn, TIME_BYTES, sub)
+  return turn
 }
 
 const rankOf = (member: Uint8Array): number => (member[1] === WIDE ? readU32(member, GROUP_AT) : (member[1] as number))
-const groupOf = (member: Uint8Array): Uint8Array => member.subarray(GROUP_AT + (member[1] === WIDE ? COUNT_BYTES : 0))
+const groupOf = (member: Uint8Array): Uint8Array =>
+  sliceBytes(member, GROUP_AT + (member[1] === WIDE ? COUNT_BYTES : 0))
 
 function placeInGroup(member: Uint8Array): Uint8Array {
-  if (member[1] !== WIDE) return member.subarray(0, ORDER_BYTES)
-  return concatBytes([member.subarray(0, 1), orderOf(rankOf(member), member.subarray(2, ORDER_BYTES))])
+  if (member[1] !== WIDE) return sliceBytes(member, 0, ORDER_BYTES)
+  return concatBytes([sliceBytes(member, 0, 1), orderOf(rankOf(member), sliceBytes(member, 2, ORDER_BYTES))])
 }
 
 function countsIn(summary: Uint8Array | undefined): GroupCounts {

@@ -10,6 +10,8 @@ const MAX_CACHED_FRONTS = 10_000
 
 /** A `take` reads its jobs, and counts a few more. */
 const EXPECTED_KEYS = 40
+/** The store may still have the previous front. */
+const EXPECTED_FOR_FIRST = 2
 
 export function listEnd(list: Uint8Array): Uint8Array {
   const end = new Uint8Array(list)
@@ -37,6 +39,15 @@ export class IndexLists {
     this.#fronts.set(name, more ? cursor.key : end)
     while (more && visit(cursor.key)) more = cursor.next()
     cursor.close()
+  }
+
+  /** A list's first key. While the cached front exists, that needs no cursor. */
+  first(list: Uint8Array): Uint8Array | undefined {
+    const front = this.#fronts.get(latin1(list))
+    if (front !== undefined && front.length > list.length && this.#reader.get(front) !== undefined) return front
+    let first: Uint8Array | undefined
+    this.visit(list, (key) => ((first = key), false), EXPECTED_FOR_FIRST)
+    return first
   }
 
   /** Returns what follows `list` in its first `most` keys from `list + from` on. */

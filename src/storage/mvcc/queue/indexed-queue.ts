@@ -73,6 +73,18 @@ export const SECTIONS: Readonly<Record<Section, Uint8Array>> = {
   timetable: utf8('/timetable/'),
   bullmq: utf8('/bullmq/'),
 }
+
+/** `NAME/SECTION/ID`. `prefix` ends with the slash with which a section's bytes begin. */
+export function sectionKey(prefix: Uint8Array, section: Section, id: Uint8Array): Uint8Array {
+  const name = SECTIONS[section]
+  const idAt = prefix.length - 1 + name.length
+  const key = new Uint8Array(idAt + id.length)
+  key.set(name, prefix.length - 1)
+  key.set(prefix)
+  key.set(id, idAt)
+  return key
+}
+
 const BY_FIRST_LETTER: ReadonlyMap<number | undefined, readonly Section[]> = groupBy(
   Object.keys(SECTIONS) as Section[],
   (name) => SECTIONS[name][1],

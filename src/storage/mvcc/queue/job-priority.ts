@@ -5,10 +5,19 @@
  * and pushes to the front came later, and must sort among those keys without changing them. They have a wide rank, and
  * the key `BAND 0 RANK REVISION SUB`: no job has revision 0, so it precedes all jobs of the narrow rank `BAND`.
  */
-import { concatBytes, documentText, latin1, readU53, writeU32, writeU53 } from '../../../platform/base/index.ts'
+import {
+  concatBytes,
+  documentText,
+  latin1,
+  readU53,
+  sliceBytes,
+  writeU32,
+  writeU53,
+} from '../../../platform/base/index.ts'
 import { MAX_NARROW_PRIORITY, MAX_PRIORITY, originOf } from '../../../protocol/wire/index.ts'
 import { READY_BYTES } from '../key-layout.ts'
 import { storedValue } from '../version-encoding.ts'
+import { mentions } from './job-record.ts'
 
 export const NO_PRIORITY = 9
 
@@ -24,6 +33,7 @@ const FIRST_WIDE = 32
 
 /** Client-generated ids of jobs with a priority: `!0` is the highest, `~9` the lowest. */
 const WITH_PRIORITY = /^[!~]\d{17}-[0-9a-f]{16}$/
+const MAY_HAVE_RANK = /priority|front|\\/
 
 export function rankInId(id: Uint8Array): number {
   const text = latin1(id)
@@ -34,7 +44,7 @@ export function rankInId(id: Uint8Array): number {
 
 /** Reads the stored version of `about/ID`, which clients write and which is therefore untrusted. */
 export function rankInMetadata(about: Uint8Array | undefined, mayBeWide: boolean): number {
-  if (about === undefined) return NO_PRIORITY
+  if (about === undefined || !mentions(about, MAY_HAVE_RANK)) return NO_PRIORITY
   try {
     const fields = JSON.parse(documentText(storedValue(about))) as Partial<Record<'priority' | 'front', unknown>>
     const given = fields.priority
@@ -69,19 +79,19 @@ export function orderOf(rank: number, turn: Uint8Array): Uint8Array {
 
 /** An entry of the list of free jobs, at another rank. */
 export function withRank(freeKey: Uint8Array, rank: number): Uint8Array {
-  const order = freeKey.subarray(READY_BYTES)
-  return concatBytes([freeKey.subarray(0, READY_BYTES), orderOf(rank, turnIn(order)), idAfter(order)])
+  const order = sliceBytes(freeKey, READY_BYTES)
+  return concatBytes([sliceBytes(freeKey, 0, READY_BYTES), orderOf(rank, turnIn(order)), idAfter(order)])
 }
 
 const isWideOrder = (order: Uint8Array): boolean => readU53(order, 1) === 0
 
 /** The id that follows a sort key. */
 export const idAfter = (order: Uint8Array): Uint8Array =>
-  order.subarray(isWideOrder(order) ? ORDER_BYTES + TURN_BYTES : ORDER_BYTES)
+  sliceBytes(order, isWideOrder(order) ? ORDER_BYTES + TURN_BYTES : ORDER_BYTES)
 
 export function turnIn(order: Uint8Array): Uint8Array {
-  if (!isWideOrder(order)) return order.subarray(1, ORDER_BYTES)
-  const turn = order.subarray(ORDER_BYTES, ORDER_BYTES + TURN_BYTES)
+  if (!isWideOrder(order)) return sliceBytes(order, 1, ORDER_BYTES)
+  const turn = sliceBytes(order, ORDER_BYTES, ORDER_BYTES + TURN_BYTES)
   const isFront = (order[ORDER_BYTES - 1] as number) % 2 === 0
   return isFront ? inverted(turn) : turn
 }

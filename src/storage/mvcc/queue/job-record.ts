@@ -1,5 +1,5 @@
 /** Reads and rewrites a job's metadata, `about/ID`. Clients write it, so it is untrusted. */
-import { utf8 } from '../../../platform/base/index.ts'
+import { latin1, utf8 } from '../../../platform/base/index.ts'
 import type { JobDefaults } from '../../../protocol/wire/index.ts'
 import { DEFAULT_NAMES, escapeGroup, isGroupName, isJobMetadata, jsonObjectIn } from '../../../protocol/wire/index.ts'
 import { storedLayout, storedValue } from '../version-encoding.ts'
@@ -22,9 +22,18 @@ function isWithinDepth(value: unknown, depth: number): boolean {
 export const firstRecord = (defaults: JobDefaults | undefined): Uint8Array =>
   utf8(JSON.stringify({ ...BUILT_IN, ...defaults }))
 
+/** Tests the text of stored metadata, which is much cheaper than parsing it. A JSON escape could spell any word. */
+export function mentions(about: Uint8Array, words: RegExp): boolean {
+  const { valueFrom, valueEnd } = storedLayout(about)
+  return valueEnd > valueFrom && words.test(latin1(about, valueEnd, valueFrom))
+}
+
+const MAY_HAVE_TIME = /atMs|\\/
+
 /** The job's earliest start time. */
 export function notBefore(about: Uint8Array | undefined): number {
-  const atMs = about && jsonObjectIn(storedValue(about))?.['atMs']
+  if (about === undefined || !mentions(about, MAY_HAVE_TIME)) return 0
+  const atMs = jsonObjectIn(storedValue(about))?.['atMs']
   return typeof atMs === 'number' && atMs < MAX_TIME_MS ? atMs : 0
 }
 

@@ -7,15 +7,24 @@
  * Most jobs have neither a priority nor a group. Their lane has no head, and their metadata is not parsed.
  */
 import type { SpaceId } from '../../../platform/base/index.ts'
-import { concatBytes, crc32, EMPTY, equalBytes, latin1, utf8, writeU32 } from '../../../platform/base/index.ts'
+import {
+  concatBytes,
+  crc32,
+  EMPTY,
+  equalBytes,
+  latin1,
+  sliceBytes,
+  utf8,
+  writeU32,
+} from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../engine/index.ts'
 import { isGeneratedId } from '../../../protocol/wire/index.ts'
 import { keyFits, newestKey, READY_BYTES, readyKey } from '../key-layout.ts'
 import { isTombstone, storedValue } from '../version-encoding.ts'
 import { IndexLists } from './index-lists.ts'
-import { DUE_ITEM, SECTIONS, TIME_DIGITS, type IndexedQueue, type QueueKey } from './indexed-queue.ts'
+import { DUE_ITEM, sectionKey, TIME_DIGITS, type IndexedQueue, type QueueKey } from './indexed-queue.ts'
 import { NO_PRIORITY, rankInId, rankInMetadata } from './job-priority.ts'
-import { groupIn, notBefore } from './job-record.ts'
+import { groupIn, mentions, notBefore } from './job-record.ts'
 
 /** The numbers are stored in engine keys, and continue those of the other parts. */
 const LIST = { lanes: 27, heads: 30 } as const
@@ -47,7 +56,7 @@ export class LaneIndex {
   ): void {
     if (section === 'about') return this.#followMetadata(writer, queue, id, from, to)
     if (section !== 'due' || (from === undefined) === (to === undefined) || !DUE_ITEM.test(latin1(id))) return undefined
-    const lane = laneOf(id, this.#live(queue, 'about', id.subarray(TIME_DIGITS + 1)))
+    const lane = laneOf(id, this.#live(queue, 'about', sliceBytes(id, TIME_DIGITS + 1)))
     return this.#file(writer, queue, { lane, item: id }, to !== undefined)
   }
 
@@ -55,7 +64,7 @@ export class LaneIndex {
   dueLanes(queue: IndexedQueue, timeMs: number, most: number): readonly Uint8Array[] {
     const lanes: Uint8Array[] = []
     this.#lists.visit(this.#key(queue, 'heads'), (key) => {
-      const head = key.subarray(READY_BYTES)
+      const head = sliceBytes(key, READY_BYTES)
       return dueMsOf(head) <= timeMs && lanes.push(head.subarray(TIME_DIGITS)) < most
     })
     return lanes.length > 0 && this.dueJobs(queue, PLAIN_LANE, timeMs, 1).length > 0 ? [PLAIN_LANE, ...lanes] : lanes
@@ -65,7 +74,7 @@ export class LaneIndex {
   dueJobs(queue: IndexedQueue, lane: Uint8Array, timeMs: number, most: number): readonly Uint8Array[] {
     const items: Uint8Array[] = []
     const add = (key: Uint8Array): boolean => {
-      const item = key.subarray(READY_BYTES + LANE_BYTES)
+      const item = sliceBytes(key, READY_BYTES + LANE_BYTES)
       return dueMsOf(item) <= timeMs && items.push(item) < most
     }
     this.#lists.visit(this.#key(queue, 'lanes', lane), add, most)
@@ -103,7 +112,7 @@ export class LaneIndex {
     if (!hasHead || (before !== undefined && dueMsOf(before) < dueMsOf(item))) return
     const now = isAdded ? item : this.#first(queue, lane)
     if (before !== undefined && now !== undefined && dueMsOf(before) === dueMsOf(now)) return
-    const headOf = (first: Uint8Array): Uint8Array => this.#key(queue, 'heads', first.subarray(0, TIME_DIGITS), lane)
+    const headOf = (first: Uint8Array): Uint8Array => this.#key(queue, 'heads', sliceBytes(first, 0, TIME_DIGITS), lane)
     if (before !== undefined) writer.remove(headOf(before))
     if (now !== undefined) this.#lists.put(writer, headOf(now), READY_BYTES)
   }
@@ -113,7 +122,7 @@ export class LaneIndex {
   }
 
   #live({ prefix }: IndexedQueue, section: 'about' | 'due', id: Uint8Array): Uint8Array | undefined {
-    const key = concatBytes([prefix, SECTIONS[section].subarray(1), id])
+    const key = sectionKey(prefix, section, id)
     const stored = keyFits(key) ? this.#reader.get(newestKey(this.#space, key)) : undefined
     return stored === undefined || isTombstone(stored) ? undefined : stored
   }
@@ -140,12 +149,12 @@ const dueMsOf = (item: Uint8Array): number => Number(latin1(item, TIME_DIGITS))
 
 /** The due time in metadata that may have a priority or a group, or else 0. */
 function placedMs(about: Uint8Array | undefined): number {
-  return about !== undefined && MAY_HAVE_PLACE.test(latin1(storedValue(about))) ? notBefore(about) : 0
+  return about !== undefined && mentions(about, MAY_HAVE_PLACE) ? notBefore(about) : 0
 }
 
 /** Metadata counts only for the entry of its own due time, which is the one that a change of it can find. */
 function laneOf(item: Uint8Array, stored: Uint8Array | undefined): Uint8Array {
-  const id = item.subarray(TIME_DIGITS + 1)
+  const id = sliceBytes(item, TIME_DIGITS + 1)
   const atMs = placedMs(stored)
   const about = atMs > 0 && Math.ceil(atMs) === dueMsOf(item) ? stored : undefined
   const rank = about === undefined || isGeneratedId(latin1(id)) ? rankInId(id) : rankInMetadata(about, true)

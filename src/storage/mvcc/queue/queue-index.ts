@@ -35,6 +35,7 @@ import {
   latin1,
   memoizeRecent,
   readU53,
+  sliceBytes,
   startsWith,
   strictText,
   utf8,
@@ -60,7 +61,7 @@ import { storedBatch, storedSegment } from './stored-jobs.ts'
 import { FinishedIndex } from './finished-index.ts'
 import { GroupIndex } from './group-index.ts'
 import type { IndexedQueue, QueueKey, Section } from './indexed-queue.ts'
-import { DUE_ITEM, isBackfilling, lacksRanks, sectionAt, SECTIONS } from './indexed-queue.ts'
+import { DUE_ITEM, isBackfilling, lacksRanks, sectionAt, sectionKey, SECTIONS } from './indexed-queue.ts'
 import { LaneIndex } from './lane-index.ts'
 import { Neighbours } from './neighbours.ts'
 import { IndexLists } from './index-lists.ts'
@@ -185,8 +186,10 @@ export class QueueIndex {
     for (let at = key.indexOf(SLASH); at >= 0; at = key.indexOf(SLASH, at + 1)) {
       const section = sectionAt(key, at)
       if (section === undefined) continue
-      const queue = this.#findPrefix(key.subarray(0, at + 1))
-      const id = key.subarray(at + SECTIONS[section].length)
+      const last = this.#last
+      const isOfLast = last?.prefix.length === at + 1 && startsWith(key, last.prefix)
+      const queue = isOfLast ? last : this.#findPrefix(sliceBytes(key, 0, at + 1))
+      const id = sliceBytes(key, at + SECTIONS[section].length)
       if (queue !== undefined && id.length > 0) visit({ queue, section, id })
     }
   }
@@ -199,8 +202,8 @@ export class QueueIndex {
   claimedBy(key: Uint8Array): readonly { readonly queue: IndexedQueue; readonly id: Uint8Array }[] {
     const found: { queue: IndexedQueue; id: Uint8Array }[] = []
     for (let at = key.indexOf(SLASH); at >= 0; at = key.indexOf(SLASH, at + 1)) {
-      const queue = sectionAt(key, at) === 'claims' ? this.#findPrefix(key.subarray(0, at + 1)) : undefined
-      if (queue !== undefined) found.push({ queue, id: key.subarray(at + SECTIONS.claims.length) })
+      const queue = sectionAt(key, at) === 'claims' ? this.#findPrefix(sliceBytes(key, 0, at + 1)) : undefined
+      if (queue !== undefined) found.push({ queue, id: sliceBytes(key, at + SECTIONS.claims.length) })
     }
     return found
   }
@@ -209,7 +212,7 @@ export class QueueIndex {
   workedBy(key: Uint8Array, lease: bigint): IndexedQueue | undefined {
     const at = key.length - LEASE_DIGITS - SECTIONS.workers.length
     if (at < 0 || sectionAt(key, at) !== 'workers') return undefined
-    const queue = this.#findPrefix(key.subarray(0, at + 1))
+    const queue = this.#findPrefix(sliceBytes(key, 0, at + 1))
     return queue?.seesPacked === true && latin1(key).endsWith(leaseName(lease)) ? queue : undefined
   }
 
@@ -269,7 +272,7 @@ export class QueueIndex {
   visit({ number }: IndexedQueue, list: QueueList, visit: (item: Uint8Array, order: Uint8Array) => boolean): void {
     const hasOrder = list === 'free' || list === 'segments'
     this.#lists.visit(readyKey(this.#space, number, LIST[list], 0), (key) => {
-      const order = key.subarray(READY_BYTES)
+      const order = sliceBytes(key, READY_BYTES)
       return visit(hasOrder ? idAfter(order) : order, order)
     })
   }
@@ -517,7 +520,7 @@ export class QueueIndex {
       if (now !== undefined) this.#put(writer, now)
       return
     }
-    const lease = id.subarray(0, LEASE_DIGITS)
+    const lease = sliceBytes(id, 0, LEASE_DIGITS)
     const worker = this.#newest(queue, 'workers', lease)
     const isAlive =
       worker !== undefined && storedLease(worker) !== 0n && leaseName(storedLease(worker)) === latin1(lease)
@@ -539,7 +542,7 @@ export class QueueIndex {
   }
 
   #newest({ prefix }: IndexedQueue, section: Section, id: Uint8Array): Uint8Array | undefined {
-    return this.#live(concatBytes([prefix, SECTIONS[section].subarray(1), id]))
+    return this.#live(sectionKey(prefix, section, id))
   }
 
   #live(key: Uint8Array): Uint8Array | undefined {

@@ -4,7 +4,7 @@ import { PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
 import type { PackedJob } from '../../../protocol/wire/index.ts'
 import { firstRecord } from './job-record.ts'
 import { keyFits } from '../key-layout.ts'
-import type { IndexedQueue } from './indexed-queue.ts'
+import { sectionKey, type IndexedQueue } from './indexed-queue.ts'
 import type { QueueIndex } from './queue-index.ts'
 import { isTombstone } from '../version-encoding.ts'
 import type { Write } from '../write.ts'
@@ -44,7 +44,7 @@ const CURSOR = utf8('cursor')
 export const queueNamed = (name: Uint8Array): Queue => ({ prefix: concatBytes([name, utf8('/')]) })
 
 export function keyOf({ prefix }: Queue, section: QueueSection, id: Uint8Array | string): Uint8Array {
-  return concatBytes(typeof id === 'string' ? [prefix, utf8(`${section}/${id}`)] : [prefix, utf8(`${section}/`), id])
+  return sectionKey(prefix, section, typeof id === 'string' ? utf8(id) : id)
 }
 
 export const settingsKey = ({ prefix }: Queue): Uint8Array => concatBytes([prefix, utf8('settings')])
