@@ -71,10 +71,19 @@ export class OrderedMap<V> implements MapReader<V> {
   private leafFor(key: Uint8Array): number {
     let low = 0
     let high = this.leaves.length - 1
+    let lowShared = 0
+    let highShared = 0
     while (low < high) {
       const middle = (low + high + 1) >> 1
-      if (compareBytes((this.leaves[middle] as Leaf<V>).keys[0] as Uint8Array, key) <= 0) low = middle
-      else high = middle - 1
+      const first = (this.leaves[middle] as Leaf<V>).keys[0] as Uint8Array
+      const shared = sharedLength(first, key, Math.min(lowShared, highShared))
+      if (isLess(key, first, shared)) {
+        high = middle - 1
+        highShared = shared
+      } else {
+        low = middle
+        lowShared = shared
+      }
     }
     return low
   }
@@ -232,13 +241,37 @@ function slotNear(keys: readonly Uint8Array[], from: number, key: Uint8Array, is
   return undefined
 }
 
+/**
+ * The length of the longest common prefix, which is at least `known`. In a binary search, every key between the bounds has
+ * the prefix that both bounds share with the wanted key.
+ */
+function sharedLength(a: Uint8Array, b: Uint8Array, known: number): number {
+  const end = Math.min(a.length, b.length)
+  let at = known
+  while (at < end && a[at] === b[at]) at++
+  return at
+}
+
+function isLess(a: Uint8Array, b: Uint8Array, shared: number): boolean {
+  return shared < b.length && (shared === a.length || (a[shared] as number) < (b[shared] as number))
+}
+
 function lowerBound(keys: readonly Uint8Array[], key: Uint8Array): number {
   let low = 0
   let high = keys.length
+  let lowShared = 0
+  let highShared = 0
   while (low < high) {
     const middle = (low + high) >> 1
-    if (compareBytes(keys[middle] as Uint8Array, key) < 0) low = middle + 1
-    else high = middle
+    const other = keys[middle] as Uint8Array
+    const shared = sharedLength(other, key, Math.min(lowShared, highShared))
+    if (isLess(other, key, shared)) {
+      low = middle + 1
+      lowShared = shared
+    } else {
+      high = middle
+      highShared = shared
+    }
   }
   return low
 }
