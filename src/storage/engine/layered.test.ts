@@ -18,6 +18,19 @@ async function on(body: (bench: Bench, disk: TestDisk) => Promise<void>): Promis
 const asked = (bench: Bench, start: (done: (result: Result<void>) => void) => void): Promise<Result<void>> =>
   bench.wait<Result<void>>(start)
 
+test('a key that has been read is gone once its group is erased', () =>
+  on(async (bench) => {
+    const engine = await opened(bench)
+    const read = (): string => text(engine.get(utf8('b')) ?? utf8('missing'))
+    assert.equal(read(), 'missing')
+    apply(engine, 1, { b: 'written' })
+    assert.equal(read(), 'written')
+    await restore(bench, engine, 'b', 'c', { b: 'restored' }, 2)
+    assert.equal(read(), 'restored')
+    await bench.wait<void>((done) => engine.erase(G1, utf8('b'), utf8('c'), done))
+    assert.equal(read(), 'missing')
+  }))
+
 test('on a full disk checkpoints fail and are retried, reads continue, and nothing is lost or reordered', () =>
   on(async (bench, disk) => {
     const said: boolean[] = []

@@ -4,13 +4,14 @@
  * the frozen one and the store.
  */
 import type { Result, Writable } from '../../platform/base/index.ts'
-import { invariant, labChecksEnabled, logIndex, ok } from '../../platform/base/index.ts'
+import { equalBytes, invariant, labChecksEnabled, logIndex, ok } from '../../platform/base/index.ts'
 import type { Store, StoreView, World } from '../../platform/world/index.ts'
-import { createCheckpoints } from './checkpoints.ts'
+import { createCheckpoints, type Checkpoints } from './checkpoints.ts'
 import { MergedCursor } from './merged-cursor.ts'
 import type { Overlay } from './overlay.ts'
 import { readRecords } from './metadata.ts'
-import { createRestores } from './restores.ts'
+import { ReadCache } from './read-cache.ts'
+import { createRestores, type Restores } from './restores.ts'
 import { slotRangesOf, type Routes, slotOf } from './routes.ts'
 import { storeCursor } from './store-cursor.ts'
 import type { Engine, EngineOptions, EngineReader, EngineSnapshot, EngineWriter } from './types.ts'
@@ -53,6 +54,50 @@ function readerOver(store: Store, { layers, routes, generation, version, view }:
       )
     },
   }
+}
+
+const isSameValue = (a: Uint8Array | undefined, b: Uint8Array | undefined): boolean =>
+  a === b || (a !== undefined && b !== undefined && equalBytes(a, b))
+
+/** Reads and writes the newest state. Point reads go through a cache, which lasts as long as the layers do. */
+function liveAccess(
+  store: Store,
+  checkpoints: Checkpoints,
+  restores: Restores,
+): { readonly reader: EngineReader; readonly writer: EngineWriter } {
+  const uncached = readerOver(store, {
+    layers: () =>
+      checkpoints.frozen === undefined ? [checkpoints.fresh.map] : [checkpoints.fresh.map, checkpoints.frozen.map],
+    routes: () => restores.routes,
+    generation: () => checkpoints.generation,
+    version: () => checkpoints.fresh.map.version,
+    view: undefined,
+  })
+  const cache = new ReadCache((key) => uncached.get(key))
+  let cachedGeneration = checkpoints.generation
+  const get = (key: Uint8Array): Uint8Array | undefined => {
+    // The store then changes in ways that no memtable hides. Both end with a new generation.
+    if (checkpoints.frozen?.hasHiddenWrites === true || restores.isSwappingAny()) return uncached.get(key)
+    if (cachedGeneration !== checkpoints.generation) cache.clear()
+    cachedGeneration = checkpoints.generation
+    const value = cache.get(key)
+    if (labChecksEnabled()) invariant(isSameValue(value, uncached.get(key)), 'read-cache-current')
+    return value
+  }
+  const write = (key: Uint8Array, value: Uint8Array | undefined): void => {
+    checkpoints.fresh.write(key, value)
+    cache.update(key, value)
+  }
+  const writer: EngineWriter = {
+    put(key, value) {
+      invariant(key.length > 0 && key.length <= store.maxKeyBytes, 'engine-key-size', () => `${key.length} bytes`)
+      write(key, value)
+    },
+    remove: (key) => write(key, undefined),
+    discard: (key) => checkpoints.fresh.discard(key),
+    note: (key, value) => checkpoints.fresh.commit(key, value),
+  }
+  return { reader: { ...uncached, get }, writer }
 }
 
 /** Opens the engine. `path` names the store in messages. Failures: engine-damaged, data-newer. */
@@ -105,24 +150,7 @@ export function openLayeredEngine(world: World, options: EngineOptions, store: S
     },
   })
 
-  const writer: EngineWriter = {
-    put(key, value) {
-      invariant(key.length > 0 && key.length <= store.maxKeyBytes, 'engine-key-size', () => `${key.length} bytes`)
-      checkpoints.fresh.write(key, value)
-    },
-    remove: (key) => checkpoints.fresh.write(key, undefined),
-    discard: (key) => checkpoints.fresh.discard(key),
-    note: (key, value) => checkpoints.fresh.commit(key, value),
-  }
-
-  const reader = readerOver(store, {
-    layers: () =>
-      checkpoints.frozen === undefined ? [checkpoints.fresh.map] : [checkpoints.fresh.map, checkpoints.frozen.map],
-    routes: () => restores.routes,
-    generation: () => checkpoints.generation,
-    version: () => checkpoints.fresh.map.version,
-    view: undefined,
-  })
+  const { reader, writer } = liveAccess(store, checkpoints, restores)
 
   const engine: Writable<Engine> = {
     maxKeyBytes: store.maxKeyBytes,

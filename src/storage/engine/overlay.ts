@@ -31,6 +31,8 @@ export class Overlay {
   readonly map: OrderedMap<Uint8Array | undefined> = new OrderedMap()
   readonly segments: Segment[] = []
   sizeBytes = 0
+  /** Whether it has writes that readers see only once the store has them. */
+  hasHiddenWrites = false
   /** The position of each key's latest write in the last segment. Earlier segments stay whole: each is a crash point. */
   private readonly positions = new Map<Uint8Array, number>()
   private last: Segment = this.open()
@@ -50,11 +52,16 @@ export class Overlay {
       values[position] = undefined
     }
     this.positions.set(ownKey, keys.length)
-    this.commit(ownKey, value)
+    this.append(ownKey, value)
   }
 
   /** Queues a write for the next checkpoint only. Reads from the memtable do not see it. */
   commit(key: Uint8Array, value: Uint8Array | undefined): void {
+    this.hasHiddenWrites = true
+    this.append(key, value)
+  }
+
+  private append(key: Uint8Array, value: Uint8Array | undefined): void {
     const { last } = this
     last.keys.push(key)
     last.values.push(value)
@@ -63,6 +70,7 @@ export class Overlay {
 
   discard(key: Uint8Array): void {
     const { last } = this
+    this.hasHiddenWrites = true
     let run = last.keys.at(-1)
     if (!(run instanceof DiscardedKeys) || !run.hasRoomFor(key)) {
       run = new DiscardedKeys()

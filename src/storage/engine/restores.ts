@@ -30,6 +30,7 @@ export interface Restores {
   erase(group: GroupId, start: Uint8Array, end: Uint8Array, done: () => void): void
   /** Whether a restore of this group is being swapped in, or the group is being erased. */
   isSwapping(group: GroupId): boolean
+  isSwappingAny(): boolean
   close(): void
 }
 
@@ -71,6 +72,7 @@ export function createRestores(
     open: (group, start, end) => open(state, group, start, end),
     erase: (group, start, end, done) => erase(state, group, { start, end }, done),
     isSwapping: (group) => state.swapping.has(group),
+    isSwappingAny: () => state.swapping.size > 0,
     close: () => cleaner.close(),
   }
 }

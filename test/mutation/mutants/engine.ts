@@ -9,6 +9,21 @@ export const ENGINE_MUTANTS: readonly Mutant[] = [
     test: { file: 'src/storage/engine/overlay.test.ts', name: 'a write replaces none of another commit' },
   },
   {
+    name: 'read-cache-outlives-erase',
+    bug: 'cached reads survive a restore or an erased group',
+    edits: [
+      {
+        file: 'src/storage/engine/layered.ts',
+        text: 'checkpoints.generation) cache.clear()',
+        replacement: 'checkpoints.generation) void cache',
+      },
+    ],
+    test: {
+      file: 'src/storage/engine/layered.test.ts',
+      name: 'a key that has been read is gone once its group is erased',
+    },
+  },
+  {
     name: 'checkpoint-index-ahead-of-data',
     bug: 'a checkpoint commits the applied indexes before the data that they cover',
     edits: [
