@@ -15,7 +15,7 @@ import { SECTIONS } from './sections.ts'
 const CHILD = fileURLToPath(new URL('child.js', import.meta.url))
 const PAGE = new URL('../../../docs/performance.md', import.meta.url)
 /** About twice what the longest section takes on two idle cores. */
-const SECTION_LIMIT_MS = 420_000
+const SECTION_LIMIT_MS = 660_000
 
 export async function benchPerformance(wanted: readonly string[], effort: Effort, shouldWrite: boolean): Promise<void> {
   const all = SECTIONS.filter(({ measure }) => measure !== undefined).map(({ name }) => name)
