@@ -116,7 +116,10 @@ operatorTest('a cluster below the level jobPacking refuses packed jobs with opti
   await it.completed<void>((done) => older.leader()?.running?.need('jobOrder', Number.MAX_SAFE_INTEGER, done))
   const { endpoints } = older
   const restore = { ...saved, addresses: endpoints, client: connectClient(saved.world, { endpoints }) }
-  await assert.rejects(restoreOneSpace(restore, 'retried'), { code: 'unimplemented', message: /"q" .* segments of jobs/ })
+  await assert.rejects(restoreOneSpace(restore, 'retried'), {
+    code: 'unimplemented',
+    message: /"q" .* segments of jobs/,
+  })
   await restoreOneSpace(restore, 'plain')
   await restore.client.maintenance.finishUpgrade()
   await restoreOneSpace(restore, 'retried')
