@@ -12,7 +12,7 @@ import { sendS3Request } from '../s3-client.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
 import { eventually } from './retry.ts'
 
-const NEW_KEY: Uint8Array = OLD_KEY.map((byte) => byte + 1)
+export const NEW_KEY: Uint8Array = OLD_KEY.map((byte) => byte + 1)
 const STEPS = [
   { clusterKey: OLD_KEY, acceptClusterKey: NEW_KEY },
   { clusterKey: NEW_KEY, acceptClusterKey: OLD_KEY },
@@ -34,7 +34,8 @@ export const ROTATE_KEY: MixedOperator = {
     const { simulation, cluster } = stage
     // The clients of a bucket never replace their access key, so the old key has to stay accepted.
     const hasBucket =
-      workloads.some(({ kind }) => kind === 'bucket') || operator.mix.operators.includes('restore-bucket')
+      workloads.some(({ kind }) => kind === 'bucket') ||
+      operator.mix.operators.some((name) => name === 'restore-bucket' || name === 'restore-cluster')
     const steps = hasBucket ? STEPS.slice(0, 2) : STEPS
     /** The index of the last step that each server has taken. */
     const taken = new Map<SimServer, number>()

@@ -3,6 +3,7 @@ import { type Client, connectClient } from '../../../client/index.ts'
 import { MAX_SUPPORTED_LEVEL } from '../../../platform/base/index.ts'
 import { createSimCluster, type SimCluster } from '../../cluster.ts'
 import type { SimClusterOptions } from '../../sim-server.ts'
+import { NEW_KEY, ROTATE_KEY } from './operator-rotate-key.ts'
 import type { OperatorStage } from './operator.ts'
 import { ROOT } from './users.ts'
 
@@ -11,11 +12,13 @@ const POLL_MS = 50
 
 /** `first` is the number in the name of its first server. The servers stop once `use` has settled. */
 export async function withSecondCluster(
-  { stage: { simulation } }: OperatorStage,
+  { stage: { simulation }, mix }: OperatorStage,
   { first, server }: { readonly first: number; readonly server?: SimClusterOptions },
   use: (cluster: SimCluster, client: Client) => Promise<void>,
 ): Promise<void> {
-  const cluster = createSimCluster(simulation, SERVERS, server, [], first)
+  // A restore needs the cluster key from which the access keys derive, which during a rotation may be either.
+  const keys = mix.operators.includes(ROTATE_KEY.name) && { acceptClusterKey: NEW_KEY }
+  const cluster = createSimCluster(simulation, SERVERS, { ...server, ...keys }, [], first)
   const isReady = (): boolean => cluster.servers.every(({ running }) => running?.status().level === MAX_SUPPORTED_LEVEL)
   while (!isReady()) await simulation.sleep(POLL_MS)
   const client = connectClient(simulation.process('model').world, { endpoints: cluster.endpoints, auth: ROOT })
