@@ -11,8 +11,6 @@ export type Layout = {
   readonly voters: number
   /** The servers that run in applications. With the spared one, so that a leak in its workers shows too. */
   readonly embedded: readonly number[]
-  /** Whether replicas move for the whole run. The spared server then has one of everything. */
-  readonly movesReplicas: boolean
 }
 
 export const FIVE_VOTERS: Layout = {
@@ -20,7 +18,6 @@ export const FIVE_VOTERS: Layout = {
   servers: 5,
   voters: 5,
   embedded: [SPARED_SERVER, 2, 3],
-  movesReplicas: false,
 }
 
 export const WITH_DATA_SERVERS: Layout = {
@@ -28,7 +25,6 @@ export const WITH_DATA_SERVERS: Layout = {
   servers: 5,
   voters: 3,
   embedded: [SPARED_SERVER, 2, 3],
-  movesReplicas: true,
 }
 
 export const ALL_EMBEDDED: Layout = {
@@ -36,7 +32,6 @@ export const ALL_EMBEDDED: Layout = {
   servers: 3,
   voters: 3,
   embedded: [SPARED_SERVER, 1, 2],
-  movesReplicas: true,
 }
 
 export const ZONES = ['a', 'b', 'c'] as const

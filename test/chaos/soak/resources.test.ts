@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FIVE_VOTERS, WITH_DATA_SERVERS } from './layout.ts'
+import { FIVE_VOTERS } from './layout.ts'
 import { checkGrowth, describeWal, type Sample } from './resources.ts'
 
 const STEADY = { server: 0, memory: 100, heap: 60, descriptors: 60, database: 10, blobs: 5, wal: 64, walCreatedMs: 0 }
-const STANDALONE = { ...FIVE_VOTERS, embedded: [] }
+const STANDALONE = { ...FIVE_VOTERS, servers: 1, embedded: [] }
 
 const growthIn = (samples: readonly Sample[]) => checkGrowth(samples, STANDALONE)
 
@@ -29,7 +29,7 @@ test('a rising floor is found under a high sawtooth, but not in the memory of a 
   assert.equal(growthIn(run(90, (minute) => ({ memory: memoryAt(minute) })))?.length, 1)
   const restarting = run(90, (minute) => ({ server: 1, memory: memoryAt(minute) }))
   assert.deepEqual(growthIn([...restarting, ...run(90, () => ({}))]), [])
-  assert.match(growthIn(restarting)?.join() ?? '', /^growth: S1 has no samples[^,]*, so its memory was not checked$/)
+  assert.match(growthIn(restarting)?.join() ?? '', /^growth: S1 has no samples[^,]*, so it was not checked$/)
 })
 
 test('a leak of a quarter of a MiB a minute is found in the live heap, though resident memory hides it', () => {
@@ -57,14 +57,14 @@ test('a short run has no verdict on growth', () => {
   assert.equal(growthIn(run(40, (minute) => ({ memory: 100 * minute }))), undefined)
 })
 
-test('a server may gain replicas until it has as much as the one that has them all', () => {
-  const gaining = (database: number): readonly Sample[] => [
-    ...run(60, (minute) => ({ server: 1, database: minute < 45 ? 1 : database })),
-    ...run(60, () => ({})),
-  ]
-  assert.deepEqual(checkGrowth(gaining(STEADY.database), WITH_DATA_SERVERS), [])
-  assert.equal(checkGrowth(gaining(2 * STEADY.database), WITH_DATA_SERVERS)?.length, 1)
-  assert.equal(checkGrowth(gaining(STEADY.database), FIVE_VOTERS)?.length, 1)
+test('each server is compared with itself, and must have samples at the end', () => {
+  const layout = { ...STANDALONE, servers: 2 }
+  const first = run(60, () => ({}))
+  const growing = run(60, (minute) => ({ server: 1, database: minute < 45 ? 1 : STEADY.database }))
+  assert.deepEqual(checkGrowth([...growing, ...first], layout), ['growth: database of S2 went from 1.0 to 10.0 MiB'])
+  assert.deepEqual(checkGrowth([...run(45, () => ({ server: 1 })), ...first], layout), [
+    'growth: S2 has no samples at the end, so it was not checked',
+  ])
 })
 
 test('the report calls a WAL bounded only if it was cleaned on the same disk', () => {

@@ -99,13 +99,10 @@ function thirdsOf(samples: readonly Sample[], server: number, resource: Resource
 function growthOf(samples: readonly Sample[], layout: Layout, server: number, resource: Resource): string | undefined {
   const { first, last } = thirdsOf(samples, server, resource)
   const { floor, slack } = limitsOf(layout, server, resource)
-  // A server that gains replicas may come to use as much as the one that has them all.
-  const mayGain = layout.movesReplicas && server !== SPARED_SERVER
-  const fullShare = mayGain ? quantile(thirdsOf(samples, SPARED_SERVER, resource).first, 0.9) : 0
   const grown = [
     { before: quantile(first, 0.9), after: quantile(last, 0.5) },
     { before: quantile(first, 0.1), after: quantile(last, 0.1) },
-  ].find(({ before, after }) => after > Math.max(before, floor, fullShare) * TOLERANCE + slack)
+  ].find(({ before, after }) => after > Math.max(before, floor) * TOLERANCE + slack)
   return grown && `from ${grown.before.toFixed(1)} to ${grown.after.toFixed(1)} ${RESOURCES[resource].unit}`
 }
 
@@ -113,8 +110,9 @@ function growthOf(samples: readonly Sample[], layout: Layout, server: number, re
 export function checkGrowth(samples: readonly Sample[], layout: Layout): readonly string[] | undefined {
   if (isTooShort(samples)) return undefined
   const problems: string[] = []
-  if (thirdsOf(samples, SPARED_SERVER, 'memory').last.length === 0)
-    problems.push(`growth: ${serverName(SPARED_SERVER)} has no samples at the end, so its memory was not checked`)
+  for (let server = 0; server < layout.servers; server++)
+    if (thirdsOf(samples, server, 'database').last.length === 0)
+      problems.push(`growth: ${serverName(server)} has no samples at the end, so it was not checked`)
   for (const server of serversIn(samples))
     for (const resource of Object.keys(RESOURCES) as Resource[]) {
       // A restarted server's memory shows only how long it has been up.
