@@ -53,7 +53,7 @@ const ANONYMOUS: SoakWorkload = {
     return {
       async act({ id, fraction }) {
         const prefix = `${scope}${id}/`
-        const page = `${prefix}page`
+        const [page, outside] = [`${prefix}page`, `${scope}${id}.private`]
         const content = page.padEnd(fraction(0) < 0.2 ? BLOB_BYTES : INLINE_BYTES, id)
         /** Each request goes to the next server. */
         const send = async (kind: Kind, key: string, request: SimS3Request): Promise<void> => {
@@ -64,14 +64,16 @@ const ANONYMOUS: SoakWorkload = {
         }
         const upload = async (kind: Kind, key: string, maxBytes: number): Promise<void> =>
           send(kind, key, formUpload(signer, Date.now(), key, content, maxBytes))
-        const read = async (kind: Kind): Promise<void> =>
-          send(kind, page, { method: 'GET', path: `/${PUBLIC_BUCKET}/${page}` }).catch(ignoreOutage)
+        const read = async (kind: Kind, key = page): Promise<void> =>
+          send(kind, key, { method: 'GET', path: `/${PUBLIC_BUCKET}/${key}` }).catch(ignoreOutage)
         await upload('form uploads', page, content.length)
         await upload('oversized forms refused', `${prefix}too-large`, content.length - 1).catch(ignoreOutage)
+        await upload('form uploads', outside, content.length).catch(ignoreOutage)
         await read('private reads refused')
         maybePublic.add(prefix)
         await root.buckets.makePublic(PUBLIC_BUCKET, { prefix })
         await read('public reads')
+        await read('private reads refused', outside)
         await root.buckets.makePrivate(PUBLIC_BUCKET, { prefix })
         maybePublic.delete(prefix)
         await Promise.all(endpoints.map(async () => read('private reads refused')))
