@@ -7,6 +7,7 @@ import { spaceNumbered } from '../../replication/replica/index.ts'
 import type { LoadReport, SpaceRecord } from '../../protocol/wire/index.ts'
 import { MIN_WEIGHT, SPLIT_WEIGHT, WAITING_MS } from './cluster-load.ts'
 import { createMoveLimits, type MoveLimitsContext } from './move-limits.ts'
+import { isPinned } from './replica-ages.ts'
 import { addJoining, moveReplica, type ReplicaList } from './replica-lifecycle.ts'
 import { createLoads, type Capacity, type Loads } from './server-load.ts'
 import { failureDomainOverlap, siteOf, sitesOf, type PlacementServer } from './server-selection.ts'
@@ -30,8 +31,8 @@ export type StepContext = {
   /** Undefined if the server has not reported lately. */
   readonly reportOf: (server: MemberId) => LoadReport | undefined
   readonly leaderOf: (space: SpaceRecord) => MemberId | undefined
-  /** Returns whether the limits on concurrent moves and the target's disk allow a move, and if so counts it. */
-  readonly takeRoom: (space: SpaceRecord, to: MemberId) => boolean
+  /** Returns whether pins, the limits on concurrent moves and the target's disk allow a move, and if so counts it. */
+  readonly takeRoom: (space: SpaceRecord, from: MemberId, to: MemberId) => boolean
   /** The servers that may take load, least loaded first. */
   readonly targets: readonly PlacementServer[]
   /** The reported load, corrected by the booked steps. */
@@ -100,7 +101,8 @@ function chooseReplica(
     if (holders.includes(to) || failureDomainOverlap(to, holders, from) > overlap) continue
     if (leavesLeaderZone(space, from, to) && !mayLeaveZone) continue
     if (context.isCoolingDown(space, from.server, to.server)) continue
-    if (context.takeRoom(space, to.server)) return { type: 'replica', space, from: from.server, to: to.server, weight }
+    if (context.takeRoom(space, from.server, to.server))
+      return { type: 'replica', space, from: from.server, to: to.server, weight }
   }
   return undefined
 }
@@ -129,7 +131,8 @@ function chooseSplit(
 export function createMoveRoom(context: MoveLimitsContext & { readonly capacity: Capacity }): StepContext['takeRoom'] {
   // Both read every space, and most rounds move nothing.
   let state: { readonly limits: ReturnType<typeof createMoveLimits>; readonly loads: Loads } | undefined
-  return (space, to) => {
+  return (space, from, to) => {
+    if (space.copies.some((replica) => replica.server === from && isPinned(replica, context.ageMs))) return false
     state ??= { limits: createMoveLimits(context), loads: createLoads(context.spaces, context.capacity) }
     const { limits, loads } = state
     if (!limits.canSend(space) || !limits.canReceive(to) || !loads.fits(to, space.number, HEADROOM_FACTOR)) return false

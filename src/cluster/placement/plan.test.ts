@@ -6,6 +6,7 @@ import { groupId, memberId, type MemberId } from '../../platform/base/index.ts'
 import type { SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { placeNew, type PlacementServer } from './server-selection.ts'
 import { planMove, planMoves, type PlacementContext, type Plan } from './plan.ts'
+import { createMoveRoom } from './load-steps.ts'
 import { moveReplica } from './replica-lifecycle.ts'
 
 const site = (server: number, more: Partial<PlacementServer> = {}): PlacementServer => ({
@@ -401,4 +402,19 @@ test('a replica that an operator has moved out of the leader zone returns only a
   const moved = { ...led, copies: led.copies.map((copy): SpaceReplica => Object.assign({}, copy, { reason: 'asked' })) }
   const now = context([site(1, { zone: 'eu' }), site(2, { zone: 'us' })], [moved])
   assert.deepEqual([settle(now).moves, settle({ ...now, ageMs: () => 3_600_001 }).moves], [[], ['2>1 balance']])
+})
+
+test('neither replica counts nor load undo an operator’s move within an hour', () => {
+  const [from, to] = [site(1), site(2)]
+  const spaces = [space(1, [1]), space(2, [1])].map((one) =>
+    Object.assign(one, { copies: one.copies.map((copy) => Object.assign({}, copy, { reason: 'asked' })) }),
+  )
+  const movesAt = (ageMs: number): unknown => {
+    const now = { ...context([from, to], spaces), ageMs: () => ageMs }
+    const capacity = { of: () => Infinity, sizeOf: () => 0 }
+    const takeRoom = createMoveRoom({ ...now, leaderOf: () => from.server, capacity })
+    return [settle(now).moves, spaces.some((one) => takeRoom(one, from.server, to.server))]
+  }
+  assert.deepEqual(movesAt(3_600_000), [[], false])
+  assert.deepEqual(movesAt(3_600_001), [['1>2 balance'], true])
 })

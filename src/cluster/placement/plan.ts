@@ -15,6 +15,7 @@ import {
   sitesOf,
 } from './server-selection.ts'
 import { createMoveLimits, isBraking, isOnItsWay, type MoveLimits, type MoveLimitsContext } from './move-limits.ts'
+import { isCoolingDown, isPinned } from './replica-ages.ts'
 import { addJoining, markLeaving, moveReplica, type ReplicaList } from './replica-lifecycle.ts'
 import { createLoads, type Loads, type Capacity } from './server-load.ts'
 
@@ -74,8 +75,6 @@ const IMBALANCE = 1.25
  */
 const MAX_FULL_DISK_MOVES = 4
 const HEADROOM_FACTOR = 16
-/** Cooldown before a rebalanced replica may be rebalanced again. */
-export const REBALANCE_COOLDOWN_MS = 3_600_000
 
 const isUsable = ({ awayMs, isDrained }: PlacementServer): boolean => awayMs === 0 && !isDrained
 
@@ -410,8 +409,7 @@ function* leaderZoneMoves(
     for (const from of sources) {
       const old = replicaOn(space, from.server)
       // To change the leader zone, an operator first moves a replica to the new one.
-      const isPinned = old.reason === 'asked' && ageMs(old.id) <= REBALANCE_COOLDOWN_MS
-      if (isPinned || !gate.canStart(space, 'balance')) continue
+      if (isPinned(old, ageMs) || !gate.canStart(space, 'balance')) continue
       const staying = space.copies.filter((replica) => replica !== old)
       const target = chooseServerFor(space, staying, { sites, canReceive: gate.canReceive }, loads)
       gate.searched()
@@ -489,8 +487,7 @@ function movableToZone(
   const target = { ...from, zone, machine: '' }
   return spaces.filter(({ space, holders }) => {
     if (isMoreCrowded(target, from, holders)) return false
-    const { id, reason } = replicaOn(space, from.server)
-    if (reason === 'balance' && ageMs(id) <= REBALANCE_COOLDOWN_MS) return false
+    if (isCoolingDown(replicaOn(space, from.server), ageMs)) return false
     return zone === from.zone || !isLastInLeaderZone(space, from, holders)
   })
 }

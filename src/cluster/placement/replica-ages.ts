@@ -1,11 +1,13 @@
 /**
- * Measures how long each replica has been listed. The cooldown of a rebalanced replica counts the uptime. The other limits
+ * Measures how long each replica has been listed. The cooldown of a moved replica counts the uptime. The other limits
  * on an age are a minute at most, so what this process has seen is enough for them.
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import type { Uptime } from '../../platform/tasks/index.ts'
-import type { SpaceRecord } from '../../protocol/wire/index.ts'
-import { REBALANCE_COOLDOWN_MS } from './plan.ts'
+import type { ReplicaReason, SpaceRecord, SpaceReplica } from '../../protocol/wire/index.ts'
+
+/** How long rebalancing leaves a replica where it, or an operator, has moved it. */
+const REBALANCE_COOLDOWN_MS = 3_600_000
 
 /** A space, or a placement group. */
 type ListedReplicas = Pick<SpaceRecord, 'copies'> & { readonly number: number }
@@ -16,9 +18,19 @@ export interface ReplicaAges {
   readonly ageMs: (replica: MemberId) => number
 }
 
+const hasCooldown = (reason: ReplicaReason): boolean => reason === 'balance' || reason === 'asked'
+
+/** Whether the replica must not move to even out the servers' replica counts. */
+export const isCoolingDown = ({ id, reason }: SpaceReplica, ageMs: ReplicaAges['ageMs']): boolean =>
+  hasCooldown(reason) && ageMs(id) <= REBALANCE_COOLDOWN_MS
+
+/** Whether an operator has just moved the replica, which then also stays despite load and its leader zone. */
+export const isPinned = (replica: SpaceReplica, ageMs: ReplicaAges['ageMs']): boolean =>
+  replica.reason === 'asked' && isCoolingDown(replica, ageMs)
+
 export function createReplicaAges(nowMs: () => number, uptime: Uptime): ReplicaAges {
   const listedMs = new Map<MemberId, number>()
-  /** The timer's key of each rebalanced replica. */
+  /** The timer's key of each replica with a cooldown. */
   const rebalanced = new Map<MemberId, string>()
   const records = new Map<number, ListedReplicas>()
   let lastSpaces: readonly ListedReplicas[] = []
@@ -31,7 +43,7 @@ export function createReplicaAges(nowMs: () => number, uptime: Uptime): ReplicaA
     }
     for (const { id, reason } of copies) {
       if (!listedMs.has(id)) listedMs.set(id, nowMs())
-      if (reason === 'balance') rebalanced.set(id, id.toString(16))
+      if (hasCooldown(reason)) rebalanced.set(id, id.toString(16))
     }
     if (record === undefined) records.delete(number)
     else records.set(number, record)

@@ -272,3 +272,16 @@ clusterTest('a new replica on a full disk is placed elsewhere', { servers: 5 }, 
   await client.spaces.create('carts', { copies: 4 })
   assert.ok(!serversOf(await infoOf(client, 'carts')).includes(full.name), 'new copies go elsewhere too')
 })
+
+clusterTest('replicas stay where an operator has moved them, although the servers are unbalanced', {}, async (it) => {
+  await it.leader()
+  const client = clientOf(it)
+  const spaces = [await client.spaces.create('a', { replicas: 1 }), await client.spaces.create('b', { replicas: 1 })]
+  const free = it.cluster.servers.find(({ name }) => !spaces.flatMap(serversOf).includes(name))
+  assert.ok(free?.running)
+  for (const { name, copies } of spaces)
+    await client.spaces.move(name, copies[0]?.memberId ?? 0n, free.running.memberId)
+  await it.simulation.sleep(60_000)
+  for (const { name } of spaces) assert.deepEqual(serversOf(await infoOf(client, name)), [free.name])
+  client.close()
+})

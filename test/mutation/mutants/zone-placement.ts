@@ -1,4 +1,4 @@
-/** Planners that forget a space's leader zone. */
+/** Planners that forget a space's leader zone, or an operator's move. */
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 export const ZONE_PLACEMENT_MUTANTS: readonly Mutant[] = [
@@ -63,6 +63,26 @@ export const ZONE_PLACEMENT_MUTANTS: readonly Mutant[] = [
     test: {
       file: 'src/cluster/placement/plan.test.ts',
       name: 'no drain, repair, resize or rebalancing takes a space out of its leader zone, and one outside returns',
+    },
+  },
+  {
+    name: 'manual-move-undone-by-counts',
+    bug: 'rebalancing moves a replica back at once after an operator has moved it',
+    edits: [{ file: 'src/cluster/placement/replica-ages.ts', text: " || reason === 'asked'", replacement: '' }],
+    test: {
+      file: 'src/cluster/spaces/moves.long.test.ts',
+      name: 'replicas stay where an operator has moved them, although the servers are unbalanced',
+    },
+  },
+  {
+    name: 'manual-move-undone-by-load',
+    bug: 'the load balancer moves a replica that an operator has just moved',
+    edits: [
+      { file: 'src/cluster/placement/load-steps.ts', text: 'isPinned(replica, context.ageMs)', replacement: 'false' },
+    ],
+    test: {
+      file: 'src/cluster/placement/plan.test.ts',
+      name: 'neither replica counts nor load undo an operator’s move within an hour',
     },
   },
 ]
