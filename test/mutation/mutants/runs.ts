@@ -81,6 +81,14 @@ export const RUN_MUTANTS: readonly Mutant[] = [
     test: { file: CLEANUP, name: 'the option active cancels all descendants, and no other job' },
   },
   {
+    name: 'runs-cancel-stops-at-dead-child',
+    bug: 'a cancellation spares the children of a dead child',
+    edits: [
+      { file: 'src/client/queue/steps/cancel-run.ts', text: 'runs.length === 0', replacement: 'runs.length >= 0' },
+    ],
+    test: { file: 'src/client/queue/steps/steps.long.test.ts', name: 'cancel reaches the children of a dead child' },
+  },
+  {
     name: 'runs-sweep-ignores-renamed',
     bug: 'the sweep deletes the steps of a renamed dead job',
     edits: [
@@ -158,6 +166,21 @@ export const RUN_MUTANTS: readonly Mutant[] = [
     ],
     scenario: 'steps',
     check: 'step-replay',
+    seeds: 4,
+  },
+  {
+    name: 'runs-repeat-writes',
+    bug: 'a replay repeats a step that has writes but no result',
+    edits: [
+      {
+        file: 'src/client/queue/steps/journal.ts',
+        text: 'this.#remember(key.slice(prefix.length), value,',
+        replacement:
+          "this.#remember(key.slice(prefix.length), key.endsWith('/audit') ? { kind: 'step', state: 'running', startedMs: 0 } : value,",
+      },
+    ],
+    scenario: 'steps',
+    check: 'step-twice',
     seeds: 4,
   },
   {

@@ -84,8 +84,7 @@ async function remove(host: RunHost, id: string, options: CallOptions): Promise<
     if (run === undefined) return { guards, operation: { ...removal, read: () => ({ job, children: [] }) } }
 
     const header = await records.workflows.get(run, options)
-    const queues = headerIn(run, header?.bytes)?.childQueues ?? []
-    const children = queues.map((name) => ({ client, records: recordsOf(client, name), run }))
+    const children = childrenIn(host, run, header?.bytes)
     for (const some of children) await checkChildAccess(some, run, options)
     return {
       guards: [...guards, records.workflows.when(run).unchangedSince(header)],
@@ -95,14 +94,25 @@ async function remove(host: RunHost, id: string, options: CallOptions): Promise<
   return commitPlanned(client, id, plan, options)
 }
 
+function childrenIn({ client }: RunHost, run: string, header: Uint8Array | undefined): readonly Children[] {
+  const queues = headerIn(run, header)?.childQueues ?? []
+  return queues.map((name) => ({ client, records: recordsOf(client, name), run }))
+}
+
 /** Resolves with their own children. */
 async function removeChildren(children: Children, options: CallOptions): Promise<readonly Children[]> {
   const { client, records, run } = children
   const next: Children[] = []
-  const scan = { ...options, prefix: childPrefix(run), keysOnly: true, pageSize: PAGE }
-  for await (const page of resumingPages(records.about, scan))
+  const scan = { ...options, prefix: childPrefix(run), pageSize: PAGE }
+  for await (const page of resumingPages(records.about, { ...scan, keysOnly: true }))
     for (const removed of await Promise.all(page.map(async ({ key }) => remove(children, key, options))))
       next.push(...(removed?.result.children ?? []))
+  // A dead child stays in the dead-letter queue, but it may have died beside an unfinished map.
+  for await (const page of resumingPages(records.why, scan)) {
+    const runs = page.flatMap(({ bytes }) => runNamedBy(bytes) ?? [])
+    const headers = runs.length === 0 ? [] : await records.workflows.getMany(runs, options)
+    for (const header of headers) if (header !== undefined) next.push(...childrenIn(children, header.key, header.bytes))
+  }
   await commitUnconditionally(client, [dropChildResults(records, run)], options)
   return next
 }

@@ -371,6 +371,26 @@ stepsTest('cancel stops an active run before its next checkpoint', async (scene)
   assert.deepEqual([ran, await data.get('count'), await keysOfRuns()], [[true], undefined, []])
 })
 
+stepsTest('cancel reaches the children of a dead child', async ({ client, queue, work, push, until }) => {
+  const [children, grandchildren] = [client.queue('children'), client.queue('grandchildren')]
+  work(async (job) => job.map('all', children, ['dies', 'waits']))
+  children.work(
+    async (job) => {
+      const mapped = job.map('all', grandchildren, [1, 2])
+      if (job.value === 'waits') return mapped
+      await Promise.race([mapped, job.sleep('patience', '1s')])
+      return job.fail(new Error('too slow'), { final: true })
+    },
+    { onError: () => undefined },
+  )
+  await grandchildren.push('unrelated')
+  await push()
+  await until(async () => (await children.counts()).dead === 1 && (await grandchildren.size()) === 5)
+  await queue.cancel('a', { active: true })
+  assert.deepEqual(await children.counts(), { waiting: 0, active: 0, delayed: 0, dead: 1 })
+  assert.deepEqual([await grandchildren.size(), (await grandchildren.take()).value], [1, 'unrelated'])
+})
+
 const mistakesIn = ({ client, queue, data, simulation, note }: StepsScene): readonly (readonly [RegExp, Handler])[] => [
   [/two steps have the name a/, async (job) => [await note(job, 'a'), await job.sleep('a', '1s')]],
   [
