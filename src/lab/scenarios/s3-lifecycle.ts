@@ -46,6 +46,8 @@ const RULE: SimS3Request = {
 
 export interface LifecycleCheck {
   readonly problems: readonly string[]
+  /** The number of objects that the rule must expire. */
+  covered(): number
   /** Sets the bucket's lifecycle rule. If the request is rejected because of clock skew, `settle` retries it. */
   prepare(ask: SendS3): Promise<void>
   access(turn: OperationContext, ask: SendS3): Promise<void>
@@ -79,6 +81,7 @@ export function createLifecycleCheck(time: ClockAccuracy): LifecycleCheck {
 
   return {
     problems,
+    covered: () => written.length,
     prepare,
     async access(turn, ask) {
       const old = written[turn.integer(2, written.length)]

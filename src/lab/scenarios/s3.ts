@@ -218,10 +218,11 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     ...checkRaces(races),
     ...checkRecord('linearizable', registers.record, 'cas-register'),
   ],
-  tally: ({ stage, races, kept, versions, multipart, anonymous, bucketClient, packed }) => ({
+  tally: ({ stage, races, kept, versions, ended, multipart, anonymous, bucketClient, packed }) => ({
     races: races.size,
     kept: kept.count,
     versions: versions.count,
+    expiring: ended.covered(),
     multipart: multipart.completed(),
     public: anonymous.served(),
     bucketClient: bucketClient.verified(),

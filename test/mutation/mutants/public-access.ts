@@ -2,6 +2,11 @@
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const POLICY_TESTS = 'src/objects/s3/public/bucket-policy.test.ts'
+const FORMS = 'src/objects/s3/post-object'
+const BROKEN_POLICY = {
+  file: `${FORMS}/form-upload.test.ts`,
+  name: 'a form that breaks its policy is rejected, and leaves nothing',
+}
 
 export const PUBLIC_ACCESS_MUTANTS: readonly Mutant[] = [
   {
@@ -19,6 +24,42 @@ export const PUBLIC_ACCESS_MUTANTS: readonly Mutant[] = [
     scenario: 'objects',
     check: 'public',
     seeds: 10,
+  },
+  {
+    name: 'public-form-signature-unchecked',
+    bug: 'a form may replace its signed policy',
+    edits: [
+      {
+        file: 'src/objects/s3/sigv4.ts',
+        text: 'constantTimeEqual(signature, sign(key, [policy]))',
+        replacement: 'signature.length > 0',
+      },
+    ],
+    test: BROKEN_POLICY,
+  },
+  {
+    name: 'public-form-never-expires',
+    bug: 'a form is accepted after its policy has expired',
+    edits: [{ file: `${FORMS}/form-upload.ts`, text: 'nowMs > policy.value.expiresMs', replacement: 'false' }],
+    test: BROKEN_POLICY,
+  },
+  {
+    name: 'public-form-leaves-prefix',
+    bug: 'a form may write outside the key prefix of its policy',
+    edits: [
+      {
+        file: `${FORMS}/post-policy.ts`,
+        text: 'item.startsWith(value)',
+        replacement: "field === 'key' || item.startsWith(value)",
+      },
+    ],
+    test: BROKEN_POLICY,
+  },
+  {
+    name: 'public-form-adds-fields',
+    bug: 'a form may have fields that its policy does not cover',
+    edits: [{ file: `${FORMS}/post-policy.ts`, text: 'extra.length === 0', replacement: 'extra.length >= 0' }],
+    test: BROKEN_POLICY,
   },
   {
     name: 'public-without-certificate',

@@ -1,4 +1,4 @@
-/** Leader zones, lease reads, sites and the notary reach their cases in `mixed`, beside users, undo and a restore. */
+/** Features that a seed may miss reach their cases in `mixed`, beside users, undo and a restore. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
@@ -33,4 +33,8 @@ test('a restored cluster keeps its leader zones, is not linked, and fails the no
     'sites agentCrashes',
     'sites deleted',
   ])
+})
+
+test('forms upload, their objects are read in public, and a lifecycle rule expires others', async () => {
+  await reach({ workloads: ['files'], operators: ['compact'] }, ['files public', 'files expiring'])
 })

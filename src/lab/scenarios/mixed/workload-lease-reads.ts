@@ -73,7 +73,8 @@ async function readAtEveryServer(client: Client, { stage, readers, problems }: S
   const reads = stage.cluster.servers.map(async ({ name, address, up }) => {
     if (!up) return
     const reader =
-      readers.get(address) ?? connectClient(world, { ...stage.access, endpoints: [address], timeoutMs: TIMEOUT_MS })
+      readers.get(address) ??
+      connectClient(world, { ...stage.access, endpoints: [address], dialLeaders: false, timeoutMs: TIMEOUT_MS })
     readers.set(address, reader)
     try {
       const revision = (await reader.range({ key: NAME }, BY_LEASE)).header?.revision ?? 0
