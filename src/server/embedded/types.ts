@@ -6,7 +6,7 @@ import type { ServerOptions, ServerStatus } from '../../cluster/member/index.ts'
 export type StartOptions = Omit<ServerOptions, 'listeners' | 'isEmbedded'> & {
   /**
    * True runs the server in a worker thread, so that a blocked event loop cannot delay heartbeats and cause elections.
-   * False runs it in this thread, which saves about 20 MiB. Default: a worker thread, unless Skein was bundled and
+   * False runs it in this thread, which saves a second heap. Default: a worker thread, unless Skein was bundled and
    * the worker's file is missing.
    *
    * Only a server in this thread adds spans to the application's traces, since workers cannot reach its tracer
