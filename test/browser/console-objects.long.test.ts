@@ -92,7 +92,9 @@ describe('objects in the console', { skip: missing('chromium') }, () => {
     await shows(page, 'the whole bucket')
     await page.getByRole('link', { name }).click()
     await shows(page, 'image/svg+xml')
-    await page.waitForFunction(`document.querySelector('.preview img')?.naturalWidth === 40`)
+    await page.locator('.preview img').waitFor()
+    await page.evaluate(`document.querySelector('.preview img').decode()`)
+    assert.equal(await page.evaluate(`document.querySelector('.preview img').naturalWidth`), 40)
     const link = async (kind: string, note: string): Promise<string> => {
       await button(`Copy ${kind} link`).click()
       await shows(page, note)

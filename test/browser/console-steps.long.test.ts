@@ -30,7 +30,7 @@ describe('the console’s page of a job', { skip: missing('chromium') }, () => {
     await page.addInitScript(RECORDER)
     await page.reload()
     await page.getByRole('link', { name: '1 job in parcels' }).waitFor()
-    await page.waitForFunction(`!document.body.textContent.includes('Loading…')`)
+    await page.getByText('Loading…').first().waitFor({ state: 'detached' })
     const texts = await page.evaluate<string[]>('texts')
     assert.ok(texts.some((text) => text.includes('Loading…')))
     for (const text of texts) {
