@@ -47,10 +47,13 @@ const SWEEP_MS = 60_000
 /** The previous release lacks the calls of the other workers. */
 const PREVIOUS_WORKERS: readonly WorkerKind[] = ['queues']
 const APPLICATION = fileURLToPath(new URL('application.js', import.meta.url))
-/** V8 resizes its young generation by over 100 MiB with the allocation rate, which would look like a leak or hide one. */
+/**
+ * V8 resizes its young generation by over 100 MiB with the allocation rate, which would look like a leak or hide one. The
+ * size applies to every thread. With a large one, the WAL's thread slowly piles up dead buffers between its scavenges.
+ */
 const heapProbeFlags = (directory: string): readonly string[] => [
-  '--min-semi-space-size=16',
-  '--max-semi-space-size=16',
+  '--min-semi-space-size=4',
+  '--max-semi-space-size=4',
   '--expose-gc',
   '--import',
   `${new URL('heap-probe.js', import.meta.url).href}?directory=${encodeURIComponent(heapDirectoryOf(directory))}`,
