@@ -41,8 +41,9 @@ async function begunToDelete(it: ClusterTest, client: Client, server: SimServer)
     (error: unknown) => String(error),
   )
   const commits = status()[1]
-  await it.until('it is committed', () => status()[1] > commits)
-  await it.simulation.sleep(1)
+  // The whole delete can fit between two polls of `it.until`.
+  while (status()[1] === commits) await it.simulation.sleep(0.1)
+  await it.simulation.sleep(0.1)
   const [applied, commit] = status()
   assert.ok(applied < commit, 'it takes several turns')
   return { done }
