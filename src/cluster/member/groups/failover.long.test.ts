@@ -23,8 +23,8 @@ async function slowDownFsync(it: ClusterTest): Promise<void> {
 }
 
 /** Kills and restarts several leaders. A split vote would show as a second term. */
-async function killLeaders(it: ClusterTest, limitMs: number): Promise<void> {
-  for (let kill = 0; kill < 6; kill++) {
+async function killLeaders(it: ClusterTest, limitMs: number, kills = 6): Promise<void> {
+  for (let kill = 0; kill < kills; kill++) {
     const old = await it.leader()
     assert.equal(await it.put(old, `key${kill}`, 'value'), 'ok')
     await it.simulation.sleep(1_000)
@@ -74,7 +74,7 @@ clusterTest('slow disks do not split the vote', { servers: 5, server: { tuning: 
 
 clusterTest('distant regions do not split the vote', { servers: 5 }, async (it) => {
   await spreadOverRegions(it)
-  await killLeaders(it, ELECTION_TIMEOUT_MS)
+  await killLeaders(it, ELECTION_TIMEOUT_MS, 40)
 })
 
 clusterTest('two distant followers of a silent leader do not split the vote', {}, async (it) => {
