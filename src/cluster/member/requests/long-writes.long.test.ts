@@ -43,7 +43,7 @@ async function begunToDelete(it: ClusterTest, client: Client, server: SimServer)
   const commits = status()[1]
   // The whole delete can fit between two polls of `it.until`.
   while (status()[1] === commits) await it.simulation.sleep(0.1)
-  await it.simulation.sleep(0.1)
+  await it.simulation.sleep(1)
   const [applied, commit] = status()
   assert.ok(applied < commit, 'it takes several turns')
   return { done }
