@@ -271,7 +271,7 @@ function openQuota(
     reservesForDeletes: name === OBJECT_METADATA_SPACE,
     sizeBytes,
     usedBytes: () => usedBytesOf({ settings, storage }),
-    fileBytes: () => storage.engine.stats().diskBytes,
+    fileBytes: () => storage.engine.stats().diskBytes - uncountedBytesOf(settings),
     history,
     own: ownSize,
     pin: () => (options.autoCompaction && keepsAll(options.autoCompaction) ? undefined : oldestPin(replica.store)),
@@ -343,7 +343,7 @@ function startAutoCompaction(
     pinsYield: isShard,
     store: () => replica.store,
     // With several spaces, each space's leader measures its size and broadcasts it.
-    usedBytes: () => (ownSize() === undefined ? storage.sizes().inUseBytes : (sizeBytes() ?? 0)),
+    usedBytes: () => (ownSize() === undefined ? usedBytesOf({ settings, storage }) : (sizeBytes() ?? 0)),
     whenRemoved: (revision, callback) => replica.whenOldVersionsRemoved(revision, callback),
   })
   const stops = [history.close]

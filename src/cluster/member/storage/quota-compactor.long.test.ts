@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
+import { EMPTY_STORE_BYTES } from '../../../platform/world/index.ts'
 import { connectClient, type Client } from '../../../client/index.ts'
 import { createQuotaCompactor } from './quota-compactor.ts'
 import { SMALL, clusterTest, type ClusterTest } from '../scenario.testkit.ts'
@@ -179,6 +180,20 @@ clusterTest(
     assert.equal(await overwrite(client.space('orders'), 500), 'ok')
     assert.equal(await overwrite(client, 300), 'ok')
     assert.deepEqual(await client.maintenance.alarms(), [])
+    client.close()
+  },
+)
+
+clusterTest(
+  'the pages of an empty store cause neither a compaction nor a refusal',
+  { servers: 1, server: { ...SMALL, quotaBytes: EMPTY_STORE_BYTES + 10_000 } },
+  async (it) => {
+    await it.leader()
+    const client = clientOf(it)
+    for (let i = 0; i < 10; i++) await client.put('now', VALUE)
+    await it.simulation.sleep(2 * MINUTE_MS)
+    assert.equal(it.count('history-cleared'), 0)
+    for (let i = 0; i < 300; i++) await client.put('now', VALUE)
     client.close()
   },
 )
