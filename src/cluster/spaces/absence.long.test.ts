@@ -152,9 +152,13 @@ clusterTest(
       home.crash({ keepWrites: true, silent: false })
     }
     for (const home of homes.slice(1)) home.start()
-    // The leader has no link to the server that it enlists, and gets one only after its next step.
-    const leader = await it.leader()
+    // Not `it.leader`: the isolated server cannot learn of a new leader.
+    await it.until('a home server leads', () => it.cluster.leader() !== undefined)
+    const leader = it.cluster.leader() as SimServer
     const candidates = data.filter((server) => server !== isolated)
+    const knowsLeader = ({ running }: SimServer): boolean => running?.status().leader === leader.running?.memberId
+    await it.until('the others know it', () => [...homes.slice(1), ...candidates].every(knowsLeader))
+    // The leader has no link to the server that it enlists, and gets one only after its next step.
     for (const { name } of candidates) it.simulation.partition(leader.name, name)
     await it.until('a server is enlisted', () => it.count('home-group-heals', { step: 'enlist' }) > 0)
     await it.simulation.sleep(400)
