@@ -35,9 +35,11 @@ test('prints no colours without a terminal', () => {
 })
 
 test('a history may come through a pipe, also where it is read more than once', () => {
-  const event = (type: string): string => `{"process":0,"type":"${type}","f":"write","value":1}`
-  const history = `printf '%s\\n' '${event('invoke')}' '${event('ok')}'`
+  const events = ['write', 'read'].flatMap((f) =>
+    ['invoke', 'ok'].map((type) => JSON.stringify({ process: 0, type, f, value: 1 })),
+  )
+  const history = `printf '%s\\n' '${events.join("' '")}'`
   const convert = '"$1" "$2" lab convert /dev/stdin --to skein'
-  assert.equal(shell(`${history} | ${convert}`).stdout, `${event('invoke')}\n${event('ok')}\n`)
+  assert.equal(shell(`${history} | ${convert}`).stdout, `${events.join('\n')}\n`)
   assert.equal(shell(`${history} | ${convert} | "$1" "$2" lab check /dev/stdin`).code, 0)
 })
