@@ -98,6 +98,8 @@ function usedBytes(): number {
 test('a large group among many costs a take nothing, delays no new group, and needs no memory', (t) => {
   const [few, many] = [withLargeGroup(FEW, FEW), withLargeGroup(GROUPS, LARGE_GROUP_JOBS)]
   for (const expected of ['large.0', `${nameOf(0)}.a`]) {
+    // Both start with a cold cache of scan starts, because 10,000 groups overflow it.
+    for (const { reopen } of [few, many]) reopen()
     const [low = 0, high = 0] = [few, many].map(({ costOf, take }) =>
       costOf(() => assert.deepEqual(take(1).ids, [expected])),
     )
