@@ -177,11 +177,19 @@ describe('embedded servers', () => {
   })
 
   test('a server in this thread leaves no timer running, whether it was stopped or could not start', async (t) => {
-    // Mocks of the global functions reach a server only if it is told to use these: see platform/world/node/time.ts.
-    Reflect.set(globalThis, 'skein.time', globalThis)
+    const pending = new Set<NodeJS.Timeout>()
+    const start = (repeats: boolean) => (callback: () => void, delayMs: number) => {
+      const timer: NodeJS.Timeout = repeats
+        ? setInterval(callback, delayMs)
+        : setTimeout(() => (pending.delete(timer), callback()), delayMs)
+      pending.add(timer)
+      return timer
+    }
+    const clear = (timer: NodeJS.Timeout): void => (pending.delete(timer), clearTimeout(timer))
+    const timers = { setTimeout: start(false), setInterval: start(true), clearTimeout: clear, clearInterval: clear }
+    // See platform/world/node/time.ts.
+    Reflect.set(globalThis, 'skein.time', { ...timers, setImmediate, clearImmediate, performance, Date })
     t.after(() => Reflect.deleteProperty(globalThis, 'skein.time'))
-    const begun = t.mock.method(globalThis, 'setInterval')
-    const ended = t.mock.method(globalThis, 'clearInterval')
     const { servers, close } = await startThree(false, 500)
     t.after(close)
     const [listen = ''] = servers.map(({ address }) => address)
@@ -194,11 +202,9 @@ describe('embedded servers', () => {
     const dataDirectory = mkdtempSync(join(tmpdir(), 'skein-embedded-'))
     await assert.rejects(Skein.start({ ...taken, dataDirectory, thread: false }), { code: 'address-in-use' })
     rmSync(dataDirectory, { recursive: true, force: true })
+    assert.ok(pending.size > 0)
     await close()
-    const left = new Set(begun.mock.calls.map(({ result }) => result))
-    assert.ok(left.size > 0)
-    for (const { arguments: given } of ended.mock.calls) left.delete(given[0] as NodeJS.Timeout)
-    assert.equal(left.size, 0)
+    assert.deepEqual([...pending], [])
   })
 
   test('a startup failure has the same code with and without a thread', async () => {
