@@ -31,6 +31,8 @@ const PAGE_PAUSE_MS = 5_000
 const SECOND_SIGHTING_MS = 30_000
 /** Before each pass. It doubles while the queue has no runs. */
 const PASS_PAUSE_MS = { shortest: 30_000, longest: 600_000 } as const
+/** `world.skip` takes a longer timer for work that is due, and stops for it. */
+const MAX_TIMER_MS = 60_000
 
 /** Sweeps a queue while the client has workers on it. */
 export class Sweeper {
@@ -59,7 +61,8 @@ export class Sweeper {
 async function sweep(host: SweepHost, signal: AbortSignal): Promise<void> {
   const { shortest, longest } = PASS_PAUSE_MS
   for (let pauseMs: number = shortest; ;) {
-    await pause(host.world, pauseMs, signal)
+    for (let leftMs = pauseMs; leftMs > 0 && !signal.aborted; leftMs -= MAX_TIMER_MS)
+      await pause(host.world, Math.min(leftMs, MAX_TIMER_MS), signal)
     if (signal.aborted) return
     // The worker's claims report an outage, and its role need not cover the steps.
     const hasRuns = await sweepOnce(host, signal).catch(() => false)
