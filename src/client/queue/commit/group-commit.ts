@@ -27,7 +27,11 @@ type OpenGroup = {
 const LINGER_MS = 1
 
 /** Commits at once when all of the `busySlots` have finished, so a lone job never waits. */
-export function createGroupCommit(busySlots: () => number, stopping: AbortSignal): GroupCommit {
+export function createGroupCommit(
+  busySlots: () => number,
+  stopping: AbortSignal,
+  write: typeof commitInOrder = commitInOrder,
+): GroupCommit {
   let open: OpenGroup | undefined
   let committingSlots = 0
 
@@ -36,7 +40,7 @@ export function createGroupCommit(busySlots: () => number, stopping: AbortSignal
     const prefetched = Math.min(spare * most, dispatcher.takeLimit() - most)
     const claimNext = () => (stopping.aborted ? undefined : dispatcher.piggyback(most, prefetched))
     committingSlots += most
-    const batches = dealOut((await commitInOrder(dispatcher.session, finished, claimNext)) ?? [], most)
+    const batches = dealOut((await write(dispatcher.session, finished, claimNext)) ?? [], most)
     committingSlots -= most
     slots.forEach((resolve, i) => resolve(batches[i] ?? []))
   }
