@@ -156,8 +156,9 @@ test('a completion that needs a read commits alone, without its take', async () 
   for (const options of [{ isKnown: false }, { mayJoin: false }]) {
     const { sent, complete, endTurn } = open()
     const { result, runs } = complete(demandOf(), options)
+    const other = complete()
     await endTurn()
-    assert.deepEqual([sent, runs[0]?.mayHaveCommitted], [[], false])
+    assert.deepEqual([sent.map(({ success }) => deletedBy(success)), runs[0]?.mayHaveCommitted], [[[other.key]], false])
     assert.equal(await result, undefined)
   }
 })
@@ -173,6 +174,23 @@ test('a take is retried once after a rejection, and never after an unknown outco
     }
     assert.equal(sent.length, outcomes.length)
     await rejected
+  }
+})
+
+test('a worker that defers its starts looks for the claims of a lost response', async () => {
+  for (const outcomes of [['outcome-unknown'], ['quota-exceeded', 'outcome-unknown']] as const) {
+    const { sent, take, endTurn } = open()
+    const rejected = assert.rejects(take(demandOf(1n, 1, 'worker')), { code: 'outcome-unknown' })
+    await endTurn()
+    for (const outcome of outcomes) {
+      sent.at(-1)?.end(outcome)
+      await endTurn()
+    }
+    await rejected
+    assert.deepEqual(
+      sent.map(({ success }) => success[0]?.type),
+      [...outcomes.map(() => 'take'), 'packed'],
+    )
   }
 })
 
