@@ -138,7 +138,7 @@ test('a stopping worker commits without a timer, and claims nothing', () => {
   stopping.abort()
   finish()
   assert.deepEqual(
-    sent.map(({ jobs, demand }) => [...jobs, demand]),
-    [0, 1].map((job) => [job, undefined]),
+    sent.map(({ jobs, demand }) => [jobs, demand]),
+    [0, 1].map((job) => [[job], undefined]),
   )
 })
