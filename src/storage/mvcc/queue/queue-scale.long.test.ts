@@ -97,9 +97,16 @@ function usedBytes(): number {
 
 test('a large group among many costs a take nothing, delays no new group, and needs no memory', (t) => {
   const [few, many] = [withLargeGroup(FEW, FEW), withLargeGroup(GROUPS, LARGE_GROUP_JOBS)]
+  const reopenAndCheckMemory = ({ reopen }: CountedQueue): void => {
+    const bytesBefore = usedBytes()
+    reopen()
+    const storeBytes = bytesBefore - usedBytes()
+    t.diagnostic(`the store held ${storeBytes} bytes`)
+    assert.ok(storeBytes < MAX_STORE_BYTES, `${storeBytes} bytes`)
+  }
   for (const expected of ['large.0', `${nameOf(0)}.a`]) {
-    // Both start with a cold cache of scan starts, because 10,000 groups overflow it.
-    for (const { reopen } of [few, many]) reopen()
+    // Both start with a cold cache of scan starts if the groups overflow it.
+    if (IS_FULL_SIZE) for (const queue of [few, many]) reopenAndCheckMemory(queue)
     const [low = 0, high = 0] = [few, many].map(({ costOf, take }) =>
       costOf(() => assert.deepEqual(take(1).ids, [expected])),
     )
@@ -116,11 +123,7 @@ test('a large group among many costs a take nothing, delays no new group, and ne
 
   // A smaller queue could not exceed the bound.
   if (!IS_FULL_SIZE) return
-  const bytesBefore = usedBytes()
-  many.reopen()
-  const storeBytes = bytesBefore - usedBytes()
-  t.diagnostic(`the store held ${storeBytes} bytes`)
-  assert.ok(storeBytes < MAX_STORE_BYTES, `${storeBytes} bytes`)
+  reopenAndCheckMemory(many)
   assert.equal(many.take(1).ids.length, 1)
 })
 
