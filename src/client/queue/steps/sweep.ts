@@ -31,7 +31,7 @@ const PAGE_PAUSE_MS = 5_000
 const SECOND_SIGHTING_MS = 30_000
 /** Before each pass. It doubles while the queue has no runs. */
 const PASS_PAUSE_MS = { shortest: 30_000, longest: 600_000 } as const
-/** `world.skip` takes a longer timer for work that is due, and stops for it. */
+/** `world.skip` stops for any longer timer. */
 const MAX_TIMER_MS = 60_000
 
 /** Sweeps a queue while the client has workers on it. */
@@ -61,7 +61,8 @@ export class Sweeper {
 async function sweep(host: SweepHost, signal: AbortSignal): Promise<void> {
   const { shortest, longest } = PASS_PAUSE_MS
   for (let pauseMs: number = shortest; ;) {
-    for (let leftMs = pauseMs; leftMs > 0 && !signal.aborted; leftMs -= MAX_TIMER_MS)
+    const dueMs = host.world.clock.monotonicMs() + pauseMs
+    for (let leftMs = pauseMs; leftMs >= 1 && !signal.aborted; leftMs = dueMs - host.world.clock.monotonicMs())
       await pause(host.world, Math.min(leftMs, MAX_TIMER_MS), signal)
     if (signal.aborted) return
     // The worker's claims report an outage, and its role need not cover the steps.
