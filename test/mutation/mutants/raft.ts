@@ -188,7 +188,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     ],
     scenario: 'dense-faults',
     check: 'raft votes',
-    seeds: 10,
+    seeds: 60,
   },
   {
     name: 'ack-before-durable',

@@ -91,7 +91,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
     ],
     scenario: 'dense-faults',
     check: 'starts',
-    seeds: 15,
+    seeds: 60,
   },
   {
     name: 'torn-tail-cut-too-far',
