@@ -3,6 +3,8 @@ import assert from 'node:assert/strict'
 import { text, type SkeinError } from '../../platform/base/index.ts'
 import type { JobQueue, WorkerEvent } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
+import { readDueKey, recordsOf } from './key-layout.ts'
+import { promoteDue } from './state/unclaimed.ts'
 import { inEveryDispatchMode, numbers, queueOf, workOff } from './workers.testkit.ts'
 
 const HOUR_MS = 3_600_000
@@ -135,6 +137,26 @@ for (const [title, keepsTime] of [
     },
     { beginsAsOlder: true },
   )
+
+clusterTest(
+  'a promotion of a value that was replaced since its read has no effect',
+  async ({ clients: [client], simulation }) => {
+    const [queue, records] = [queueOf(client), recordsOf(client, 'q')]
+    const at = new Date(simulation.process('ann').world.clock.wallMs() + 1_000)
+    const dueEntries = async () => (await records.due.scan().all()).map(({ key }) => readDueKey(key))
+    await queue.push('old', { id: 'a', at })
+    const [due = assert.fail('the job is delayed')] = await dueEntries()
+    const read = await records.later.get('a')
+    await queue.push('new', { id: 'a', at, replace: true })
+    assert.deepEqual(await dueEntries(), [due])
+    await client
+      .txn()
+      .do(promoteDue(records, due, read, due.atMs))
+      .commit()
+    assert.equal((await queue.take()).value, 'new')
+  },
+  { beginsAsOlder: true },
+)
 
 inEveryDispatchMode(
   'a stale entry in the index of delayed jobs blocks no promotion',

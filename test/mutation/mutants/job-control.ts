@@ -130,6 +130,6 @@ export const JOB_CONTROL_MUTANTS: readonly Mutant[] = [
         replacement: 'later.when(id).exists()',
       },
     ],
-    test: { file: CONTROL_TESTS, name: 'a promotion does not undo a replacement with the same time' },
+    test: { file: CONTROL_TESTS, name: 'a promotion of a value that was replaced since its read has no effect' },
   },
 ]
