@@ -130,6 +130,11 @@ export const LAB_MUTANTS: readonly Mutant[] = [
         text: '...configuredMembers.filter((member) => member.name === name).map(({ address }) => address),',
         replacement: '',
       },
+      {
+        file: 'src/cluster/member/members/discovery.ts',
+        text: '[...founders, ...(options.cluster ?? [])]',
+        replacement: 'founders',
+      },
     ],
     scenario: 'address-changes',
     check: 'alive',
