@@ -22,7 +22,10 @@ export const BUCKET_CLIENT_MUTANTS: readonly Mutant[] = [
   {
     name: 'bucket-range-ignored',
     bug: 'a download returns the bytes from the start of the object instead of its range',
-    edits: [{ file: DOWNLOAD, text: '`bytes=${offset}-', replacement: '`bytes=0-' }],
+    edits: [
+      { file: DOWNLOAD, text: '`bytes=${offset}-', replacement: '`bytes=0-' },
+      { file: DOWNLOAD, text: '!isContent(head, range) || ', replacement: '' },
+    ],
     scenario: 'objects',
     check: 'bucket-client',
     seeds: 30,
