@@ -35,6 +35,7 @@ import { startMetricsSampler } from './metrics-sampler.ts'
 import { createPool } from './connection-pool.ts'
 import { closeAll, drainAll, openSpacePorts } from './space-ports.ts'
 import { createShardCalls } from './shard-calls.ts'
+import { createFencedDelete } from './space-deletion.ts'
 import { routeSpaces } from './space-routes.ts'
 
 const SCALE_PATH = '/scale'
@@ -90,6 +91,7 @@ export function startServer(
     const supportsChecksums = (): boolean => server.requests.status().level >= LEVELS.checksums
     const pool = createPool(world, options, server.keys.signing, supportsChecksums)
     const forwarder = createForwarder(world.clock, pool, server.relayed, (address) => server.spaces.isDown(address))
+    const fencedDelete = createFencedDelete({ clock: world.clock, server, pool })
     const home = routeDefault({ world, server, forwarder }, local)
     const services = routeSpaces({
       world,
@@ -161,7 +163,7 @@ export function startServer(
         ...guardedSpaces(server.requests, [
           ...routeLists(
             { world, server, forwarder },
-            spaceHandlers({ ...server.spaces, resize: objectStorage.resize }),
+            spaceHandlers({ ...server.spaces, resize: objectStorage.resize, delete: fencedDelete }),
           ),
           ...scalingHandlers(server.scaling),
           ...objectStorage.unary,

@@ -16,6 +16,9 @@ const FIRST_PAUSE = 1 / 4
 /** A replica that the catalogue assigns to this server. */
 export type AssignedReplica = { readonly space: SpaceRecord; readonly copy: SpaceRecord['copies'][number]['id'] }
 
+export const spaceElectionTimeoutMs = ({ electionTimeoutMs }: MemberState['settings']): number =>
+  electionTimeoutMs * TIMEOUT_FACTOR
+
 export function spaceGroupOptions(
   member: MemberState,
   home: Metadata,
@@ -31,7 +34,7 @@ export function spaceGroupOptions(
     bootstrap: founders.includes(copy) ? founders.map((id) => ({ id, name: id.toString(16) })) : undefined,
     rootPasswordHash: home.rootPasswordHashOf(number),
   })
-  const electionTimeoutMs = settings.electionTimeoutMs * TIMEOUT_FACTOR
+  const electionTimeoutMs = spaceElectionTimeoutMs(settings)
   const heartbeatIntervalMs = electionTimeoutMs / HEARTBEATS
   return {
     ...common,

@@ -48,6 +48,7 @@ import {
 } from './metrics.ts'
 import { spaceMargins, type SpaceMargin } from './failure-margins.ts'
 import { createSpaceZones, type SpaceZones } from './leader-zones.ts'
+import { spaceElectionTimeoutMs } from './group-options.ts'
 import { legacyViews } from './legacy-views.ts'
 import { allSpaces, homeStats, viewOf } from './views.ts'
 import type { SpacesContext } from './context.ts'
@@ -141,6 +142,8 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
    * write.
    */
   createObjectMetadataSpace(deadlineMs: number, done: Done<void>): void
+  /** All members, also those that are joining or leaving, with their addresses if known. */
+  addresses(): ReadonlyMap<MemberId, Address | undefined>
   /** The members that can host replicas, with their addresses if known. */
   servers(): readonly AddressedServer[]
   /**
@@ -153,7 +156,9 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
     capacity?: Capacity,
   ): readonly Plan[]
   readonly numberedUsers: NumberedUsers
-  /** Deletes a space. Errors: space-unknown, invalid-request, and those of any write. */
+  /** How long a follower's grant of a leader lease lasts, in every space but `default`. */
+  readonly leaderLeaseMs: number
+  /** Deletes a space from the catalogue. Errors: space-unknown, invalid-request, and those of any write. */
   delete(name: string, session: ClientSession | undefined, deadlineMs: number, done: Done<SpaceView>): void
   /** Lists the spaces, `default` first, without the object metadata space. */
   list(request: ListSpacesRequest, credentials: Credentials, deadlineMs: number, done: Done<readonly SpaceView[]>): void
@@ -308,7 +313,9 @@ export function createSpaces(
     },
     planReplicas: createReplicaPlanner(member, rebalancer),
     servers: () => rebalancer.sites().map((site) => Object.assign({ address: directory.addressOf(site.server) }, site)),
+    addresses: () => new Map([self, ...directory.known].map((id) => [id, directory.addressOf(id)])),
     ...createServerTokens(member),
+    leaderLeaseMs: spaceElectionTimeoutMs(settings),
     delete(name, session, deadlineMs, done) {
       if (name === 'default')
         return done(err(failure('invalid-request', 'the space default cannot be deleted: every cluster has it')))

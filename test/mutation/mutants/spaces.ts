@@ -300,4 +300,43 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       name: 'a forwarded write with a lost response is not reported as rejected',
     },
   },
+  {
+    name: 'deletion-ignores-leader-lease',
+    bug: 'a deletion is acknowledged while an isolated leader still has its lease',
+    edits: [
+      {
+        file: 'src/server/space-deletion.ts',
+        text: 'const { leaderLeaseMs } = server.spaces',
+        replacement: 'const leaderLeaseMs = server.spaces.leaderLeaseMs / 2',
+      },
+    ],
+    test: {
+      file: 'src/server/space-deletion.test.ts',
+      name: 'an isolated leader serves no lease read after its space was deleted',
+    },
+  },
+  {
+    name: 'deletion-ignores-renewed-lease',
+    bug: 'the wait for a lease starts at the deletion, although a lagging follower renews it later',
+    edits: [
+      {
+        file: 'src/server/space-deletion.ts',
+        text: '    leaseExpiry.cancel()\n',
+        replacement: '    if (unconfirmed.size === 0) leaseExpiry.cancel()\n',
+      },
+    ],
+    test: {
+      file: 'src/server/space-deletion.test.ts',
+      name: 'a deletion waits out the lease that a lagging follower has renewed',
+    },
+  },
+  {
+    name: 'deletion-fences-first-shard-only',
+    bug: 'a deletion fences only the servers of the first shard',
+    edits: [{ file: 'src/server/space-deletion.ts', text: "space.partOf !== ''", replacement: "space.partOf === '?'" }],
+    test: {
+      file: 'src/server/space-deletion.test.ts',
+      name: 'a lagging server acknowledges no write to a deleted sharded space',
+    },
+  },
 ]

@@ -1,0 +1,116 @@
+/** Once `spaces.delete` has resolved, the deleted generation serves no call, in a simulated cluster. */
+import assert from 'node:assert/strict'
+import { codecs, connectClient, type Client } from '../client/index.ts'
+import { clusterTest, type ClusterTest } from '../cluster/member/scenario.testkit.ts'
+import type { SimServer } from '../lab/index.ts'
+
+const LEASE_MS = 2_000
+const BY_LEASE = { trustClocks: true, timeoutMs: 100 }
+
+function clientAt({ simulation }: ClusterTest, server: SimServer, username?: string): Client {
+  return connectClient(simulation.process('application').world, {
+    endpoints: [server.address],
+    dialLeaders: false,
+    ...(username !== undefined && { auth: { username, password: 'secret' } }),
+  })
+}
+
+/** Returns a function that heals the partition. */
+function isolate({ simulation, cluster }: ClusterTest, server: SimServer): () => void {
+  const others = cluster.servers.filter((other) => other !== server)
+  for (const other of others) simulation.partition(server.name, other.name)
+  return () => {
+    for (const other of others) simulation.heal(server.name, other.name)
+  }
+}
+
+/** Finds the leader of the newest space or shard, and moves the home group's leader away from it. */
+async function leadersOf(it: ClusterTest): Promise<{ leader: SimServer; home: SimServer }> {
+  await it.simulation.sleep(1_000)
+  const id = (await clientAt(it, await it.leader()).spaces.list()).at(-1)?.leader
+  const leader = it.cluster.servers.find(({ running }) => running?.memberId === id) ?? assert.fail('no leader')
+  if (leader === (await it.leader()))
+    assert.equal(await it.moveLeader(leader, (await it.followers())[0] as SimServer), 'ok')
+  return { leader, home: await it.leader() }
+}
+
+async function withLease(it: ClusterTest) {
+  const creator = clientAt(it, await it.leader())
+  await creator.spaces.create('orders')
+  await creator.space('orders').put('a', 'old')
+  const { leader, home } = await leadersOf(it)
+  const orders = clientAt(it, leader).space('orders').with({ codec: codecs.text })
+  const read = async () => (await orders.get('a', BY_LEASE))?.value
+  await read()
+  await it.simulation.sleep(1_000)
+  return { leader, home, read }
+}
+
+clusterTest('an isolated leader serves no lease read after its space was deleted', {}, async (it) => {
+  const { leader, home, read } = await withLease(it)
+  isolate(it, leader)
+  assert.equal(await read(), 'old')
+  await clientAt(it, home).spaces.delete('orders')
+  await assert.rejects(read(), { code: 'timed-out' })
+})
+
+clusterTest('a deletion waits out the lease that a lagging follower has renewed', { servers: 5 }, async (it) => {
+  const { leader, home, read } = await withLease(it)
+  const operator = clientAt(it, home)
+  const replicas = (await operator.spaces.list()).at(-1)?.copies.map(({ name }) => name) ?? []
+  const lagging = it.cluster.servers.find((one) => one !== leader && one !== home && replicas.includes(one.name))
+  assert.ok(lagging)
+  for (const server of [leader, lagging]) it.simulation.partition(server.name, home.name)
+  const deleted = operator.spaces.delete('orders')
+  await it.simulation.sleep(900)
+  it.simulation.heal(lagging.name, home.name)
+  assert.equal(await read(), 'old')
+  await deleted
+  await assert.rejects(read(), { code: 'timed-out' })
+})
+
+async function checkLaggingWrite(it: ClusterTest, kind: 'strong' | 'sharded'): Promise<void> {
+  const { spaces } = clientAt(it, await it.leader())
+  if (kind === 'strong') await spaces.create('orders', { replicas: 1 })
+  else await spaces.createSharded('orders', { replicas: 1, splits: ['m/'] })
+  const { leader, home } = await leadersOf(it)
+  const client = clientAt(it, leader)
+  const orders = kind === 'strong' ? client.space('orders') : client.space('orders', { kind })
+  await orders.put('z/1', 'old')
+  const healed = it.simulation.sleep(500).then(isolate(it, leader))
+  await clientAt(it, home).spaces.delete('orders')
+  await assert.rejects(orders.put('z/1', 'lost'), { code: 'space-unknown' })
+  await healed
+}
+
+clusterTest('a lagging server acknowledges no write to a deleted strong space', {}, async (it) =>
+  checkLaggingWrite(it, 'strong'),
+)
+
+clusterTest('a lagging server acknowledges no write to a deleted sharded space', {}, async (it) =>
+  checkLaggingWrite(it, 'sharded'),
+)
+
+clusterTest('a deletion waits for no lease if all servers confirm it, also with users', {}, async (it) => {
+  const server = await it.leader()
+  const { users } = clientAt(it, server)
+  await users.add('root', 'secret')
+  await users.grant('root', 'root')
+  await users.enable()
+  const root = clientAt(it, server, 'root')
+  await root.spaces.create('strong')
+  await root.spaces.createSharded('sharded')
+  await root.spaces.create('available', { kind: 'available' })
+  for (const name of ['strong', 'sharded', 'available']) await root.spaces.delete(name, { timeoutMs: LEASE_MS / 4 })
+  assert.equal((await root.spaces.list()).length, 1)
+  await root.users.disable()
+})
+
+clusterTest('a space whose only server is down can be deleted', {}, async (it) => {
+  await clientAt(it, await it.leader()).spaces.create('orders', { replicas: 1 })
+  const { leader, home } = await leadersOf(it)
+  leader.crash()
+  const { spaces } = clientAt(it, home)
+  await spaces.delete('orders', { timeoutMs: LEASE_MS * 1.5 })
+  assert.equal((await spaces.list()).length, 1)
+})
