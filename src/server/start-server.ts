@@ -26,6 +26,7 @@ import type { PageFiles } from './console.ts'
 import { startObjectStorage } from './object-storage.ts'
 import { historyService } from './history.ts'
 import { admissionOf } from './peer-port.ts'
+import { createPeerRefresh } from './peer-refresh.ts'
 import { openPorts } from './ports.ts'
 import { knownHosts } from './known-hosts.ts'
 import { createForwarder } from './forwarding.ts'
@@ -35,7 +36,6 @@ import { startMetricsSampler } from './metrics-sampler.ts'
 import { createPool } from './connection-pool.ts'
 import { closeAll, drainAll, openSpacePorts } from './space-ports.ts'
 import { createShardCalls } from './shard-calls.ts'
-import { createFencedDelete } from './space-deletion.ts'
 import { routeSpaces } from './space-routes.ts'
 
 const SCALE_PATH = '/scale'
@@ -91,7 +91,6 @@ export function startServer(
     const supportsChecksums = (): boolean => server.requests.status().level >= LEVELS.checksums
     const pool = createPool(world, options, server.keys.signing, supportsChecksums)
     const forwarder = createForwarder(world.clock, pool, server.relayed, (address) => server.spaces.isDown(address))
-    const fencedDelete = createFencedDelete({ clock: world.clock, server, pool })
     const home = routeDefault({ world, server, forwarder }, local)
     const services = routeSpaces({
       world,
@@ -105,7 +104,10 @@ export function startServer(
       },
       availableServicesOf: (replica) => available.servicesOf(server, replica, home.unary.get(AUTHENTICATE_PATH)),
     })
-    server.setShardCalls(createShardCalls(world, server.spaces, services))
+    server.setPeerCalls({
+      callShard: createShardCalls(world, server.spaces, services),
+      refreshPeer: createPeerRefresh(pool, server.spaces),
+    })
     const objectStorage: MetricSources['objectStorage'] = startObjectStorage(world, options, server, {
       routes: services,
       supportsChecksums,
@@ -163,7 +165,7 @@ export function startServer(
         ...guardedSpaces(server.requests, [
           ...routeLists(
             { world, server, forwarder },
-            spaceHandlers({ ...server.spaces, resize: objectStorage.resize, delete: fencedDelete }),
+            spaceHandlers({ ...server.spaces, resize: objectStorage.resize }),
           ),
           ...scalingHandlers(server.scaling),
           ...objectStorage.unary,

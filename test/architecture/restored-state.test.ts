@@ -43,6 +43,7 @@ const METADATA: Readonly<Record<RecordKind, string>> = {
   spaceRight: WITH_SPACE,
   userNumber: COPIED,
   lastUser: COPIED,
+  tombstone: OF_OLD_SERVERS,
   spaceReserved: 'describes an earlier restore',
   mark: OF_OLD_SERVERS,
   identity: 'is drawn anew; skein backup adopt hands over the target',

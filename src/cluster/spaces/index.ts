@@ -13,6 +13,7 @@ export { type ValueAccess, type ValueUsers, createValueUsers } from './available
 export { type Server, openServer } from './server.ts'
 export { type Spaces, unknownSpace } from './spaces.ts'
 export { shardedSpaceError } from './sharding/sharded-spaces.ts'
+export type { RefreshPeer } from './context.ts'
 export type { CallShard } from './sharding/resolver.ts'
 export type { ShardAuth } from './sharding/shard-auth.ts'
 export type { Scaling } from './scaling.ts'

@@ -33,7 +33,7 @@ import {
 } from '../member/index.ts'
 import { replicaView, type ReplicaView } from './failure-margins.ts'
 import { moveAvailableReplicas } from './available-moves.ts'
-import type { SpacesContext } from './context.ts'
+import type { PeerCalls, SpacesContext } from './context.ts'
 import { createReplicaReconciler } from './replica-reconciler.ts'
 import { createLaggingReplicas, type LaggingReplicas } from './lagging-replicas.ts'
 import { createReplicaRebalancer } from './replica-rebalancer.ts'
@@ -51,7 +51,6 @@ import { rebalanceLeaders } from './leader-rebalancer.ts'
 import { type LoadBalancer, startLoadBalancer } from './load/load-balancer.ts'
 import { createLoadMeter } from './load/load-meter.ts'
 import { startAutoSplit } from './sharding/auto-split.ts'
-import type { CallShard } from './sharding/resolver.ts'
 import { shardHistoryOf } from './sharding/shard-history.ts'
 import { objectUptime } from './uptimes.ts'
 
@@ -95,8 +94,7 @@ export interface Server {
    * Registers the functions that tell which servers store blobs. A member is not removed until its blobs have moved.
    */
   setBlobLocations(files: BlobLocations): void
-  /** Registers the function by which a shard's leader calls other shards. */
-  setShardCalls(call: CallShard): void
+  setPeerCalls(calls: PeerCalls): void
   readonly closings: Closings
   acceptPeer(connection: Connection, firstBytes: Uint8Array): ConnectionHandlers
   status(): ServerStatus
@@ -153,11 +151,14 @@ function lifeCycleOf(
   }
 }
 
-const NOT_STARTED: CallShard = (_request, done) => done(err(failure('unreachable', 'this server is starting')))
+const NOT_STARTED: PeerCalls = {
+  callShard: (_request, done) => done(err(failure('unreachable', 'this server is starting'))),
+  refreshPeer() {},
+}
 
 function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMember<SpaceListener>): Server {
   const { served, available, reports } = listener
-  const context = { member, home, served, available, reports, callShard: NOT_STARTED }
+  const context = { member, home, served, available, reports, ...NOT_STARTED }
   let onReplicaClosed: (requests: Requests) => void = () => undefined
   const api = createDefaultApi(member, home, () => served.homeStatsOf(home.status().leader ?? member.self)?.sizeBytes)
   const statsTracker = createSpaceStatsTracker(context)
@@ -229,7 +230,7 @@ function serverOf({ member, home, hostedReplicas, listener, close }: OpenedMembe
     jobCounts: member.jobCounts,
     onReplicaClosed: (callback) => void (onReplicaClosed = callback),
     setBlobLocations: listener.setBlobLocations,
-    setShardCalls: (call) => void (context.callShard = call),
+    setPeerCalls: (calls) => void Object.assign(context, calls),
     closings: createClosings(member, home),
     acceptPeer: member.acceptPeer,
     status: () => api.requests.status(),

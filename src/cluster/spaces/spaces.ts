@@ -48,7 +48,7 @@ import {
 } from './metrics.ts'
 import { spaceMargins, type SpaceMargin } from './failure-margins.ts'
 import { createSpaceZones, type SpaceZones } from './leader-zones.ts'
-import { spaceElectionTimeoutMs } from './group-options.ts'
+import { afterFence, awaitFenced } from './deletion-fence.ts'
 import { legacyViews } from './legacy-views.ts'
 import { allSpaces, homeStats, viewOf } from './views.ts'
 import type { SpacesContext } from './context.ts'
@@ -142,8 +142,6 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
    * write.
    */
   createObjectMetadataSpace(deadlineMs: number, done: Done<void>): void
-  /** All members, also those that are joining or leaving, with their addresses if known. */
-  addresses(): ReadonlyMap<MemberId, Address | undefined>
   /** The members that can host replicas, with their addresses if known. */
   servers(): readonly AddressedServer[]
   /**
@@ -156,9 +154,7 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
     capacity?: Capacity,
   ): readonly Plan[]
   readonly numberedUsers: NumberedUsers
-  /** How long a follower's grant of a leader lease lasts, in every space but `default`. */
-  readonly leaderLeaseMs: number
-  /** Deletes a space from the catalogue. Errors: space-unknown, invalid-request, and those of any write. */
+  /** Deletes a space. Errors: space-unknown, invalid-request, and those of any write. */
   delete(name: string, session: ClientSession | undefined, deadlineMs: number, done: Done<SpaceView>): void
   /** Lists the spaces, `default` first, without the object metadata space. */
   list(request: ListSpacesRequest, credentials: Credentials, deadlineMs: number, done: Done<readonly SpaceView[]>): void
@@ -247,7 +243,7 @@ export function createSpaces(
     done: Done<SpaceView>,
   ): void => {
     const attempt = (callback: typeof done): void =>
-      home.linearizable(limit(deadlineMs), (barrier) => {
+      awaitFenced(context, name, deadlineMs, (barrier) => {
         if (!barrier.ok) return callback(barrier)
         const servers = placeNew(wanted, rebalancer.sites(), home.spaces())
         const copies = servers.map((server) => initialReplica(randomReplicaId(world), server))
@@ -313,9 +309,7 @@ export function createSpaces(
     },
     planReplicas: createReplicaPlanner(member, rebalancer),
     servers: () => rebalancer.sites().map((site) => Object.assign({ address: directory.addressOf(site.server) }, site)),
-    addresses: () => new Map([self, ...directory.known].map((id) => [id, directory.addressOf(id)])),
     ...createServerTokens(member),
-    leaderLeaseMs: spaceElectionTimeoutMs(settings),
     delete(name, session, deadlineMs, done) {
       if (name === 'default')
         return done(err(failure('invalid-request', 'the space default cannot be deleted: every cluster has it')))
@@ -323,7 +317,7 @@ export function createSpaces(
       const remove = (): void => {
         // Propose the deletion even if the space is gone: this may be a retry, which the client's session deduplicates.
         const number = home.spaces().find((space) => spaceNameOf(space) === name)?.number ?? groupId(0)
-        change({ type: 'delete', name, number }, session, deadlineMs, done)
+        change({ type: 'delete', name, number }, session, deadlineMs, afterFence(context, name, deadlineMs, done))
       }
       return member.levels.need('spaces', deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
@@ -341,6 +335,7 @@ export function createSpaces(
       served,
       clock: world.clock,
       readers,
+      awaitFenced: (...call) => awaitFenced(context, ...call),
       levels: member.levels,
       limit,
       change,

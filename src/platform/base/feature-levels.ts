@@ -140,6 +140,8 @@ const FEATURES = {
   lineage: 42,
   /** The target utilisation of a scaling policy. No call raises the cluster to this level. */
   scalingTarget: 43,
+  /** Tombstones of deleted spaces, in the catalogue. No call requires this level. */
+  tombstones: 44,
 } as const
 
 export type GatedFeature = keyof typeof FEATURES

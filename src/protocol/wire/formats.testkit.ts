@@ -150,6 +150,7 @@ const spaceChanges: Readonly<Record<string, SpaceChange>> = {
   'lead from a zone': { type: 'lead', number: G, zone: 'eu-1a' },
   'lead from any zone': { type: 'lead', number: G, zone: '' },
   'prefer a leader': { type: 'prefer', number: G, server: A },
+  fenced: { type: 'fenced', name: 'orders', number: groupId(7) },
   identify: { type: 'identify', id: 0x1122_3344_5566_7788n },
   'number a user': { type: 'numberUser', user: 'ann' },
   mark: {

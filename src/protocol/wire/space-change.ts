@@ -116,6 +116,8 @@ export type SpaceChange =
    * with the same name.
    */
   | { readonly type: 'delete'; readonly name: string; readonly number: GroupId }
+  /** Removes the tombstone of a deleted generation. Requires the feature level `tombstones`. */
+  | { readonly type: 'fenced'; readonly name: string; readonly number: GroupId }
   /** Adds replicas to a space and changes the states of others. A no-op unless `version` matches the space's record. */
   | ({ readonly type: 'place' } & Pick<SpaceRecord, 'number' | 'version' | 'wanted' | 'copies'>)
   /** Moves all replicas off the server, and places no new ones there until the drain is undone. */
@@ -216,6 +218,7 @@ const CHANGE = oneOf<SpaceChange>('kind of change', {
   settle: [10, { number: group, isOpen: flag }],
   reserve: [11, { name: spaceName, ...REPLICAS }],
   identify: [12, { id: checked(u64, (id) => id !== 0n, 'an identity of 0') }],
+  fenced: [13, { name: spaceName, number: group }],
   prefer: [25, { number: group, server: member }],
   mark: [20, { marks: list(record<MarkChange>({ server: member, mark: word('mark', [undefined, ...SERVER_MARKS]) })) }],
 })

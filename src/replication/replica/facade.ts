@@ -45,6 +45,7 @@ export function replicaInterface(replica: ReplicaState): Replica {
     scaling: () => applier.catalogue.scaling.current,
     clusterIdentity: () => applier.catalogue.identity,
     rootPasswordHashOf: (space) => applier.catalogue.rootPasswordHashOf(space),
+    tombstoneOf: (name) => applier.catalogue.tombstoneOf(name),
     isReserved: (space) => applier.catalogue.isReserved(space),
     permissionsIn: (space) => applier.catalogue.permissionsIn(space),
     get userNumbers() {

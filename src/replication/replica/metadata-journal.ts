@@ -26,6 +26,7 @@ export const PARTS: Readonly<Record<'members' | 'progress' | 'catalogue' | 'auth
     'spaceReserved',
     'mark',
     'identity',
+    'tombstone',
     'scaling',
   ],
   auth: ['auth', 'authUser', 'authRole'],

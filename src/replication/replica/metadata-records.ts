@@ -47,6 +47,7 @@ const KIND = {
   spaceReserved: 55,
   mark: 56,
   identity: 57,
+  tombstone: 58,
   scaling: 60,
   auth: 64,
   authUser: 65,

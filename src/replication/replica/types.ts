@@ -26,6 +26,7 @@ import type { Clocks } from './cluster-time.ts'
 import type { UserPermissions } from './spaces/space-permissions.ts'
 import type { Locks } from './spaces/lock-table.ts'
 import type { ServerMarks } from './spaces/server-marks.ts'
+import type { Tombstone } from './spaces/tombstones.ts'
 import type { UserNumbers } from './spaces/user-numbers.ts'
 import type { Config, RaftMessage, RaftOptions, RaftStart, RaftBasicStatus, Ready, Role } from '../../raft/index.ts'
 import type { AlarmMember } from '../../protocol/etcd/index.ts'
@@ -308,6 +309,8 @@ export interface Replica {
   rootPasswordHashOf(space: GroupId): string | undefined
   /** Whether the space was created for a restore from backup. */
   isReserved(space: GroupId): boolean
+  /** Set from a space's deletion until its replicas are fenced. */
+  tombstoneOf(name: string): Tombstone | undefined
   /** Permissions of the `default` space's users on an available (CRDT) space. Root needs none. */
   permissionsIn(space: GroupId): UserPermissions
   /** Numeric ids of the users of `default`. A snapshot install replaces this object, so do not keep it across turns. */

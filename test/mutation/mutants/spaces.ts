@@ -305,13 +305,13 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     bug: 'a deletion is acknowledged while an isolated leader still has its lease',
     edits: [
       {
-        file: 'src/server/space-deletion.ts',
-        text: 'const { leaderLeaseMs } = server.spaces',
-        replacement: 'const leaderLeaseMs = server.spaces.leaderLeaseMs / 2',
+        file: 'src/cluster/spaces/deletion-fence.ts',
+        text: 'spaceElectionTimeoutMs(settings)',
+        replacement: 'settings.electionTimeoutMs',
       },
     ],
     test: {
-      file: 'src/server/space-deletion.test.ts',
+      file: 'src/cluster/spaces/deletion-fence.test.ts',
       name: 'an isolated leader serves no lease read after its space was deleted',
     },
   },
@@ -320,23 +320,56 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     bug: 'the wait for a lease starts at the deletion, although a lagging follower renews it later',
     edits: [
       {
-        file: 'src/server/space-deletion.ts',
+        file: 'src/cluster/spaces/deletion-fence.ts',
         text: '    leaseExpiry.cancel()\n',
-        replacement: '    if (unconfirmed.size === 0) leaseExpiry.cancel()\n',
+        replacement: '    if (unconfirmed.size > 0) return\n    leaseExpiry.cancel()\n',
       },
     ],
     test: {
-      file: 'src/server/space-deletion.test.ts',
+      file: 'src/cluster/spaces/deletion-fence.test.ts',
       name: 'a deletion waits out the lease that a lagging follower has renewed',
     },
   },
   {
+    name: 'deletion-repeated-skips-fence',
+    bug: 'a second deletion reports that the space is gone while its leader still serves',
+    edits: [
+      {
+        file: 'src/cluster/spaces/deletion-fence.ts',
+        text: " && deleted.error.code !== 'space-unknown'",
+        replacement: '',
+      },
+    ],
+    test: { file: 'src/cluster/spaces/deletion-fence.test.ts', name: 'a repeated deletion waits for the lease' },
+  },
+  {
     name: 'deletion-fences-first-shard-only',
     bug: 'a deletion fences only the servers of the first shard',
-    edits: [{ file: 'src/server/space-deletion.ts', text: "space.partOf !== ''", replacement: "space.partOf === '?'" }],
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/tombstones.ts',
+        text: 'records.flatMap',
+        replacement: 'records.slice(0, 1).flatMap',
+      },
+    ],
     test: {
-      file: 'src/server/space-deletion.test.ts',
+      file: 'src/cluster/spaces/deletion-fence.test.ts',
       name: 'a lagging server acknowledges no write to a deleted sharded space',
+    },
+  },
+  {
+    name: 'deletion-fenced-by-predecessor',
+    bug: 'a late proposal removes the tombstone of a later generation',
+    edits: [
+      {
+        file: 'src/replication/replica/spaces/tombstones.ts',
+        text: 'get(name)?.number === number',
+        replacement: 'get(name) !== undefined',
+      },
+    ],
+    test: {
+      file: 'src/replication/replica/spaces/catalogue.test.ts',
+      name: 'a tombstone holds the name until its own generation is fenced',
     },
   },
 ]

@@ -178,6 +178,7 @@ function metadataOf(state: DataServerState): Metadata {
     scaling: () => state.home?.scaling() ?? catalogue().scaling.current,
     clusterIdentity: () => (state.home === undefined ? catalogue().identity : state.home.clusterIdentity()),
     rootPasswordHashOf: (space) => (state.home ?? catalogue()).rootPasswordHashOf(space),
+    tombstoneOf: (name) => (state.home ?? catalogue()).tombstoneOf(name),
     isReserved: (space) => (state.home ?? catalogue()).isReserved(space),
     permissionsIn: (space) => (state.home ?? catalogue()).permissionsIn(space),
     get userNumbers() {

@@ -19,6 +19,7 @@ export interface Metadata extends Pick<
   | 'scaling'
   | 'clusterIdentity'
   | 'rootPasswordHashOf'
+  | 'tombstoneOf'
   | 'isReserved'
   | 'permissionsIn'
   | 'userNumbers'

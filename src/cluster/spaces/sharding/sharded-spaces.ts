@@ -68,6 +68,7 @@ export type ShardedSpacesContext = {
   /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number
   readonly change: ChangeCatalogue
+  readonly awaitFenced: (name: string, deadlineMs: number, done: Done<void>) => void
   readonly sites: () => readonly PlacementServer[]
   readonly newReplicaId: () => MemberId
   readonly viewOf: (record: SpaceRecord) => SpaceView
@@ -107,7 +108,7 @@ export function createShardedSpaces(context: ShardedSpacesContext): ShardedSpace
       return levels.need('sharding', deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
         const attempt = (callback: typeof done): void =>
-          home.linearizable(limit(deadlineMs), (barrier) => {
+          context.awaitFenced(name, deadlineMs, (barrier) => {
             if (!barrier.ok) return callback(barrier)
             const parts = placeShards(context, copies, cuts)
             if (!parts.ok) return callback(parts)

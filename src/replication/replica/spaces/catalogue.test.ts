@@ -1,7 +1,16 @@
 /** The catalogue of spaces: which changes it accepts or rejects, and its contents after a restart. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { groupId, logIndex, type MemberId, memberId, type Result, spaceId, utf8 } from '../../../platform/base/index.ts'
+import {
+  groupId,
+  LEVELS,
+  logIndex,
+  type MemberId,
+  memberId,
+  type Result,
+  spaceId,
+  utf8,
+} from '../../../platform/base/index.ts'
 import type { Engine } from '../../../storage/engine/index.ts'
 import type { SpaceChange, SpaceReplica, SpacePermission, UserRecord } from '../../../protocol/wire/index.ts'
 import { decodeSpaceChange, decodeSpaceRecord, encodeSpaceChange } from '../../../protocol/wire/index.ts'
@@ -67,6 +76,30 @@ test('a space that is deleted and made again has another number, also after a re
     catalogue.spaces.map(({ name, number }) => `${name} ${number}`),
     ['orders 2', 'carts 4'],
   )
+})
+
+test('a tombstone holds the name until its own generation is fenced', () => {
+  const engine = openMemory()
+  const catalogue = openCatalogue(engine, HOME)
+  const outcomes: string[] = []
+  const fenced = (number: number): SpaceChange => ({ type: 'fenced', name: 'orders', number: groupId(number) })
+  const strong = create('orders')
+  const shard = { start: utf8(''), end: utf8(''), wanted: 3, copies: strong.copies }
+  const creations: SpaceChange[] = [
+    strong,
+    { ...strong, type: 'reserve' },
+    { type: 'createWide', name: 'orders', parts: [shard] },
+  ]
+  const changes = [strong, remove('orders', 2), fenced(2), strong, remove('orders', 3), fenced(2), ...creations]
+  // In one batch, each change must see the uncommitted writes of the others.
+  engine.applyBatch(groupId(1), logIndex(1), (writer) => {
+    for (const one of changes) {
+      const result = catalogue.apply(one, writer, NO_USERS, LEVELS.tombstones)
+      outcomes.push(result.ok ? 'ok' : result.error.code)
+    }
+  })
+  assert.equal(outcomes.join(' '), 'ok ok ok ok ok ok space-exists space-exists space-exists')
+  assert.deepEqual(openCatalogue(engine, HOME).tombstoneOf('orders'), { number: 3, servers: [1n, 2n, 3n] })
 })
 
 test('a duplicate name is rejected without effect', () => {

@@ -12,6 +12,7 @@ import {
   failure,
   groupId,
   invariant,
+  LEVELS,
   memberId,
   ok,
   text,
@@ -35,6 +36,7 @@ import { applySplitChange } from './catalogue-splits.ts'
 import { applyMarks, loadMarks, type ServerMarks } from './server-marks.ts'
 import { checkPreferredLeader, withPreferredLeader } from './preferred-leader.ts'
 import { openSpacePermissions, type SpacePermissions, type UserPermissions } from './space-permissions.ts'
+import { openTombstones, type Tombstones } from './tombstones.ts'
 import { openUserNumbers, type UserNumbers, type WritableUserNumbers } from './user-numbers.ts'
 
 /** The first group number assigned to a new space. Group 1 is the home group, which holds the catalogue. */
@@ -77,6 +79,7 @@ export interface Catalogue {
    * finished.
    */
   isReserved(space: GroupId): boolean
+  readonly tombstoneOf: Tombstones['get']
 }
 
 export type HomeUsers = Pick<Auth, 'user' | 'rootPasswordHash'>
@@ -107,6 +110,7 @@ export function openCatalogue(
   let marks = loadMarks(engine, space)
   let last = lastNumber(engine, space)
   let identity = loadIdentity(engine, space)
+  const tombstones = openTombstones(engine, space)
 
   const create = (
     change: ChangeOf<'create' | 'reserve'>,
@@ -114,7 +118,7 @@ export function openCatalogue(
     rootPasswordHash: string | undefined,
   ): Result<Uint8Array> => {
     const { name, wanted, copies } = change
-    const rejection = checkNewSpace(spaces, name, last + 1)
+    const rejection = tombstones.checkFree(name) ?? checkNewSpace(spaces, name, last + 1)
     if (rejection !== undefined) return err(rejection)
     const number = groupId(last + 1)
     const founders = copies.map(({ id }) => id)
@@ -138,13 +142,14 @@ export function openCatalogue(
     writer.remove(numberKey(space, 'space', record.number))
   }
 
-  const remove = ({ name, number }: ChangeOf<'delete'>, writer: EngineWriter): Result<Uint8Array> => {
+  const remove = ({ name, number }: ChangeOf<'delete'>, writer: EngineWriter, level = 0): Result<Uint8Array> => {
     const deleted = recordsOf(spaces, name, number)
     const [found] = deleted
     if (found === undefined) return err(failure('space-unknown', `there is no space ${JSON.stringify(name)}`))
     for (const candidate of deleted) removeRecord(candidate, writer)
     removeCreationRecords(engine, space, found.number, writer)
     permissions.forgetSpace(found.number, writer)
+    if (level >= LEVELS.tombstones) tombstones.add({ name, number }, deleted, writer)
     return ok(encodeSpaceRecord(found))
   }
 
@@ -196,6 +201,7 @@ export function openCatalogue(
     },
     rootPasswordHashOf: (number) => loadRoot(engine, space, number),
     isReserved: (number) => engine.get(numberKey(space, 'spaceReserved', number)) !== undefined,
+    tombstoneOf: tombstones.get,
     permissionsIn: (number) => permissions.of(number),
     userNumbers,
     forgetUser(user, writer) {
@@ -208,7 +214,10 @@ export function openCatalogue(
         case 'reserve':
           return create(change, writer, users.rootPasswordHash())
         case 'delete':
-          return remove(change, writer)
+          return remove(change, writer, level)
+        case 'fenced':
+          tombstones.remove(change, writer)
+          return ok(EMPTY)
         case 'place':
         case 'lead':
         case 'prefer': {
@@ -232,7 +241,7 @@ export function openCatalogue(
         case 'allow':
           return allow(change, writer, users)
         case 'createWide':
-          return createSharded({ spaces, last, level }, change, (record) => add(record, writer))
+          return createSharded({ spaces, last, level }, change, tombstones, (record) => add(record, writer))
         case 'numberUser':
           if (users.user(change.user) === undefined) return unknownUser(change.user)
           userNumbers.add(change.user, writer)
@@ -254,9 +263,13 @@ export function openCatalogue(
 function createSharded(
   { spaces, last, level }: Pick<Catalogue, 'spaces'> & { readonly last: number; readonly level: number | undefined },
   { name, parts }: ChangeOf<'createWide'>,
+  tombstones: Tombstones,
   add: (record: SpaceRecord) => Uint8Array,
 ): Result<Uint8Array> {
-  const rejection = checkNewSpace(spaces, name, last + parts.length) ?? checkShardLimit(spaces, parts.length, level)
+  const rejection =
+    tombstones.checkFree(name) ??
+    checkNewSpace(spaces, name, last + parts.length) ??
+    checkShardLimit(spaces, parts.length, level)
   if (rejection !== undefined) return err(rejection)
   const [firstRecord = EMPTY] = newShardRecords(name, groupId(last + 1), parts).map(add)
   return ok(firstRecord)

@@ -1,8 +1,8 @@
-/** Once `spaces.delete` has resolved, the deleted generation serves no call, in a simulated cluster. */
+/** Lagging servers and isolated leaders stop serving a deleted space before its name is free, in a simulated cluster. */
 import assert from 'node:assert/strict'
-import { codecs, connectClient, type Client } from '../client/index.ts'
-import { clusterTest, type ClusterTest } from '../cluster/member/scenario.testkit.ts'
-import type { SimServer } from '../lab/index.ts'
+import { codecs, connectClient, type Client } from '../../client/index.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
+import type { SimServer } from '../../lab/index.ts'
 
 const LEASE_MS = 2_000
 const BY_LEASE = { trustClocks: true, timeoutMs: 100 }
@@ -53,6 +53,35 @@ clusterTest('an isolated leader serves no lease read after its space was deleted
   await clientAt(it, home).spaces.delete('orders')
   await assert.rejects(read(), { code: 'timed-out' })
 })
+
+/** `next` runs on a server that has restarted since it deleted the space, and so has forgotten its fence. */
+async function checkInterruptedDeletion(it: ClusterTest, next: (client: Client) => Promise<unknown>): Promise<void> {
+  const { leader, home, read } = await withLease(it)
+  const third = it.cluster.servers.find((one) => one !== leader && one !== home) as SimServer
+  isolate(it, leader)
+  await assert.rejects(clientAt(it, third).spaces.delete('orders', { timeoutMs: 200 }))
+  third.crash({ silent: false })
+  third.start()
+  await it.until('it has restarted', () => third.running !== undefined)
+  assert.equal((await clientAt(it, third).spaces.list()).length, 1)
+  assert.equal(await read(), 'old')
+  await next(clientAt(it, third))
+  await assert.rejects(read(), { code: 'timed-out' })
+}
+
+clusterTest('a new space waits for the lease of its predecessor', {}, async (it) =>
+  checkInterruptedDeletion(it, async ({ spaces }) => spaces.create('orders')),
+)
+
+clusterTest('a new sharded space waits for the lease of its predecessor', {}, async (it) =>
+  checkInterruptedDeletion(it, async ({ spaces }) => spaces.createSharded('orders')),
+)
+
+clusterTest('a repeated deletion waits for the lease', {}, async (it) =>
+  checkInterruptedDeletion(it, async ({ spaces }) =>
+    assert.rejects(spaces.delete('orders'), { code: 'space-unknown' }),
+  ),
+)
 
 clusterTest('a deletion waits out the lease that a lagging follower has renewed', { servers: 5 }, async (it) => {
   const { leader, home, read } = await withLease(it)
@@ -113,4 +142,13 @@ clusterTest('a space whose only server is down can be deleted', {}, async (it) =
   const { spaces } = clientAt(it, home)
   await spaces.delete('orders', { timeoutMs: LEASE_MS * 1.5 })
   assert.equal((await spaces.list()).length, 1)
+})
+
+clusterTest('a deletion that has timed out still frees the name', {}, async (it) => {
+  const { leader, home } = await withLease(it)
+  leader.crash()
+  const { spaces } = clientAt(it, home)
+  await assert.rejects(spaces.delete('orders', { timeoutMs: 200 }))
+  await it.simulation.sleep(LEASE_MS)
+  await spaces.create('orders', { timeoutMs: 200 })
 })
