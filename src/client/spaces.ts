@@ -161,7 +161,7 @@ export interface SpaceCalls {
     split(name: string, at: Bytes, options?: CallOptions): Promise<SpaceInfo>
     /** @deprecated Use `split`. */
     cut(name: string, at: Bytes, options?: CallOptions): Promise<SpaceInfo>
-    /** Deletes a space and everything in it. Waits about 2 s if one of its servers is unreachable. Rejects with `space-unknown`. */
+    /** Deletes a space and everything in it. Waits 2 to 4 s if one of its servers is unreachable. Rejects with `space-unknown`. */
     delete(name: string, options?: CallOptions): Promise<void>
     /** Lists all spaces, `default` first. With `serializable`, one server answers locally, even without a leader. */
     list(options?: CallOptions & { readonly serializable?: boolean }): Promise<readonly SpaceInfo[]>

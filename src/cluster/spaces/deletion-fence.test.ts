@@ -152,3 +152,17 @@ clusterTest('a deletion that has timed out still frees the name', {}, async (it)
   await it.simulation.sleep(LEASE_MS)
   await spaces.create('orders', { timeoutMs: 200 })
 })
+
+clusterTest('calls that are resent during a fence get a definite result', {}, async (it) => {
+  const { leader } = await withLease(it)
+  leader.crash({ silent: false })
+  const connect = () =>
+    connectClient(it.simulation.process('operator').world, { endpoints: it.cluster.endpoints }).spaces
+  await assert.rejects(connect().delete('orders', { timeoutMs: 200 }))
+  const [one, other] = await Promise.all([
+    connect().create('orders', { ifNotExists: true }),
+    connect().create('orders', { ifNotExists: true }),
+    assert.rejects(connect().delete('orders'), { code: 'space-unknown' }),
+  ])
+  assert.equal(one.clusterId, other.clusterId)
+})

@@ -8,9 +8,12 @@
  * a space must work without the home group, and one whose servers are lost must be deletable.
  */
 import { err, failure, type Done, type MemberId } from '../../platform/base/index.ts'
+import type { StepDone } from '../../platform/tasks/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'
 import type { SpacesContext } from './context.ts'
 import { spaceElectionTimeoutMs } from './group-options.ts'
+
+const POLL_MS = 10
 
 /** A linearizable read of the catalogue that completes once the name has no tombstone. Errors: those of any write. */
 export function awaitFenced(context: SpacesContext, name: string, deadlineMs: number, done: Done<void>): void {
@@ -20,7 +23,9 @@ export function awaitFenced(context: SpacesContext, name: string, deadlineMs: nu
   home.linearizable(stepDeadlineMs(), (barrier) => {
     const tombstone = barrier.ok ? home.tombstoneOf(name) : undefined
     if (tombstone === undefined) return done(barrier)
-    return fence(context, tombstone.servers, () => {
+    // A client resends a slow call to another server, and takes a rejection for final only if both respond together.
+    const isFenced = (): boolean => home.tombstoneOf(name)?.number !== tombstone.number
+    return fence(context, tombstone.servers, isFenced, () => {
       const bytes = encodeSpaceChange({ type: 'fenced', name, number: tombstone.number })
       // Outlives the call's deadline, or callers with a timeout shorter than the lease would never free the name.
       const untilMs = member.world.clock.monotonicMs() + member.settings.requestTimeoutMs
@@ -37,34 +42,33 @@ export function afterFence<T>(context: SpacesContext, name: string, deadlineMs: 
     if (!deleted.ok && deleted.error.code !== 'space-unknown') return done(deleted)
     return awaitFenced(context, name, deadlineMs, (fenced) => {
       if (fenced.ok) return done(deleted)
-      const message = `the space ${name} is unlisted, but its replicas may still serve: ${fenced.error.message}`
+      const message = `cannot confirm that no replica of the space ${name} still serves: ${fenced.error.message}`
       return done(err(failure('outcome-unknown', message)))
     })
   }
 }
 
-/** Calls `done` when all other servers have confirmed, or one lease after the last that did. */
-function fence(context: SpacesContext, servers: readonly MemberId[], done: () => void): void {
-  const { self, world, settings, directory } = context.member
+/** Calls `done` when all other servers have confirmed, one lease after the last that did, or once `isFenced`. */
+function fence(context: SpacesContext, servers: readonly MemberId[], isFenced: () => boolean, done: () => void): void {
+  const { self, world, settings, directory, tasks } = context.member
+  const { clock } = world
   const leaseMs = spaceElectionTimeoutMs(settings)
   const unconfirmed = new Set(servers.filter((server) => server !== self))
-  if (unconfirmed.size === 0) return done()
+  let leaseExpiresMs = clock.monotonicMs() + leaseMs
 
-  const finish = (): void => {
-    unconfirmed.clear()
-    done()
-  }
-  let leaseExpiry = world.clock.setTimer(leaseMs, finish)
   const onConfirmed = (server: MemberId): void => {
-    if (!unconfirmed.delete(server)) return
-    leaseExpiry.cancel()
-    if (unconfirmed.size === 0) finish()
-    else leaseExpiry = world.clock.setTimer(leaseMs, finish)
+    unconfirmed.delete(server)
+    leaseExpiresMs = clock.monotonicMs() + leaseMs
+  }
+  for (const id of Array.from(unconfirmed)) {
+    const address = directory.addressOf(id)
+    if (address !== undefined) context.refreshPeer({ id, address }, leaseExpiresMs, () => onConfirmed(id))
   }
 
-  const deadlineMs = world.clock.monotonicMs() + leaseMs
-  for (const server of Array.from(unconfirmed)) {
-    const address = directory.addressOf(server)
-    if (address !== undefined) context.refreshPeer({ id: server, address }, deadlineMs, () => onConfirmed(server))
+  const step = (ended: StepDone): void => {
+    if (unconfirmed.size > 0 && clock.monotonicMs() < leaseExpiresMs && !isFenced()) return ended()
+    task.end()
+    return done()
   }
+  const task = tasks.begin({ name: 'fence-deletion', everyMs: POLL_MS, step })
 }

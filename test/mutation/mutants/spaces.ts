@@ -321,8 +321,8 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/spaces/deletion-fence.ts',
-        text: '    leaseExpiry.cancel()\n',
-        replacement: '    if (unconfirmed.size > 0) return\n    leaseExpiry.cancel()\n',
+        text: '    leaseExpiresMs = clock.monotonicMs() + leaseMs\n',
+        replacement: '',
       },
     ],
     test: {
