@@ -49,7 +49,7 @@ const PREVIOUS_WORKERS: readonly WorkerKind[] = ['queues']
 const APPLICATION = fileURLToPath(new URL('application.js', import.meta.url))
 /**
  * V8 resizes its young generation by over 100 MiB with the allocation rate, which would look like a leak or hide one. The
- * size applies to every thread. With a large one, the WAL's thread slowly piles up dead buffers between its scavenges.
+ * size applies to every thread.
  */
 const heapProbeFlags = (directory: string): readonly string[] => [
   '--min-semi-space-size=4',

@@ -87,3 +87,14 @@ test('once a running thread has died, every call fails with EIO', async (t) => {
   const fd = await open(join(temporary(t), 'file'))
   for (const _ of ['in flight', 'later']) await assert.rejects(write(fd, [utf8('x')], 0), { code: 'EIO' })
 })
+
+test('the thread frees the bytes of a write without waiting for a garbage collection', async (t) => {
+  const probe = `
+    const parts = []
+    parentPort.on('message', (call) => call[0] === 'writev' && parts.push(...call[2]))
+    fs.closeSync = () => parts.reduce((sum, part) => sum + part.buffer.byteLength, 0)`
+  const { open, write, close } = start(t, (program) => program + probe)
+  const fd = await open(join(temporary(t), 'file'))
+  assert.equal(await write(fd, [new Uint8Array(65_536), new Uint8Array(), utf8('end')], 0), 65_539)
+  assert.equal(await close(fd), 0)
+})

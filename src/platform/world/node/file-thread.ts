@@ -37,7 +37,9 @@ type State =
 /** Source text instead of a module, which an application's bundler would leave behind. Its first message says that it runs. */
 const PROGRAM = `
 const fs = require('node:fs')
-const { parentPort } = require('node:worker_threads')
+const { MessageChannel, parentPort } = require('node:worker_threads')
+const closedPort = new MessageChannel().port1
+closedPort.close()
 function perform([name, ...args]) {
   try {
     return fs[name + 'Sync'](...args)
@@ -45,7 +47,12 @@ function perform([name, ...args]) {
     return { code: error.code, message: error.message }
   }
 }
-parentPort.on('message', (call) => (call === 'stop' ? parentPort.close() : parentPort.postMessage(perform(call))))
+parentPort.on('message', (call) => {
+  if (call === 'stop') return parentPort.close()
+  parentPort.postMessage(perform(call))
+  // This thread allocates so little that V8 would let 64 MiB of dead buffers pile up. A transfer frees them at once.
+  if (call[0] === 'writev') closedPort.postMessage(undefined, call[2].map((part) => part.buffer))
+})
 parentPort.postMessage(undefined)
 `
 
