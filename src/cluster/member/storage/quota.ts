@@ -142,14 +142,23 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
       )
     }
 
+    /** What the last check found too large, for the error message. */
+    let excess = { subject: 'database', sizeBytes: 0 }
     const checkFit = (costBytes: number, done: (fit: Fit) => void): void => {
+      const full = (subject: string, sizeBytes: number): void => {
+        excess = { subject, sizeBytes }
+        done('full')
+      }
       const sizeBytes = host.sizeBytes() + costBytes
       if (sizeBytes < maxBytes * TIGHT_FRACTION) return done('well')
       const own = host.own()
       if (own !== undefined)
-        return own.measure(maxBytes, costBytes, (size) => done(size + costBytes < maxBytes ? 'well' : 'full'))
+        return own.measure(maxBytes, costBytes, (size) =>
+          size + costBytes < maxBytes ? done('well') : full('space', size),
+        )
       const usedBytes = host.usedBytes() + costBytes
-      if (usedBytes >= maxBytes || host.fileBytes() >= maxBytes * MAX_FILE_FACTOR) return done('full')
+      if (usedBytes >= maxBytes) return full('database', host.usedBytes())
+      if (host.fileBytes() >= maxBytes * MAX_FILE_FACTOR) return full('fragmented database', host.fileBytes())
       return done(usedBytes < maxBytes * TIGHT_FRACTION ? 'well' : 'tight')
     }
 
@@ -159,8 +168,7 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
       createWaitingWrites(history, {
         ...history,
         checkFit,
-        refuse: (costBytes, done) =>
-          refuse(host.own() === undefined ? 'database' : 'space', host.usedBytes(), costBytes, done),
+        refuse: (costBytes, done) => refuse(excess.subject, excess.sizeBytes, costBytes, done),
       })
 
     return {
