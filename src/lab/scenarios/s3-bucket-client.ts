@@ -4,7 +4,7 @@
  * that was rejected, nor an acknowledged one that a retry has brought back.
  */
 import { equalBytes, SkeinError, utf8 } from '../../platform/base/index.ts'
-import type { Bucket, ObjectBody } from '../../client/index.ts'
+import type { Bucket, Client, ObjectBody } from '../../client/index.ts'
 import { BUCKET, nameOf } from './s3-retries.ts'
 import { isUnknownOutcome, type OperationContext } from './scenario-template.ts'
 
@@ -32,6 +32,8 @@ export interface BucketClientCheck {
   /** The number of downloads whose bytes were verified. */
   verified(): number
   access(turn: OperationContext): Promise<void>
+  /** Downloads a range of each object. Once the faults have healed, an error is a failure too. */
+  verifyAll(client: Client): Promise<void>
 }
 
 /** Every line has its number, so that bytes from a wrong position differ. */
@@ -73,21 +75,30 @@ export function createBucketClientCheck(): BucketClientCheck {
       problems.push(`bucket-client: ${key} is ${by}, after the acknowledgement of ${acknowledged.by}`)
   }
 
+  const download = async (
+    bucket: Bucket,
+    own: OwnObject,
+    offset: number,
+    pause?: () => Promise<void>,
+  ): Promise<void> => {
+    const object = await bucket.get(own.key, offset > 0 ? { range: { offset } } : {})
+    const by = object?.metadata['by']
+    expect(own, by)
+    if (object === undefined) return
+    await pause?.()
+    if (!equalBytes(await object.bytes(), contentOf(by ?? '', object.sizeBytes).subarray(offset)))
+      problems.push(`bucket-client: ${own.key} by ${by} was read with other bytes than were written`)
+    verified++
+  }
+
   const read = async (
     { fraction, integer, sleep }: OperationContext,
     bucket: Bucket,
     own: OwnObject,
   ): Promise<void> => {
     const offset = fraction(6) < 0.3 ? integer(7, SIZES[0]) : 0
-    const object = await bucket.get(own.key, offset > 0 ? { range: { offset } } : {})
-    const by = object?.metadata['by']
-    expect(own, by)
-    if (object === undefined) return
     // A slow reader gives faults time to interrupt the download.
-    await sleep(fraction(8) * MAX_READ_PAUSE_MS)
-    if (!equalBytes(await object.bytes(), contentOf(by ?? '', object.sizeBytes).subarray(offset)))
-      problems.push(`bucket-client: ${own.key} by ${by} was read with other bytes than were written`)
-    verified++
+    await download(bucket, own, offset, async () => sleep(fraction(8) * MAX_READ_PAUSE_MS))
   }
 
   const look = async (bucket: Bucket, own: OwnObject): Promise<void> => {
@@ -102,6 +113,9 @@ export function createBucketClientCheck(): BucketClientCheck {
   return {
     problems,
     verified: () => verified,
+    async verifyAll(client) {
+      for (const own of objects.values()) await download(client.bucket(BUCKET), own, 1)
+    },
     async access(turn) {
       const key = `library/${nameOf(turn)}/../ü %2F?`
       const own = objects.get(key) ?? { key, acknowledged: { by: ABSENT }, unknown: new Set() }

@@ -186,6 +186,7 @@ export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
     const { stage, kept, past, ended, versions, multipart, problems } = state
     problems.push(...(await checkBlobRepair(client, servers, { seed: stage.seed, sleep })))
     kept.stop()
+    if (!mayHaveLostBlobs(servers)) await state.bucketClient.verifyAll(client)
     if (!usesVersioning(stage) && !usesPacks(stage)) return
     const ask = async (one: SimS3Request): Promise<SimS3Response> =>
       sendWithRetries(state, { id: 'settle-1', integer: () => 0, sleep }, one)

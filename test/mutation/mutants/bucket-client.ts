@@ -32,6 +32,15 @@ export const BUCKET_CLIENT_MUTANTS: readonly Mutant[] = [
     needs: ({ seed }) => seed % 11 >= 8,
   },
   {
+    name: 'bucket-range-always-fails',
+    bug: 'every ranged download fails with an error that a fault could also cause',
+    edits: [{ file: DOWNLOAD, text: '`bytes=${offset}-', replacement: '`bytes=0-' }],
+    scenario: 'objects',
+    check: 'alive',
+    seeds: 30,
+    needs: ({ seed }) => seed % 11 >= 8,
+  },
+  {
     name: 'bucket-resends-past-silent-server',
     bug: 'a put is acknowledged by a second server while the first may still commit it over a later write',
     edits: [{ file: REQUESTS, text: '(isSilent || !resendWrites)', replacement: '!resendWrites' }],
