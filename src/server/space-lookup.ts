@@ -31,6 +31,8 @@ export interface SpaceLookup {
   stop(): void
 }
 
+const TOKEN_REJECTED = failure('space-elsewhere', 'a server’s token was rejected: wall clocks or cluster keys differ')
+
 export function createSpaceLookup({ server, servicesOf, availableServicesOf }: LookupContext): SpaceLookup {
   const { spaces } = server
   const local = new Map<Requests, SpaceServices>()
@@ -75,10 +77,13 @@ export function createSpaceLookup({ server, servicesOf, availableServicesOf }: L
 
   return {
     resolve(call, name, untilMs, found) {
-      // Hide the object metadata space from clients, or they could read and change all objects without an access key.
-      if (name === OBJECT_METADATA_SPACE && !spaces.isServer(call.metadata.get('token')))
-        return found({ type: 'refused', why: unknownSpace(name, ['default']) })
       const wasForwarded = call.metadata.has(FORWARDED_METADATA)
+      // Hide the object metadata space from clients, or they could read and change all objects without an access key.
+      if (name === OBJECT_METADATA_SPACE && !spaces.isServer(call.metadata.get('token'))) {
+        // To a server, `space-unknown` would mean that the cluster has no objects.
+        const mayBeServer = wasForwarded || spaces.wasServer(call.metadata.get('token'))
+        return found({ type: 'refused', why: mayBeServer ? TOKEN_REJECTED : unknownSpace(name, ['default']) })
+      }
       const cached = find(name, wasForwarded, undefined)
       if (cached !== undefined) return found(cached)
       return spaces.refresh(untilMs, (refreshed) => {

@@ -12,10 +12,13 @@ export type ServerTokens = {
   readonly serverToken: () => string
   /** Verifies a server token. Only servers may access the object metadata space. */
   readonly isServer: (token: string | undefined) => boolean
+  /** Like `isServer`, but also true after the token has expired, so it must grant nothing. */
+  readonly wasServer: (token: string | undefined) => boolean
 }
 
 export function createServerTokens({ keys, clocks }: Pick<MemberState, 'keys' | 'clocks'>): ServerTokens {
   const isRootToken = rootTokenCheck(clocks, keys)
+  const wasRootToken = rootTokenCheck(clocks, keys, Number.POSITIVE_INFINITY)
   let current = { token: '', issuedMs: Number.NEGATIVE_INFINITY }
   return {
     serverToken() {
@@ -25,5 +28,6 @@ export function createServerTokens({ keys, clocks }: Pick<MemberState, 'keys' | 
       return current.token
     },
     isServer: (token) => token !== undefined && isRootToken(token),
+    wasServer: (token) => token !== undefined && wasRootToken(token),
   }
 }

@@ -372,4 +372,19 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       name: 'a tombstone holds the name until its own generation is fenced',
     },
   },
+  {
+    name: 'space-hidden-from-skewed-server',
+    bug: 'a server whose token has expired concludes that the cluster has no objects',
+    edits: [
+      {
+        file: 'src/server/space-lookup.ts',
+        text: 'wasForwarded || spaces.wasServer',
+        replacement: '!wasForwarded && spaces.wasServer',
+      },
+    ],
+    test: {
+      file: 'src/server/space-lookup.test.ts',
+      name: 'a server whose token expires in transit does not report that there are no buckets',
+    },
+  },
 ]

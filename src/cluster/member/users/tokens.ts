@@ -110,14 +110,18 @@ export function rootToken(clocks: Clocks, clusterKey: Uint8Array): string {
 }
 
 /** Returns a check for unexpired root tokens signed with the cluster key. It verifies each token's signature once. */
-export function rootTokenCheck(clock: Pick<TokenClock, 'readings'>, keys: Keyring): (token: string) => boolean {
+export function rootTokenCheck(
+  clock: Pick<TokenClock, 'readings'>,
+  keys: Keyring,
+  ttlMs: number = TOKEN_TTL_MS,
+): (token: string) => boolean {
   const issuedMsOf = memoizeRecent(MAX_ROOT_TOKENS, (token: string) => {
     const opened = openToken(keys, ALL_SPACES as ClusterId, token)
     return opened?.holder.name === 'root' ? opened.issuedMs : undefined
   })
   return (token) => {
     const issuedMs = issuedMsOf(token)
-    return issuedMs !== undefined && isRecent(issuedMs, TOKEN_TTL_MS, clock)
+    return issuedMs !== undefined && isRecent(issuedMs, ttlMs, clock)
   }
 }
 
