@@ -267,6 +267,7 @@ export function createSpaces(
     return home.linearizable(limit(deadlineMs), (confirmed) => done(confirmed.ok ? listed() : confirmed))
   }
 
+  const catalogue = { home, levels: member.levels, limit, change }
   return {
     locate: (name, isHomeLeaderless = home.status().leader === undefined) =>
       locate(context, copies, name, isHomeLeaderless),
@@ -327,18 +328,15 @@ export function createSpaces(
     list,
     drained: () => Array.from(home.drained(), (id) => ({ memberId: id, name: directory.nameOf(id) })),
     numberedUsers: createNumberedUsers({ home, levels: member.levels, limit }),
-    ...createSpacePermissions({ home, levels: member.levels, limit, change }),
-    ...createSpaceZones({ home, served, levels: member.levels, limit, change }),
-    ...createShardSplits({ home, levels: member.levels, limit, change, newReplicaId: () => randomReplicaId(world) }),
+    ...createSpacePermissions(catalogue),
+    ...createSpaceZones({ ...catalogue, served }),
+    ...createShardSplits({ ...catalogue, newReplicaId: () => randomReplicaId(world) }),
     ...createShardedSpaces({
-      home,
+      ...catalogue,
       served,
       clock: world.clock,
       readers,
       awaitFenced: (...call) => awaitFenced(context, ...call),
-      levels: member.levels,
-      limit,
-      change,
       sites: rebalancer.sites,
       newReplicaId: () => randomReplicaId(world),
       viewOf: (space) => viewOf(context, space),

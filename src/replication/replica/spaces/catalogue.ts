@@ -85,6 +85,7 @@ export interface Catalogue {
 export type HomeUsers = Pick<Auth, 'user' | 'rootPasswordHash'>
 
 type ChangeOf<Type extends SpaceChange['type']> = Extract<SpaceChange, { type: Type }>
+type Creation = ChangeOf<'create' | 'reserve'>
 
 /** The large parts of a catalogue, which a data server carries over from one update to the next. */
 export type CatalogueParts = {
@@ -112,19 +113,14 @@ export function openCatalogue(
   let identity = loadIdentity(engine, space)
   const tombstones = openTombstones(engine, space)
 
-  const create = (
-    change: ChangeOf<'create' | 'reserve'>,
-    writer: EngineWriter,
-    rootPasswordHash: string | undefined,
-  ): Result<Uint8Array> => {
+  const create = (change: Creation, writer: EngineWriter, users: HomeUsers): Result<Uint8Array> => {
     const { name, wanted, copies } = change
     const rejection = tombstones.checkFree(name) ?? checkNewSpace(spaces, name, last + 1)
     if (rejection !== undefined) return err(rejection)
     const number = groupId(last + 1)
     const founders = copies.map(({ id }) => id)
     const bytes = add({ number, name, ...kindOf(change), wanted, version: 1, copies, founders }, writer)
-    if (rootPasswordHash !== undefined) writer.put(numberKey(space, 'spaceRoot', number), utf8(rootPasswordHash))
-    if (change.type === 'reserve') writer.put(numberKey(space, 'spaceReserved', number), PRESENT)
+    writeCreationRecords(space, number, change, users.rootPasswordHash(), writer)
     return ok(bytes)
   }
 
@@ -212,7 +208,7 @@ export function openCatalogue(
       switch (change.type) {
         case 'create':
         case 'reserve':
-          return create(change, writer, users.rootPasswordHash())
+          return create(change, writer, users)
         case 'delete':
           return remove(change, writer, level)
         case 'fenced':
@@ -301,8 +297,19 @@ function updateRecord(
   return ok({ found, record: change.zone === '' ? others : { ...others, leadZone: change.zone } })
 }
 
-const kindOf = (change: ChangeOf<'create' | 'reserve'>): Pick<SpaceRecord, 'kind'> =>
+const kindOf = (change: Creation): Pick<SpaceRecord, 'kind'> =>
   change.type === 'create' && change.kind !== undefined ? { kind: change.kind } : {}
+
+function writeCreationRecords(
+  space: SpaceId,
+  number: GroupId,
+  change: Creation,
+  rootPasswordHash: string | undefined,
+  writer: EngineWriter,
+): void {
+  if (rootPasswordHash !== undefined) writer.put(numberKey(space, 'spaceRoot', number), utf8(rootPasswordHash))
+  if (change.type === 'reserve') writer.put(numberKey(space, 'spaceReserved', number), PRESENT)
+}
 
 /** Removes a deleted space's creation settings: its initial root password hash and its reservation for a restore. */
 function removeCreationRecords(engine: EngineReader, space: SpaceId, number: GroupId, writer: EngineWriter): void {
