@@ -102,6 +102,18 @@ test('a tombstone holds the name until its own generation is fenced', () => {
   assert.deepEqual(openCatalogue(engine, HOME).tombstoneOf('orders'), { number: 3, servers: [1n, 2n, 3n] })
 })
 
+test('at every older level a deletion frees the name at once, as it does on older servers', () => {
+  const engine = openMemory()
+  const catalogue = openCatalogue(engine, HOME)
+  engine.applyBatch(groupId(1), logIndex(1), (writer) => {
+    for (let level = 0; level < LEVELS.tombstones; level++) {
+      for (const one of [create('orders'), remove('orders', level + 2)])
+        assert.ok(catalogue.apply(one, writer, NO_USERS, level).ok)
+      assert.equal(catalogue.tombstoneOf('orders'), undefined, `level ${level}`)
+    }
+  })
+})
+
 test('a duplicate name is rejected without effect', () => {
   const engine = openMemory()
   const catalogue = openCatalogue(engine, HOME)
