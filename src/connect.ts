@@ -1,6 +1,7 @@
 /** `Skein.connect`: wires the client to the Node.js World. */
 import { checkClientOptions, connectClient, type Client, type ClientOptions } from './client/index.ts'
-import { guardExitHandler, loadTracing, openNodeWorld, warn } from './platform/world/node/index.ts'
+import { bindContext } from './platform/world/index.ts'
+import { asyncContext, guardExitHandler, loadTracing, openNodeWorld, warn } from './platform/world/node/index.ts'
 
 /**
  * Creates a client for any etcd v3 cluster; it connects on first use. Throws `invalid-request` for invalid options.
@@ -12,12 +13,13 @@ import { guardExitHandler, loadTracing, openNodeWorld, warn } from './platform/w
  */
 export function connect(options: ClientOptions, onFailed: (violation: Error) => void = () => {}): Client {
   checkClientOptions(options, warn)
+  const notify = guardExitHandler(bindContext(asyncContext, onFailed))
   const client = connectClient(
     openNodeWorld({
       tracing: loadTracing(),
       onFail(violation) {
         client.close()
-        guardExitHandler(onFailed)(violation)
+        notify(violation)
       },
     }),
     options,

@@ -2,7 +2,8 @@
 import { refuse, SkeinError } from './platform/base/index.ts'
 import type { DeviceOptions, Edge, Store } from './client/offline/index.ts'
 import { validateOfflineOptions, openOn, openRecordFile } from './client/offline/index.ts'
-import { openNodeWorld, warn, watchAddresses } from './platform/world/node/index.ts'
+import { bindContext } from './platform/world/index.ts'
+import { asyncContext, openNodeWorld, warn, watchAddresses } from './platform/world/node/index.ts'
 import { fetchLines, webClock, webRandom } from './platform/world/web/index.ts'
 
 export { SkeinError, type Failure, type FailureCode } from './platform/base/index.ts'
@@ -39,8 +40,9 @@ export async function openEdge({ directory, ...options }: EdgeOptions): Promise<
   if (directory === undefined) refuse('invalid-request', 'on Node.js a device needs the option directory')
   validateOfflineOptions(options)
   const watchNetwork = (changed: () => void): (() => void) => watchAddresses(webClock, changed)
-  const platform = { clock: webClock, random: webRandom, ask: fetchLines, watchNetwork, warn }
-  return openOn({ ...platform, store: await openStore(directory) }, options)
+  const bind = <F>(given: F): F => bindContext(asyncContext, given)
+  const platform = { clock: webClock, random: webRandom, ask: fetchLines, watchNetwork, warn, bind }
+  return openOn({ ...platform, store: await openStore(directory) }, { ...options, token: bind(options.token) })
 }
 
 /** Rejects with a SkeinError if another program uses the directory. */

@@ -186,6 +186,7 @@ export function createEdge(
   store: Pick<Store, 'kept'>,
   listeners: Set<() => void>,
   warn?: Warn,
+  bind?: (subscriber: () => void) => () => void,
 ): Edge {
   const handles = createWriteHandles(client)
   listeners.add(handles.settle)
@@ -289,7 +290,7 @@ export function createEdge(
       return lastState
     },
     subscribe(changed) {
-      const listener = subscribers.get(changed) ?? withoutReentry(changed)
+      const listener = subscribers.get(changed) ?? withoutReentry(bind?.(changed) ?? changed)
       subscribers.set(changed, listener)
       listeners.add(listener)
       return () => void listeners.delete(listener)

@@ -38,6 +38,8 @@ export type Platform = Pick<OfflineEnvironment, 'clock' | 'random' | 'store' | '
   readonly sharing?: Sharing
   /** Emits a warning about API misuse that cannot be reported by throwing. */
   readonly warn: Warn
+  /** Binds a subscriber to its caller's asynchronous context. Browsers have none. */
+  readonly bind?: (subscriber: () => void) => () => void
 }
 
 /** Throws `invalid-request` for invalid options. Call it before opening local storage, which would otherwise leak. */
@@ -63,7 +65,7 @@ export async function openOn(platform: Platform, { url, person, keep, token }: D
   return new Promise((resolve, reject) => {
     const opened = (client: SharedOfflineClient | 'other-person' | 'unreadable'): void => {
       if (typeof client !== 'string')
-        return resolve(createEdge(client, store, listeners, throttleWarnings(platform.warn)))
+        return resolve(createEdge(client, store, listeners, throttleWarnings(platform.warn), platform.bind))
       store.close(() => undefined)
       const isOtherUser = client === 'other-person'
       const why = isOtherUser ? 'this store has another person’s writes' : 'the stored data cannot be read'

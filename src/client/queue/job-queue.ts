@@ -8,6 +8,7 @@
  */
 import type { OptionNames, Warn } from '../../platform/base/index.ts'
 import { callback, failure, latin1, refuse, SkeinError, text, toHex } from '../../platform/base/index.ts'
+import { bindContext } from '../../platform/world/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { codecs, encodeValue, checkedCodec, type Codec } from '../codec.ts'
 import type { ClusterTime } from '../primitives/cluster-time.ts'
@@ -229,11 +230,17 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
     },
     tryTake: async (options = {}) => taking(options, false),
     work(handle, options = {}) {
-      const { ttlSeconds, onError } = options
+      const bound = <F>(given: F): F => bindContext(parts.world.asyncContext, given)
+      const { ttlSeconds } = options
+      const onError = bound(options.onError)
       const dispatcher = (): Dispatcher => dispatcherFor(parts, known, ttlSeconds === undefined ? {} : { ttlSeconds })
       const name = `the function onEvent of a worker of ${records.name}`
-      const onEvent = options.onEvent ? callback(parts.world.warn, name, options.onEvent) : undefined
-      const worker = startWork(dispatcher, callbacksOf(codec, handle, onEvent), options)
+      const onEvent = options.onEvent ? callback(parts.world.warn, name, bound(options.onEvent)) : undefined
+      const worker = startWork(
+        dispatcher,
+        callbacksOf(codec, bound(handle), onEvent),
+        onError ? { ...options, onError } : options,
+      )
       known.scheduler.join(worker, onError && ((error) => onError(error, undefined)))
       const stopSweeping = known.sweeper.join(parts.closed)
       const leave = (): void => {

@@ -8,6 +8,7 @@
  * Never: handles retries, deadlines or formats.
  * Source: FoundationDB's deterministic simulation (Zhou et al., SIGMOD 2021, section 4).
  */
+import type { AsyncContext } from './async-context.ts'
 import type { Done, InvariantViolation } from '../base/index.ts'
 import type { Clock } from './clock.ts'
 import type { Cpu } from './cpu.ts'
@@ -23,6 +24,7 @@ import type { Tracing } from './tracing.ts'
 import type { Vitals } from './process-metrics.ts'
 import type { OffsetAt } from './time-zones.ts'
 
+export { bindContext, type AsyncContext } from './async-context.ts'
 export { addressOfUrl, addressProblem, formatAddress, isHostName, isLoopback, parseAddress } from './addresses.ts'
 export type { Clock, SkipParticipant, Timer, TimeSkips } from './clock.ts'
 export type { Cpu, CpuSample, CpuWork } from './cpu.ts'
@@ -100,7 +102,7 @@ export interface World {
   /** Removes what differs between runs from a stack trace that is to be stored. Undefined outside the simulator. */
   readonly normalizeStack?: (stack: string) => string
   /** Carries a value across `await`, as `AsyncLocalStorage` does. Undefined outside Node.js. */
-  readonly asyncContext?: { run<R>(value: unknown, body: () => R): R; getStore(): unknown }
+  readonly asyncContext?: AsyncContext
   /** Reports that a coverage probe was hit. Undefined outside the lab. */
   readonly probe?: (name: ProbeName) => void
   /** Records OpenTelemetry spans of calls. Undefined if the application does not use OpenTelemetry. */

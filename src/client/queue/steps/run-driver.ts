@@ -1,6 +1,6 @@
 /** Drives the run of one attempt: turns the handler's calls, timers and answers into events, and carries out the effects. */
 import { handleRejection } from '../../../platform/base/index.ts'
-import type { Timer } from '../../../platform/world/index.ts'
+import { bindContext, type Timer } from '../../../platform/world/index.ts'
 import { lost } from '../claims.ts'
 import type { AttemptDriver } from '../worker/attempt-driver.ts'
 import type { Completion, FailedEnding } from '../worker/attempt.ts'
@@ -94,6 +94,7 @@ export class RunDriver {
       checkName(name)
       plan = planOf()
       this.#admit(name, plan)
+      plan = { ...plan, execute: bindContext(this.#attempt.session.world.asyncContext, plan.execute) }
     } catch (error) {
       return this.#fault(error)
     }

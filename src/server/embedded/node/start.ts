@@ -1,6 +1,8 @@
 /** The `Runtime` of `Skein.start`. */
+import { bindContext } from '../../../platform/world/index.ts'
 import {
   absolutePath,
+  asyncContext,
   callingFiles,
   currentSandbox,
   guardExitHandler,
@@ -20,9 +22,10 @@ const SERVERS: unique symbol = Symbol.for('skein.servers')
 
 export async function startOnNode(
   given: StartOptions | SingleServerOptions,
-  onEvent: OnEvent | undefined,
+  listener: OnEvent | undefined,
   connect: Runtime['connect'],
 ): Promise<EmbeddedServer> {
+  const onEvent = bindContext(asyncContext, listener)
   const runtime: Runtime = {
     openWorld: (onFail) =>
       sandboxWorld() ??
